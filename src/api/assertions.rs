@@ -52,7 +52,7 @@ impl Outcome {
 }
 
 impl Proof {
-    /// Fails a test, through `?`, unless the proof holds.
+    /// Fails a test, through `?`, unless the proof (a search over seeds and faults) holds.
     ///
     /// # Errors
     /// Fails if the verdict is `Refuted` or `Undecided`.

@@ -1,7 +1,7 @@
 //! Builds a scenario in Rust code instead of TOML.
 
 use super::parts::{App, Fault, Pool};
-use super::toml_values::{append_to_table_array, empty_table, set_key, string_value, table_at};
+use super::toml_values::{append_to_table_array, empty_table, ensure_subtable, set_key, toml_string_value};
 use crate::config::printed::document;
 use crate::config::{Table, ValueKind};
 use crate::fault::FaultEntry;
@@ -12,7 +12,7 @@ use crate::{Invariant, ScenarioError};
 /// A builder for a scenario. Nothing is validated until [`build`](ScenarioBuilder::build) is called.
 #[derive(Clone, Debug)]
 pub struct ScenarioBuilder {
-    /// The scenario's keys, apart from `strategy` and `overrides`.
+    /// The scenario's TOML table. The `strategy` and `overrides` fields are applied to it in `build`.
     root: Table,
     strategy: Option<String>,
     overrides: Vec<String>,
@@ -24,7 +24,7 @@ impl Scenario {
     pub fn builder(name: &str) -> ScenarioBuilder {
         let mut root = empty_table();
         set_key(&mut root, "schema", ValueKind::Integer(i64::from(SCHEMA)));
-        set_key(&mut root, "name", string_value(name));
+        set_key(&mut root, "name", toml_string_value(name));
         set_key(&mut root, "cluster", ValueKind::Table(empty_table()));
         ScenarioBuilder { root, strategy: None, overrides: Vec::new(), custom_definitions: Own::new() }
     }
@@ -36,7 +36,7 @@ impl Scenario {
     pub fn to_builder(&self) -> ScenarioBuilder {
         let mut root = self.table.clone();
         if root.get("name").is_none() {
-            set_key(&mut root, "name", string_value(&self.name));
+            set_key(&mut root, "name", toml_string_value(&self.name));
         }
         ScenarioBuilder { root, strategy: None, overrides: Vec::new(), custom_definitions: self.own.clone() }
     }
@@ -62,14 +62,14 @@ impl ScenarioBuilder {
     /// Sets the Kubernetes versions before and after the upgrade, such as `1.14.10` and `1.15.7`.
     pub fn version(mut self, from: &str, to: &str) -> ScenarioBuilder {
         let mut versions = empty_table();
-        set_key(&mut versions, "from", string_value(from));
-        set_key(&mut versions, "to", string_value(to));
-        set_key(table_at(&mut self.root, "cluster"), "version", ValueKind::Table(versions));
+        set_key(&mut versions, "from", toml_string_value(from));
+        set_key(&mut versions, "to", toml_string_value(to));
+        set_key(ensure_subtable(&mut self.root, "cluster"), "version", ValueKind::Table(versions));
         self
     }
     /// Sets the number of control-plane nodes. Each runs one etcd member.
     pub fn masters(mut self, count: u32) -> ScenarioBuilder {
-        let control_plane = table_at(table_at(&mut self.root, "cluster"), "control_plane");
+        let control_plane = ensure_subtable(ensure_subtable(&mut self.root, "cluster"), "control_plane");
         set_key(control_plane, "replicas", ValueKind::Integer(i64::from(count)));
         self
     }
@@ -80,7 +80,7 @@ impl ScenarioBuilder {
     }
     /// Adds a workload, replacing any earlier workload with the same name.
     pub fn app(mut self, app: App) -> ScenarioBuilder {
-        set_key(table_at(&mut self.root, "app"), &app.name.clone(), ValueKind::Table(app.into_table()));
+        set_key(ensure_subtable(&mut self.root, "app"), &app.name.clone(), ValueKind::Table(app.into_table()));
         self
     }
     /// Selects the upgrade strategy by name. `rollproof list strategies` lists the names.
@@ -129,7 +129,7 @@ impl ScenarioBuilder {
         if self.root.get("strategy").is_none()
             && let Some(name) = self.strategy.take()
         {
-            set_key(table_at(&mut self.root, "strategy"), "name", string_value(&name));
+            set_key(ensure_subtable(&mut self.root, "strategy"), "name", toml_string_value(&name));
         }
         let changes = (&self.overrides[..], self.strategy.as_deref());
         let built = scenario::parse_with("built.toml", &document(&self.root), changes, &self.custom_definitions)?;

@@ -16,7 +16,7 @@ pub(super) fn minimize_case(mut case: Case, fails: impl Fn(&Case) -> bool) -> Ca
     let (mut place, mut changed) = (0, false);
     loop {
         let mut table = case.scenario.table.clone();
-        if !remove_nth_entry(&mut table, &mut place.clone()) {
+        if !remove_nth_toml_entry(&mut table, &mut place.clone()) {
             if !changed {
                 return case;
             }
@@ -44,7 +44,7 @@ fn case_with_scenario_table(case: &Case, table: Table) -> Option<Case> {
 
 /// Removes the entry at index `remaining_index`, counting nested entries depth-first. If the table has too few,
 /// subtracts their number from `remaining_index` and returns `false`.
-fn remove_nth_entry(table: &mut Table, remaining_index: &mut usize) -> bool {
+fn remove_nth_toml_entry(table: &mut Table, remaining_index: &mut usize) -> bool {
     for index in 0..table.entries.len() {
         if *remaining_index == 0 {
             table.entries.remove(index);
@@ -60,7 +60,7 @@ fn remove_nth_entry(table: &mut Table, remaining_index: &mut usize) -> bool {
 
 fn remove_nth_nested_entry(value: &mut Value, remaining_index: &mut usize) -> bool {
     match &mut value.kind {
-        ValueKind::Table(table) => remove_nth_entry(table, remaining_index),
+        ValueKind::Table(table) => remove_nth_toml_entry(table, remaining_index),
         ValueKind::Array(items) => {
             for index in 0..items.len() {
                 if *remaining_index == 0 {

@@ -24,7 +24,7 @@ pub enum Unanswered {
 }
 
 impl Scenario {
-    /// Adds a custom invariant, which is checked regardless of the scenario's objective. See [`Invariant`] for an
+    /// Adds a custom invariant, which is checked regardless of the scenario's pass criteria. See [`Invariant`] for an
     /// example.
     ///
     /// The invariant exists only in the calling program. Scenario files written for a counterexample or a proof

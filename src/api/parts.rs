@@ -1,7 +1,7 @@
 //! Builders for the parts of a scenario: node pools, workloads, traffic and faults. The scenario parser validates them
 //! later.
 
-use super::toml_values::{empty_table, set_key, string_value, table_of_tables};
+use super::toml_values::{empty_table, set_key, table_of_tables, toml_string_value};
 use crate::config::{Table, ValueKind};
 
 /// A pool of identical nodes: `[[node_pool]]` in TOML.
@@ -26,7 +26,7 @@ impl Pool {
     /// Creates a pool of `count` nodes.
     pub fn new(name: &str, count: u32) -> Pool {
         let mut table = empty_table();
-        set_key(&mut table, "name", string_value(name));
+        set_key(&mut table, "name", toml_string_value(name));
         set_key(&mut table, "count", ValueKind::Integer(i64::from(count)));
         Pool(table)
     }
@@ -69,18 +69,18 @@ pub struct Traffic {
 }
 
 impl Traffic {
-    /// Creates a client group with this name.
+    /// Creates a named group of clients that send requests to a workload.
     pub fn new(name: &str) -> Traffic {
         Traffic { name: name.to_owned(), table: empty_table() }
     }
     /// Sets where the clients run, such as `pool:clients`.
     pub fn from(mut self, place: &str) -> Traffic {
-        set_key(&mut self.table, "from", string_value(place));
+        set_key(&mut self.table, "from", toml_string_value(place));
         self
     }
     /// Sets how the clients connect. For example, `new` opens a connection for each request.
     pub fn connections(mut self, how: &str) -> Traffic {
-        set_key(&mut self.table, "connections", string_value(how));
+        set_key(&mut self.table, "connections", toml_string_value(how));
         self
     }
     /// Sets the total request rate of the group, in requests per second.
@@ -129,31 +129,31 @@ impl App {
     }
     /// Sets how long the preStop hook sleeps, such as `10s`.
     pub fn pre_stop(self, duration: &str) -> App {
-        self.with_toml_key("pre_stop", string_value(duration))
+        self.with_toml_key("pre_stop", toml_string_value(duration))
     }
     /// Sets the termination grace period, such as `60s`. The preStop hook counts towards it.
     pub fn grace(self, duration: &str) -> App {
-        self.with_toml_key("grace", string_value(duration))
+        self.with_toml_key("grace", toml_string_value(duration))
     }
     /// Sets how the process handles SIGTERM: `exit`, `close-idle`, `drain` or `ignore`.
     pub fn on_sigterm(self, what: &str) -> App {
-        self.with_toml_key("on_sigterm", string_value(what))
+        self.with_toml_key("on_sigterm", toml_string_value(what))
     }
     /// Sets how the pods are spread across the cluster, such as `hosts` for different nodes.
     pub fn spread(self, over: &str) -> App {
-        self.with_toml_key("spread", string_value(over))
+        self.with_toml_key("spread", toml_string_value(over))
     }
     /// Adds a readiness probe that runs every `period`, such as `2s`. The pod becomes unready after `failures`
     /// consecutive failures.
     pub fn readiness(self, period: &str, failures: u32) -> App {
         let mut probe = empty_table();
-        set_key(&mut probe, "period", string_value(period));
+        set_key(&mut probe, "period", toml_string_value(period));
         set_key(&mut probe, "failure_threshold", ValueKind::Integer(i64::from(failures)));
         self.with_toml_key("readiness", ValueKind::Table(probe))
     }
     /// Sets how long a pod takes to answer a request, such as `20ms`.
     pub fn latency(self, duration: &str) -> App {
-        self.with_toml_key("latency", string_value(duration))
+        self.with_toml_key("latency", toml_string_value(duration))
     }
     /// Sets a PodDisruptionBudget with this `minAvailable`, replacing any earlier one.
     pub fn min_available(self, pods: u32) -> App {
@@ -167,7 +167,7 @@ impl App {
         set_key(&mut budget, "max_unavailable", ValueKind::Integer(i64::from(pods)));
         self.with_toml_key("pdb", ValueKind::Table(budget))
     }
-    /// Adds a client group, replacing any earlier group with the same name.
+    /// Adds a group of clients that send requests to this workload, replacing any earlier group with the same name.
     pub fn traffic(mut self, group: Traffic) -> App {
         self.traffic.push((group.name, group.table));
         self
@@ -226,7 +226,7 @@ impl Fault {
         self.with_toml_key("lasting", duration)
     }
     fn with_toml_key(mut self, key: &str, value: &str) -> Fault {
-        set_key(&mut self.0, key, string_value(value));
+        set_key(&mut self.0, key, toml_string_value(value));
         self
     }
 }

@@ -1,33 +1,33 @@
-//! Reads a baseline file and compares a proof with it.
+//! Reads a baseline (a file of accepted proof results) and checks a new result against it for regressions.
 
 use crate::config::escaped;
 use crate::prove::baseline::{Accepted, Baseline, plan_of};
 use crate::{BaselineFile, Proof, Verdict};
 
-/// The result of comparing a proof with a baseline.
+/// The result of checking a proof for regressions against the accepted result (the baseline).
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct BaselineCheck {
     /// `Refuted` if there is a regression, `Undecided` if a regression could be hidden, and `Holds` in all other cases.
     /// If the baseline has no entry for the scenario and strategy, the verdict of the proof itself.
     pub verdict: Verdict,
-    /// The ways in which the proof is worse than the baseline, one line each.
+    /// The ways in which the proof's result is worse than the accepted result (the baseline), one line each.
     pub regressions: Vec<String>,
-    /// Other remarks, such as that the result has improved. The wording may change between releases.
+    /// Remarks that are not regressions, such as that the result has improved. The wording may change between releases.
     pub notes: Vec<String>,
 }
 
-/// The reason that a baseline cannot be used.
+/// The reason that a baseline (a file of accepted proof results) cannot be used.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum BaselineError {
-    /// The text is not a baseline file.
+    /// The text is not a valid baseline (a JSON file of accepted proof results).
     #[error(transparent)]
     Invalid(#[from] serde_json::Error),
     /// The file has this format version, which only a newer release can read.
     #[error("unsupported baseline schema version {0}")]
     Schema(u32),
-    /// The baseline was recorded with other proof options. Holds one line for each option that differs.
+    /// The accepted result was recorded with other `rollproof prove` options. Holds one line for each that differs.
     #[error("the baseline was recorded with different proof options: {}", .0.join("; "))]
     OtherOptions(Vec<String>),
 }
@@ -73,7 +73,8 @@ impl BaselineFile {
         let verdict = match (regressions.is_empty(), proof.verdict) {
             (false, _) => Verdict::Refuted,
             (true, Verdict::Undecided) => Verdict::Undecided,
-            // Input that is not simulated could hide a regression behind a failure that the baseline already has.
+            // Unsimulated input could hide a regression behind an already accepted failure, so the verdict is
+            // undecided.
             (true, Verdict::Refuted) if has_gaps => Verdict::Undecided,
             (true, Verdict::Holds | Verdict::Refuted) => Verdict::Holds,
         };
@@ -104,8 +105,8 @@ impl BaselineFile {
         Ok(BaselineCheck { verdict, regressions, notes })
     }
 
-    /// The baseline entry called `scenario_name`, if there is one. Fails if it was recorded with proof options other
-    /// than `proof_options`.
+    /// The accepted result of `scenario_name`, if any. Fails if it was recorded with options other than
+    /// `proof_options`.
     pub(crate) fn entry_with_same_proof_options(
         &self,
         scenario_name: &str,

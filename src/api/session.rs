@@ -10,14 +10,14 @@ use crate::scenario::{Refused, Scenario};
 use crate::sim::outcome::Upgrade;
 use crate::sim::runbook::{ClusterStatus, CommandResult, simulate_runbook_commands};
 use crate::sim::{InternalError, Watch};
-use crate::strategy::runbook::{Runbook, Step, statement_ranges};
+use crate::strategy::runbook::{Runbook, RunbookStep, statement_ranges};
 
 /// The first line of a session's runbook.
 pub(crate) const SAVED_RUNBOOK_HEADER: &str = "# Saved from `rollproof shell`.\n";
 /// The runbook name shown in the error messages of a `rollproof shell` session.
 const RUNBOOK_NAME_IN_ERRORS: &str = "shell";
 /// Maximum number of hanging commands in one shell statement, such as a loop, to which a timeout flag is added.
-const MAX_TIMEOUTS_PER_STATEMENT: usize = 16;
+const MAX_TIMEOUT_FLAGS_PER_STATEMENT: usize = 16;
 
 /// Commands that are typed against a simulated cluster. They are never executed.
 ///
@@ -133,7 +133,7 @@ impl Session {
         for statement in statements {
             let mut longer = format!("{text}{}", &input[statement]);
             let mut trial = self.simulate_runbook(RUNBOOK_NAME_IN_ERRORS, &longer, stop)?;
-            for _ in 0..MAX_TIMEOUTS_PER_STATEMENT {
+            for _ in 0..MAX_TIMEOUT_FLAGS_PER_STATEMENT {
                 let Some((at, flag)) = trial.timeout_flag_offset_and_name() else { break };
                 longer.insert_str(at, &format!(" {flag}={}", Session::TIMEOUT));
                 (trial, timed_out) = (self.simulate_runbook(RUNBOOK_NAME_IN_ERRORS, &longer, stop)?, true);
@@ -196,7 +196,7 @@ impl Session {
 }
 
 impl SimulatedRunbook {
-    fn runbook_step_of(&self, command: &CommandResult) -> Option<&Step> {
+    fn runbook_step_of(&self, command: &CommandResult) -> Option<&RunbookStep> {
         self.scenario.runbook()?.steps.get(command.step)
     }
 

@@ -6,7 +6,6 @@ pub(super) const fn empty_table() -> Table {
     Table { entries: Vec::new(), place: Place::Nowhere }
 }
 
-/// Sets a key, replacing any previous value.
 pub(super) fn set_key(table: &mut Table, name: &str, kind: ValueKind) {
     let value = Value { kind, place: Place::Nowhere };
     match table.entries.iter_mut().find(|(key, _)| key.name == name) {
@@ -15,7 +14,7 @@ pub(super) fn set_key(table: &mut Table, name: &str, kind: ValueKind) {
     }
 }
 
-pub(super) fn string_value(text: &str) -> ValueKind {
+pub(super) fn toml_string_value(text: &str) -> ValueKind {
     ValueKind::String(text.to_owned())
 }
 
@@ -29,7 +28,7 @@ pub(super) fn table_of_tables(parts: Vec<(String, Table)>) -> ValueKind {
 }
 
 /// Returns the table under this key. Creates it if the key is missing or has another type.
-pub(super) fn table_at<'t>(table: &'t mut Table, name: &str) -> &'t mut Table {
+pub(super) fn ensure_subtable<'t>(table: &'t mut Table, name: &str) -> &'t mut Table {
     if !matches!(table.get(name), Some(Value { kind: ValueKind::Table(_), .. })) {
         set_key(table, name, ValueKind::Table(empty_table()));
     }
@@ -39,7 +38,6 @@ pub(super) fn table_at<'t>(table: &'t mut Table, name: &str) -> &'t mut Table {
     }
 }
 
-/// Appends a table to the array under this key.
 pub(super) fn append_to_table_array(table: &mut Table, name: &str, element: Table) {
     let value = Value { kind: ValueKind::Table(element), place: Place::Nowhere };
     match table.get_mut(name) {

@@ -1,4 +1,4 @@
-//! Checks a proof certificate by repeating its runs.
+//! Checks a stored proof certificate by repeating the simulation runs that it records.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -8,13 +8,13 @@ use crate::prove::{Failed, NoJournal, Work};
 use crate::scenario::Own;
 use crate::{CertificateFile, ProveOptions, Scenario, SearchError};
 
-/// The result of checking a certificate.
+/// The result of checking a stored proof certificate against repeated simulation runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Verification {
     /// The first difference between the certificate and this check. `None` if the certificate is valid.
     pub discrepancy: Option<String>,
-    /// How the certificate was checked.
+    /// How the stored proof certificate was checked.
     pub method: VerificationMethod,
     /// The number of batches (fixed groups of simulation runs) that were repeated.
     pub batches: u64,
@@ -22,15 +22,15 @@ pub struct Verification {
     pub runs: u64,
 }
 
-/// How a certificate was checked.
+/// How a stored proof certificate was checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum VerificationMethod {
     /// The embedded scenario does not have the recorded hash, so nothing was simulated.
     Hash,
-    /// The recorded runs were repeated and compared.
+    /// The runs recorded in the proof certificate were simulated again and their results compared.
     RepeatedRuns,
-    /// The certificate is from an older model, so the proof was repeated and only the verdicts were compared.
+    /// The certificate is from an older simulation model, so the whole search was repeated and only verdicts compared.
     NewProof,
 }
 
@@ -70,7 +70,7 @@ impl CertificateFile {
         Ok(with_default_exec_options(|work| self.verify_with_exec_options(&scenario, &options, 1, work))?)
     }
 
-    /// The scenario and the options of the recorded proof.
+    /// The scenario and the `rollproof prove` options that the certificate records.
     pub(crate) fn recorded_scenario_and_options(&self, extensions: &Own) -> Result<(Scenario, ProveOptions), Unusable> {
         let certificate = &self.certificate;
         if certificate.is_of_older_model() {
@@ -93,8 +93,8 @@ impl CertificateFile {
         if let discrepancy @ Some(_) = certificate.forged(scenario) {
             return Ok(Verification { discrepancy, method: VerificationMethod::Hash, batches: 0, runs: 0 });
         }
-        // End the time budget at the same check as in the recorded proof, so that an incomplete proof can be verified
-        // too.
+        // Expire the time budget after as many polls as the certificate records, so that an incomplete proof can be
+        // verified.
         let checks = AtomicU64::new(0);
         let over = &|| certificate.was_over(checks.fetch_add(1, Ordering::Relaxed));
         let Work { jobs, progress, stop, .. } = *work;

@@ -50,7 +50,7 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn results_equal_those_of_the_standard_collect(keys in proptest::collection::vec(0..8_u8, 0..60)) {
+        fn loop_collect_matches_the_standard_collect(keys in proptest::collection::vec(0..8_u8, 0..60)) {
             let pairs = || keys.iter().copied().zip(0_u32..);
             proptest::prop_assert_eq!(pairs().collect_vec(), Vec::from_iter(pairs()));
             proptest::prop_assert_eq!(keys.iter().collect_set(), BTreeSet::from_iter(&keys));

@@ -6,13 +6,12 @@ use std::marker::PhantomData;
 use super::Id;
 
 /// Number of IDs that one `u64` word of a bit set holds.
-pub(crate) const IDS_PER_WORD: usize = u64::BITS as usize;
+pub(crate) const IDS_PER_BITSET_WORD: usize = u64::BITS as usize;
 
-/// A bit set of IDs of type `I`.
 #[derive(Clone, Debug)]
 pub(crate) struct IdSet<I> {
-    /// The bits of IDs 0 to 63. Stored inline so that cloning a small cluster's set, which a proof does for every
-    /// injected fault, needs no allocation.
+    /// The bits of IDs 0 to 63. Stored inline so that cloning a small set, as for every injected fault, does not
+    /// allocate.
     first_word: u64,
     remaining_words: Vec<u64>,
     id: PhantomData<fn(I)>,
@@ -20,7 +19,7 @@ pub(crate) struct IdSet<I> {
 
 /// Returns the index of the word that holds `id`, and the bit mask of `id` within that word.
 pub(crate) fn word_index_and_bit_mask(id: impl Id) -> (usize, u64) {
-    (id.index() / IDS_PER_WORD, 1 << (id.index() % IDS_PER_WORD))
+    (id.index() / IDS_PER_BITSET_WORD, 1 << (id.index() % IDS_PER_BITSET_WORD))
 }
 
 /// Iterates in ascending order over the IDs whose bits are set in `bits`, the word at index `word_index` of a bit set.
@@ -28,7 +27,7 @@ pub(crate) fn ids_in_bit_word<I: Id>(word_index: usize, mut bits: u64) -> impl I
     std::iter::from_fn(move || {
         let first = bits.trailing_zeros() as usize;
         bits &= bits.checked_sub(1)?;
-        Some(I::from_index(word_index * IDS_PER_WORD + first))
+        Some(I::from_index(word_index * IDS_PER_BITSET_WORD + first))
     })
 }
 
@@ -39,7 +38,6 @@ impl<I: Id> IdSet<I> {
         self.bit_word_at(word) & bit != 0
     }
 
-    /// Inserts `id` if `is_member` is true, and removes it otherwise.
     #[inline]
     pub(crate) fn set_membership(&mut self, id: I, is_member: bool) {
         let (word, bit) = word_index_and_bit_mask(id);
@@ -65,7 +63,6 @@ impl<I: Id> IdSet<I> {
         (0..self.bit_word_count()).map(|word| self.bit_word_at(word).count_ones()).sum()
     }
 
-    /// Iterates over the IDs in the set in ascending order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = I> {
         let (mut word, mut bits) = (0, self.first_word);
         std::iter::from_fn(move || {
@@ -93,7 +90,7 @@ mod tests {
     crate::ids! { Thing }
 
     #[test]
-    fn contains_exactly_the_ids_inserted_and_not_removed() {
+    fn id_set_contains_exactly_the_ids_inserted_and_not_removed() {
         let mut set = IdSet::default();
         for (id, inside) in [(200, true), (63, true), (64, true), (0, true), (64, false), (999, false)] {
             set.set_membership(Thing(id), inside);

@@ -23,6 +23,9 @@ pub(crate) trait DynSort<T> {
 
 impl<T> DynSort<T> for [T] {
     fn dyn_sort_by(&mut self, mut compare: impl FnMut(&T, &T) -> Ordering) {
+        if self.len() < 2 {
+            return;
+        }
         for (a, b) in swaps_to_sort(self.len(), &mut |a, b| compare(&self[a], &self[b])) {
             self.swap(a, b);
         }
@@ -35,7 +38,7 @@ fn swaps_to_sort(len: usize, compare: &mut dyn FnMut(usize, usize) -> Ordering) 
     let mut sources: Vec<usize> = (0..len).collect();
     sources.sort_by(|a, b| compare(*a, *b));
     let mut swaps = Vec::new();
-    // Follow each cycle of the permutation, and mark a finished position as its own source.
+    // Follow each cycle of the permutation. A finished position is marked by setting `sources[at] = at`.
     for start in 0..len {
         let mut at = start;
         loop {

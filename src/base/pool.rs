@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_freed_slot_is_reused() {
+    fn a_freed_pool_slot_is_reused() {
         let mut pool = Pool::new();
         let (first, second) = (pool.put("first"), pool.put("second"));
         pool.free(first);

@@ -9,10 +9,8 @@ use std::ops::Range;
 /// that does.
 const FAST_GROWTH_VEC_LEN_RANGE: Range<usize> = 1 << 10..1 << 20;
 const FAST_VEC_GROWTH_FACTOR: usize = 32;
-/// Number of items by which a short vector's capacity grows.
 const SHORT_VEC_GROWTH_ITEMS: usize = 8;
 
-/// Appends to a vector that may become long, growing its capacity in large steps.
 #[inline]
 pub(crate) fn push_growing_in_large_steps<T>(items: &mut Vec<T>, item: T) {
     if items.len() == items.capacity() {

@@ -57,6 +57,6 @@ pub(crate) fn abbreviated_list(items: &[impl AsRef<str>], max_named: usize, noun
 /// Rounds to whole milliseconds. Negative values and NaN become 0.
 pub(crate) fn seconds_to_rounded_millis(seconds: f64) -> u64 {
     /// Cap on a duration in milliseconds (about 30,000 years), so that rounding cannot overflow.
-    const MAX_MILLIS: u64 = 1_000_000_000_000_000;
-    ((seconds * 1000.0).round() as u64).min(MAX_MILLIS)
+    const MAX_DURATION_MILLIS: u64 = 1_000_000_000_000_000;
+    ((seconds * 1000.0).round() as u64).min(MAX_DURATION_MILLIS)
 }

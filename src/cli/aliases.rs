@@ -7,17 +7,15 @@ use AliasedArgument::{GuideArg, ListArg, ShowArg};
 /// The command-line argument in which an alias is accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum AliasedArgument {
-    /// The argument of `list`.
     ListArg,
     /// The argument of `show`. For an invariant, also a value of `--invariants`.
     ShowArg,
-    /// The argument of `guide`.
     GuideArg,
 }
 
 /// For each name that the command line accepts: the argument it belongs to, the canonical name and its aliases.
 /// `tests/command/options.rs` reads the rows from this file, so each row must stay on one line.
-const ALIASES: &[(AliasedArgument, &str, &[&str])] = &[
+const CLI_NAME_ALIASES: &[(AliasedArgument, &str, &[&str])] = &[
     (ListArg, "invariants", &["laws", "law", "invariant", "properties"]),
     (ListArg, "strategies", &["strategy", "tools", "providers"]),
     (ListArg, "scenarios", &["scenario", "examples"]),
@@ -57,7 +55,7 @@ const ALIASES: &[(AliasedArgument, &str, &[&str])] = &[
 ];
 
 pub(super) fn category_aliases(name: &str) -> impl Iterator<Item = &'static str> {
-    let rows = ALIASES.iter().filter(move |(scope, real, _)| *scope == ListArg && *real == name);
+    let rows = CLI_NAME_ALIASES.iter().filter(move |(scope, real, _)| *scope == ListArg && *real == name);
     rows.flat_map(|(_, _, aliases)| aliases.iter().copied())
 }
 
@@ -67,7 +65,7 @@ pub(super) fn resolve_name_or_alias<'n>(scope: AliasedArgument, term: &str, name
     let wanted = normalize_term(term);
     let matches = |name: &&str| normalize_term(name) == wanted;
     let exact = |real: &str| names.iter().copied().find(|name| *name == real);
-    let aliased = || ALIASES.iter().find(|(of, _, aliases)| *of == scope && aliases.iter().any(matches));
+    let aliased = || CLI_NAME_ALIASES.iter().find(|(of, _, aliases)| *of == scope && aliases.iter().any(matches));
     exact(term).or_else(|| names.iter().copied().find(matches)).or_else(|| exact(aliased()?.1))
 }
 
@@ -80,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_real_name_wins_over_an_alias() {
+    fn a_canonical_name_wins_over_an_alias() {
         assert_eq!(resolve_name_or_alias(ShowArg, "PDB", &["budget", "pdb"]), Some("pdb"));
         assert_eq!(resolve_name_or_alias(ShowArg, "hpa", &["budget"]), None);
     }

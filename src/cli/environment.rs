@@ -29,10 +29,10 @@ const ENV_VARS_OVERRIDDEN_BY_FLAGS: [(&str, &str); 7] = [
     ("runbook", "strategy"),
 ];
 
-/// Ids of the arguments that change the scenario.
-const SCENARIO_OPTIONS: [&str; 8] = ["to", "overrides", "strategy", "runbook", "load", "accept", "facts", "profiles"];
+/// The clap ids of the command-line options that change the scenario.
+const SCENARIO_OPTION_IDS: [&str; 8] =
+    ["to", "overrides", "strategy", "runbook", "load", "accept", "facts", "profiles"];
 
-/// The parsed command-line arguments of this process.
 pub(crate) struct ParsedArgs {
     pub(crate) args: Args,
     /// The environment variables in use that change the scenario. They are easy to leave set by accident.
@@ -47,7 +47,7 @@ pub(crate) struct UsageError {
 }
 
 /// Parses the arguments and environment of this process.
-pub(crate) fn parse() -> Result<ParsedArgs, UsageError> {
+pub(crate) fn parse_cli_args() -> Result<ParsedArgs, UsageError> {
     // `ROLLPROOF_CONTEXT` makes the input argument optional, so even the first pass must see it.
     let has_context = std::env::var_os(KUBE_CONTEXT_ENV_VAR).is_some_and(|name| !name.is_empty());
     let is_kept = |arg: &Arg| has_context && arg.get_env() == Some(KUBE_CONTEXT_ENV_VAR.as_ref());
@@ -84,7 +84,7 @@ pub(crate) fn parse() -> Result<ParsedArgs, UsageError> {
         plan.sources.profiles.retain(|_| given.contains("profiles"));
         plan.sources.render &= given.contains("render");
     }
-    let scenario_variables = SCENARIO_OPTIONS.iter().filter_map(|id| used.get(*id).cloned()).collect_vec();
+    let scenario_variables = SCENARIO_OPTION_IDS.iter().filter_map(|id| used.get(*id).cloned()).collect_vec();
     Ok(ParsedArgs { args, scenario_variables })
 }
 
@@ -100,7 +100,7 @@ fn invoked_command() -> clap::Command {
 pub(crate) fn parse_args_ignoring_env(
     words: impl IntoIterator<Item = impl Into<OsString> + Clone>,
 ) -> Result<Args, clap::Error> {
-    parse_args_with_clap_command(command_without_env_vars(), words)
+    parse_args_with_clap_command(clap_command_without_env_vars(), words)
 }
 
 fn parse_args_with_clap_command(
@@ -110,16 +110,14 @@ fn parse_args_with_clap_command(
     Args::from_arg_matches(&command.try_get_matches_from(words)?)
 }
 
-fn command_without_env_vars() -> clap::Command {
+fn clap_command_without_env_vars() -> clap::Command {
     map_args(Args::command(), &|arg| arg.env(None))
 }
 
-/// Applies `change` to every argument of the command and of its subcommands.
 fn map_args(command: clap::Command, change: &dyn Fn(Arg) -> Arg) -> clap::Command {
     command.mut_args(change).mut_subcommands(|subcommand| map_args(subcommand, change))
 }
 
-/// Ids of the arguments that are on the command line.
 fn ids_given_on_command_line(matches: &ArgMatches) -> BTreeSet<&str> {
     let ids = matches.ids().map(clap::Id::as_str);
     let own = ids.filter(|id| matches.value_source(id) == Some(ValueSource::CommandLine));
@@ -180,7 +178,7 @@ fn split_overrides(text: &str) -> Vec<String> {
     while at < bytes.len() {
         let starts_with = |mark: &&str| bytes[at..].starts_with(mark.as_bytes());
         at += match quote {
-            // Only basic (double-quoted) strings have escapes.
+            // Only basic (double-quoted) TOML strings have escapes, so skip the escaped character only in those.
             Some(open) if open.starts_with('"') && bytes[at] == b'\\' => 2,
             Some(_) => quote.take_if(|open| starts_with(open)).map_or(1, str::len),
             None if matches!(bytes[at], b';' | b'\n') => {

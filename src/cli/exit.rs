@@ -12,17 +12,15 @@ use rollproof::sim::outcome::Verdict;
 use rollproof::world::cluster::begin::NeverHealthy;
 use serde_json::{Map, Value, json};
 
-/// The name of the journal, the file that records completed runs so that a search can resume. It is defined here
-/// because the error for a failed write names it.
+/// The name of the journal, the file of completed runs that lets a search resume. Write errors mention it.
 pub(crate) const JOURNAL_FILE: &str = "state.jsonl";
 
-/// The exit code of the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(crate) enum Exit {
-    /// The upgrade meets its objective, or the command succeeded.
+    /// The upgrade meets its objective (the scenario's pass criteria), or the command succeeded.
     Success = 0,
-    /// The upgrade violates an invariant or misses its objective, or a check such as `verify` failed.
+    /// The upgrade violates an invariant or the scenario's pass criteria, or a check such as `verify` failed.
     CheckFailed = 1,
     /// Invalid usage, an invalid scenario, an unknown name or an upgrade that is not allowed.
     BadInput = 2,
@@ -57,7 +55,6 @@ impl From<Verdict> for Exit {
 pub(crate) enum Failure {
     /// Invalid input. The message is already formatted and escaped, and may have several lines.
     Input(String),
-    /// A scenario failed validation.
     InvalidScenario {
         /// All validation errors, formatted as for [`Failure::Input`].
         text: String,
@@ -66,7 +63,6 @@ pub(crate) enum Failure {
     },
     /// An output could not be written.
     Output {
-        /// The file or directory that could not be written.
         path: PathBuf,
         /// The underlying error message.
         reason: String,
@@ -75,7 +71,6 @@ pub(crate) enum Failure {
     },
     /// A bug in rollproof.
     Internal {
-        /// Description of the error.
         message: String,
         /// The seed that reproduces the error, if a run was in progress.
         seed: Option<u64>,
@@ -87,7 +82,6 @@ pub(crate) enum Failure {
 }
 
 impl Failure {
-    /// Creates the error for a failed write to `path`.
     pub(crate) fn write_failed(path: impl Into<PathBuf>, reason: &dyn fmt::Display) -> Failure {
         Failure::Output { path: path.into(), reason: reason.to_string(), unsaved_result: Map::new() }
     }
@@ -150,7 +144,6 @@ impl fmt::Display for Failure {
     }
 }
 
-/// Converts the error of a multi-run search into a command failure.
 pub(crate) fn search_error_to_failure(failed: Failed) -> Failure {
     match failed {
         Failed::Broken { why, never_healthy: true, .. } => {

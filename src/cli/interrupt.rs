@@ -24,7 +24,6 @@ impl Interrupt {
         interrupt
     }
 
-    /// Whether the user has pressed Ctrl-C.
     pub(crate) fn is_set(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }

@@ -28,7 +28,7 @@ use output::terminal::Terminal;
 
 /// Parses the arguments, runs the command and returns its exit code.
 pub fn main() -> ExitCode {
-    let ParsedArgs { args, scenario_variables } = match environment::parse() {
+    let ParsedArgs { args, scenario_variables } = match environment::parse_cli_args() {
         Ok(parsed) => parsed,
         Err(error) => return print_usage(&error).into(),
     };
@@ -58,7 +58,7 @@ pub fn main() -> ExitCode {
         | Command::Completions { .. }
         | Command::Man { .. } => None,
     };
-    let ended = panic_guard::catch_panic(seed, || dispatch(&args, &mut terminal));
+    let ended = panic_guard::catch_panic(seed, || run_subcommand(&args, &mut terminal));
     let exit = match ended {
         // Ctrl-C came too late to stop the work. All results are saved, but the exit code still reports it.
         Ok(_) if terminal.interrupt().is_set() => Exit::Interrupted,
@@ -75,7 +75,7 @@ pub fn main() -> ExitCode {
     exit.into()
 }
 
-fn dispatch(args: &Args, terminal: &mut Terminal) -> Result<Exit, Failure> {
+fn run_subcommand(args: &Args, terminal: &mut Terminal) -> Result<Exit, Failure> {
     match &args.command {
         Command::Init(init) => init::run_init_command(init, terminal),
         Command::Run(run) => run::simulate_and_report_one_seed(args, run, terminal),

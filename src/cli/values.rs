@@ -16,17 +16,14 @@ use super::aliases::{self, AliasedArgument};
 /// Maximum number of shards for `--shard`. No proof has this many batches of runs to distribute.
 const MAX_SHARD_COUNT: u32 = 10_000;
 
-/// Parses a report format for `run --write`.
 pub(super) fn parse_run_format(name: &str) -> Result<&'static Format, String> {
     parse_format_matching(name, |_| true)
 }
 
-/// Parses a report format for `prove --write`.
 pub(super) fn parse_proof_format(name: &str) -> Result<&'static Format, String> {
     parse_format_matching(name, |format| format.of_proofs)
 }
 
-/// Parses a report format for `compare --write`.
 pub(super) fn parse_comparison_format(name: &str) -> Result<&'static ComparisonFormat, String> {
     let names = compare_formats::CATALOG.iter().map(|format| format.name).collect_vec();
     compare_formats::find(name).ok_or_else(|| format!("valid formats for this command: {}", names.join(", ")))
@@ -59,7 +56,6 @@ pub(super) fn parse_fraction(text: &str) -> Result<f64, String> {
     }
 }
 
-/// Parses a rate in faults per hour.
 pub(super) fn parse_faults_per_hour(text: &str) -> Result<f64, String> {
     match text.parse::<f64>() {
         Ok(rate) if rate > 0.0 && rate <= RATE_MAX => Ok(rate),

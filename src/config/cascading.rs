@@ -43,7 +43,7 @@ impl Diagnostics {
     }
 }
 
-/// Maps the location of each key and value to the section of the file that contains it.
+/// Maps the location of each TOML key and value to the section of the file that contains it.
 fn sections_by_location(root: &Table) -> BTreeMap<Place, TopKeyAndSubtableIndex> {
     let mut parts = BTreeMap::new();
     for (top, (key, value)) in root.entries.iter().enumerate() {
@@ -53,14 +53,14 @@ fn sections_by_location(root: &Table) -> BTreeMap<Place, TopKeyAndSubtableIndex>
     parts
 }
 
-/// Records the section of a value and of everything nested in it.
+/// Maps the locations of a TOML value and of everything nested in it to their section of the file.
 fn map_locations_to_section(
     value: &Value,
     section: TopKeyAndSubtableIndex,
     section_by_location: &mut BTreeMap<Place, TopKeyAndSubtableIndex>,
 ) {
     section_by_location.insert(value.place, section);
-    // Scalars belong to the section of their enclosing table.
+    // A scalar value belongs to the same section of the TOML file as its enclosing table.
     let below = |index, value: &Value| match value.kind {
         ValueKind::Table(_) | ValueKind::Array(_) => (section.0, section.1.or(Some(index))),
         ValueKind::String(_)

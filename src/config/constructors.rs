@@ -25,7 +25,6 @@ pub const fn setting(
     Setting { key, about, kind, default, unit: "", source }
 }
 
-/// Defines a setting whose value is a probability distribution of durations.
 pub(crate) const fn distribution_setting(
     key: &'static str,
     default: &'static str,
@@ -55,7 +54,6 @@ pub(crate) const fn nonzero_duration_setting(
     setting(key, Kind::Duration { min: Span::millis(1), max: LONGEST }, default, about, source)
 }
 
-/// Defines a boolean setting.
 pub(crate) const fn bool_setting(
     key: &'static str,
     default: &'static str,
@@ -78,10 +76,10 @@ pub(crate) const fn count_setting(
 }
 
 /// A unitless pod request below this many millicores or MiB gets a warning, because it probably means cores or GiB.
-pub(crate) const MIN_UNITLESS_REQUEST: u64 = 10;
+pub(crate) const MIN_UNITLESS_POD_REQUEST: u64 = 10;
 
 /// A unitless node capacity below this many millicores or MiB gets a warning, because it probably means cores or GiB.
-pub(crate) const MIN_UNITLESS_CAPACITY: u64 = 100;
+pub(crate) const MIN_UNITLESS_NODE_CAPACITY: u64 = 100;
 
 /// Defines a CPU or memory setting. A number without a unit that is below `warn_below` gets a warning.
 pub(crate) const fn resource_setting(
@@ -97,8 +95,8 @@ pub(crate) const fn resource_setting(
     Setting { unit: resource.unit(), ..setting(key, kind, default, about, source) }
 }
 
-/// Defines a plain scenario table, as opposed to a catalogue entry such as a strategy or fault.
-pub(crate) const fn table_entry(
+/// Declares the settings of a plain scenario table, as opposed to those of a strategy or fault kind.
+pub(crate) const fn define_scenario_table(
     name: &'static str,
     about: &'static str,
     settings: &'static [Setting],

@@ -87,7 +87,7 @@ pub struct Problem {
     pub place: Place,
     /// Related locations, such as the first definition of a duplicate key.
     pub labels: Vec<Label>,
-    /// A suggested fix.
+    /// A suggestion for how to fix the input.
     pub help: Option<String>,
 }
 
@@ -132,7 +132,7 @@ pub struct Diagnostics {
 }
 
 impl Diagnostics {
-    /// Creates an empty collection.
+    /// Creates an empty collection of diagnostics.
     pub const fn new() -> Diagnostics {
         Diagnostics {
             reported: RefCell::new(StoredProblems { problems: Vec::new(), malformed_value_indexes: Vec::new() }),
@@ -166,7 +166,7 @@ impl Diagnostics {
         self.reported.borrow_mut().problems.retain(keep);
     }
 
-    /// Counts diagnostics that are not stored.
+    /// Adds `count` to the number of diagnostics that were counted but not stored.
     pub(super) fn add_to_omitted_count(&self, count: usize) {
         self.omitted_count.set(self.omitted_count.get().saturating_add(count));
     }

@@ -1,7 +1,7 @@
 //! Detects UTF-16 text, which `>` writes in Windows PowerShell, and files that are not text at all.
 
 /// Magic numbers of binary formats that users may pass by mistake, each with a description.
-const BINARY_FORMATS: [(&[u8], &str); 5] = [
+const BINARY_FILE_SIGNATURES: [(&[u8], &str); 5] = [
     (b"PK\x03\x04", "a zip archive"),
     (b"\x1f\x8b", "a gzip archive"),
     (b"%PDF-", "a PDF"),
@@ -10,7 +10,7 @@ const BINARY_FORMATS: [(&[u8], &str); 5] = [
 ];
 
 /// Number of leading bytes that are scanned to detect a binary file.
-const SNIFF_BYTES: usize = 4096;
+const BINARY_SNIFF_BYTES: usize = 4096;
 
 /// Detects UTF-16 from a byte order mark or the pattern of zero bytes. Returns whether it is big-endian, or `None` if
 /// the bytes are not UTF-16.
@@ -37,13 +37,13 @@ pub fn utf16(bytes: &[u8]) -> Option<String> {
 ///
 /// Text with a stray invalid byte gives `None`, so that the caller can report that byte's location.
 pub fn no_text(bytes: &[u8]) -> Option<(String, &'static str)> {
-    if let Some((_, what)) = BINARY_FORMATS.iter().find(|(begin, _)| bytes.starts_with(begin)) {
+    if let Some((_, what)) = BINARY_FILE_SIGNATURES.iter().find(|(begin, _)| bytes.starts_with(begin)) {
         return Some((
             format!("the file is {what}, not a text file"),
             "provide a plain text file; if this is an archive, extract it first",
         ));
     }
-    let begin = &bytes[..bytes.len().min(SNIFF_BYTES)];
+    let begin = &bytes[..bytes.len().min(BINARY_SNIFF_BYTES)];
     let controls = begin.iter().filter(|byte| **byte < 0x20 && !byte.is_ascii_whitespace()).count();
     let is_binary = controls * 8 > begin.len() || (begin.contains(&0) && std::str::from_utf8(bytes).is_err());
     is_binary.then(|| ("the file is binary, not text".to_owned(), "provide a UTF-8 text file"))

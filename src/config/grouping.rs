@@ -3,33 +3,32 @@
 use super::diagnostic::{Place, Problem, Severity};
 use crate::base::Collect;
 
-/// A diagnostic, and the other locations that have the same mistake.
-pub(super) struct ProblemGroup {
+pub(super) struct DiagnosticGroup {
     pub(super) problem: Problem,
     pub(super) other_locations: Vec<Place>,
 }
 
 /// Groups diagnostics whose text differs only in table names and values. Groups are ordered by first occurrence.
-pub(super) fn group_similar_problems(problems: Vec<Problem>) -> Vec<ProblemGroup> {
-    let mut groups: Vec<ProblemGroup> = Vec::new();
+pub(super) fn group_similar_problems(problems: Vec<Problem>) -> Vec<DiagnosticGroup> {
+    let mut groups: Vec<DiagnosticGroup> = Vec::new();
     let mut known: std::collections::BTreeMap<(Severity, &'static str, String), usize> = Default::default();
     for problem in problems {
         let words = format!(
             "{}\n{}",
-            mask_names_and_values(&problem.message),
-            mask_names_and_values(problem.help.as_deref().unwrap_or_default())
+            mask_keys_in_message(&problem.message),
+            mask_keys_in_message(problem.help.as_deref().unwrap_or_default())
         );
         let group = *known.entry((problem.severity, problem.code, words)).or_insert(groups.len());
         match groups.get_mut(group).filter(|_| problem.labels.is_empty()) {
             Some(first) => first.other_locations.push(problem.place),
-            None => groups.push(ProblemGroup { problem, other_locations: Vec::new() }),
+            None => groups.push(DiagnosticGroup { problem, other_locations: Vec::new() }),
         }
     }
     groups
 }
 
 /// Normalizes a message for grouping: masks the second segment of each key path, and removes quoted values and digits.
-fn mask_names_and_values(message: &str) -> String {
+fn mask_keys_in_message(message: &str) -> String {
     let mut shape = String::new();
     for (index, piece) in message.split('`').enumerate() {
         match (index % 2, piece.split_once(['.', '['])) {
@@ -41,7 +40,7 @@ fn mask_names_and_values(message: &str) -> String {
             (_, _) => shape.push_str(piece),
         }
     }
-    // Text in double quotes is a value, so drop it.
+    // Text in double quotes is a user's value, so drop it before diagnostics are compared for grouping.
     let outside = shape.split('"').step_by(2).collect_vec().join("\"");
     outside.chars().filter(|c| !c.is_ascii_digit()).collect()
 }

@@ -25,7 +25,7 @@ pub struct Item<'a> {
 }
 
 /// The table keys that select the kind of a distribution.
-const DISTRIBUTION_KEYS: [&str; 4] = ["fixed", "uniform", "exponential", "lognormal"];
+const DISTRIBUTION_TOML_KEYS: [&str; 4] = ["fixed", "uniform", "exponential", "lognormal"];
 
 impl<'a> Item<'a> {
     pub(super) const fn new(
@@ -208,7 +208,6 @@ impl<'a> Item<'a> {
         self.ok_or_report(quantity::rate(number))
     }
 
-    /// An integer or a float within a range.
     pub(crate) fn f64_in_range(&self, range: RangeInclusive<f64>) -> Option<f64> {
         let wanted = format!("a number from {} to {}", range.start(), range.end());
         let Some(number) = as_f64(&self.value?.kind) else { return self.report_wrong_type(&wanted) };
@@ -266,7 +265,7 @@ impl<'a> Item<'a> {
             );
         };
         let mut reader = Reader::for_table(table, self.path.clone(), self.problems);
-        let form = reader.one_of(&DISTRIBUTION_KEYS);
+        let form = reader.one_of(&DISTRIBUTION_TOML_KEYS);
         reader.finish();
         let (form, item) = form?;
         match form {

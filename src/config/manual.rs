@@ -15,7 +15,7 @@ const MANUAL_WIDTH_COLUMNS: usize = 80;
 const DURATION_PATTERN: &str = r"^\s*(0|([0-9]+(\.[0-9]+)?\s*[a-zµ]+\s*)+)$";
 
 /// JSON Schema pattern for a CPU or memory quantity.
-const QUANTITY_PATTERN: &str = r"^\s*([0-9]+\.?[0-9]*|\.[0-9]+)([eE][0-9]+)?([KMGTPE]i|[numkMGTP])?\s*$";
+const K8S_QUANTITY_PATTERN: &str = r"^\s*([0-9]+\.?[0-9]*|\.[0-9]+)([eE][0-9]+)?([KMGTPE]i|[numkMGTP])?\s*$";
 
 /// Returns the JSON Schema (draft 2020-12) of the TOML table that holds the entry's settings.
 pub fn schema(entry: &Entry) -> Json {
@@ -56,7 +56,7 @@ fn json_schema_for_kind(kind: Kind) -> Json {
         Kind::Count { min, max } => json!({ "type": "integer", "minimum": min, "maximum": max }),
         Kind::Resource { min, max, .. } => json!({ "anyOf": [
             { "type": "number", "minimum": min, "maximum": max },
-            { "type": "string", "pattern": QUANTITY_PATTERN },
+            { "type": "string", "pattern": K8S_QUANTITY_PATTERN },
         ] }),
         Kind::IntOrPercent => json!({ "anyOf": [
             { "type": "integer", "minimum": 0, "maximum": i32::MAX },
@@ -110,8 +110,8 @@ fn toml_to_json(value: &Value) -> Json {
     }
 }
 
-/// Formats the entry's manual as 80-column plain text: its description, each setting's default, unit, range and source,
-/// and the sources for its behaviour.
+/// Formats the manual of a strategy, fault kind or other item as 80-column plain text: its description, each setting's
+/// default, unit, range and source, and the sources for its behaviour.
 pub fn manual(entry: &Entry) -> String {
     manual_within(entry, MANUAL_WIDTH_COLUMNS)
 }
@@ -175,15 +175,15 @@ fn capitalize(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::settings::tests::VALID_ENTRY;
+    use super::super::settings::tests::VALID_SETTINGS_ENTRY;
     use super::*;
     use crate::config::{Diagnostics, Reader, Sources, parse, read};
 
     #[test]
     fn the_manual_names_every_setting_with_default_range_unit_and_source() {
-        let text = manual(&VALID_ENTRY);
+        let text = manual(&VALID_SETTINGS_ENTRY);
         assert!(text.lines().all(|line| line.chars().count() <= MANUAL_WIDTH_COLUMNS), "{text}");
-        for setting in VALID_ENTRY.settings {
+        for setting in VALID_SETTINGS_ENTRY.settings {
             assert!(text.contains(&format!("  {} = {}\n", setting.key, setting.default)), "{text}");
         }
         let first = "  batch = 1
@@ -197,9 +197,9 @@ mod tests {
 
     #[test]
     fn the_schema_forbids_unknown_keys_and_lists_every_default() {
-        let schema = schema(&VALID_ENTRY);
+        let schema = schema(&VALID_SETTINGS_ENTRY);
         assert_eq!(schema["additionalProperties"], json!(false));
-        assert_eq!(schema["properties"].as_object().map(Map::len), Some(VALID_ENTRY.settings.len()));
+        assert_eq!(schema["properties"].as_object().map(Map::len), Some(VALID_SETTINGS_ENTRY.settings.len()));
         assert_eq!(schema["properties"]["batch"]["maximum"], json!(100));
         assert_eq!(schema["properties"]["order"]["enum"], json!(["oldest", "random"]));
         assert_eq!(schema["properties"]["boot"]["default"], json!({ "uniform": ["30s", "60s"] }));
@@ -207,17 +207,17 @@ mod tests {
 
     #[test]
     fn resolved_settings_printed_as_toml_parse_to_the_same_values() {
-        let lines = resolved(&VALID_ENTRY.defaults());
+        let lines = resolved(&VALID_SETTINGS_ENTRY.defaults());
         assert_eq!(lines[1], "drain_timeout = \"10m\"  # default: kubectl drain --help");
         let (mut sources, problems) = (Sources::new(), Diagnostics::new());
         let id = sources.add("x", &lines.join("\n"));
         let table = parse(&sources, id, &problems);
         let mut reader = Reader::new(&table, &problems);
-        let again = read(&VALID_ENTRY, &mut reader);
+        let again = read(&VALID_SETTINGS_ENTRY, &mut reader);
         reader.finish();
         assert!(problems.is_empty());
         let given = resolved(&again);
         assert_eq!(given[1], "drain_timeout = \"10m\"");
-        assert_eq!(given.len(), VALID_ENTRY.settings.len());
+        assert_eq!(given.len(), VALID_SETTINGS_ENTRY.settings.len());
     }
 }

@@ -8,7 +8,7 @@ pub const MAX_DEPTH: usize = 64;
 
 /// Returns the byte offset at which the nesting first exceeds [`MAX_DEPTH`], if it does.
 pub(super) fn first_too_deep_offset(text: &str) -> Option<usize> {
-    let mut scan = NestingScanner::new(text.as_bytes());
+    let mut scan = TomlNestingScanner::new(text.as_bytes());
     while let Some(at) = scan.next_token() {
         if scan.depth() > MAX_DEPTH {
             return Some(at);
@@ -23,7 +23,7 @@ pub(super) fn enclosing_bracket_offsets(
     text: &str,
     byte_offsets: impl IntoIterator<Item = usize>,
 ) -> Vec<Option<usize>> {
-    let mut scan = NestingScanner::new(text.as_bytes());
+    let mut scan = TomlNestingScanner::new(text.as_bytes());
     let mut open = None;
     let mut answer = |until: usize| {
         while scan.offset < until && scan.next_token().is_some() {
@@ -38,32 +38,31 @@ pub(super) fn enclosing_bracket_offsets(
 
 /// One nesting level: an unclosed bracket or brace, or the top level of the document.
 #[derive(Clone, Copy, Default)]
-struct NestingLevel {
+struct TomlNestingLevel {
     start_offset: usize,
     closing_byte: u8,
-    /// Number of dots so far in the current dotted key.
     key_dot_count: usize,
     /// True after `=` and anywhere in an array, where dots are decimal points and not key separators.
     in_value: bool,
 }
 
-struct NestingScanner<'a> {
+struct TomlNestingScanner<'a> {
     bytes: &'a [u8],
     offset: usize,
-    top_level: NestingLevel,
-    open_levels: Vec<NestingLevel>,
+    top_level: TomlNestingLevel,
+    open_levels: Vec<TomlNestingLevel>,
     key_dot_count: usize,
     header_depth: usize,
     in_header: bool,
     line_is_blank: bool,
 }
 
-impl<'a> NestingScanner<'a> {
-    fn new(bytes: &'a [u8]) -> NestingScanner<'a> {
-        NestingScanner {
+impl<'a> TomlNestingScanner<'a> {
+    fn new(bytes: &'a [u8]) -> TomlNestingScanner<'a> {
+        TomlNestingScanner {
             bytes,
             offset: 0,
-            top_level: NestingLevel::default(),
+            top_level: TomlNestingLevel::default(),
             open_levels: Vec::new(),
             key_dot_count: 0,
             header_depth: 0,
@@ -89,7 +88,7 @@ impl<'a> NestingScanner<'a> {
             b'[' if self.open_levels.is_empty() && self.line_is_blank => self.start_table_header(),
             b'[' | b'{' if !self.in_header => {
                 let closed_by = if byte == b'[' { b']' } else { b'}' };
-                self.open_levels.push(NestingLevel {
+                self.open_levels.push(TomlNestingLevel {
                     start_offset: at,
                     closing_byte: closed_by,
                     key_dot_count: 0,
@@ -116,7 +115,7 @@ impl<'a> NestingScanner<'a> {
         Some(at)
     }
 
-    fn current_level(&mut self) -> &mut NestingLevel {
+    fn current_level(&mut self) -> &mut TomlNestingLevel {
         self.open_levels.last_mut().unwrap_or(&mut self.top_level)
     }
 

@@ -14,16 +14,14 @@ const MAX_KEY_PATH_SEGMENTS: usize = 32;
 /// A parsed `--set` override: a key path and the value to assign to it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Override {
-    path: Vec<PathSegment>,
+    path: Vec<OverridePathSegment>,
     value: Value,
 }
 
-/// One segment of an override's key path.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct PathSegment {
+pub(super) struct OverridePathSegment {
     /// The key, or the `name` of an element of an array of tables. May contain wildcards.
     pub(super) key: Key,
-    /// Whether the segment is an array index, such as `[0]`.
     pub(super) is_index: bool,
 }
 
@@ -39,7 +37,7 @@ impl Override {
     pub fn parse(argument: &str, name: &str, sources: &mut Sources, problems: &Diagnostics) -> Option<Override> {
         let id = sources.add(name, argument);
         let text = sources.text(id);
-        match parse_path(text, id) {
+        match parse_override_path(text, id) {
             Ok((path, value_at)) => {
                 let value = match bare_word_at(sources, id, value_at) {
                     Some(word) => word,
@@ -54,9 +52,8 @@ impl Override {
         }
     }
 
-    /// An override of the value at these keys.
     pub(crate) fn from_keys(keys: &[&Key], value: Value) -> Override {
-        let path = keys.iter().map(|&key| PathSegment { key: key.clone(), is_index: false }).collect_vec();
+        let path = keys.iter().map(|&key| OverridePathSegment { key: key.clone(), is_index: false }).collect_vec();
         Override { path, value }
     }
 
@@ -78,7 +75,7 @@ impl Override {
 
     fn insert_at_path(
         &self,
-        path: &[PathSegment],
+        path: &[OverridePathSegment],
         root: &mut Table,
         exclusive_key_groups: &[&[&str]],
     ) -> Result<(), Problem> {
@@ -114,7 +111,7 @@ impl Override {
     fn descend_into_array_elements<'t>(
         &self,
         mut slot: &'t mut Value,
-        remaining_path: &mut &[PathSegment],
+        remaining_path: &mut &[OverridePathSegment],
     ) -> Result<&'t mut Value, Problem> {
         while let Some((segment, further)) = remaining_path.split_first() {
             let wrong = |message: String| Problem::error(code::OVERRIDE, message, segment.key.place);
@@ -130,10 +127,12 @@ impl Override {
             let count = items.len();
             let found = match segment.is_index {
                 true => segment.key.name.parse::<usize>().ok().filter(|&index| index < count),
-                false => items.iter().position(|item| name_key_of_table(item) == Some(segment.key.name.as_str())),
+                false => {
+                    items.iter().position(|item| name_field_of_toml_table(item) == Some(segment.key.name.as_str()))
+                }
             };
             let Some(index) = found else {
-                let names = items.iter().filter_map(name_key_of_table).collect_vec();
+                let names = items.iter().filter_map(name_field_of_toml_table).collect_vec();
                 let key = &segment.key.name;
                 let message = match segment.is_index {
                     true => {
@@ -155,14 +154,12 @@ impl Override {
     }
 }
 
-/// Returns the value of a table's `name` key.
-pub(super) fn name_key_of_table(item: &Value) -> Option<&str> {
+pub(super) fn name_field_of_toml_table(item: &Value) -> Option<&str> {
     let ValueKind::Table(table) = &item.kind else { return None };
     let ValueKind::String(name) = &table.get("name")?.kind else { return None };
     Some(name)
 }
 
-/// Returns the index of the key's entry, inserting an empty table if the key is absent.
 fn entry_index_or_insert_table(table: &mut Table, key: &Key) -> usize {
     if let Some(at) = table.entries.iter().position(|(known, _)| known.name == key.name) {
         return at;
@@ -176,7 +173,7 @@ fn entry_index_or_insert_table(table: &mut Table, key: &Key) -> usize {
 fn remove_mutually_exclusive_keys(table: &mut Table, path: &[&str], exclusive_key_groups: &[&[&str]]) {
     let Some((last, parents)) = path.split_last() else { return };
     for group in exclusive_key_groups {
-        // All keys of a group have the same parents, so only the key being set needs its prefix checked.
+        // Mutually exclusive keys all have the same parent tables, so check the parents of only the key being set.
         let belongs = group.iter().any(|member| {
             let mut steps = member.rsplit('.');
             steps.next() == Some(last)
@@ -191,19 +188,22 @@ fn remove_mutually_exclusive_keys(table: &mut Table, path: &[&str], exclusive_ke
 }
 
 /// Parses the path of a `path=value` argument. Also returns the byte offset at which the value starts.
-fn parse_path(text: &str, id: SourceId) -> Result<(Vec<PathSegment>, usize), Problem> {
+fn parse_override_path(text: &str, id: SourceId) -> Result<(Vec<OverridePathSegment>, usize), Problem> {
     let wrong = |at: usize, message: &str| {
         let at = floor_char_boundary(text, at);
         let width = text[at..].chars().next().map_or(0, char::len_utf8);
         Problem::error(code::OVERRIDE, message, location_in_source(id, 0, at..at + width))
     };
-    let mut path: Vec<PathSegment> = Vec::new();
+    let mut path: Vec<OverridePathSegment> = Vec::new();
     let mut at = 0;
     loop {
         at += leading_whitespace_len(&text[at..]);
         let (name, end) =
             parse_key_at(text, at).ok_or_else(|| wrong(at, "expected a key name in the setting's path"))?;
-        path.push(PathSegment { key: Key { name, place: location_in_source(id, 0, at..end) }, is_index: false });
+        path.push(OverridePathSegment {
+            key: Key { name, place: location_in_source(id, 0, at..end) },
+            is_index: false,
+        });
         at = end + leading_whitespace_len(&text[end..]);
         while text[at..].starts_with('[') {
             let digits = text[at + 1..].bytes().take_while(u8::is_ascii_digit).count();
@@ -212,7 +212,7 @@ fn parse_path(text: &str, id: SourceId) -> Result<(Vec<PathSegment>, usize), Pro
                 return Err(wrong(at, "expected a numeric array index, as in `[0]`"));
             }
             let key = Key { name: text[at + 1..close].to_owned(), place: location_in_source(id, 0, at..close + 1) };
-            path.push(PathSegment { key, is_index: true });
+            path.push(OverridePathSegment { key, is_index: true });
             at = close + 1 + leading_whitespace_len(&text[close + 1..]);
         }
         if path.len() > MAX_KEY_PATH_SEGMENTS {
@@ -371,7 +371,7 @@ mod tests {
             app_toml_line_after_overrides(&["app.web.x.max_unavailable=1", "app.web.x.min_available=1"])
                 .contains("x = { max_unavailable = 1, min_")
         );
-        // Setting a key nested in an exclusive key counts as setting that key.
+        // Setting a key nested in one of several mutually exclusive keys also removes the others.
         let boot = app_toml_line_after_overrides(&["app.web.boot.fixed='1s'", "app.web.boot.lognormal.median='1s'"]);
         assert!(boot.contains("boot = { lognormal = { median = \"1s\" } }"), "{boot}");
     }

@@ -10,9 +10,9 @@ use super::value::{Table, Value, ValueKind};
 pub fn printed(table: &Table) -> String {
     let mut text = String::new();
     for (key, value) in &table.entries {
-        push_key(&mut text, &key.name);
+        push_toml_key(&mut text, &key.name);
         text.push_str(" = ");
-        push_value(&mut text, value);
+        push_toml_value(&mut text, value);
         text.push('\n');
     }
     text
@@ -22,19 +22,19 @@ pub fn printed(table: &Table) -> String {
 /// the output gives an equal table, apart from key order.
 pub fn document(table: &Table) -> String {
     let mut text = String::new();
-    push_section(&mut text, &[], table);
+    push_toml_section(&mut text, &[], table);
     text
 }
 
 /// Maximum number of entries in a table that is printed inline. Tables in the top two levels always get a header.
-const MAX_INLINE_ENTRIES: usize = 4;
+const MAX_INLINE_TABLE_ENTRIES: usize = 4;
 
 /// Returns whether a value in a table at `depth` is printed under its own section header instead of inline.
-fn needs_section_header(value: &Value, depth: usize) -> bool {
+fn needs_toml_section_header(value: &Value, depth: usize) -> bool {
     match &value.kind {
         ValueKind::Table(table) => {
-            let small =
-                table.entries.len() <= MAX_INLINE_ENTRIES && !table.entries.iter().any(|(_, inner)| is_table(inner));
+            let small = table.entries.len() <= MAX_INLINE_TABLE_ENTRIES
+                && !table.entries.iter().any(|(_, inner)| is_table(inner));
             depth < 2 || !small
         }
         ValueKind::Array(items) => depth == 0 && !items.is_empty() && items.iter().all(is_table),
@@ -56,15 +56,15 @@ fn fits_multiline_literal_string(text: &str) -> bool {
     text.ends_with('\n') && !text.contains("'''") && text.chars().all(|c| matches!(c, '\n' | '\t') || !is_unsafe(c))
 }
 
-fn push_section(text: &mut String, path: &[&str], table: &Table) {
+fn push_toml_section(text: &mut String, path: &[&str], table: &Table) {
     let (below, plain): (Vec<_>, Vec<_>) =
-        table.entries.iter().partition(|(_, value)| needs_section_header(value, path.len()));
+        table.entries.iter().partition(|(_, value)| needs_toml_section_header(value, path.len()));
     for (key, value) in plain {
-        push_key(text, &key.name);
+        push_toml_key(text, &key.name);
         text.push_str(" = ");
         match &value.kind {
             ValueKind::String(lines) if fits_multiline_literal_string(lines) => text.extend(["'''\n", lines, "'''"]),
-            _ => push_value(text, value),
+            _ => push_toml_value(text, value),
         }
         text.push('\n');
     }
@@ -75,17 +75,17 @@ fn push_section(text: &mut String, path: &[&str], table: &Table) {
             ValueKind::Table(table) => {
                 // Omit the header of a table that contains only sub-tables with their own headers.
                 if table.entries.is_empty()
-                    || table.entries.iter().any(|(_, value)| !needs_section_header(value, inner.len()))
+                    || table.entries.iter().any(|(_, value)| !needs_toml_section_header(value, inner.len()))
                 {
                     push_table_header(text, &inner, "[", "]");
                 }
-                push_section(text, &inner, table);
+                push_toml_section(text, &inner, table);
             }
             ValueKind::Array(items) => {
                 for item in items {
                     push_table_header(text, &inner, "[[", "]]");
                     if let ValueKind::Table(table) = &item.kind {
-                        push_section(text, &inner, table);
+                        push_toml_section(text, &inner, table);
                     }
                 }
             }
@@ -106,7 +106,7 @@ fn push_table_header(text: &mut String, path: &[&str], open_bracket: &str, close
     text.push_str(open_bracket);
     for (index, key) in path.iter().enumerate() {
         text.push_str(if index == 0 { "" } else { "." });
-        push_key(text, key);
+        push_toml_key(text, key);
     }
     text.push_str(close_bracket);
     text.push('\n');
@@ -115,25 +115,25 @@ fn push_table_header(text: &mut String, path: &[&str], open_bracket: &str, close
 /// Formats the value on one line. A value that failed to parse is printed as `"?"`.
 pub fn printed_value(value: &Value) -> String {
     let mut text = String::new();
-    push_value(&mut text, value);
+    push_toml_value(&mut text, value);
     text
 }
 
 /// Formats a key, quoting it if TOML requires that.
 pub fn printed_key(name: &str) -> String {
     let mut text = String::new();
-    push_key(&mut text, name);
+    push_toml_key(&mut text, name);
     text
 }
 
-fn push_key(text: &mut String, name: &str) {
+fn push_toml_key(text: &mut String, name: &str) {
     let bare = !name.is_empty() && name.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_' || b == b'-');
-    if bare { text.push_str(name) } else { push_string(text, name) }
+    if bare { text.push_str(name) } else { push_toml_string(text, name) }
 }
 
-fn push_value(text: &mut String, value: &Value) {
+fn push_toml_value(text: &mut String, value: &Value) {
     match &value.kind {
-        ValueKind::String(string) => push_string(text, string),
+        ValueKind::String(string) => push_toml_string(text, string),
         ValueKind::Integer(number) => {
             let _ = write!(text, "{number}");
         }
@@ -147,7 +147,7 @@ fn push_value(text: &mut String, value: &Value) {
             text.push('[');
             for (index, item) in items.iter().enumerate() {
                 text.push_str(if index == 0 { "" } else { ", " });
-                push_value(text, item);
+                push_toml_value(text, item);
             }
             text.push(']');
         }
@@ -155,9 +155,9 @@ fn push_value(text: &mut String, value: &Value) {
             text.push('{');
             for (index, (key, item)) in table.entries.iter().enumerate() {
                 text.push_str(if index == 0 { " " } else { ", " });
-                push_key(text, &key.name);
+                push_toml_key(text, &key.name);
                 text.push_str(" = ");
-                push_value(text, item);
+                push_toml_value(text, item);
             }
             text.push_str(if table.entries.is_empty() { "}" } else { " }" });
         }
@@ -165,7 +165,7 @@ fn push_value(text: &mut String, value: &Value) {
     }
 }
 
-fn push_string(text: &mut String, string: &str) {
+fn push_toml_string(text: &mut String, string: &str) {
     text.push('"');
     for c in string.chars() {
         let mut safe = String::new();

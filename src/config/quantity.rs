@@ -90,7 +90,7 @@ pub fn percentage(text: &str) -> Result<Ratio, String> {
     if !digits(whole) || !digits(fraction) {
         return Err(wrong());
     }
-    // The fourth decimal place of a percentage is one part per million.
+    // Allow at most four decimal places in a percentage, because ratios are stored in parts per million.
     let fraction = fraction.trim_end_matches('0');
     if fraction.len() > 4 {
         return Err(format!("`{shown}` has more than four decimal places"));

@@ -15,7 +15,7 @@ pub struct Record {
     pub code: &'static str,
     /// A description of the problem.
     pub message: String,
-    /// A suggested fix.
+    /// A suggestion for how to fix the input.
     pub help: Option<String>,
     /// The name of the file or argument as the user gave it. `None` if the diagnostic has no location.
     pub file: Option<String>,

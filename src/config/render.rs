@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use super::diagnostic::{Diagnostics, Place, Problem, Severity};
 use super::escape::{escaped, push_escaped_char};
-use super::grouping::{ProblemGroup, group_similar_problems};
+use super::grouping::{DiagnosticGroup, group_similar_problems};
 use super::source::{Source, Sources, TextSpan, floor_char_boundary};
 use crate::base::Collect;
 use crate::base::text_width::{LongWordPolicy, wrap_words};
@@ -31,7 +31,7 @@ const EXCERPT_CONTEXT_BYTES: usize = 6 * EXCERPT_WIDTH_COLUMNS;
 /// Text from the input is escaped, so the only control characters in the output are newlines. Each message stays on one
 /// line, for editors and other programs.
 pub fn render(sources: &Sources, problems: &Diagnostics) -> String {
-    let each = problems.sorted().into_iter().map(|problem| ProblemGroup { problem, other_locations: Vec::new() });
+    let each = problems.sorted().into_iter().map(|problem| DiagnosticGroup { problem, other_locations: Vec::new() });
     render_problem_groups(sources, problems, &each.collect_vec(), usize::MAX)
 }
 
@@ -45,7 +45,12 @@ pub fn mistakes(problems: &Diagnostics) -> usize {
     group_similar_problems(problems.sorted()).len()
 }
 
-fn render_problem_groups(sources: &Sources, problems: &Diagnostics, groups: &[ProblemGroup], width: usize) -> String {
+fn render_problem_groups(
+    sources: &Sources,
+    problems: &Diagnostics,
+    groups: &[DiagnosticGroup],
+    width: usize,
+) -> String {
     let mut text = String::new();
     for (index, mistake) in groups.iter().take(SHOWN).enumerate() {
         if index > 0 {
@@ -72,7 +77,7 @@ fn push_problem(text: &mut String, sources: &Sources, problem: &Problem, width: 
     push_wrapped(text, "", &head, width);
     push_source_excerpt(text, sources, problem.place, '^', "");
     for label in &problem.labels {
-        if !same_source(problem.place, label.place) {
+        if !in_same_source_text(problem.place, label.place) {
             text.push_str("  at ");
             push_location(text, sources, label.place);
             text.push('\n');
@@ -84,14 +89,13 @@ fn push_problem(text: &mut String, sources: &Sources, problem: &Problem, width: 
     }
 }
 
-/// Appends the other line numbers that have the same mistake.
 fn push_other_locations(text: &mut String, sources: &Sources, other_places: &[Place]) {
-    const MAX_LISTED_LINES: usize = 8;
+    const MAX_LISTED_LINE_NUMBERS: usize = 8;
     let line = |place: &Place| match place {
         Place::At(id, span) => sources.get(*id).map(|source| source.line_column(span.start).0.to_string()),
         Place::Whole(_) | Place::Nowhere => None,
     };
-    let lines = other_places.iter().filter_map(line).take(MAX_LISTED_LINES).collect_vec();
+    let lines = other_places.iter().filter_map(line).take(MAX_LISTED_LINE_NUMBERS).collect_vec();
     if other_places.is_empty() {
         return;
     }
@@ -103,7 +107,7 @@ fn push_other_locations(text: &mut String, sources: &Sources, other_places: &[Pl
     push_wrapped(text, "  ", &format!("also on {word} {}{more}", lines.join(", ")), EXCERPT_WIDTH_COLUMNS - 4);
 }
 
-fn same_source(a: Place, b: Place) -> bool {
+fn in_same_source_text(a: Place, b: Place) -> bool {
     match (a, b) {
         (Place::At(a, _), Place::At(b, _)) => a == b,
         (_, Place::Nowhere) => true,
@@ -164,7 +168,7 @@ impl SourceLineExcerpt {
         let start = floor_char_boundary(&source.text, span.start);
         let line_start = source.text[..start].rfind('\n').map_or(0, |newline| newline + 1);
         let line_end = source.text[start..].find('\n').map_or(source.text.len(), |length| start + length);
-        // Skip text far from the span, since it would be truncated anyway.
+        // Skip the parts of the line that are far from the underlined range, since they would be truncated anyway.
         let line_start = line_start.max(floor_char_boundary(&source.text, start.saturating_sub(EXCERPT_CONTEXT_BYTES)));
         let line_end = line_end.min(floor_char_boundary(&source.text, start + EXCERPT_CONTEXT_BYTES));
         let line = source.text[line_start..line_end].trim_end_matches('\r');
@@ -189,9 +193,9 @@ impl SourceLineExcerpt {
 /// Truncates a line to the terminal's width around the bytes `from..to`. `chars_by_offset` holds each character's byte
 /// offset and printed form.
 fn truncate_line_around_range(chars_by_offset: &[(usize, String)], from: usize, to: usize) -> SourceLineExcerpt {
-    const GUTTER_WIDTH: usize = 8;
-    const COLUMNS_BEFORE_SPAN: usize = 30;
-    let room = EXCERPT_WIDTH_COLUMNS - GUTTER_WIDTH - 2;
+    const EXCERPT_GUTTER_COLUMNS: usize = 8;
+    const COLUMNS_BEFORE_UNDERLINE: usize = 30;
+    let room = EXCERPT_WIDTH_COLUMNS - EXCERPT_GUTTER_COLUMNS - 2;
     let width = |cell: &(usize, String)| cell.1.chars().count();
     let first_marked = chars_by_offset.partition_point(|cell| cell.0 < from);
     let whole: usize = chars_by_offset.iter().map(width).sum();
@@ -199,7 +203,7 @@ fn truncate_line_around_range(chars_by_offset: &[(usize, String)], from: usize, 
     if whole > room {
         let mut before = 0;
         first = first_marked;
-        while first > 0 && before + width(&chars_by_offset[first - 1]) <= COLUMNS_BEFORE_SPAN {
+        while first > 0 && before + width(&chars_by_offset[first - 1]) <= COLUMNS_BEFORE_UNDERLINE {
             first -= 1;
             before += width(&chars_by_offset[first]);
         }

@@ -10,9 +10,10 @@ pub enum Resource {
 }
 
 /// Binary suffixes and their powers of two. Source: kubernetes apimachinery `pkg/api/resource/suffix.go`.
-const BINARY_SUFFIXES: [(&str, u32); 6] = [("Ki", 10), ("Mi", 20), ("Gi", 30), ("Ti", 40), ("Pi", 50), ("Ei", 60)];
+const QUANTITY_BINARY_SUFFIXES: [(&str, u32); 6] =
+    [("Ki", 10), ("Mi", 20), ("Gi", 30), ("Ti", 40), ("Pi", 50), ("Ei", 60)];
 /// Decimal suffixes and their powers of ten. Source: kubernetes apimachinery `pkg/api/resource/suffix.go`.
-const DECIMAL_SUFFIXES: [(&str, i32); 9] =
+const QUANTITY_DECIMAL_SUFFIXES: [(&str, i32); 9] =
     [("n", -9), ("u", -6), ("m", -3), ("k", 3), ("M", 6), ("G", 9), ("T", 12), ("P", 15), ("E", 18)];
 
 impl Resource {
@@ -54,8 +55,10 @@ impl Resource {
 fn parse_quantity_to_milli_units(text: &str) -> Option<u128> {
     let text = text.trim();
     let text = text.strip_prefix('+').unwrap_or(text);
-    let binary = BINARY_SUFFIXES.iter().find_map(|(suffix, power)| Some((text.strip_suffix(suffix)?, *power, 0)));
-    let decimal = || DECIMAL_SUFFIXES.iter().find_map(|(suffix, power)| Some((text.strip_suffix(suffix)?, 0, *power)));
+    let binary =
+        QUANTITY_BINARY_SUFFIXES.iter().find_map(|(suffix, power)| Some((text.strip_suffix(suffix)?, *power, 0)));
+    let decimal =
+        || QUANTITY_DECIMAL_SUFFIXES.iter().find_map(|(suffix, power)| Some((text.strip_suffix(suffix)?, 0, *power)));
     let (number, power_of_two, power_of_ten) = binary.or_else(decimal).unwrap_or((text, 0, 0));
     let (mantissa, exponent) = match number.split_once(['e', 'E']) {
         Some((mantissa, exponent)) => (mantissa, i32::from(exponent.parse::<i8>().ok()?)),

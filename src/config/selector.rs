@@ -18,11 +18,11 @@ pub struct Selector {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct LabelRequirement {
     pub(crate) key: String,
-    pub(crate) operator: Operator,
+    pub(crate) operator: SelectorOperator,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Operator {
+pub(crate) enum SelectorOperator {
     In(Vec<String>),
     NotIn(Vec<String>),
     Exists,
@@ -32,18 +32,15 @@ pub(crate) enum Operator {
 }
 
 impl Selector {
-    /// Removes the requirements on label keys for which `is_ignored_key` returns `true`.
     pub(crate) fn without_keys(mut self, is_ignored_key: impl Fn(&str) -> bool) -> Selector {
         self.requirements.retain(|rule| !is_ignored_key(&rule.key));
         self
     }
 
-    /// Returns whether the selector has no requirements, and so matches everything.
     pub(crate) fn is_empty(&self) -> bool {
         self.requirements.is_empty()
     }
 
-    /// Returns the label keys that the selector tests.
     pub(crate) fn keys(&self) -> impl Iterator<Item = &str> {
         self.requirements.iter().map(|rule| rule.key.as_str())
     }
@@ -52,7 +49,7 @@ impl Selector {
     pub(crate) fn values(&self) -> impl Iterator<Item = &str> {
         self.requirements
             .iter()
-            .flat_map(|rule| if let Operator::In(values) = &rule.operator { values.as_slice() } else { &[] })
+            .flat_map(|rule| if let SelectorOperator::In(values) = &rule.operator { values.as_slice() } else { &[] })
             .map(String::as_str)
     }
 
@@ -62,12 +59,12 @@ impl Selector {
             let value = labels.iter().find(|(key, _)| *key == rule.key).map(|(_, value)| *value);
             let number = || value.and_then(|value| value.parse::<i64>().ok());
             match &rule.operator {
-                Operator::In(values) => value.is_some_and(|value| values.iter().any(|wanted| wanted == value)),
-                Operator::NotIn(values) => value.is_none_or(|value| values.iter().all(|other| other != value)),
-                Operator::Exists => value.is_some(),
-                Operator::DoesNotExist => value.is_none(),
-                Operator::GreaterThan(bound) => number().is_some_and(|number| number > *bound),
-                Operator::LessThan(bound) => number().is_some_and(|number| number < *bound),
+                SelectorOperator::In(values) => value.is_some_and(|value| values.iter().any(|wanted| wanted == value)),
+                SelectorOperator::NotIn(values) => value.is_none_or(|value| values.iter().all(|other| other != value)),
+                SelectorOperator::Exists => value.is_some(),
+                SelectorOperator::DoesNotExist => value.is_none(),
+                SelectorOperator::GreaterThan(bound) => number().is_some_and(|number| number > *bound),
+                SelectorOperator::LessThan(bound) => number().is_some_and(|number| number < *bound),
             }
         })
     }
@@ -83,7 +80,7 @@ impl FromStr for Selector {
         while !rest.is_empty() {
             let depth = |at: usize| rest[..at].matches('(').count() > rest[..at].matches(')').count();
             let end = rest.match_indices(',').map(|(at, _)| at).find(|at| !depth(*at)).unwrap_or(rest.len());
-            rules.push(parse_requirement(rest[..end].trim()).ok_or_else(|| {
+            rules.push(parse_label_requirement(rest[..end].trim()).ok_or_else(|| {
                 format!(
                     "`{}` is not a valid label selector; use `app=web`, `app!=web`, `app in (a,b)`, `app` or `!app`",
                     &rest[..end]
@@ -100,41 +97,41 @@ impl fmt::Display for Selector {
         for (index, LabelRequirement { key, operator: test }) in self.requirements.iter().enumerate() {
             f.write_str(if index == 0 { "" } else { "," })?;
             match test {
-                Operator::In(values) if values.len() == 1 => write!(f, "{key}={}", values[0]),
-                Operator::In(values) => write!(f, "{key} in ({})", values.join(",")),
-                Operator::NotIn(values) => write!(f, "{key} notin ({})", values.join(",")),
-                Operator::Exists => write!(f, "{key}"),
-                Operator::DoesNotExist => write!(f, "!{key}"),
-                Operator::GreaterThan(bound) => write!(f, "{key}>{bound}"),
-                Operator::LessThan(bound) => write!(f, "{key}<{bound}"),
+                SelectorOperator::In(values) if values.len() == 1 => write!(f, "{key}={}", values[0]),
+                SelectorOperator::In(values) => write!(f, "{key} in ({})", values.join(",")),
+                SelectorOperator::NotIn(values) => write!(f, "{key} notin ({})", values.join(",")),
+                SelectorOperator::Exists => write!(f, "{key}"),
+                SelectorOperator::DoesNotExist => write!(f, "!{key}"),
+                SelectorOperator::GreaterThan(bound) => write!(f, "{key}>{bound}"),
+                SelectorOperator::LessThan(bound) => write!(f, "{key}<{bound}"),
             }?;
         }
         Ok(())
     }
 }
 
-fn parse_requirement(text: &str) -> Option<LabelRequirement> {
+fn parse_label_requirement(text: &str) -> Option<LabelRequirement> {
     let list = |text: &str| {
         let inside = text.trim().strip_prefix('(')?.strip_suffix(')')?;
         Some(inside.split(',').map(|value| value.trim().to_owned()).collect_vec())
     };
     let one = |value: &str| vec![value.trim().to_owned()];
     let (key, test) = if let Some((key, values)) = text.split_once(" notin ") {
-        (key, Operator::NotIn(list(values)?))
+        (key, SelectorOperator::NotIn(list(values)?))
     } else if let Some((key, values)) = text.split_once(" in ") {
-        (key, Operator::In(list(values)?))
+        (key, SelectorOperator::In(list(values)?))
     } else if let Some((key, value)) = text.split_once("!=") {
-        (key, Operator::NotIn(one(value)))
+        (key, SelectorOperator::NotIn(one(value)))
     } else if let Some((key, value)) = text.split_once("==").or_else(|| text.split_once('=')) {
-        (key, Operator::In(one(value)))
+        (key, SelectorOperator::In(one(value)))
     } else if let Some((key, bound)) = text.split_once('>') {
-        (key, Operator::GreaterThan(bound.trim().parse().ok()?))
+        (key, SelectorOperator::GreaterThan(bound.trim().parse().ok()?))
     } else if let Some((key, bound)) = text.split_once('<') {
-        (key, Operator::LessThan(bound.trim().parse().ok()?))
+        (key, SelectorOperator::LessThan(bound.trim().parse().ok()?))
     } else if let Some(key) = text.strip_prefix('!') {
-        (key, Operator::DoesNotExist)
+        (key, SelectorOperator::DoesNotExist)
     } else {
-        (text, Operator::Exists)
+        (text, SelectorOperator::Exists)
     };
     let key = key.trim();
     let sound = !key.is_empty() && key.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_' | '/'));

@@ -17,11 +17,11 @@ use crate::engine::Dist;
 pub struct Entry {
     /// The name that scenarios and the command line use.
     pub name: &'static str,
-    /// A one-line description.
+    /// A one-line description of the strategy, fault kind or other item.
     pub about: &'static str,
-    /// A longer description of the behaviour, in a few sentences.
+    /// A description of the item's simulated behaviour, in a few sentences.
     pub details: &'static str,
-    /// The entry's settings, in the order in which the manual lists them.
+    /// The settings of this strategy, fault kind or other item, in the order in which the manual lists them.
     pub settings: &'static [Setting],
     /// Citations for the modelled behaviour: documentation, source files or issues.
     pub sources: &'static [&'static str],
@@ -166,7 +166,7 @@ impl Kind {
     }
 }
 
-/// The values of all of an entry's settings, whether explicit or default.
+/// The values of all settings of one configurable item, such as a strategy or fault kind, whether explicit or default.
 #[derive(Clone, Debug)]
 pub struct Values {
     entry: &'static Entry,
@@ -227,8 +227,8 @@ impl Entry {
         Values { entry: self, fields: self.settings.iter().map(Setting::default_setting_value).collect_vec() }
     }
 
-    /// Validates the declaration itself and returns its problems: invalid defaults, malformed keys or names, duplicate
-    /// keys, and missing sources or descriptions. Each catalog's tests check that the list is empty.
+    /// Validates this declaration of settings and returns its problems: invalid defaults, malformed keys or names,
+    /// duplicate keys, and missing sources or descriptions. Each catalog's tests check that the list is empty.
     pub fn mistakes(&'static self) -> Vec<String> {
         let mut mistakes = Vec::new();
         let snake = |key: &str| {
@@ -326,7 +326,7 @@ impl Values {
         Values { entry: self.entry, fields: fields.cloned().collect_vec() }
     }
 
-    /// Returns the entry that declares these settings.
+    /// Returns the declaration of the item (such as a strategy or fault kind) that these settings belong to.
     pub const fn entry(&self) -> &'static Entry {
         self.entry
     }
@@ -343,7 +343,6 @@ impl Values {
             .map(|(setting, field)| (setting.key, field.text.as_str()))
     }
 
-    /// Returns each setting's declaration paired with its value.
     pub(super) fn settings_with_values(&self) -> impl Iterator<Item = (&'static Setting, &SettingValue)> {
         self.entry.settings.iter().zip(&self.fields)
     }
@@ -362,7 +361,7 @@ pub(super) mod tests {
         Setting { key, about: "A thing that can be set.", kind, default, unit: "", source: "kubectl drain --help" }
     }
 
-    pub(in super::super) static VALID_ENTRY: Entry = Entry {
+    pub(in super::super) static VALID_SETTINGS_ENTRY: Entry = Entry {
         name: "rolling",
         about: "Replaces one node after another.",
         details: "It drains a node, replaces it, and waits until its successor is ready before it goes on with \
@@ -385,7 +384,7 @@ pub(super) mod tests {
         sources: &["kubernetes/kubectl pkg/drain/drain.go"],
     };
 
-    static INVALID_ENTRY: Entry = Entry {
+    static INVALID_SETTINGS_ENTRY: Entry = Entry {
         name: "Un sound",
         about: "",
         details: "",
@@ -400,8 +399,8 @@ pub(super) mod tests {
 
     #[test]
     fn every_default_parses_as_its_own_kind() {
-        assert_eq!(VALID_ENTRY.mistakes(), Vec::<String>::new());
-        let values = VALID_ENTRY.defaults();
+        assert_eq!(VALID_SETTINGS_ENTRY.mistakes(), Vec::<String>::new());
+        let values = VALID_SETTINGS_ENTRY.defaults();
         assert_eq!(values.count("batch"), 1);
         assert_eq!(values.span("drain_timeout"), Span::mins(10));
         assert_eq!(values.int_or_percent("surge"), IntOrPercent::Percent(25));
@@ -415,7 +414,7 @@ pub(super) mod tests {
 
     #[test]
     fn an_invalid_settings_definition_reports_all_of_its_mistakes() {
-        let said = INVALID_ENTRY.mistakes().join("\n");
+        let said = INVALID_SETTINGS_ENTRY.mistakes().join("\n");
         for wanted in [
             "is not a valid name",
             "lacks a description",
@@ -435,7 +434,7 @@ pub(super) mod tests {
         let id = sources.add("x", "batch = 0\norder = \"oldst\"\ndrain_timeout = \"90s\"\nsurg = 1\n");
         let table = parse(&sources, id, &problems);
         let mut reader = Reader::new(&table, &problems);
-        let values = read(&VALID_ENTRY, &mut reader);
+        let values = read(&VALID_SETTINGS_ENTRY, &mut reader);
         reader.finish();
         assert_eq!((values.count("batch"), values.choice("order")), (1, "oldest"));
         assert_eq!(values.span("drain_timeout"), Span::secs(90));
@@ -454,6 +453,6 @@ pub(super) mod tests {
     #[cfg(debug_assertions)]
     #[should_panic(expected = "declares no setting `bach`")]
     fn reading_an_undeclared_key_is_a_programming_error() {
-        VALID_ENTRY.defaults().count("bach");
+        VALID_SETTINGS_ENTRY.defaults().count("bach");
     }
 }

@@ -56,14 +56,14 @@ impl Source {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SourceId(pub u32);
 
-/// All sources of one invocation, in the order they were added.
+/// All input texts of one command, such as the scenario file and `--set` arguments, in the order they were added.
 #[derive(Clone, Debug, Default)]
 pub struct Sources {
     all: Vec<Source>,
 }
 
 impl Sources {
-    /// Creates an empty collection.
+    /// Creates an empty collection of input texts.
     pub const fn new() -> Sources {
         Sources { all: Vec::new() }
     }
@@ -76,7 +76,7 @@ impl Sources {
         id
     }
 
-    /// The source with this id.
+    /// Returns the input text with this id, or `None` if the id is unknown.
     pub fn get(&self, id: SourceId) -> Option<&Source> {
         self.all.get(id.0 as usize)
     }
@@ -104,7 +104,7 @@ impl Sources {
     pub fn add_bytes(&mut self, name: String, bytes: &[u8], problems: &Diagnostics) -> Option<SourceId> {
         if bytes.len() as u64 > MAX_BYTES {
             let id = self.add(name, "");
-            problems.report(Problem::error(code::UNREADABLE, too_large_message(), Place::Whole(id)));
+            problems.report(Problem::error(code::UNREADABLE, file_too_large_message(), Place::Whole(id)));
             return None;
         }
         if let Some(text) = utf16(bytes) {
@@ -133,7 +133,7 @@ impl Sources {
     }
 }
 
-fn too_large_message() -> String {
+fn file_too_large_message() -> String {
     format!("the file is larger than {} MiB, the limit for a scenario", MAX_BYTES >> 20)
 }
 
@@ -146,13 +146,13 @@ fn read_file_with_size_limit(path: &Path) -> Result<Vec<u8>, String> {
         return Err("not a regular file".to_owned());
     }
     if metadata.len() > MAX_BYTES {
-        return Err(too_large_message());
+        return Err(file_too_large_message());
     }
     let mut bytes = Vec::new();
     // Limit the number of bytes read, whatever size the metadata gave: the file may have grown, or may report a size of
     // zero, as in /proc.
     File::open(path).map_err(because)?.take(MAX_BYTES + 1).read_to_end(&mut bytes).map_err(because)?;
-    // The size limit is not checked here: `add_bytes` rejects contents that exceed it.
+    // The file size limit is not checked here, because `Sources::add_bytes` rejects contents that exceed it.
     Ok(bytes)
 }
 

@@ -15,20 +15,20 @@ use crate::base::{Collect, DynSort};
 /// Maximum number of duplicate keys whose first definition is located. Each one costs another parse.
 const MAX_DUPLICATE_KEYS_TO_LOCATE: usize = 16;
 
-/// In texts larger than this many bytes, only one duplicate key has its first definition located.
+/// In TOML texts larger than this many bytes, only one duplicate key has its first definition located.
 const MAX_BYTES_TO_LOCATE_ALL_DUPLICATES: usize = 64 << 10;
 
-/// Maximum number of lines with a key but no value that error recovery skips.
-const MAX_VALUELESS_KEYS: usize = 64;
+/// Maximum number of TOML lines with a key but no value that syntax error recovery skips.
+const MAX_VALUELESS_TOML_KEYS: usize = 64;
 
 /// Maximum number of bytes to scan backwards for the start of a line. Bounds the cost of many errors on one huge line.
-const MAX_LOOKBACK_BYTES: usize = 512;
+const MAX_LINE_LOOKBACK_BYTES: usize = 512;
 
-/// Maximum number of errors examined within one array.
-const MAX_ERRORS_PER_ARRAY: usize = 64;
+/// Maximum number of syntax errors examined within one TOML array.
+const MAX_ERRORS_PER_TOML_ARRAY: usize = 64;
 
-/// Maximum number of errors processed per text. Further ones are only counted.
-const MAX_ERRORS: usize = 10_000;
+/// Maximum number of TOML syntax errors processed per text. Further ones are only counted.
+const MAX_SYNTAX_ERRORS: usize = 10_000;
 
 /// The syntax errors of one TOML text, sorted by position.
 pub(super) struct SyntaxErrors {
@@ -53,7 +53,7 @@ impl SyntaxErrors {
         let start = |error: &Error| error.span().map_or(text.len(), |span| span.start);
         let mut first = errors.iter().collect_vec();
         first.dyn_sort_by_key(|error| start(error));
-        first.truncate(MAX_ERRORS);
+        first.truncate(MAX_SYNTAX_ERRORS);
         let open = nesting::enclosing_bracket_offsets(text, first.iter().map(|error| start(error)));
         let mut found =
             first.iter().zip(open).map(|(error, open)| SyntaxError::from_parser_error(text, error, open)).collect_vec();
@@ -87,7 +87,7 @@ impl SyntaxErrors {
     pub(super) fn has_structural_error_in(&self, range: &Range<usize>) -> bool {
         let next = self.errors.partition_point(|error| error.range.start < range.start);
         let within = self.errors[next..].iter().take_while(|error| error.range.start < range.end);
-        within.take(MAX_ERRORS_PER_ARRAY).any(|error| error.breaks_structure)
+        within.take(MAX_ERRORS_PER_TOML_ARRAY).any(|error| error.breaks_structure)
     }
 
     /// Reports the syntax errors, except those that are consequences of earlier ones.
@@ -261,7 +261,7 @@ impl SyntaxError {
     fn label_original_of_duplicate_key(&mut self, text: &str) {
         let written = &text[self.range.clone()];
         let Some(name) = decode_toml_key(written) else { return };
-        let without = format!("{}{PLACEHOLDER_KEY}{}", &text[..self.range.start], &text[self.range.end..]);
+        let without = format!("{}{PLACEHOLDER_TOML_KEY}{}", &text[..self.range.start], &text[self.range.end..]);
         let (tree, _) = DeTable::parse_recoverable(&without);
         let first = first_key_definition_range(tree.get_ref(), self.range.start, &name);
         if let Some(range) = first.filter(|range| range.end <= self.range.start) {
@@ -278,7 +278,7 @@ pub(super) fn blank_lines_of_valueless_keys(text: &str, errors: &mut Vec<Error>)
     places.dyn_sort();
     let open = nesting::enclosing_bracket_offsets(text, places.iter().copied());
     let outside = places.into_iter().zip(open).filter(|(at, open)| open.is_none() && text.is_char_boundary(*at));
-    let lone = outside.map(|(at, _)| at).take(MAX_VALUELESS_KEYS).collect_vec();
+    let lone = outside.map(|(at, _)| at).take(MAX_VALUELESS_TOML_KEYS).collect_vec();
     if lone.is_empty() {
         return None;
     }
@@ -299,7 +299,7 @@ const TYPOGRAPHIC_QUOTES: [char; 8] =
     ['\u{201c}', '\u{201d}', '\u{201e}', '\u{2018}', '\u{2019}', '\u{201a}', '\u{ab}', '\u{bb}'];
 
 /// A placeholder key, unlikely in real input, that temporarily replaces a duplicate key.
-const PLACEHOLDER_KEY: &str = "\"\\u0000\"";
+const PLACEHOLDER_TOML_KEY: &str = "\"\\u0000\"";
 
 /// Decodes a TOML key as written, resolving quotes and escapes.
 pub(super) fn decode_toml_key(raw_key: &str) -> Option<String> {
@@ -309,7 +309,7 @@ pub(super) fn decode_toml_key(raw_key: &str) -> Option<String> {
     Some(key.get_ref().clone().into_owned())
 }
 
-/// Returns the span of key `name` in the table that contains the `PLACEHOLDER_KEY` placeholder at byte
+/// Returns the span of key `name` in the table that contains the `PLACEHOLDER_TOML_KEY` placeholder at byte
 /// `duplicate_offset`.
 fn first_key_definition_range(root: &DeTable<'_>, duplicate_offset: usize, name: &str) -> Option<Range<usize>> {
     let mut tables = vec![root];
@@ -334,9 +334,9 @@ fn first_key_definition_range(root: &DeTable<'_>, duplicate_offset: usize, name:
     None
 }
 
-/// Returns the last line of the text, limited to its final [`MAX_LOOKBACK_BYTES`] bytes.
+/// Returns the last line of the text, limited to its final [`MAX_LINE_LOOKBACK_BYTES`] bytes.
 fn last_line(text: &str) -> &str {
-    let near = &text[floor_char_boundary(text, text.len().saturating_sub(MAX_LOOKBACK_BYTES))..];
+    let near = &text[floor_char_boundary(text, text.len().saturating_sub(MAX_LINE_LOOKBACK_BYTES))..];
     near.rsplit('\n').next().unwrap_or(near)
 }
 

@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn the_hash_depends_on_values_not_on_formatting() {
+    fn the_toml_hash_depends_on_values_not_on_formatting() {
         let plain = hash_of_toml_text("[a]\nb = 1000\nc = \"x\"\n[d]\ne = [0.0, true]\n");
         for same in [
             "[a]\r\nb = 1000\r\nc = \"x\"\r\n[d]\r\ne = [0.0, true]\r\n",

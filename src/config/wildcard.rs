@@ -1,7 +1,7 @@
 //! Wildcards in the path of an override, such as `app.*.pre_stop`.
 
 use super::diagnostic::{Problem, code};
-use super::overrides::{PathSegment, name_key_of_table};
+use super::overrides::{OverridePathSegment, name_field_of_toml_table};
 use super::value::{Key, Table, Value, ValueKind};
 use crate::base::Collect;
 
@@ -9,7 +9,10 @@ const WILDCARD: char = '*';
 
 /// The concrete paths that `path` stands for in `root`. Everything up to the last wildcard must exist; the override
 /// creates the rest as usual.
-pub(super) fn expand_wildcard_path(path: &[PathSegment], root: &Table) -> Result<Vec<Vec<PathSegment>>, Problem> {
+pub(super) fn expand_wildcard_path(
+    path: &[OverridePathSegment],
+    root: &Table,
+) -> Result<Vec<Vec<OverridePathSegment>>, Problem> {
     let Some(last) = path.iter().rposition(|segment| segment.key.name.contains(WILDCARD)) else {
         return Ok(vec![path.to_vec()]);
     };
@@ -19,7 +22,7 @@ pub(super) fn expand_wildcard_path(path: &[PathSegment], root: &Table) -> Result
     for segment in &pattern[1..] {
         let mut deeper = Vec::new();
         for (steps, parent) in found {
-            let children = matching_children(segment, parent).into_iter();
+            let children = matching_toml_children(segment, parent).into_iter();
             deeper.extend(children.map(|(step, value)| ([steps.clone(), vec![step]].concat(), value)));
         }
         found = deeper;
@@ -33,27 +36,33 @@ pub(super) fn expand_wildcard_path(path: &[PathSegment], root: &Table) -> Result
     Ok(found.into_iter().map(|(steps, _)| [steps.as_slice(), rest].concat()).collect_vec())
 }
 
-fn matching_table_entries<'t>(segment: &PathSegment, table: &'t Table) -> Vec<(PathSegment, &'t Value)> {
+fn matching_table_entries<'t>(
+    segment: &OverridePathSegment,
+    table: &'t Table,
+) -> Vec<(OverridePathSegment, &'t Value)> {
     let matching =
         table.entries.iter().filter(|(key, _)| !segment.is_index && matches_wildcard(&segment.key.name, &key.name));
     matching.map(|(key, value)| (segment_for_wildcard_match(segment, key.name.clone(), false), value)).collect_vec()
 }
 
-fn matching_children<'t>(segment: &PathSegment, parent: &'t Value) -> Vec<(PathSegment, &'t Value)> {
+fn matching_toml_children<'t>(
+    segment: &OverridePathSegment,
+    parent: &'t Value,
+) -> Vec<(OverridePathSegment, &'t Value)> {
     if let ValueKind::Table(table) = &parent.kind {
         return matching_table_entries(segment, table);
     }
     let ValueKind::Array(items) = &parent.kind else { return Vec::new() };
     let is_selected = |(index, item): &(usize, &Value)| match segment.is_index {
         true => segment.key.name.parse() == Ok(*index),
-        false => matches_wildcard(&segment.key.name, name_key_of_table(item).unwrap_or_default()),
+        false => matches_wildcard(&segment.key.name, name_field_of_toml_table(item).unwrap_or_default()),
     };
     let selected = items.iter().enumerate().filter(is_selected);
     selected.map(|(index, item)| (segment_for_wildcard_match(segment, index.to_string(), true), item)).collect_vec()
 }
 
-fn segment_for_wildcard_match(pattern: &PathSegment, name: String, is_index: bool) -> PathSegment {
-    PathSegment { key: Key { name, place: pattern.key.place }, is_index }
+fn segment_for_wildcard_match(pattern: &OverridePathSegment, name: String, is_index: bool) -> OverridePathSegment {
+    OverridePathSegment { key: Key { name, place: pattern.key.place }, is_index }
 }
 
 /// Whether `name` matches `pattern`, in which each `*` stands for any characters, including none.

@@ -6,11 +6,11 @@
 use super::{Draw, log_pmf};
 
 /// Means below this value use inverse transform sampling. The rejection methods are valid only for means of 10 or more.
-const INVERSION_MAX_MEAN: f64 = 10.0;
+const INVERSE_SAMPLING_MAX_MEAN: f64 = 10.0;
 /// Poisson means are clamped to this value so that every sample fits in 64 bits.
 const MAX_POISSON_MEAN: f64 = 1e18;
 /// Largest hypergeometric sample that is drawn one item at a time instead of by rejection sampling.
-const URN_MAX_DRAWS: u64 = 16;
+const MAX_HYPERGEOM_URN_DRAWS: u64 = 16;
 
 impl Draw {
     /// Samples a Poisson distribution. Returns 0 if `mean` is zero, negative or NaN. Accurate up to a mean of 1e12; a
@@ -23,7 +23,7 @@ impl Draw {
             return 0;
         }
         let mean = mean.min(MAX_POISSON_MEAN);
-        if mean < INVERSION_MAX_MEAN {
+        if mean < INVERSE_SAMPLING_MAX_MEAN {
             return self.poisson_by_inversion(mean);
         }
         let b = 0.931 + 2.53 * libm::sqrt(mean);
@@ -79,7 +79,7 @@ impl Draw {
 
     fn binomial_for_p_at_most_half(&mut self, n: u64, p: f64) -> u64 {
         let trials = n as f64;
-        if trials * p < INVERSION_MAX_MEAN {
+        if trials * p < INVERSE_SAMPLING_MAX_MEAN {
             return self.binomial_by_inversion(n, p);
         }
         let deviation = libm::sqrt(trials * p * (1.0 - p));
@@ -138,7 +138,7 @@ impl Draw {
             return taken - self.hypergeometric(total, total - marked, taken);
         }
         let (marked, taken) = (marked.max(taken), marked.min(taken));
-        if taken <= URN_MAX_DRAWS {
+        if taken <= MAX_HYPERGEOM_URN_DRAWS {
             self.hypergeometric_by_urn_draws(total, marked, taken)
         } else {
             self.hypergeometric_by_ratio_of_uniforms(total, marked, taken)
@@ -336,7 +336,8 @@ mod tests {
         let mut against = |what: &str, ours: BTreeMap<u64, f64>, theirs: &mut dyn FnMut(&mut ChaCha8Rng) -> u64| {
             let mut seen: BTreeMap<u64, (f64, f64)> = ours.into_iter().map(|(k, n)| (k, (n, 0.0))).collect();
             (0..SAMPLE_COUNT).for_each(|_| seen.entry(theirs(&mut generator)).or_default().1 += 1.0);
-            // Compare with the mean of both samples. A count's deviation from that mean has half the count's variance.
+            // Compare each bin with the mean of both histograms. A count's deviation from that mean has half its
+            // variance.
             assert_passes_chi_square(what, seen.values().map(|(one, other)| (*one, (one + other) / 2.0)), 0.5);
         };
         for mean in [2.5, 15.0, 1_000.0] {
@@ -386,7 +387,7 @@ mod tests {
     }
 
     #[test]
-    fn boundary_parameters_give_exact_results() {
+    fn discrete_samplers_are_exact_at_boundaries() {
         let mut d = Draws::new(1, 1).at(0, Name(0), 0);
         assert_eq!([0.0, -1.0, f64::NAN, f64::NEG_INFINITY].map(|mean| d.poisson(mean)), [0; 4]);
         assert!(d.poisson(f64::INFINITY).abs_diff(1_000_000_000_000_000_000) < 10_000_000_000);

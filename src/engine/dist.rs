@@ -179,18 +179,19 @@ impl PrecomputedDist {
 /// falls back to `libm` if any result is out of its range or close to a rounding boundary.
 #[inline]
 fn scale_duration_by_exp<const N: usize>(span: Span, exponents: [f64; N]) -> [Span; N] {
-    /// Largest result, in microseconds, for which the error of [`approx_exp`] stays below a tenth of `ROUNDING_MARGIN`.
-    const MAX_APPROX_MICROS: f64 = 1e6;
-    const ROUNDING_MARGIN: f64 = 1e-3;
+    /// Largest result, in microseconds, for which the error of [`approx_exp`] stays below a tenth of
+    /// `ROUNDING_MARGIN_MICROS`.
+    const MAX_APPROX_EXP_MICROS: f64 = 1e6;
+    const ROUNDING_MARGIN_MICROS: f64 = 1e-3;
     /// Adding 2^52 rounds a float to an integer, which can then be read from the low bits of the sum.
-    const ROUNDING_BIAS: f64 = (1_u64 << 52) as f64;
+    const FLOAT_ROUNDING_BIAS: f64 = (1_u64 << 52) as f64;
     let (mut spans, mut sure) = ([Span::ZERO; N], true);
     for (value, power) in spans.iter_mut().zip(exponents) {
         let micros = span.as_nanos() as f64 * 1e-3 * approx_exp(power);
         sure &= (power.abs() <= 4.0)
-            & (micros < MAX_APPROX_MICROS)
-            & ((micros - (micros + ROUNDING_BIAS - ROUNDING_BIAS)).abs() < 0.5 - ROUNDING_MARGIN);
-        *value = Span::nanos(u64::from((micros + ROUNDING_BIAS).to_bits() as u32) * NANOS_PER_MICRO);
+            & (micros < MAX_APPROX_EXP_MICROS)
+            & ((micros - (micros + FLOAT_ROUNDING_BIAS - FLOAT_ROUNDING_BIAS)).abs() < 0.5 - ROUNDING_MARGIN_MICROS);
+        *value = Span::nanos(u64::from((micros + FLOAT_ROUNDING_BIAS).to_bits() as u32) * NANOS_PER_MICRO);
     }
     if sure { spans } else { exponents.map(|power| scale_duration(span, libm::exp(power))) }
 }
@@ -357,7 +358,7 @@ mod tests {
     }
 
     #[test]
-    fn extreme_parameters_saturate_without_panicking() {
+    fn extreme_dist_parameters_saturate_without_panicking() {
         let odd = [
             Dist::Uniform { low: Span::secs(3), high: Span::secs(1) },
             Dist::Uniform { low: Span::ZERO, high: Span::FOREVER },

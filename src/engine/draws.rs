@@ -14,10 +14,10 @@ use super::philox;
 use crate::base::{Name, Ratio, Span, name::mix};
 
 /// Domain separator that keeps these keys distinct from any other use of ChaCha8 with the same seed.
-const DOMAIN_SEPARATOR: &[u8; 24] = b"rollproof draws, keys v1";
+const RNG_DOMAIN_SEPARATOR: &[u8; 24] = b"rollproof draws, keys v1";
 /// The SplitMix64 increment: the fractional part of the golden ratio, in 64 bits.
 const SPLITMIX64_INCREMENT: u64 = 0x9e37_79b9_7f4a_7c15;
-/// Size of a key in 32-bit words, the unit of ChaCha's stream position.
+/// Size of a Philox key in 32-bit words, the unit of ChaCha's stream position.
 const CHACHA_WORDS_PER_KEY: u128 = 4;
 
 /// The source of all random values for one seed. It holds only keys and no generator state, so results do not depend on
@@ -97,7 +97,7 @@ impl Draws {
 fn key_generator_for_seed(seed: u64) -> ChaCha8Rng {
     let mut input = [0; 32];
     input[..8].copy_from_slice(&seed.to_le_bytes());
-    input[8..].copy_from_slice(DOMAIN_SEPARATOR);
+    input[8..].copy_from_slice(RNG_DOMAIN_SEPARATOR);
     ChaCha8Rng::from_seed(input)
 }
 
@@ -360,7 +360,7 @@ mod independence {
     }
 
     /// Runs the independence tests on `count` consecutive values of each key component, and on their combinations.
-    fn assert_all_keys_independent(count: u64) {
+    fn assert_rng_keys_independent(count: u64) {
         let draws = Draws::new(1, 16);
         let purposes = Draws::new(3, 1 << 16);
         let mut long = draws.at(7, Name(7), 7);
@@ -397,14 +397,14 @@ mod independence {
     }
 
     #[test]
-    fn neighbouring_keys_give_independent_values() {
-        assert_all_keys_independent(1 << 15);
+    fn neighbouring_rng_keys_give_independent_values() {
+        assert_rng_keys_independent(1 << 15);
     }
 
     #[test]
     #[ignore = "takes ten seconds; run with --ignored"]
-    fn neighbouring_keys_stay_independent_over_millions_of_values() {
-        assert_all_keys_independent(1 << 22);
+    fn neighbouring_rng_keys_stay_independent_over_millions_of_values() {
+        assert_rng_keys_independent(1 << 22);
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use super::{Dist, Draw, Draws, philox};
 use crate::base::{Name, Span};
 
-/// Number of values from each sampler that are hashed into the fingerprint.
+/// Number of values from each random sampler that are hashed into the sampler fingerprint.
 const SAMPLES_PER_SAMPLER: u64 = 64;
 
 /// Returns a hash of the output of every random sampler.
@@ -11,9 +11,9 @@ const SAMPLES_PER_SAMPLER: u64 = 64;
 /// Reports and proof certificates include it. Two builds with the same fingerprint generate the same random values from
 /// the same seed.
 pub fn fingerprint() -> [u8; 16] {
-    let draws = Draws::new(0, SAMPLERS.len());
+    let draws = Draws::new(0, RANDOM_SAMPLERS.len());
     let mut state = [0, 0];
-    for (purpose, kind) in (0..).zip(SAMPLERS) {
+    for (purpose, kind) in (0..).zip(RANDOM_SAMPLERS) {
         for ordinal in 0..SAMPLES_PER_SAMPLER {
             let value = kind(&mut draws.at(purpose, Name(ordinal), ordinal));
             state = philox::random_block(value, state);
@@ -25,8 +25,8 @@ pub fn fingerprint() -> [u8; 16] {
     bytes
 }
 
-/// One call to each sampler, with separate entries for small and large parameters.
-const SAMPLERS: &[fn(&mut Draw) -> u64] = &[
+/// One call to each random sampler (for small and for large parameters), whose outputs the fingerprint hashes.
+const RANDOM_SAMPLERS: &[fn(&mut Draw) -> u64] = &[
     |draw| draw.bits() ^ draw.bits().rotate_left(1),
     |draw| draw.below(u64::MAX / 3 * 2),
     |draw| draw.unit().to_bits(),
@@ -51,7 +51,8 @@ mod tests {
 
     #[test]
     fn sampler_fingerprint_is_unchanged_since_version_1() {
-        // If this value changes, every seed produces different results. Record the change in the changelog.
+        // If the sampler fingerprint changes, every seed produces different results. Record the change in the
+        // changelog.
         assert_eq!(u128::from_le_bytes(fingerprint()), 0x8fba_f894_e78f_3387_a241_ea4d_6830_a1eb);
     }
 }

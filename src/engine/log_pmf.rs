@@ -4,7 +4,6 @@
 //! saddle-point form used here stays accurate: C. Loader, "Fast and accurate computation of binomial probabilities",
 //! 2000, as in R's `dbinom`.
 
-/// The constant `ln(2 * pi) / 2`.
 const HALF_LN_TAU: f64 = 0.918_938_533_204_672_8;
 /// Smallest argument for which five terms of Stirling's series are accurate to 1e-15.
 const STIRLING_MIN_ARGUMENT: f64 = 16.0;

@@ -5,32 +5,32 @@
 /// The relative error is about 1e-16. The result is infinite for `p <= 0` and `p >= 1`. M. J. Wichura, "Algorithm AS
 /// 241: The percentage points of the normal distribution", Applied Statistics 37(3), 1988, routine PPND16.
 pub fn quantile(p: f64) -> f64 {
-    if is_in_central_region(p) { central_region_quantile(p) } else { tail_region_quantile(p) }
+    if is_central_probability(p) { central_normal_quantile(p) } else { normal_tail_quantile(p) }
 }
 
 /// Returns the standard normal quantiles of several probabilities. Applies the central approximation to all of them in
 /// one batch, then recomputes the few that are in a tail.
 pub(super) fn standard_normal_quantiles<const N: usize>(probabilities: [f64; N]) -> [f64; N] {
     let mut all = probabilities;
-    all.iter_mut().for_each(|p| *p = central_region_quantile(*p));
-    for (value, p) in all.iter_mut().zip(probabilities).filter(|(_, p)| !is_in_central_region(*p)) {
-        *value = tail_region_quantile(p);
+    all.iter_mut().for_each(|p| *p = central_normal_quantile(*p));
+    for (value, p) in all.iter_mut().zip(probabilities).filter(|(_, p)| !is_central_probability(*p)) {
+        *value = normal_tail_quantile(p);
     }
     all
 }
 
-fn is_in_central_region(p: f64) -> bool {
+fn is_central_probability(p: f64) -> bool {
     (p - 0.5).abs() <= 0.425
 }
 
 #[inline]
-fn central_region_quantile(p: f64) -> f64 {
+fn central_normal_quantile(p: f64) -> f64 {
     let from_middle = p - 0.5;
-    from_middle * evaluate_rational_function(&CENTRAL_COEFFICIENTS, 0.425 * 0.425 - from_middle * from_middle)
+    from_middle * evaluate_rational_function(&NORMAL_CENTRAL_COEFFICIENTS, 0.425 * 0.425 - from_middle * from_middle)
 }
 
 #[inline(never)]
-fn tail_region_quantile(p: f64) -> f64 {
+fn normal_tail_quantile(p: f64) -> f64 {
     let from_middle = p - 0.5;
     let tail = p.min(1.0 - p);
     if tail <= 0.0 {
@@ -38,8 +38,8 @@ fn tail_region_quantile(p: f64) -> f64 {
     }
     let depth = libm::sqrt(-libm::log(tail));
     let size = match depth <= 5.0 {
-        true => evaluate_rational_function(&NEAR_TAIL_COEFFICIENTS, depth - 1.6),
-        false => evaluate_rational_function(&FAR_TAIL_COEFFICIENTS, depth - 5.0),
+        true => evaluate_rational_function(&NORMAL_NEAR_TAIL_COEFFICIENTS, depth - 1.6),
+        false => evaluate_rational_function(&NORMAL_FAR_TAIL_COEFFICIENTS, depth - 5.0),
     };
     size.copysign(from_middle)
 }
@@ -54,7 +54,7 @@ fn evaluate_rational_function([above, below]: &RationalFunction, x: f64) -> f64 
 }
 
 #[rustfmt::skip]
-const CENTRAL_COEFFICIENTS: RationalFunction = [
+const NORMAL_CENTRAL_COEFFICIENTS: RationalFunction = [
     [
         2_509.080_928_730_122_7, 33_430.575_583_588_13, 67_265.770_927_008_7, 45_921.953_931_549_87,
         13_731.693_765_509_46, 1_971.590_950_306_551_3, 133.141_667_891_784_38, 3.387_132_872_796_366_5,
@@ -66,7 +66,7 @@ const CENTRAL_COEFFICIENTS: RationalFunction = [
 ];
 
 #[rustfmt::skip]
-const NEAR_TAIL_COEFFICIENTS: RationalFunction = [
+const NORMAL_NEAR_TAIL_COEFFICIENTS: RationalFunction = [
     [
         7.745_450_142_783_414e-4, 0.022_723_844_989_269_184, 0.241_780_725_177_450_6, 1.270_458_252_452_368_4,
         3.647_848_324_763_204_5, 5.769_497_221_460_691, 4.630_337_846_156_546, 1.423_437_110_749_683_5,
@@ -78,7 +78,7 @@ const NEAR_TAIL_COEFFICIENTS: RationalFunction = [
 ];
 
 #[rustfmt::skip]
-const FAR_TAIL_COEFFICIENTS: RationalFunction = [
+const NORMAL_FAR_TAIL_COEFFICIENTS: RationalFunction = [
     [
         2.010_334_399_292_288_1e-7, 2.711_555_568_743_487_6e-5, 0.001_242_660_947_388_078_4, 0.026_532_189_526_576_124,
         0.296_560_571_828_504_87, 1.784_826_539_917_291_3, 5.463_784_911_164_114, 6.657_904_643_501_103,

@@ -1,21 +1,21 @@
 //! The event queue: events are popped in time order, and events with equal times in push order.
 //!
-//! It is a radix ladder queue that needs no tuning. The earliest events are kept sorted in the `bottom` list. All
+//! It is a radix ladder queue that needs no tuning. The earliest events are kept sorted in the `earliest` list. All
 //! others are stored unsorted in the buckets of a ladder, which has one level for each 6-bit digit of the timestamp:
 //!
 //! ```text
-//!             now             limit                                                  time ->
-//!   bottom     |  e e e e e e  |
+//!             now             earliest_max_time                                      time ->
+//!   earliest   |  e e e e e e  |
 //!   level 0                      [ ][ ][e][e]          buckets of 1 ns
 //!   level 1                                  [ ][e][ ]                   64 ns
 //!   level 2                                            [ee][ ][e][ ]     4 us, and so on, 11 levels
 //! ```
 //!
-//! An event's level is the highest digit in which its time differs from `base`, so all events in a level are later
-//! than those in the level below. When `bottom` is empty, the earliest bucket is sorted into it; a large bucket is
-//! first redistributed over the lower levels. When `bottom` grows too long, its later entries move into the ladder.
-//! Each event therefore moves only a few times, which gives constant cost per event where a heap's is logarithmic.
-//! A small queue uses only `bottom` and is simply a sorted list.
+//! An event's level is the highest digit in which its time differs from `ladder_base_time`, so all events in a level
+//! are later than those in the level below. When `earliest` is empty, the earliest bucket is sorted into it; a large
+//! bucket is first redistributed over the lower levels. When `earliest` grows too long, its later entries move into the
+//! ladder. Each event therefore moves only a few times, which gives constant cost per event where a heap's is
+//! logarithmic. A small queue uses only `earliest` and is simply a sorted list.
 //!
 //! Based on the ladder queue of Tang, Goh and Thng (ACM TOMACS 15(3), 2005) and the radix heap of Ahuja, Mehlhorn,
 //! Orlin and Tarjan (J. ACM 37(2), 1990).
@@ -24,20 +24,19 @@ use std::mem;
 
 use crate::base::Time;
 
-/// Bits of the timestamp that each ladder level covers. A level has one bucket for each value of these bits.
-const TIMESTAMP_BITS_PER_LEVEL: u32 = 6;
-/// Number of buckets in each ladder level.
-const BUCKETS_PER_LEVEL: usize = 1 << TIMESTAMP_BITS_PER_LEVEL;
-/// Number of ladder levels needed to cover a 64-bit timestamp.
-const LADDER_QUEUE_LEVEL_COUNT: usize = 64_usize.div_ceil(TIMESTAMP_BITS_PER_LEVEL as usize);
-/// Largest bucket that is sorted directly. A larger bucket is first redistributed over the lower ladder levels.
-const MAX_BUCKET_LEN_TO_SORT: usize = 32;
-/// Above this length, the sorted `bottom` list is split before an entry is inserted into its middle.
-const MAX_SORTED_LIST_LEN: usize = 64;
-/// Maximum number of entries that the fast insertion path shifts, one at a time, for an event that is due soon.
+/// Timestamp bits that each level of the ladder queue covers. A level has one bucket for each value of these bits.
+const TIME_BITS_PER_LADDER_LEVEL: u32 = 6;
+const BUCKETS_PER_LADDER_LEVEL: usize = 1 << TIME_BITS_PER_LADDER_LEVEL;
+/// Number of levels that the ladder queue of events needs to cover a 64-bit timestamp.
+const LADDER_QUEUE_LEVEL_COUNT: usize = 64_usize.div_ceil(TIME_BITS_PER_LADDER_LEVEL as usize);
+/// Largest event queue bucket that is sorted directly. A larger one is first spread over the lower ladder levels.
+const MAX_QUEUE_BUCKET_LEN_TO_SORT: usize = 32;
+/// Above this length, the event queue's sorted list is split before an entry is inserted into its middle.
+const MAX_SORTED_EVENT_LIST_LEN: usize = 64;
+/// Maximum number of queued events that the fast insertion path shifts to make space for an event that is due soon.
 const MAX_ENTRIES_SHIFTED_ON_FAST_INSERT: usize = 8;
-/// An emptied bucket is deallocated if its capacity exceeds this many entries.
-const MAX_RETAINED_CAPACITY: usize = 128;
+/// An emptied bucket of the event queue is deallocated if its capacity exceeds this many entries.
+const MAX_EMPTY_BUCKET_CAPACITY: usize = 128;
 
 /// A priority queue of events, ordered by time and then by push order.
 ///
@@ -45,12 +44,11 @@ const MAX_RETAINED_CAPACITY: usize = 128;
 /// keeping events small keeps large runs in the CPU cache.
 #[derive(Clone, Debug)]
 pub struct Queue<E> {
-    /// The earliest entries, sorted. From `head` on, it holds all pending entries with a time up to `limit`.
+    /// The earliest entries, sorted. From `earliest_head` on, it holds all pending entries up to `earliest_max_time`.
     earliest: Vec<QueuedEvent<E>>,
-    /// Number of entries at the front of the sorted `bottom` list that have already been popped.
+    /// Number of entries at the front of the sorted list `earliest` that have already been popped.
     earliest_head: usize,
-    /// Entries with a time up to and including this one go into the sorted list (`bottom`); later ones go into the
-    /// buckets (`levels`).
+    /// Entries up to and including this time go into the sorted list `earliest`; later ones go into `levels`.
     earliest_max_time: u64,
     /// The reference time: an entry's level in the ladder queue is the highest digit in which its time differs from
     /// this. Never later than `now`.
@@ -59,7 +57,7 @@ pub struct Queue<E> {
     now: u64,
     /// Cached time of the earliest entry in `levels`, or `None` if it has not been computed.
     ladder_min_time: Option<u64>,
-    /// Bit `i` is set if level `i` has entries.
+    /// Bit `i` is set if level `i` of the ladder queue holds events.
     occupied_levels: u32,
     levels: [LadderLevel<E>; LADDER_QUEUE_LEVEL_COUNT],
     len: usize,
@@ -185,7 +183,7 @@ impl<E: Copy> Queue<E> {
         if self.len == 0 {
             return None;
         }
-        // Do not refill the sorted list (`bottom`) here: until the next pop, the caller may still push an earlier
+        // Do not refill the sorted list `earliest` here: until the next pop, the caller may still push an earlier
         // event.
         let first = self.earliest_ladder_time();
         self.ladder_min_time = Some(first);
@@ -207,8 +205,7 @@ impl<E: Copy> Queue<E> {
         self.next_seq
     }
 
-    /// Inserts an entry into the sorted `bottom` list. The entry has the highest sequence number, so it goes after
-    /// entries with the same time.
+    /// Inserts an entry into the sorted list `earliest`, after entries with the same time, which were pushed before it.
     #[inline]
     fn insert_into_sorted_list(&mut self, entry: QueuedEvent<E>) {
         if self.earliest_head == self.earliest.len() {
@@ -242,7 +239,7 @@ impl<E: Copy> Queue<E> {
     }
 
     fn insert_or_spill_to_ladder(&mut self, entry: QueuedEvent<E>) {
-        if self.earliest.len() - self.earliest_head > MAX_SORTED_LIST_LEN {
+        if self.earliest.len() - self.earliest_head > MAX_SORTED_EVENT_LIST_LEN {
             self.spill_sorted_list_to_ladder(entry.time);
             // Splitting the sorted list moved at least its last entry, which is later than the new one, into the
             // unsorted buckets.
@@ -270,8 +267,8 @@ impl<E: Copy> Queue<E> {
         }
     }
 
-    /// Discards popped entries from the front of the sorted list (`bottom`) to avoid reallocating, if the list is full
-    /// and at least half popped.
+    /// Discards popped entries from the sorted list `earliest` to avoid reallocating, if it is full and at least half
+    /// popped.
     #[inline]
     fn discard_popped_entries(&mut self) {
         if self.earliest.len() == self.earliest.capacity() && self.earliest_head * 2 >= self.earliest.len() {
@@ -280,11 +277,11 @@ impl<E: Copy> Queue<E> {
         }
     }
 
-    /// Shortens `bottom` before an entry at `time` is inserted into its middle: lowers `limit` and moves the later
-    /// entries into the ladder. Entries with equal times stay together.
+    /// Shortens the sorted list before an insertion at `time`: lowers `earliest_max_time` and moves the later entries
+    /// into the ladder queue's buckets. Entries with equal times stay together.
     fn spill_sorted_list_to_ladder(&mut self, time: u64) {
         let first = self.earliest[self.earliest_head].time;
-        let middle = self.earliest[self.earliest_head + MAX_BUCKET_LEN_TO_SORT].time;
+        let middle = self.earliest[self.earliest_head + MAX_QUEUE_BUCKET_LEN_TO_SORT].time;
         self.earliest_max_time = if middle > first {
             middle - 1
         } else if time < first {
@@ -293,7 +290,8 @@ impl<E: Copy> Queue<E> {
             first
         };
         if self.occupied_levels == 0 {
-            // `base` may change only while the ladder is empty, because entries' buckets are computed relative to it.
+            // `ladder_base_time` may change only while all buckets are empty, because bucket indexes are relative to
+            // it.
             self.ladder_base_time = self.now;
         }
         let keep = self.earliest_head
@@ -304,20 +302,20 @@ impl<E: Copy> Queue<E> {
         self.earliest.truncate(keep);
     }
 
-    /// Puts an entry that is later than `limit` into its ladder bucket.
+    /// Puts an entry that is later than `earliest_max_time` into its bucket of the ladder queue.
     #[inline]
     fn insert_into_ladder(&mut self, entry: QueuedEvent<E>) {
         if let Some(first) = &mut self.ladder_min_time {
             *first = entry.time.min(*first);
         }
         let highest_bit = 63 - ((entry.time ^ self.ladder_base_time) | 1).leading_zeros();
-        let level = highest_bit / TIMESTAMP_BITS_PER_LEVEL;
-        let digit = bucket_index(entry.time, level);
+        let level = highest_bit / TIME_BITS_PER_LADDER_LEVEL;
+        let digit = ladder_bucket_index(entry.time, level);
         self.occupied_levels |= 1 << level;
         let level = &mut self.levels[level as usize];
         level.occupied_buckets |= 1 << digit;
         if level.buckets.is_empty() {
-            level.buckets.resize_with(BUCKETS_PER_LEVEL, Vec::new);
+            level.buckets.resize_with(BUCKETS_PER_LADDER_LEVEL, Vec::new);
         }
         level.buckets[digit].push(entry);
     }
@@ -345,35 +343,35 @@ impl<E: Copy> Queue<E> {
         mem::take(&mut rung.buckets[bucket_digit])
     }
 
-    /// Puts an emptied bucket's allocation back for reuse, unless its capacity exceeds `MAX_RETAINED_CAPACITY`.
+    /// Puts an emptied bucket's allocation back for reuse, unless its capacity exceeds `MAX_EMPTY_BUCKET_CAPACITY`.
     fn recycle_bucket_allocation(&mut self, level: u32, digit: usize, mut bucket: Vec<QueuedEvent<E>>) {
-        if bucket.capacity() <= MAX_RETAINED_CAPACITY {
+        if bucket.capacity() <= MAX_EMPTY_BUCKET_CAPACITY {
             bucket.clear();
             self.levels[level as usize].buckets[digit] = bucket;
         }
     }
 
-    /// Refills the empty sorted list (`bottom`) from the earliest bucket of the ladder queue, which must not be empty.
+    /// Refills the empty sorted list `earliest` from the first bucket of the ladder queue, which must not be empty.
     #[inline(never)]
     fn refill_sorted_list_from_ladder(&mut self) {
         self.earliest_head = 0;
         self.earliest.clear();
-        if self.earliest.capacity() > MAX_RETAINED_CAPACITY {
+        if self.earliest.capacity() > MAX_EMPTY_BUCKET_CAPACITY {
             self.earliest = Vec::new();
         }
         loop {
             let (level, digit) = self.earliest_bucket_position();
             let bucket = self.take_bucket(level, digit);
             // All entries of a level-0 bucket have the same time and are already in push order.
-            if level > 0 && bucket.len() > MAX_BUCKET_LEN_TO_SORT {
+            if level > 0 && bucket.len() > MAX_QUEUE_BUCKET_LEN_TO_SORT {
                 self.redistribute_bucket(level, digit, bucket);
                 continue;
             }
             self.earliest_max_time = match self.occupied_levels {
                 0 => u64::MAX,
-                _ => bucket[0].time | ((1 << (level * TIMESTAMP_BITS_PER_LEVEL)) - 1),
+                _ => bucket[0].time | ((1 << (level * TIME_BITS_PER_LADDER_LEVEL)) - 1),
             };
-            if bucket.len() <= MAX_BUCKET_LEN_TO_SORT {
+            if bucket.len() <= MAX_QUEUE_BUCKET_LEN_TO_SORT {
                 self.earliest.extend_from_slice(&bucket);
                 self.earliest.sort_unstable_by_key(QueuedEvent::sort_key);
                 self.recycle_bucket_allocation(level, digit, bucket);
@@ -398,15 +396,14 @@ impl<E: Copy> Queue<E> {
 }
 
 impl<E> QueuedEvent<E> {
-    /// Packs the time and sequence number into one sort key.
     fn sort_key(&self) -> u128 {
         (u128::from(self.time) << 64) | u128::from(self.seq)
     }
 }
 
-/// Returns the 6-bit digit of `time` that selects its bucket at `level`.
-fn bucket_index(time: u64, level: u32) -> usize {
-    (time >> (level * TIMESTAMP_BITS_PER_LEVEL)) as usize % BUCKETS_PER_LEVEL
+/// Returns the 6-bit digit of `time` that selects its bucket at `level` of the ladder queue.
+fn ladder_bucket_index(time: u64, level: u32) -> usize {
+    (time >> (level * TIME_BITS_PER_LADDER_LEVEL)) as usize % BUCKETS_PER_LADDER_LEVEL
 }
 
 fn earliest_time<E>(bucket: &[QueuedEvent<E>]) -> u64 {
@@ -456,7 +453,7 @@ mod tests {
         Peek,
     }
 
-    fn any_operation() -> impl Strategy<Value = QueueOperation> {
+    fn any_queue_operation() -> impl Strategy<Value = QueueOperation> {
         let distance = prop_oneof![
             3 => 0_u64..4,
             3 => 0_u64..5_000,
@@ -522,17 +519,17 @@ mod tests {
 
     proptest! {
         #[test]
-        fn events_pop_by_time_then_insertion_order(steps in prop::collection::vec(any_operation(), 1..120)) {
+        fn events_pop_by_time_then_insertion_order(steps in prop::collection::vec(any_queue_operation(), 1..120)) {
             let mut pair = QueueAndReference::new();
             steps.iter().for_each(|step| pair.apply_to_both(step));
             pair.pop_all_and_compare();
         }
 
         #[test]
-        fn a_clone_is_independent_of_the_original(
-            before in prop::collection::vec(any_operation(), 1..60),
-            one in prop::collection::vec(any_operation(), 1..30),
-            other in prop::collection::vec(any_operation(), 1..30),
+        fn a_queue_clone_is_independent_of_the_original(
+            before in prop::collection::vec(any_queue_operation(), 1..60),
+            one in prop::collection::vec(any_queue_operation(), 1..30),
+            other in prop::collection::vec(any_queue_operation(), 1..30),
         ) {
             let mut pair = QueueAndReference::new();
             before.iter().for_each(|step| pair.apply_to_both(step));
@@ -563,7 +560,7 @@ mod tests {
             pair.apply_to_both(&QueueOperation::Peek);
             pair.push_to_both(earlier);
             let live = pair.queue.earliest.len() - pair.queue.earliest_head;
-            assert!(live <= MAX_SORTED_LIST_LEN + 1, "{live} entries in the bottom");
+            assert!(live <= MAX_SORTED_EVENT_LIST_LEN + 1, "{live} entries in the bottom");
         }
         pair.pop_all_and_compare();
     }
@@ -576,7 +573,7 @@ mod tests {
         for i in 0..20_000_u64 {
             pair.push_to_both(1_000_000 + i.wrapping_mul(0x9e37_79b9_7f4a_7c15) % 1_000_000);
             let live = pair.queue.earliest.len() - pair.queue.earliest_head;
-            assert!(live <= MAX_SORTED_LIST_LEN + 1, "{live} entries in the bottom after {i} pushes");
+            assert!(live <= MAX_SORTED_EVENT_LIST_LEN + 1, "{live} entries in the bottom after {i} pushes");
         }
         pair.pop_all_and_compare();
     }

@@ -8,7 +8,6 @@ use crate::config::{Entry, Kind, Setting, Values};
 use crate::world::components::api::ApiDisturbance;
 use crate::world::messages::disturbance::{Disturbance, MasterProcess};
 
-/// The fault in which a kube-apiserver process crashes and restarts.
 pub(super) static API_SERVER_CRASH: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "api-server-crash",

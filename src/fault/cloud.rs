@@ -33,10 +33,9 @@ pub(super) static QUOTA_REFUSED: FaultEntry = FaultEntry {
 
 fn quota_refusal_fault(_: &Values, victim: Victim) -> Option<Strike> {
     let Victim::Account = victim else { return None };
-    Some(launch_failure_strike(Trouble::Quota))
+    Some(instance_launch_failure_fault(Trouble::Quota))
 }
 
-/// The fault in which a zone has no capacity for new instances.
 pub(super) static ZONE_CAPACITY_SHORTAGE: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "zone-capacity",
@@ -63,7 +62,7 @@ pub(super) static ZONE_CAPACITY_SHORTAGE: FaultEntry = FaultEntry {
 
 fn zone_capacity_shortage_fault(_: &Values, victim: Victim) -> Option<Strike> {
     let Victim::Zone(zone) = victim else { return None };
-    Some(launch_failure_strike(Trouble::Zone(zone)))
+    Some(instance_launch_failure_fault(Trouble::Zone(zone)))
 }
 
 /// The fault in which a node group's new instances terminate immediately after launch.
@@ -90,7 +89,7 @@ pub(super) static PROVISIONING_FAILURE: FaultEntry = FaultEntry {
 
 fn provisioning_failure_fault(_: &Values, victim: Victim) -> Option<Strike> {
     let Victim::Group(pool) = victim else { return None };
-    Some(launch_failure_strike(Trouble::Group(pool)))
+    Some(instance_launch_failure_fault(Trouble::Group(pool)))
 }
 
 /// The fault in which a node group's new instances never become Ready nodes.
@@ -145,7 +144,6 @@ fn bad_node_image_fault(values: &Values, victim: Victim) -> Option<Strike> {
     })
 }
 
-/// The fault in which all nodes in a zone lose power.
 pub(super) static ZONE_OUTAGE: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "zone-outage",
@@ -175,7 +173,6 @@ fn zone_outage_fault(_: &Values, victim: Victim) -> Option<Strike> {
     Some(Strike { disturbance: Disturbance::ZoneOff(zone), repair: Some(Disturbance::ZoneOn(zone)) })
 }
 
-/// The fault in which a network partition isolates all nodes in a zone.
 pub(super) static ZONE_NETWORK_PARTITION: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "zone-cut",
@@ -209,7 +206,7 @@ fn zone_partition_fault(_: &Values, victim: Victim) -> Option<Strike> {
     })
 }
 
-fn launch_failure_strike(trouble: Trouble) -> Strike {
+fn instance_launch_failure_fault(trouble: Trouble) -> Strike {
     Strike {
         disturbance: Disturbance::Cloud(CloudDisturbance::Trouble(trouble)),
         repair: Some(Disturbance::Cloud(CloudDisturbance::Mends(trouble))),

@@ -67,12 +67,13 @@ pub struct FaultEntry {
 /// Named sets of fault kinds, as accepted by `rollproof prove --kinds`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FaultSet {
-    /// The few single-target, recoverable kinds that proofs also inject in pairs. A subset of `independent`.
+    /// The few single-target, recoverable fault kinds that `rollproof prove` also injects in pairs. A subset of
+    /// `independent`.
     Core,
-    /// Kinds that affect one node, process, link, disk or pod for a limited time.
+    /// Fault kinds that affect one node, process, link, disk or pod for a limited time.
     Independent,
-    /// Kinds that affect many objects at once or shared infrastructure, such as a network path or load balancer. Proofs
-    /// include them only on request.
+    /// Fault kinds that affect many objects at once or shared infrastructure, such as a network path or load balancer.
+    /// `rollproof prove` injects them only on request.
     Correlated,
 }
 

@@ -27,14 +27,13 @@ pub(super) static ETCD_MEMBER_STOP: FaultEntry = FaultEntry {
         source: "rollproof's estimate of how long a stopped etcd member stays down: several election timeouts, but \
                  well below the 80 s after which the liveness probe restarts the API server",
     }),
-    strike: member_stop_fault,
+    strike: etcd_member_stop_fault,
 };
 
-fn member_stop_fault(values: &Values, victim: Victim) -> Option<Strike> {
+fn etcd_member_stop_fault(values: &Values, victim: Victim) -> Option<Strike> {
     process_stop_fault(values, victim, MasterProcess::Etcd)
 }
 
-/// The fault in which a network partition separates one etcd member from all its peers.
 pub(super) static ETCD_PEER_PARTITION: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "etcd-peer-cut",
@@ -53,10 +52,10 @@ pub(super) static ETCD_PEER_PARTITION: FaultEntry = FaultEntry {
         source: "rollproof's estimate of how long an etcd member is cut off from its peers: longer than a leader \
              election, shorter than an operator's response time",
     }),
-    strike: peer_partition_fault,
+    strike: etcd_peer_partition_fault,
 };
 
-fn peer_partition_fault(_: &Values, victim: Victim) -> Option<Strike> {
+fn etcd_peer_partition_fault(_: &Values, victim: Victim) -> Option<Strike> {
     let Victim::Master(master) = victim else { return None };
     Some(Strike {
         disturbance: Disturbance::EtcdPeers { master, linked: false },
@@ -87,10 +86,10 @@ pub(super) static ETCD_LEADER_PARTITION: FaultEntry = FaultEntry {
         source: "rollproof's estimate of how long an etcd member is cut off from the leader: longer than a leader \
              election, shorter than an operator's response time",
     }),
-    strike: leader_partition_fault,
+    strike: etcd_leader_partition_fault,
 };
 
-fn leader_partition_fault(_: &Values, victim: Victim) -> Option<Strike> {
+fn etcd_leader_partition_fault(_: &Values, victim: Victim) -> Option<Strike> {
     let Victim::Master(master) = victim else { return None };
     Some(Strike {
         disturbance: Disturbance::Etcd(EtcdDisturbance::CutFromLeader(master)),
@@ -98,7 +97,6 @@ fn leader_partition_fault(_: &Values, victim: Victim) -> Option<Strike> {
     })
 }
 
-/// The fault in which an etcd member's disk is slow.
 pub(super) static SLOW_DISK: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "etcd-slow-disk",
@@ -161,10 +159,10 @@ pub(super) static ETCD_DATA_CORRUPTION: FaultEntry = FaultEntry {
         source: "rollproof's estimate of how long a corrupt etcd member stays down: the time for an operator to remove \
              it and add it again with data from its peers",
     }),
-    strike: data_corruption_fault,
+    strike: etcd_data_corruption_fault,
 };
 
-fn data_corruption_fault(_: &Values, victim: Victim) -> Option<Strike> {
+fn etcd_data_corruption_fault(_: &Values, victim: Victim) -> Option<Strike> {
     let Victim::Master(master) = victim else { return None };
     Some(Strike {
         disturbance: Disturbance::Etcd(EtcdDisturbance::CorruptMember { master, corrupt: true }),
@@ -196,10 +194,10 @@ pub(super) static ETCD_OUT_OF_SPACE: FaultEntry = FaultEntry {
         source: "rollproof's estimate of how long etcd's NOSPACE alarm lasts: the time for an operator to compact and \
              defragment etcd and disarm the alarm",
     }),
-    strike: out_of_space_fault,
+    strike: etcd_out_of_space_fault,
 };
 
-fn out_of_space_fault(_: &Values, victim: Victim) -> Option<Strike> {
+fn etcd_out_of_space_fault(_: &Values, victim: Victim) -> Option<Strike> {
     let Victim::Cluster = victim else { return None };
     Some(Strike {
         disturbance: Disturbance::Api(ApiDisturbance::EtcdFull { full: true }),
@@ -226,10 +224,10 @@ pub(super) static ETCD_DATA_LOSS: FaultEntry = FaultEntry {
         source: "rollproof's estimate of the delay before etcd is restored: the time for an operator to notice the \
                  data loss, decide to restore, and find the snapshot",
     }),
-    strike: data_loss_fault,
+    strike: etcd_data_loss_fault,
 };
 
-fn data_loss_fault(_values: &Values, victim: Victim) -> Option<Strike> {
+fn etcd_data_loss_fault(_values: &Values, victim: Victim) -> Option<Strike> {
     let Victim::Api = victim else { return None };
     Some(Strike { disturbance: Disturbance::LoseEtcd, repair: Some(Disturbance::RestoreEtcd) })
 }

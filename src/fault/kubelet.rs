@@ -28,7 +28,6 @@ fn kubelet_restart_fault(_: &Values, victim: Victim) -> Option<Strike> {
     Some(Strike { disturbance: Disturbance::Kubelet(KubeletDisturbance::Restart(node)), repair: None })
 }
 
-/// The fault in which a kubelet exits and fails on every restart.
 pub(super) static KUBELET_START_FAILURE: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "kubelet-start-failure",

@@ -7,7 +7,6 @@ use crate::base::Span;
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::world::messages::disturbance::{Disturbance, MasterProcess};
 
-/// The fault in which a kube-controller-manager process crashes and restarts.
 pub(super) static CONTROLLER_MANAGER_CRASH: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "controller-manager-crash",
@@ -31,7 +30,6 @@ fn controller_manager_crash_fault(values: &Values, victim: Victim) -> Option<Str
     process_stop_fault(values, victim, MasterProcess::ControllerManager)
 }
 
-/// The fault in which a kube-scheduler process crashes and restarts.
 pub(super) static SCHEDULER_CRASH: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "scheduler-crash",

@@ -7,7 +7,6 @@ use crate::config::{Entry, Kind, Setting, Values};
 use crate::world::components::cloud::CloudDisturbance;
 use crate::world::messages::disturbance::Disturbance;
 
-/// The fault in which a node loses power.
 pub(super) static NODE_POWER_OFF: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "node-power-off",
@@ -36,7 +35,6 @@ fn node_power_off_fault(_: &Values, victim: Victim) -> Option<Strike> {
     Some(Strike { disturbance: Disturbance::PowerOff(node), repair: Some(Disturbance::PowerOn(node)) })
 }
 
-/// The fault in which a node's network link goes down.
 pub(super) static NODE_NETWORK_LINK_DOWN: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "node-link-cut",
@@ -61,7 +59,6 @@ fn node_network_link_down_fault(_: &Values, victim: Victim) -> Option<Strike> {
     Some(Strike { disturbance: Disturbance::CutLink(node), repair: Some(Disturbance::MendLink(node)) })
 }
 
-/// The fault in which a node's network link goes down and up repeatedly.
 pub(super) static NODE_FLAPPING: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "node-flapping",

@@ -29,7 +29,6 @@ fn pod_delete_fault(_: &Values, victim: Victim) -> Option<Strike> {
     Some(Strike { disturbance: Disturbance::DeletePod(pod), repair: None })
 }
 
-/// The fault in which a pod's container crashes once.
 pub(super) static POD_CRASH: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "pod-crash",
@@ -100,7 +99,6 @@ fn oom_kill_fault(values: &Values, victim: Victim) -> Option<Strike> {
     })
 }
 
-/// The fault in which a pod's sandbox (pause container) dies.
 pub(super) static SANDBOX_CRASH: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "sandbox-crash",
@@ -125,7 +123,6 @@ fn sandbox_crash_fault(_: &Values, victim: Victim) -> Option<Strike> {
     Some(Strike { disturbance: Disturbance::Kubelet(KubeletDisturbance::CrashSandbox(pod)), repair: None })
 }
 
-/// The fault in which a workload's newly started containers crash repeatedly.
 pub(super) static IMAGE_CRASH_LOOP: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "image-crash-loop",

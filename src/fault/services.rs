@@ -106,7 +106,6 @@ fn registry_down_fault(_: &Values, victim: Victim) -> Option<Strike> {
     })
 }
 
-/// The fault in which one workload's image is no longer in the registry.
 pub(super) static IMAGE_MISSING: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "image-missing",
@@ -137,7 +136,6 @@ fn image_missing_fault(_: &Values, victim: Victim) -> Option<Strike> {
     Some(Strike { disturbance: missing(true), repair: Some(missing(false)) })
 }
 
-/// The fault in which image pulls are slow.
 pub(super) static REGISTRY_THROTTLED: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "registry-throttled",

@@ -13,7 +13,7 @@ use crate::world::spec::Spec;
 pub enum Aim {
     /// A node: `master-2`, `workers-1`, a role such as `etcd-leader`, or `host-of:web-0`.
     Node,
-    /// A node, for volume faults. Proofs skip it if no workload has an attachable volume.
+    /// A node, for volume faults. `rollproof prove` skips these faults if no workload has an attachable volume.
     VolumeHost,
     /// The processes on a control-plane node: `master-2` or a role such as `etcd-leader`.
     Master,
@@ -37,7 +37,7 @@ pub enum Aim {
     Cluster,
 }
 
-/// A fault's target as given in the scenario. It is resolved to a `Victim` at injection time.
+/// A fault's target as given in the scenario. It is resolved to a concrete object (`Victim`) at injection time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Target {
@@ -124,21 +124,21 @@ const LEADER_ROLES: [(&str, Target); 3] = [
 ];
 
 /// Label prefix that selects the node running a pod, as in `host-of:web-0`.
-const HOST_OF_PREFIX: &str = "host-of:";
+const HOST_OF_POD_PREFIX: &str = "host-of:";
 
-/// The target label of the control plane's node group.
-const CONTROL_PLANE_LABEL: &str = "masters";
+/// The name that selects the control plane's node group as a fault target.
+const CONTROL_PLANE_TARGET_NAME: &str = "masters";
 
-/// Maximum number of valid labels listed in an unknown-target error. All labels are considered for suggestions.
-const MAX_LISTED_LABELS: usize = 6;
+/// Maximum number of valid fault targets listed in an unknown-target error. All are considered for suggestions.
+const MAX_LISTED_FAULT_TARGETS: usize = 6;
 
 /// The error for a label that names no valid target for the fault kind.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{what}")]
 pub struct UnknownTarget {
-    /// A description of the error.
+    /// A message that says why the fault's target is invalid.
     pub what: String,
-    /// A suggested fix.
+    /// A suggestion for how to name a valid fault target.
     pub help: String,
 }
 
@@ -151,14 +151,16 @@ impl Target {
         let found = match aim {
             Aim::Node | Aim::VolumeHost => parse_control_plane_node(label, spec)
                 .or_else(|| parse_leader_role(label))
-                .or_else(|| parse_node(label, spec))
-                .or_else(|| parse_pod(label.strip_prefix(HOST_OF_PREFIX)?, spec).and_then(host_node_target_of)),
+                .or_else(|| parse_node_target(label, spec))
+                .or_else(|| {
+                    parse_pod_target(label.strip_prefix(HOST_OF_POD_PREFIX)?, spec).and_then(host_node_target_of)
+                }),
             Aim::Master => parse_control_plane_node(label, spec).or_else(|| parse_leader_role(label)),
-            Aim::Pod => parse_pod(label, spec),
-            Aim::Zone => parse_zone(label, spec),
-            Aim::Group => parse_node_group(label, spec),
-            Aim::App => parse_workload(label, spec),
-            Aim::Webhook => parse_webhook(label, spec),
+            Aim::Pod => parse_pod_target(label, spec),
+            Aim::Zone => parse_zone_target(label, spec),
+            Aim::Group => parse_node_group_target(label, spec),
+            Aim::App => parse_workload_target(label, spec),
+            Aim::Webhook => parse_webhook_target(label, spec),
             Aim::Api | Aim::Account | Aim::Plan | Aim::Cluster => None,
         };
         found.ok_or_else(|| unknown_target_error(label, aim, spec))
@@ -210,9 +212,11 @@ impl Target {
             Target::Api | Target::Plan | Target::Account | Target::Cluster => String::new(),
             Target::App(app) => spec.apps[*app].name.clone(),
             Target::Webhook(webhook) => spec.webhooks[*webhook].name.clone(),
-            Target::HostOf { app, ordinal } => format!("{HOST_OF_PREFIX}{}-{ordinal}", spec.apps[*app].name),
+            Target::HostOf { app, ordinal } => format!("{HOST_OF_POD_PREFIX}{}-{ordinal}", spec.apps[*app].name),
             Target::Zone(zone) => format!("zone-{}", zone.0 + 1),
-            Target::Group(pool) => pool.map_or(CONTROL_PLANE_LABEL.to_owned(), |pool| spec.pools[pool].name.clone()),
+            Target::Group(pool) => {
+                pool.map_or(CONTROL_PLANE_TARGET_NAME.to_owned(), |pool| spec.pools[pool].name.clone())
+            }
         }
     }
 }
@@ -254,13 +258,13 @@ fn parse_control_plane_node(label: &str, spec: &Spec) -> Option<Target> {
     (stem == "master").then_some(Target::Master(MasterId(slot)))
 }
 
-fn parse_node(label: &str, spec: &Spec) -> Option<Target> {
+fn parse_node_target(label: &str, spec: &Spec) -> Option<Target> {
     let (stem, number) = split_number_suffix(label)?;
     let (pool, found) = spec.pools.entries().find(|(_, pool)| pool.name == stem)?;
     Some(Target::Machine { pool, slot: zero_based_index(number, found.count)? })
 }
 
-fn parse_pod(label: &str, spec: &Spec) -> Option<Target> {
+fn parse_pod_target(label: &str, spec: &Spec) -> Option<Target> {
     let (stem, ordinal) = split_number_suffix(label)?;
     let index = spec.apps.iter().position(|app| app.name == stem)?;
     let app = AppId::from_index(index);
@@ -272,24 +276,24 @@ fn zone_count(spec: &Spec) -> u32 {
     spec.pools.iter().map(|pool| pool.zones.min(pool.count)).fold(spec.control_plane.zones, u32::max)
 }
 
-fn parse_zone(label: &str, spec: &Spec) -> Option<Target> {
+fn parse_zone_target(label: &str, spec: &Spec) -> Option<Target> {
     let (stem, number) = split_number_suffix(label)?;
     let place = zero_based_index(number, zone_count(spec))?;
     (stem == "zone").then_some(Target::Zone(ZoneId(place)))
 }
 
-fn parse_node_group(label: &str, spec: &Spec) -> Option<Target> {
-    if label == CONTROL_PLANE_LABEL {
+fn parse_node_group_target(label: &str, spec: &Spec) -> Option<Target> {
+    if label == CONTROL_PLANE_TARGET_NAME {
         return Some(Target::Group(None));
     }
     spec.pools.entries().find(|(_, pool)| pool.name == label).map(|(pool, _)| Target::Group(Some(pool)))
 }
 
-fn parse_workload(label: &str, spec: &Spec) -> Option<Target> {
+fn parse_workload_target(label: &str, spec: &Spec) -> Option<Target> {
     spec.apps.entries().find(|(_, app)| app.name == label).map(|(app, _)| Target::App(app))
 }
 
-fn parse_webhook(label: &str, spec: &Spec) -> Option<Target> {
+fn parse_webhook_target(label: &str, spec: &Spec) -> Option<Target> {
     spec.webhooks.entries().find(|(_, webhook)| webhook.name == label).map(|(webhook, _)| Target::Webhook(webhook))
 }
 
@@ -317,7 +321,7 @@ fn host_node_target_of(pod: Target) -> Option<Target> {
 fn target_names_without_number(target_type: Aim, spec: &Spec) -> Vec<String> {
     match target_type {
         Aim::Group => {
-            spec.pools.iter().map(|pool| pool.name.clone()).chain([CONTROL_PLANE_LABEL.to_owned()]).collect_vec()
+            spec.pools.iter().map(|pool| pool.name.clone()).chain([CONTROL_PLANE_TARGET_NAME.to_owned()]).collect_vec()
         }
         Aim::App => spec.apps.iter().map(|app| app.name.clone()).collect_vec(),
         Aim::Webhook => spec.webhooks.iter().map(|webhook| webhook.name.clone()).collect_vec(),
@@ -363,7 +367,7 @@ fn unknown_target_error(label: &str, aim: Aim, spec: &Spec) -> UnknownTarget {
         None if aim == Aim::Webhook && known.is_empty() => "the scenario defines no webhook".to_owned(),
         None if known.is_empty() => "remove `target`".to_owned(),
         None => {
-            let shown = known.iter().take(MAX_LISTED_LABELS).map(|name| format!("`{name}`")).collect_vec();
+            let shown = known.iter().take(MAX_LISTED_FAULT_TARGETS).map(|name| format!("`{name}`")).collect_vec();
             format!("valid targets include {}", shown.join(", "))
         }
     };

@@ -51,9 +51,9 @@ pub enum PlanUnit {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{what}")]
 pub struct UnknownMoment {
-    /// A description of the error.
+    /// A message that says why the fault's trigger is invalid.
     pub what: String,
-    /// A suggested fix.
+    /// A suggestion for how to write a valid fault trigger.
     pub help: String,
 }
 
@@ -86,8 +86,8 @@ impl Trigger {
                     .to_owned(),
             });
         };
-        let phase = parse_phase(phase)?;
-        Ok(Trigger::Phase { unit: parse_plan_unit(unit, spec)?, phase, offset })
+        let phase = parse_upgrade_phase(phase)?;
+        Ok(Trigger::Phase { unit: parse_upgrade_unit(unit, spec)?, phase, offset })
     }
 }
 
@@ -119,7 +119,7 @@ impl PlanUnit {
     }
 }
 
-fn parse_phase(name: &str) -> Result<StepPhase, UnknownMoment> {
+fn parse_upgrade_phase(name: &str) -> Result<StepPhase, UnknownMoment> {
     let names = ALL_UPGRADE_STEP_PHASES.map(StepPhase::name);
     ALL_UPGRADE_STEP_PHASES.into_iter().find(|phase| phase.name() == name).ok_or_else(|| UnknownMoment {
         what: format!("unknown upgrade phase `{name}`"),
@@ -130,7 +130,7 @@ fn parse_phase(name: &str) -> Result<StepPhase, UnknownMoment> {
     })
 }
 
-fn parse_plan_unit(name: &str, spec: &Spec) -> Result<PlanUnit, UnknownMoment> {
+fn parse_upgrade_unit(name: &str, spec: &Spec) -> Result<PlanUnit, UnknownMoment> {
     let pool_named = |name: &str| spec.pools.iter().position(|pool| pool.name == name).map(PoolId::from_index);
     let whole = match name {
         "masters" => Some(PlanUnit::Masters),

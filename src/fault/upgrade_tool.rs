@@ -6,7 +6,6 @@ use crate::base::Span;
 use crate::config::{Entry, Values};
 use crate::world::messages::disturbance::Disturbance;
 
-/// The fault in which the upgrade tool crashes mid-upgrade and is restarted.
 pub(super) static ORCHESTRATOR_CRASH: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "orchestrator-crash",

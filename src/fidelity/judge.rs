@@ -63,7 +63,7 @@ pub struct Sample {
     pub name: String,
     /// The unit of the values.
     pub unit: Unit,
-    /// The metric's category.
+    /// The metric's category, by which the interval coverage tests are grouped.
     pub aspect: Aspect,
     /// The model parameter that was calibrated from this metric, if any. Such a metric is not tested.
     pub fitted: Option<&'static str>,
@@ -168,14 +168,14 @@ fn metric_summary_and_verdict(sample: &Sample, p_value: Option<f64>, corrected_p
     }
 }
 
-/// The central intervals of the simulated distribution, in percent, in which measured values are counted.
-const COVERAGE_PERCENTS: [u32; 2] = [50, 90];
+/// The central intervals of a metric's simulated distribution, in percent, in which measured values are counted.
+const COVERAGE_INTERVAL_PERCENTS: [u32; 2] = [50, 90];
 
 /// Tests whether measured values fall in each central interval of the simulation as often as expected: first over all
 /// metrics, then for each category.
 fn all_interval_coverage_tests(samples: &[Sample]) -> Vec<Coverage> {
     let mut found = Vec::new();
-    for percent in COVERAGE_PERCENTS {
+    for percent in COVERAGE_INTERVAL_PERCENTS {
         let share = Ratio::from_ppm(percent * 10_000);
         found.extend(test_interval_coverage(samples, None, percent, share));
         found.extend(
@@ -192,7 +192,8 @@ fn all_interval_coverage_tests(samples: &[Sample]) -> Vec<Coverage> {
 
 fn test_interval_coverage(samples: &[Sample], aspect: Option<Aspect>, percent: u32, share: Ratio) -> Option<Coverage> {
     let repetitions = samples.iter().flat_map(|sample| &sample.measured).map(|value| value.repetition + 1).max()?;
-    // For each measured run, whether each value is inside the interval: exactly, and allowing for the resolution.
+    // For each real-cluster run, whether each value is in the simulated interval: exactly, and within the measurement
+    // resolution.
     let mut placed = vec![(Vec::new(), Vec::new()); repetitions];
     for sample in samples.iter().filter(|sample| aspect.is_none_or(|aspect| sample.aspect == aspect)) {
         let mut simulated = sample.simulated.iter().map(|value| to_sortable_thousandths(*value)).collect_vec();

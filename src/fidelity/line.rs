@@ -23,7 +23,7 @@ pub struct Line {
     pub rep: u64,
     /// The load average of the measurement host, if it was recorded.
     pub load: Option<f64>,
-    /// The observations. Their keys depend on the experiment.
+    /// The values observed on the real cluster. Their keys depend on the experiment.
     pub result: Map<String, Value>,
 }
 
@@ -37,11 +37,11 @@ impl Line {
 /// An error in a measurement file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
-    /// File and line number.
+    /// The name of the measurement file and the line number of the error.
     pub place: String,
-    /// A description of the error.
+    /// A message that says what is wrong in the measurement file.
     pub what: String,
-    /// A suggested fix.
+    /// A suggestion for how to fix the measurement file.
     pub help: String,
 }
 
@@ -89,7 +89,7 @@ pub fn read(name: &str, text: &str) -> Result<Vec<Line>, Unreadable> {
     let (mut lines, mut problems) = (Vec::new(), Vec::new());
     for (index, text) in text.lines().enumerate().filter(|(_, text)| !text.trim().is_empty()) {
         let place = format!("{name}:{}", index + 1);
-        match parse_line(&place, text) {
+        match parse_measurement(&place, text) {
             Ok(line) => lines.push(line),
             Err(problem) => problems.push(problem),
         }
@@ -104,7 +104,7 @@ fn as_integer(number: f64) -> Option<u64> {
     (number >= 0.0 && number.fract() == 0.0 && number < 1e15).then_some(number as u64)
 }
 
-fn parse_line(place: &str, text: &str) -> Result<Line, Problem> {
+fn parse_measurement(place: &str, text: &str) -> Result<Line, Problem> {
     const MEASUREMENT_FORMAT_HELP: &str =
         "each line must be one JSON object with `experiment`, `params`, `rep`, `loadavg` and `result`";
     let problem = |what: String| Problem::new(place, what, MEASUREMENT_FORMAT_HELP);
@@ -124,7 +124,7 @@ fn parse_line(place: &str, text: &str) -> Result<Line, Problem> {
     params.extend(object.remove("version").filter(|version| !version.is_null()).map(|it| ("version".to_owned(), it)));
     let rep = match object.remove("rep") {
         None | Some(Value::Null) => 0,
-        // Accept `1.0`, which tools write when they have read the column as floating point.
+        // Accept a repetition number such as `1.0`, which tools write after reading the column as floating point.
         Some(rep) => rep
             .as_u64()
             .or_else(|| as_integer(rep.as_f64()?))

@@ -72,7 +72,7 @@ pub struct Case {
 /// # Errors
 /// Returns an error for every line whose experiment, parameters or result is invalid or unknown.
 pub fn cases(lines: Vec<Line>) -> Result<Vec<Case>, Unreadable> {
-    let (cases, refused) = group_into_cases(lines);
+    let (cases, refused) = group_by_experiment_setup(lines);
     if refused.is_empty() {
         Ok(cases)
     } else {
@@ -85,7 +85,7 @@ pub fn cases(lines: Vec<Line>) -> Result<Vec<Case>, Unreadable> {
 /// # Errors
 /// Returns an error for every line that is invalid.
 pub fn known_cases(lines: Vec<Line>) -> Result<(Vec<Case>, Vec<Problem>), Unreadable> {
-    let (cases, refused) = group_into_cases(lines);
+    let (cases, refused) = group_by_experiment_setup(lines);
     let (wrong, unknown): (Vec<_>, Vec<_>) =
         refused.into_iter().partition(|why| matches!(why, UnusableMeasurement::Invalid(_)));
     let told = |refused: Vec<UnusableMeasurement>| {
@@ -94,7 +94,7 @@ pub fn known_cases(lines: Vec<Line>) -> Result<(Vec<Case>, Vec<Problem>), Unread
     if wrong.is_empty() { Ok((cases, told(unknown))) } else { Err(Unreadable(told(wrong))) }
 }
 
-fn group_into_cases(lines: Vec<Line>) -> (Vec<Case>, Vec<UnusableMeasurement>) {
+fn group_by_experiment_setup(lines: Vec<Line>) -> (Vec<Case>, Vec<UnusableMeasurement>) {
     let (mut found, mut refused) = (BTreeMap::<(usize, Plan), Case>::new(), Vec::new());
     for line in lines {
         match experiment_setup_and_metrics(&line) {
@@ -117,9 +117,7 @@ fn group_into_cases(lines: Vec<Line>) -> (Vec<Case>, Vec<UnusableMeasurement>) {
 }
 
 enum UnusableMeasurement {
-    /// The measurement names an unknown experiment or parameter.
     UnknownExperimentOrParam(Vec<Problem>),
-    /// The measurement is invalid.
     Invalid(Vec<Problem>),
 }
 
@@ -177,11 +175,11 @@ fn experiment_setup_and_metrics(
 /// # Errors
 /// Fails if a scenario is invalid, a run hits an internal error or is stopped, or the threads cannot be started.
 pub fn compare(cases: &[Case], public: bool, work: Work<'_>) -> Result<Fidelity, Failed> {
-    let samples = simulate::simulate_cases(cases, work)?;
+    let samples = simulate::simulate_experiments(cases, work)?;
     let flat = samples.iter().flatten().cloned().collect_vec();
     let judgement = simulate::thread_pool(work.jobs)?.install(|| judge::judge(&flat));
     let public_cases = if public { simulate::simulate_public_cases(work)? } else { Vec::new() };
-    Ok(build_report(cases, &samples, judgement, work.seeds, public_cases))
+    Ok(build_fidelity_report(cases, &samples, judgement, work.seeds, public_cases))
 }
 
 /// Pairs the measured and simulated values of each metric of an experiment configuration, in the simulation's order of
@@ -205,7 +203,7 @@ fn pair_measured_and_simulated(case: &Case, simulated: &[Rows], first_repetition
                 let value = rows.find(&row.name)?.value;
                 Some(Measured { repetition: first_repetition + place, judged: line.is_judged(), value })
             });
-        // A count that is missing from a simulated run is zero.
+        // A count metric that is missing from a simulated run is treated as zero.
         let nothing = match row.unit {
             row::Unit::Count => Some(0.0),
             row::Unit::Seconds => None,
@@ -232,7 +230,7 @@ fn longest_measured_step_secs(case: &Case) -> Option<f64> {
     row::most(judged.flat_map(|(_, rows)| rows.0.iter().filter(of_course).filter_map(|row| row.value)))
 }
 
-fn build_report(
+fn build_fidelity_report(
     cases: &[Case],
     samples: &[Vec<Sample>],
     judgement: Judgement,
@@ -277,7 +275,7 @@ fn build_report(
             case.name, case.simulated
         )
     });
-    // If no metric could be tested, the model must not be reported as fitting.
+    // If no metric could be tested, the simulator must not be reported as matching the measurements.
     let unjudged = (totals.judged == 0).then(|| {
         let busy = if totals.not_judged > 0 {
             "the measurement host was overloaded"

@@ -142,15 +142,15 @@ pub fn format_params(params: &BTreeMap<String, Value>) -> String {
         Some(text) if !text.is_empty() => format!("{key} {text}"),
         Some(_) | None => format!("{key} {value}"),
     };
-    params.iter().map(one).collect_vec().join(PARAM_SEPARATOR)
+    params.iter().map(one).collect_vec().join(PARAM_LIST_SEPARATOR)
 }
 
 /// Separates the parameters in the output of [`format_params`].
-const PARAM_SEPARATOR: &str = ", ";
+const PARAM_LIST_SEPARATOR: &str = ", ";
 
 /// Returns the value of parameter `key` from a line that [`format_params`] formatted.
 pub(super) fn param_value_in_formatted_line<'t>(line: &'t str, key: &str) -> Option<&'t str> {
-    line.split(PARAM_SEPARATOR).find_map(|part| part.strip_prefix(key)?.strip_prefix(' '))
+    line.split(PARAM_LIST_SEPARATOR).find_map(|part| part.strip_prefix(key)?.strip_prefix(' '))
 }
 
 #[cfg(test)]

@@ -14,8 +14,7 @@ use crate::world::store::Endpoint;
 /// One pod's lifecycle times, in seconds after the experiment's action. `None` if the event was not observed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize)]
 #[serde(default)]
-pub(super) struct PodTimes {
-    /// When the pod was bound to a node.
+pub(super) struct PodLifecycleTimes {
     pub(super) scheduled: Option<f64>,
     /// When the pod first became Ready.
     pub(super) ready: Option<f64>,
@@ -23,7 +22,6 @@ pub(super) struct PodTimes {
     pub(super) ep_added: Option<f64>,
     /// When the pod was marked for deletion.
     pub(super) deleting: Option<f64>,
-    /// When the pod stopped being Ready.
     pub(super) unready: Option<f64>,
     /// When the pod was removed from the Service's endpoints.
     pub(super) ep_removed: Option<f64>,
@@ -32,11 +30,11 @@ pub(super) struct PodTimes {
 }
 
 /// Returns the lifecycle times of every pod that has an event at or after `action_time` in the trace.
-pub(super) fn simulated_pod_times(trace: &Trace, action_time: Time) -> Vec<PodTimes> {
-    let mut pods = BTreeMap::<PodId, PodTimes>::new();
+pub(super) fn simulated_pod_times(trace: &Trace, action_time: Time) -> Vec<PodLifecycleTimes> {
+    let mut pods = BTreeMap::<PodId, PodLifecycleTimes>::new();
     for record in trace.records.iter().filter(|record| record.at >= action_time) {
         let at = Some(record.at.since(action_time).as_secs_f64());
-        let mut first = |pod: PodId, place: fn(&mut PodTimes) -> &mut Option<f64>| {
+        let mut first = |pod: PodId, place: fn(&mut PodLifecycleTimes) -> &mut Option<f64>| {
             let held = place(pods.entry(pod).or_default());
             *held = held.or(at);
         };
@@ -57,10 +55,10 @@ pub(super) fn simulated_pod_times(trace: &Trace, action_time: Time) -> Vec<PodTi
     pods.into_values().collect_vec()
 }
 
-impl PodTimes {
+impl PodLifecycleTimes {
     /// Clears spurious startup times. A pod seen as bound and Ready at the same instant already existed, and the watch
     /// only reported it because of some other update.
-    pub(super) fn clear_startup_if_preexisting(mut self) -> PodTimes {
+    pub(super) fn clear_startup_if_preexisting(mut self) -> PodLifecycleTimes {
         if self.scheduled.is_some() && self.scheduled == self.ready {
             (self.scheduled, self.ready, self.ep_added) = (None, None, None);
         }
@@ -70,8 +68,8 @@ impl PodTimes {
 
 /// Appends the pod lifecycle metrics. `surge_pods` is the number of new pods created before the first old one is
 /// deleted: a rollout's surge, or zero for a drain.
-pub(super) fn append_pod_lifecycle_metrics(pods: &[PodTimes], surge_pods: usize, rows: &mut Rows) {
-    let times = |of: fn(&PodTimes) -> Option<f64>| pods.iter().filter_map(of);
+pub(super) fn append_pod_lifecycle_metrics(pods: &[PodLifecycleTimes], surge_pods: usize, rows: &mut Rows) {
+    let times = |of: fn(&PodLifecycleTimes) -> Option<f64>| pods.iter().filter_map(of);
     let deletions = || times(|pod| pod.deleting);
     rows.seconds(Aspect::Pods, "first deletion", least(deletions()));
     // With a single deletion, this metric would duplicate "first deletion".
@@ -81,9 +79,9 @@ pub(super) fn append_pod_lifecycle_metrics(pods: &[PodTimes], surge_pods: usize,
     if surge_pods > 0 {
         rows.seconds(Aspect::Pods, "first pod scheduled", least(times(|pod| pod.scheduled)));
     }
-    let between = |from: fn(&PodTimes) -> Option<f64>, to: fn(&PodTimes) -> Option<f64>| -> Vec<f64> {
-        pods.iter().filter_map(|pod| Some(to(pod)? - from(pod)?)).collect_vec()
-    };
+    let between = |from: fn(&PodLifecycleTimes) -> Option<f64>,
+                   to: fn(&PodLifecycleTimes) -> Option<f64>|
+     -> Vec<f64> { pods.iter().filter_map(|pod| Some(to(pod)? - from(pod)?)).collect_vec() };
     rows.middle_and_most(Aspect::Pods, "deleted to scheduled", &deletion_to_replacement_secs(pods, surge_pods));
     rows.middle_and_most(Aspect::Pods, "scheduled to ready", &between(|pod| pod.scheduled, |pod| pod.ready));
     rows.middle_and_most(Aspect::Pods, "ready to endpoint", &between(|pod| pod.ready, |pod| pod.ep_added));
@@ -94,8 +92,8 @@ pub(super) fn append_pod_lifecycle_metrics(pods: &[PodTimes], surge_pods: usize,
 
 /// Returns the time from each pod deletion until its replacement is bound. Pairs them in time order, after skipping the
 /// first `surge_pods` new pods.
-fn deletion_to_replacement_secs(pods: &[PodTimes], surge_pods: usize) -> Vec<f64> {
-    let sorted = |of: fn(&PodTimes) -> Option<f64>| {
+fn deletion_to_replacement_secs(pods: &[PodLifecycleTimes], surge_pods: usize) -> Vec<f64> {
+    let sorted = |of: fn(&PodLifecycleTimes) -> Option<f64>| {
         let mut times = pods.iter().filter_map(of).collect_vec();
         times.sort_by(f64::total_cmp);
         times
@@ -110,8 +108,8 @@ mod tests {
 
     #[test]
     fn replacements_are_paired_with_the_deletions_that_they_follow() {
-        let new = |scheduled| PodTimes { scheduled: Some(scheduled), ..PodTimes::default() };
-        let old = |deleting| PodTimes { deleting: Some(deleting), ..PodTimes::default() };
+        let new = |scheduled| PodLifecycleTimes { scheduled: Some(scheduled), ..PodLifecycleTimes::default() };
+        let old = |deleting| PodLifecycleTimes { deleting: Some(deleting), ..PodLifecycleTimes::default() };
         let drained = [old(0.1), old(5.3), new(0.3), new(5.4)];
         let rounded = |found: Vec<f64>| found.into_iter().map(|x| (x * 1000.0).round()).collect::<Vec<_>>();
         assert_eq!(rounded(deletion_to_replacement_secs(&drained, 0)), [200.0, 100.0]);
@@ -122,7 +120,7 @@ mod tests {
     #[test]
     fn endpoint_removal_before_pod_deletion_gives_a_negative_interval() {
         let mut rows_ = Rows::default();
-        let pod = PodTimes { deleting: Some(72.651), ep_removed: Some(72.4), ..PodTimes::default() };
+        let pod = PodLifecycleTimes { deleting: Some(72.651), ep_removed: Some(72.4), ..PodLifecycleTimes::default() };
         append_pod_lifecycle_metrics(&[pod], 0, &mut rows_);
         assert_eq!(rows_.find("deleted to endpoint off (mid)").and_then(|row| row.value), Some(-0.251));
         assert!(rows_.find("deleted to gone (mid)").is_none(), "nobody saw it");

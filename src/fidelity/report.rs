@@ -18,7 +18,7 @@ pub struct Fidelity {
     pub fits: bool,
     /// A one-sentence description of the most important failure, if any.
     pub first: Option<String>,
-    /// The number of metrics with each verdict.
+    /// The number of metrics with each comparison result, such as matching or differing significantly.
     pub rows: Totals,
     /// Tests of whether measured values fall in the simulated intervals as often as expected.
     pub coverage: Vec<Coverage>,
@@ -28,7 +28,7 @@ pub struct Fidelity {
     pub public_cases: Vec<PublicCase>,
 }
 
-/// The number of metrics with each verdict.
+/// The number of metrics with each comparison result, such as matching or differing significantly.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Totals {
     /// Metrics that were tested: the sum of `fit`, `off` and `too_wide`.
@@ -46,7 +46,7 @@ pub struct Totals {
 }
 
 impl Totals {
-    /// Counts one metric with this verdict.
+    /// Counts one metric with this comparison result.
     pub fn add(&mut self, verdict: Verdict) {
         self.judged += u64::from(matches!(verdict, Verdict::Fits | Verdict::Off | Verdict::TooWide));
         match verdict {
@@ -66,7 +66,7 @@ pub struct Family {
     pub name: &'static str,
     /// A one-sentence description of the experiment's procedure.
     pub about: &'static str,
-    /// The results for each set of parameters.
+    /// The comparison results for each configuration of the experiment.
     pub settings: Vec<Setting>,
 }
 
@@ -77,7 +77,7 @@ pub struct Setting {
     pub params: String,
     /// The repeated real-cluster runs of this configuration.
     pub repetitions: Vec<Repetition>,
-    /// The result for each metric.
+    /// The comparison of simulated and measured values for each metric.
     pub rows: Vec<Figure>,
 }
 
@@ -97,7 +97,7 @@ pub struct Repetition {
     pub place: String,
     /// The load average of the measurement host, if it was recorded.
     pub load: Option<f64>,
-    /// Whether the host's load was low enough for this measured run to be tested.
+    /// Whether the host's load was low enough for this real-cluster run to be used in the statistical tests.
     pub judged: bool,
 }
 
@@ -122,7 +122,7 @@ pub enum Verdict {
 pub struct Figure {
     /// The metric's name.
     pub name: String,
-    /// The unit of the values.
+    /// The unit of the metric's measured and simulated values.
     pub unit: Unit,
     /// The metric's category.
     pub aspect: Aspect,
@@ -130,13 +130,13 @@ pub struct Figure {
     pub measured: Vec<Option<f64>>,
     /// For each value in `measured`, whether the statistical tests used it.
     pub judged: Vec<bool>,
-    /// The simulated median, over the runs in which the event happened.
+    /// The median of the metric's simulated values, over the runs in which the measured event happened.
     pub median: Option<f64>,
     /// The 5th percentile of the simulated values.
     pub low: Option<f64>,
     /// The 95th percentile of the simulated values.
     pub high: Option<f64>,
-    /// The fraction of simulated runs in which the event never happened.
+    /// The fraction of simulated runs in which the event that the metric measures never happened.
     pub never: f64,
     /// The interquartile range of the simulated values.
     pub width: Option<f64>,
@@ -144,11 +144,12 @@ pub struct Figure {
     pub width_limit: Option<f64>,
     /// The two-sided p-value of the Mann-Whitney test for a shift between the measured and simulated values.
     pub p: Option<f64>,
-    /// The p-value after Holm's correction for the number of metrics.
+    /// The p-value for a shift between measured and simulated values, after Holm's correction for the number of
+    /// metrics.
     pub p_corrected: Option<f64>,
     /// The model parameter that was calibrated from this metric, if any.
     pub fitted: Option<&'static str>,
-    /// The result of the comparison.
+    /// The result of comparing the metric's simulated and measured values.
     pub verdict: Verdict,
 }
 
@@ -158,23 +159,24 @@ pub struct Coverage {
     /// The category of metrics tested, or `None` for all metrics.
     #[serde(serialize_with = "serialize_category_or_all")]
     pub aspect: Option<Aspect>,
-    /// The size of the central interval, in percent.
+    /// The share of the simulated values that the tested central interval contains, in percent.
     pub percent: u32,
-    /// The number of measured values inside the interval.
+    /// The number of measured values inside the central interval of the simulated values.
     pub inside: u64,
-    /// The number of measured values inside the interval or within the measurement resolution of it.
+    /// The number of measured values inside the simulated interval or within the measurement resolution of it.
     pub near: u64,
-    /// The number of measured values tested: one per measured run.
+    /// The number of measured values tested against the simulated interval: one per real-cluster run.
     pub of: u64,
-    /// The expected number of values inside the interval if the model is correct.
+    /// The expected number of measured values inside the simulated interval if the model is correct.
     pub expected: f64,
     /// The p-value of the test that too few measured values fall in or near the simulated interval.
     pub p_few: f64,
     /// The p-value of the test that too many measured values fall inside the simulated interval.
     pub p_many: f64,
-    /// The smaller of `p_few` and `p_many`, corrected for the number of tests.
+    /// The smaller p-value of the tests for too few and too many values in the interval, corrected for the number of
+    /// tests.
     pub p_corrected: f64,
-    /// Whether the coverage test passed.
+    /// Whether measured values fall in the simulated interval as often as expected.
     pub fits: bool,
 }
 
@@ -187,7 +189,7 @@ fn serialize_category_or_all<S: Serializer>(aspect: &Option<Aspect>, serializer:
 pub struct Judgement {
     /// The result for each metric, in input order.
     pub figures: Vec<Figure>,
-    /// The results of the coverage tests.
+    /// The results of testing whether measured values fall in the simulated intervals as often as expected.
     pub coverage: Vec<Coverage>,
 }
 
@@ -200,7 +202,7 @@ pub struct PublicCase {
     pub expected: String,
     /// The citation for the reported behaviour.
     pub source: String,
-    /// A description of the simulated results.
+    /// A description of the simulated results, for comparison with the published report.
     pub simulated: String,
     /// The criterion that the simulated results must meet to match the published report, in words.
     pub asked: String,

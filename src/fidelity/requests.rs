@@ -65,14 +65,13 @@ impl FailureKind {
 
 /// The client's request statistics: the `load` field of a measured result.
 #[derive(Clone, Debug, Default, Deserialize)]
-pub(super) struct ClientStats {
+pub(super) struct ClientRequestStats {
     #[serde(default)]
     counts: BTreeMap<String, u64>,
     #[serde(default)]
     first: BTreeMap<String, f64>,
     #[serde(default)]
     last: BTreeMap<String, f64>,
-    /// Total number of requests sent.
     #[serde(default)]
     pub(super) sent: u64,
 }
@@ -97,8 +96,7 @@ impl LostRequests {
     }
 }
 
-/// Appends the request metrics of a measurement.
-pub(super) fn append_measured_metrics(client_stats: &ClientStats, rows: &mut Rows) {
+pub(super) fn append_measured_metrics(client_stats: &ClientRequestStats, rows: &mut Rows) {
     let mut lost = BTreeMap::<FailureKind, LostRequests>::new();
     for (name, &count) in client_stats.counts.iter().filter(|(name, _)| *name != "ok") {
         let (first, last) = (client_stats.first.get(name).copied(), client_stats.last.get(name).copied());
@@ -187,7 +185,7 @@ pub(super) struct LoadProfile {
 pub(super) const CLIENT_LEAD_TIME: Span = Span::secs(3);
 
 impl LoadProfile {
-    /// Returns the overrides that give the client group at path `group_path` this load profile.
+    /// Returns the scenario overrides that make the simulated clients at `group_path` send this load.
     pub(super) fn client_group_overrides(&self, group_path: &str, action_time: Span) -> Vec<String> {
         let from = action_time.saturating_sub(CLIENT_LEAD_TIME);
         let (begin, end) = (from.as_nanos() / 1_000_000, (from + self.duration).as_nanos() / 1_000_000);

@@ -30,10 +30,10 @@ pub enum Aspect {
 }
 
 impl Aspect {
-    /// All categories, in report order.
+    /// All metric categories, in report order.
     pub const ALL: [Aspect; 5] = [Aspect::Requests, Aspect::Losses, Aspect::Pods, Aspect::Course, Aspect::Writes];
 
-    /// Returns the category's name as shown in reports.
+    /// Returns the metric category's name as shown in reports.
     pub const fn name(self) -> &'static str {
         match self {
             Aspect::Requests => "requests",
@@ -50,11 +50,11 @@ impl Aspect {
 pub struct Row {
     /// The metric's name, unique within its experiment.
     pub name: String,
-    /// The unit of the value.
+    /// The unit of the metric's value.
     pub unit: Unit,
     /// The metric's category.
     pub aspect: Aspect,
-    /// The value, or `None` if the event never happened.
+    /// The metric's value, or `None` if the event that it measures never happened.
     pub value: Option<f64>,
 }
 

@@ -27,7 +27,7 @@ pub struct Work<'w> {
     pub seeds: u64,
     /// The number of threads, or 0 for one per CPU core. It does not affect the results.
     pub jobs: usize,
-    /// Called after each completed run.
+    /// Called after each completed simulation run.
     pub progress: Progress<'w>,
     /// A cancellation flag, checked periodically. Once it is set, the comparison stops without a result.
     pub stop: Option<&'w AtomicBool>,
@@ -71,7 +71,7 @@ pub(super) fn thread_pool(jobs: usize) -> Result<rayon::ThreadPool, Failed> {
 
 /// Simulates the experiment configurations and returns the measured and simulated metrics of each. Configurations with
 /// the same scenario share their runs.
-pub(super) fn simulate_cases(cases: &[Case], work: Work<'_>) -> Result<Vec<Vec<Sample>>, Failed> {
+pub(super) fn simulate_experiments(cases: &[Case], work: Work<'_>) -> Result<Vec<Vec<Sample>>, Failed> {
     let Work { seeds, progress, .. } = work;
     let pool = thread_pool(work.jobs)?;
     let plans: BTreeSet<(&str, &Plan)> = cases.iter().map(|case| (case.experiment.name, &case.plan)).collect_set();
@@ -80,9 +80,9 @@ pub(super) fn simulate_cases(cases: &[Case], work: Work<'_>) -> Result<Vec<Vec<S
     let (mut samples, mut repetitions) = (Vec::new(), 0);
     for case in cases {
         if let Entry::Vacant(place) = simulated.entry((case.experiment.name, &case.plan)) {
-            let scenario = build_scenario(case)?;
+            let scenario = experiment_scenario(case)?;
             let one = |seed| {
-                let rows = run_seed(case, &scenario, seed, work.stop);
+                let rows = simulate_one_seed(case, &scenario, seed, work.stop);
                 progress(done.fetch_add(1, Ordering::Relaxed) + 1, total);
                 rows
             };
@@ -96,24 +96,24 @@ pub(super) fn simulate_cases(cases: &[Case], work: Work<'_>) -> Result<Vec<Vec<S
     Ok(samples)
 }
 
-fn case_location(case: &Case) -> String {
+fn measurement_location(case: &Case) -> String {
     case.measurements.first().map(|line| line.place.clone()).unwrap_or_default()
 }
 
-fn build_scenario(case: &Case) -> Result<Scenario, Failed> {
+fn experiment_scenario(case: &Case) -> Result<Scenario, Failed> {
     let Plan { name, text, overrides, .. } = &case.plan;
     scenario::parse(name, text, overrides, None)
-        .map_err(|refused| Failed::NoScenario { place: case_location(case), why: refused.to_string() })
+        .map_err(|refused| Failed::NoScenario { place: measurement_location(case), why: refused.to_string() })
 }
 
-fn run_seed(case: &Case, scenario: &Scenario, seed: u64, stop: Option<&AtomicBool>) -> Result<Rows, Failed> {
+fn simulate_one_seed(case: &Case, scenario: &Scenario, seed: u64, stop: Option<&AtomicBool>) -> Result<Rows, Failed> {
     match sim::run(scenario, seed, Watch { trace: true, stop, ..Watch::default() }) {
         Ok(finished) => Ok((case.experiment.simulated_metrics)(&finished, &case.plan)),
         Err(error @ sim::InternalError::NeverHealthy(_)) => {
-            Err(Failed::NoScenario { place: case_location(case), why: error.to_string() })
+            Err(Failed::NoScenario { place: measurement_location(case), why: error.to_string() })
         }
         Err(error @ sim::InternalError::Broken { .. }) => {
-            Err(Failed::Broken { place: case_location(case), why: error.to_string(), seed })
+            Err(Failed::Broken { place: measurement_location(case), why: error.to_string(), seed })
         }
         Err(sim::InternalError::Stopped { .. }) => Err(Failed::Stopped),
     }

@@ -7,7 +7,7 @@
 pub struct Page {
     /// The page's name on the command line.
     pub name: &'static str,
-    /// A summary of a few words.
+    /// A summary of the manual page in a few words.
     pub about: &'static str,
     /// The page as Markdown, at most 80 columns wide outside code blocks.
     pub text: &'static str,
@@ -16,7 +16,7 @@ pub struct Page {
 /// Defines [`PAGES`], `PAGE_FILE_STEMS` and one module per page. The modules make the pages' Rust examples doctests.
 macro_rules! pages {
     ($($(#[$attribute:meta])* $name:ident, $file:literal, $about:literal;)*) => {
-        /// All pages, in reading order.
+        /// All pages of the user manual, in reading order.
         pub static PAGES: &[Page] = &[$(
             Page { name: stringify!($name), about: $about, text: include_str!(concat!("../../docs/", $file, ".md")) }
         ),*];
@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_is_found_by_its_name_and_by_its_file() {
+    fn a_guide_page_is_found_by_its_name_or_file_name() {
         for (page, file) in PAGES.iter().zip(PAGE_FILE_STEMS) {
             for name in [page.name, file, &format!("{file}.md"), &format!("docs/{file}.md")] {
                 assert_eq!(find(name).map(|found| found.name), Some(page.name), "{name}");

@@ -34,9 +34,9 @@ const ASSUMPTION_CATEGORY_AND_KEY_PAIRS: [(&str, &str); 10] = [
 
 /// The contents of `[assumed]`: quoted workload or node pool names, grouped by topic and then by assumed values.
 #[derive(Default)]
-struct Assumptions(BTreeMap<&'static str, BTreeMap<String, Vec<String>>>);
+struct AssumedValuesByTopic(BTreeMap<&'static str, BTreeMap<String, Vec<String>>>);
 
-impl Assumptions {
+impl AssumedValuesByTopic {
     fn add_assumption(&mut self, topic: &'static str, values: String, workload_or_pool: Option<String>) {
         self.0.entry(topic).or_default().entry(values).or_default().extend(workload_or_pool);
     }
@@ -45,14 +45,16 @@ impl Assumptions {
     /// type or from an upgrade tool's defaults are not listed as assumed.
     fn add_pool_assumptions(&mut self, pool: &ScenarioTable) {
         let estimated = |key, reason| {
-            find_line_with_key(pool, key).filter(|row| row.origin == Origin::assumed(reason)).map(format_assignment)
+            find_line_with_key(pool, key)
+                .filter(|row| row.origin == Origin::assumed(reason))
+                .map(format_toml_assignment)
         };
         let name = find_line_with_key(pool, "name").map(|row| row.value.clone());
-        if let Some(count) = estimated("count", node_sizing::ESTIMATED_COUNT_REASON) {
+        if let Some(count) = estimated("count", node_sizing::ESTIMATED_NODE_COUNT_REASON) {
             self.add_assumption("node-count", count, name.clone());
         }
         if let [Some(cpu), Some(memory)] =
-            ["cpu", "memory"].map(|key| estimated(key, node_sizing::ESTIMATED_SIZE_REASON))
+            ["cpu", "memory"].map(|key| estimated(key, node_sizing::ESTIMATED_NODE_SIZE_REASON))
         {
             self.add_assumption("node-size", format!("{cpu}, {memory}"), name);
         }
@@ -61,13 +63,13 @@ impl Assumptions {
     fn add_workload_assumptions(&mut self, name: &str, app: &ScenarioTable) {
         for (topic, key) in ASSUMPTION_CATEGORY_AND_KEY_PAIRS {
             if let Some(row) = find_assumed_line(app, key) {
-                self.add_assumption(topic, format_assignment(row), Some(toml_string(name)));
+                self.add_assumption(topic, format_toml_assignment(row), Some(toml_string(name)));
             }
         }
         let mut has_clients = app.has_key("router");
         for row in app.lines.iter().filter(|row| matches!(row.origin, Origin::Guessed(_))) {
             let Some(path) = row.key.strip_prefix("traffic.") else { continue };
-            // A client group is one inline table, unless the user's facts file has set some of its keys.
+            // A group of simulated clients is one inline table, unless the user's facts file has set some of its keys.
             let (group, key) = path.split_once('.').unwrap_or((path, ""));
             let (rps, assumes_connections) = match key {
                 "" => (
@@ -93,14 +95,14 @@ impl Assumptions {
 
 /// Renders the `[assumed]` table for `tables` as TOML. Empty if nothing was assumed.
 pub(super) fn render_assumptions_toml(tables: &[ScenarioTable]) -> String {
-    let mut entries = Assumptions::default();
+    let mut entries = AssumedValuesByTopic::default();
     for table in tables {
         if let Some(name) = table.header.strip_prefix("[app.").and_then(|rest| rest.strip_suffix(']')) {
             entries.add_workload_assumptions(name, table);
         } else if table.header == "[[node_pool]]" {
             entries.add_pool_assumptions(table);
         } else if let Some(name) = find_assumed_line(table, "name").filter(|_| table.header == "[strategy]") {
-            entries.add_assumption("strategy", format_assignment(name), None);
+            entries.add_assumption("strategy", format_toml_assignment(name), None);
         }
     }
     let mut text = if entries.0.is_empty() { String::new() } else { ASSUMED_TABLE_HEADER_TEXT.to_owned() };
@@ -123,7 +125,7 @@ fn find_assumed_line<'t>(table: &'t ScenarioTable, key: &str) -> Option<&'t Toml
 }
 
 /// Formats a scenario line as `key = value`, with only the last part of a dotted key.
-fn format_assignment(row: &TomlLine) -> String {
+fn format_toml_assignment(row: &TomlLine) -> String {
     format!("{} = {}", row.key.rsplit('.').next().unwrap_or_default(), row.value)
 }
 

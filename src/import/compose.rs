@@ -53,7 +53,6 @@ struct ConvertedWorkloads<'p, 'a> {
     needs_pool: bool,
 }
 
-/// Builds all tables of a scenario from the objects.
 pub(super) fn build_scenario(
     objects: &[Object<'_>],
     plan: &UpgradeRequest<'_>,
@@ -73,9 +72,9 @@ pub(super) fn build_scenario(
     let inventory = NodeInventory::from_cluster(&cluster, &apps, version);
     let quotas = quotas::quota_tables_by_namespace(objects, &apps, &mut general.unsimulated_inputs);
     products.add_initial_leaders(&mut apps, &inventory);
-    affinity::add_affinity_keys(&mut apps, objects, &inventory);
+    affinity::import_pod_affinity_rules(&mut apps, objects, &inventory);
     for app in &mut apps {
-        placement::add_placement_keys(app, &inventory);
+        placement::import_node_placement(app, &inventory);
         let has_quota = quotas.binary_search_by_key(&app.object.namespace, |(namespace, _)| namespace).is_ok();
         live::add_initial_pods(app, &inventory, has_quota);
         insert_replicas_key(app);
@@ -115,7 +114,7 @@ pub(super) fn build_scenario(
     }
 }
 
-/// Finds the workloads and adds the keys that do not depend on the nodes.
+/// Finds the workloads, and adds to their scenario tables the settings that do not depend on the nodes.
 fn convert_workloads<'p, 'a>(
     objects: &[Object<'a>],
     lookup: &ObjectIndex<'a>,
@@ -129,7 +128,7 @@ fn convert_workloads<'p, 'a>(
         unsupported_fields: std::mem::take(&mut cluster.unsupported_fields),
         ..ScenarioTable::new("[cluster]")
     };
-    general.unsimulated_inputs = custom_resources::unsimulated_operator_gaps(objects, &apps);
+    general.unsimulated_inputs = custom_resources::unsimulated_operator_reports(objects, &apps);
     let operated = operator_workloads::find_operator_workloads(objects, &apps);
     add_operator_workloads(&mut apps, operated);
     messages.extend(profiles.unused_profile_warnings(&apps));
@@ -152,7 +151,7 @@ fn convert_workloads<'p, 'a>(
     let facts = plan.facts.map(|facts| FactsByWorkload::new(facts, &apps, &mut messages));
     needs_pool |= facts.as_ref().is_some_and(|facts| facts.apply_client_overrides(&mut apps, &mut messages));
     fields::report_unsupported_fields(objects, &mut apps, &services, &mut general);
-    apps.iter_mut().for_each(probes::add_probe_keys);
+    apps.iter_mut().for_each(probes::import_probe_settings);
     role_evidence::add_inferred_workload_roles(&mut apps, &services, lookup);
     let context = TerminationContext {
         object_index: lookup,
@@ -160,7 +159,7 @@ fn convert_workloads<'p, 'a>(
         version: start_version(cluster, plan).value,
         format_location,
     };
-    messages.extend(termination::add_termination_keys(&mut apps, &services, &context));
+    messages.extend(termination::import_pod_termination(&mut apps, &services, &context));
     products.add_replication_settings(&mut apps);
     facts.iter().for_each(|facts| facts.apply_start_and_stop_overrides(&mut apps, &mut messages));
     let mut webhooks = webhooks::build_webhook_tables(objects, &apps, &services, &mut general.unsupported_fields);
@@ -177,16 +176,15 @@ fn node_count(cluster: &Cluster) -> u32 {
 /// version, if known.
 fn add_per_workload_settings<'a>(apps: &mut [App<'a>], lookup: &ObjectIndex<'a>, version: Option<Version>) {
     for app in apps {
-        add_workload_kind_keys(app);
-        pod::add_pod_spec_keys(app, lookup);
-        mesh::add_sidecar_key(app, lookup, version);
-        rollout::add_rollout_keys(app);
-        volumes::add_volume_keys(app, lookup);
+        write_workload_kind(app);
+        pod::import_pod_spec_settings(app, lookup);
+        mesh::import_mesh_sidecar(app, lookup, version);
+        rollout::import_rollout_strategy(app);
+        volumes::import_volume_placement(app, lookup);
         eviction_annotations::import_eviction_annotations(app);
     }
 }
 
-/// Returns a warning if there are workloads but no workload has simulated clients.
 fn no_traffic_warning(apps: &[App<'_>]) -> Option<Message> {
     let has_traffic = apps.iter().any(|app| app.table.lines.iter().any(|row| row.key.starts_with("traffic.")));
     let text = "no workload receives traffic from a load balancer, an Ingress or another workload, so the simulation \
@@ -209,7 +207,7 @@ fn add_operator_workloads<'a>(apps: &mut Vec<App<'a>>, operator_workloads: Vec<A
     }
 }
 
-fn add_workload_kind_keys(app: &mut App<'_>) {
+fn write_workload_kind(app: &mut App<'_>) {
     if app.workload_kind != WorkloadKind::Deployment {
         let spot = app.object.yaml.get("kind").unwrap_or(app.object.yaml).location();
         app.table.add_from_input("kind", toml_string(app.workload_kind.as_str()), spot);
@@ -258,7 +256,7 @@ fn build_cluster_table(
             "managed control plane (no control-plane nodes found in the input)",
         ),
     }
-    inventory.add_control_plane_keys(cluster, &mut table);
+    inventory.write_control_plane_node_info(cluster, &mut table);
     table.add_assumed("allow_pending_pods", true, "a pod that fits on no node stays Pending, as in Kubernetes");
     table.lines.extend(cluster.settings.iter().cloned());
     table

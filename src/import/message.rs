@@ -27,11 +27,11 @@ pub mod code {
     pub const PROGRAM: &str = "E0322";
     /// A Terraform file describes a cluster, but is not read, or not completely.
     pub const TERRAFORM: &str = "E0330";
-    /// An entry of the facts file matches nothing in the input, or has no effect.
+    /// An entry of the facts file (user-supplied values) matches nothing in the input, or has no effect.
     pub const UNUSED_FACT: &str = "E0340";
-    /// An entry of the facts file matches several workloads, or the same one as another entry.
+    /// An entry of the facts file (user-supplied values) matches several workloads, or the same one as another entry.
     pub const AMBIGUOUS_FACT: &str = "E0341";
-    /// A profile that the user supplied matches nothing in the input.
+    /// A product profile (a TOML description of an operator or product) from the user matches nothing in the input.
     pub const UNUSED_PROFILE: &str = "E0350";
 }
 
@@ -51,17 +51,14 @@ pub struct Message {
 }
 
 impl Message {
-    /// Creates an error, which fails the import.
     pub(super) fn error(code: &'static str, place: impl Into<String>, text: impl Into<String>) -> Message {
         Message { is_error: true, code, place: place.into(), text: text.into(), help: None }
     }
 
-    /// Creates a warning, which does not fail the import.
     pub(super) fn warning(code: &'static str, place: impl Into<String>, text: impl Into<String>) -> Message {
         Message { is_error: false, ..Message::error(code, place, text) }
     }
 
-    /// Adds a hint on how to fix the problem.
     pub(super) fn with_help(mut self, text: impl Into<String>) -> Message {
         self.help = Some(text.into());
         self
@@ -83,8 +80,7 @@ impl fmt::Display for Message {
     }
 }
 
-/// Like [`merge_messages_with_same_text`], but keeps one message for each unrendered input, because the verdict lists
-/// each separately as not simulated.
+/// Merges messages with the same text, except those about unrendered input, which the verdict lists separately.
 pub(super) fn merge_messages_except_not_rendered(messages: Vec<Message>) -> Vec<Message> {
     let (mut unrendered, others): (Vec<_>, Vec<_>) =
         messages.into_iter().partition(|message| message.code == code::NOT_RENDERED);
@@ -94,7 +90,7 @@ pub(super) fn merge_messages_except_not_rendered(messages: Vec<Message>) -> Vec<
 
 /// Merges messages that differ only in their location into one that names the first few locations.
 pub(super) fn merge_messages_with_same_text(messages: Vec<Message>) -> Vec<Message> {
-    const MAX_LOCATIONS_SHOWN: usize = 3;
+    const MAX_LOCATIONS_PER_MESSAGE: usize = 3;
     let mut places: BTreeMap<(bool, &str, &str, Option<&str>), Vec<&str>> = BTreeMap::new();
     let mut order = Vec::new();
     for message in &messages {
@@ -107,7 +103,7 @@ pub(super) fn merge_messages_with_same_text(messages: Vec<Message>) -> Vec<Messa
     }
     let one = |message: &Message| {
         let all = &places[&(message.is_error, message.code, &*message.text, message.help.as_deref())];
-        let more = all.len().saturating_sub(MAX_LOCATIONS_SHOWN);
+        let more = all.len().saturating_sub(MAX_LOCATIONS_PER_MESSAGE);
         let named = all[..all.len() - more].join(", ");
         let place = if more > 0 { format!("{named} and {more} more") } else { named };
         Message { place, ..message.clone() }

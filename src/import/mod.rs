@@ -59,7 +59,7 @@ use sources::read::filtered_sorted_objects;
 use syntax::tree::YamlRef;
 
 use crate::base::DynSort;
-use crate::world::spec::WORKLOADS_MAX;
+use crate::world::spec::MAX_WORKLOAD_COUNT;
 
 /// Parses a Kubernetes version such as `1.34`, `v1.34.2` or `v1.33.4-gke.100`.
 pub fn version(text: &str) -> Option<crate::base::Version> {
@@ -86,7 +86,7 @@ pub fn import(files: &Files, options: &Options) -> Result<Imported, Unusable> {
     import_with_inspector(files, options, &mut |_| {})
 }
 
-/// Like [`import`], but also passes the resolved Kubernetes objects to the `inspect` callback.
+/// Imports the files, and also passes the resolved Kubernetes objects to the `inspect` callback.
 fn import_with_inspector(
     files: &Files,
     options: &Options,
@@ -134,12 +134,12 @@ fn import_with_inspector(
         messages.extend(checks::incomplete_dump::missing_kind_warnings(given));
     }
     messages.extend(composed.messages.iter().cloned());
-    let gaps = output::gaps::collect_gaps(&messages, &composed.tables, &files.file_names, &options.wanted);
+    let gaps = output::gaps::collect_unsimulated(&messages, &composed.tables, &files.file_names, &options.wanted);
     if let Some(head) = composed.tables.first_mut() {
         messages.extend(files.facts.add_accepted_issue_ids(head, &gaps, &composed.workload_names));
     }
     composed.tables.extend(files.facts.objective_toml_table());
-    // A verdict shows only the first few warnings, so those about unused facts and profiles go first.
+    // The report shows only the first few warnings, so those about unused user-supplied facts and profiles go first.
     messages.dyn_sort_by_key(|message| ![code::UNUSED_FACT, code::UNUSED_PROFILE].contains(&message.code));
     if messages.iter().any(|message| message.is_error) {
         return Err(Unusable { messages });
@@ -157,10 +157,10 @@ fn import_with_inspector(
 fn check_workload_count_limit(objects: &[objects::Object<'_>]) -> Result<(), Unusable> {
     let kinds = [objects::kinds::Kind::Deployment, objects::kinds::Kind::StatefulSet, objects::kinds::Kind::DaemonSet];
     let workloads = objects.iter().filter(|object| kinds.contains(&object.kind)).count();
-    if workloads <= WORKLOADS_MAX {
+    if workloads <= MAX_WORKLOAD_COUNT {
         return Ok(());
     }
-    let text = format!("the input has {workloads} workloads, but the limit is {WORKLOADS_MAX}");
+    let text = format!("the input has {workloads} workloads, but the limit is {MAX_WORKLOAD_COUNT}");
     let help = "select fewer with `rollproof import --namespace`, `--selector` or `--exclude`";
     Err(Unusable { messages: vec![Message::error(crate::config::code::TOO_MUCH, "", text).with_help(help)] })
 }

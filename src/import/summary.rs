@@ -51,7 +51,7 @@ pub struct Imported {
     file_names: Vec<String>,
     skipped: Vec<SkippedFile>,
     unsimulated_inputs: Vec<ReportedGap>,
-    /// The path of the facts file; empty without one.
+    /// The path of the facts file (user-supplied values that manifests lack); empty without one.
     facts_file: String,
 }
 
@@ -79,7 +79,7 @@ pub(super) fn build_import_result(
     }
     Imported {
         scenario: render_scenario(&draft.tables, &files.file_names)
-            + &gaps::render_gaps_as_toml(&gaps)
+            + &gaps::render_unsimulated_input_toml(&gaps)
             + &super::assumed::render_assumptions_toml(&draft.tables),
         messages,
         counts,

@@ -51,7 +51,6 @@ pub(super) fn top_level_scenario_table(cluster: &Cluster) -> ScenarioTable {
     table
 }
 
-/// Returns the Kubernetes version that the upgrade starts from.
 pub(super) fn start_version(cluster: &Cluster, request: &UpgradeRequest<'_>) -> Sourced<Version> {
     // If the control plane is already at the target, the rest of the upgrade starts from the version of the nodes.
     let is_start = |server: &ServerVersion| {
@@ -88,14 +87,14 @@ pub(super) fn add_version_keys(table: &mut ScenarioTable, cluster: &Cluster, req
 }
 
 /// The strategy for input that names no provider and no upgrade tool.
-const FALLBACK_STRATEGY: &str = "eks-managed";
+const FALLBACK_UPGRADE_STRATEGY: &str = "eks-managed";
 
 /// Builds the `[strategy]` table, and adds settings to the node pools that have their own upgrade tool or settings.
 pub(super) fn build_strategy_table(cluster: &mut Cluster, request: &UpgradeRequest<'_>) -> ScenarioTable {
     let mut table = ScenarioTable::new("[strategy]");
     let found = cluster.strategy.clone().unwrap_or_else(|| {
         let reason = "the input names no provider or upgrade tool; change with --strategy";
-        UpgradeTool { name: Sourced::assumed(FALLBACK_STRATEGY, reason), setting_lines: Vec::new() }
+        UpgradeTool { name: Sourced::assumed(FALLBACK_UPGRADE_STRATEGY, reason), setting_lines: Vec::new() }
     });
     let tools =
         DetectedAndChosenStrategy { detected: found.name.value, chosen: request.strategy.unwrap_or(found.name.value) };

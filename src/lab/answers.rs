@@ -6,7 +6,7 @@ use crate::config::printed::{printed_key, printed_value};
 use crate::config::{Diagnostics, Place, Sources, Table, Value, ValueKind, parse, render};
 
 /// The numbers that an answer may spell out, from zero.
-const NUMBER_WORDS: [&str; 11] =
+const SPELLED_OUT_NUMBERS: [&str; 11] =
     ["zero", "one", "two", "three", "four", "five", "six", "seven", "eight", "nine", "ten"];
 
 /// Returns the rendered syntax errors if the answers file is not valid TOML. `name` is the file name in the messages.
@@ -17,7 +17,6 @@ pub fn misread(name: &str, answers: &str) -> Option<String> {
     problems.has_errors().then(|| render(&sources, &problems))
 }
 
-/// Returns the answers file that a student starts with.
 pub(crate) fn blank_answers_file(questions: &[Question]) -> String {
     let blank = |question: &Question| {
         let comment: String = question.text.lines().map(|line| format!("# {line}\n")).collect();
@@ -26,7 +25,6 @@ pub(crate) fn blank_answers_file(questions: &[Question]) -> String {
     questions.iter().map(blank).collect_vec().join("\n")
 }
 
-/// Returns an answers file with the reference answers.
 pub(crate) fn reference_answers_file(questions: &[Question]) -> String {
     let line = |question: &Question| {
         let kind = ValueKind::String(question.answers.first().cloned().unwrap_or_default());
@@ -35,13 +33,11 @@ pub(crate) fn reference_answers_file(questions: &[Question]) -> String {
     questions.iter().map(line).collect()
 }
 
-/// Returns whether the parsed answers file has one of the question's accepted answers.
 pub(super) fn is_answered_correctly(question: &Question, answers: &Table) -> bool {
     let given = answers.get(&question.key).map(|value| normalize_answer(&unquoted_toml_value(value)));
     given.is_some_and(|given| question.answers.iter().any(|accepted| normalize_answer(accepted) == given))
 }
 
-/// Returns a string without its quotes, and any other value as TOML.
 pub(super) fn unquoted_toml_value(value: &Value) -> String {
     if let ValueKind::String(text) = &value.kind { text.clone() } else { printed_value(value) }
 }
@@ -53,7 +49,7 @@ fn normalize_answer(answer: &str) -> String {
     let sign = if answer.starts_with('-') { "-" } else { "" };
     let words = answer.split(|c: char| c.is_whitespace() || "-_`'\"".contains(c)).filter(|word| *word != "the");
     let canonical = |word: &str| {
-        NUMBER_WORDS.iter().position(|number| *number == word).map_or_else(|| word.to_owned(), |n| n.to_string())
+        SPELLED_OUT_NUMBERS.iter().position(|number| *number == word).map_or_else(|| word.to_owned(), |n| n.to_string())
     };
     format!("{sign}{}", words.map(canonical).collect::<String>())
 }

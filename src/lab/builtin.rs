@@ -3,10 +3,9 @@
 use std::sync::LazyLock;
 
 use super::definition::{FileSet, LabDefinition};
-use super::format::parse_folder;
+use super::format::parse_lab_folder;
 use crate::base::Collect;
 
-/// The name of a lab's folder, and the path and contents of each file in it.
 struct EmbeddedFolder {
     name: &'static str,
     files: &'static [(&'static str, &'static str)],
@@ -31,7 +30,7 @@ macro_rules! embed {
 }
 
 /// The embedded lab folders. A lab's position in this list is its number, which students' scripts rely on.
-static FOLDERS: &[EmbeddedFolder] = &[
+static LAB_FOLDERS: &[EmbeddedFolder] = &[
     embed!("why-ha", ["plan.toml"], ["plan.toml"]),
     embed!("etcd-backup", ["plan.toml", "runbook.sh"], ["runbook.sh"]),
     embed!("drain", ["plan.toml", "runbook.sh"], ["runbook.sh"]),
@@ -58,14 +57,13 @@ impl EmbeddedFolder {
     }
 }
 
-/// All built-in labs in order.
 pub(crate) fn all_labs() -> &'static [LabDefinition] {
     static LABS: LazyLock<Vec<LabDefinition>> = LazyLock::new(|| {
         let parse = |(folder, number): (&EmbeddedFolder, usize)| {
-            let lab = parse_folder(folder.name, &folder.contents_by_path()).expect("a built-in lab is invalid");
+            let lab = parse_lab_folder(folder.name, &folder.contents_by_path()).expect("a built-in lab is invalid");
             LabDefinition { number: Some(number), ..lab }
         };
-        FOLDERS.iter().zip(1..).map(parse).collect_vec()
+        LAB_FOLDERS.iter().zip(1..).map(parse).collect_vec()
     });
     &LABS
 }
@@ -82,5 +80,5 @@ pub(crate) fn find_lab_by_name(name: &str) -> Option<&'static LabDefinition> {
 
 /// The files of a built-in lab's folder, by relative path.
 pub(crate) fn files_of_lab(name: &str) -> Option<FileSet> {
-    FOLDERS.iter().find(|folder| folder.name == name).map(EmbeddedFolder::contents_by_path)
+    LAB_FOLDERS.iter().find(|folder| folder.name == name).map(EmbeddedFolder::contents_by_path)
 }

@@ -1,8 +1,8 @@
 //! Evaluates a lab's `[[check]]` tables against a traced run and against the student's files.
 
 use super::answers::unquoted_toml_value;
-use super::definition::{CheckCondition, LabDefinition};
-use super::submission::Submission;
+use super::definition::{LabCheckCondition, LabDefinition};
+use super::submission::LabSubmission;
 use crate::base::Collect;
 use crate::observe::trace::Trace;
 use crate::sim::Finished;
@@ -10,18 +10,16 @@ use crate::world::ids::NodeId;
 use crate::world::messages::fact::{Fact, StepPhase, Unit};
 
 /// The lab event name for a granted eviction. The event is attributed to the pod's node.
-pub(super) const EVICTION_EVENT: &str = "eviction";
+pub(super) const EVICTION_EVENT_NAME: &str = "eviction";
 /// The lab event name for an etcd snapshot, whichever tool takes it.
-pub(super) const ETCD_SNAPSHOT_EVENT: &str = "etcd-snapshot";
+pub(super) const ETCD_SNAPSHOT_EVENT_NAME: &str = "etcd-snapshot";
 /// The lab event name for a control-plane node that begins to be upgraded, replaced or shut down.
-pub(super) const CONTROL_PLANE_UPGRADE_EVENT: &str = "control-plane-upgrade";
+pub(super) const CONTROL_PLANE_UPGRADE_EVENT_NAME: &str = "control-plane-upgrade";
 /// The lab event name for a worker node that begins to be upgraded, replaced or shut down.
-const WORKER_UPGRADE_EVENT: &str = "worker-upgrade";
+const WORKER_UPGRADE_EVENT_NAME: &str = "worker-upgrade";
 
-/// An event or a successful runbook command.
 struct EventOrCommand<'a> {
     name: &'a str,
-    /// Seconds since the start of the run.
     at_s: f64,
     nodes: Vec<&'a str>,
 }
@@ -34,8 +32,8 @@ pub(super) fn first_failed_event_check(lab: &LabDefinition, run: &Finished) -> O
             |it: &&EventOrCommand<'_>| it.name == name && node.is_none_or(|node| it.nodes.contains(&node.as_str()));
         all.iter().filter(is_wanted).map(|it| it.at_s).collect_vec()
     };
-    let is_met = |condition: &CheckCondition| {
-        let CheckCondition::EventOccurs { event, min_count: times, nodes, before_event: before } = condition else {
+    let is_met = |condition: &LabCheckCondition| {
+        let LabCheckCondition::EventOccurs { event, min_count: times, nodes, before_event: before } = condition else {
             return true;
         };
         let holds_on = |node: Option<&String>| {
@@ -52,9 +50,9 @@ pub(super) fn first_failed_event_check(lab: &LabDefinition, run: &Finished) -> O
 ///
 /// # Errors
 /// Returns the formatted syntax errors of a checked file.
-pub(super) fn first_failed_field_check(lab: &LabDefinition, work: &Submission) -> Result<Option<String>, String> {
+pub(super) fn first_failed_field_check(lab: &LabDefinition, work: &LabSubmission) -> Result<Option<String>, String> {
     for check in &lab.checks {
-        let CheckCondition::FieldHasValue { file, key, one_of } = &check.condition else { continue };
+        let LabCheckCondition::FieldHasValue { file, key, one_of } = &check.condition else { continue };
         let values = work.parse_file_fields(file)?.values_at(key).map(unquoted_toml_value).collect_vec();
         if values.is_empty() || values.iter().any(|value| !one_of.contains(value)) {
             return Ok(Some(check.message.clone()));
@@ -76,15 +74,15 @@ fn events_and_commands(run: &Finished) -> Vec<EventOrCommand<'_>> {
 
 fn checkable_events(trace: &Trace) -> impl Iterator<Item = EventOrCommand<'_>> {
     let upgrade = |node: NodeId| {
-        if trace.names.master_of[node].is_some() { CONTROL_PLANE_UPGRADE_EVENT } else { WORKER_UPGRADE_EVENT }
+        if trace.names.master_of[node].is_some() { CONTROL_PLANE_UPGRADE_EVENT_NAME } else { WORKER_UPGRADE_EVENT_NAME }
     };
     trace.records.iter().filter_map(move |record| {
         let (name, node) = if let Fact::Evicted { pod } = record.fact {
-            (EVICTION_EVENT, trace.hosts[pod])
+            (EVICTION_EVENT_NAME, trace.hosts[pod])
         } else if let Fact::StepBegan { unit: Unit::Node(node), phase: StepPhase::Transition, .. } = record.fact {
             (upgrade(node), Some(node))
         } else if record.fact == Fact::SnapshotTaken {
-            (ETCD_SNAPSHOT_EVENT, None)
+            (ETCD_SNAPSHOT_EVENT_NAME, None)
         } else {
             return None;
         };

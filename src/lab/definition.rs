@@ -10,7 +10,7 @@ pub(crate) const SCENARIO_FILE: &str = "plan.toml";
 /// The commands that replace the scenario's upgrade strategy, if the lab has this file.
 pub(crate) const RUNBOOK_FILE: &str = "runbook.sh";
 /// The file in which a student answers the lab's questions.
-pub(crate) const ANSWERS_FILE: &str = "answers.toml";
+pub(crate) const LAB_ANSWERS_FILE: &str = "answers.toml";
 /// The instructions that `lab start` writes.
 pub(crate) const README_FILE: &str = "README.md";
 /// The file that says which lab a student's directory holds.
@@ -19,8 +19,7 @@ pub(crate) const LAB_ID_FILE: &str = "lab.id";
 /// The contents of text files, by file name.
 pub(crate) type FileSet = BTreeMap<String, String>;
 
-/// Whether a file of this name holds Kubernetes manifests.
-pub(crate) fn is_manifest(name: &str) -> bool {
+pub(crate) fn is_yaml_file_name(name: &str) -> bool {
     name.ends_with(".yaml") || name.ends_with(".yml")
 }
 
@@ -52,7 +51,6 @@ pub(crate) struct LabDefinition {
     pub(crate) target_version: Option<String>,
     /// The invariant that the starting files violate.
     pub(crate) violated_invariant: Option<String>,
-    /// The files that a student receives.
     pub(crate) starting_files: FileSet,
     /// The starting files that the reference solution changes, with their new contents.
     pub(crate) solution_files: FileSet,
@@ -60,11 +58,10 @@ pub(crate) struct LabDefinition {
     pub(crate) editable: BTreeMap<String, EditablePart>,
     pub(crate) limits: Vec<SettingLimit>,
     pub(crate) checks: Vec<SolutionCheck>,
-    pub(crate) hints: Vec<Hint>,
+    pub(crate) hints: Vec<LabHint>,
     pub(crate) questions: Vec<Question>,
 }
 
-/// The part of a file that a student may change.
 #[derive(Clone, Debug)]
 pub(crate) enum EditablePart {
     Everything,
@@ -75,7 +72,7 @@ pub(crate) enum EditablePart {
 /// An upper limit on a scenario key, which rejects a solution that works but is too costly.
 #[derive(Clone, Debug)]
 pub(crate) struct SettingLimit {
-    /// The dotted path in the resolved scenario.
+    /// The dotted path of the limited setting in the scenario, with defaults filled in.
     pub(crate) key: String,
     pub(crate) max: CountOrDuration,
     /// The name of the limited setting in messages to the student, such as `the preStop sleep`.
@@ -84,7 +81,6 @@ pub(crate) struct SettingLimit {
     pub(crate) reason: String,
 }
 
-/// A count or a duration: the value of a scenario key on which a lab sets an upper limit.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum CountOrDuration {
     Count(u64),
@@ -94,18 +90,16 @@ pub(crate) enum CountOrDuration {
 /// An extra condition that a student's solution must meet once its simulated upgrade passes.
 #[derive(Clone, Debug)]
 pub(crate) struct SolutionCheck {
-    pub(crate) condition: CheckCondition,
-    /// What the student is told if the condition is not met.
+    pub(crate) condition: LabCheckCondition,
     pub(crate) message: String,
 }
 
-/// What a [`SolutionCheck`] requires.
 #[derive(Clone, Debug)]
-pub(crate) enum CheckCondition {
+pub(crate) enum LabCheckCondition {
     /// The check passes if an event, or a successful runbook command, with this name occurs in the run.
     EventOccurs {
         event: String,
-        /// The minimum number of occurrences.
+        /// The minimum number of times that `event` must occur.
         min_count: u32,
         /// The nodes on each of which the condition must hold. Empty for the cluster as a whole.
         nodes: Vec<String>,
@@ -116,15 +110,13 @@ pub(crate) enum CheckCondition {
     FieldHasValue { file: String, key: String, one_of: Vec<String> },
 }
 
-/// Advice for a student who is stuck.
 #[derive(Clone, Debug)]
-pub(crate) struct Hint {
+pub(crate) struct LabHint {
     pub(crate) text: String,
     /// Changes to the starting files that together solve the lab. Empty if the hint does not give a solution.
     pub(crate) edits: Vec<StartingFileEdit>,
 }
 
-/// A change to a starting file.
 #[derive(Clone, Debug)]
 pub(crate) struct StartingFileEdit {
     pub(crate) file: String,
@@ -133,7 +125,7 @@ pub(crate) struct StartingFileEdit {
     pub(crate) new_text: String,
 }
 
-/// A question that a student answers in [`ANSWERS_FILE`].
+/// A question that a student answers in [`LAB_ANSWERS_FILE`].
 #[derive(Clone, Debug)]
 pub(crate) struct Question {
     pub(crate) key: String,
@@ -152,7 +144,7 @@ impl LabDefinition {
     pub(crate) fn files_to_edit(&self) -> Vec<&str> {
         let (runbook, others): (Vec<&str>, Vec<&str>) =
             self.editable.keys().map(String::as_str).partition(|name| *name == RUNBOOK_FILE);
-        runbook.into_iter().chain(others).chain((!self.questions.is_empty()).then_some(ANSWERS_FILE)).collect_vec()
+        runbook.into_iter().chain(others).chain((!self.questions.is_empty()).then_some(LAB_ANSWERS_FILE)).collect_vec()
     }
 
     /// Each key or whole file that a student may change, named as by [`key_with_file_prefix`].

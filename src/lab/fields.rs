@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::definition::is_manifest;
+use super::definition::is_yaml_file_name;
 use crate::base::{Collect, DynSort};
 use crate::config::{Diagnostics, Key, Place, Sources, Table, Value, ValueKind, parse, render_wrapped};
 use crate::import::Files;
@@ -25,9 +25,8 @@ pub(super) struct FileFields {
     table_name_order: BTreeMap<KeyPath, Vec<String>>,
 }
 
-/// Whether a file of this name can be parsed into [`FileFields`].
 pub(super) fn is_toml_or_yaml(file_name: &str) -> bool {
-    is_manifest(file_name) || file_name.ends_with(".toml")
+    is_yaml_file_name(file_name) || file_name.ends_with(".toml")
 }
 
 /// Parses TOML, or returns its formatted syntax errors. `name` is the file name in messages.
@@ -42,7 +41,7 @@ impl FileFields {
     /// Parses a lab file as Kubernetes manifests or as TOML, depending on its file `name`. The path of a field in a
     /// manifest starts with the object's `KIND.NAME`.
     pub(super) fn parse(name: &str, text: &str) -> Result<FileFields, String> {
-        let table = match is_manifest(name) {
+        let table = match is_yaml_file_name(name) {
             true => Files::of_text(name, text).map_err(|error| error.to_string())?.objects_as_toml_table(),
             false => parse_toml(name, text)?,
         };
@@ -73,7 +72,6 @@ impl FileFields {
         }
     }
 
-    /// Returns the values at exactly this dotted path.
     pub(super) fn values_at<'a>(&'a self, key: &'a str) -> impl Iterator<Item = &'a Value> {
         let is_at_key = move |path: &KeyPath| path_relation_to_key(path, key) == KeyPathRelation::Same;
         self.values.iter().filter(move |(path, _)| is_at_key(path)).flat_map(|(_, values)| values)
@@ -94,7 +92,7 @@ impl FileFields {
             let counts = |value: &&Value| {
                 !matches!(value.kind, ValueKind::Table(_)) || !is_related(path, KeyPathRelation::Ancestor)
             };
-            fields.values.get(path).into_iter().flatten().filter(counts).map(fingerprint).collect_vec()
+            fields.values.get(path).into_iter().flatten().filter(counts).map(toml_value_hash).collect_vec()
         };
         let revalued = self
             .values
@@ -102,14 +100,16 @@ impl FileFields {
             .chain(edited.values.keys())
             .filter(|it| fingerprints(self, it) != fingerprints(edited, it));
         let reordered = self.table_name_order.iter().filter(|(path, names)| {
-            edited.table_name_order.get(*path).is_some_and(|other| other != *names && sorted(other) == sorted(names))
+            edited
+                .table_name_order
+                .get(*path)
+                .is_some_and(|other| other != *names && sorted_names(other) == sorted_names(names))
         });
         let changed = revalued.chain(reordered.map(|(path, _)| path)).filter(|path| is_locked(path));
         changed.map(|path| path.join(".")).collect_set().into_iter().collect_vec()
     }
 }
 
-/// Where a value lies relative to a dotted path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum KeyPathRelation {
     Ancestor,
@@ -132,13 +132,13 @@ fn path_relation_to_key(path: &KeyPath, key: &str) -> KeyPathRelation {
     }
 }
 
-fn sorted(names: &[String]) -> Vec<&String> {
+fn sorted_names(names: &[String]) -> Vec<&String> {
     let mut sorted = names.iter().collect_vec();
     sorted.dyn_sort_by(|a, b| a.cmp(b));
     sorted
 }
 
-fn fingerprint(value: &Value) -> [u8; 16] {
+fn toml_value_hash(value: &Value) -> [u8; 16] {
     let key = Key { name: String::new(), place: Place::Nowhere };
     Table { entries: vec![(key, value.clone())], place: Place::Nowhere }.fingerprint()
 }

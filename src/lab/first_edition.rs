@@ -3,13 +3,13 @@
 use std::sync::atomic::AtomicBool;
 
 use super::answers::{blank_answers_file, is_answered_correctly, reference_answers_file};
-use super::checks::{CONTROL_PLANE_UPGRADE_EVENT, ETCD_SNAPSHOT_EVENT, EVICTION_EVENT};
+use super::checks::{CONTROL_PLANE_UPGRADE_EVENT_NAME, ETCD_SNAPSHOT_EVENT_NAME, EVICTION_EVENT_NAME};
 use super::definition::{
-    self, CheckCondition, EditablePart, FileSet, Hint, LabDefinition, SCENARIO_FILE, SolutionCheck,
+    self, EditablePart, FileSet, LabCheckCondition, LabDefinition, LabHint, SCENARIO_FILE, SolutionCheck,
 };
 use super::fields::parse_toml;
-use super::grade::{Grade, Grader, MissedLabGoal};
-use super::submission::Submission;
+use super::grade::{LabGrade, LabGrader, MissedLabGoal};
+use super::submission::LabSubmission;
 use super::{Lab, Question, builtin, exercises};
 use crate::base::Collect;
 use crate::config::{Place, Table};
@@ -76,7 +76,7 @@ impl Lab {
             solution_files: scenario(self.solution),
             editable: (!self.open.is_empty()).then(|| (SCENARIO_FILE.to_owned(), open)).into_iter().collect_map(),
             checks: self.solution_checks(),
-            hints: self.hints.iter().map(|text| Hint { text: (*text).to_owned(), edits: Vec::new() }).collect_vec(),
+            hints: self.hints.iter().map(|text| LabHint { text: (*text).to_owned(), edits: Vec::new() }).collect_vec(),
             questions: self.questions.iter().map(with_synonyms).collect_vec(),
             limits: current.limits,
             next_lab: current.next_lab,
@@ -85,7 +85,7 @@ impl Lab {
 
     fn solution_checks(&self) -> Vec<SolutionCheck> {
         let check = |event: &str, times, before: Option<&str>, message: &str| SolutionCheck {
-            condition: CheckCondition::EventOccurs {
+            condition: LabCheckCondition::EventOccurs {
                 event: event.to_owned(),
                 min_count: times,
                 nodes: Vec::new(),
@@ -97,12 +97,12 @@ impl Lab {
         if self.drains {
             let pods = builtin_scenario(self.start).spec.apps.iter().map(|app| app.replicas).sum();
             let message = "not every pod was evicted; choose a strategy that drains nodes with the Eviction API";
-            checks.push(check(EVICTION_EVENT, pods, None, message));
+            checks.push(check(EVICTION_EVENT_NAME, pods, None, message));
         }
         if self.slug == exercises::etcd_backup::LAB.slug {
             let message = "no etcd snapshot was taken before the first control-plane node was upgraded, so that step \
                            could not have been undone";
-            checks.push(check(ETCD_SNAPSHOT_EVENT, 1, Some(CONTROL_PLANE_UPGRADE_EVENT), message));
+            checks.push(check(ETCD_SNAPSHOT_EVENT_NAME, 1, Some(CONTROL_PLANE_UPGRADE_EVENT_NAME), message));
         }
         checks
     }
@@ -115,15 +115,15 @@ impl Question {
     }
 }
 
-impl From<&Checked> for Grade {
-    fn from(checked: &Checked) -> Grade {
+impl From<&Checked> for LabGrade {
+    fn from(checked: &Checked) -> LabGrade {
         match checked {
-            Checked::Passed => Grade::Passed,
-            Checked::Changed(keys) => Grade::LockedItemsChanged(keys.clone()),
+            Checked::Passed => LabGrade::Passed,
+            Checked::Changed(keys) => LabGrade::LockedItemsChanged(keys.clone()),
             Checked::Unanswered(questions) => {
-                Grade::Unanswered(questions.iter().map(|one| one.to_current_format()).collect_vec())
+                LabGrade::Unanswered(questions.iter().map(|one| one.to_current_format()).collect_vec())
             }
-            Checked::Fails(why, found) => Grade::GoalMissed(MissedLabGoal {
+            Checked::Fails(why, found) => LabGrade::GoalMissed(MissedLabGoal {
                 reason: why.clone(),
                 counterexample: found.clone(),
                 ..MissedLabGoal::default()
@@ -138,20 +138,21 @@ impl From<&Checked> for Grade {
 /// Fails if a simulation run could not be completed, as for [`prove`](crate::prove::prove).
 pub fn check(lab: &Lab, (text, plan): (&str, &Scenario), answers: &str, stop: &AtomicBool) -> Result<Checked, Failed> {
     let definition = lab.to_definition();
-    let work = Submission { files: FileSet::from([(SCENARIO_FILE.to_owned(), text.to_owned())]), ..Default::default() };
+    let work =
+        LabSubmission { files: FileSet::from([(SCENARIO_FILE.to_owned(), text.to_owned())]), ..Default::default() };
     match work.forbidden_changes(&definition) {
         Ok(changed) if changed.is_empty() => {}
         Ok(changed) => return Ok(Checked::Changed(changed)),
         Err(errors) => return Ok(Checked::Fails(errors, None)),
     }
     if !lab.questions.is_empty() {
-        let answers = parse_toml(definition::ANSWERS_FILE, answers).unwrap_or(Table::empty(Place::Nowhere));
+        let answers = parse_toml(definition::LAB_ANSWERS_FILE, answers).unwrap_or(Table::empty(Place::Nowhere));
         let both = lab.questions.iter().zip(&definition.questions);
         let wrong =
             both.filter(|(_, converted)| !is_answered_correctly(converted, &answers)).map(|(it, _)| it).collect_vec();
         return Ok(if wrong.is_empty() { Checked::Passed } else { Checked::Unanswered(wrong) });
     }
-    let shortfall = Grader::with_counterexamples(stop).why_goal_is_missed(&definition, plan)?;
+    let shortfall = LabGrader::with_counterexamples(stop).why_goal_is_missed(&definition, plan)?;
     Ok(shortfall.map_or(Checked::Passed, |it| Checked::Fails(it.reason, it.counterexample)))
 }
 
@@ -163,7 +164,6 @@ pub fn own_answer(lab: &Lab, stop: &AtomicBool) -> Result<Checked, Failed> {
     check(lab, (lab.solution, &builtin_scenario(lab.solution)), &lab.answered(), stop)
 }
 
-/// Parses one of the lab's built-in scenarios, which must be valid.
 fn builtin_scenario(text: &str) -> Scenario {
     scenario::parse(SCENARIO_FILE, text, &[], None).expect("a built-in lab scenario is invalid")
 }

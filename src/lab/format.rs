@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::definition::{
-    ANSWERS_FILE, CheckCondition, CountOrDuration, EditablePart, FileSet, Hint, LAB_ID_FILE, LabDefinition, Question,
-    README_FILE, RUNBOOK_FILE, SCENARIO_FILE, SettingLimit, SolutionCheck, StartingFileEdit, is_manifest,
+    CountOrDuration, EditablePart, FileSet, LAB_ANSWERS_FILE, LAB_ID_FILE, LabCheckCondition, LabDefinition, LabHint,
+    Question, README_FILE, RUNBOOK_FILE, SCENARIO_FILE, SettingLimit, SolutionCheck, StartingFileEdit,
+    is_yaml_file_name,
 };
 use super::fields;
 use crate::base::Collect;
@@ -14,16 +15,15 @@ use crate::config::{
 use crate::observe::laws;
 
 /// The settings of a lab.
-pub(crate) const SETTINGS_FILE: &str = "lab.toml";
+pub(crate) const LAB_SETTINGS_FILE: &str = "lab.toml";
 /// The instructions of a lab.
-pub(crate) const TASK_FILE: &str = "task.md";
+pub(crate) const LAB_TASK_FILE: &str = "task.md";
 /// The subfolder with the files that a student receives.
-pub(crate) const START_FOLDER: &str = "start";
+pub(crate) const LAB_START_FOLDER: &str = "start";
 /// The subfolder with the files that the reference solution changes.
-pub(crate) const SOLUTION_FOLDER: &str = "solution";
+pub(crate) const LAB_SOLUTION_FOLDER: &str = "solution";
 
-/// The version of the lab file format.
-const SCHEMA_VERSION: u32 = 1;
+const LAB_SCHEMA_VERSION: u32 = 1;
 /// The longest estimated time for one lab: a day.
 const MAX_LAB_MINUTES: u32 = 24 * 60;
 
@@ -32,24 +32,26 @@ const MAX_LAB_MINUTES: u32 = 24 * 60;
 ///
 /// # Errors
 /// Returns every problem, formatted for a terminal.
-pub(crate) fn parse_folder(folder: &str, files: &FileSet) -> Result<LabDefinition, String> {
+pub(crate) fn parse_lab_folder(folder: &str, files: &FileSet) -> Result<LabDefinition, String> {
     let file = |name: &str| files.get(name).map_or("", String::as_str);
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
-    let id = sources.add(format!("{folder}/{SETTINGS_FILE}"), file(SETTINGS_FILE));
+    let id = sources.add(format!("{folder}/{LAB_SETTINGS_FILE}"), file(LAB_SETTINGS_FILE));
     let root = parse(&sources, id, &problems);
     let mut lab = LabDefinition {
-        instructions: file(TASK_FILE).to_owned(),
-        starting_files: files_in_subfolder(files, START_FOLDER),
-        solution_files: files_in_subfolder(files, SOLUTION_FOLDER),
+        instructions: file(LAB_TASK_FILE).to_owned(),
+        starting_files: files_in_subfolder(files, LAB_START_FOLDER),
+        solution_files: files_in_subfolder(files, LAB_SOLUTION_FOLDER),
         ..LabDefinition::default()
     };
-    read_settings(Reader::new(&root, &problems), &mut lab);
+    read_lab_settings(Reader::new(&root, &problems), &mut lab);
     if !problems.has_errors() && lab.editable.is_empty() && lab.questions.is_empty() {
         let problem = Problem::error(code::MISSING, "the lab gives the student nothing to do", Place::Whole(id));
         problems.report(problem.help("add an `[editable]` table or a `[[question]]`"));
     }
     let whole = Place::Whole(sources.add(folder, ""));
-    layout_errors(&lab).into_iter().for_each(|message| problems.report(Problem::error(code::VALUE, message, whole)));
+    lab_file_layout_errors(&lab)
+        .into_iter()
+        .for_each(|message| problems.report(Problem::error(code::VALUE, message, whole)));
     if problems.has_errors() { Err(render_wrapped(&sources, &problems)) } else { Ok(lab) }
 }
 
@@ -61,26 +63,33 @@ fn files_in_subfolder(files: &FileSet, folder: &str) -> FileSet {
 }
 
 /// Describes each file that is missing from the folder or does not belong in it.
-fn layout_errors(lab: &LabDefinition) -> Vec<String> {
+fn lab_file_layout_errors(lab: &LabDefinition) -> Vec<String> {
     let mut errors = Vec::new();
     if lab.instructions.trim().is_empty() {
-        errors.push(format!("`{TASK_FILE}` is missing or empty; write the instructions in it"));
+        errors.push(format!("`{LAB_TASK_FILE}` is missing or empty; write the instructions in it"));
     }
-    match (lab.starting_files.contains_key(SCENARIO_FILE), lab.starting_files.keys().any(|name| is_manifest(name))) {
-        (true, true) => errors.push(format!("`{START_FOLDER}` has both `{SCENARIO_FILE}` and manifests; keep one")),
-        (false, false) => errors.push(format!("`{START_FOLDER}` needs either `{SCENARIO_FILE}` or `.yaml` manifests")),
+    match (
+        lab.starting_files.contains_key(SCENARIO_FILE),
+        lab.starting_files.keys().any(|name| is_yaml_file_name(name)),
+    ) {
+        (true, true) => errors.push(format!("`{LAB_START_FOLDER}` has both `{SCENARIO_FILE}` and manifests; keep one")),
+        (false, false) => {
+            errors.push(format!("`{LAB_START_FOLDER}` needs either `{SCENARIO_FILE}` or `.yaml` manifests"))
+        }
         (true, false) if lab.target_version.is_some() => {
             errors.push(format!("`to` applies only to manifests; set the version in `{SCENARIO_FILE}`"));
         }
         (true, false) | (false, true) => {}
     }
     for name in
-        [README_FILE, ANSWERS_FILE, LAB_ID_FILE].into_iter().filter(|name| lab.starting_files.contains_key(*name))
+        [README_FILE, LAB_ANSWERS_FILE, LAB_ID_FILE].into_iter().filter(|name| lab.starting_files.contains_key(*name))
     {
-        errors.push(format!("`{START_FOLDER}/{name}` is a file that `rollproof lab start` writes; remove it"));
+        errors.push(format!("`{LAB_START_FOLDER}/{name}` is a file that `rollproof lab start` writes; remove it"));
     }
     for name in lab.solution_files.keys().filter(|name| !lab.starting_files.contains_key(*name)) {
-        errors.push(format!("`{SOLUTION_FOLDER}/{name}` replaces no file in `{START_FOLDER}`; rename or remove it"));
+        errors.push(format!(
+            "`{LAB_SOLUTION_FOLDER}/{name}` replaces no file in `{LAB_START_FOLDER}`; rename or remove it"
+        ));
     }
     errors
 }
@@ -93,8 +102,8 @@ fn string_list(item: &Item<'_>) -> Vec<String> {
     item.names().unwrap_or_default().into_iter().map(str::to_owned).collect_vec()
 }
 
-fn read_settings(mut root: Reader<'_>, lab: &mut LabDefinition) {
-    root.required("schema").u32(SCHEMA_VERSION..=SCHEMA_VERSION);
+fn read_lab_settings(mut root: Reader<'_>, lab: &mut LabDefinition) {
+    root.required("schema").u32(LAB_SCHEMA_VERSION..=LAB_SCHEMA_VERSION);
     lab.name = root.required("name").name().unwrap_or_default().to_owned();
     lab.title = trimmed_string(&root.required("title"));
     lab.chapter = trimmed_string(&root.optional("chapter"));
@@ -106,11 +115,15 @@ fn read_settings(mut root: Reader<'_>, lab: &mut LabDefinition) {
     let invariants = laws::CATALOG.iter().map(|law| (law.name(), law.name())).collect_vec();
     lab.violated_invariant = root.optional("violates").choice(&invariants).map(str::to_owned);
     lab.editable = read_editable_parts(&root.optional("editable"), &lab.starting_files);
-    lab.limits = root.optional("limit").tables().into_iter().map(read_limit).collect_vec();
-    lab.checks =
-        root.optional("check").tables().into_iter().map(|table| read_check(table, &lab.starting_files)).collect_vec();
+    lab.limits = root.optional("limit").tables().into_iter().map(read_setting_limit).collect_vec();
+    lab.checks = root
+        .optional("check")
+        .tables()
+        .into_iter()
+        .map(|table| read_solution_check(table, &lab.starting_files))
+        .collect_vec();
     lab.hints =
-        root.optional("hint").tables().into_iter().map(|table| read_hint(table, &lab.starting_files)).collect_vec();
+        root.optional("hint").tables().into_iter().map(|table| read_lab_hint(table, &lab.starting_files)).collect_vec();
     let mut keys = BTreeSet::new();
     lab.questions = root.optional("question").tables().into_iter().map(|it| read_question(it, &mut keys)).collect_vec();
     root.finish();
@@ -124,7 +137,7 @@ fn find_starting_file_or_report<'f>(name: &str, item: &Item<'_>, start: &'f File
             || "write a file name in quotes, as in \"plan.toml\"".to_owned(),
             |meant| format!("did you mean \"{meant}\"?"),
         );
-        item.error(code::VALUE, format!("`{name}` is not a file in `{START_FOLDER}`; {help}"));
+        item.error(code::VALUE, format!("`{name}` is not a file in `{LAB_START_FOLDER}`; {help}"));
     }
     start.get(name)
 }
@@ -150,7 +163,7 @@ fn read_editable_parts(table: &Item<'_>, start: &FileSet) -> BTreeMap<String, Ed
     editable
 }
 
-fn read_limit(mut table: Reader<'_>) -> SettingLimit {
+fn read_setting_limit(mut table: Reader<'_>) -> SettingLimit {
     let key = trimmed_string(&table.required("key"));
     let max = table.required("max");
     let max = match max.is_string() {
@@ -163,7 +176,7 @@ fn read_limit(mut table: Reader<'_>) -> SettingLimit {
     SettingLimit { key, max: max.unwrap_or(CountOrDuration::Count(0)), label, reason }
 }
 
-fn read_check(mut table: Reader<'_>, start: &FileSet) -> SolutionCheck {
+fn read_solution_check(mut table: Reader<'_>, start: &FileSet) -> SolutionCheck {
     let message = trimmed_string(&table.required("message"));
     let condition = match table.one_of(&["event", "file"]) {
         Some(("file", file)) => {
@@ -174,9 +187,9 @@ fn read_check(mut table: Reader<'_>, start: &FileSet) -> SolutionCheck {
                 file.error(code::VALUE, "only TOML and YAML files have keys; check a runbook with `event`");
             }
             let (key, one_of) = (trimmed_string(&table.required("key")), string_list(&table.required("one_of")));
-            CheckCondition::FieldHasValue { file: trimmed_string(&file), key, one_of }
+            LabCheckCondition::FieldHasValue { file: trimmed_string(&file), key, one_of }
         }
-        event => CheckCondition::EventOccurs {
+        event => LabCheckCondition::EventOccurs {
             event: event.map(|(_, item)| trimmed_string(&item)).unwrap_or_default(),
             min_count: table.optional("times").u32(1..=u32::MAX).unwrap_or(1),
             nodes: string_list(&table.optional("nodes")),
@@ -187,14 +200,14 @@ fn read_check(mut table: Reader<'_>, start: &FileSet) -> SolutionCheck {
     SolutionCheck { condition, message }
 }
 
-fn read_hint(mut table: Reader<'_>, start: &FileSet) -> Hint {
+fn read_lab_hint(mut table: Reader<'_>, start: &FileSet) -> LabHint {
     let text = trimmed_string(&table.required("text"));
-    let edits = table.optional("edit").tables().into_iter().map(|edit| read_edit(edit, start)).collect_vec();
+    let edits = table.optional("edit").tables().into_iter().map(|edit| read_hint_file_edit(edit, start)).collect_vec();
     table.finish();
-    Hint { text, edits }
+    LabHint { text, edits }
 }
 
-fn read_edit(mut table: Reader<'_>, start: &FileSet) -> StartingFileEdit {
+fn read_hint_file_edit(mut table: Reader<'_>, start: &FileSet) -> StartingFileEdit {
     let (file, replace) = (table.required("file"), table.optional("replace"));
     let (name, old) = (file.string(), replace.string().map(unix_newlines));
     if let (Some(contents), Some(old)) = (name.and_then(|name| find_starting_file_or_report(name, &file, start)), &old)

@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 
 use super::answers::is_answered_correctly;
-use super::definition::{ANSWERS_FILE, LabDefinition, Question};
+use super::definition::{LAB_ANSWERS_FILE, LabDefinition, Question};
 use super::fields::parse_toml;
-use super::submission::{ScenarioWithWarnings, Submission};
+use super::submission::{LabSubmission, ScenarioWithWarnings};
 use super::{checks, limits, requirements};
 use crate::base::Collect;
 use crate::prove::batch::catch_run_failure;
@@ -22,24 +22,21 @@ use crate::sim::{self, Watch};
 const MAX_GRADING_SEEDS: u64 = 200;
 /// The failure rate that a lab check rules out. A preStop hook that is slightly too short loses requests on about one
 /// seed in a hundred.
-const FAILURE_RATE_BOUND: f64 = 0.015;
-/// The confidence level at which grading a lab must show the failure rate to be below `FAILURE_RATE_BOUND`.
+const LAB_MAX_FAILURE_RATE: f64 = 0.015;
+/// The confidence level at which grading a lab must show the failure rate to be below `LAB_MAX_FAILURE_RATE`.
 const GRADING_CONFIDENCE_LEVEL: f64 = 0.9;
-/// The seed of the traced run on which requirements and checks are evaluated.
-pub(super) const TRACED_SEED: u64 = 1;
+/// The seed of the traced run on which a lab's requirements and checks are evaluated.
+pub(super) const LAB_TRACED_RUN_SEED: u64 = 1;
 
-/// The result of grading a submission.
 #[derive(Clone, Debug)]
-pub(crate) enum Grade {
+pub(crate) enum LabGrade {
     Passed,
     /// The student changed these locked keys or files.
     LockedItemsChanged(Vec<String>),
-    /// These questions are unanswered or answered incorrectly.
     Unanswered(Vec<Question>),
     GoalMissed(MissedLabGoal),
 }
 
-/// Why a submission that is valid does not meet the lab's goal.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct MissedLabGoal {
     pub(crate) reason: String,
@@ -56,22 +53,21 @@ impl From<String> for MissedLabGoal {
     }
 }
 
-impl Grade {
+impl LabGrade {
     pub(crate) const fn passed(&self) -> bool {
-        matches!(self, Grade::Passed)
+        matches!(self, LabGrade::Passed)
     }
 }
 
-/// Why a submission has no grade.
 #[derive(Debug)]
-pub(crate) enum GradingError {
+pub(crate) enum LabGradingError {
     /// A file is invalid. Holds the errors, formatted for a terminal.
     Invalid(String),
     Simulation(Failed),
 }
 
 /// Grades submissions, and simulates each distinct scenario of a lab only once.
-pub(crate) struct Grader<'a> {
+pub(crate) struct LabGrader<'a> {
     cancel_flag: &'a AtomicBool,
     /// Whether to find the cause of a failed proof. It does not affect which submissions pass.
     explains_failures: bool,
@@ -79,35 +75,35 @@ pub(crate) struct Grader<'a> {
     cached_results: BTreeMap<(String, Option<PathBuf>, bool, String), Option<MissedLabGoal>>,
 }
 
-impl<'a> Grader<'a> {
+impl<'a> LabGrader<'a> {
     /// A grader that explains each failure with a counterexample. Setting `stop` interrupts it.
-    pub(crate) const fn with_counterexamples(stop: &'a AtomicBool) -> Grader<'a> {
-        Grader { cancel_flag: stop, explains_failures: true, cached_results: BTreeMap::new() }
+    pub(crate) const fn with_counterexamples(stop: &'a AtomicBool) -> LabGrader<'a> {
+        LabGrader { cancel_flag: stop, explains_failures: true, cached_results: BTreeMap::new() }
     }
 
     /// A faster grader for callers that only need to know whether a submission passes.
-    pub(crate) const fn without_explanations(stop: &'a AtomicBool) -> Grader<'a> {
-        Grader { cancel_flag: stop, explains_failures: false, cached_results: BTreeMap::new() }
+    pub(crate) const fn without_explanations(stop: &'a AtomicBool) -> LabGrader<'a> {
+        LabGrader { cancel_flag: stop, explains_failures: false, cached_results: BTreeMap::new() }
     }
 
-    pub(crate) fn grade(&mut self, lab: &LabDefinition, work: &Submission) -> Result<Grade, GradingError> {
-        let changed = work.forbidden_changes(lab).map_err(GradingError::Invalid)?;
+    pub(crate) fn grade(&mut self, lab: &LabDefinition, work: &LabSubmission) -> Result<LabGrade, LabGradingError> {
+        let changed = work.forbidden_changes(lab).map_err(LabGradingError::Invalid)?;
         if !changed.is_empty() {
-            return Ok(Grade::LockedItemsChanged(changed));
+            return Ok(LabGrade::LockedItemsChanged(changed));
         }
-        let wrong = wrong_answers(lab, work).map_err(GradingError::Invalid)?;
+        let wrong = wrong_answers(lab, work).map_err(LabGradingError::Invalid)?;
         if !wrong.is_empty() {
-            return Ok(Grade::Unanswered(wrong));
+            return Ok(LabGrade::Unanswered(wrong));
         }
         if lab.editable.is_empty() {
-            return Ok(Grade::Passed);
+            return Ok(LabGrade::Passed);
         }
-        let ScenarioWithWarnings { scenario, warnings } = work.load_scenario(lab).map_err(GradingError::Invalid)?;
-        if let Some(shortfall) = self.why_goal_is_missed(lab, &scenario).map_err(GradingError::Simulation)? {
-            return Ok(Grade::GoalMissed(MissedLabGoal { warnings, ..shortfall }));
+        let ScenarioWithWarnings { scenario, warnings } = work.load_scenario(lab).map_err(LabGradingError::Invalid)?;
+        if let Some(shortfall) = self.why_goal_is_missed(lab, &scenario).map_err(LabGradingError::Simulation)? {
+            return Ok(LabGrade::GoalMissed(MissedLabGoal { warnings, ..shortfall }));
         }
-        let unmet = checks::first_failed_field_check(lab, work).map_err(GradingError::Invalid)?;
-        Ok(unmet.map_or(Grade::Passed, |why| Grade::GoalMissed(why.into())))
+        let unmet = checks::first_failed_field_check(lab, work).map_err(LabGradingError::Invalid)?;
+        Ok(unmet.map_or(LabGrade::Passed, |why| LabGrade::GoalMissed(why.into())))
     }
 
     /// Says why a scenario whose locked keys are unchanged misses the lab's goal, if it does.
@@ -142,7 +138,7 @@ impl<'a> Grader<'a> {
         }
         let proof = match self.explains_failures {
             true => proof(scenario, self.cancel_flag)?,
-            false => with_proof_options(self.cancel_flag, |ask, work| {
+            false => with_lab_proof_options(self.cancel_flag, |ask, work| {
                 search::prove_without_counterexample(scenario, ask, work)
             })?,
         };
@@ -150,8 +146,8 @@ impl<'a> Grader<'a> {
             return Ok(Some(missed_goal_from_proof(proof)));
         }
         let watch = Watch { trace: true, progress: None, stop: Some(self.cancel_flag) };
-        let run = catch_run_failure(TRACED_SEED, Vec::new, || sim::run(scenario, TRACED_SEED, watch))?;
-        let start = Submission::from_starting_files(lab).load_scenario(lab).ok().map(|loaded| loaded.scenario);
+        let run = catch_run_failure(LAB_TRACED_RUN_SEED, Vec::new, || sim::run(scenario, LAB_TRACED_RUN_SEED, watch))?;
+        let start = LabSubmission::from_starting_files(lab).load_scenario(lab).ok().map(|loaded| loaded.scenario);
         let unmet = requirements::first_unmet_requirement(lab, start.as_ref().unwrap_or(scenario), scenario, &run)
             .or_else(|| checks::first_failed_event_check(lab, &run));
         Ok(unmet.map(MissedLabGoal::from))
@@ -159,8 +155,8 @@ impl<'a> Grader<'a> {
 }
 
 /// Returns the questions that lack a correct answer, or the syntax errors of the answers file.
-fn wrong_answers(lab: &LabDefinition, work: &Submission) -> Result<Vec<Question>, String> {
-    let answers = parse_toml(&work.file_path(ANSWERS_FILE), work.file_text(ANSWERS_FILE))?;
+fn wrong_answers(lab: &LabDefinition, work: &LabSubmission) -> Result<Vec<Question>, String> {
+    let answers = parse_toml(&work.file_path(LAB_ANSWERS_FILE), work.file_text(LAB_ANSWERS_FILE))?;
     Ok(lab.questions.iter().filter(|question| !is_answered_correctly(question, &answers)).cloned().collect_vec())
 }
 
@@ -182,16 +178,16 @@ fn missed_goal_from_proof(proof: Proof) -> MissedLabGoal {
 /// # Errors
 /// Fails if a simulation run could not be completed, as for [`prove::prove`].
 pub fn proof(plan: &Scenario, stop: &AtomicBool) -> Result<Proof, Failed> {
-    with_proof_options(stop, |ask, work| prove::prove(plan, ask, work))
+    with_lab_proof_options(stop, |ask, work| prove::prove(plan, ask, work))
 }
 
-fn with_proof_options<R>(stop: &AtomicBool, prove: impl FnOnce(&Ask, &mut Work<'_>) -> R) -> R {
+fn with_lab_proof_options<R>(stop: &AtomicBool, prove: impl FnOnce(&Ask, &mut Work<'_>) -> R) -> R {
     let ask = Ask {
         faults: 0,
         kinds: Vec::new(),
         laws: None,
         seeds: MAX_GRADING_SEEDS,
-        bound: FAILURE_RATE_BOUND,
+        bound: LAB_MAX_FAILURE_RATE,
         confidence: GRADING_CONFIDENCE_LEVEL,
         statics: false,
         faults_per_hour: None,

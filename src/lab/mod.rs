@@ -30,18 +30,20 @@ use exercises as of;
 pub use answers::misread;
 pub(crate) use answers::{blank_answers_file, reference_answers_file};
 pub(crate) use definition::{
-    ANSWERS_FILE, EditablePart, FileSet, Hint, LAB_ID_FILE, LabDefinition, Question as AskedQuestion, README_FILE,
-    RUNBOOK_FILE, SCENARIO_FILE, is_manifest,
+    EditablePart, FileSet, LAB_ANSWERS_FILE, LAB_ID_FILE, LabDefinition, LabHint, Question as AskedQuestion,
+    README_FILE, RUNBOOK_FILE, SCENARIO_FILE, is_yaml_file_name,
 };
 pub use diff::changes;
 pub use first_edition::{Checked, check, own_answer};
-pub(crate) use format::{SETTINGS_FILE, SOLUTION_FOLDER, START_FOLDER, TASK_FILE, parse_folder, unix_newlines};
+pub(crate) use format::{
+    LAB_SETTINGS_FILE, LAB_SOLUTION_FOLDER, LAB_START_FOLDER, LAB_TASK_FILE, parse_lab_folder, unix_newlines,
+};
 pub use grade::proof;
-pub(crate) use grade::{Grade, Grader, GradingError};
+pub(crate) use grade::{LabGrade, LabGrader, LabGradingError};
 pub(crate) use progress::StudentProgressRow;
 pub use progress::{Progress, State};
 pub(crate) use review::LabWithDefects;
-pub(crate) use submission::Submission;
+pub(crate) use submission::LabSubmission;
 
 /// The first edition of a built-in lab.
 #[derive(Debug)]

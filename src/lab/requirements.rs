@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::definition::LabDefinition;
-use super::grade::TRACED_SEED;
+use super::grade::LAB_TRACED_RUN_SEED;
 use crate::base::Collect;
 use crate::observe::trace::Trace;
 use crate::scenario::Scenario;
@@ -43,7 +43,7 @@ fn check_workloads_kept(start: &Scenario, plan: &Scenario) -> Option<String> {
 /// Rejects a solution whose cluster is unhealthy before the upgrade, which a verdict does not hold against the upgrade.
 fn check_starts_healthy(start: &Scenario, outcome: &Outcome) -> Option<String> {
     let problem = outcome.existing_problems.last()?;
-    (outcome.existing_problems.len() > sim::pre_upgrade_problems(start, TRACED_SEED).len())
+    (outcome.existing_problems.len() > sim::pre_upgrade_problems(start, LAB_TRACED_RUN_SEED).len())
         .then(|| format!("the cluster is unhealthy before the upgrade starts: {problem}"))
 }
 
@@ -86,7 +86,6 @@ fn check_nodes_upgraded(plan: &Scenario, trace: &Trace) -> Option<String> {
     (!old.is_empty()).then(|| format!("the upgrade finished, but these nodes do not run {to}: {}", old.join(", ")))
 }
 
-/// Returns the nodes that are stopped or deleted at the end of the run.
 fn removed_nodes(trace: &Trace) -> BTreeSet<NodeId> {
     let mut gone = BTreeSet::new();
     for record in &trace.records {

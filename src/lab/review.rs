@@ -4,14 +4,13 @@ use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
 use super::answers::reference_answers_file;
-use super::definition::{ANSWERS_FILE, LabDefinition, StartingFileEdit};
-use super::grade::{Grade, Grader, GradingError};
-use super::submission::Submission;
+use super::definition::{LAB_ANSWERS_FILE, LabDefinition, StartingFileEdit};
+use super::grade::{LabGrade, LabGrader, LabGradingError};
+use super::submission::LabSubmission;
 use super::{Lab, limits};
 use crate::base::Collect;
 use crate::prove::Failed;
 
-/// A lab with the results of testing it.
 #[derive(Clone, Debug)]
 pub(crate) struct LabWithDefects {
     pub(crate) lab: LabDefinition,
@@ -33,7 +32,7 @@ impl LabWithDefects {
 /// Returns the errors that keep the lab's starting files from being simulated, formatted for a terminal. `folder` is
 /// the lab's folder in messages.
 pub(crate) fn starting_file_errors(lab: &LabDefinition, folder: &Path) -> Option<String> {
-    Submission { dir: folder.join(super::START_FOLDER), ..Submission::from_starting_files(lab) }
+    LabSubmission { dir: folder.join(super::LAB_START_FOLDER), ..LabSubmission::from_starting_files(lab) }
         .load_scenario(lab)
         .err()
 }
@@ -43,14 +42,14 @@ pub(crate) fn starting_file_errors(lab: &LabDefinition, folder: &Path) -> Option
 /// # Errors
 /// Fails if a simulation run could not be completed.
 pub(crate) fn find_lab_defects(lab: &LabDefinition, stop: &AtomicBool) -> Result<Vec<String>, Failed> {
-    let mut grader = Grader::with_counterexamples(stop);
-    let mut grade = |work: &Submission| match grader.grade(lab, work) {
+    let mut grader = LabGrader::with_counterexamples(stop);
+    let mut grade = |work: &LabSubmission| match grader.grade(lab, work) {
         Ok(grade) => Ok(Ok(grade)),
-        Err(GradingError::Invalid(errors)) => Ok(Err(errors)),
-        Err(GradingError::Simulation(failed)) => Err(failed),
+        Err(LabGradingError::Invalid(errors)) => Ok(Err(errors)),
+        Err(LabGradingError::Simulation(failed)) => Err(failed),
     };
-    let mut answered = Submission::from_starting_files(lab);
-    answered.files.insert(ANSWERS_FILE.to_owned(), reference_answers_file(&lab.questions));
+    let mut answered = LabSubmission::from_starting_files(lab);
+    answered.files.insert(LAB_ANSWERS_FILE.to_owned(), reference_answers_file(&lab.questions));
     let mut defects = Vec::new();
     if !lab.editable.is_empty() {
         defects.extend(starting_files_defect(lab, grade(&answered)?));
@@ -79,12 +78,12 @@ pub(crate) fn find_lab_defects(lab: &LabDefinition, stop: &AtomicBool) -> Result
 }
 
 /// Describes what is wrong with the grade of the starting files, or with the errors that they gave instead.
-fn starting_files_defect(lab: &LabDefinition, graded: Result<Grade, String>) -> Option<String> {
+fn starting_files_defect(lab: &LabDefinition, graded: Result<LabGrade, String>) -> Option<String> {
     let violated = match graded {
         Err(errors) => return Some(format!("the starting files are invalid: {errors}")),
-        Ok(Grade::Passed) => return Some("the starting files already pass".to_owned()),
-        Ok(Grade::GoalMissed(shortfall)) => shortfall.counterexample.map(|found| found.law),
-        Ok(Grade::LockedItemsChanged(_) | Grade::Unanswered(_)) => None,
+        Ok(LabGrade::Passed) => return Some("the starting files already pass".to_owned()),
+        Ok(LabGrade::GoalMissed(shortfall)) => shortfall.counterexample.map(|found| found.law),
+        Ok(LabGrade::LockedItemsChanged(_) | LabGrade::Unanswered(_)) => None,
     };
     let expected = lab.violated_invariant.as_ref().filter(|expected| violated.as_ref() != Some(*expected))?;
     Some(format!(
@@ -94,17 +93,17 @@ fn starting_files_defect(lab: &LabDefinition, graded: Result<Grade, String>) -> 
 }
 
 /// Says why a submission does not pass, given its grade or the errors in its files.
-fn why_submission_fails(graded: Result<Grade, String>) -> Option<String> {
+fn why_submission_fails(graded: Result<LabGrade, String>) -> Option<String> {
     match graded {
-        Ok(Grade::Passed) => None,
-        Ok(Grade::LockedItemsChanged(keys)) => Some(format!("it changes locked keys: {}", keys.join(", "))),
-        Ok(Grade::Unanswered(_)) => Some("an answer is incorrect".to_owned()),
-        Ok(Grade::GoalMissed(shortfall)) => Some(shortfall.reason),
+        Ok(LabGrade::Passed) => None,
+        Ok(LabGrade::LockedItemsChanged(keys)) => Some(format!("it changes locked keys: {}", keys.join(", "))),
+        Ok(LabGrade::Unanswered(_)) => Some("an answer is incorrect".to_owned()),
+        Ok(LabGrade::GoalMissed(shortfall)) => Some(shortfall.reason),
         Err(errors) => Some(errors),
     }
 }
 
-fn apply_edit(edit: &StartingFileEdit, work: &mut Submission) {
+fn apply_edit(edit: &StartingFileEdit, work: &mut LabSubmission) {
     let text = work.files.entry(edit.file.clone()).or_default();
     match &edit.old_text {
         Some(old) => *text = text.replacen(old.as_str(), &edit.new_text, 1),

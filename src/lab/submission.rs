@@ -3,32 +3,29 @@
 use std::path::{Path, PathBuf};
 
 use super::definition::{
-    EditablePart, FileSet, LabDefinition, RUNBOOK_FILE, SCENARIO_FILE, is_manifest, key_with_file_prefix,
+    EditablePart, FileSet, LabDefinition, RUNBOOK_FILE, SCENARIO_FILE, is_yaml_file_name, key_with_file_prefix,
 };
 use super::fields::{self, FileFields};
 use crate::base::Collect;
 use crate::import::{self, FACTS_FILE, Files, Options};
 use crate::scenario::{self, Scenario};
 
-/// A student's lab files, as submitted for grading.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Submission {
+pub(crate) struct LabSubmission {
     /// The path of the student's directory, as shown in messages.
     pub(crate) dir: PathBuf,
     pub(crate) files: FileSet,
 }
 
-/// The scenario built from a student's files, with the import's warnings.
 pub(super) struct ScenarioWithWarnings {
     pub(super) scenario: Scenario,
     /// The import's warnings about the manifests, formatted for a terminal.
     pub(super) warnings: Vec<String>,
 }
 
-impl Submission {
-    /// The lab's starting files, unchanged.
-    pub(super) fn from_starting_files(lab: &LabDefinition) -> Submission {
-        Submission { dir: PathBuf::new(), files: lab.starting_files.clone() }
+impl LabSubmission {
+    pub(super) fn from_starting_files(lab: &LabDefinition) -> LabSubmission {
+        LabSubmission { dir: PathBuf::new(), files: lab.starting_files.clone() }
     }
 
     pub(super) fn file_text(&self, name: &str) -> &str {
@@ -91,7 +88,7 @@ impl Submission {
     }
 
     fn scenario_from_manifests(&self, lab: &LabDefinition) -> Result<ScenarioWithWarnings, String> {
-        let manifests = lab.starting_files.keys().filter(|name| is_manifest(name));
+        let manifests = lab.starting_files.keys().filter(|name| is_yaml_file_name(name));
         let imported = Files::from_named_texts(manifests.map(|name| (self.file_path(name), self.file_text(name))))
             .and_then(|files| match lab.starting_files.contains_key(FACTS_FILE) {
                 true => files.with_facts(&self.file_path(FACTS_FILE), self.file_text(FACTS_FILE)),

@@ -7,10 +7,8 @@ use crate::base::Time;
 use crate::world::ids::AppId;
 use crate::world::messages::fact::Fact;
 
-/// The quorum and leadership of one replicated application over a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct QuorumAndLeaderHistory {
-    /// Time without quorum.
     pub(crate) without_quorum: Lasting,
     pub(crate) leaderless: Lasting,
     pub(crate) leader_changes: u64,
@@ -25,7 +23,7 @@ pub(crate) struct QuorumState {
     pub(crate) trace_event: Heard,
     pub(crate) members_up: u32,
     pub(crate) members_needed: u32,
-    /// The number of Ready pods that were not in sync.
+    /// The number of the replicated application's Ready pods that were not in sync.
     pub(crate) members_lagging: u32,
 }
 
@@ -41,7 +39,6 @@ impl QuorumState {
 pub(crate) struct ReplicatedAppHistories(pub(crate) BTreeMap<AppId, QuorumAndLeaderHistory>);
 
 impl ReplicatedAppHistories {
-    /// Processes a trace event about an application's quorum or leader.
     #[inline(never)]
     pub(super) fn record_quorum_or_leader_event(&mut self, trace_event: &Heard) {
         if let Fact::AppQuorumIs { app, up, needed, lagging } = trace_event.fact {

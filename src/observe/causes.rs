@@ -35,7 +35,7 @@ enum EventSubject {
     NoEffect,
 }
 
-fn subject_of(fact: &Fact) -> EventSubject {
+fn event_subject(fact: &Fact) -> EventSubject {
     match *fact {
         Fact::PodCreated { pod } | Fact::PodBound { pod, .. } | Fact::PodStarted { pod } => EventSubject::Pod(pod),
         Fact::ApiMissed { pod } | Fact::PullFailed { pod } | Fact::PodListens { pod } => EventSubject::Pod(pod),
@@ -138,7 +138,7 @@ impl CausalChainSubjects {
             }
             // If there are too few endpoints, the cause lies with the missing pods and not with this pod.
             Some((_, _)) => {}
-            None => subjects.narrow_to(subject_of(fact), trace),
+            None => subjects.narrow_to(event_subject(fact), trace),
         }
         subjects.is_about_control_plane = matches!(fact, Fact::QuorumIs { .. } | Fact::ApiServes { .. });
         subjects
@@ -234,7 +234,6 @@ fn backend_and_entry_workloads(fact: &Fact, names: &Names) -> Option<[AppId; 2]>
     }
 }
 
-/// Returns the pod and the loss cause of an event about lost or at-risk requests.
 fn pod_and_loss_cause(fact: &Fact) -> Option<(Option<PodId>, Loss)> {
     match *fact {
         Fact::RequestsLost { pod, loss, .. }
@@ -255,7 +254,8 @@ pub fn leading_to(trace: &Trace, last: usize) -> Vec<usize> {
         CausalChainSubjects::from_event(&trace.records[last].fact, trace).pod.map(EventSubject::Pod)
     {
         let first = places.first().copied().unwrap_or(began);
-        places.extend((first..last).filter(|place| subject_of(&trace.records[*place].fact) == EventSubject::Pod(pod)));
+        places
+            .extend((first..last).filter(|place| event_subject(&trace.records[*place].fact) == EventSubject::Pod(pod)));
     }
     // If the chain starts with a client losing API access, its own node is not the cause. Look in the control plane.
     let first = places.first().copied().unwrap_or(last);
@@ -348,7 +348,7 @@ fn collect_cause_indices(mut subjects: CausalChainSubjects, trace: &Trace, effec
         for place in told.into_iter().rev() {
             let fact = &trace.records[place].fact;
             let waits = matches!(fact, Fact::StepBegan { phase, .. } if !phase_changes_cluster(*phase));
-            if waits || !subjects.is_relevant(subject_of(fact), trace) {
+            if waits || !subjects.is_relevant(event_subject(fact), trace) {
                 continue;
             }
             if matches!(fact, Fact::StepBegan { unit: Unit::Pool(_) | Unit::Masters | Unit::Cluster, .. }) {
@@ -359,7 +359,7 @@ fn collect_cause_indices(mut subjects: CausalChainSubjects, trace: &Trace, effec
             if is_root_cause(fact) {
                 return places;
             }
-            subjects.narrow_to(subject_of(fact), trace);
+            subjects.narrow_to(event_subject(fact), trace);
             match *fact {
                 // A pod is created to replace another or to scale up, so continue with the whole workload.
                 Fact::PodCreated { pod } => {
@@ -380,7 +380,6 @@ fn collect_cause_indices(mut subjects: CausalChainSubjects, trace: &Trace, effec
     places
 }
 
-/// Returns the ID of the simulation event that created the pod.
 fn pod_creation_event_id(trace: &Trace, created_pod: PodId) -> Option<u64> {
     let found = trace.records.iter().find(|record| record.fact == Fact::PodCreated { pod: created_pod });
     found.map(|record| record.event)

@@ -5,7 +5,6 @@ use crate::base::{Span, Time};
 /// A union of time intervals, some of which may still be open.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Covered {
-    /// The number of intervals that are currently open.
     open_count: u32,
     open_since: Time,
     /// Closed intervals, ordered by end time.

@@ -153,7 +153,7 @@ fn encode_node_readiness(ready: NodeReady) -> u64 {
 /// Returns the digest tag of a trace event. New kinds get new tags; never reuse or renumber one. Kinds that
 /// share a tag differ in their number of fields.
 #[inline]
-fn event_tag(fact: &Fact) -> u64 {
+fn event_digest_tag(fact: &Fact) -> u64 {
     match fact {
         Fact::PodCreated { .. } => 1,
         Fact::PodBound { .. } => 2,
@@ -223,8 +223,7 @@ fn event_tag(fact: &Fact) -> u64 {
     }
 }
 
-/// Writes the fields `fields` into `words` after the event's type tag. Returns the number of words used, including the
-/// tag.
+/// Writes `fields` into `words` after the event's type tag. Returns the number of words used, including the tag.
 fn write_fields(words: &mut [u64; 6], fields: &[u64]) -> usize {
     words[1..=fields.len()].copy_from_slice(fields);
     fields.len() + 1
@@ -361,7 +360,7 @@ fn encode_replicated_app_event(fact: &Fact, names: &impl Named, words: &mut [u64
 
 /// Encodes a trace event into `words`, tag first, and returns the number of words used.
 fn encode_event(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
-    words[0] = event_tag(fact);
+    words[0] = event_digest_tag(fact);
     match *fact {
         Fact::PodCreated { pod }
         | Fact::PodStarted { pod }

@@ -14,7 +14,6 @@ pub(crate) enum ControlPlaneFailoverKind {
     ApiReconnection,
 }
 
-/// One completed leader failover or API reconnection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ControlPlaneFailover {
     pub(crate) kind: ControlPlaneFailoverKind,
@@ -22,7 +21,6 @@ pub(crate) struct ControlPlaneFailover {
     pub(crate) to: Time,
 }
 
-/// The leader failovers and API reconnections of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ControlPlaneFailovers {
     /// The completed failovers and reconnections, ordered by end time.
@@ -30,12 +28,10 @@ pub(crate) struct ControlPlaneFailovers {
     leaderless_since: Option<Time>,
     /// API servers that have clients but may be unable to serve them, and since when.
     impaired_api_servers: Vec<(MasterId, Time)>,
-    /// API servers that are not running.
     stopped_api_servers: Vec<MasterId>,
 }
 
 impl ControlPlaneFailovers {
-    /// Updates the record with a trace event at time `now`.
     pub(super) fn observe(&mut self, fact: Fact, now: Time) {
         match fact {
             Fact::LeaseLost { component: Component::ControllerManager, .. } => {

@@ -26,9 +26,9 @@ pub struct StepSpan {
     pub unit: Unit,
     /// The upgrade phase.
     pub phase: StepPhase,
-    /// When the phase began.
+    /// When the upgrade phase began.
     pub start: Time,
-    /// When the phase ended, or `None` if it is still in progress.
+    /// When the upgrade phase ended, or `None` if it is still in progress.
     pub end: Option<Time>,
 }
 
@@ -80,7 +80,7 @@ fn pdb_indices_by_workload(workload_count: usize, demands: &[Demand]) -> IdVec<A
 /// etcd quorum and leadership statistics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Quorum {
-    /// Time without a majority of voting members.
+    /// Time during which etcd had no majority of voting members.
     pub broken: Lasting,
     /// Time without an etcd leader.
     pub leaderless: Lasting,
@@ -90,11 +90,11 @@ pub struct Quorum {
     pub term: u64,
     /// Current failure tolerance: voting members up, minus the quorum size. Negative without quorum.
     pub margin: i64,
-    /// The lowest failure tolerance during the run.
+    /// etcd's lowest failure tolerance (voting members up, minus the quorum size) during the run.
     pub margin_min: i64,
-    /// The lowest number of voting members that were up at once.
+    /// The lowest number of etcd voting members that were up at once.
     pub up_min: u32,
-    /// The first loss of quorum.
+    /// The first time that etcd lost quorum.
     pub first_break: Option<First>,
 }
 
@@ -160,9 +160,7 @@ pub struct Figures {
     pub last_progress: Time,
     /// The last time that a pod became Ready.
     pub last_ready: Time,
-    /// The quorum and leadership of replicated applications.
     pub(crate) replicated_apps: ReplicatedAppHistories,
-    /// Leader failovers and API reconnections.
     pub(crate) failovers: ControlPlaneFailovers,
     /// Injected faults and the pod failures that followed them.
     pub(crate) pod_removals: PodRemovalAttribution,
@@ -396,7 +394,7 @@ impl Figures {
     /// Checks the workload's PodDisruptionBudgets after the upgrade has deleted one of its healthy pods.
     fn check_pdbs_after_delete(&mut self, pod: PodObject, store: &Store, demands: &[Demand], occurrence: First) {
         let app = pod.app;
-        // An operator checks for itself that it may restart a pod, often behind a PDB that allows no eviction.
+        // Skip the PDB check: an operator decides itself when to restart a pod, often behind a PDB that allows none.
         if self.pod_removals.last_operator_deletion_event == Some(occurrence.event) {
             return;
         }

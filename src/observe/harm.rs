@@ -17,16 +17,13 @@ use crate::world::store::Store;
 
 /// Where and how requests fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum FailureSymptom {
-    /// The Service has no ready endpoint.
+pub(crate) enum RequestFailureSymptom {
     NoEndpoints,
-    /// The load balancer has no healthy target.
     NoHealthyTargets,
     /// New requests reach a deleted pod that has stopped serving.
     DeletedPodStopped,
     /// A deleted pod closes connections that are in use.
     ConnectionsClosed,
-    /// Requests reach a pod that does not listen yet.
     PodNotListening,
     /// Requests reach a pod that has stopped without being deleted.
     PodFailed,
@@ -43,10 +40,9 @@ pub(crate) enum FailureSymptom {
 
 /// The steps of a new pod between its creation and becoming Ready.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum StartupStage {
+pub(crate) enum PodStartupStage {
     Creation,
     Scheduling,
-    /// Mounting volumes and pulling the image.
     VolumesAndImage,
     ProcessStartup,
     Readiness,
@@ -54,24 +50,23 @@ pub(crate) enum StartupStage {
 
 /// A period in which a workload has no Ready pod.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Downtime {
+pub(crate) struct WorkloadDowntime {
     /// The trace event with which the last pod stopped being Ready or began terminating.
     pub(crate) start_event: Heard,
     pub(crate) duration: Span,
     /// The trace events that completed each start-up stage of the pod that ended the downtime. Empty if no pod ended
     /// it.
-    pub(crate) recovery_stages: Vec<(StartupStage, Heard)>,
+    pub(crate) recovery_stages: Vec<(PodStartupStage, Heard)>,
 }
 
-impl Downtime {
+impl WorkloadDowntime {
     /// Whether the pod that ended the downtime was running throughout, and had only been marked as not Ready.
     pub(crate) fn had_running_pod(&self) -> bool {
         let began_unready = matches!(self.start_event.fact, Fact::PodReady { .. });
-        began_unready && matches!(self.recovery_stages[..], [(StartupStage::Readiness, _)])
+        began_unready && matches!(self.recovery_stages[..], [(PodStartupStage::Readiness, _)])
     }
 
-    /// The stage that took longest, with its duration.
-    pub(crate) fn slowest_stage(&self) -> Option<(StartupStage, Span)> {
+    pub(crate) fn slowest_stage(&self) -> Option<(PodStartupStage, Span)> {
         let starts = std::iter::once(self.start_event.at).chain(self.recovery_stages.iter().map(|(_, end)| end.at));
         let waits = self.recovery_stages.iter().zip(starts).map(|((stage, end), start)| (*stage, end.at.since(start)));
         waits.max_by_key(|(_, wait)| *wait)
@@ -87,23 +82,22 @@ pub(crate) struct AffectedRequests {
     pub(crate) first_event: Heard,
 }
 
-/// What went wrong with one workload.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct WorkloadImpact {
-    pub(crate) symptoms: BTreeMap<FailureSymptom, AffectedRequests>,
-    /// The client groups whose requests were at risk.
+    pub(crate) symptoms: BTreeMap<RequestFailureSymptom, AffectedRequests>,
+    /// The client groups (sets of simulated clients) whose requests were at risk of being dropped.
     pub(crate) client_groups: BTreeSet<GroupId>,
     /// The first deletion that violated one of the workload's PodDisruptionBudgets.
     pub(crate) pdb_violation: Option<Heard>,
-    longest_downtime: Option<Downtime>,
-    /// The current downtime. Its `recovery` lists the start-up stages of all pods so far.
-    current_downtime: Option<Downtime>,
+    longest_downtime: Option<WorkloadDowntime>,
+    /// The current period without a Ready pod. Its `recovery_stages` lists the start-up stages of all pods so far.
+    current_downtime: Option<WorkloadDowntime>,
 }
 
 impl WorkloadImpact {
     /// The longest period without a Ready pod, including one that still lasts at `now`.
-    pub(crate) fn longest_downtime(&self, now: Time) -> Option<Downtime> {
-        let open = |down: &Downtime| Downtime {
+    pub(crate) fn longest_downtime(&self, now: Time) -> Option<WorkloadDowntime> {
+        let open = |down: &WorkloadDowntime| WorkloadDowntime {
             start_event: down.start_event,
             duration: now.since(down.start_event.at),
             recovery_stages: vec![],
@@ -119,7 +113,6 @@ impl WorkloadImpact {
 /// A way in which a client group's requests can fail, as trace events identify it.
 type RequestFailureKey = (GroupId, Option<PodId>, Loss);
 
-/// The harm to each workload so far.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ImpactTracker {
     pub(crate) workloads: BTreeMap<AppId, WorkloadImpact>,
@@ -127,13 +120,13 @@ pub(crate) struct ImpactTracker {
     pub(crate) refused_evictions: BTreeMap<PodId, Heard>,
     /// The workload and symptom that each way of losing requests was attributed to when it arose. Lost requests are
     /// reported later, when the pod may have changed.
-    attributed_failures: BTreeMap<RequestFailureKey, (AppId, FailureSymptom)>,
+    attributed_failures: BTreeMap<RequestFailureKey, (AppId, RequestFailureSymptom)>,
     /// Whether a pod's process is running but not listening yet.
     is_starting: IdVec<PodId, bool>,
     pdb_violations: u64,
 }
 
-/// The state of the run, after `figures` has processed the trace event.
+/// The state of the run, after `statistics` has processed the current trace event.
 #[derive(Clone, Copy)]
 pub(crate) struct RunState<'a> {
     pub(crate) spec: &'a Spec,
@@ -202,7 +195,11 @@ impl ImpactTracker {
         })
     }
 
-    fn attribute_to_workload(&self, failure_path: RequestFailureKey, state: RunState<'_>) -> (AppId, FailureSymptom) {
+    fn attribute_to_workload(
+        &self,
+        failure_path: RequestFailureKey,
+        state: RunState<'_>,
+    ) -> (AppId, RequestFailureSymptom) {
         let (group, pod, loss) = failure_path;
         let clients = &state.spec.groups[group];
         let entry = clients.via.unwrap_or(clients.app);
@@ -210,37 +207,40 @@ impl ImpactTracker {
         let network = &state.store.layout().network;
         let is_cached = network.address_cache(group).is_some() && state.statistics.apps[entry].healthy > 0;
         let symptom = match (loss, pod) {
-            (Loss::NoEndpoint, _) if is_cached => FailureSymptom::StaleDnsCache,
+            (Loss::NoEndpoint, _) if is_cached => RequestFailureSymptom::StaleDnsCache,
             (Loss::Refused | Loss::BlackHole, Some(pod)) if is_cached && !state.store.pods().now(pod).is_live() => {
-                FailureSymptom::StaleDnsCache
+                RequestFailureSymptom::StaleDnsCache
             }
             (Loss::NoEndpoint, _) => {
                 // If the entry workload (such as an ingress controller) and the backend both have Ready pods, then a
                 // proxy or a node has stale endpoints.
                 let down = [entry, clients.app].into_iter().find(|app| state.statistics.apps[*app].healthy == 0);
-                return down
-                    .map_or((entry, FailureSymptom::NodeOrLoadBalancer), |app| (app, FailureSymptom::NoEndpoints));
+                return down.map_or((entry, RequestFailureSymptom::NodeOrLoadBalancer), |app| {
+                    (app, RequestFailureSymptom::NoEndpoints)
+                });
             }
-            (Loss::Dns, Some(_)) => FailureSymptom::StaleDnsConntrack,
+            (Loss::Dns, Some(_)) => RequestFailureSymptom::StaleDnsConntrack,
             (Loss::Dns, None) => {
-                let Some(&dns) = network.dns_apps.first() else { return (clients.app, FailureSymptom::Dns) };
+                let Some(&dns) = network.dns_apps.first() else { return (clients.app, RequestFailureSymptom::Dns) };
                 let is_down = state.statistics.apps[dns].healthy == 0;
-                return (dns, if is_down { FailureSymptom::NoEndpoints } else { FailureSymptom::Dns });
+                return (dns, if is_down { RequestFailureSymptom::NoEndpoints } else { RequestFailureSymptom::Dns });
             }
-            (Loss::Overload, _) => return (owner.unwrap_or(clients.app), FailureSymptom::Overload),
-            (Loss::ServerError, _) => return (owner.unwrap_or(clients.app), FailureSymptom::ServerError),
-            (Loss::NoTarget, _) => FailureSymptom::NoHealthyTargets,
+            (Loss::Overload, _) => return (owner.unwrap_or(clients.app), RequestFailureSymptom::Overload),
+            (Loss::ServerError, _) => return (owner.unwrap_or(clients.app), RequestFailureSymptom::ServerError),
+            (Loss::NoTarget, _) => RequestFailureSymptom::NoHealthyTargets,
             (Loss::Refused | Loss::Reset | Loss::BlackHole | Loss::StreamDropped, None) => {
-                FailureSymptom::NodeOrLoadBalancer
+                RequestFailureSymptom::NodeOrLoadBalancer
             }
-            (Loss::Refused, Some(pod)) if self.is_starting.get(pod) == Some(&true) => FailureSymptom::PodNotListening,
+            (Loss::Refused, Some(pod)) if self.is_starting.get(pod) == Some(&true) => {
+                RequestFailureSymptom::PodNotListening
+            }
             (Loss::Refused | Loss::Reset | Loss::BlackHole | Loss::StreamDropped, Some(pod))
                 if state.store.pods().now(pod).is_live() =>
             {
-                FailureSymptom::PodFailed
+                RequestFailureSymptom::PodFailed
             }
-            (Loss::Refused | Loss::BlackHole, Some(_)) => FailureSymptom::DeletedPodStopped,
-            (Loss::Reset | Loss::StreamDropped, Some(_)) => FailureSymptom::ConnectionsClosed,
+            (Loss::Refused | Loss::BlackHole, Some(_)) => RequestFailureSymptom::DeletedPodStopped,
+            (Loss::Reset | Loss::StreamDropped, Some(_)) => RequestFailureSymptom::ConnectionsClosed,
         };
         (owner.unwrap_or(entry), symptom)
     }
@@ -253,7 +253,7 @@ impl ImpactTracker {
         let pods = &figures.apps[app];
         if pods.healthy == 0 && pods.fell.is_some_and(|fell| fell.event == trace_event.event) {
             let down = &mut self.workloads.entry(app).or_default().current_downtime;
-            down.get_or_insert(Downtime {
+            down.get_or_insert(WorkloadDowntime {
                 start_event: *trace_event,
                 duration: Span::ZERO,
                 recovery_stages: Vec::new(),
@@ -261,9 +261,9 @@ impl ImpactTracker {
         }
     }
 
-    fn note_startup_stage(&mut self, pod: PodId, stage: StartupStage, trace_event: &Heard, state: RunState<'_>) {
-        if matches!(stage, StartupStage::VolumesAndImage | StartupStage::ProcessStartup) {
-            *self.is_starting.entry(pod, false) = stage == StartupStage::VolumesAndImage;
+    fn note_startup_stage(&mut self, pod: PodId, stage: PodStartupStage, trace_event: &Heard, state: RunState<'_>) {
+        if matches!(stage, PodStartupStage::VolumesAndImage | PodStartupStage::ProcessStartup) {
+            *self.is_starting.entry(pod, false) = stage == PodStartupStage::VolumesAndImage;
         }
         let app = state.store.pods().app(pod);
         let Some(harm) = self.workloads.get_mut(&app) else { return };
@@ -277,13 +277,13 @@ impl ImpactTracker {
     }
 }
 
-fn completed_startup_stage(fact: Fact) -> Option<(PodId, StartupStage)> {
+fn completed_startup_stage(fact: Fact) -> Option<(PodId, PodStartupStage)> {
     match fact {
-        Fact::PodCreated { pod } => Some((pod, StartupStage::Creation)),
-        Fact::PodBound { pod, .. } => Some((pod, StartupStage::Scheduling)),
-        Fact::PodStarted { pod } | Fact::PodRestarted { pod } => Some((pod, StartupStage::VolumesAndImage)),
-        Fact::PodListens { pod } => Some((pod, StartupStage::ProcessStartup)),
-        Fact::PodReady { pod, ready: true } => Some((pod, StartupStage::Readiness)),
+        Fact::PodCreated { pod } => Some((pod, PodStartupStage::Creation)),
+        Fact::PodBound { pod, .. } => Some((pod, PodStartupStage::Scheduling)),
+        Fact::PodStarted { pod } | Fact::PodRestarted { pod } => Some((pod, PodStartupStage::VolumesAndImage)),
+        Fact::PodListens { pod } => Some((pod, PodStartupStage::ProcessStartup)),
+        Fact::PodReady { pod, ready: true } => Some((pod, PodStartupStage::Readiness)),
         // No other trace event, including any added later, is a step of a pod's start.
         _ => None,
     }

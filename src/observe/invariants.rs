@@ -75,7 +75,7 @@ pub enum Broken {
         "client group {group} sent {sent} requests, but {accounted} are counted as served, lost or otherwise ended"
     )]
     Conservation {
-        /// The client group's name.
+        /// The name of the client group (a set of simulated clients).
         group: String,
         /// Number of requests sent.
         sent: u64,
@@ -85,7 +85,7 @@ pub enum Broken {
     /// A client group's request totals and the trace disagree on the number of lost requests.
     #[error("client group {group} lost {lost} requests, but the event trace reports {told} lost requests")]
     Told {
-        /// The client group's name.
+        /// The name of the client group (a set of simulated clients).
         group: String,
         /// Lost requests according to the client group's request totals.
         lost: u64,

@@ -25,7 +25,7 @@ pub enum Ending {
 /// Whether the upgrade must complete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Completion {
-    /// An upgrade that fails or stalls violates the objective.
+    /// An upgrade that fails or stalls does not pass.
     MustComplete,
     /// The upgrade may fail or stall, as long as no other invariant is violated.
     MayStopSafely,
@@ -148,7 +148,7 @@ pub static CATALOG: &[Law] = &[
              a loss of quorum.",
             &["etcd documentation, FAQ: \"What is failure tolerance?\""],
         ),
-        judge: check_quorum,
+        judge: check_etcd_quorum,
         shows: |fact| matches!(fact, Fact::QuorumIs { up, voters } if *up < voters / 2 + 1),
     },
     Law {
@@ -258,7 +258,7 @@ pub static CATALOG: &[Law] = &[
              \"may-stop-safely\"` to accept that.",
             &["rollproof's choice: a stalled upgrade is reported as a result, not as a simulator error"],
         ),
-        judge: check_completion,
+        judge: check_upgrade_completion,
         shows: |_| false,
     },
     Law {
@@ -270,7 +270,7 @@ pub static CATALOG: &[Law] = &[
              than its maxUnavailable pods are missing. A StatefulSet or DaemonSet needs at least one healthy pod.",
             &["kubernetes pkg/controller/deployment/sync.go, calculateStatus: MinimumReplicasAvailable"],
         ),
-        judge: check_availability,
+        judge: check_app_availability,
         shows: |fact| {
             matches!(fact, Fact::PodDeleting { .. } | Fact::PodReady { ready: false, .. } | Fact::PodGone { .. })
         },
@@ -291,7 +291,7 @@ pub fn shows(name: &str, fact: &Fact) -> bool {
 /// The start of the run, used when no first occurrence was recorded.
 const OCCURRENCE_AT_RUN_START: First = First { at: Time::ZERO, event: 0 };
 
-fn check_quorum(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
+fn check_etcd_quorum(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
     let quorum = &evidence.figures.quorum;
     let (lost, _, breaks) = quorum.broken.figures(evidence.end);
     let first = quorum
@@ -413,7 +413,7 @@ fn check_stateful_pod_identity(evidence: &Evidence<'_>, _: &Objective) -> Option
     })
 }
 
-fn check_availability(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
+fn check_app_availability(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
     // Availability after the upgrade cannot be judged if the time limit was reached first.
     if matches!(evidence.ending.0, Ending::Horizon(_)) {
         return None;
@@ -442,7 +442,7 @@ fn check_rollout_progress(evidence: &Evidence<'_>, _: &Objective) -> Option<Brea
     Some(Breach { first, message })
 }
 
-fn check_completion(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
+fn check_upgrade_completion(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
     let (ending, at) = evidence.ending;
     let message = match ending {
         Ending::Completed => return None,
@@ -496,7 +496,10 @@ mod tests {
             spec: &spec,
         };
         let strict = Objective::default();
-        assert!(check_completion(&evidence, &strict).is_some());
-        assert!(check_completion(&evidence, &Objective { completion: Completion::MayStopSafely, ..strict }).is_none());
+        assert!(check_upgrade_completion(&evidence, &strict).is_some());
+        assert!(
+            check_upgrade_completion(&evidence, &Objective { completion: Completion::MayStopSafely, ..strict })
+                .is_none()
+        );
     }
 }

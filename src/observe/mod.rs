@@ -38,7 +38,6 @@ pub struct Lasting {
     true_since: Option<Time>,
     total: Span,
     longest: Span,
-    /// How many times the condition became true.
     occurrences: u64,
 }
 

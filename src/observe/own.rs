@@ -70,9 +70,8 @@ impl<'a> Truth<'a> {
     }
 }
 
-/// When a custom invariant's condition must be true.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum CheckTiming {
+enum InvariantCheckTiming {
     Always,
     Eventually,
     Sometimes,
@@ -105,7 +104,7 @@ enum CheckTiming {
 #[derive(Clone)]
 pub struct Law {
     name: Arc<str>,
-    when: CheckTiming,
+    when: InvariantCheckTiming,
     condition: Arc<dyn Fn(&Truth<'_>) -> bool + Send + Sync>,
 }
 
@@ -118,16 +117,16 @@ impl fmt::Debug for Law {
 impl Law {
     /// Creates an invariant that must be true at all times. The first violation refutes the plan.
     pub fn always(name: &str, holds: impl Fn(&Truth<'_>) -> bool + Send + Sync + 'static) -> Law {
-        Law { name: name.into(), when: CheckTiming::Always, condition: Arc::new(holds) }
+        Law { name: name.into(), when: InvariantCheckTiming::Always, condition: Arc::new(holds) }
     }
     /// Creates an invariant that must be true at least once per run. Otherwise, the plan is refuted at the end of the
     /// run.
     pub fn eventually(name: &str, holds: impl Fn(&Truth<'_>) -> bool + Send + Sync + 'static) -> Law {
-        Law { name: name.into(), when: CheckTiming::Eventually, condition: Arc::new(holds) }
+        Law { name: name.into(), when: InvariantCheckTiming::Eventually, condition: Arc::new(holds) }
     }
     /// Creates a coverage condition. A run in which it is never true is undecided.
     pub fn sometimes(name: &str, holds: impl Fn(&Truth<'_>) -> bool + Send + Sync + 'static) -> Law {
-        Law { name: name.into(), when: CheckTiming::Sometimes, condition: Arc::new(holds) }
+        Law { name: name.into(), when: InvariantCheckTiming::Sometimes, condition: Arc::new(holds) }
     }
     /// Returns the invariant's name.
     pub fn name(&self) -> &str {
@@ -163,7 +162,7 @@ impl Watched {
     /// Evaluates every invariant whose result is not yet decided.
     pub fn ask(&mut self, truth: &Truth<'_>, event: u64) {
         for (law, first) in self.invariants.iter_mut().filter(|(_, first)| first.is_none()) {
-            let settles = (law.condition)(truth) != (law.when == CheckTiming::Always);
+            let settles = (law.condition)(truth) != (law.when == InvariantCheckTiming::Always);
             *first = settles.then_some(First { at: truth.time, event });
         }
     }
@@ -174,14 +173,15 @@ impl Watched {
                 |first, what: &str| Breach { first, message: format!("custom invariant `{}` {what}", law.name) };
             let at_end = First { at: end, event: u64::MAX };
             let shown = match (law.when, first) {
-                (CheckTiming::Always, Some(first)) => Shown::Broken(breach(*first, "was violated")),
-                (CheckTiming::Eventually, None) => Shown::Broken(breach(at_end, "was never satisfied during the run")),
-                (CheckTiming::Sometimes, None) => {
+                (InvariantCheckTiming::Always, Some(first)) => Shown::Broken(breach(*first, "was violated")),
+                (InvariantCheckTiming::Eventually, None) => {
+                    Shown::Broken(breach(at_end, "was never satisfied during the run"))
+                }
+                (InvariantCheckTiming::Sometimes, None) => {
                     Shown::NotExercised(breach(at_end, "was never satisfied, so the run did not exercise it"))
                 }
-                (CheckTiming::Always, None) | (CheckTiming::Eventually | CheckTiming::Sometimes, Some(_)) => {
-                    return None;
-                }
+                (InvariantCheckTiming::Always, None)
+                | (InvariantCheckTiming::Eventually | InvariantCheckTiming::Sometimes, Some(_)) => return None,
             };
             Some((law.name(), shown))
         })

@@ -10,14 +10,13 @@ use crate::world::messages::fact::Fact;
 use crate::world::store::{ApiError, Component};
 use crate::world::tables::watch::ClientKind;
 
-/// A component's outage is reported if it overlaps more than `1 / MIN_OVERLAP_DIVISOR` of the time at risk. Chosen so
-/// that a leader change (17 s) counts within the 100 s for which a lost node then goes unnoticed, but a reconnect does
-/// not.
+/// A component's outage is reported if it overlaps more than the time at risk divided by this number. Chosen so that a
+/// leader change (17 s) counts within the 100 s for which a lost node then goes unnoticed, but a reconnect does not.
 const MIN_OUTAGE_OVERLAP_DIVISOR: u64 = 10;
 /// Periods at risk that differ by no more than this count as equally long.
 const EQUAL_DURATION_TOLERANCE: Span = Span::millis(1);
 
-/// The period between two trace events, given as indices into the trace. `to` is `None` if it lasts until the run ends.
+/// The period between two trace events. `end_event_index` is `None` if it lasts until the run ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct TracePeriod {
     pub(crate) start_event_index: usize,
@@ -49,7 +48,6 @@ pub(crate) struct PropagationOutage {
     pub(crate) outage_period: TracePeriod,
 }
 
-/// A component that propagates pod status.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum PodStatusPropagator {
     Client(ClientKind),

@@ -42,8 +42,7 @@ impl PodRemovalAttribution {
         self.last_eviction_event != Some(occurrence.event) && (injection.event == occurrence.event || is_tainted)
     }
 
-    /// The number of pods of `apps` that failed too recently for the eviction being admitted `occurrence` to account
-    /// for them.
+    /// The number of pods of `apps` that failed too recently for the eviction at `occurrence` to account for them.
     pub(super) fn pod_failures_racing_eviction(&self, apps: &[AppId], occurrence: First) -> u32 {
         let races = |(app, at): &&(AppId, Time)| apps.contains(app) && occurrence.at.since(*at) <= PDB_STATUS_LAG;
         if self.last_eviction_event == Some(occurrence.event) {

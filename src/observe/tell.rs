@@ -9,7 +9,7 @@ use crate::world::store::{Component, Endpoint, NodeReady};
 use crate::world::tables::watch::ClientKind;
 
 /// Maximum number of events shown in a causal chain. The root cause and the latest events are kept.
-const MAX_CHAIN_EVENTS: usize = 12;
+const MAX_CAUSAL_CHAIN_EVENTS: usize = 12;
 
 fn pod_name(names: &Names, pod: PodId) -> &str {
     names.pods.get(pod).map_or("(unknown)", String::as_str)
@@ -177,7 +177,6 @@ fn describe_api_client_event(fact: &Fact, names: &Names) -> Option<String> {
     })
 }
 
-/// Describes a stage of a workload's rollout.
 fn describe_rollout(app: &str, stage: RolloutStage, percent: u32) -> String {
     match stage {
         RolloutStage::Began => format!("rollout of a new version of {app} started"),
@@ -324,7 +323,6 @@ pub fn fact(fact: &Fact, names: &Names) -> String {
     }
 }
 
-/// Describes a trace event with its time.
 pub(crate) fn describe_record(record: &Record, names: &Names) -> String {
     format!("{} {}", record.at, fact(&record.fact, names))
 }
@@ -344,8 +342,8 @@ pub(crate) fn causal_chain_to(trace: &Trace, record: &Record) -> Vec<String> {
 fn causal_chain_at(trace: &Trace, effect_index: usize) -> Vec<String> {
     let places = leading_to(trace, effect_index);
     let mut lines = places.iter().map(|place| describe_record(&trace.records[*place], &trace.names)).collect_vec();
-    if lines.len() > MAX_CHAIN_EVENTS {
-        let cut = lines.len() - MAX_CHAIN_EVENTS;
+    if lines.len() > MAX_CAUSAL_CHAIN_EVENTS {
+        let cut = lines.len() - MAX_CAUSAL_CHAIN_EVENTS;
         lines.splice(1..=cut, [format!("... {cut} events omitted")]);
     }
     lines

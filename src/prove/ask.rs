@@ -1,4 +1,4 @@
-//! The options of a proof.
+//! The options of a proof (a search over seeds and faults).
 
 use crate::base::Collect;
 use crate::config::nearest;
@@ -6,10 +6,10 @@ use crate::fault::{FaultEntry, FaultSet};
 use crate::observe::laws;
 use crate::scenario::Own;
 
-/// The options of a proof: which faults to inject, what to check, and the statistical target.
+/// The options of a proof (a search over seeds and faults): fault kinds, invariants and the statistical target.
 #[derive(Clone, Debug)]
 pub struct Ask {
-    /// The maximum number of faults in one run.
+    /// The maximum number of faults injected in one run.
     pub faults: u32,
     /// The fault kinds to inject, in catalog order.
     pub kinds: Vec<&'static FaultEntry>,
@@ -55,8 +55,8 @@ impl Default for Ask {
 }
 
 impl Ask {
-    /// Describes the first option that is out of range, if any. Needed for options read from a proof certificate, which
-    /// the command line has not validated.
+    /// Describes the first option that is out of range, if any. Needed for options read from a stored result (a proof
+    /// certificate), which the command line has not validated.
     pub fn mistake(&self) -> Option<String> {
         let share = |share: f64| share > 0.0 && share < 1.0;
         if self.faults > FAULTS_MAX {
@@ -141,31 +141,31 @@ pub fn laws(names: &[String]) -> Result<Vec<&'static str>, UnknownLaw> {
 mod tests {
     use super::*;
 
-    fn resolved_kind_names(names: &[&str]) -> Vec<&'static str> {
+    fn resolved_fault_kind_names(names: &[&str]) -> Vec<&'static str> {
         let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
         kinds(&names).expect("they are known").iter().map(|kind| kind.entry.name).collect()
     }
 
     #[test]
-    fn the_default_is_one_independent_fault_and_10000_seeds() {
+    fn proof_defaults_to_one_independent_fault_and_10000_seeds() {
         let ask = Ask::default();
         let kinds: Vec<&str> = ask.kinds.iter().map(|kind| kind.entry.name).collect();
-        assert_eq!(kinds, resolved_kind_names(&["independent"]));
+        assert_eq!(kinds, resolved_fault_kind_names(&["independent"]));
         assert_eq!((ask.faults, ask.seeds, ask.mistake()), (1, 10_000, None));
     }
 
     #[test]
     fn the_core_fault_set_is_four_of_the_independent_kinds() {
-        let core = resolved_kind_names(&["core"]);
+        let core = resolved_fault_kind_names(&["core"]);
         assert_eq!(core, ["node-power-off", "etcd-member-stop", "api-server-crash", "controller-manager-crash"]);
-        let independent = resolved_kind_names(&["independent"]);
+        let independent = resolved_fault_kind_names(&["independent"]);
         assert!(core.iter().all(|kind| independent.contains(kind)));
         assert!(!independent.contains(&"zone-outage") && !independent.contains(&"api-cut"));
     }
 
     #[test]
     fn fault_kinds_and_sets_can_be_mixed_without_duplicates() {
-        assert_eq!(resolved_kind_names(&["zone-outage", "core", "node-power-off"]).len(), 5);
+        assert_eq!(resolved_fault_kind_names(&["zone-outage", "core", "node-power-off"]).len(), 5);
     }
 
     #[test]

@@ -16,7 +16,7 @@ use crate::strategy::typed_drain;
 use crate::world::behaviour::host::{Need, host_requirements};
 use crate::world::ids::{AppId, WebhookId};
 use crate::world::spec::{
-    AppSpec, BudgetSpec, EvictionAnswer, HealthCheck, Keeper, OnSigterm, ReplicatedApp, Spread, WebhookSpec,
+    AppSpec, BudgetSpec, EvictionHookResponse, HealthCheck, Keeper, OnSigterm, ReplicatedApp, Spread, WebhookSpec,
     WorkloadKind,
 };
 
@@ -115,7 +115,7 @@ pub static CATALOG: &[Rule] = &[
     Rule {
         name: "quorum-at-risk",
         about: "Drains can stop more members of a replicated application than its quorum tolerates.",
-        check: check_quorums,
+        check: check_app_quorums,
     },
     Rule {
         name: "webhook-on-evictions",
@@ -155,7 +155,7 @@ pub static CATALOG: &[Rule] = &[
     Rule {
         name: "cached-addresses",
         about: "Clients keep pod addresses for longer than a terminating pod serves.",
-        check: network::check_cached_addresses,
+        check: network::check_cached_pod_addresses,
     },
     Rule {
         name: "l2-without-pod",
@@ -179,7 +179,6 @@ pub fn all(plan: &Scenario) -> Vec<Finding> {
     CATALOG.iter().flat_map(found).collect_vec()
 }
 
-/// The workloads that receive requests.
 fn workloads_with_clients<'p>(index: &ScenarioIndex<'p>) -> impl Iterator<Item = (AppId, &'p AppSpec)> {
     index.plan.spec.apps.entries().filter(|(id, _)| index.has_clients(*id))
 }
@@ -410,7 +409,7 @@ fn check_operator_pdbs(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     index.plan.layout.operators.applications.iter().filter_map(found).collect_vec()
 }
 
-fn check_quorums(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
+fn check_app_quorums(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     let found = |application: &ReplicatedApp| {
         let (app, cause) = (application.app, operators::quorum_weakness_cause(index, application)?);
         let message = format!("workload `{}` can lose its quorum: {}", index.app(app).name, explanation_clause(cause));
@@ -419,7 +418,6 @@ fn check_quorums(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     index.plan.layout.operators.applications.iter().filter_map(found).collect_vec()
 }
 
-/// The explanation of a cause as a clause within a sentence.
 fn explanation_clause(cause: Cause) -> String {
     let (first, rest) = cause.description().explanation.trim_end_matches('.').split_at(1);
     first.to_lowercase() + rest
@@ -429,7 +427,7 @@ fn check_eviction_webhooks(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     let found = |(id, webhook): (WebhookId, &WebhookSpec)| {
         let name = &webhook.name;
         match index.plan.layout.operators.eviction_hooks.iter().find(|hook| hook.webhook == id) {
-            Some(hook) => (hook.response == EvictionAnswer::Deny).then(|| {
+            Some(hook) => (hook.response == EvictionHookResponse::Deny).then(|| {
                 let message = format!("webhook `{name}` denies evictions with an error that some tools do not retry");
                 message_with_fix(index, webhook.app, Cause::EvictionDenied, message)
             }),

@@ -12,9 +12,8 @@ use crate::sim::outcome::{LIMIT, Reason};
 use crate::world::messages::fact::{Fact, Loss};
 
 /// The most trace events of a causal chain that are shown after its root cause.
-const MAX_CHAIN_EVENTS: usize = 10;
-/// The deepest indentation level in a causal chain.
-const MAX_CHAIN_INDENT_LEVEL: usize = 6;
+const MAX_CAUSAL_CHAIN_EVENTS: usize = 10;
+const MAX_CAUSAL_CHAIN_INDENT: usize = 6;
 
 /// One line of a causal chain.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,10 +39,10 @@ pub(super) fn indented_lines(steps: &[Step]) -> Vec<String> {
 pub fn steps(finished: &Finished, reason: &Reason) -> Vec<Step> {
     let line = finished.outcome.upgrade.runbook_line_of_violation(reason).filter(|_| finished.trace.is_some());
     let line = line.map(|line| Step { depth: 0, text: format!("runbook line {line}"), reference: None });
-    line.into_iter().chain(events_leading_to(finished, reason)).collect_vec()
+    line.into_iter().chain(events_before_violation(finished, reason)).collect_vec()
 }
 
-fn events_leading_to(finished: &Finished, reason: &Reason) -> Vec<Step> {
+fn events_before_violation(finished: &Finished, reason: &Reason) -> Vec<Step> {
     let Some(trace) = finished.trace.as_ref().filter(|_| reason.law == laws::NO_EXPOSURE) else {
         return chain_to_first_violation(finished, reason);
     };
@@ -86,7 +85,7 @@ fn event_shows_violation(reason: &Reason, cause: Option<Loss>, fact: &Fact) -> b
 /// The causal chain that ends with trace record `last_record_index`, shortened to its root cause and its final events.
 fn causal_chain(trace: &Trace, last_record_index: usize) -> Vec<Step> {
     let places = tell::leading_to(trace, last_record_index);
-    let cut = places.len().saturating_sub(MAX_CHAIN_EVENTS);
+    let cut = places.len().saturating_sub(MAX_CAUSAL_CHAIN_EVENTS);
     let mut steps = Vec::new();
     for (index, place) in places.iter().enumerate() {
         if (1..=cut).contains(&index) {
@@ -95,7 +94,7 @@ fn causal_chain(trace: &Trace, last_record_index: usize) -> Vec<Step> {
             }
             continue;
         }
-        let depth = steps.len().min(MAX_CHAIN_INDENT_LEVEL);
+        let depth = steps.len().min(MAX_CAUSAL_CHAIN_INDENT);
         steps.push(causal_chain_step(trace, *place, depth));
     }
     steps
@@ -163,10 +162,10 @@ fn explain_quorum_loss(trace: &Trace, last_record_index: usize) -> Vec<Step> {
         steps.extend(
             places
                 .enumerate()
-                .map(|(depth, place)| causal_chain_step(trace, *place, depth.min(MAX_CHAIN_INDENT_LEVEL))),
+                .map(|(depth, place)| causal_chain_step(trace, *place, depth.min(MAX_CAUSAL_CHAIN_INDENT))),
         );
     }
-    let depth = steps.last().map_or(0, |step: &Step| (step.depth + 1).min(MAX_CHAIN_INDENT_LEVEL));
+    let depth = steps.last().map_or(0, |step: &Step| (step.depth + 1).min(MAX_CAUSAL_CHAIN_INDENT));
     steps.push(causal_chain_step(trace, last_record_index, depth));
     steps
 }
@@ -183,7 +182,7 @@ fn explain_blocker(finished: &Finished) -> Vec<Step> {
     steps.extend(refused.map(|place| causal_chain_step(trace, place, 1)));
     if let Some(blocker) = &finished.outcome.upgrade.blocker {
         steps.push(Step {
-            depth: steps.len().min(MAX_CHAIN_INDENT_LEVEL),
+            depth: steps.len().min(MAX_CAUSAL_CHAIN_INDENT),
             text: format!("the upgrade is blocked: {blocker}"),
             reference: None,
         });

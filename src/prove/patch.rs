@@ -115,7 +115,7 @@ pub struct Verified {
     pub with_manual: Option<Trial>,
 }
 
-/// A scenario simulated on several seeds.
+/// The results of simulating a patched scenario on several seeds.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Trial {

@@ -30,10 +30,10 @@ use crate::world::ids::AppId;
 const MAX_SPLITTING_LEVELS: u32 = 12;
 /// The highest expected number of faults per upgrade for which each number of faults is sampled separately.
 const MAX_MEAN_FAULTS_FOR_COUNT_SAMPLING: f64 = 1.0;
-/// The highest number of faults that is sampled. Higher numbers have a probability below 1e-14.
+/// The highest number of faults per upgrade that is sampled. Higher numbers have a probability below 1e-14.
 const MAX_SAMPLED_FAULT_COUNT: u32 = 16;
-/// Higher numbers of faults are not sampled once their probability is below this share of the upper limit. That
-/// probability is added to the upper limit instead.
+/// Higher fault counts are not sampled once their probability is below this share of the upper confidence limit of the
+/// estimate. That probability is added to the limit instead.
 const NEGLIGIBLE_PROBABILITY_SHARE: f64 = 0.01;
 /// The number of simulation runs between two progress reports.
 const RUNS_PER_BATCH: u64 = 512;
@@ -52,13 +52,13 @@ pub enum Distance {
 pub struct RareAsk {
     /// The event whose probability is estimated.
     pub distance: Distance,
-    /// The number of runs at each splitting level of a replicate.
+    /// The number of runs at each level of multilevel splitting, in each repetition of the estimate.
     pub effort: u64,
-    /// The number of independent replicates, at least 2.
+    /// The number of independent repetitions of the estimate, at least 2.
     pub replicates: u64,
-    /// The confidence level of the interval.
+    /// The confidence level of the interval around the estimated probability.
     pub confidence: f64,
-    /// The highest acceptable probability, if any.
+    /// The highest acceptable probability of the rare event, if any.
     pub bound: Option<f64>,
 }
 
@@ -127,9 +127,9 @@ impl Distance {
 /// The run counts of one splitting level, or of one number of faults.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct LevelFigures {
-    /// A description of the level, such as `ready pods: 1`.
+    /// A description of the splitting level or fault count, such as `ready pods: 1`.
     pub what: String,
-    /// The number of runs for this splitting level or number of faults, over all replicates.
+    /// The number of runs for this splitting level or number of faults, over all repetitions of the estimate.
     pub runs: u64,
     /// The number of runs that reached this splitting level or, for a number of faults, in which the rare event
     /// occurred.
@@ -153,27 +153,27 @@ pub struct RareFound {
     /// The approximate confidence interval of the probability.
     #[serde(serialize_with = "probability::serialize_interval")]
     pub interval: [f64; 2],
-    /// The confidence level of the interval.
+    /// The confidence level of the interval around the estimated probability.
     pub confidence: f64,
-    /// The number of independent replicates.
+    /// The number of independent repetitions of the estimate.
     pub replicates: u64,
     /// The run counts of each splitting level or number of faults.
     pub levels: Vec<LevelFigures>,
-    /// The highest acceptable probability, if one was given.
+    /// The highest acceptable probability of the rare event, if one was given.
     #[serde(serialize_with = "probability::serialize_optional")]
     pub bound: Option<f64>,
-    /// Whether the probability is below `bound`. Without a bound, it is `holds` if there is an estimate.
+    /// Whether the rare event's probability is below `bound`. Without a bound, `holds` if there is an estimate.
     pub verdict: Verdict,
 }
 
-/// How a probability was estimated.
+/// How the probability of a rare event was estimated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Estimator {
     /// Each number of faults was sampled separately. [`RareFound::levels`] has one entry for each number.
     ByFaultCount,
-    /// Multilevel splitting. [`RareFound::levels`] has one entry for each level.
+    /// Multilevel splitting, which clones runs that near the event. [`RareFound::levels`] has one entry per level.
     Splitting,
 }
 
@@ -230,7 +230,7 @@ pub fn has_rates(plan: &Scenario) -> bool {
     plan.faults.iter().any(|fault| matches!(fault.trigger, Trigger::Every(_)))
 }
 
-/// Estimates the probability of an event.
+/// Estimates the probability of a rare event during the upgrade, such as loss of etcd quorum.
 ///
 /// # Errors
 /// Fails if a run cannot be completed.
@@ -263,7 +263,7 @@ struct ProbabilityEstimate {
 struct FaultRates<'a> {
     plan: &'a Scenario,
     period: Span,
-    /// The expected number of arrivals of each of the scenario's faults in the period.
+    /// How often each of the scenario's rate-based faults is expected to occur in `period`.
     expected_arrivals: Vec<f64>,
 }
 
@@ -289,7 +289,7 @@ impl<'a> FaultRates<'a> {
         self.expected_arrivals.iter().sum()
     }
 
-    /// Whether the event occurs in a run with exactly `faults` arrivals in the period.
+    /// Whether the rare event occurs in a run with exactly `faults` random faults in `period`.
     fn rare_event_occurs(&self, distance: Distance, faults: u32, seed: u64) -> Result<bool, Failed> {
         let arrival = |ordinal: u32| {
             let mut draw = Draws::new(seed, 1).at(0, Name::new("arrival").part(faults.into()), ordinal.into());
@@ -322,7 +322,7 @@ fn estimate_by_fault_count(
     let (most, stop, mut risk) =
         (request.effort.saturating_mul(request.replicates), runner.stop_flag(), 1.0 - request.confidence);
     for faults in 0..=MAX_SAMPLED_FAULT_COUNT {
-        // Give fewer runs to a number of faults that can add little to the estimated probability.
+        // Sample fewer runs for a fault count that can add little to the estimated probability.
         let share = if faults == 0 { 0.0 } else { (weight(faults) / figures.interval.high).min(1.0) };
         let runs = ((most as f64 * share) as u64).max(request.effort);
         let mut reached = 0;
@@ -341,7 +341,7 @@ fn estimate_by_fault_count(
         // Too few runs are sampled to bound the probability without faults tightly, so include that case only if the
         // rare event occurred in it. The report states this limitation.
         if faults > 0 || reached > 0 {
-            // Halve the error probability for each interval, so that all intervals hold simultaneously.
+            // Halve the error probability for each successive confidence interval, so that all hold simultaneously.
             risk /= 2.0;
             let share = clopper_pearson(reached, runs, 1.0 - risk);
             figures.probability += weight(faults) * reached as f64 / runs as f64;

@@ -23,7 +23,7 @@ use crate::sim::outcome::{LIMIT, ScenarioId, Verdict};
 use crate::statistics::sequential::{Decision, confidence_sequence};
 use crate::statistics::{Interval, sequential::Count};
 
-/// The result of a proof: its verdict, scope and evidence.
+/// The result of a proof (a search over seeds and faults): its verdict, scope and evidence.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Proof {
@@ -48,7 +48,7 @@ pub struct Proof {
     /// The flaws and residual risks (avoidable and unavoidable harm from faults).
     #[serde(flatten)]
     pub risks: Risks,
-    /// The time at risk that each fault kind causes without and with the upgrade.
+    /// The time at risk of dropping requests that each fault kind causes without and with the upgrade.
     pub quiet_day: Vec<QuietDay>,
     /// Suggested next steps, one per line, such as changes that were tested on the refuting run. May be empty.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -64,13 +64,13 @@ pub struct Proof {
     pub existing_problems: Vec<String>,
     /// The faults, invariants and seeds that the verdict covers.
     pub scope: Scope,
-    /// The objective that the plan was checked against, for each number of faults.
+    /// The pass criteria that the upgrade plan was checked against, for each number of faults.
     pub objectives: Vec<HeldTo>,
     /// The delays that add up to the worst-case outage after one node fails.
     pub outage: Vec<Term>,
-    /// The sum of the `outage` delays, in seconds.
+    /// The worst-case outage after one node fails, in seconds: the sum of the `outage` delays.
     pub outage_s: f64,
-    /// The findings of the static checks.
+    /// The findings of the scenario's static checks, which do not affect the verdict.
     pub checks: Vec<Finding>,
     /// The stages of the search, in order.
     pub stages: Vec<Stage>,
@@ -91,8 +91,8 @@ pub struct Proof {
     /// certificate.
     #[serde(skip)]
     pub over_after: Option<u64>,
-    /// The result of each batch, in order, for the proof certificate. The JSON has only the cross-check of early
-    /// stopping and equivalence classes.
+    /// The result of each batch of runs, in order, for the stored certificate. The JSON has only the result of
+    /// validating the search's shortcuts (early stopping and skipping equivalent faults).
     #[serde(rename = "shortcuts", serialize_with = "super::explore::shortcuts::serialize_cross_check")]
     pub batches: Vec<(String, Tally)>,
     /// The flaws and residual risks (avoidable and unavoidable harm from faults) of each batch that found some, for a
@@ -119,34 +119,34 @@ pub struct Scope {
     pub kinds: Vec<&'static str>,
     /// The requested fault kinds that have no target in this cluster, and so were not injected.
     pub without_target: Vec<&'static str>,
-    /// The invariants that were checked. `None` means those of each objective.
+    /// The invariants that were checked. `None` means those in the scenario's pass criteria for each fault count.
     pub laws: Option<Vec<&'static str>>,
     /// The maximum number of seeds for each number of faults.
     pub seeds: u64,
     /// The highest acceptable fraction of failing runs.
     pub bound: f64,
-    /// The confidence level for `bound`.
+    /// The confidence level at which the fraction of failing runs is tested against `bound`.
     pub confidence: f64,
     /// The seed of the runs in which faults were enumerated.
     pub enumerated_seed: u64,
-    /// Whether the static checks were run.
+    /// Whether the scenario's static checks, which need no simulation, were run.
     pub static_checks: bool,
-    /// Whether every injection point was run, including equivalent ones.
+    /// Whether faults were injected at every candidate moment of the upgrade, including equivalent ones.
     pub every_placement: bool,
     /// Whether the search was to stop after the first batch that refutes the plan.
     pub fail_fast: bool,
 }
 
-/// The time at risk that a combination of fault kinds causes without and with the upgrade.
+/// The time at risk of dropping requests that a combination of fault kinds causes without and with the upgrade.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct QuietDay {
     /// The fault kinds, joined by a plus sign.
     pub faults: String,
-    /// The longest time at risk without an upgrade, in seconds.
+    /// The longest time at risk of dropping requests when the faults occur without an upgrade, in seconds.
     pub exposed_s: f64,
-    /// Whether some run never recovers even without an upgrade.
+    /// Whether the cluster never recovers from the faults in some run, even without an upgrade.
     pub lasts: bool,
-    /// The longest time at risk during the upgrade, in seconds.
+    /// The longest time at risk of dropping requests when the faults occur during the upgrade, in seconds.
     pub in_upgrade_s: f64,
 }
 
@@ -172,24 +172,24 @@ impl QuietDay {
     }
 }
 
-/// The objective that the plan is checked against with a given number of faults.
+/// The pass criteria that the upgrade plan is checked against with a given number of faults.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct HeldTo {
     /// The number of injected faults.
     pub faults: u32,
-    /// Whether the scenario sets the objective itself, rather than using the default objective.
+    /// Whether the scenario sets these pass criteria itself, rather than using the defaults.
     pub own: bool,
-    /// The objective's conditions in words.
+    /// The pass criteria in words.
     pub says: Vec<String>,
 }
 
-/// How the runs of a stage were chosen.
+/// How the runs of one stage of a proof (a search over seeds and faults) were chosen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Method {
     /// Runs were chosen systematically, from a defined set of fault injections.
     Enumerated,
-    /// Runs were sampled at random, until a sequential test decided.
+    /// Runs were sampled at random, until a sequential test decided whether the failure rate is below the bound.
     Sampled,
 }
 
@@ -203,29 +203,29 @@ impl Method {
     }
 }
 
-/// One stage of a proof's search, with its results.
+/// One stage of a proof (a search over seeds and faults), such as all single faults, with its results.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Stage {
     /// The number of faults in each run.
     pub faults: u32,
-    /// How runs were chosen.
+    /// How the runs of this search stage were chosen.
     pub method: Method,
-    /// The number of injection points, if they were enumerated.
+    /// The number of moments of the upgrade at which a fault can be injected, if they were enumerated.
     pub moments: Option<u64>,
     /// The number of combinations of fault kind and target.
     pub aimed: u64,
-    /// The stride: only every n-th injection point was used. 1 means all.
+    /// The stride: faults were injected only at every n-th candidate moment of the upgrade. 1 means all.
     pub every: u64,
-    /// The number of possible fault injections, before any are skipped as equivalent or by the stride.
+    /// The number of possible fault injections, before equivalent ones or all but every n-th are skipped.
     pub placements_before: Option<u64>,
-    /// The injections that were skipped as equivalent. `None` if every injection was run to the end.
+    /// The fault injections that were skipped as equivalent to others. `None` if every injection was run to the end.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub alike: Option<Alike>,
     /// For pairs of faults, the number of injections of the first fault that were run.
     pub firsts: Option<u64>,
-    /// Whether the stage finished.
+    /// Whether this stage of the search finished.
     pub complete: bool,
-    /// The sequential test's decision on the failure rate: `below` or `above` the bound. `None` if there is none.
+    /// Whether the sequential test found the failure rate `below` or `above` the acceptable bound. `None` if neither.
     pub decision: Option<&'static str>,
     /// The confidence interval of the failure rate. It is valid regardless of when sampling stopped.
     pub rate: Option<[f64; 2]>,
@@ -235,7 +235,7 @@ pub struct Stage {
 }
 
 impl Stage {
-    /// Builds the proof stage that summarizes the enumerated single faults.
+    /// Summarizes the runs that each injected one fault as a stage of a proof (a search over seeds and faults).
     pub fn singles(found: Singles) -> Stage {
         let before = found.instants * found.aimed;
         Stage {
@@ -260,7 +260,7 @@ impl Stage {
         Stage { rate: None, ..Stage::sampled(Sampled { faults: 1, tally, decision: None }, aimed, 0.5) }
     }
 
-    /// Builds the proof stage that summarizes the enumerated pairs of faults.
+    /// Summarizes the runs that each injected two faults as a stage of a proof (a search over seeds and faults).
     pub fn pairs(found: Pairs) -> Stage {
         Stage {
             faults: 2,

@@ -44,7 +44,6 @@ pub fn wrapped(text: &str, room: usize) -> Vec<String> {
     wrap_words(escaped(text).split(' ').filter(|word| !word.is_empty()), room.max(8), LongWordPolicy::Split)
 }
 
-/// The extra indentation of continuation lines, in columns.
 const HANGING_INDENT_COLUMNS: usize = 4;
 
 /// Escapes one line and preserves its spacing. If it is wider than `room` columns, wraps it with a hanging indent of
@@ -76,7 +75,6 @@ fn fitting_prefix_len(text: &str, max_columns: usize) -> usize {
     over.map_or(text.len(), |(at, _)| at)
 }
 
-/// Escapes text for HTML.
 #[cfg(feature = "cli")]
 pub(super) fn escape_html(text: &str) -> String {
     escaped(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")

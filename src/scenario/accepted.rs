@@ -10,7 +10,9 @@ use super::{ObjectName, Scenario};
 use crate::base::{Collect, Id, IdVec, IntOrPercent};
 use crate::config::{Item, Problem, code, nearest};
 use crate::world::ids::AppId;
-use crate::world::spec::{BudgetRule, ClusterLayout, EvictionAnswer, Keeper, LastCopyPolicy, OperatorPdb, Spec};
+use crate::world::spec::{
+    BudgetRule, ClusterLayout, EvictionHookResponse, Keeper, LastVolumeCopyPolicy, OperatorPdbPolicy, Spec,
+};
 
 /// How badly a problem affects the upgrade. Variants are ordered from most to least severe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -29,7 +31,6 @@ pub enum Severity {
 }
 
 impl Severity {
-    /// The severities of the findings that `accept` can name.
     const ALLOWED_IN_ACCEPT_LIST: [Severity; 3] = [Severity::Blocks, Severity::Outage, Severity::Errors];
 
     /// The name in JSON, which is also the first part of a finding's id.
@@ -50,7 +51,6 @@ impl Severity {
     }
 }
 
-/// The workload and severity of each accepted finding.
 pub(super) type AcceptedFindings = BTreeSet<(AppId, Severity)>;
 
 /// Reads the ids of findings in `accept`. A subject is `NAMESPACE/NAME` or the name of a workload in the scenario.
@@ -121,8 +121,9 @@ fn remove_eviction_blockers(spec: &mut Spec, layout: &mut ClusterLayout, apps: &
         if let Some(index) = layout.operators.application_index.get(&app) {
             let application = &mut layout.operators.applications[*index];
             // Per-node storage pods are simulated as a DaemonSet, which drains skip unless it has a per-node PDB.
-            let per_node = application.node_storage.as_ref().filter(|_| application.pdb != OperatorPdb::None);
-            application.pdb = per_node.map_or(OperatorPdb::None, |_| OperatorPdb::PerNode(LastCopyPolicy::Allow));
+            let per_node = application.node_storage.as_ref().filter(|_| application.pdb != OperatorPdbPolicy::None);
+            application.pdb =
+                per_node.map_or(OperatorPdbPolicy::None, |_| OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::Allow));
         }
         if let Some(pods) = layout.apps.get_mut(app.index()) {
             (pods.do_not_disrupt, pods.safe_to_evict) = (None, None);
@@ -131,7 +132,7 @@ fn remove_eviction_blockers(spec: &mut Spec, layout: &mut ClusterLayout, apps: &
     let hooks = layout.operators.eviction_hooks.iter_mut();
     hooks
         .filter(|hook| apps.contains(&spec.webhooks[hook.webhook].app))
-        .for_each(|hook| hook.response = EvictionAnswer::Allow);
+        .for_each(|hook| hook.response = EvictionHookResponse::Allow);
     spec.webhooks.iter_mut().filter(|webhook| apps.contains(&webhook.app)).for_each(|webhook| webhook.fails = false);
 }
 
@@ -142,7 +143,6 @@ impl Scenario {
             || severity == Severity::Errors && self.accepted_findings.contains(&(app, Severity::Outage))
     }
 
-    /// The workloads and severities of the accepted findings.
     pub(crate) fn accepted_findings(&self) -> impl Iterator<Item = (AppId, Severity)> {
         self.accepted_findings.iter().copied()
     }

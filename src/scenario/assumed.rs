@@ -10,7 +10,6 @@ use crate::base::Collect;
 use crate::config::printed::printed_value;
 use crate::config::{Item, Place, Reader, SourceId, Table, Value, ValueKind};
 
-/// The top-level key of the `[assumed]` table.
 pub(crate) const ASSUMED_TABLE_KEY: &str = "assumed";
 /// The key, in an entry of `[assumed]`, that lists the workloads, client groups or node pools that have the assumed
 /// values.
@@ -283,7 +282,6 @@ const fn topic_description(topic: AssumptionTopic) -> &'static str {
     }
 }
 
-/// The JSON Schema of `[assumed]`.
 pub(super) fn assumptions_json_schema() -> Json {
     let of = "The workloads, client groups (WORKLOAD/GROUP) or node pools that have the assumed value.";
     let of = json!({ "type": "array", "items": { "type": "string" }, "description": of });

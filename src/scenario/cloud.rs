@@ -79,7 +79,6 @@ impl Cloud {
         (preset, PROVIDER_DEFAULT_SOURCE)
     }
 
-    /// The default node group preset.
     pub(crate) const fn default_node_group_preset(self) -> PresetNameAndSource {
         let preset = match self {
             Cloud::Amazon => "managed-node-group",

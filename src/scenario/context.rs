@@ -14,12 +14,10 @@ use crate::config::{Diagnostics, Entry, Key, Place, Value, ValueKind, schema as 
 
 /// The version of the scenario file format.
 pub const SCHEMA: u32 = 1;
-/// The pattern of a Kubernetes or etcd version.
 pub(super) const VERSION_PATTERN: &str = r"^v?[0-9]+\.[0-9]+(\.[0-9]+)?([-+].*)?$";
 
 /// State shared by the functions that read a scenario's tables.
 pub(super) struct ReadContext<'a> {
-    /// Collects errors and warnings.
     pub(super) problems: &'a Diagnostics,
     /// Custom strategies, fault kinds and invariants that the calling program defines.
     pub(super) custom_catalog: &'a Own,
@@ -29,7 +27,6 @@ pub(super) struct ReadContext<'a> {
     pub(super) cloud: Option<Cloud>,
     /// The strategy name from `[strategy]`, stored here because the node pools are read before that table.
     pub(super) strategy: Option<String>,
-    /// Whether kOps created the cluster.
     pub(super) is_kops: bool,
     /// The default graceful node shutdown period, which depends on the tool that created the cluster.
     pub(super) shutdown_grace: Span,
@@ -46,7 +43,6 @@ impl ReadContext<'_> {
     }
 }
 
-/// Quotes text as a TOML string.
 pub(super) fn toml_string_literal(text: &str) -> String {
     printed_value(&Value { kind: ValueKind::String(text.to_owned()), place: Place::Nowhere })
 }

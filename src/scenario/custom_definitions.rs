@@ -79,13 +79,11 @@ impl Own {
     pub(crate) fn all_faults(&self) -> impl Iterator<Item = &'static FaultEntry> {
         fault::CATALOG.iter().chain(&self.faults).copied()
     }
-    /// Looks up a built-in or custom strategy by name.
     pub(super) fn find_strategy(&self, name: &str) -> Result<&'static StrategyEntry, UnknownStrategy> {
         let names = || self.all_strategies().map(|strategy| strategy.entry.name);
         let found = self.all_strategies().find(|strategy| strategy.entry.name == name);
         found.ok_or_else(|| UnknownStrategy { name: name.to_owned(), nearest: nearest(name, names()) })
     }
-    /// Looks up a built-in or custom fault kind by name.
     pub(super) fn find_fault(&self, name: &str) -> Result<&'static FaultEntry, UnknownFault> {
         let names = || self.all_faults().map(|kind| kind.entry.name);
         let found = self.all_faults().find(|kind| kind.entry.name == name);

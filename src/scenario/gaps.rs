@@ -40,10 +40,10 @@ impl Gap {
 }
 
 /// Reads the `[[gap]]` tables (input that is not simulated), and marks those that `accept` names.
-pub(super) fn read_gaps(ctx: &mut ReadContext<'_>, root: &mut Reader<'_>) -> Vec<Gap> {
+pub(super) fn read_coverage_gaps(ctx: &mut ReadContext<'_>, root: &mut Reader<'_>) -> Vec<Gap> {
     let accept = root.optional("accept");
     ctx.resolved_toml.write_key_if_set("accept", &accept);
-    let mut gaps = root.optional("gap").tables().into_iter().map(|table| read_gap(ctx, table)).collect_vec();
+    let mut gaps = root.optional("gap").tables().into_iter().map(|table| read_coverage_gap(ctx, table)).collect_vec();
     let known = gaps.iter().map(|gap| gap.id.as_str()).collect_set();
     let accepted =
         accept.items().iter().filter_map(|item| validate_accepted_gap_or_finding(ctx, item, &known)).collect_set();
@@ -53,7 +53,7 @@ pub(super) fn read_gaps(ctx: &mut ReadContext<'_>, root: &mut Reader<'_>) -> Vec
     gaps
 }
 
-fn read_gap(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>) -> Gap {
+fn read_coverage_gap(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>) -> Gap {
     ctx.resolved_toml.write_table_header("[[gap]]");
     let [id, message, fix] = ["id", "message", "fix"].map(|key| {
         let item = reader.required(key);
@@ -101,7 +101,7 @@ fn validate_accepted_gap_or_finding<'a>(
 }
 
 /// The JSON Schema of `[[gap]]`, which lists input that is not simulated.
-pub(super) fn gap_json_schema() -> Json {
+pub(super) fn unsimulated_input_schema() -> Json {
     let text = |description: &str| json!({ "type": "string", "description": description });
     let gap = json!({
         "id": text("Identifies input that could not be simulated. Pass it to `accept` or --accept to ignore it."),
@@ -116,7 +116,6 @@ pub(super) fn gap_json_schema() -> Json {
     })
 }
 
-/// The JSON Schema of `accept`.
 pub(super) fn accept_list_json_schema() -> Json {
     json!({
         "type": "array",

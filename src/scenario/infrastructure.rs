@@ -51,7 +51,7 @@ pub(super) fn apply_common_cloud_provider(base: &Scenario, variants: &mut [&mut 
     let Some(host) = common_cloud_provider(variants.iter().filter_map(|root| provider(root)), own) else {
         return Vec::new();
     };
-    // If the scenario and a variant are self-hosted, keep every strategy that supports it on the self-hosted cluster.
+    // If the scenario and a variant have a self-hosted control plane, keep it for every strategy that supports one.
     let stays_self_hosted = own.is_none() && variants.iter().any(|root| !is_portable(root) && provider(root).is_none());
     let mut notes = BTreeSet::new();
     for root in variants.iter_mut().filter(|root| is_portable(root) && !sets_managed_control_plane_key(root)) {

@@ -52,7 +52,7 @@ pub struct Scenario {
     pub faults: Vec<FaultSpec>,
     /// The limits and invariants that the upgrade is checked against.
     pub objective: Objective,
-    /// The objectives from `[objective.faults.N]`, sorted by the number of faults `N`, which is at least 1.
+    /// The pass criteria from `[objective.faults.N]`, sorted by the number of faults `N`, which is at least 1.
     pub objective_with_faults: Vec<(u32, Objective)>,
     /// Custom strategies, fault kinds and invariants that the calling program defines.
     pub own: Own,
@@ -129,8 +129,9 @@ impl Scenario {
     /// The faults that fire at a percentage of the upgrade, by ascending index in `faults`. Skips any fault whose
     /// trigger a caller has changed.
     pub(crate) fn fault_progress_triggers(&self) -> impl Iterator<Item = (usize, Ratio)> {
-        let is_unchanged =
-            |index: usize| self.faults.get(index).is_some_and(|spec| fault::is_percentage_trigger(spec.trigger));
+        let is_unchanged = |index: usize| {
+            self.faults.get(index).is_some_and(|spec| fault::is_upgrade_percentage_trigger(spec.trigger))
+        };
         self.fault_percent_triggers.iter().copied().filter(move |(index, _)| is_unchanged(*index))
     }
 

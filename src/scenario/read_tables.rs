@@ -29,7 +29,7 @@ use crate::strategy::rebalancing::ZoneRebalancer;
 use crate::strategy::runbook::Runbook;
 use crate::world::behaviour::etcd::of_kubernetes;
 use crate::world::ids::{AppId, PoolId};
-use crate::world::spec::{ClusterLayout, Quota, Spec};
+use crate::world::spec::{ClusterLayout, QuotaLimit, Spec};
 
 /// The parts of a scenario read from its table. Valid only if no error was reported.
 pub(super) struct ScenarioParts {
@@ -92,7 +92,7 @@ fn collect_parsed_layout<'k>(
     cluster: &'k cluster::ParsedCluster,
     pools: &'k [pool::ParsedPool],
     apps: &'k [app::ParsedApp<'_>],
-    quotas: Vec<Quota>,
+    quotas: Vec<QuotaLimit>,
 ) -> ParsedLayout<'k> {
     ParsedLayout {
         control_plane: &cluster.control_plane_options.node_group,
@@ -144,7 +144,7 @@ pub(super) fn read_scenario_tables(root: &Table, name: &str, own: &Own, problems
     checks::run_cross_table_checks(&given, problems);
     let targets = fault::FaultTargetCluster { spec: &spec, layout: &layout };
     let faults = fault::read_faults(&mut ctx, &reader.optional("fault"), targets);
-    let beside = actors::read_actors(&mut ctx, &reader.optional("actor"), &spec);
+    let beside = actors::read_actor_tables(&mut ctx, &reader.optional("actor"), &spec);
     let objects = apps.iter().map(|app| app.object_name.clone()).collect();
     let accepted = accepted::read_accepted_findings(&ctx, &reader.optional("accept").items(), &spec, &objects);
     accepted::remove_accepted_drain_blockers(&accepted, &mut spec, &mut layout);
@@ -217,7 +217,7 @@ impl<'a> ReadContext<'a> {
         if !cluster.source_locations.has_valid_versions {
             return;
         }
-        if strategy.is_runbook() {
+        if strategy.is_runbook_strategy() {
             strategy.hops.adapt_upgrade_path_to_runbook(self, plane.managed);
         }
         let walked = strategy.hops.control_plane_versions(self, plane.from, plane.to, target);
@@ -226,7 +226,7 @@ impl<'a> ReadContext<'a> {
         if !plane.managed {
             intermediate_versions::check_etcd_upgrade(self, plane, target);
         }
-        if walked.len() > 1 && !strategy.is_runbook() {
+        if walked.len() > 1 && !strategy.is_runbook_strategy() {
             strategy.goals = version_steps_within_skew(plane.from, &walked, strategy.hops.jump.then_some(skew));
         }
     }
@@ -234,7 +234,7 @@ impl<'a> ReadContext<'a> {
     fn read_verdict_settings(&mut self, reader: &mut Reader<'_>) -> VerdictSettings {
         let strict = reader.optional("strict");
         self.resolved_toml.write_key_if_set("strict", &strict);
-        let gaps = gaps::read_gaps(self, reader);
+        let gaps = gaps::read_coverage_gaps(self, reader);
         let assumed = assumed::read_assumptions(self, &reader.optional(assumed::ASSUMED_TABLE_KEY));
         VerdictSettings { strict: strict.bool().unwrap_or(false), gaps, assumed }
     }

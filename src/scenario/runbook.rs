@@ -34,7 +34,6 @@ impl RunbookFile {
             .map(|(key, text)| (key, toml_string(text, Place::Nowhere)))
     }
 
-    /// The runbook as `--set` arguments.
     #[cfg(feature = "cli")]
     pub(crate) fn to_set_arguments(&self) -> [String; 2] {
         use crate::config::printed::printed_value;
@@ -86,7 +85,7 @@ impl Scenario {
 
     /// The scenario's runbook, if that is its strategy.
     pub(crate) fn runbook(&self) -> Option<&Arc<Runbook>> {
-        self.runbook.as_ref().filter(|_| self.strategy.is_runbook())
+        self.runbook.as_ref().filter(|_| self.strategy.is_runbook_strategy())
     }
 
     pub(in crate::scenario) fn runbook_actor(&self) -> Option<Box<dyn Actor>> {
@@ -105,7 +104,7 @@ pub(in crate::scenario) fn parse_runbook_and_add_faults(
     sources: Option<&mut Sources>,
     problems: &Diagnostics,
 ) {
-    if !parts.strategy.is_runbook() {
+    if !parts.strategy.is_runbook_strategy() {
         return;
     }
     let (file, text) = (

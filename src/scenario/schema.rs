@@ -15,7 +15,7 @@ use super::upgrade::objective::{
     FAULT_FREE_OBJECTIVE_TABLE, MAX_OBJECTIVE_FAULT_COUNT, OBJECTIVE_TABLE, SIMULATION_LIMITS_TABLE,
 };
 use super::upgrade::probe::{
-    EACH_MEMBER_TARGET_KEYWORD, LOAD_BALANCER_TARGET_KEYWORD, PROBE_KINDS_BY_NAME, SYNTHETIC_PROBE_TABLE,
+    LOAD_BALANCER_TARGET_KEYWORD, PROBE_EACH_MEMBER_KEYWORD, PROBE_KINDS_BY_NAME, SYNTHETIC_PROBE_TABLE,
 };
 use super::workload::app_records::{
     CONTAINER_PROBE_TABLE, HPA_TABLE, INGRESS_CONTROLLER_PRESETS, RELEASE_DEFECT_TABLE, SIDECAR_TABLE, VOLUME_TABLE,
@@ -49,7 +49,7 @@ pub fn schema() -> Json {
         },
         "about": { "type": "string", "description": "A short description of the question that the scenario answers." },
         "accept": super::gaps::accept_list_json_schema(),
-        "gap": super::gaps::gap_json_schema(),
+        "gap": super::gaps::unsimulated_input_schema(),
         "assumed": super::assumed::assumptions_json_schema(),
         "strict": {
             "type": "boolean",
@@ -69,7 +69,7 @@ pub fn schema() -> Json {
         "webhook": { "type": "array", "items": webhook_schema() },
         "actor": { "type": "array", "items": actor_schema() },
         "fault": { "type": "array", "items": fault_schema() },
-        "probe": { "type": "array", "items": probe_schema() },
+        "probe": { "type": "array", "items": probe_table_schema() },
         "objective": objective_schema(),
         "limits": section_json_schema(&SIMULATION_LIMITS_TABLE, &[], &[]),
         "variant": super::variant::variant_json_schema(),
@@ -253,7 +253,7 @@ fn app_schema() -> Json {
     let removed = crate::world::behaviour::removed_apis::REMOVED_APIS.iter().map(|api| api.name).collect_vec();
     let mut more = layout::workload_schema_properties();
     more.extend([
-        ("role", super::workload::role::role_json_schema()),
+        ("role", super::workload::role::workload_role_json_schema()),
         ("object", super::workload::objects::object_name_json_schema()),
         ("max_exposed", super::workload::workload_limit::time_at_risk_json_schema()),
         ("sidecar", section_json_schema(&SIDECAR_TABLE, &[], &[])),
@@ -403,8 +403,11 @@ fn webhook_schema() -> Json {
         "items": { "type": "string" },
         "description": "Workloads that the webhook's namespaceSelector excludes.",
     });
-    let evictions =
-        section_json_schema(&operators::WEBHOOK_EVICTIONS_TABLE, &operators::eviction_schema_properties(), &["of"]);
+    let evictions = section_json_schema(
+        &operators::WEBHOOK_EVICTIONS_TABLE,
+        &operators::eviction_hook_schema_properties(),
+        &["of"],
+    );
     let more = [
         ("name", dns_label_schema()),
         ("app", json!({ "type": "string" })),
@@ -474,11 +477,11 @@ fn fault_schema() -> Json {
     tagged_union_schema("kind", "#/properties/fault/items", all)
 }
 
-fn probe_schema() -> Json {
+fn probe_table_schema() -> Json {
     let kinds = PROBE_KINDS_BY_NAME.map(|(name, _)| name);
     let target = json!({
         "type": "string",
-        "pattern": format!("^({EACH_MEMBER_TARGET_KEYWORD}|{LOAD_BALANCER_TARGET_KEYWORD}|master-[1-9][0-9]*)$"),
+        "pattern": format!("^({PROBE_EACH_MEMBER_KEYWORD}|{LOAD_BALANCER_TARGET_KEYWORD}|master-[1-9][0-9]*)$"),
         "description": "Target of the synthetic probe: all control-plane nodes (each-member), one of them (such as \
             master-1), or the API load balancer (load-balancer).",
     });

@@ -383,7 +383,6 @@ fn setting_only_max_lost_removes_the_max_exposed_limit_but_not_the_reverse() {
     assert_eq!(again.objective, exposed.objective);
 }
 
-/// A `[[fault]]` table with these lines.
 fn fault_table_toml(lines: &str) -> String {
     format!("[[fault]]\n{lines}")
 }

@@ -10,27 +10,24 @@ use crate::base::Collect;
 use crate::config::printed::{printed_key, printed_value};
 use crate::config::{Item, Key, Override, Place, Problem, Table, Value, ValueKind, code};
 
-/// The top-level key of the `[[variant]]` array.
 pub(super) const VARIANT_TABLE_KEY: &str = "variant";
 const MAX_VARIANT_NAME_CHARS: usize = 80;
 /// The top-level keys that a variant cannot override, because all variants must have them in common.
 const KEYS_VARIANTS_CANNOT_OVERRIDE: [&str; 2] = ["schema", VARIANT_TABLE_KEY];
 
-/// One `[[variant]]` table.
 pub(super) struct VariantTable {
     pub(super) name: String,
     /// The strategy that the variant selects, and the location of its name.
     pub(super) strategy: Option<(String, Place)>,
-    /// Every other key that the variant sets.
+    /// The settings that the scenario variant overrides, other than its name and strategy.
     pub(super) changes: Vec<VariantOverride>,
 }
 
-/// One key that a variant sets.
 pub(super) struct VariantOverride {
     pub(super) parsed: Override,
-    /// The change as `path=value`.
+    /// The setting that the scenario variant overrides, as `path=value`.
     pub(super) text: String,
-    /// The location of the key's last segment.
+    /// The location in the scenario file of the overridden key's last segment.
     pub(super) place: Place,
 }
 
@@ -112,7 +109,6 @@ fn visit_leaf_values<'t>(table: &'t Table, parents: &[&'t Key], visit: &mut impl
     }
 }
 
-/// The JSON Schema of `[[variant]]`.
 pub(super) fn variant_json_schema() -> Json {
     let name = json!({
         "type": "string",

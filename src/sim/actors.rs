@@ -29,14 +29,13 @@ use crate::world::store::ApiError;
 #[derive(Clone, Debug)]
 struct ActorRunner {
     actor: Box<dyn Actor>,
-    /// The upgrade tool's initial state, restored when the tool restarts after a crash. Always kept, because a proof
-    /// can add a crash fault to a run in progress.
+    /// The upgrade tool's initial state, restored when it restarts after a crash. Always kept, because `rollproof
+    /// prove` (a search over seeds and faults) can add a crash to a run in progress.
     initial_state: Option<Arc<dyn Actor>>,
-    /// Whether the upgrade tool has crashed and not yet restarted.
     is_crashed: bool,
-    /// Number of commands issued so far, across all restarts of the tool.
+    /// Number of commands issued so far, across all restarts of the upgrade tool.
     commands_issued: u32,
-    /// Number of commands issued before the last restart. Responses to those commands are dropped.
+    /// Number of commands that the upgrade tool issued before its last restart. Responses to them are dropped.
     commands_before_restart: u32,
     client: ClientId,
     wait: Wait,
@@ -45,16 +44,13 @@ struct ActorRunner {
     polls_any_change: bool,
     /// Generation of the current wake-up timer. Timers of older generations are ignored.
     timer_generation: u32,
-    /// When the wake-up timer fires, if it is set.
     wakeup_at: Option<Time>,
     /// When this tool or controller last acted. Cluster changes at that same instant wake it only at its next poll.
     last_acted_at: Option<Time>,
-    /// Number of commands that await a response.
     pending_commands: u32,
     wait_reasons: Vec<NotYet>,
     log_messages: Vec<(Time, String)>,
     result: Option<Result<(), String>>,
-    /// When this tool or controller finished.
     ended_at: Option<Time>,
     /// The name of a background controller, such as the cluster-autoscaler. `None` for the upgrade tool and rollouts.
     background_name: Option<&'static str>,
@@ -120,20 +116,17 @@ impl ActorRunners {
             ended_at: None,
             background_name,
         });
-        self.reset_timer(index, world);
+        self.reset_wakeup_timer(index, world);
     }
 
-    /// The upgrade tool's result, once it has finished.
     pub(super) fn upgrade_result(&self) -> Option<&Result<(), String>> {
         self.runners.first()?.result.as_ref()
     }
 
-    /// When the upgrade tool ended, if it has.
     pub(super) fn ended_at(&self) -> Option<Time> {
         self.runners.first()?.ended_at
     }
 
-    /// The upgrade tool's maintenance window, if it has one.
     pub(super) fn maintenance_window(&self) -> Option<Window> {
         self.runners.first()?.actor.maintenance_window()
     }
@@ -172,23 +165,22 @@ impl ActorRunners {
         all
     }
 
-    /// Describes what the upgrade tool is waiting for.
-    pub(super) fn describe_blocker(&self, world: &World) -> String {
+    pub(super) fn describe_upgrade_blocker(&self, world: &World) -> String {
         let Some(driver) = self.runners.first() else { return String::new() };
         if driver.is_crashed {
             return "the upgrade tool crashed and has not been restarted".to_owned();
         }
         let mut given = BTreeSet::new();
         let webhooks = world.api().refusing().map(|refusing| describe_webhook_rejection(refusing, world));
-        let reasons =
-            webhooks.chain(driver.wait_reasons.iter().flat_map(NotYet::each).map(|why| describe_wait(why, world)));
+        let reasons = webhooks
+            .chain(driver.wait_reasons.iter().flat_map(NotYet::each).map(|why| describe_wait_reason(why, world)));
         let mut reasons = reasons.filter(|reason| given.insert(reason.clone())).collect_vec();
         let more = reasons.len().saturating_sub(3);
         reasons.truncate(3);
         let more = if more > 0 { format!("; and {more} more") } else { String::new() };
         let command =
             self.runbook().and_then(RunbookRun::describe_running_command).map(|command| format!("{command} waits: "));
-        append_root_causes(format!("{}{}{more}", command.unwrap_or_default(), reasons.join("; ")), world)
+        append_blocker_root_causes(format!("{}{}{more}", command.unwrap_or_default(), reasons.join("; ")), world)
     }
 
     /// The conditions that the upgrade tool was last waiting for.
@@ -244,7 +236,7 @@ impl ActorRunners {
                 driver.wait = Wait::default();
                 driver.wait_reasons.clear();
                 driver.log_messages.push((world.now(), "the upgrade tool crashed".to_owned()));
-                self.reset_timer(0, world);
+                self.reset_wakeup_timer(0, world);
             }
             Some(Disturbance::StartPlan) if driver.is_crashed => {
                 driver.is_crashed = false;
@@ -287,28 +279,28 @@ impl ActorRunners {
         }
     }
 
-    fn schedule_wakeup(&mut self, index: usize, at: Time, world: &mut World) {
-        let driver = &mut self.runners[index];
+    fn schedule_wakeup(&mut self, actor_index: usize, at: Time, world: &mut World) {
+        let driver = &mut self.runners[actor_index];
         driver.timer_generation += 1;
         driver.wakeup_at = Some(at);
-        let event = Event::Actor { actor: ActorId::from_index(index), alarm: driver.timer_generation };
+        let event = Event::Actor { actor: ActorId::from_index(actor_index), alarm: driver.timer_generation };
         world.effects().queue.push(at, event);
     }
 
-    fn reset_timer(&mut self, index: usize, world: &mut World) {
-        let driver = &mut self.runners[index];
+    fn reset_wakeup_timer(&mut self, actor_index: usize, world: &mut World) {
+        let driver = &mut self.runners[actor_index];
         if driver.wakeup_at == driver.wait.alarm && driver.wakeup_at.is_some() {
             return;
         }
         driver.timer_generation += 1;
         driver.wakeup_at = None;
         if let Some(at) = driver.wait.alarm {
-            self.schedule_wakeup(index, at.max(world.now()), world);
+            self.schedule_wakeup(actor_index, at.max(world.now()), world);
         }
     }
 
-    fn run_actor(&mut self, index: usize, answers: &[Answer], world: &mut World) {
-        let driver = &mut self.runners[index];
+    fn run_actor(&mut self, actor_index: usize, answers: &[Answer], world: &mut World) {
+        let driver = &mut self.runners[actor_index];
         if driver.result.is_some() || driver.is_crashed {
             return;
         }
@@ -323,7 +315,7 @@ impl ActorRunners {
         }
         driver.polls_any_change = driver.wait.looks_at_anything();
         driver.last_acted_at = Some(world.now());
-        let actor = ActorId::from_index(index);
+        let actor = ActorId::from_index(actor_index);
         let client = driver.client;
         if !orders.blocked.is_empty() || !orders.commands.is_empty() {
             driver.wait_reasons.clear();
@@ -353,13 +345,13 @@ impl ActorRunners {
         if let Some(ended) = orders.ended.take() {
             // Check for outdated nodes only after the upgrade tool's last commands have run, because they may remove
             // old nodes.
-            let is_checked = index == 0 && self.must_reach_target_version;
+            let is_checked = actor_index == 0 && self.must_reach_target_version;
             let ended =
                 ended.and_then(|()| if is_checked { end_state::check_all_nodes_upgraded(world) } else { Ok(()) });
             world.effects().facts.insert(end_of_facts, Fact::PlanEnded { actor, completed: ended.is_ok() });
             (driver.result, driver.ended_at) = (Some(ended), Some(world.now()));
         }
-        self.reset_timer(index, world);
+        self.reset_wakeup_timer(actor_index, world);
     }
 }
 
@@ -376,11 +368,11 @@ fn describe_webhook_rejection(refusing: &Refusing, world: &World) -> String {
 }
 
 /// The maximum number of node groups whose failed instance launches are named in a blocked upgrade's message.
-const MAX_LISTED_NODE_GROUPS: usize = 2;
+const MAX_NODE_GROUPS_IN_MESSAGE: usize = 2;
 
 /// Appends the root causes that the blocker message `blocker_message` does not mention yet: a Pending pod, an exceeded
 /// quota, failed instance launches (one per node group) and rejecting admission webhooks.
-pub(super) fn append_root_causes(blocker_message: String, world: &World) -> String {
+pub(super) fn append_blocker_root_causes(blocker_message: String, world: &World) -> String {
     let refused = world.cloud().refused();
     let first_of_its_group = |at: &usize| !refused[..*at].iter().any(|other| other.pool == refused[*at].pool);
     let reason =
@@ -391,7 +383,7 @@ pub(super) fn append_root_causes(blocker_message: String, world: &World) -> Stri
         format!("; cannot launch a node for {group} in zone {}: {}", refused[at].zone.0 + 1, reason(at))
     };
     let more: String =
-        (0..refused.len()).filter(first_of_its_group).filter(news).map(told).take(MAX_LISTED_NODE_GROUPS).collect();
+        (0..refused.len()).filter(first_of_its_group).filter(news).map(told).take(MAX_NODE_GROUPS_IN_MESSAGE).collect();
     let waiting =
         describe_first_pending_pod(world.spec().apps.ids(), world).filter(|pending| !blocker_message.contains(pending));
     let hooks = world.api().refusing().map(|refusing| describe_webhook_rejection(refusing, world));
@@ -423,14 +415,13 @@ fn describe_first_pending_pod(apps: impl Iterator<Item = AppId>, world: &World) 
 
 /// A ", because ..." clause about the first Pending pod that shares a PodDisruptionBudget with `app`, or an empty
 /// string.
-fn pending_pod_clause(app: AppId, world: &World) -> String {
+fn pending_pod_message_clause(app: AppId, world: &World) -> String {
     let budgets = world.store().budgets_of(app).iter();
     let apps = budgets.flat_map(|budget| world.spec().budgets[budget.index()].apps.iter().copied());
     describe_first_pending_pod(apps, world).map_or(String::new(), |waiting| format!(", because {waiting}"))
 }
 
-/// Describes one reason why the upgrade tool is waiting.
-fn describe_wait(wait_reason: &NotYet, world: &World) -> String {
+fn describe_wait_reason(wait_reason: &NotYet, world: &World) -> String {
     let label = |pod: PodId| (world.store().pod_label(pod, world.spec()), world.store().pods().now(pod));
     match wait_reason {
         NotYet::BudgetSpent { pod } => {
@@ -444,7 +435,7 @@ fn describe_wait(wait_reason: &NotYet, world: &World) -> String {
             let budgets = world.store().budgets_of(object.app).iter();
             let names = budgets.map(|budget| world.spec().budgets[budget.index()].name.clone());
             let names = names.collect_vec();
-            let pending = pending_pod_clause(object.app, world);
+            let pending = pending_pod_message_clause(object.app, world);
             format!("PodDisruptionBudget {} blocks eviction of pod {pod}{pending}", names.join(", "))
         }
         NotYet::SeveralBudgets { pod } => {
@@ -459,7 +450,7 @@ fn describe_wait(wait_reason: &NotYet, world: &World) -> String {
             format!("the maintenance window is closed until {} into the run", opens.since(Time::ZERO))
         }
         NotYet::Several(part) => {
-            part.blocked().iter().map(|wait_reason| describe_wait(wait_reason, world)).collect_vec().join("; ")
+            part.blocked().iter().map(|wait_reason| describe_wait_reason(wait_reason, world)).collect_vec().join("; ")
         }
     }
 }

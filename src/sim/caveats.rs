@@ -11,8 +11,8 @@ use crate::scenario::Gap;
 /// The value of [`Reason::law`](super::outcome::Reason::law) for unsimulated input (a gap) that the user has not
 /// accepted.
 pub const GAP: &str = "gap";
-/// The value of [`Reason::law`](super::outcome::Reason::law) for an assumed value on which the verdict of a strict
-/// scenario depends.
+/// The value of [`Reason::law`](super::outcome::Reason::law) if, with `--strict`, the verdict depends on an assumed
+/// input value.
 pub const ASSUMPTION: &str = "assumption";
 
 /// What a verdict does not cover, and what it takes for granted.
@@ -89,7 +89,7 @@ impl Caveats {
 
     /// Why the verdict cannot be `holds`, in a few words; `None` if it can.
     pub fn objection(&self) -> Option<String> {
-        match (self.open_gaps().count(), self.failed_assumptions().count()) {
+        match (self.open_gaps().count(), self.strict_assumption_warnings().count()) {
             (0, 0) => None,
             (0, 1) => Some("no violation found, but 1 assumption could hide one (--strict)".to_owned()),
             (0, count) => Some(format!("no violation found, but {count} assumptions could hide one (--strict)")),
@@ -109,10 +109,10 @@ impl Caveats {
     /// verdict from being `holds`.
     pub(crate) fn reasons_against_passing(&self) -> impl Iterator<Item = (&'static str, String)> {
         let gaps = self.open_gaps().map(|gap| (GAP, gap.warning_text()));
-        gaps.chain(self.failed_assumptions().map(|warning| (ASSUMPTION, warning)))
+        gaps.chain(self.strict_assumption_warnings().map(|warning| (ASSUMPTION, warning)))
     }
 
-    fn failed_assumptions(&self) -> impl Iterator<Item = String> {
+    fn strict_assumption_warnings(&self) -> impl Iterator<Item = String> {
         self.assumptions.iter().filter(|_| self.strict).filter_map(Assumption::warning)
     }
 }

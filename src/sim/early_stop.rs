@@ -1,9 +1,9 @@
-//! Stops a run early once it has recovered from its fault. When the cluster matches the fault-free run and the upgrade
-//! has moved on, the remainder is taken to be the same as in the fault-free run.
+//! Stops a simulation early once the cluster has recovered from an injected fault. When the cluster matches the
+//! fault-free run and the upgrade has moved on, the remainder is taken to be the same as in the fault-free run.
 
 use super::fork::{Begun, Held};
 use super::outcome::{Reason, Verdict};
-use super::simulation::{Finished, InternalError, LimitReached, Simulation, Watch};
+use super::simulation::{Finished, InternalError, Simulation, SimulationLimitReached, Watch};
 use super::state::{ClusterHealth, RecoveryCheckGranularity};
 use crate::base::{Span, Time};
 use crate::fault::PlanUnit;
@@ -80,7 +80,7 @@ impl Calm {
 }
 
 /// Whether a violation stems from past events, and so remains valid when the run is stopped early.
-fn is_valid_after_early_stop(violation: &Reason) -> bool {
+fn violation_survives_early_stop(violation: &Reason) -> bool {
     [laws::ETCD_QUORUM, laws::NO_EXPOSURE, laws::NO_LOSS].contains(&violation.law.as_str())
 }
 
@@ -106,8 +106,8 @@ impl Simulation {
         fault_free_health: &Calm,
         watch: Watch<'_>,
     ) -> Result<Option<(Finished, bool)>, InternalError> {
-        if self.is_fault_ineffective(scenario, fault_free_health)? {
-            return self.stop_early(scenario);
+        if self.fault_has_no_effect(scenario, fault_free_health)? {
+            return self.stop_run_early(scenario);
         }
         let mut since: Option<(PlanUnit, Time)> = None;
         while let Held::Phases(begun) = self.advance(scenario, Time::NEVER)? {
@@ -120,7 +120,7 @@ impl Simulation {
                     _ if !over || !fault_free_health.is_recovered_at_phase(begun, &self) => since = None,
                     None => since = Some((unit, now)),
                     // The upgrade has reached a later step, and the cluster still matches the fault-free run.
-                    Some(step) if goes_on(step, unit) => return self.stop_early(scenario),
+                    Some(step) if goes_on(step, unit) => return self.stop_run_early(scenario),
                     Some(_) => {}
                 }
             }
@@ -130,7 +130,7 @@ impl Simulation {
 
     /// Whether the run's only fault fires next and has no effect, because its target is absent or the rest of the
     /// upgrade never encounters it. Such a run needs no recovery. May advance the run past the injection.
-    fn is_fault_ineffective(&mut self, scenario: &Scenario, fault_free_health: &Calm) -> Result<bool, InternalError> {
+    fn fault_has_no_effect(&mut self, scenario: &Scenario, fault_free_health: &Calm) -> Result<bool, InternalError> {
         let Some((at, strike)) = self.faults.sole_pending_fault(&self.world) else { return Ok(false) };
         let is_idle = match strike.repair {
             Some(mends) => self.world.fault_has_no_further_effect(mends, &fault_free_health.final_world),
@@ -147,12 +147,12 @@ impl Simulation {
     }
 
     /// Ends the run now and evaluates it. `None` if the partial run is inconclusive.
-    fn stop_early(mut self, scenario: &Scenario) -> Result<Option<(Finished, bool)>, InternalError> {
+    fn stop_run_early(mut self, scenario: &Scenario) -> Result<Option<(Finished, bool)>, InternalError> {
         self.end_run_at(self.world.now())?;
-        let ended = self.finish(scenario, &Ending::Completed, LimitReached::None)?;
+        let ended = self.finish(scenario, &Ending::Completed, SimulationLimitReached::None)?;
         let told = match ended.outcome.verdict {
             Verdict::Holds => true,
-            Verdict::Refuted => ended.outcome.reasons.iter().all(is_valid_after_early_stop),
+            Verdict::Refuted => ended.outcome.reasons.iter().all(violation_survives_early_stop),
             Verdict::Undecided => false,
         };
         Ok(told.then_some((ended, true)))

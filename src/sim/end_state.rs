@@ -13,8 +13,7 @@ use crate::world::ids::PoolId;
 use crate::world::messages::fact::StepPhase;
 use crate::world::store::NodeReady;
 
-/// The maximum number of node groups that an error message lists by name.
-const MAX_LISTED_NODE_GROUPS: usize = 3;
+const MAX_NODE_GROUPS_IN_MESSAGE: usize = 3;
 const SECONDS_PER_HOUR: f64 = 3600.0;
 
 /// Whether the scenario's strategy is meant to bring the nodes to the target version.
@@ -27,7 +26,6 @@ pub(super) fn requires_target_version(scenario: &Scenario) -> bool {
     }
 }
 
-/// The running nodes of one node group.
 #[derive(Clone, Copy, Default)]
 struct GroupNodeCounts {
     nodes: u64,
@@ -36,7 +34,7 @@ struct GroupNodeCounts {
 
 /// The node groups that the upgrade covers and that still have nodes below the target version. `None` is the control
 /// plane, which is covered once one of its nodes is upgraded.
-fn outdated_groups(world: &World) -> BTreeMap<Option<PoolId>, GroupNodeCounts> {
+fn outdated_node_groups(world: &World) -> BTreeMap<Option<PoolId>, GroupNodeCounts> {
     let (spec, plane) = (world.spec(), &world.spec().control_plane);
     let running = || world.cloud().instances().iter().filter(|instance| instance.running);
     let covers_plane = running().any(|instance| instance.pool.is_none() && instance.version > plane.from);
@@ -50,9 +48,8 @@ fn outdated_groups(world: &World) -> BTreeMap<Option<PoolId>, GroupNodeCounts> {
     groups
 }
 
-/// The number of nodes that the upgrade covers and that are still below the target version.
 pub(super) fn outdated_node_count(world: &World) -> u64 {
-    outdated_groups(world).values().map(|tally| tally.outdated).sum()
+    outdated_node_groups(world).values().map(|tally| tally.outdated).sum()
 }
 
 /// Checks the work of an upgrade tool that has reported success.
@@ -60,7 +57,7 @@ pub(super) fn outdated_node_count(world: &World) -> u64 {
 /// # Errors
 /// Counts the nodes that the tool left below the target version.
 pub(super) fn check_all_nodes_upgraded(world: &World) -> Result<(), String> {
-    let (spec, groups) = (world.spec(), outdated_groups(world));
+    let (spec, groups) = (world.spec(), outdated_node_groups(world));
     let total: u64 = groups.values().map(|tally| tally.outdated).sum();
     if total == 0 {
         return Ok(());
@@ -69,8 +66,8 @@ pub(super) fn check_all_nodes_upgraded(world: &World) -> Result<(), String> {
         let group = pool.map_or("the control plane".to_owned(), |pool| format!("node pool {}", spec.pools[pool].name));
         format!("{} of {} in {group}", tally.outdated, tally.nodes)
     };
-    let mut parts = groups.iter().take(MAX_LISTED_NODE_GROUPS).map(describe).collect_vec();
-    if groups.len() > MAX_LISTED_NODE_GROUPS {
+    let mut parts = groups.iter().take(MAX_NODE_GROUPS_IN_MESSAGE).map(describe).collect_vec();
+    if groups.len() > MAX_NODE_GROUPS_IN_MESSAGE {
         parts.push("others in further node pools".to_owned());
     }
     let nodes = if total == 1 { "node was" } else { "nodes were" };
@@ -82,7 +79,7 @@ pub(super) fn check_all_nodes_upgraded(world: &World) -> Result<(), String> {
 }
 
 /// Counts the running nodes by node group and version. A managed control plane has no nodes that users see.
-pub(super) fn final_nodes(world: &World) -> Vec<NodeCount> {
+pub(super) fn final_node_counts(world: &World) -> Vec<NodeCount> {
     let spec = world.spec();
     let mut counts: BTreeMap<(Option<PoolId>, Version), NodeCount> = BTreeMap::new();
     for (node, instance) in world.cloud().instances().entries() {
@@ -113,7 +110,7 @@ pub(super) fn extra_capacity_cost(scenario: &Scenario, world: &World) -> Option<
     scenario.prices.iter().map(cost).reduce(|sum, cost| sum + cost)
 }
 
-fn upgrade_tool_steps(figures: &Figures) -> impl Iterator<Item = &StepSpan> {
+fn upgrade_tool_phase_spans(figures: &Figures) -> impl Iterator<Item = &StepSpan> {
     // The upgrade tool is always the actor with id 0.
     figures.steps.iter().filter(|step| step.actor.index() == 0)
 }
@@ -121,7 +118,7 @@ fn upgrade_tool_steps(figures: &Figures) -> impl Iterator<Item = &StepSpan> {
 /// The duration of the rollback that the upgrade tool finished with at `end`. `None` if there was no rollback or it did
 /// not finish.
 pub(super) fn rollback_duration(figures: &Figures, end: Time) -> Option<Span> {
-    let rollbacks = || upgrade_tool_steps(figures).filter(|step| step.phase == StepPhase::Rollback);
+    let rollbacks = || upgrade_tool_phase_spans(figures).filter(|step| step.phase == StepPhase::Rollback);
     let is_finished = rollbacks().all(|step| step.end.is_some()) && rollbacks().any(|step| step.end == Some(end));
     rollbacks().next().filter(|_| is_finished).map(|first| end.since(first.start))
 }
@@ -130,5 +127,5 @@ pub(super) fn rollback_duration(figures: &Figures, end: Time) -> Option<Span> {
 /// belongs to that window. `None` if the window never closes.
 pub(super) fn maintenance_windows_used(figures: &Figures, window: Window) -> Option<u64> {
     let opened = |step: &StepSpan| step.start.last_tick(Time::ZERO + window.opens, window.every);
-    (window.lasts < window.every).then(|| upgrade_tool_steps(figures).map(opened).collect_set().len() as u64)
+    (window.lasts < window.every).then(|| upgrade_tool_phase_spans(figures).map(opened).collect_set().len() as u64)
 }

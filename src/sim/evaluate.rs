@@ -6,7 +6,7 @@ use super::end_state;
 use super::evidence::{self, EvidenceByWorkload};
 use super::outcome::*;
 use super::runbook::{self, RunbookFailureCause};
-use super::simulation::{LimitReached, Simulation};
+use super::simulation::{Simulation, SimulationLimitReached};
 use crate::base::{Collect, Id, Span, Time};
 use crate::observe::applications::QuorumAndLeaderHistory;
 use crate::observe::figures::StepSpan;
@@ -27,7 +27,7 @@ pub(super) fn build_outcome(
     scenario: &Scenario,
     run: &Simulation,
     ending: &Ending,
-    limit: LimitReached,
+    limit: SimulationLimitReached,
     digest: String,
     seed: u64,
     trace: Option<&Trace>,
@@ -43,7 +43,7 @@ pub(super) fn build_outcome(
         }
     }
     let upgrade = upgrade_summary(scenario, run, ending);
-    reasons.extend(duration_violation(scenario, run, ending, &upgrade));
+    reasons.extend(max_duration_violation(scenario, run, ending, &upgrade));
     open.extend(reason_for_reached_limit(scenario, run, ending, limit));
     let verdict = match (reasons.is_empty(), open.is_empty()) {
         (false, _) => Verdict::Refuted,
@@ -51,8 +51,8 @@ pub(super) fn build_outcome(
         (true, true) => Verdict::Holds,
     };
     reasons.extend(open);
-    let (now, ended_at) = (run.world.now(), run.actors.ended_at());
-    let figures = &run.statistics;
+    let (now, ended_at, figures) = (run.world.now(), run.actors.ended_at(), &run.statistics);
+    let scaled_to_zero = scenario.spec.apps.iter().filter(|app| app.replicas == 0);
     Outcome {
         schema: 1,
         scenario: ScenarioId { name: scenario.name.clone(), hash: scenario.hash.clone() },
@@ -63,13 +63,7 @@ pub(super) fn build_outcome(
         never_struck: run.faults.describe_unfired_faults(&run.world),
         faults_fired: if run.totals_only { Vec::new() } else { run.faults.fired_faults(&run.world, ended_at) },
         existing_problems: run.existing_problems.to_vec(),
-        scaled_to_zero: scenario
-            .spec
-            .apps
-            .iter()
-            .filter(|app| app.replicas == 0)
-            .map(|app| app.name.clone())
-            .collect_vec(),
+        scaled_to_zero: scaled_to_zero.map(|app| app.name.clone()).collect(),
         impact: run.collect_client_impact(),
         verdict,
         reasons,
@@ -90,7 +84,7 @@ pub(super) fn build_outcome(
         cost: Cost { extra_node_hours: end_state::span_in_hours(run.world.cloud().extra_machine_time(now)) },
         peak_extra_nodes: run.world.cloud().peak_extra_nodes().into(),
         extra_cost: end_state::extra_capacity_cost(scenario, &run.world),
-        final_nodes: if run.totals_only { Vec::new() } else { end_state::final_nodes(&run.world) },
+        final_nodes: if run.totals_only { Vec::new() } else { end_state::final_node_counts(&run.world) },
         skew_violations: figures.skew.0,
         pdb_violations: figures.budget.0,
         events: run.event_count,
@@ -156,7 +150,7 @@ fn collect_probe_statistics(run: &Simulation) -> BTreeMap<String, BTreeMap<Strin
 /// Converts an invariant violation to a `Reason`, with its causal chain if there is a trace.
 fn violation_to_reason(invariant: &str, breach: Breach, trace: Option<&Trace>) -> Reason {
     let at_s = breach.first.at.secs_f64();
-    let cause = trace.map(|trace| causal_chain(invariant, breach.first.event, trace)).unwrap_or_default();
+    let cause = trace.map(|trace| violation_causal_chain(invariant, breach.first.event, trace)).unwrap_or_default();
     Reason { law: invariant.to_owned(), at_s, message: breach.message, cause }
 }
 
@@ -170,7 +164,7 @@ fn violated_invariants(
     trace: Option<&Trace>,
 ) -> Vec<Reason> {
     let now = run.world.now();
-    let charged = evidence::unaccepted_losses(scenario, run, workloads, requests.lost);
+    let charged = evidence::unaccepted_request_losses(scenario, run, workloads, requests.lost);
     let evidence = Evidence {
         figures: &run.statistics,
         exposed: charged.time_at_risk,
@@ -204,15 +198,15 @@ fn reason_for_reached_limit(
     scenario: &Scenario,
     run: &Simulation,
     ending: &Ending,
-    limit: LimitReached,
+    limit: SimulationLimitReached,
 ) -> Option<Reason> {
     let message = match limit {
-        LimitReached::None => return None,
-        LimitReached::SimulatedTime => format!(
+        SimulationLimitReached::None => return None,
+        SimulationLimitReached::SimulatedTime => format!(
             "the simulated time limit of {} (limits.horizon) was reached before the upgrade finished",
             scenario.spec.horizon
         ),
-        LimitReached::EventCount => {
+        SimulationLimitReached::EventCount => {
             format!("the limit of {} simulation events (limits.events) was reached", scenario.limits.events)
         }
     };
@@ -225,7 +219,7 @@ fn reason_for_reached_limit(
 }
 
 /// The chain of events that led to an invariant's first violation.
-fn causal_chain(invariant: &str, event: u64, trace: &Trace) -> Vec<String> {
+fn violation_causal_chain(invariant: &str, event: u64, trace: &Trace) -> Vec<String> {
     tell::chain(trace, |record| record.event == event && laws::shows(invariant, &record.fact))
 }
 
@@ -384,7 +378,7 @@ fn upgrade_duration(scenario: &Scenario, run: &Simulation, ending: &Ending) -> S
 }
 
 /// The violation of `objective.max_duration`, if any. The limit is checked with the completion invariant.
-fn duration_violation(scenario: &Scenario, run: &Simulation, ending: &Ending, upgrade: &Upgrade) -> Option<Reason> {
+fn max_duration_violation(scenario: &Scenario, run: &Simulation, ending: &Ending, upgrade: &Upgrade) -> Option<Reason> {
     let is_checked =
         scenario.objective.laws.contains(&laws::COMPLETION) && !std::ptr::eq(scenario.strategy.entry, &NONE);
     let took = upgrade_duration(scenario, run, ending);

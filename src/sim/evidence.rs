@@ -8,7 +8,7 @@ use super::pre_upgrade_problems::describe_exceeded_quota;
 use crate::base::{Collect, Span};
 use crate::observe::applications::QuorumState;
 use crate::observe::covered::Covered;
-use crate::observe::harm::{Downtime, FailureSymptom, WorkloadImpact};
+use crate::observe::harm::{RequestFailureSymptom, WorkloadDowntime, WorkloadImpact};
 use crate::observe::laws::Ending;
 use crate::observe::{Heard, availability};
 use crate::scenario::{Scenario, Severity};
@@ -29,16 +29,15 @@ pub(crate) struct WorkloadEvidence {
     /// Whether all requests of some clients failed for a time.
     pub(crate) had_outage: bool,
     /// Each way in which requests failed, with the first trace event that shows it, longest lasting first.
-    pub(crate) symptoms: Vec<(FailureSymptom, Heard)>,
-    /// The client groups whose requests were at risk.
+    pub(crate) symptoms: Vec<(RequestFailureSymptom, Heard)>,
     pub(crate) client_groups_at_risk: Vec<GroupId>,
-    pub(crate) downtime: Option<Downtime>,
+    pub(crate) downtime: Option<WorkloadDowntime>,
     pub(crate) pdb_violation: Option<Heard>,
     /// How the workload's replicated application first lost quorum, and its total time without quorum.
     pub(crate) quorum_loss: Option<(QuorumState, Span)>,
     /// The number of Ready pods at the end, if that is too few for the workload to be available.
     pub(crate) ready_pods_if_unavailable: Option<u32>,
-    /// Why a pod cannot be created or scheduled at the end.
+    /// Why one of the workload's pods cannot be created or scheduled at the end of the run.
     pub(crate) pending_reason: Option<String>,
     /// The workload's state when the upgrade stopped early. Empty if the upgrade completed.
     pub(crate) at_stop: WorkloadStateAtStop,
@@ -49,37 +48,34 @@ pub(crate) struct WorkloadEvidence {
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct DelayedDnsQueryTime {
     pub(crate) total: Span,
-    /// The part of `total` during which no request was at risk of being dropped for another reason.
+    /// The part of the DNS delay (`total`) during which no request was at risk of being dropped for another reason.
     pub(crate) beyond_other_risks: Span,
 }
 
-/// A workload's state when an upgrade stopped early.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct WorkloadStateAtStop {
-    /// A pod runs on a node that the upgrade has yet to drain.
+    /// One of the workload's pods runs on a node that the upgrade has yet to drain.
     pub(crate) awaits_drain: bool,
-    /// A PodDisruptionBudget blocks the eviction of a pod.
     pub(crate) is_held_by_pdb: bool,
     /// The first refused eviction of a pod that a PodDisruptionBudget protects. May be `None` although a PDB blocks,
     /// because some tools check PDBs without trying to evict.
     pub(crate) first_refused_eviction: Option<Heard>,
-    /// Whether an annotation is blocking the upgrade tool. The annotation is not necessarily this workload's.
+    /// Whether a do-not-disrupt annotation, not necessarily this workload's, is blocking the upgrade tool.
     pub(crate) tool_awaits_annotation: bool,
     pub(crate) has_unready_pod: bool,
-    /// An admission webhook that the workload serves rejects writes.
+    /// An admission webhook that the workload serves rejects API writes.
     pub(crate) webhook_rejects_writes: bool,
     /// An admission webhook that the workload serves has denied an eviction that the upgrade needs.
     pub(crate) webhook_denies_evictions: bool,
 }
 
 impl WorkloadEvidence {
-    /// The severity of the harm to the workload's requests, if there is any.
     pub(crate) fn request_failure_severity(&self) -> Option<Severity> {
         let severity = if self.had_outage || self.quorum_loss.is_some() { Severity::Outage } else { Severity::Errors };
         (self.lost_requests > 0 || !self.time_at_risk.is_zero()).then_some(severity)
     }
 
-    /// Whether the scenario accepts the harm to the workload's requests, by its severity or by its duration.
+    /// Whether the scenario tolerates the workload's request failures, because of their severity or their duration.
     pub(crate) fn is_harm_accepted(&self, scenario: &Scenario, app: AppId, severity: Severity) -> bool {
         let is_within = |limit: &Span| self.ready_pods_if_unavailable.is_none() && self.time_at_risk <= *limit;
         scenario.accepts_finding(app, severity) || scenario.time_at_risk_limits().get(&app).is_some_and(is_within)
@@ -119,7 +115,7 @@ pub(super) fn collect_workload_evidence(run: &Simulation, ending: &Ending) -> Ev
         }
     }
     for (app, evidence) in &mut all {
-        evidence.pending_reason = pending_reason(world, *app);
+        evidence.pending_reason = pod_pending_reason(world, *app);
     }
     all
 }
@@ -133,8 +129,9 @@ fn evidence_from_impact(world: &World, app: AppId, harm: &WorkloadImpact) -> Wor
         world.spec().groups[*group].app == app
             && world.traffic().ledgers()[*group].longest_outage >= MIN_OUTAGE_DURATION
     };
-    let has_no_backend =
-        [FailureSymptom::NoEndpoints, FailureSymptom::NoHealthyTargets].iter().any(|it| harm.symptoms.contains_key(it));
+    let has_no_backend = [RequestFailureSymptom::NoEndpoints, RequestFailureSymptom::NoHealthyTargets]
+        .iter()
+        .any(|it| harm.symptoms.contains_key(it));
     WorkloadEvidence {
         time_at_risk: at_risk,
         lost_requests: harm.symptoms.values().map(|effect| effect.lost).sum(),
@@ -194,25 +191,25 @@ fn record_workload_states_at_stop(run: &Simulation, evidence_by_workload: &mut E
     }
 }
 
-fn pending_reason(world: &World, app: AppId) -> Option<String> {
+fn pod_pending_reason(world: &World, app: AppId) -> Option<String> {
     let unschedulable = world.store().pods_of(app).iter().find_map(|pod| world.why_pending(*pod));
     unschedulable.map(|why| why.to_string()).or_else(|| describe_exceeded_quota(world, app))
 }
 
-/// The lost requests and the time at risk that count against the scenario's limits.
-pub(super) struct UnacceptedLosses {
+/// The lost requests and the time at risk of dropping them, excluding workloads whose problems the user accepted.
+pub(super) struct UnacceptedRequestLosses {
     pub(super) lost_requests: u64,
     pub(super) time_at_risk: Span,
 }
 
 /// The lost requests and time at risk of all workloads, except those whose problems the user has accepted. `total_lost`
 /// is the total of lost requests.
-pub(super) fn unaccepted_losses(
+pub(super) fn unaccepted_request_losses(
     scenario: &Scenario,
     run: &Simulation,
     workloads: &EvidenceByWorkload,
     total_lost: u64,
-) -> UnacceptedLosses {
+) -> UnacceptedRequestLosses {
     let now = run.world.now();
     let is_accepted = |app: &AppId| {
         let evidence = workloads.get(app);
@@ -221,17 +218,17 @@ pub(super) fn unaccepted_losses(
         })
     };
     let Some(harms) = run.impact_tracker.as_ref().filter(|_| workloads.keys().any(is_accepted)) else {
-        return UnacceptedLosses { lost_requests: total_lost, time_at_risk: run.statistics.exposed.total(now) };
+        return UnacceptedRequestLosses { lost_requests: total_lost, time_at_risk: run.statistics.exposed.total(now) };
     };
     let effects =
         || harms.workloads.iter().filter(|(app, _)| !is_accepted(app)).flat_map(|(_, harm)| harm.symptoms.values());
-    UnacceptedLosses {
+    UnacceptedRequestLosses {
         lost_requests: effects().map(|effect| effect.lost).sum(),
         time_at_risk: Covered::union_duration(effects().map(|effect| &effect.at_risk), now),
     }
 }
 
-/// Whether every workload that is unavailable at the end has its outage accepted.
+/// Whether the user has accepted the outage of every workload that is unavailable at the end of the run.
 pub(super) fn is_unavailability_accepted(scenario: &Scenario, run: &Simulation) -> bool {
     availability::down(&run.statistics, &scenario.spec).all(|(app, _)| scenario.accepts_finding(app, Severity::Outage))
 }

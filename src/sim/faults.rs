@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use super::node_positions::{current_replica_in_slot_of, nodes_by_slot};
+use super::node_positions::{current_replica_in_slot_of, nodes_by_group_position};
 use super::outcome::FiredFault;
 use super::progress::UpgradeProgress;
 use crate::base::{Collect, Id, Name, Ratio, Span, Time};
@@ -22,7 +22,6 @@ use crate::world::messages::fact::{Fact, Unit};
 use crate::world::purpose::Purpose;
 use crate::world::store::Component;
 
-/// The faults of a run and the state of each.
 #[derive(Clone, Debug)]
 pub(super) struct FaultInjector {
     specs: Arc<[FaultSpec]>,
@@ -33,14 +32,13 @@ pub(super) struct FaultInjector {
     progress_triggers: Arc<[(usize, Ratio)]>,
     /// Upgrade progress. Tracked only if some fault is triggered by it.
     progress: UpgradeProgress,
-    /// The random source for the intervals between arrivals of rate-based faults.
+    /// The random source for the intervals between injections of randomly recurring faults.
     random_source: Draws,
-    /// The random stream of each fault. Only rate-based faults use their stream.
+    /// The random stream of each fault. Only randomly recurring faults use theirs.
     random_streams: Vec<FaultTimeRandomStream>,
-    /// Number of scheduled injections and repairs. Arrivals of rate-based faults are not counted, because they never
-    /// end.
+    /// Number of scheduled fault injections and repairs. Randomly recurring faults never end, so they are not counted.
     scheduled_count: u32,
-    /// The time of the latest injection or repair.
+    /// The time of the latest fault injection or repair.
     last_activity_at: Time,
     /// Scheduled changes to the cluster that belong to no fault. Their ids count down from `u32::MAX`.
     scripted_changes: Vec<ScriptedChange>,
@@ -65,16 +63,15 @@ pub(crate) struct FixedFaultTimes {
     pub(crate) times: Vec<(Time, usize)>,
 }
 
-/// The position in the random stream from which a rate-based fault's arrival times are sampled.
+/// The position in the random stream from which a randomly recurring fault's injection times are sampled.
 #[derive(Clone, Copy, Debug)]
 struct FaultTimeRandomStream {
-    /// The stream's name: fault kind, target, and an ordinal if several faults share kind and target.
+    /// The random stream's name: fault kind, target, and an ordinal if several faults share kind and target.
     name: Name,
     /// Number of intervals between injections that have been sampled so far.
     sample_count: u64,
 }
 
-/// The lifecycle state of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum FaultState {
     /// The fault is waiting for its trigger, such as an upgrade phase.
@@ -107,7 +104,7 @@ impl FaultInjector {
         };
         for index in 0..faults.specs.len() {
             match faults.specs[index].trigger {
-                Trigger::At(at) => faults.schedule(index, at, world),
+                Trigger::At(at) => faults.schedule_injection(index, at, world),
                 Trigger::Every(mean) => faults.schedule_next_recurrence(index, mean, world),
                 Trigger::Phase { .. } => {}
             }
@@ -171,7 +168,7 @@ impl FaultInjector {
         self.states.push(FaultState::AwaitingTrigger);
         self.first_injection_and_count.push(None);
         if let Some(at) = at {
-            self.schedule(self.states.len() - 1, at, world);
+            self.schedule_injection(self.states.len() - 1, at, world);
         }
     }
 
@@ -186,39 +183,39 @@ impl FaultInjector {
     ) {
         let index = self.states.len();
         self.add_fault(fault, None, world);
-        self.set_state(index, FaultState::Scheduled(at));
+        self.set_fault_state(index, FaultState::Scheduled(at));
         world.effects().queue.push_backdated(scheduled_event_count, at, Event::Fault(FaultId::from_index(index)));
     }
 
-    fn schedule(&mut self, index: usize, at: Time, world: &mut World) {
-        self.set_state(index, FaultState::Scheduled(at));
-        world.effects().queue.push(at, Event::Fault(FaultId::from_index(index)));
+    fn schedule_injection(&mut self, fault_index: usize, at: Time, world: &mut World) {
+        self.set_fault_state(fault_index, FaultState::Scheduled(at));
+        world.effects().queue.push(at, Event::Fault(FaultId::from_index(fault_index)));
     }
 
     /// Sets a fault's state, updates the count of scheduled injections and repairs, and returns the previous state.
-    fn set_state(&mut self, index: usize, state: FaultState) -> FaultState {
-        let rated = matches!(self.specs[index].trigger, Trigger::Every(_));
+    fn set_fault_state(&mut self, fault_index: usize, state: FaultState) -> FaultState {
+        let rated = matches!(self.specs[fault_index].trigger, Trigger::Every(_));
         let due = |state: FaultState| match state {
             FaultState::Scheduled(_) => !rated,
             FaultState::Injected(mends) => mends.is_some(),
             FaultState::AwaitingTrigger | FaultState::Finished => false,
         };
-        let before = std::mem::replace(&mut self.states[index], state);
+        let before = std::mem::replace(&mut self.states[fault_index], state);
         self.scheduled_count = self.scheduled_count + u32::from(due(state)) - u32::from(due(before));
         before
     }
 
-    fn schedule_next_recurrence(&mut self, index: usize, mean_interval: Span, world: &mut World) {
-        let clock = &mut self.random_streams[index];
+    fn schedule_next_recurrence(&mut self, fault_index: usize, mean_interval: Span, world: &mut World) {
+        let clock = &mut self.random_streams[fault_index];
         let mut draw = self.random_source.at(Purpose::FaultArrival as u16, clock.name, clock.sample_count);
         clock.sample_count += 1;
         let wait = Span::nanos((draw.exponential() * mean_interval.as_nanos() as f64) as u64).max(Span::nanos(1));
         let now = world.now();
         let at = self.fixed_times.as_ref().map_or(now + wait, |fixed| {
-            let next = fixed.times.iter().find(|(at, fault)| *fault == index && *at > now);
+            let next = fixed.times.iter().find(|(at, fault)| *fault == fault_index && *at > now);
             next.map_or(now.max(fixed.until) + wait, |(at, _)| *at)
         });
-        self.schedule(index, at, world);
+        self.schedule_injection(fault_index, at, world);
     }
 
     /// Sets predetermined injection times for randomly recurring faults early in the run. Call it before the run
@@ -234,7 +231,8 @@ impl FaultInjector {
         self.scripted_changes.push(change);
     }
 
-    /// Resamples the pending arrivals of rate-based faults from another seed. All other random streams are unchanged.
+    /// Resamples the next injection times of randomly recurring faults from another seed. Other randomness is
+    /// unchanged.
     pub(super) fn reseed(&mut self, seed: u64, world: &mut World) {
         self.random_source = Draws::new(seed, Purpose::COUNT);
         self.resample_recurring_fault_times(world);
@@ -248,13 +246,12 @@ impl FaultInjector {
         }
     }
 
-    /// Whether an injection or repair is still scheduled, not counting arrivals of rate-based faults.
+    /// Whether a fault injection or repair is still scheduled, not counting randomly recurring faults.
     pub(super) fn has_scheduled_fault_events(&self) -> bool {
         self.scheduled_count > 0
     }
 
-    /// Whether an injection or repair is still scheduled, ignoring repairs that `is_noop_repair` reports as having no
-    /// effect.
+    /// Whether a fault injection or repair is still scheduled, ignoring repairs for which `is_noop_repair` is true.
     pub(super) fn has_effective_fault_events(&self, is_noop_repair: impl Fn(Disturbance) -> bool) -> bool {
         let past = |state: &&FaultState| matches!(state, FaultState::Injected(Some(mends)) if is_noop_repair(*mends));
         self.scheduled_count > 0 && self.states.iter().filter(past).count() < self.scheduled_count as usize
@@ -263,7 +260,7 @@ impl FaultInjector {
     /// If the run has exactly one fault and it has yet to fire: its time, and its effect on the current cluster state.
     pub(super) fn sole_pending_fault(&self, world: &World) -> Option<(Time, Strike)> {
         let ([spec], [FaultState::Scheduled(at)]) = (&self.specs[..], &self.states[..]) else { return None };
-        let (disturbance, repair) = spec.strike(resolve_target(spec.target, spec.kind.aim, world)?)?;
+        let (disturbance, repair) = spec.strike(resolve_fault_target(spec.target, spec.kind.aim, world)?)?;
         Some((*at, Strike { disturbance, repair: repair.map(|(_, mends)| mends) }))
     }
 
@@ -273,11 +270,11 @@ impl FaultInjector {
         self.last_activity_at
     }
 
-    /// Marks a fault as finished, and schedules its next arrival if it is rate-based.
-    fn finish_fault(&mut self, index: usize, world: &mut World) {
-        self.set_state(index, FaultState::Finished);
-        if let Trigger::Every(mean) = self.specs[index].trigger {
-            self.schedule_next_recurrence(index, mean, world);
+    /// Marks a fault as finished and, if it recurs randomly, schedules its next injection.
+    fn finish_fault(&mut self, fault_index: usize, world: &mut World) {
+        self.set_fault_state(fault_index, FaultState::Finished);
+        if let Trigger::Every(mean) = self.specs[fault_index].trigger {
+            self.schedule_next_recurrence(fault_index, mean, world);
         }
     }
 
@@ -287,10 +284,10 @@ impl FaultInjector {
         if self.progress.update(&event.fact, world) {
             for &(index, share) in Arc::clone(&self.progress_triggers).iter() {
                 if self.states[index] == FaultState::AwaitingTrigger
-                    && self.progress.has_processed_fraction(share)
+                    && self.progress.has_processed_worker_fraction(share)
                     && let Trigger::Phase { offset, .. } = self.specs[index].trigger
                 {
-                    self.schedule(index, event.at + offset, world);
+                    self.schedule_injection(index, event.at + offset, world);
                 }
             }
         }
@@ -302,13 +299,13 @@ impl FaultInjector {
                 && is_unit_named_by_trigger(wanted, unit, world)
                 && self.trigger_progress_fraction(index).is_none()
             {
-                self.schedule(index, event.at + offset, world);
+                self.schedule_injection(index, event.at + offset, world);
             }
         }
     }
 
     /// Injects a fault, and returns its effect so that the caller can also apply it to the upgrade tool.
-    pub(super) fn inject(&mut self, fault: FaultId, world: &mut World) -> Option<Disturbance> {
+    pub(super) fn inject_fault(&mut self, fault: FaultId, world: &mut World) -> Option<Disturbance> {
         if let Some(change) = self.scripted_changes.get((u32::MAX - fault.0) as usize) {
             match *change {
                 ScriptedChange::ApplyDisturbance(disturbance) => world.disturb(disturbance),
@@ -324,7 +321,7 @@ impl FaultInjector {
         }
         self.last_activity_at = world.now();
         let spec = &self.specs[fault.index()];
-        let victim = resolve_target(spec.target, spec.kind.aim, world);
+        let victim = resolve_fault_target(spec.target, spec.kind.aim, world);
         let Some((disturbance, repair)) = victim.and_then(|victim| spec.strike(victim)) else {
             self.finish_fault(fault.index(), world);
             return None;
@@ -333,7 +330,7 @@ impl FaultInjector {
         world.effects().facts.push(Fact::FaultStruck { fault });
         world.disturb(disturbance);
         let lasts = spec.kind.lasting.is_some();
-        self.set_state(fault.index(), FaultState::Injected(repair.map(|(_, mends)| mends)));
+        self.set_fault_state(fault.index(), FaultState::Injected(repair.map(|(_, mends)| mends)));
         match repair {
             Some((lasting, _)) => {
                 let at = world.now() + lasting;
@@ -347,8 +344,8 @@ impl FaultInjector {
     }
 
     /// Repairs a fault, and returns the repair so that it can also be applied to the upgrade tool.
-    pub(super) fn repair(&mut self, fault: FaultId, world: &mut World) -> Option<Disturbance> {
-        let before = self.set_state(fault.index(), FaultState::Finished);
+    pub(super) fn repair_fault(&mut self, fault: FaultId, world: &mut World) -> Option<Disturbance> {
+        let before = self.set_fault_state(fault.index(), FaultState::Finished);
         let FaultState::Injected(Some(mends)) = before else { return None };
         self.last_activity_at = world.now();
         world.effects().facts.push(Fact::FaultRepaired { fault });
@@ -402,7 +399,7 @@ fn is_unit_named_by_trigger(wanted: PlanUnit, unit: Unit, world: &World) -> bool
 }
 
 /// Resolves a fault's target to a concrete object. `None` if there is none now, such as no leader or no such pod.
-fn resolve_target(target: Target, target_kind: Aim, world: &World) -> Option<Victim> {
+fn resolve_fault_target(target: Target, target_kind: Aim, world: &World) -> Option<Victim> {
     let master = |master: MasterId| match target_kind {
         Aim::Node | Aim::VolumeHost => Victim::Node(world.machine_of(master)),
         Aim::Master
@@ -419,7 +416,9 @@ fn resolve_target(target: Target, target_kind: Aim, world: &World) -> Option<Vic
     let holder = |component| world.store().lease(component).0.holder.map(|(holder, _)| master(holder));
     match target {
         Target::Master(of) => Some(master(current_replica_in_slot_of(world, of))),
-        Target::Machine { pool, slot } => nodes_by_slot(world, Some(pool)).get(slot as usize)?.map(Victim::Node),
+        Target::Machine { pool, slot } => {
+            nodes_by_group_position(world, Some(pool)).get(slot as usize)?.map(Victim::Node)
+        }
         Target::Pod { app, ordinal } => world.store().pods_of(app).get(ordinal as usize).map(|pod| Victim::Pod(*pod)),
         Target::EtcdLeader => world.etcd().leader().map(|(leader, _)| master(leader)),
         Target::ControllerManagerLeader => holder(Component::ControllerManager),

@@ -79,8 +79,9 @@ impl Finding {
     /// The explanation, the details and the affected workloads in one paragraph.
     pub fn description(&self) -> String {
         /// Maximum number of affected workloads that a finding's description lists by name.
-        const MAX_LISTED_WORKLOADS: usize = 5;
-        let affects = crate::base::words::abbreviated_list(&self.affects, MAX_LISTED_WORKLOADS, "more workload");
+        const MAX_WORKLOADS_IN_DESCRIPTION: usize = 5;
+        let affects =
+            crate::base::words::abbreviated_list(&self.affects, MAX_WORKLOADS_IN_DESCRIPTION, "more workload");
         let affects = (!self.affects.is_empty()).then(|| format!("Also affects {affects}."));
         let line = self.runbook.as_ref().filter(|line| !self.problem.contains(&line.to_string()));
         let line = line.map(|line| format!("It follows {line}."));

@@ -3,7 +3,7 @@
 
 use super::faults::{FixedFaultTimes, ScriptedChange};
 use super::simulation::{Finished, InternalError, Simulation, Watch};
-use crate::base::{Collect, Time};
+use crate::base::Time;
 use crate::fault::{FaultSpec, PlanUnit};
 use crate::scenario::Scenario;
 use crate::world::ids::AppId;
@@ -17,7 +17,7 @@ pub struct Begun {
     /// The node position or node group that started the phase. `None` for a surge node, which no fault trigger can
     /// name.
     pub unit: Option<PlanUnit>,
-    /// The phase that started.
+    /// The upgrade phase that started.
     pub phase: StepPhase,
     /// Index of the phase among all upgrade phases of the run, in order of start time.
     pub index: usize,
@@ -73,7 +73,7 @@ impl Simulation {
             let unit = unit.filter(|_| !is_repeat);
             (!is_repeat || keeps_repeats).then_some(Begun { at: steps[index].start, unit, phase, index })
         };
-        (first_index..steps.len()).filter_map(begun).collect_vec()
+        (first_index..steps.len()).filter_map(begun).collect::<Vec<_>>()
     }
 
     /// Converts a node or node group to the position by which fault triggers name it. `None` for a surge node.
@@ -175,7 +175,7 @@ impl Simulation {
         self.faults.add_backdated_fault(scheduled_event_count, fault, at, &mut self.world);
     }
 
-    /// Clones a run that has not started, for a scenario that differs only in its simulated time limit.
+    /// Clones a simulation that has not started, for a scenario that differs only in its simulated time limit.
     pub(crate) fn with_time_limit_of(&self, scenario: &Scenario) -> Simulation {
         let mut run = self.clone();
         run.world.replace_spec_for_time_limit(scenario.spec.clone());

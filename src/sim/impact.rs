@@ -14,12 +14,10 @@ use crate::world::messages::fact::Unit;
 /// step. An estimate: the longest graceful shutdown of an API server.
 const FAILOVER_ATTRIBUTION_WINDOW: Span = Span::secs(60);
 
-/// The harm to one workload's clients. Each figure is the highest among its client groups.
+/// How long one workload's clients were disrupted. Each figure is the highest among its groups of clients.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ClientHarm {
-    /// Total time at risk of dropping requests.
     pub(crate) time_at_risk: Span,
-    /// The longest period in which every request failed.
     pub(crate) longest_outage: Span,
 }
 
@@ -33,10 +31,10 @@ impl ClientHarm {
     }
 }
 
-/// The harm to clients in a run, and the failovers and faults that may explain it.
+/// The request failures and outages in a run, and the failovers and faults that may explain them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct RunClientImpact {
-    /// The workloads that were harmed.
+    /// The workloads whose clients were at risk of losing requests or had an outage.
     pub(crate) workloads: BTreeMap<AppId, ClientHarm>,
     /// End of the last period in which client requests could have been dropped.
     pub(crate) at_risk_until: Time,
@@ -47,8 +45,8 @@ pub(crate) struct RunClientImpact {
 }
 
 impl Simulation {
-    /// Attributes a client group's harm to the workload that it calls. DNS outages are attributed to cluster DNS
-    /// instead.
+    /// Attributes a group of clients' request failures to the workload that they call, or to cluster DNS if it was
+    /// down.
     fn attribute_harm_to_workloads(
         &self,
         group: GroupId,

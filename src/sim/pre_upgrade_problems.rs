@@ -6,7 +6,6 @@ use crate::world::cluster::World;
 use crate::world::ids::{AppId, PodId};
 use crate::world::store::Store;
 
-/// The number of a workload's pods that are Ready now.
 pub(super) fn ready_pod_count(store: &Store, app: AppId) -> u32 {
     store.pods_of(app).iter().filter(|pod| store.pods().now(**pod).ready).count() as u32
 }

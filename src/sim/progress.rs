@@ -8,7 +8,7 @@ use crate::base::{Collect, Id, Ratio};
 use crate::world::cluster::World;
 use crate::world::messages::fact::{Fact, StepPhase, Unit};
 
-/// The upgrade's progress through the workers that the upgraded node pools had at the start.
+/// Counts how many of the initial workers in the upgraded node pools the upgrade has processed.
 #[derive(Clone, Debug, Default)]
 pub(super) struct UpgradeProgress {
     /// For each initial node, whether it is a worker that the upgrade has yet to process.
@@ -18,7 +18,6 @@ pub(super) struct UpgradeProgress {
 }
 
 impl UpgradeProgress {
-    /// Creates the progress tracker at the start of a run, with no worker processed yet.
     pub(super) fn new(world: &World) -> UpgradeProgress {
         let pools = world.cloud().instances().iter().map(|instance| instance.pool);
         let is_pending = pools.map(|pool| pool.is_some_and(|pool| world.spec().pools[pool].upgrade)).collect_vec();
@@ -26,7 +25,7 @@ impl UpgradeProgress {
         UpgradeProgress { is_node_pending: is_pending, total_workers: total, processed_workers: 0 }
     }
 
-    /// Updates the progress with a trace event, and returns whether it advanced.
+    /// Counts a worker as processed if this trace event drains, upgrades or stops it. Returns whether the count grew.
     #[inline]
     pub(super) fn update(&mut self, trace_event: &Fact, world: &World) -> bool {
         let (Fact::StepEnded { unit: Unit::Node(node), phase: StepPhase::Draining, .. }
@@ -44,8 +43,8 @@ impl UpgradeProgress {
         advances
     }
 
-    /// Whether at least this share of the workers is processed.
-    pub(super) fn has_processed_fraction(&self, worker_fraction: Ratio) -> bool {
+    /// Whether the upgrade has processed at least `worker_fraction` of the worker nodes.
+    pub(super) fn has_processed_worker_fraction(&self, worker_fraction: Ratio) -> bool {
         self.processed_workers * u64::from(Ratio::ONE.ppm()) >= self.total_workers * u64::from(worker_fraction.ppm())
     }
 }

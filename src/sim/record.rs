@@ -10,7 +10,6 @@ use crate::world::components::etcd::Etcd;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::fact::Fact;
 
-/// Collects the trace while a run is in progress.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TraceRecorder {
     records: Vec<Heard>,
@@ -21,7 +20,6 @@ pub(super) struct TraceRecorder {
     missed_changes_by_record: BTreeMap<u32, u32>,
     /// Periodic samples of each etcd member's Raft term and last log index.
     etcd_log_samples: Vec<(Time, Vec<(u64, u64)>)>,
-    /// When to take the next sample of the etcd logs.
     next_etcd_sample_at: Time,
 }
 
@@ -31,7 +29,7 @@ const ETCD_SAMPLE_INTERVAL: Span = Span::secs(1);
 /// In a run with more nodes than this and more than [`DETAILED_TRACE_MAX_PODS`] pods, routine kube-proxy syncs are not
 /// recorded. Their number is nodes times endpoint changes, which takes gigabytes at 1,000 nodes.
 const DETAILED_TRACE_MAX_NODES: usize = 256;
-/// The HTML replay shows each kube-proxy's rules only in runs that have at most this many pods.
+/// The HTML report's replay shows each kube-proxy's routing rules only in runs with at most this many pods.
 const DETAILED_TRACE_MAX_PODS: usize = 3_000;
 
 /// Whether to leave the trace events of one simulation event out of the trace: in a large cluster, a kube-proxy sync
@@ -62,7 +60,6 @@ impl TraceRecorder {
         self.records.push(trace_event);
     }
 
-    /// Samples the etcd members' logs if a sample is due.
     pub(super) fn sample_etcd_logs(&mut self, now: Time, etcd: &Etcd) {
         if now < self.next_etcd_sample_at {
             return;
@@ -85,7 +82,7 @@ impl TraceRecorder {
             records: self.records,
             parents: self.event_parents,
             by_event,
-            names: Names { faults, ..display_names(world) },
+            names: Names { faults, ..trace_display_names(world) },
             end: world.now(),
             versions: instances.iter().map(|instance| instance.version).collect(),
             hosts: world.store().pods().ids().map(|pod| world.store().pods().now(pod).node).collect(),
@@ -109,7 +106,7 @@ fn total_request_rate_timeline(world: &World) -> Vec<(Time, Rate)> {
     moments.take(MAX_TRACED_REQUEST_RATE_CHANGES).map(|at| (at, Rate::from_micros(all(at)))).collect_vec()
 }
 
-fn display_names(world: &World) -> Names {
+fn trace_display_names(world: &World) -> Names {
     let (spec, store, instances) = (world.spec(), world.store(), world.cloud().instances());
     let nodes: IdVec<NodeId, String> = instances.iter().map(|instance| instance.label.clone()).collect();
     let pods: IdVec<PodId, String> = store.pods().ids().map(|pod| store.pod_label(pod, spec)).collect();

@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use super::fork::Held;
 use super::outcome::{Reason, Upgrade, UpgradeResult};
-use super::simulation::{InternalError, LimitReached, Simulation, Watch};
+use super::simulation::{InternalError, Simulation, SimulationLimitReached, Watch};
 use crate::base::{Collect, Time};
 use crate::observe::laws::{self, Ending};
 use crate::scenario::Scenario;
@@ -62,14 +62,13 @@ impl std::fmt::Display for RunbookLine {
     }
 }
 
-/// Why a runbook failed.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct RunbookFailureCause {
     /// The index in [`Upgrade::commands`] of the command that caused the failure.
     pub(crate) command_index: usize,
     /// Suggested change to the runbook, if one follows from the error.
     pub(crate) fix: Option<String>,
-    /// The settings of the drain that failed.
+    /// The settings of the runbook's failed drain, if a drain failed.
     pub(crate) drain: Option<DrainSettings>,
 }
 
@@ -82,11 +81,11 @@ impl RunbookFailureCause {
 }
 
 pub(super) fn command_results(run: &RunbookRun) -> Vec<CommandResult> {
-    let results = run.log().iter().map(|entry| {
+    let results = run.command_log().iter().map(|entry| {
         let step = run.step_of(entry);
         let named = step.action.named_nodes();
         CommandResult {
-            location: run.file_and_line(entry),
+            location: run.command_location(entry),
             line: step.line,
             name: step.name.clone(),
             command: step.text.clone(),
@@ -184,6 +183,6 @@ pub(crate) fn simulate_runbook_commands(
     let up = u32::try_from(run.statistics.quorum.margin + i64::from(members / 2 + 1)).unwrap_or(0);
     let etcd = (!scenario.spec.control_plane.managed).then_some(EtcdStatus { members, up });
     run.end_run_at(run.now())?;
-    let outcome = run.finish(scenario, &Ending::Completed, LimitReached::None)?.outcome;
+    let outcome = run.finish(scenario, &Ending::Completed, SimulationLimitReached::None)?.outcome;
     Ok((outcome.upgrade, ClusterStatus { at_s: outcome.sim_seconds, lost: outcome.requests.lost, etcd }))
 }

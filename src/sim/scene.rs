@@ -3,9 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::node_positions::{current_replica_in_slot_of, nodes_by_slot};
+use super::node_positions::{current_replica_in_slot_of, nodes_by_group_position};
 use super::simulation::Simulation;
-use crate::base::{Collect, DynSort, Id, IdVec};
+use crate::base::{DynSort, Id, IdVec};
 use crate::fault::Target;
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId, ZoneId};
 use crate::world::messages::fact::{StepPhase, Unit};
@@ -78,10 +78,8 @@ pub struct Scene<'r> {
     run: &'r Simulation,
     equivalence_class_ids: &'r IdVec<AppId, u32>,
     progress: NodeUpgradeStatus,
-    /// The node at each position of each node pool.
     nodes_by_pool_slot: IdVec<PoolId, Vec<Option<NodeId>>>,
     ready_pods: IdVec<AppId, u32>,
-    /// Number of Ready nodes by node group and zone.
     ready_nodes_by_pool_zone: BTreeMap<(Option<PoolId>, ZoneId), u32>,
 }
 
@@ -116,7 +114,7 @@ impl Simulation {
     /// Takes a snapshot of the fault targets. `likeness` maps each workload to an id that equivalent workloads share.
     pub fn scene<'r>(&'r self, likeness: &'r IdVec<AppId, u32>) -> Scene<'r> {
         let (instances, progress) = (self.world.cloud().instances(), self.node_upgrade_status());
-        let machines = self.world.spec().pools.ids().map(|pool| nodes_by_slot(&self.world, Some(pool)));
+        let machines = self.world.spec().pools.ids().map(|pool| nodes_by_group_position(&self.world, Some(pool)));
         let store = self.world.store();
         let ready = |app: AppId| {
             let pods = store.pods_of(app).iter();
@@ -183,7 +181,7 @@ impl Scene<'_> {
 
     /// The workload of each of these pods.
     pub fn apps_of(&self, pods: &[PodId]) -> Vec<AppId> {
-        pods.iter().map(|pod| self.run.world.store().pods().app(*pod)).collect_vec()
+        pods.iter().map(|pod| self.run.world.store().pods().app(*pod)).collect::<Vec<_>>()
     }
 
     /// Returns an equivalence class ID, by workload and leader role, for a member of a replicated application, whose
@@ -221,9 +219,9 @@ impl Scene<'_> {
         let elsewhere = |(app, here): (&AppId, &u32)| {
             ((self.ready_pods[*app] - here).min(MAX_COUNTED_READY_PEERS), self.equivalence_class_ids[*app])
         };
-        let all = here.iter().filter(|(_, here)| **here > 0).map(elsewhere).collect_vec();
+        let all = here.iter().filter(|(_, here)| **here > 0).map(elsewhere).collect::<Vec<_>>();
         let fewest = all.iter().map(|(elsewhere, _)| *elsewhere).min().unwrap_or(MAX_COUNTED_READY_PEERS);
-        let mut apps = all.into_iter().filter(|(count, _)| *count == fewest).map(|(_, app)| app).collect_vec();
+        let mut apps = all.into_iter().filter(|(count, _)| *count == fewest).map(|(_, app)| app).collect::<Vec<_>>();
         apps.extend(store.pods_on(*node).iter().filter_map(|pod| self.replica_role_class_id(*pod)));
         apps.dyn_sort();
         apps.dedup();

@@ -4,16 +4,13 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::actors::{ActorRunners, append_root_causes};
-use super::evaluate;
+use super::actors::{ActorRunners, append_blocker_root_causes};
 use super::faults::FaultInjector;
 use super::outcome::Outcome;
-use super::pre_upgrade_problems;
 use super::record::{self, TraceRecorder};
+use super::{evaluate, pre_upgrade_problems};
 use crate::base::{Collect, IdVec, Name, Ratio, Span, Time};
 use crate::engine::Dist;
-use crate::observe::Heard;
-use crate::observe::availability;
 use crate::observe::digest::{Digest, Named};
 use crate::observe::figures::{Demand, Figures};
 use crate::observe::harm::{ImpactTracker, RunState};
@@ -22,6 +19,7 @@ use crate::observe::invariants::{Broken, Invariants};
 use crate::observe::laws::Ending;
 use crate::observe::own::{Truth, Watched};
 use crate::observe::trace::Trace;
+use crate::observe::{Heard, availability};
 use crate::scenario::Scenario;
 use crate::world::cluster::begin::NeverHealthy;
 use crate::world::cluster::{Outside, World};
@@ -37,7 +35,7 @@ const EVENTS_PER_PROGRESS_REPORT: u64 = 16_384;
 
 /// Minimum time without progress after which an upgrade counts as stalled: twice the longest wait of any recurring
 /// process, which is the kubelet's restart back-off (`MaxContainerBackOff`).
-const MIN_STALL_TIMEOUT: Span = Span::mins(10);
+const MIN_UPGRADE_STALL_TIMEOUT: Span = Span::mins(10);
 /// Upper bound on one cycle of a background controller. The cluster-autoscaler gives up on a node after 15 min and
 /// backs off from its group for up to 30 min. Node auto-repair drains for an hour.
 const MAX_BACKGROUND_CONTROLLER_CYCLE: Span = Span::mins(60);
@@ -93,14 +91,10 @@ pub enum InternalError {
     },
 }
 
-/// The simulation limit that ended a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum LimitReached {
-    /// The run ended without reaching a limit.
+pub(super) enum SimulationLimitReached {
     None,
-    /// The simulated time limit.
     SimulatedTime,
-    /// The limit on the number of events.
     EventCount,
 }
 
@@ -108,7 +102,7 @@ pub(super) enum LimitReached {
 #[derive(Clone, Debug)]
 pub struct Simulation {
     pub(super) world: World,
-    /// What was wrong with the cluster at time zero.
+    /// Descriptions of the problems that the cluster had before the upgrade.
     pub(super) existing_problems: Arc<[String]>,
     pub(super) actors: ActorRunners,
     pub(super) faults: FaultInjector,
@@ -122,7 +116,7 @@ pub struct Simulation {
     digest: Digest,
     recorder: Option<TraceRecorder>,
     pdb_requirements: Arc<[Demand]>,
-    /// An upgrade that only waits for a change counts as stalled after this long without progress.
+    /// An upgrade that only waits for a cluster change counts as stalled after this long without progress.
     stall_timeout: Span,
     /// Whether to compute only the totals that `rollproof prove` aggregates across runs.
     pub(super) totals_only: bool,
@@ -133,7 +127,7 @@ pub struct Simulation {
     events_at_instant: (Time, u64),
 }
 
-/// Precomputed name hashes of workloads, client groups, node pools and synthetic probes, for the digest.
+/// Precomputed hashes of the scenario's object names, for the digest (the hash of a run's trace events).
 #[derive(Clone, Debug)]
 struct DigestNameHashes {
     apps: IdVec<AppId, Name>,
@@ -172,7 +166,7 @@ impl Named for DigestNameResolver<'_> {
 /// # Errors
 /// If the cluster cannot become healthy, a simulator self-check fails, or the run is cancelled.
 pub fn run(scenario: &Scenario, seed: u64, watch: Watch<'_>) -> Result<Finished, InternalError> {
-    // Check first: scheduling the initial pods of a large cluster is slow and cannot be cancelled.
+    // Check for cancellation first: scheduling the initial pods of a large cluster is slow and cannot be cancelled.
     if watch.is_stop_requested() {
         return Err(InternalError::Stopped { at: Time::ZERO });
     }
@@ -188,7 +182,8 @@ pub(crate) enum OutcomeDetailLevel {
     Findings,
 }
 
-/// Like [`run`], but skips the work that the caller does not need. The verdict, losses and digest are the same.
+/// Runs a scenario with one seed, like [`run`], but collects only the requested detail. The verdict, lost requests and
+/// trace hash are the same.
 pub(crate) fn run_with_detail_level(
     detail_level: OutcomeDetailLevel,
     scenario: &Scenario,
@@ -255,7 +250,7 @@ impl Simulation {
 
     /// Omits the results that `rollproof prove` does not aggregate: latencies, requests in flight at the end,
     /// per-workload statistics and upgrade steps.
-    pub(crate) fn with_totals_only(mut self) -> Simulation {
+    pub(crate) fn with_outcome_totals_only(mut self) -> Simulation {
         self.totals_only = true;
         self.with_outcome_detail(OutcomeDetailLevel::Totals)
     }
@@ -271,7 +266,7 @@ impl Simulation {
         &mut self,
         scenario: &Scenario,
         watch: Watch<'_>,
-    ) -> Result<(Ending, LimitReached), InternalError> {
+    ) -> Result<(Ending, SimulationLimitReached), InternalError> {
         let horizon = Time::ZERO + scenario.spec.horizon;
         let mut end = Time::NEVER;
         let mut ending = None;
@@ -287,10 +282,11 @@ impl Simulation {
                 let last = self.stop_time(ending.as_ref().map(|(at, _)| *at), end);
                 if next > last.min(horizon) || next == Time::NEVER {
                     let (ending, limit) = match ending {
-                        Some((_, ending)) => (ending, LimitReached::None),
-                        None => {
-                            (Ending::Horizon(self.actors.describe_blocker(&self.world)), LimitReached::SimulatedTime)
-                        }
+                        Some((_, ending)) => (ending, SimulationLimitReached::None),
+                        None => (
+                            Ending::Horizon(self.actors.describe_upgrade_blocker(&self.world)),
+                            SimulationLimitReached::SimulatedTime,
+                        ),
                     };
                     self.end_run_at(last.min(horizon))?;
                     return Ok((ending, limit));
@@ -298,9 +294,10 @@ impl Simulation {
             }
             if self.event_count >= scenario.limits.events {
                 let ending = ending.map(|(_, ending)| ending);
-                let ending = ending.unwrap_or_else(|| Ending::Horizon(self.actors.describe_blocker(&self.world)));
+                let ending =
+                    ending.unwrap_or_else(|| Ending::Horizon(self.actors.describe_upgrade_blocker(&self.world)));
                 self.end_run_at(self.world.now())?;
-                return Ok((ending, LimitReached::EventCount));
+                return Ok((ending, SimulationLimitReached::EventCount));
             }
             self.process_next_event()?;
             if watch.is_stop_requested() || self.event_count.is_multiple_of(EVENTS_PER_PROGRESS_REPORT) {
@@ -321,7 +318,7 @@ impl Simulation {
         }
     }
 
-    /// Reports progress, and returns an error if the run was cancelled.
+    /// Reports the simulated time to the progress callback, and returns an error if the run was cancelled.
     pub(super) fn report_progress(&self, watch: Watch<'_>) -> Result<(), InternalError> {
         if let Some(progress) = watch.progress {
             progress(self.world.now().secs_f64());
@@ -346,7 +343,7 @@ impl Simulation {
         if let Some(ended) = self.actors.upgrade_result() {
             let ending = match ended {
                 Ok(()) => Ending::Completed,
-                Err(why) => Ending::Failed(append_root_causes(why.clone(), &self.world)),
+                Err(why) => Ending::Failed(append_blocker_root_causes(why.clone(), &self.world)),
             };
             return Some((now, ending));
         }
@@ -358,7 +355,7 @@ impl Simulation {
             && !self.faults.has_scheduled_fault_events()
             && self.actors.has_upgrade_tool();
         (waits && next_event_time > given_up)
-            .then(|| (now.max(given_up), Ending::Stalled(self.actors.describe_blocker(&self.world))))
+            .then(|| (now.max(given_up), Ending::Stalled(self.actors.describe_upgrade_blocker(&self.world))))
     }
 
     #[inline(always)]
@@ -390,11 +387,11 @@ impl Simulation {
                 self.actors.on_response(actor, order, result, &mut self.world);
             }
             Outside::Strike(fault) => {
-                let happens = self.faults.inject(fault, &mut self.world);
+                let happens = self.faults.inject_fault(fault, &mut self.world);
                 self.actors.crash_or_restart_upgrade_tool(happens, &self.statistics, &mut self.world);
             }
             Outside::Repair(fault) => {
-                let mends = self.faults.repair(fault, &mut self.world);
+                let mends = self.faults.repair_fault(fault, &mut self.world);
                 self.actors.crash_or_restart_upgrade_tool(mends, &self.statistics, &mut self.world);
             }
         }
@@ -413,7 +410,7 @@ impl Simulation {
         InternalError::Broken { broken: violation, seed: self.seed }
     }
 
-    /// Passes the trace events of one simulation event to the observers.
+    /// Passes the trace events of one simulation event to the observers that collect statistics and record the run.
     #[inline]
     fn notify_observers(&mut self, event: u64, scheduled_before: u64) -> Result<(), InternalError> {
         let now = self.world.now();
@@ -461,7 +458,6 @@ impl Simulation {
         }
     }
 
-    /// Evaluates the user-defined invariants.
     fn check_custom_invariants(&mut self, event: u64) {
         let truth = Truth::new(self.world.now(), &self.statistics, self.world.store(), self.world.spec());
         self.custom_invariants.ask(&truth, event);
@@ -494,7 +490,7 @@ impl Simulation {
         mut self,
         scenario: &Scenario,
         ending: &Ending,
-        limit: LimitReached,
+        limit: SimulationLimitReached,
     ) -> Result<Finished, InternalError> {
         let digest = self.digest.hex();
         let recorder = self.recorder.take();
@@ -529,7 +525,7 @@ fn pdb_healthy_pod_requirements(spec: &Spec) -> Arc<[Demand]> {
 pub fn settles_within(spec: &Spec) -> Span {
     let most = |dist: &Dist| dist.max().unwrap_or_else(|| dist.quantile(Ratio::from_ppm(999_999)));
     let machine = |machine: &MachineSpec, group: &NodeGroupSpec| {
-        // A node group retries a failed launch after a back-off.
+        // A node group retries a failed launch after a back-off, so add that back-off to the replacement time.
         group.retry.1
             + most(&machine.shutdown)
             + most(&machine.launch)
@@ -547,7 +543,7 @@ pub fn settles_within(spec: &Spec) -> Span {
     let pools = spec.pools.iter().map(|pool| machine(&pool.machine, &pool.group));
     let machines = pools.chain([machine(&plane.machine, &plane.group)]);
     let slowest = machines.max().unwrap_or_default() + spec.apps.iter().map(app).max().unwrap_or_default();
-    MIN_STALL_TIMEOUT.max((slowest + spec.control_plane.controllers.toleration) * 2)
+    MIN_UPGRADE_STALL_TIMEOUT.max((slowest + spec.control_plane.controllers.toleration) * 2)
 }
 
 #[cfg(test)]
@@ -556,7 +552,7 @@ mod tests {
     use crate::scenario::{self, shipped};
 
     #[test]
-    fn skipping_unneeded_work_changes_no_verdict_or_loss() {
+    fn a_lower_outcome_detail_changes_no_verdict_or_request_loss() {
         let plan = scenario::parse("plan.toml", shipped::find("no-prestop").unwrap().text, &[], None).unwrap();
         let whole = run(&plan, 2, Watch::default()).unwrap().outcome;
         assert!(whole.requests.lost > 0 && !whole.workloads.is_empty());

@@ -2,7 +2,6 @@
 
 use super::scene::{MAX_COUNTED_READY_PEERS, Progress};
 use super::simulation::Simulation;
-use crate::base::Collect;
 use crate::world::ids::{AppId, NodeId};
 use crate::world::store::{Component, NodeReady};
 
@@ -16,14 +15,12 @@ pub(crate) enum RecoveryCheckGranularity {
     WorkloadRedundancy,
 }
 
-/// The health of the control plane, the nodes and the workloads at one time.
 #[derive(Clone, Debug)]
 pub(super) struct ClusterHealth {
     infrastructure: InfrastructureHealth,
     workloads: WorkloadHealth,
 }
 
-/// The health of the nodes and the control plane.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct InfrastructureHealth {
     /// Number of Ready nodes, and how many of them are schedulable.
@@ -36,7 +33,6 @@ struct InfrastructureHealth {
     clients_unable_to_write: usize,
 }
 
-/// The Ready pods of each workload.
 #[derive(Clone, Debug)]
 enum WorkloadHealth {
     PerNode(Vec<PodsPerNode>),
@@ -72,9 +68,9 @@ impl WorkloadRedundancy {
 impl ClusterHealth {
     pub(super) fn measure(run: &Simulation, granularity: RecoveryCheckGranularity) -> ClusterHealth {
         let pods = match granularity {
-            RecoveryCheckGranularity::PodsPerNode => WorkloadHealth::PerNode(pods_per_node(run).collect_vec()),
+            RecoveryCheckGranularity::PodsPerNode => WorkloadHealth::PerNode(pods_per_node(run).collect::<Vec<_>>()),
             RecoveryCheckGranularity::WorkloadRedundancy => WorkloadHealth::PerWorkload(
-                pods_per_node(run).map(|hosts| WorkloadRedundancy::from_pods_per_node(&hosts)).collect_vec(),
+                pods_per_node(run).map(|hosts| WorkloadRedundancy::from_pods_per_node(&hosts)).collect::<Vec<_>>(),
             ),
         };
         ClusterHealth { infrastructure: InfrastructureHealth::measure(run), workloads: pods }
@@ -123,7 +119,7 @@ fn pods_per_node(run: &Simulation) -> impl Iterator<Item = PodsPerNode> {
         nodes.sort_unstable();
         let host =
             |pods: &[NodeId]| (reached.status_of(machines[pods[0]].pool, machines[pods[0]].slot), pods.len() as u32);
-        let mut hosts: PodsPerNode = nodes.chunk_by(NodeId::eq).map(host).collect_vec();
+        let mut hosts: PodsPerNode = nodes.chunk_by(NodeId::eq).map(host).collect::<Vec<_>>();
         hosts.sort_unstable();
         hosts
     })

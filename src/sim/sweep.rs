@@ -11,9 +11,9 @@ use crate::scenario::Scenario;
 
 /// Seeds per thread in one batch. Each batch is aggregated before the next starts, which bounds memory. The size is
 /// large enough that threads rarely idle at the end of a batch.
-const BATCH_SEEDS_PER_THREAD: u64 = 256;
+const SWEEP_BATCH_SEEDS_PER_THREAD: u64 = 256;
 
-/// The totals over many seeds, aggregated in seed order.
+/// The totals of running one scenario with many seeds, aggregated in seed order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sweep {
     /// Number of runs with the verdict `holds`.
@@ -49,14 +49,14 @@ pub struct Failed {
 /// If the threads cannot be created.
 pub fn sweep(scenario: &Scenario, seeds: Range<u64>, jobs: usize) -> Result<Sweep, rayon::ThreadPoolBuildError> {
     let one = |seed| match run(scenario, seed, Watch::default()) {
-        Ok(finished) => Ok(RunSummary::from_outcome(&finished.outcome)),
+        Ok(finished) => Ok(SeedRunSummary::from_outcome(&finished.outcome)),
         Err(error) => Err(error.to_string()),
     };
     sweep_seeds_with(one, seeds, jobs)
 }
 
-/// The fields of an outcome that a sweep aggregates.
-struct RunSummary {
+/// The results of one seed's run that are summed when a scenario is run with many seeds.
+struct SeedRunSummary {
     verdict: Verdict,
     events: u64,
     sent_requests: u64,
@@ -64,9 +64,9 @@ struct RunSummary {
     digest: String,
 }
 
-impl RunSummary {
-    fn from_outcome(outcome: &Outcome) -> RunSummary {
-        RunSummary {
+impl SeedRunSummary {
+    fn from_outcome(outcome: &Outcome) -> SeedRunSummary {
+        SeedRunSummary {
             verdict: outcome.verdict,
             events: outcome.events,
             sent_requests: outcome.requests.sent,
@@ -77,22 +77,22 @@ impl RunSummary {
 }
 
 fn sweep_seeds_with(
-    run_seed: impl Fn(u64) -> Result<RunSummary, String> + Sync,
+    run_seed: impl Fn(u64) -> Result<SeedRunSummary, String> + Sync,
     seeds: Range<u64>,
     jobs: usize,
 ) -> Result<Sweep, rayon::ThreadPoolBuildError> {
     let pool = rayon::ThreadPoolBuilder::new().num_threads(jobs).build()?;
-    let round = BATCH_SEEDS_PER_THREAD * pool.current_num_threads() as u64;
+    let round = SWEEP_BATCH_SEEDS_PER_THREAD * pool.current_num_threads() as u64;
     let caught =
         |seed| catch_unwind(AssertUnwindSafe(|| run_seed(seed))).unwrap_or_else(|panic| Err(panic_message(&*panic)));
     let (mut all, mut digest) = (Sweep::default(), blake3::Hasher::new());
     let mut from = seeds.start;
     while from < seeds.end {
         let to = from.saturating_add(round).min(seeds.end);
-        let found: Vec<(u64, Result<RunSummary, String>)> =
+        let found: Vec<(u64, Result<SeedRunSummary, String>)> =
             pool.install(|| (from..to).into_par_iter().map(|seed| (seed, caught(seed))).collect());
         for (seed, result) in found {
-            all.add(seed, result, &mut digest);
+            all.add_seed_run(seed, result, &mut digest);
         }
         from = to;
     }
@@ -101,7 +101,7 @@ fn sweep_seeds_with(
 }
 
 impl Sweep {
-    fn add(&mut self, seed: u64, result: Result<RunSummary, String>, digest: &mut blake3::Hasher) {
+    fn add_seed_run(&mut self, seed: u64, result: Result<SeedRunSummary, String>, digest: &mut blake3::Hasher) {
         match result {
             Ok(kept) => {
                 match kept.verdict {
@@ -128,9 +128,9 @@ fn panic_message(panic: &(dyn std::any::Any + Send)) -> String {
 mod tests {
     use super::*;
 
-    fn fake_run(seed: u64) -> Result<RunSummary, String> {
+    fn fake_run_summary(seed: u64) -> Result<SeedRunSummary, String> {
         let verdict = [Verdict::Holds, Verdict::Refuted, Verdict::Undecided][(seed % 3) as usize];
-        Ok(RunSummary {
+        Ok(SeedRunSummary {
             verdict,
             events: seed,
             sent_requests: 2 * seed,
@@ -140,20 +140,20 @@ mod tests {
     }
 
     #[test]
-    fn the_result_does_not_depend_on_the_thread_count() {
-        let alone = sweep_seeds_with(fake_run, 0..2_000, 1).expect("a thread");
+    fn seed_sweep_totals_do_not_depend_on_the_thread_count() {
+        let alone = sweep_seeds_with(fake_run_summary, 0..2_000, 1).expect("a thread");
         assert_eq!((alone.holds, alone.refuted, alone.undecided), (667, 667, 666));
         assert_eq!((alone.events, alone.sent, alone.lost), (1_999_000, 3_998_000, 2_000));
         for jobs in [2, 3, 7] {
-            assert_eq!(alone, sweep_seeds_with(fake_run, 0..2_000, jobs).expect("threads"), "{jobs} threads");
+            assert_eq!(alone, sweep_seeds_with(fake_run_summary, 0..2_000, jobs).expect("threads"), "{jobs} threads");
         }
     }
 
     #[test]
-    fn the_digest_changes_when_two_seeds_swap_results() {
-        let swapped = |seed: u64| fake_run(if seed < 2 { 1 - seed } else { seed });
+    fn the_sweep_digest_changes_when_two_seeds_swap_results() {
+        let swapped = |seed: u64| fake_run_summary(if seed < 2 { 1 - seed } else { seed });
         let (first, second) =
-            (sweep_seeds_with(fake_run, 0..3, 2).expect("threads"), sweep_seeds_with(swapped, 0..3, 2));
+            (sweep_seeds_with(fake_run_summary, 0..3, 2).expect("threads"), sweep_seeds_with(swapped, 0..3, 2));
         assert_ne!(first.digest, second.expect("threads").digest);
     }
 
@@ -162,7 +162,7 @@ mod tests {
         let one = |seed| match seed {
             3 => Err("a law was broken".to_owned()),
             5 => panic!("out of place"),
-            seed => fake_run(seed),
+            seed => fake_run_summary(seed),
         };
         let found = sweep_seeds_with(one, 0..9, 2).expect("threads");
         let failed = |seed, why: &str| Failed { seed, why: why.to_owned() };
@@ -172,7 +172,7 @@ mod tests {
 
     #[test]
     fn an_empty_seed_range_gives_zero_totals() {
-        let found = sweep_seeds_with(fake_run, 4..4, 1).expect("a thread");
+        let found = sweep_seeds_with(fake_run_summary, 4..4, 1).expect("a thread");
         assert_eq!((found.holds + found.refuted + found.undecided, found.failed.len()), (0, 0));
     }
 }

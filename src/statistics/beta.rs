@@ -5,9 +5,9 @@ use crate::engine::ln_binomial_mass;
 /// Maximum number of continued-fraction terms. Convergence takes about the square root of the larger parameter.
 const MAX_CONTINUED_FRACTION_TERMS: u32 = 1_000_000;
 /// Replaces near-zero denominators in the continued fraction to avoid division by zero.
-const MIN_DENOMINATOR: f64 = 1e-300;
+const MIN_LENTZ_DENOMINATOR: f64 = 1e-300;
 /// The continued fraction has converged when a step changes it by less than this relative amount.
-const CONVERGENCE_TOLERANCE: f64 = 1e-15;
+const CONTINUED_FRACTION_TOLERANCE: f64 = 1e-15;
 
 /// Returns `I_x(a, b)`, the CDF of the beta distribution at `x`. `a` and `b` must be positive.
 ///
@@ -28,11 +28,11 @@ pub(super) fn beta_cdf(x: f64, a: f64, b: f64) -> f64 {
 }
 
 fn beta_cdf_below_mean(x: f64, a: f64, b: f64) -> f64 {
-    libm::exp(ln_binomial_mass(a, a + b, x)) * b / (a + b) / continued_fraction(x, a, b)
+    libm::exp(ln_binomial_mass(a, a + b, x)) * b / (a + b) / beta_continued_fraction(x, a, b)
 }
 
-fn continued_fraction(x: f64, a: f64, b: f64) -> f64 {
-    let away = |value: f64| if value.abs() < MIN_DENOMINATOR { MIN_DENOMINATOR } else { value };
+fn beta_continued_fraction(x: f64, a: f64, b: f64) -> f64 {
+    let away = |value: f64| if value.abs() < MIN_LENTZ_DENOMINATOR { MIN_LENTZ_DENOMINATOR } else { value };
     let (mut value, mut above, mut below) = (1.0_f64, 1.0_f64, 0.0_f64);
     for term in 1..=MAX_CONTINUED_FRACTION_TERMS {
         let m = f64::from(term / 2);
@@ -44,7 +44,7 @@ fn continued_fraction(x: f64, a: f64, b: f64) -> f64 {
         above = away(1.0 + coefficient / above);
         let step = above * below;
         value *= step;
-        if (step - 1.0).abs() < CONVERGENCE_TOLERANCE {
+        if (step - 1.0).abs() < CONTINUED_FRACTION_TOLERANCE {
             break;
         }
     }

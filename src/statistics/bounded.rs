@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn intervals_achieve_their_nominal_coverage() {
+    fn mean_intervals_achieve_their_nominal_coverage() {
         // A squared uniform value has mean 1/3. Test 500 samples of 200 values at 90% confidence; both intervals are
         // known to be conservative.
         let draws = Draws::new(3, 1);

@@ -56,14 +56,14 @@ impl<T: Ord + Copy> Central<T> {
 pub struct Placed {
     /// Whether the measured value is inside its prediction interval.
     pub inside: bool,
-    /// Bounds on the probability of falling inside the interval; see [`Central::chance`].
+    /// Lower and upper bounds on the probability that the value falls inside its prediction interval.
     pub chance: (f64, f64),
 }
 
 /// The statistical dependence between values measured in the same repetition of an experiment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Dependence {
-    /// The values are independent, so the test uses all of them.
+    /// The measured values are independent, so the coverage test uses all of them.
     Independent,
     /// The dependence is unknown, so the test uses one value from each repetition. It is chosen round-robin, regardless
     /// of the data: the first value of the first repetition, the second of the second, and so on.
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn equal_probabilities_reduce_to_the_binomial_test() {
+    fn coverage_test_is_binomial_for_equal_probabilities() {
         let tails = coverage(&[trials_with_coverage(15, 5, 0.9)], Dependence::Independent);
         assert!((tails.low - binomial::at_most(15, 20, 0.9)).abs() < 1e-12);
         assert!((tails.high - binomial::at_least(15, 20, 0.9)).abs() < 1e-12);

@@ -28,7 +28,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn adjusted_p_values_match_a_worked_example() {
+    fn holm_adjusted_p_values_match_a_worked_example() {
         // Adjusted p-values: 0.01 x 4 = 0.04; 0.02 x 3 = 0.06; 0.03 x 2 = 0.06; 0.04 x 1, raised to the previous 0.06.
         let hand = [0.06, 0.04, 0.06, 0.06];
         let ours = adjusted(&[0.03, 0.01, 0.04, 0.02]);
@@ -38,7 +38,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_accepted_hypothesis_accepts_all_with_larger_p_values() {
+    fn holm_rejects_no_hypothesis_after_the_first_unrejected_one() {
         // At the 1% level, 0.001 x 3 is rejected. 0.006 x 2 is not, so the procedure stops and 0.009 x 1 is not either.
         assert_eq!(refused(&[0.009, 0.001, 0.006], 0.01), [false, true, false]);
     }

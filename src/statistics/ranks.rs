@@ -90,7 +90,7 @@ fn subset_sum_tails(scores: &[usize], subset_size: usize, observed_sum: usize) -
     Tails::from_weights(observed_sum - lowest, &weights)
 }
 
-/// Returns the probability of each sum in `lowest..=highest` for a random subset of `subset_size` scores.
+/// Returns the probability of each sum in `min_sum..=max_sum` for a random subset of `subset_size` rank scores.
 fn subset_sum_distribution(scores: &[usize], subset_size: usize, min_sum: usize, max_sum: usize) -> Vec<f64> {
     let length = (max_sum - min_sum + 1).next_power_of_two();
     let mut powers = vec![Complex::default(); length];
@@ -246,14 +246,14 @@ mod tests {
     }
 
     #[test]
-    fn identical_values_are_never_significant() {
+    fn rank_tests_never_reject_identical_samples() {
         let tails = location(&[0; 16], &[0; 1_000]);
         assert_eq!((tails.two_sided(), dispersion(&[7_u32; 2], &[7; 9]).two_sided()), (1.0, 1.0));
         assert_eq!(location::<u32>(&[], &[1, 2]), Tails::CERTAIN);
     }
 
     #[test]
-    fn extreme_results_get_accurate_p_values() {
+    fn rank_tests_give_accurate_tiny_p_values() {
         let many: Vec<u32> = (10..1_010).collect();
         let tails = location(&[1, 2], &many);
         // Only one of the C(1002, 2) = 501,501 subsets is this extreme.

@@ -13,7 +13,7 @@ const JEFFREYS_PRIOR: f64 = 0.5;
 /// The mixture weight given to a failure rate of zero when testing that the rate is below the bound. The value is our
 /// choice: any weight keeps the test valid. When no run fails, this one costs `ln(10 / 9) / bound`, about `0.11 /
 /// bound`, extra runs.
-const ZERO_RATE_WEIGHT: f64 = 0.9;
+const ZERO_FAILURE_RATE_WEIGHT: f64 = 0.9;
 
 /// The number of runs and of failures so far, counted in seed order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -27,9 +27,9 @@ pub struct Count {
 /// The conclusion of a sequential test of a failure rate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Decision {
-    /// The failure rate is acceptably low.
+    /// The runs' failure rate is below the tested bound, and so acceptably low.
     Below,
-    /// The failure rate is too high.
+    /// The runs' failure rate is above the tested bound.
     Above,
 }
 
@@ -40,7 +40,7 @@ impl Count {
         self.failed += u64::from(failed);
     }
 
-    fn passed(&self) -> u64 {
+    fn passed_run_count(&self) -> u64 {
         self.runs - self.failed.min(self.runs)
     }
 }
@@ -78,7 +78,7 @@ impl Sprt {
     pub fn log_ratio(&self, count: Count) -> f64 {
         let failing = libm::log(self.unacceptable / self.acceptable);
         let passing = libm::log1p(-self.unacceptable) - libm::log1p(-self.acceptable);
-        count.failed as f64 * failing + count.passed() as f64 * passing
+        count.failed as f64 * failing + count.passed_run_count() as f64 * passing
     }
 }
 
@@ -114,7 +114,7 @@ impl RateTest {
 
     /// Returns the logarithm of the test martingale (the evidence) for the decision `on`. The martingale starts at 1.
     pub fn log_wealth(&self, count: Count, on: Decision) -> f64 {
-        let (a, b) = (count.failed as f64 + JEFFREYS_PRIOR, count.passed() as f64 + JEFFREYS_PRIOR);
+        let (a, b) = (count.failed as f64 + JEFFREYS_PRIOR, count.passed_run_count() as f64 + JEFFREYS_PRIOR);
         let part = |a, b| match on {
             Decision::Below => beta::beta_cdf(self.bound, a, b),
             Decision::Above => beta::beta_cdf(1.0 - self.bound, b, a),
@@ -124,10 +124,10 @@ impl RateTest {
         match on {
             Decision::Above => spread,
             // After any failure, the mixture component for a rate of zero has likelihood zero.
-            Decision::Below if count.failed > 0 => spread + libm::log(1.0 - ZERO_RATE_WEIGHT),
+            Decision::Below if count.failed > 0 => spread + libm::log(1.0 - ZERO_FAILURE_RATE_WEIGHT),
             Decision::Below => {
-                let zero = libm::log(ZERO_RATE_WEIGHT) - count.runs as f64 * libm::log1p(-self.bound);
-                log_sum_exp(zero, spread + libm::log(1.0 - ZERO_RATE_WEIGHT))
+                let zero = libm::log(ZERO_FAILURE_RATE_WEIGHT) - count.runs as f64 * libm::log1p(-self.bound);
+                log_sum_exp(zero, spread + libm::log(1.0 - ZERO_FAILURE_RATE_WEIGHT))
             }
         }
     }
@@ -145,7 +145,10 @@ pub fn confidence_sequence(count: Count, confidence: f64) -> Interval {
     let refuted = |rate: f64| log_mixture_likelihood_ratio(count, rate) >= enough;
     let low = binomial::bisect(|rate| rate >= observed || !refuted(rate));
     let high = binomial::bisect(|rate| rate > observed && refuted(rate));
-    Interval { low: if count.failed == 0 { 0.0 } else { low }, high: if count.passed() == 0 { 1.0 } else { high } }
+    Interval {
+        low: if count.failed == 0 { 0.0 } else { low },
+        high: if count.passed_run_count() == 0 { 1.0 } else { high },
+    }
 }
 
 /// Returns `ln(exp(one) + exp(other))` without overflow.
@@ -156,7 +159,7 @@ fn log_sum_exp(one: f64, other: f64) -> f64 {
 
 /// Returns the log-likelihood ratio of the Jeffreys mixture over all failure rates to the single failure rate `rate`.
 fn log_mixture_likelihood_ratio(count: Count, rate: f64) -> f64 {
-    let (failed, passed) = (count.failed as f64, count.passed() as f64);
+    let (failed, passed) = (count.failed as f64, count.passed_run_count() as f64);
     let log_beta = |a: f64, b: f64| libm::lgamma(a) + libm::lgamma(b) - libm::lgamma(a + b);
     let times = |n: f64, log: f64| if n == 0.0 { 0.0 } else { n * log };
     let at_rate = times(failed, libm::log(rate)) + times(passed, libm::log1p(-rate));
@@ -169,12 +172,12 @@ mod tests {
     use crate::base::Name;
     use crate::engine::Draws;
 
-    /// Returns the number of runs until `decide` reaches a decision, and that decision. Every `period`-th run fails;
-    /// with a `period` of 0, none does.
-    fn run_until_decision(decide: impl Fn(Count) -> Option<Decision>, period: u64) -> (u64, Decision) {
+    /// Returns the number of runs until `decide` reaches a decision, and that decision. Every `failure_period`-th run
+    /// fails; with a `failure_period` of 0, none does.
+    fn run_until_decision(decide: impl Fn(Count) -> Option<Decision>, failure_period: u64) -> (u64, Decision) {
         let mut count = Count::default();
         loop {
-            count.push(period > 0 && (count.runs + 1).is_multiple_of(period));
+            count.push(failure_period > 0 && (count.runs + 1).is_multiple_of(failure_period));
             if let Some(decision) = decide(count) {
                 return (count.runs, decision);
             }
@@ -218,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn the_test_statistic_is_a_martingale_at_the_bound() {
+    fn the_rate_test_statistic_is_a_martingale_at_the_rate_bound() {
         let test = RateTest { bound: 0.2, risk: 0.05 };
         for on in [Decision::Below, Decision::Above] {
             let mean = expected_martingale(test, 0.2, on);
@@ -236,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn error_rates_stay_nominal_when_testing_after_every_run() {
+    fn rate_test_errors_stay_nominal_when_checked_after_every_run() {
         // When the true rate equals the bound, both decisions are wrong. At most 2 x 5% of the 1,000 sequences should
         // reach one; the 99.9% upper limit of that count is 130.
         let test = RateTest { bound: 0.05, risk: 0.05 };

@@ -37,16 +37,16 @@ pub trait Rare {
 /// How many runs attempted one splitting level, and how many reached it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Passed {
-    /// Number of runs that attempted the level.
+    /// Number of runs that attempted this importance-splitting level.
     pub runs: u64,
-    /// Number of runs that reached the level.
+    /// Number of runs that reached this importance-splitting level.
     pub reached: u64,
 }
 
 /// The result of one independent repetition of importance splitting. It ends early at a level that no run reached.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Replicate {
-    /// The run counts for each attempted level, in order.
+    /// How many runs attempted and reached each importance-splitting level, in order.
     pub levels: Vec<Passed>,
 }
 
@@ -89,11 +89,11 @@ pub fn replicate<R: Rare>(course: &R, effort: u64, seed: u64) -> Result<Replicat
 /// An estimate of a rare event's probability.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Estimate {
-    /// The mean of the replicates' probability estimates.
+    /// The rare event's estimated probability: the mean over the independent repetitions of importance splitting.
     pub mean: f64,
     /// An approximate confidence interval for the probability, at the requested confidence level.
     pub interval: Interval,
-    /// The run counts for each level, summed over all replicates.
+    /// How many runs attempted and reached each importance-splitting level, summed over all repetitions.
     pub levels: Vec<Passed>,
 }
 
@@ -123,8 +123,8 @@ pub fn estimate(replicates: &[Replicate], levels: usize, confidence: f64) -> Est
 mod tests {
     use super::*;
 
-    /// A random walk that starts at 1, steps up with probability `up` and otherwise down, and ends at 0 or `top`.
-    /// Splitting levels are `step` apart.
+    /// A random walk from 1 that steps up with `up_probability` and otherwise down, and ends at 0 or `upper_bound`.
+    /// Importance-splitting levels are `level_spacing` apart.
     struct RandomWalk {
         up_probability: f64,
         upper_bound: u64,
@@ -132,8 +132,8 @@ mod tests {
     }
 
     impl RandomWalk {
-        /// Returns the exact probability of reaching `top`, by the gambler's ruin formula `((q/p) - 1) / ((q/p)^top -
-        /// 1)`.
+        /// Returns the exact probability of reaching `upper_bound` (n), by the gambler's ruin formula `((q/p) - 1) /
+        /// ((q/p)^n - 1)`.
         fn exact_probability(&self) -> f64 {
             let odds = (1.0 - self.up_probability) / self.up_probability;
             (odds - 1.0) / (libm::pow(odds, self.upper_bound as f64) - 1.0)
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn intervals_achieve_about_their_nominal_coverage() {
+    fn splitting_intervals_achieve_about_their_nominal_coverage() {
         let walk = RandomWalk { up_probability: 0.35, upper_bound: 9, level_spacing: 2 };
         let covers = |seed: u64| {
             let all: Vec<Replicate> =

@@ -1,4 +1,4 @@
-//! The result type of the hypothesis tests.
+//! The result type of the hypothesis tests: a pair of one-sided p-values.
 
 /// The two one-sided p-values of a hypothesis test.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -214,12 +214,12 @@ impl Orders {
 /// finishes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Window {
-    /// When the window first opens, measured from the start of the simulation.
+    /// When the maintenance window first opens, measured from the start of the simulation.
     pub opens: Span,
-    /// How long the window stays open.
+    /// How long the maintenance window stays open.
     pub lasts: Span,
-    /// Interval between openings. Must be longer than `lasts`.
+    /// Interval between two openings of the maintenance window. Must be longer than `lasts`.
     pub every: Span,
-    /// Whether a node group whose upgrade has started continues after the window closes.
+    /// Whether a node group whose upgrade has started continues after the maintenance window closes.
     pub finishes: bool,
 }

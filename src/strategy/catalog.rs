@@ -90,7 +90,7 @@ impl StrategyEntry {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("unknown strategy `{name}`")]
 pub struct UnknownStrategy {
-    /// The requested name.
+    /// The strategy name that was not found.
     pub name: String,
     /// The most similar known name, if one is close.
     pub nearest: Option<&'static str>,

@@ -77,7 +77,7 @@ pub enum Target {
     Needed,
     /// Upgrades the cluster to the target version, but is also useful when the version does not change.
     Welcome,
-    /// Does not change the Kubernetes version.
+    /// The strategy does not change the Kubernetes version.
     Ignored,
 }
 

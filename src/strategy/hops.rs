@@ -62,7 +62,8 @@ pub fn goals(from: Version, hops: &[Version], jump: bool) -> Vec<Goal> {
     version_steps_within_skew(from, hops, jump.then_some(SkewPolicy::Kubernetes))
 }
 
-/// Like [`goals`], but workers skip as many minor versions as the version skew policy `worker_skew_policy` allows.
+/// Returns the control-plane and worker versions of each step of a multi-version upgrade, like [`goals`]. Workers skip
+/// as many minor versions as `worker_skew_policy` allows.
 pub(crate) fn version_steps_within_skew(
     from: Version,
     control_plane_versions: &[Version],
@@ -85,11 +86,11 @@ pub(crate) fn version_steps_within_skew(
 #[derive(Clone, Debug)]
 pub struct Hops {
     goals: Vec<Goal>,
-    /// Index of the current upgrade step in `goals`.
+    /// Index in `goals` of the versions that the cluster is currently being upgraded to.
     goal_index: usize,
-    /// The strategy in its initial state, cloned for each upgrade step.
+    /// The upgrade tool in its initial state, cloned for each version on the upgrade path.
     initial_strategy: Box<dyn Actor>,
-    /// The strategy instance that runs the current upgrade step.
+    /// The upgrade tool that performs the upgrade to the current intermediate or final version.
     current_strategy: ActorSequence,
 }
 

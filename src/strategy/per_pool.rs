@@ -106,13 +106,13 @@ pub(crate) static PER_POOL_UPGRADE_TOOLS: &[PerPoolUpgradeTool] = &[
     plan_based_tool(
         &eks_auto::EKS_AUTO,
         CompatibleToolFamily::Eks,
-        eks_auto::build_actor,
+        eks_auto::build_auto_mode_run,
         &["budget", "termination_grace_period", "command_timeout"],
     ),
     plan_based_tool(
         &eksctl::EKSCTL,
         CompatibleToolFamily::Eks,
-        eksctl::build_actor,
+        eksctl::build_eksctl_run,
         &["parallel", "drain_timeout", "max_grace_period", "disable_eviction"],
     ),
     plan_based_tool(
@@ -130,7 +130,7 @@ pub(crate) static PER_POOL_UPGRADE_TOOLS: &[PerPoolUpgradeTool] = &[
     plan_based_tool(
         &gke_autopilot::GKE_AUTOPILOT,
         CompatibleToolFamily::Gke,
-        gke_autopilot::build_actor,
+        gke_autopilot::build_autopilot_run,
         &["nodes_at_once", "spot", "drain_limit"],
     ),
     plan_based_tool(
@@ -154,13 +154,13 @@ pub(crate) static PER_POOL_UPGRADE_TOOLS: &[PerPoolUpgradeTool] = &[
     plan_based_tool(
         &karpenter_drift::KARPENTER_DRIFT,
         CompatibleToolFamily::Karpenter,
-        karpenter_drift::build_actor,
+        karpenter_drift::build_node_drift_run,
         &["budget", "scheduled_budget", "schedule", "duration", "termination_grace_period", "command_timeout"],
     ),
     plan_based_tool(
         &karpenter_expiration::KARPENTER_EXPIRATION,
         CompatibleToolFamily::Karpenter,
-        karpenter_expiration::build_actor,
+        karpenter_expiration::build_expiration_run,
         &["of_one_age", "termination_grace_period"],
     ),
     plan_based_tool(
@@ -204,7 +204,6 @@ pub(crate) struct PoolStrategy {
 }
 
 impl PerPoolUpgradeTool {
-    /// Looks up a tool by its strategy name.
     pub(crate) fn find(name: &str) -> Option<&'static PerPoolUpgradeTool> {
         PER_POOL_UPGRADE_TOOLS.iter().find(|tool| tool.name() == name)
     }
@@ -266,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn tools_combine_within_a_provider_and_with_karpenter() {
+    fn upgrade_tools_can_share_a_cluster_within_a_provider_and_with_karpenter() {
         assert!(
             can_combine_strategies("eks-managed", "eksctl") && can_combine_strategies("aks-rolling", "karpenter-drift")
         );

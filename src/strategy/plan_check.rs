@@ -83,28 +83,28 @@ pub fn plan_check(from: Version, to: Version) -> Result<(), Refusal> {
 mod tests {
     use super::*;
 
-    fn check_upgrade(from: &str, to: &str) -> Result<(), Refusal> {
+    fn check_version_change(from: &str, to: &str) -> Result<(), Refusal> {
         plan_check(from.parse().expect("a version"), to.parse().expect("a version"))
     }
 
     #[test]
     fn upgrading_by_one_minor_version_a_patch_or_nothing_is_allowed() {
-        assert_eq!(check_upgrade("1.14.10", "1.15.7"), Ok(()));
-        assert_eq!(check_upgrade("1.15.7", "1.15.10"), Ok(()));
-        assert_eq!(check_upgrade("1.15.7", "1.15.7"), Ok(()));
+        assert_eq!(check_version_change("1.14.10", "1.15.7"), Ok(()));
+        assert_eq!(check_version_change("1.15.7", "1.15.10"), Ok(()));
+        assert_eq!(check_version_change("1.15.7", "1.15.7"), Ok(()));
     }
 
     #[test]
     fn skipping_a_minor_version_is_rejected_with_the_rule_and_the_next_version() {
-        let refusal = check_upgrade("1.14.10", "1.16.0").expect_err("it skips 1.15");
+        let refusal = check_version_change("1.14.10", "1.16.0").expect_err("it skips 1.15");
         assert!(refusal.to_string().contains("to skip a minor version, even with a single instance"));
         assert!(refusal.help().contains("upgrade to 1.15 first") && refusal.help().contains("except kOps"));
     }
 
     #[test]
     fn a_control_plane_downgrade_is_rejected() {
-        assert!(matches!(check_upgrade("1.15.7", "1.14.10"), Err(Refusal::Downgrade { .. })));
-        assert!(matches!(check_upgrade("1.15.7", "1.15.6"), Err(Refusal::Downgrade { .. })));
-        assert!(matches!(check_upgrade("1.15.7", "2.0.0"), Err(Refusal::OtherMajor { .. })));
+        assert!(matches!(check_version_change("1.15.7", "1.14.10"), Err(Refusal::Downgrade { .. })));
+        assert!(matches!(check_version_change("1.15.7", "1.15.6"), Err(Refusal::Downgrade { .. })));
+        assert!(matches!(check_version_change("1.15.7", "2.0.0"), Err(Refusal::OtherMajor { .. })));
     }
 }

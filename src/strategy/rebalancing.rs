@@ -28,7 +28,6 @@ pub(crate) struct ZoneRebalancer {
     command_ids: OrderNumbers,
 }
 
-/// A node that zone rebalancing is draining and terminating.
 #[derive(Clone, Debug)]
 struct NodeRemoval {
     /// When the node is terminated even if it still has pods.

@@ -50,7 +50,7 @@ pub(crate) const DRAIN_FORCE_SETTING: Setting = Setting {
              use this flag",
 };
 
-pub(crate) const DELETE_EMPTYDIR_DATA: Setting = Setting {
+pub(crate) const DELETE_EMPTYDIR_DATA_SETTING: Setting = Setting {
     key: "delete_emptydir_data",
     about: "Whether `kubectl drain` may evict pods that use emptyDir volumes, losing that data \
             (--delete-emptydir-data). If false, draining a node with such pods fails before any pod is evicted.",
@@ -66,8 +66,8 @@ pub(crate) const DELETE_EMPTYDIR_DATA: Setting = Setting {
 pub fn typed_drain(values: &Values) -> Option<DrainSettings> {
     let has = |key| values.entry().settings.iter().any(|setting| setting.key == key);
     let by_script = has(DRAIN_METHOD_SETTING.key) && values.choice(DRAIN_METHOD_SETTING.key) == "requests";
-    let typed = has(DELETE_EMPTYDIR_DATA.key) && !by_script && (!has("drain") || values.flag("drain"));
-    let (force, delete_emptydir_data) = (DRAIN_FORCE_SETTING.key, DELETE_EMPTYDIR_DATA.key);
+    let typed = has(DELETE_EMPTYDIR_DATA_SETTING.key) && !by_script && (!has("drain") || values.flag("drain"));
+    let (force, delete_emptydir_data) = (DRAIN_FORCE_SETTING.key, DELETE_EMPTYDIR_DATA_SETTING.key);
     typed.then(|| DrainSettings {
         force: values.flag(force),
         delete_emptydir_data: values.flag(delete_emptydir_data),

@@ -6,13 +6,13 @@ use crate::base::{Span, Time};
 use crate::config::{Kind, Setting};
 
 /// Upper limit of the `start` setting, the delay before the upgrade begins. Idle time costs nothing to simulate.
-const MAX_START_DELAY: Span = Span::mins(365 * 24 * 60);
+const MAX_UPGRADE_START_DELAY: Span = Span::mins(365 * 24 * 60);
 
 /// The `start` setting, to include in a strategy's list of settings.
 pub const START: Setting = Setting {
     key: "start",
     about: "Time from the start of the simulation until the upgrade starts.",
-    kind: Kind::Duration { min: Span::ZERO, max: MAX_START_DELAY },
+    kind: Kind::Duration { min: Span::ZERO, max: MAX_UPGRADE_START_DELAY },
     default: "\"1m\"",
     unit: "",
     source: "rollproof's choice: the upgrade starts after one minute, so that the cluster is first observed in a \

@@ -75,8 +75,8 @@ impl<'a, 'r> Turn<'a, 'r> {
             None
         }
     }
-    /// Runs the closure `says` and returns the wake-up conditions and reasons for waiting that it registers, as one
-    /// subtask's `Part`. Conditions and reasons registered earlier are unchanged.
+    /// Runs `says` and returns the wake-up conditions and reasons for waiting that it registers, as the `Part` of one
+    /// subtask (such as a drain). Conditions and reasons registered earlier are unchanged.
     pub fn apart(&mut self, says: impl FnOnce(&mut Self)) -> Part {
         let (wait, blocked) = (std::mem::take(&mut self.wait), std::mem::take(&mut self.orders.blocked));
         says(self);
@@ -97,8 +97,8 @@ impl<'a, 'r> Turn<'a, 'r> {
         self.wait = turn.wait;
         result
     }
-    /// Registers a subtask's cached wake-up conditions and reasons for waiting. None of the conditions may have fired
-    /// yet.
+    /// Registers the cached wake-up conditions and reasons for waiting of a subtask, such as a drain. None may have
+    /// fired yet.
     #[inline]
     pub fn part(&mut self, part: &Part) {
         self.until(part.alarm().unwrap_or(Time::NEVER));
@@ -107,7 +107,7 @@ impl<'a, 'r> Turn<'a, 'r> {
             self.blocked(NotYet::Several(part.clone()));
         }
     }
-    /// Adds a message to the timeline.
+    /// Adds a message from the upgrade tool or controller to the report's timeline.
     pub fn remark(&mut self, text: String) {
         self.orders.remarks.push(text);
     }

@@ -6,8 +6,8 @@ use crate::base::{Span, Time};
 use crate::world::ids::PodId;
 use crate::world::messages::reported::{Changes, Sight};
 
-/// The clock's resolution, added to `now` to find the first tick strictly after it.
-const CLOCK_RESOLUTION: Span = Span::nanos(1);
+/// The simulated clock's resolution, added to `now` to find the first poll time strictly after it.
+const SIMULATED_CLOCK_RESOLUTION: Span = Span::nanos(1);
 
 /// The schedule of a polling loop. Each scheduled poll time is called a tick.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,12 +27,14 @@ pub struct Wait {
     /// Polling loops, each with the state that it watches. After that state changes, the actor is called at the loop's
     /// next tick. Other ticks are skipped, because the real tool would see nothing new.
     pub polls: Vec<(Poll, Sight)>,
-    /// Cached wake-up conditions of subtasks, such as drains, that have not fired since the previous call.
+    /// Cached wake-up conditions of subtasks, such as drains, that have not fired since the upgrade tool's previous
+    /// call.
     pub parts: Vec<Part>,
 }
 
 impl Wait {
-    /// Waits only for responses to commands.
+    /// Creates wake-up conditions under which an upgrade tool is called again only when one of its commands is
+    /// answered.
     pub fn for_answers() -> Wait {
         Wait::default()
     }
@@ -40,7 +42,7 @@ impl Wait {
     pub fn until(alarm: Time) -> Wait {
         Wait { alarm: Some(alarm), ..Wait::default() }
     }
-    /// Returns all polling loops, including those in `parts`.
+    /// Returns all polling loops that can wake the upgrade tool, including those of its subtasks (`parts`).
     pub fn looks(&self) -> impl Iterator<Item = (Poll, Sight)> {
         self.polls.iter().copied().chain(self.parts.iter().flat_map(Part::looks))
     }
@@ -52,7 +54,7 @@ impl Wait {
     pub fn looks_at_anything(&self) -> bool {
         self.polls.iter().any(|(_, sight)| *sight == Sight::Anything) || self.parts.iter().any(Part::looks_at_anything)
     }
-    /// Returns the earliest tick at or after `from` of any polling loop that `changes` affect.
+    /// Returns the earliest poll time at or after `from` of any polling loop that watches one of the cluster `changes`.
     pub fn tick(&self, changes: &Changes, from: Time) -> Option<Time> {
         let own = self.polls.iter().filter(|(_, sight)| changes.concern(*sight)).map(|(poll, _)| poll.from(from));
         let parts = self
@@ -117,7 +119,7 @@ impl Poll {
     }
     /// Returns the first poll time strictly after `now`.
     pub fn after(self, now: Time) -> Time {
-        (now + CLOCK_RESOLUTION).next_tick(self.phase, self.period)
+        (now + SIMULATED_CLOCK_RESOLUTION).next_tick(self.phase, self.period)
     }
     /// Returns the first poll time at or after `at`, or `Time::NEVER` if `at` is `Time::NEVER`.
     pub fn from(self, at: Time) -> Time {
@@ -134,15 +136,14 @@ impl Poll {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Part(Arc<WakeupSet>);
 
-/// A subtask's wake-up conditions and reasons for waiting. Polls are grouped by what they watch, to test quickly
-/// whether a change affects them.
+/// Wake-up conditions and reasons for waiting of one subtask of an upgrade tool, such as a drain. Polls are grouped by
+/// what they watch, to test quickly whether a change affects them.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct WakeupSet {
     wake_at: Option<Time>,
     /// Polls that wait for a particular pod to disappear.
     pod_deletion_polls: Vec<(PodId, Poll)>,
-    /// Bloom-style filter over the pods in `ends`. It quickly rules out most deleted pods, which belong to other
-    /// subtasks.
+    /// Bloom-style filter over the pods in `pod_deletion_polls`. It quickly rules out most deletions of other pods.
     pod_bloom_filter: [u64; POD_BLOOM_FILTER_U64_WORDS],
     /// The polling loops that wait for anything other than a pod's deletion, without duplicates.
     other_polls: Vec<(Poll, Sight)>,
@@ -153,7 +154,7 @@ pub(super) struct WakeupSet {
 /// bits.
 const POD_BLOOM_FILTER_U64_WORDS: usize = 8;
 
-/// Returns a pod's word index and bit mask in the Bloom-style filter of awaited pod deletions.
+/// Returns a pod's word index and bit mask in the Bloom-style filter of pods whose deletion a drain or command awaits.
 fn pod_filter_word_and_mask(pod: PodId) -> (usize, u64) {
     ((pod.0 / u64::BITS) as usize % POD_BLOOM_FILTER_U64_WORDS, 1 << (pod.0 % u64::BITS))
 }
@@ -205,14 +206,14 @@ impl WakeupSet {
 }
 
 impl Part {
-    /// Creates a `Part` from wake-up conditions and the reasons for waiting.
+    /// Bundles the wake-up conditions and reasons for waiting of one subtask of an upgrade tool, such as a drain.
     pub fn new(wait: Wait, blocked: Vec<NotYet>) -> Part {
         let mut held = WakeupSet { wake_at: wait.alarm, wait_reasons: blocked, ..WakeupSet::default() };
         wait.looks().for_each(|(poll, sight)| held.wake_on_change(poll, sight));
         held.into_subtask_wakeups()
     }
 
-    /// Quick check whether `changes` can affect this subtask. May return false positives.
+    /// Quick check whether cluster `changes` can wake this subtask (such as a drain). May return false positives.
     #[inline]
     fn may_be_affected_by(&self, changes: &Changes) -> bool {
         let passes = |(word, bit): (usize, u64)| self.0.pod_bloom_filter[word] & bit != 0;
@@ -221,28 +222,29 @@ impl Part {
             || changes.ended.iter().any(|pod| passes(pod_filter_word_and_mask(*pod)))
     }
 
-    /// Returns the time at which the subtask must run even if nothing has changed.
+    /// Returns the time at which this subtask (such as a drain) must run even if nothing in the cluster has changed.
     pub fn alarm(&self) -> Option<Time> {
         self.0.wake_at
     }
 
-    /// Returns the reasons why the subtask is waiting.
+    /// Returns the reasons why this subtask of an upgrade tool, such as one node's drain, is waiting.
     pub fn blocked(&self) -> &[NotYet] {
         &self.0.wait_reasons
     }
 
-    /// Returns the subtask's polling loops, each with the state that it watches.
+    /// Returns the polling loops of this subtask (such as a drain), each with the cluster state that it watches.
     pub fn looks(&self) -> impl Iterator<Item = (Poll, Sight)> {
         let ends = self.0.pod_deletion_polls.iter().map(|(pod, poll)| (*poll, Sight::End(*pod)));
         ends.chain(self.0.other_polls.iter().copied())
     }
 
-    /// Whether any polling loop watches every kind of change (`Sight::Anything`).
+    /// Whether any polling loop of this subtask (such as a drain) watches every kind of cluster change
+    /// (`Sight::Anything`).
     pub fn looks_at_anything(&self) -> bool {
         self.0.other_polls.iter().any(|(_, sight)| *sight == Sight::Anything)
     }
 
-    /// Returns the earliest tick at or after `from` of any polling loop that `changes` affect.
+    /// Returns the earliest poll time at or after `from` of any polling loop that watches one of the cluster `changes`.
     pub fn tick(&self, changes: &Changes, from: Time) -> Option<Time> {
         if changes.api {
             return self.looks().map(|(poll, _)| poll.from(from)).min();
@@ -252,7 +254,7 @@ impl Part {
         others.chain(changes.ended.iter().filter_map(|pod| self.next_deletion_poll(*pod, from))).min()
     }
 
-    /// Returns the earliest tick at or after `from` of any poll that waits for `pod` to disappear.
+    /// Returns the earliest poll time at or after `from` of any polling loop that waits for `pod` to disappear.
     fn next_deletion_poll(&self, pod: PodId, from: Time) -> Option<Time> {
         self.0.pod_deletion_polls.iter().filter(|(other, _)| *other == pod).map(|(_, poll)| poll.from(from)).min()
     }

@@ -41,7 +41,7 @@ mod tests {
 
     /// Source: client-go `util/flowcontrol/throttle.go` (a golang.org/x/time/rate limiter).
     #[test]
-    fn a_burst_passes_immediately_and_later_requests_are_rate_limited() {
+    fn the_rate_limiter_passes_a_burst_immediately_and_delays_later_requests() {
         let mut bucket = Bucket::new(5, 10);
         let now = Time::ZERO + Span::secs(100);
         let times: Vec<u64> = (0..12).map(|_| bucket.take(1, now).since(now).as_nanos() / 1_000_000).collect();
@@ -51,7 +51,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unlimited_bucket_never_delays_a_request() {
+    fn an_unlimited_token_bucket_never_delays_a_request() {
         let mut bucket = Bucket::new(0, 0);
         assert_eq!(bucket.take(100, Time::ZERO), Time::ZERO);
     }

@@ -21,7 +21,7 @@ crate::ids! {
     BudgetId,
     /// Identifies an API client: one process with its own connection, rate limiter and watch cursor.
     ClientId,
-    /// Identifies a group of clients that send requests to a workload.
+    /// Identifies a group of simulated clients that send requests to one workload.
     GroupId,
     /// Identifies an actor: an upgrade tool, rollout or autoscaler that operates on the cluster from outside. The
     /// upgrade tool has the first id.

@@ -18,7 +18,7 @@ macro_rules! purposes {
 purposes! {
     /// Phase offset of a periodic task, chosen when the run or the task's process starts.
     Phase,
-    /// One-way network delay between two hosts.
+    /// Delay of a message between two hosts, one way.
     Network,
     /// Duration of an etcd member's fsync.
     Fsync,
@@ -80,7 +80,7 @@ purposes! {
     InFlight,
     /// Service time of a request.
     ServiceTime,
-    /// Assignment of client connections to backends.
+    /// Assignment of client connections to backend pods.
     Connections,
     /// Target selection and delays of a workload's load balancer.
     Balancer,
@@ -106,6 +106,6 @@ purposes! {
     Preemption,
     /// Time of the next occurrence of a fault that is injected at a rate.
     FaultArrival,
-    /// How long a stopping API server takes to leave the `kubernetes` Service.
+    /// The duration of a stopping API server's removal from the `kubernetes` Service.
     Deregistration,
 }

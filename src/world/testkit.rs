@@ -68,7 +68,6 @@ impl FakeCluster {
     }
 }
 
-/// Returns a distribution that always yields the given number of milliseconds.
 pub(crate) const fn fixed_ms(millis: u64) -> Dist {
     Dist::Fixed(Span::millis(millis))
 }

@@ -136,8 +136,8 @@ fn proof_is_identical_for_any_number_of_threads() {
     }
 }
 
-/// A proof's progress journal that stores finished batches of simulation runs and sets the stop flag after `after` of
-/// them.
+/// A proof's progress journal that stores finished batches of simulation runs and sets the stop flag after
+/// `stop_after_batches` of them.
 struct StoppingJournal<'s> {
     finished_batches: Vec<(String, Tally)>,
     stop_after_batches: usize,

@@ -76,7 +76,8 @@ struct InputDir {
     file: &'static str,
 }
 
-/// The exit code and the output of a command. `text` is stdout and stderr, with single spaces between words.
+/// The exit code and the output of a command. `normalized_output` is stdout and stderr, with single spaces between
+/// words.
 struct CommandOutput {
     code: i32,
     stdout: String,

@@ -19,15 +19,11 @@ pub(crate) use simulation::{
     RunArgs, ScenarioArgs, ShellArgs, VerifyArgs,
 };
 
-/// The environment variable that supplies `--set` overrides.
 pub(crate) const SET_OPTION_ENV_VAR: &str = "ROLLPROOF_SET";
 
-/// The environment variable that sets `--context`.
 pub(crate) const KUBE_CONTEXT_ENV_VAR: &str = "ROLLPROOF_CONTEXT";
 
-/// Help heading of the options that every command accepts.
 const GLOBAL_HEADING: &str = "Global options";
-/// Help heading of the options that select what `import` reads.
 const FILTER_HEADING: &str = "Filter options";
 
 static VERSION_TEXT: LazyLock<String> =

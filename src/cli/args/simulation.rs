@@ -13,13 +13,13 @@ use crate::cli::values;
 
 pub(super) const SCENARIO_HEADING: &str = "Scenario options";
 const INPUT_HEADING: &str = "Input options";
-const FAULTS_HEADING: &str = "Fault injection options";
+const FAULT_HEADING: &str = "Fault injection options";
 const VERDICT_HEADING: &str = "Verdict options";
 const COMPARISON_HEADING: &str = "Comparison options";
 const ESTIMATION_HEADING: &str = "Estimation options";
 const SEARCH_HEADING: &str = "Search options";
 const EXECUTION_HEADING: &str = "Execution options";
-const FILES_HEADING: &str = "Output file options";
+const FILE_HEADING: &str = "Output file options";
 
 /// Sources of manifests other than plain files.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -114,16 +114,16 @@ pub(crate) struct RunArgs {
 
     /// Also write reports in these formats, such as junit,html (see `rollproof list formats`)
     #[arg(long, value_name = "FORMAT", value_delimiter = ',', value_parser = values::parse_run_format)]
-    #[arg(env = "ROLLPROOF_WRITE", help_heading = FILES_HEADING)]
+    #[arg(env = "ROLLPROOF_WRITE", help_heading = FILE_HEADING)]
     pub(crate) write: Vec<&'static Format>,
 
     /// Output directory for result.json, report.txt and charts
-    #[arg(long, default_value = "output", env = "ROLLPROOF_OUT", value_name = "DIR", help_heading = FILES_HEADING)]
+    #[arg(long, default_value = "output", env = "ROLLPROOF_OUT", value_name = "DIR", help_heading = FILE_HEADING)]
     pub(crate) out: PathBuf,
 
     /// Print the result without writing any files
     #[arg(long, conflicts_with = "write", value_parser = switch_parser())]
-    #[arg(env = "ROLLPROOF_NO_OUT", help_heading = FILES_HEADING)]
+    #[arg(env = "ROLLPROOF_NO_OUT", help_heading = FILE_HEADING)]
     pub(crate) no_out: bool,
 }
 
@@ -145,27 +145,27 @@ pub(crate) struct ProveArgs {
     pub(crate) plan: ScenarioArgs,
 
     /// Maximum number of faults to inject in one run
-    #[arg(long, default_value_t = 1, value_name = "K", help_heading = FAULTS_HEADING)]
+    #[arg(long, default_value_t = 1, value_name = "K", help_heading = FAULT_HEADING)]
     #[arg(value_parser = clap::value_parser!(u32).range(0..=i64::from(FAULTS_MAX)))]
     pub(crate) faults: u32,
 
     /// Faults to inject: names from `rollproof list faults`, or the sets core, independent and correlated
     #[arg(long, default_value = "independent", value_name = "KIND", value_delimiter = ',')]
-    #[arg(help_heading = FAULTS_HEADING)]
+    #[arg(help_heading = FAULT_HEADING)]
     pub(crate) kinds: Vec<String>,
 
     /// Also estimate the probability that the upgrade fails if faults occur randomly at this hourly rate
-    #[arg(long, value_name = "RATE", value_parser = values::parse_faults_per_hour, help_heading = FAULTS_HEADING)]
+    #[arg(long, value_name = "RATE", value_parser = values::parse_faults_per_hour, help_heading = FAULT_HEADING)]
     pub(crate) faults_per_hour: Option<f64>,
 
     /// Mean time between failures of each kind on each node or pod, for the chance of each flaw and residual risk
     /// [default: 90d]
     #[arg(long, value_name = "TIME", value_parser = values::parse_mtbf, conflicts_with = "faults_per_hour")]
-    #[arg(help_heading = FAULTS_HEADING)]
+    #[arg(help_heading = FAULT_HEADING)]
     pub(crate) mtbf: Option<rollproof::base::Span>,
 
     /// Inject each fault on every target at every time, not only once for similar nodes, pods and upgrade steps
-    #[arg(long, help_heading = FAULTS_HEADING)]
+    #[arg(long, help_heading = FAULT_HEADING)]
     pub(crate) all: bool,
 
     /// Invariants to check (see `rollproof list invariants`) [default: those in the scenario's objective]
@@ -224,11 +224,11 @@ pub(crate) struct ProveArgs {
 
     /// Also write reports in these formats, such as junit,html (see `rollproof list formats`)
     #[arg(long, value_name = "FORMAT", value_delimiter = ',', value_parser = values::parse_proof_format)]
-    #[arg(env = "ROLLPROOF_WRITE", help_heading = FILES_HEADING)]
+    #[arg(env = "ROLLPROOF_WRITE", help_heading = FILE_HEADING)]
     pub(crate) write: Vec<&'static Format>,
 
     /// Output directory for result.json, report.txt, the proof certificate and any counterexample
-    #[arg(long, default_value = "output", env = "ROLLPROOF_OUT", value_name = "DIR", help_heading = FILES_HEADING)]
+    #[arg(long, default_value = "output", env = "ROLLPROOF_OUT", value_name = "DIR", help_heading = FILE_HEADING)]
     pub(crate) out: PathBuf,
 }
 
@@ -262,12 +262,12 @@ pub(crate) struct AdviseArgs {
     pub(crate) time_budget: Option<std::time::Duration>,
 
     /// Write the scenario with the suggested changes to this new file
-    #[arg(long, value_name = "FILE", help_heading = FILES_HEADING)]
+    #[arg(long, value_name = "FILE", help_heading = FILE_HEADING)]
     pub(crate) apply: Option<PathBuf>,
 
     /// Write the suggested changes to this new directory as Kubernetes patches, and exit with the verdict on the
     /// patched manifests
-    #[arg(long, value_name = "DIR", help_heading = FILES_HEADING)]
+    #[arg(long, value_name = "DIR", help_heading = FILE_HEADING)]
     pub(crate) patch: Option<PathBuf>,
 }
 
@@ -297,25 +297,25 @@ pub(crate) struct CompareArgs {
     pub(crate) confidence: f64,
 
     /// With 1, also prove each variant with one injected fault, and rank the variants by the chance of extra harm
-    #[arg(long, default_value_t = 0, value_name = "K", help_heading = FAULTS_HEADING)]
+    #[arg(long, default_value_t = 0, value_name = "K", help_heading = FAULT_HEADING)]
     #[arg(value_parser = clap::value_parser!(u32).range(0..=1))]
     pub(crate) faults: u32,
 
     /// Faults to inject: names from `rollproof list faults`, or sets [default: independent]
-    #[arg(long, value_name = "KIND", value_delimiter = ',', help_heading = FAULTS_HEADING)]
+    #[arg(long, value_name = "KIND", value_delimiter = ',', help_heading = FAULT_HEADING)]
     pub(crate) kinds: Vec<String>,
 
     /// Invariants to check under faults (see `rollproof list invariants`) [default: those in the scenario's objective]
     #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = values::parse_invariant_name)]
-    #[arg(help_heading = FAULTS_HEADING)]
+    #[arg(help_heading = FAULT_HEADING)]
     pub(crate) invariants: Vec<String>,
 
     /// Mean time between failures of each kind on each node or pod [default: 90d]
-    #[arg(long, value_name = "TIME", value_parser = values::parse_mtbf, help_heading = FAULTS_HEADING)]
+    #[arg(long, value_name = "TIME", value_parser = values::parse_mtbf, help_heading = FAULT_HEADING)]
     pub(crate) mtbf: Option<rollproof::base::Span>,
 
     /// Highest acceptable fraction of failing runs in each proof; a lower one narrows the chances [default: 0.001]
-    #[arg(long, value_name = "RATE", value_parser = values::parse_fraction, help_heading = FAULTS_HEADING)]
+    #[arg(long, value_name = "RATE", value_parser = values::parse_fraction, help_heading = FAULT_HEADING)]
     pub(crate) bound: Option<f64>,
 
     /// Run only shard K of N; combine the shards with `rollproof merge`
@@ -329,11 +329,11 @@ pub(crate) struct CompareArgs {
 
     /// Also write reports in these formats: html, markdown, csv-seeds
     #[arg(long, value_name = "FORMAT", value_delimiter = ',', value_parser = values::parse_comparison_format)]
-    #[arg(help_heading = FILES_HEADING)]
+    #[arg(help_heading = FILE_HEADING)]
     pub(crate) write: Vec<&'static ComparisonFormat>,
 
     /// Output directory for result.json, report.txt and charts
-    #[arg(long, default_value = "output", env = "ROLLPROOF_OUT", value_name = "DIR", help_heading = FILES_HEADING)]
+    #[arg(long, default_value = "output", env = "ROLLPROOF_OUT", value_name = "DIR", help_heading = FILE_HEADING)]
     pub(crate) out: PathBuf,
 }
 

@@ -1,4 +1,4 @@
-//! `rollproof advise`: finds and tests the fewest changes that make a scenario meet its objective.
+//! `rollproof advise`: finds and tests the fewest changes that make a scenario meet its pass criteria.
 
 use std::path::Path;
 
@@ -26,7 +26,7 @@ use crate::cli::output::terminal::Terminal;
 const DEFAULT_EVENT_BUDGET: u64 = 10_000_000;
 /// Maximum number of workloads for which the patched manifests are simulated even without --patch. An estimate of what
 /// takes a few seconds.
-const VERIFIED_WORKLOADS_MAX: usize = 50;
+const MAX_WORKLOADS_TO_VERIFY_PATCH: usize = 50;
 
 /// Searches for fixes, writes the requested files and prints the suggested changes.
 pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
@@ -63,7 +63,7 @@ pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &m
     let advice = plan.advise_with_exec_options(&question, &mut work)?;
     let needs_patch = options.patch.is_some() || !advice.changes.is_empty();
     let patch = manifests.filter(|_| needs_patch).map(|it| patch::patch_from_advice(&advice, &plan, it)).transpose()?;
-    let to_verify = manifests.filter(|it| options.patch.is_some() || it.imported.apps <= VERIFIED_WORKLOADS_MAX);
+    let to_verify = manifests.filter(|it| options.patch.is_some() || it.imported.apps <= MAX_WORKLOADS_TO_VERIFY_PATCH);
     let verify = |(patch, manifests)| {
         patch::simulate_patched_manifests(patch, manifests, &options.plan, advice.after.seeds, &mut work)
     };
@@ -73,7 +73,6 @@ pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &m
     write_fixes_and_print_advice(args, options, &source, advice, delivery, terminal)
 }
 
-/// The result that `advise --output json` prints.
 #[derive(Serialize)]
 struct AdviceJsonOutput<'a> {
     #[serde(flatten)]

@@ -20,7 +20,7 @@ pub(crate) fn run_check_command(args: &Args, check: &CheckArgs, terminal: &mut T
     if !plan.warnings.is_empty() {
         terminal.print_note(&format!("{:#}", plan.warnings));
     }
-    grid::expand(&plan, &Request::default()).map_err(super::compare::validation_failure)?;
+    grid::expand(&plan, &Request::default()).map_err(super::compare::invalid_scenario_failure)?;
     // One seed is enough: whether the pods fit on the nodes hardly depends on the seed.
     sim::Simulation::new(&plan, 1, false).map_err(|error| single_run_error_to_failure(&error, 1))?;
     if check.resolved {
@@ -36,7 +36,7 @@ pub(crate) fn run_check_command(args: &Args, check: &CheckArgs, terminal: &mut T
         terminal.print(&format!("{found:#}\n"))?;
     } else {
         let findings = checks::all(&plan);
-        let found = summary_line(plan.warnings.count(), findings_text::shared(&findings).len());
+        let found = warning_count_summary(plan.warnings.count(), findings_text::shared(&findings).len());
         terminal.print_line(&format!("{}: {found}", plan.name))?;
         terminal.print(&findings_text::render_within(&findings, terminal.color_and_width().columns))?;
     }
@@ -44,7 +44,7 @@ pub(crate) fn run_check_command(args: &Args, check: &CheckArgs, terminal: &mut T
 }
 
 /// The first line of the output, which counts the warnings (printed on stderr) and the findings (printed below it).
-fn summary_line(warning_count: usize, finding_count: usize) -> String {
+fn warning_count_summary(warning_count: usize, finding_count: usize) -> String {
     let counts = [(warning_count, "warning"), (finding_count, "finding")];
     let some = counts.into_iter().filter(|(count, _)| *count > 0);
     let told = some.map(|(count, thing)| counted(count as u64, thing)).collect_vec();
@@ -57,8 +57,8 @@ mod tests {
 
     #[test]
     fn headline_counts_warnings_and_findings() {
-        assert_eq!(summary_line(0, 0), "no problems found");
-        assert_eq!(summary_line(0, 1), "valid scenario, with 1 finding");
-        assert_eq!(summary_line(2, 3), "valid scenario, with 2 warnings and 3 findings");
+        assert_eq!(warning_count_summary(0, 0), "no problems found");
+        assert_eq!(warning_count_summary(0, 1), "valid scenario, with 1 finding");
+        assert_eq!(warning_count_summary(2, 3), "valid scenario, with 2 warnings and 3 findings");
     }
 }

@@ -24,7 +24,7 @@ use crate::cli::input::runbook;
 use crate::cli::output::progress::StageProgress;
 use crate::cli::output::result;
 use crate::cli::output::terminal::Terminal;
-use crate::cli::storage::files::{OutputDir, slug};
+use crate::cli::storage::files::{OutputDir, scenario_slug};
 use crate::cli::storage::index;
 use crate::cli::storage::journal::FileJournal;
 use crate::cli::storage::shard::{self, MergedShards};
@@ -32,20 +32,17 @@ use crate::cli::storage::shard::{self, MergedShards};
 /// The subdirectory of a comparison's results that holds each variant's scenario file.
 const VARIANTS_DIR: &str = "variants";
 
-/// The variants to compare and the scenario they were derived from.
 struct ScenarioAndVariants {
-    /// The scenario before it was varied.
     base: Scenario,
     grid: Grid,
     variants: Vec<Variant>,
 }
 
-/// Runs the comparison, writes its directory and prints the result.
 pub(crate) fn run_compare_command(args: &Args, flags: &CompareArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     compare_resuming_shards(args, flags, None, terminal)
 }
 
-/// Like [`compare`], but continues from the runs of `shards`.
+/// Runs `rollproof compare`, reusing the runs in `shards`, which separate `--shard` processes computed.
 pub(crate) fn compare_resuming_shards(
     args: &Args,
     flags: &CompareArgs,
@@ -55,7 +52,7 @@ pub(crate) fn compare_resuming_shards(
     let risk = risk_options(flags)?;
     let ScenarioAndVariants { base, grid, variants } = match &shards {
         Some(shards) => variants_recorded_in_shards(shards)?,
-        None => load_input(flags, terminal)?,
+        None => load_variants(flags, terminal)?,
     };
     let question = comparison_identity_json(&base, &variants, flags);
     let known = shards.map(|shards| shards.into_results(&question, terminal)).transpose()?;
@@ -63,7 +60,7 @@ pub(crate) fn compare_resuming_shards(
     let name = shard::dir_name_with_shard_suffix(name, flags.shard);
     let folder = OutputDir::create_for_proof_or_comparison(&flags.out, &base.name, &base.hash, &name);
     let mut journal = FileJournal::open(folder.as_ref().map(OutputDir::path), &question, flags.shard.is_some())?;
-    result::warn_if_unwritable(terminal, journal.ensure_writes_succeeded());
+    result::warn_if_result_unwritable(terminal, journal.ensure_writes_succeeded());
     journal.set_shard_results(known.unwrap_or_default());
     if journal.restored_entry_count() > 0 {
         terminal.print_note(&format!(
@@ -101,7 +98,7 @@ pub(crate) fn compare_resuming_shards(
     Ok(found.verdict().into())
 }
 
-/// The options for `--faults 1`, or `None` without it.
+/// The options for ranking variants by their risk under one injected fault, or `None` without `--faults 1`.
 fn risk_options(flags: &CompareArgs) -> Result<Option<RiskOptions>, Failure> {
     let mut options = RiskOptions::default();
     if flags.faults == 0 {
@@ -157,7 +154,6 @@ fn comparison_identity_json(base: &Scenario, variants: &[Variant], flags: &Compa
     question.to_string()
 }
 
-/// The words of the command that reproduces this comparison.
 fn reproduce_command(flags: &CompareArgs) -> Vec<String> {
     let mut words = vec!["rollproof".to_owned(), "compare".to_owned()];
     words.extend(plan::input_and_override_args(&flags.plan));
@@ -181,12 +177,11 @@ fn reproduce_command(flags: &CompareArgs) -> Vec<String> {
     words
 }
 
-/// Converts the validation errors of a scenario's variants into a command failure.
-pub(crate) fn validation_failure(refused: Refused) -> Failure {
+pub(crate) fn invalid_scenario_failure(refused: Refused) -> Failure {
     Failure::InvalidScenario { text: format!("{refused:#}"), problems: refused.records() }
 }
 
-fn load_input(flags: &CompareArgs, terminal: &Terminal) -> Result<ScenarioAndVariants, Failure> {
+fn load_variants(flags: &CompareArgs, terminal: &Terminal) -> Result<ScenarioAndVariants, Failure> {
     flags.strategies.iter().try_for_each(|name| plan::check_strategy_name(name))?;
     let source = ScenarioSource::resolve(&flags.plan, terminal)?;
     let mut request = Request::default();
@@ -201,7 +196,7 @@ fn load_input(flags: &CompareArgs, terminal: &Terminal) -> Result<ScenarioAndVar
         request.strategies.retain(|name| request.runbooks.is_empty() || name != RUNBOOK_STRATEGY.entry.name);
     }
     let base = source.scenario(&plan).or_else(|failure| {
-        // A setting that the scenario's own strategy rejects may be meant for the strategy of a variant.
+        // Set the strategy's `--set` overrides aside and retry: they may be meant for the strategy of a variant.
         (request.strategy_settings, plan.overrides) =
             plan.overrides.drain(..).partition(|it| is_strategy_setting_override(it));
         match request.strategy_settings.is_empty() {
@@ -212,7 +207,7 @@ fn load_input(flags: &CompareArgs, terminal: &Terminal) -> Result<ScenarioAndVar
     if request.strategies.is_empty() && request.runbooks.len() == 1 {
         request.strategies.push(base.strategy.name().to_owned());
     }
-    let (grid, plans) = grid::expand(&base, &request).map_err(validation_failure)?;
+    let (grid, plans) = grid::expand(&base, &request).map_err(invalid_scenario_failure)?;
     if plans.len() < 2 {
         let help = "choose what to compare with --strategies kops,gke-surge, with --vary app.web.replicas=2,4, or \
                     with [[variant]] tables in the scenario";
@@ -246,7 +241,7 @@ fn variants_recorded_in_shards(shards: &MergedShards<Drawn>) -> Result<ScenarioA
     })
 }
 
-/// Writes the files. `result.json` comes last, so that it exists only if all other files do.
+/// Writes the comparison's result files. `result.json` comes last, so that it exists only if all other files do.
 fn write_reports(folder: &OutputDir, comparison: &Comparison, flags: &CompareArgs) -> Result<(), Failure> {
     let defect = |error: DrawError| Failure::Internal { message: error.to_string(), seed: None };
     let chart = |name: &str, svg: Result<String, DrawError>, png: Result<Vec<u8>, DrawError>| {
@@ -264,7 +259,7 @@ fn write_reports(folder: &OutputDir, comparison: &Comparison, flags: &CompareArg
     }
     let variants = OutputDir::create_subdir(folder.path(), VARIANTS_DIR)?;
     for (index, row) in comparison.rows.iter().enumerate() {
-        variants.write(&format!("{:02}-{}.toml", index + 1, slug(&row.label)), row.document.as_bytes())?;
+        variants.write(&format!("{:02}-{}.toml", index + 1, scenario_slug(&row.label)), row.document.as_bytes())?;
     }
     for format in &flags.write {
         folder.write(format.file, (format.render)(comparison).map_err(defect)?.as_bytes())?;

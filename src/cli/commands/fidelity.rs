@@ -28,11 +28,11 @@ pub(crate) fn run_fidelity_command(
         let help = format!("valid experiments: {}", names.join(", "));
         return Err(Failure::unknown_name("experiment", only, &help));
     }
-    let mut lines = read_measurements(&options.measured).map_err(|unreadable| input_failure(&unreadable))?;
+    let mut lines = read_measurements(&options.measured).map_err(|unreadable| bad_measurement_failure(&unreadable))?;
     lines.retain(|line| options.only.as_ref().is_none_or(|only| line.experiment == *only));
-    let (cases, left_out) = fidelity::known_cases(lines).map_err(|unreadable| input_failure(&unreadable))?;
+    let (cases, left_out) = fidelity::known_cases(lines).map_err(|unreadable| bad_measurement_failure(&unreadable))?;
     if cases.is_empty() && !left_out.is_empty() {
-        return Err(input_failure(&Unreadable(left_out)));
+        return Err(bad_measurement_failure(&Unreadable(left_out)));
     }
     for problem in &left_out {
         terminal.print_note(&escaped(&format!("skipped measurement at {}: {}", problem.place, problem.what)));
@@ -49,7 +49,7 @@ pub(crate) fn run_fidelity_command(
     let told = |done, of| progress.set_progress(done, of);
     let stop = Some(terminal.interrupt().flag());
     let work = Work { seeds: options.seeds, jobs, progress: &told, stop };
-    // Include the built-in published reports only when neither `--measured` nor `--only` is given.
+    // Also reproduce the built-in published incident reports, but only if neither `--measured` nor `--only` is given.
     let public = options.measured.is_empty() && options.only.is_none();
     let found = fidelity::compare(&cases, public, work).map_err(simulation_error_to_cli_failure)?;
     drop(progress);
@@ -94,7 +94,7 @@ fn read_file(path: &Path) -> Result<String, Problem> {
     read_text(path).map_err(problem)
 }
 
-fn input_failure(unreadable: &Unreadable) -> Failure {
+fn bad_measurement_failure(unreadable: &Unreadable) -> Failure {
     let safe = unreadable.to_string().lines().map(|line| escaped(line).into_owned()).collect_vec();
     Failure::Input(safe.join("\n"))
 }

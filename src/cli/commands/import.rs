@@ -8,8 +8,7 @@ use rollproof::scenario;
 
 use crate::cli::args::{Args, ImportArgs, OutputFormat};
 use crate::cli::exit::{Exit, Failure};
-use crate::cli::input::manifests;
-use crate::cli::input::stdin;
+use crate::cli::input::{manifests, stdin};
 use crate::cli::output::terminal::Terminal;
 
 /// Imports the manifests, prints the scenario, and validates it as any other command would.

@@ -42,7 +42,6 @@ pub(crate) fn run_init_command(options: &InitArgs, terminal: &mut Terminal) -> R
     Ok(Exit::Success)
 }
 
-/// Fails if the path already exists.
 pub(crate) fn check_not_exists(file: &Path) -> Result<(), Failure> {
     if !path_is_taken(file) {
         return Ok(());

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use rollproof::lab::{Grade, Grader, GradingError, LabDefinition, LabWithDefects, builtin, review};
+use rollproof::lab::{LabDefinition, LabGrade, LabGrader, LabGradingError, LabWithDefects, builtin, review};
 use rollproof::report::safe::escaped;
 use rollproof::report::{json, lab_json, lab_text};
 
@@ -14,7 +14,6 @@ use crate::cli::input::student_dir::{self, ClaimedLabIdentity, HINT_COUNT_FILE};
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::OutputDir;
 
-/// Runs the requested `lab` subcommand.
 pub(crate) fn run_lab_command(args: &Args, lab_args: &LabArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let format = args.output;
     match &lab_args.action {
@@ -34,7 +33,6 @@ pub(crate) fn run_lab_command(args: &Args, lab_args: &LabArgs, terminal: &mut Te
     Ok(Exit::Success)
 }
 
-/// The lab exercise against which a student's directory is graded.
 struct LabToGrade {
     lab: LabDefinition,
     /// The number or name of the lab that the student's directory identifies, if `--lab` names a different one.
@@ -44,7 +42,7 @@ struct LabToGrade {
 /// Selects the lab exercise that `--lab` names, or else the one that the files in the student's directory identify.
 fn select_lab_to_grade(dir: &Path, lab_argument: Option<&Path>) -> Result<LabToGrade, Failure> {
     let Some(lab_argument) = lab_argument else {
-        return Ok(LabToGrade { lab: student_dir::claimed_lab(dir)?, conflicting_lab_id: None });
+        return Ok(LabToGrade { lab: student_dir::lab_named_in_dir(dir)?, conflicting_lab_id: None });
     };
     let lab = lab_folder::single_lab_named_by(lab_argument)?;
     // Ignore a damaged `lab.id` file, because `--lab` already names the lab.
@@ -65,11 +63,11 @@ fn grade_student_dir(
 ) -> Result<Exit, Failure> {
     let LabToGrade { lab, conflicting_lab_id: other_claim } = select_lab_to_grade(dir, lab_argument)?;
     let grade = match other_claim {
-        Some(other) => Grade::GoalMissed(format!("this directory holds lab {other}, not lab {}", lab.id()).into()),
+        Some(other) => LabGrade::GoalMissed(format!("this directory holds lab {other}, not lab {}", lab.id()).into()),
         None => {
             print_grading_notes(dir, &lab, lab_argument.is_none(), terminal);
             let work = student_dir::read_submission(dir, &lab)?;
-            Grader::with_counterexamples(terminal.interrupt().flag())
+            LabGrader::with_counterexamples(terminal.interrupt().flag())
                 .grade(&lab, &work)
                 .map_err(grading_error_to_cli_failure)?
         }
@@ -102,11 +100,10 @@ fn print_grading_notes(dir: &Path, lab: &LabDefinition, is_lab_from_dir: bool, t
     }
 }
 
-/// Converts the error from grading a student's submission into a command failure.
-pub(super) fn grading_error_to_cli_failure(error: GradingError) -> Failure {
+pub(super) fn grading_error_to_cli_failure(error: LabGradingError) -> Failure {
     match error {
-        GradingError::Invalid(errors) => Failure::Input(errors),
-        GradingError::Simulation(failed) => search_error_to_failure(failed),
+        LabGradingError::Invalid(errors) => Failure::Input(errors),
+        LabGradingError::Simulation(failed) => search_error_to_failure(failed),
     }
 }
 
@@ -120,7 +117,7 @@ fn show_hint(
     if let Some(other) = other_claim {
         return Err(lab_folder::path_error(dir, &format!("holds lab {}", escaped(&other)), "omit --lab"));
     }
-    // Repeat the last hint once all have been shown.
+    // Repeat the lab exercise's last hint once all its hints have been shown.
     let total = lab.hints.len();
     let number = (student_dir::hints_used(dir, &lab) + 1).min(total);
     let hint = number.checked_sub(1).map(|index| lab_text::hint_with_edits(&lab.hints[index]));

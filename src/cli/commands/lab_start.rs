@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::base::Collect;
 use rollproof::lab::{
-    ANSWERS_FILE, FileSet, LAB_ID_FILE, LabDefinition, README_FILE, SETTINGS_FILE, blank_answers_file, builtin,
+    FileSet, LAB_ANSWERS_FILE, LAB_ID_FILE, LAB_SETTINGS_FILE, LabDefinition, README_FILE, blank_answers_file, builtin,
 };
 use rollproof::report::figures::counted;
 use rollproof::report::formats::reproduce;
@@ -18,11 +18,10 @@ use crate::cli::input::student_dir::ClaimedLabIdentity;
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::{OutputDir, path_is_taken};
 
-/// A student's directory that is about to be created or completed.
+/// A student's directory for a lab exercise, with the starting files that must still be created in it.
 struct StudentDirSetup {
     dir: PathBuf,
     lab: LabDefinition,
-    /// Whether the directory already held this lab.
     is_resumed: bool,
     missing_files: FileSet,
 }
@@ -82,14 +81,15 @@ fn plan_student_dir_setup(dir: PathBuf, lab: &LabDefinition) -> Result<StudentDi
     let (is_resumed, lab) = (resumed.is_some(), resumed.unwrap_or_else(|| lab.clone()));
     let mut missing = lab.starting_files.clone();
     missing.insert(README_FILE.to_owned(), lab_readme::render_lab_readme(&lab));
-    missing.extend((!lab.questions.is_empty()).then(|| (ANSWERS_FILE.to_owned(), blank_answers_file(&lab.questions))));
+    missing
+        .extend((!lab.questions.is_empty()).then(|| (LAB_ANSWERS_FILE.to_owned(), blank_answers_file(&lab.questions))));
     missing
         .extend((!lab.is_first_edition).then(|| (LAB_ID_FILE.to_owned(), ClaimedLabIdentity::id_file_text_for(&lab))));
     if is_resumed {
         missing.retain(|name, _| !path_is_taken(&dir.join(name)));
     } else {
         // If only the `lab.id` file is missing, an unchanged README shows that the directory already holds this lab.
-        let readme = lab_folder::read_file(&dir.join(README_FILE), "").ok();
+        let readme = lab_folder::read_lab_file(&dir.join(README_FILE), "").ok();
         if readme.as_ref() == missing.get(README_FILE) {
             missing.retain(|name, _| !path_is_taken(&dir.join(name)));
         }
@@ -117,7 +117,6 @@ fn write_files(dir: &Path, files: &FileSet) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Writes the folder of a built-in lab.
 pub(super) fn export_builtin_lab(
     number: usize,
     dir: &Path,
@@ -126,7 +125,7 @@ pub(super) fn export_builtin_lab(
 ) -> Result<(), Failure> {
     let mut files = builtin::files_of_lab(&lab_folder::builtin_lab_by_number(number)?.name).unwrap_or_default();
     // Comment out the lab's `next` setting, which names a sibling lab folder that is not exported.
-    files.entry(SETTINGS_FILE.to_owned()).and_modify(|text| *text = text.replacen("\nnext = ", "\n# next = ", 1));
+    files.entry(LAB_SETTINGS_FILE.to_owned()).and_modify(|text| *text = text.replacen("\nnext = ", "\n# next = ", 1));
     ensure_files_do_not_exist(dir, &files)?;
     write_files(dir, &files)?;
     match format {

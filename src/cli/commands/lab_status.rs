@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 use crate::base::Collect;
 use rollproof::base::DynSort;
 use rollproof::lab::{
-    Grader, GradingError, LAB_ID_FILE, LabDefinition, Progress, RUNBOOK_FILE, SCENARIO_FILE, State, StudentProgressRow,
+    LAB_ID_FILE, LabDefinition, LabGrader, LabGradingError, Progress, RUNBOOK_FILE, SCENARIO_FILE, State,
+    StudentProgressRow,
 };
 use rollproof::prove::Failed;
 use rollproof::report::{class_csv, class_text, json};
@@ -28,9 +29,7 @@ const ARCHIVE_EXTENSIONS: [&str; 6] = ["zip", "tar", "gz", "tgz", "7z", "rar"];
 /// The directory in which `rollproof run` stores results by default.
 const RESULTS_DIR: &str = "output";
 
-/// The outcome of searching one path for a student's lab submission.
 enum SubmissionSearchResult {
-    /// A directory with the files of a lab.
     LabDir(PathBuf),
     /// A student's directory or archive that cannot be graded, with the reason.
     Ungradable(PathBuf, String),
@@ -47,10 +46,10 @@ pub(super) fn print_class_progress(
 ) -> Result<(), Failure> {
     let labs =
         lab_folder::all_or_errors(arguments.iter().map(|argument| lab_folder::labs_named_by(argument)))?.concat();
-    lab_folder::ensure_distinct_names(&labs)?;
+    lab_folder::ensure_distinct_lab_names(&labs)?;
     let found = find_student_submissions(dir)?;
     let bar = CountProgress::new("checking lab directories", terminal.shows_progress());
-    let mut grader = Grader::without_explanations(terminal.interrupt().flag());
+    let mut grader = LabGrader::without_explanations(terminal.interrupt().flag());
     let mut rows = Vec::new();
     for one in &found {
         rows.push(match one {
@@ -156,7 +155,7 @@ fn grade_into_status_row(
     mut row: StudentProgressRow,
     folder: &Path,
     teacher_labs: &[LabDefinition],
-    grader: &mut Grader<'_>,
+    grader: &mut LabGrader<'_>,
 ) -> Result<StudentProgressRow, Failure> {
     let unchecked = |mut row: StudentProgressRow, problem: String| {
         (row.progress.state, row.problem) = (State::Unreadable, Some(problem));
@@ -186,7 +185,7 @@ fn grade_into_status_row(
             row.progress.state = if grade.passed() { State::Passed } else { State::Open };
             Ok(row)
         }
-        Ok(Err(stopped @ GradingError::Simulation(Failed::Stopped))) => Err(grading_error_to_cli_failure(stopped)),
+        Ok(Err(stopped @ LabGradingError::Simulation(Failed::Stopped))) => Err(grading_error_to_cli_failure(stopped)),
         Ok(Err(ungraded)) => invalid(row, grading_error_to_cli_failure(ungraded)),
         Err(failure) => invalid(row, failure),
     }

@@ -16,7 +16,6 @@ pub(crate) fn print_completion_script(shell: Shell, terminal: &mut Terminal) -> 
     Ok(Exit::Success)
 }
 
-/// Prints the man page for rollproof, or for `subcommand`.
 pub(crate) fn print_man_page(subcommand: Option<&str>, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let mut all = Args::command();
     // Propagate the global options to the subcommands.

@@ -14,7 +14,9 @@ use crate::cli::args::{Args, Command, MergeArgs};
 use crate::cli::environment::parse_args_ignoring_env;
 use crate::cli::exit::{Exit, Failure};
 use crate::cli::output::terminal::Terminal;
-use crate::cli::storage::shard::{self, CompletedShard, METADATA_FILE, MergedShards, describe_request_difference};
+use crate::cli::storage::shard::{
+    self, CompletedShard, MergedShards, SHARD_METADATA_FILE, describe_request_difference,
+};
 
 /// Checks that the shards are complete and belong together, then resumes their command from their results.
 pub(crate) fn run_merge_command(args: &Args, options: &MergeArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
@@ -28,7 +30,7 @@ pub(crate) fn run_merge_command(args: &Args, options: &MergeArgs, terminal: &mut
     if let Some(other) =
         parts.iter().find(|part| part.request_key != first.request_key || part.metadata.of != first.metadata.of)
     {
-        return Err(Failure::Input(mismatch_error(first, other)));
+        return Err(Failure::Input(shard_mismatch_message(first, other)));
     }
     if let Some(missing) = missing_shards_error(&parts) {
         return Err(Failure::Input(missing));
@@ -41,7 +43,7 @@ pub(crate) fn run_merge_command(args: &Args, options: &MergeArgs, terminal: &mut
         Ok(Command::Compare(compare)) => {
             compare_resuming_shards(args, &compare, Some(MergedShards::merge(&parts)?), terminal)
         }
-        Ok(_) | Err(_) => Err(shard::damaged_file_error(&first.folder.join(METADATA_FILE))),
+        Ok(_) | Err(_) => Err(shard::damaged_shard_error(&first.folder.join(SHARD_METADATA_FILE))),
     }
 }
 
@@ -62,8 +64,7 @@ fn missing_shards_error(parts: &[CompletedShard]) -> Option<String> {
     ))
 }
 
-/// The error message for two shards that do not belong together.
-fn mismatch_error(first: &CompletedShard, other: &CompletedShard) -> String {
+fn shard_mismatch_message(first: &CompletedShard, other: &CompletedShard) -> String {
     let why = match first.request_key == other.request_key {
         true => format!("the total shard counts differ ({} and {})", first.metadata.of, other.metadata.of),
         false => describe_request_difference(&first.request_key, &other.request_key),

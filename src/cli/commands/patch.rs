@@ -32,7 +32,7 @@ fn patched_import_failure(error: &dyn std::fmt::Display) -> Failure {
     Failure::Internal { message: format!("the patched manifests cannot be imported: {error}"), seed: None }
 }
 
-/// Translates the advice into a patch of the manifests that `scenario` came from.
+/// Translates the changes that `rollproof advise` suggests into a patch of the manifests that `scenario` came from.
 pub(crate) fn patch_from_advice(
     advice: &Advice,
     scenario: &Scenario,
@@ -41,7 +41,6 @@ pub(crate) fn patch_from_advice(
     Patch::new(advice, scenario, &manifests.files, &manifests.options).map_err(|error| patched_import_failure(&error))
 }
 
-/// Simulates the patched manifests with the options of the command line.
 pub(crate) fn simulate_patched_manifests(
     patch: &Patch,
     manifests: &ImportedManifests,
@@ -55,7 +54,8 @@ pub(crate) fn simulate_patched_manifests(
     let is_patched =
         |set: &String| set.split_once('=').is_some_and(|(path, _)| patch.included.iter().any(|it| it == path.trim()));
     scenario_args.overrides.retain(|set| !is_patched(set));
-    // The patch may remove the input that an `--accept` id refers to, which would make that id unknown.
+    // Set the `--accept` ids aside: the patch may remove the unsimulated input they name, which would make them
+    // unknown.
     let accept = std::mem::take(&mut scenario_args.accept);
     let source = ScenarioSource::Manifests(Box::new(ImportedManifests {
         imported,
@@ -79,7 +79,7 @@ pub(crate) fn write_folder_atomically(folder: &Path, files: &[(String, String)])
     fs::create_dir_all(parent).and_then(|()| fs::create_dir(&temporary)).map_err(|it| error(&it))?;
     let staging = OutputDir::from_path_unchecked(&temporary);
     let written = files.iter().try_for_each(|(name, text)| staging.write_new_file(name, text.as_bytes()));
-    // Renaming fails if a file or a directory with contents has appeared under that name.
+    // The rename never overwrites: it fails if a file or a non-empty directory has appeared at the destination.
     written.and_then(|()| fs::rename(&temporary, parent.join(name)).map_err(|it| error(&it))).map_err(|failure| {
         let _ = fs::remove_dir_all(&temporary);
         if let Failure::Output { reason, .. } = &failure { error(reason) } else { failure }
@@ -191,7 +191,7 @@ fn steps_to_create_kustomization(sources: &[String], patch_dir: &Path) -> Option
     let here = Path::new(".").canonicalize().ok()?;
     let local = |name: &String| {
         let path = Path::new(name).canonicalize().ok()?.strip_prefix(&here).ok()?.to_str()?.to_owned();
-        // `--resources` takes a comma-separated list of patterns.
+        // kustomize's `--resources` takes a comma-separated list of patterns, so reject paths with commas or wildcards.
         (!path.contains([',', '*', '?', '['])).then_some(path)
     };
     if sources.len() > MAX_FILES_IN_PRINTED_COMMAND

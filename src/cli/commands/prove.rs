@@ -28,28 +28,25 @@ use crate::cli::output::progress::StageProgress;
 use crate::cli::output::result;
 use crate::cli::output::stages::{ProofProgressTotals, RefutationNotifyingJournal};
 use crate::cli::output::terminal::Terminal;
-use crate::cli::storage::baseline;
 use crate::cli::storage::files::{OutputDir, write_extra_formats};
-use crate::cli::storage::index;
-use crate::cli::storage::journal::{FileJournal, StoredBatch};
+use crate::cli::storage::journal::{FileJournal, StoredRunBatch};
 use crate::cli::storage::shard::{self, MergedShards};
+use crate::cli::storage::{baseline, index};
 
-/// Name of the counterexample's scenario file in the result directory.
 const COUNTEREXAMPLE_FILE: &str = "counterexample.toml";
 
-/// How often to check the time budget and the Ctrl-C flag.
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// How often a running `rollproof prove` checks its wall-clock time budget and the Ctrl-C flag.
+const STOP_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Runs the proof, writes its directory and prints the result.
 pub(crate) fn run_prove_command(args: &Args, options: &ProveArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     prove_resuming_shards(args, options, None, terminal)
 }
 
-/// Runs the proof, continuing from the merged shards in `merged_shards`, if any.
+/// Runs `rollproof prove`, reusing the runs in `merged_shards`, which separate `--shard` processes computed.
 pub(crate) fn prove_resuming_shards(
     args: &Args,
     options: &ProveArgs,
-    merged_shards: Option<MergedShards<StoredBatch>>,
+    merged_shards: Option<MergedShards<StoredRunBatch>>,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
     let ask = proof_request_from_flags(options)?;
@@ -71,7 +68,7 @@ pub(crate) fn prove_resuming_shards(
     let name = shard::dir_name_with_shard_suffix(name, options.shard);
     let folder = OutputDir::create_for_proof_or_comparison(&options.out, &plan.name, &plan.hash, &name);
     let mut journal = FileJournal::open(folder.as_ref().map(OutputDir::path), &question, options.shard.is_some())?;
-    result::warn_if_unwritable(terminal, journal.ensure_writes_succeeded());
+    result::warn_if_result_unwritable(terminal, journal.ensure_writes_succeeded());
     journal.set_shard_results(found.unwrap_or_default());
     if journal.restored_entry_count() > 0 {
         terminal.print_note(&format!(
@@ -84,7 +81,7 @@ pub(crate) fn prove_resuming_shards(
     });
     let mut proof = run_proof_search(&plan, &ask, options, screening, terminal, &mut journal)?;
     if let Some(part) = options.shard {
-        let words = prove_command(&plan::input_and_override_args(&options.plan), options);
+        let words = prove_command_line(&plan::input_and_override_args(&options.plan), options);
         let done = format!("{} batches of runs", proof.batches.len());
         return shard::finish_shard(&folder?, &shard::ShardMetadata::new(part, words, &[&plan]), &done, terminal);
     }
@@ -129,7 +126,7 @@ fn write_result_dir(
     let words = plan::scenario_args_to_reproduce(&options.plan, folder);
     let origin = Origin {
         path: &plan::scenario_path_for_reports(&options.plan, folder),
-        command: &formats::reproduce(&prove_command(&words, options)),
+        command: &formats::reproduce(&prove_command_line(&words, options)),
     };
     write_extra_formats(folder, &options.write, Found::Proof(proof), origin)?;
     let plain = Style { color: false, command: replay_command(folder, proof) };
@@ -152,7 +149,7 @@ pub(crate) fn parse_fault_kinds(names: &[String]) -> Result<Vec<&'static FaultEn
     ask::kinds(names).map_err(|error| unknown_name_failure(&error, error.nearest, "faults"))
 }
 
-/// Resolves the names of `--invariants`. `None` if no name is given, which selects the objective's invariants.
+/// Resolves the names of `--invariants`. `None` if none is given, which selects those in the scenario's pass criteria.
 pub(crate) fn parse_invariant_names(names: &[String]) -> Result<Option<Vec<&'static str>>, Failure> {
     let laws = ask::laws(names).map_err(|error| unknown_name_failure(&error, error.nearest, "invariants"))?;
     Ok((!laws.is_empty()).then_some(laws))
@@ -183,7 +180,7 @@ fn search_mode_from_flags(options: &ProveArgs) -> Manner {
     }
 }
 
-/// Everything that the proof's result depends on, as one line of JSON.
+/// Everything that the result of `rollproof prove` depends on, as one line of JSON.
 fn proof_identity_json(scenario: &Scenario, request: &Ask, search_mode: Manner) -> String {
     let kinds = request.kinds.iter().map(|kind| kind.entry.name).collect_vec();
     json!({
@@ -196,7 +193,6 @@ fn proof_identity_json(scenario: &Scenario, request: &Ask, search_mode: Manner) 
     .to_string()
 }
 
-/// Sets a flag when dropped, including during a panic.
 struct SetOnDrop<'f>(&'f AtomicBool);
 
 impl Drop for SetOnDrop<'_> {
@@ -215,7 +211,7 @@ fn run_proof_search(
     options: &ProveArgs,
     screening: FaultSampleScreening,
     terminal: &Terminal,
-    journal: &mut FileJournal<StoredBatch>,
+    journal: &mut FileJournal<StoredRunBatch>,
 ) -> Result<Proof, Failure> {
     let progress = StageProgress::new(terminal.shows_progress());
     let stages = ProofProgressTotals::for_proof(request);
@@ -233,7 +229,7 @@ fn run_proof_search(
         scope.spawn(|| {
             while !done.load(Ordering::Relaxed) {
                 stop.fetch_or(interrupt.is_set() || over(), Ordering::Relaxed);
-                std::thread::sleep(POLL_INTERVAL);
+                std::thread::sleep(STOP_POLL_INTERVAL);
             }
         });
         let _watched = SetOnDrop(&done);
@@ -257,7 +253,7 @@ fn replay_command(folder: &OutputDir, proof: &Proof) -> Vec<String> {
 }
 
 /// The command that repeats this proof. `scenario_args` holds the arguments that select the scenario.
-fn prove_command(scenario_args: &[String], options: &ProveArgs) -> Vec<String> {
+fn prove_command_line(scenario_args: &[String], options: &ProveArgs) -> Vec<String> {
     let mut words = vec!["rollproof".to_owned(), "prove".to_owned()];
     words.extend_from_slice(scenario_args);
     let mut option = |name: &str, value: String| words.extend([name.to_owned(), value]);

@@ -22,7 +22,6 @@ use crate::cli::storage::index;
 /// Above this many pods, tracing is off unless `--write` is given. At about 2 KB per pod, a trace would take gigabytes.
 const MAX_TRACED_PODS: u64 = 500_000;
 
-/// Simulates one seed, writes the result directory and prints the result.
 pub(crate) fn simulate_and_report_one_seed(
     args: &Args,
     run: &RunArgs,
@@ -71,7 +70,7 @@ pub(crate) fn simulate_and_report_one_seed(
         .clone()
         .ok()
         .flatten()
-        .unwrap_or_else(|| run_command(&plan::input_and_override_args(&run.plan), run.seed));
+        .unwrap_or_else(|| run_command_line(&plan::input_and_override_args(&run.plan), run.seed));
     if args.verbose {
         let outcome = &finished.outcome;
         terminal.print_note(&format!("simulated {} events; run digest {}", outcome.events, outcome.digest));
@@ -93,7 +92,7 @@ fn write_result_dir(
 ) -> Result<Vec<String>, Failure> {
     let folder = OutputDir::create_for_run(&run.out, &scenario.name, &scenario.hash, run.seed)?;
     let words = plan::scenario_args_to_reproduce(&run.plan, &folder);
-    let command = run_command(&words, run.seed);
+    let command = run_command_line(&words, run.seed);
     let origin = Origin { path: &plan::scenario_path_for_reports(&run.plan, &folder), command: &reproduce(&command) };
     write_extra_formats(&folder, &run.write, Found::Run(&finished.outcome, finished.trace.as_ref()), origin)?;
     write_reports(&folder, finished, &scenario::document(scenario))?;
@@ -124,7 +123,7 @@ fn write_reports(folder: &OutputDir, finished: &sim::Finished, document: &str) -
     folder.write(plan::SAVED_SCENARIO_FILE, document.as_bytes())?;
     let (outcome, trace) = (&finished.outcome, finished.trace.as_ref());
     // The report's command refers to the saved scenario, so it still works if the result directory is moved.
-    let beside = run_command(&[plan::SAVED_SCENARIO_FILE.to_owned()], outcome.seed);
+    let beside = run_command_line(&[plan::SAVED_SCENARIO_FILE.to_owned()], outcome.seed);
     let page = text::render_for(outcome, trace, &Style { color: false, command: beside }, Read::File);
     folder.write("report.txt", page.as_bytes())?;
     if let Some(trace) = trace {
@@ -137,7 +136,7 @@ fn write_reports(folder: &OutputDir, finished: &sim::Finished, document: &str) -
 }
 
 /// The command that repeats this run. `scenario_args` holds the arguments that select the scenario.
-fn run_command(scenario_args: &[String], seed: u64) -> Vec<String> {
+fn run_command_line(scenario_args: &[String], seed: u64) -> Vec<String> {
     let (start, seed) = (["rollproof", "run"].map(str::to_owned), ["--seed".to_owned(), seed.to_string()]);
     [&start, scenario_args, &seed].concat()
 }
@@ -174,11 +173,14 @@ mod tests {
                 accept: Vec::new(),
                 strict: false,
             };
-            run_command(&plan::scenario_args_to_reproduce(&plan, &OutputDir::from_path_unchecked("out/x".as_ref())), 7)
+            run_command_line(
+                &plan::scenario_args_to_reproduce(&plan, &OutputDir::from_path_unchecked("out/x".as_ref())),
+                7,
+            )
         };
         let start = ["rollproof", "run", "my plan.toml", "--set", "app.web.replicas=3", "--strategy", "kops"];
         assert_eq!(plan("my plan.toml"), [&start[..], &["--seed", "7"]].concat());
-        // The saved copy of standard input already includes the overrides.
+        // A scenario from standard input is saved with its overrides applied, so the reproduce command omits `--set`.
         assert_eq!(plan("-")[2..], ["out/x/scenario.toml", "--seed", "7"]);
     }
 }

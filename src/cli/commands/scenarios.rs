@@ -13,7 +13,7 @@ use crate::cli::commands::catalogue::{ListEntry, format_entries};
 use crate::cli::input::plan::ScenarioSource;
 
 /// One entry for each top-level scenario, and one for each subdirectory of scenarios.
-pub(crate) fn list_entries(columns: usize) -> Vec<ListEntry> {
+pub(crate) fn scenario_list_entries(columns: usize) -> Vec<ListEntry> {
     let mut folders: BTreeMap<String, Vec<ListEntry>> = BTreeMap::new();
     for name in scenario_names() {
         let (folder, short) = name.rsplit_once('/').unwrap_or(("", &name));
@@ -34,7 +34,6 @@ pub(crate) fn list_entries(columns: usize) -> Vec<ListEntry> {
     things
 }
 
-/// The names of all built-in and local scenarios.
 fn scenario_names() -> BTreeSet<String> {
     let mut names = shipped::ALL.iter().map(|one| one.name.to_owned()).collect_set();
     for entry in file_names(Path::new("scenarios")) {
@@ -74,14 +73,15 @@ pub(crate) fn find_scenario_entry(name: &str, columns: usize) -> Option<ListEntr
     };
     let about = escaped(&shipped::about(&text)?).into_owned();
     // If the scenario file has no leading comment, show its one-line summary instead.
-    let said =
-        Some(leading_comment(&text, columns)).filter(|said| !said.is_empty()).unwrap_or_else(|| format!("{about}\n"));
+    let said = Some(wrap_leading_comment(&text, columns))
+        .filter(|said| !said.is_empty())
+        .unwrap_or_else(|| format!("{about}\n"));
     let manual = format!("{}\n\n{said}{way}", escaped(&head));
     Some(ListEntry { name: escaped(name).into_owned(), summary: about, manual_text: manual })
 }
 
 /// Wraps a scenario file's leading comment to `columns`. Paragraphs, list items and `Expected:` each start a new line.
-fn leading_comment(text: &str, columns: usize) -> String {
+fn wrap_leading_comment(text: &str, columns: usize) -> String {
     let mut parts: Vec<String> = Vec::new();
     for line in text.lines().take_while(|line| line.starts_with('#')) {
         let line = line.trim_start_matches(['#', ' ']).trim_end();

@@ -16,7 +16,6 @@ use crate::cli::output::stages::ProofProgressTotals;
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::read_text;
 
-/// Verifies the certificate and prints the result.
 pub(crate) fn run_verify_command(args: &Args, options: &VerifyArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let name = options.certificate.to_string_lossy().into_owned();
     let unusable = |why: String| {

@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use crate::base::Collect;
 use rollproof::base::DynSort;
 use rollproof::lab::{
-    self, FileSet, LabDefinition, SETTINGS_FILE, SOLUTION_FOLDER, START_FOLDER, TASK_FILE, builtin, review,
+    self, FileSet, LAB_SETTINGS_FILE, LAB_SOLUTION_FOLDER, LAB_START_FOLDER, LAB_TASK_FILE, LabDefinition, builtin,
+    review,
 };
 use rollproof::report::safe::escaped;
 
@@ -14,7 +15,7 @@ use crate::cli::exit::Failure;
 use crate::cli::storage::files::read_text;
 
 /// Maximum size of one file of a lab exercise, in bytes. The built-in labs need about 3 KiB.
-const MAX_FILE_BYTES: u64 = 128 << 10;
+const MAX_LAB_FILE_BYTES: u64 = 128 << 10;
 
 const LAB_FOLDER_FORMAT_HELP: &str = "`rollproof guide writing-labs` describes a lab folder";
 
@@ -40,7 +41,7 @@ pub(crate) fn labs_named_by(argument: &Path) -> Result<Vec<LabDefinition>, Failu
     if text == "all" {
         return Ok(builtin::all_labs().to_vec());
     }
-    if argument.ends_with(SETTINGS_FILE) {
+    if argument.ends_with(LAB_SETTINGS_FILE) {
         let folder = argument.parent().filter(|parent| *parent != Path::new("")).unwrap_or(Path::new("."));
         return Ok(vec![load_lab_folder(folder)?]);
     }
@@ -53,11 +54,11 @@ pub(crate) fn labs_named_by(argument: &Path) -> Result<Vec<LabDefinition>, Failu
         let help = format!("`rollproof lab` lists the numbers, and\n        {LAB_FOLDER_FORMAT_HELP}");
         return Err(path_error(
             argument,
-            &format!("is neither a lab number nor a folder with a {SETTINGS_FILE}"),
+            &format!("is neither a lab number nor a folder with a {LAB_SETTINGS_FILE}"),
             &help,
         ));
     }
-    ensure_distinct_names(&labs).map(|()| labs)
+    ensure_distinct_lab_names(&labs).map(|()| labs)
 }
 
 /// Like [`labs_named_by`], for an argument that must name exactly one lab.
@@ -67,31 +68,30 @@ pub(crate) fn single_lab_named_by(argument: &Path) -> Result<LabDefinition, Fail
 }
 
 /// Fails if two labs share a name, because students' directories identify their lab by it.
-pub(crate) fn ensure_distinct_names(labs: &[LabDefinition]) -> Result<(), Failure> {
+pub(crate) fn ensure_distinct_lab_names(labs: &[LabDefinition]) -> Result<(), Failure> {
     let mut names = std::collections::BTreeSet::new();
     labs.iter().find(|lab| !names.insert(&lab.name)).map_or(Ok(()), |lab| {
-        let help = format!("give each lab its own `name` in {SETTINGS_FILE}");
+        let help = format!("give each lab its own `name` in {LAB_SETTINGS_FILE}");
         Err(Failure::Input(format!("error: two labs have the name `{}`\n  help: {help}", lab.name)))
     })
 }
 
-/// Whether `path` is a folder that defines a lab.
 pub(crate) fn is_lab_folder(path: &Path) -> bool {
-    path.join(SETTINGS_FILE).is_file()
+    path.join(LAB_SETTINGS_FILE).is_file()
 }
 
 /// Reads and validates a lab folder, including its starting scenario.
 pub(crate) fn load_lab_folder(folder: &Path) -> Result<LabDefinition, Failure> {
-    let mut names = vec![SETTINGS_FILE.to_owned()];
-    names.extend(folder.join(TASK_FILE).exists().then(|| TASK_FILE.to_owned()));
-    for subfolder in [START_FOLDER, SOLUTION_FOLDER].into_iter().filter(|name| folder.join(name).exists()) {
+    let mut names = vec![LAB_SETTINGS_FILE.to_owned()];
+    names.extend(folder.join(LAB_TASK_FILE).exists().then(|| LAB_TASK_FILE.to_owned()));
+    for subfolder in [LAB_START_FOLDER, LAB_SOLUTION_FOLDER].into_iter().filter(|name| folder.join(name).exists()) {
         // Skip the `output` directory that `rollproof run` creates when a lab's author tests the lab's files.
         let files = sorted_visible_paths(&folder.join(subfolder))?.into_iter().filter(|path| !path.ends_with("output"));
         names.extend(files.map(|path| format!("{subfolder}/{}", file_name(&path))));
     }
-    let texts = all_or_errors(names.iter().map(|name| read_file(&folder.join(name), LAB_FOLDER_FORMAT_HELP)))?;
+    let texts = all_or_errors(names.iter().map(|name| read_lab_file(&folder.join(name), LAB_FOLDER_FORMAT_HELP)))?;
     let files: FileSet = names.into_iter().zip(texts).collect_map();
-    let lab = lab::parse_folder(folder.to_string_lossy().trim_end_matches('/'), &files).map_err(Failure::Input)?;
+    let lab = lab::parse_lab_folder(folder.to_string_lossy().trim_end_matches('/'), &files).map_err(Failure::Input)?;
     if let Some(errors) = review::starting_file_errors(&lab, folder) {
         return Err(Failure::Input(errors));
     }
@@ -101,16 +101,16 @@ pub(crate) fn load_lab_folder(folder: &Path) -> Result<LabDefinition, Failure> {
 }
 
 /// Reads a small, regular text file, and normalises its line endings.
-pub(crate) fn read_file(path: &Path, help: &str) -> Result<String, Failure> {
+pub(crate) fn read_lab_file(path: &Path, help: &str) -> Result<String, Failure> {
     let metadata = fs::metadata(path).map_err(|error| cannot_read_failure(path, &error.to_string(), help))?;
     // Opening a FIFO would block.
     if !metadata.is_file() {
         return Err(cannot_read_failure(path, "not a regular file", help));
     }
-    if metadata.len() > MAX_FILE_BYTES {
+    if metadata.len() > MAX_LAB_FILE_BYTES {
         return Err(cannot_read_failure(
             path,
-            &format!("a lab's files may have up to {} KiB", MAX_FILE_BYTES >> 10),
+            &format!("a lab's files may have up to {} KiB", MAX_LAB_FILE_BYTES >> 10),
             help,
         ));
     }
@@ -135,7 +135,6 @@ pub(crate) fn sorted_visible_paths(dir: &Path) -> Result<Vec<PathBuf>, Failure> 
     Ok(paths)
 }
 
-/// The last component of a path, or an empty string.
 pub(crate) fn file_name(path: &Path) -> String {
     path.file_name().unwrap_or_default().to_string_lossy().into_owned()
 }

@@ -14,8 +14,7 @@ use rollproof::scenario::{self, RunbookFile, Scenario};
 use rollproof::strategy::catalog;
 use rollproof::strategy::runbook::RUNBOOK_STRATEGY;
 
-use super::manifests;
-use super::stdin;
+use super::{manifests, stdin};
 use crate::cli::args::ScenarioArgs;
 use crate::cli::exit::{Failure, unknown_name_error};
 use crate::cli::output::terminal::Terminal;
@@ -27,17 +26,14 @@ const MAX_PRINTED_IMPORT_WARNINGS: usize = 5;
 /// The input that the SCENARIO argument refers to.
 #[derive(Debug)]
 pub(crate) enum ScenarioSource {
-    /// A scenario file.
     File(PathBuf),
-    /// A built-in scenario.
     BuiltIn(&'static Shipped),
     /// A scenario from standard input, buffered because it can be read only once.
     Stdin(Vec<u8>),
-    /// Kubernetes manifests and the scenario imported from them.
     Manifests(Box<ImportedManifests>),
 }
 
-/// Kubernetes manifests and their import.
+/// The input manifest files, the import options, and the scenario generated from them.
 #[derive(Debug)]
 pub(crate) struct ImportedManifests {
     pub(crate) files: Files,
@@ -45,7 +41,6 @@ pub(crate) struct ImportedManifests {
     pub(crate) imported: Imported,
 }
 
-/// Loads the scenario and applies the command-line overrides.
 pub(crate) fn load_scenario(scenario_args: &ScenarioArgs, terminal: &Terminal) -> Result<Scenario, Failure> {
     ScenarioSource::resolve(scenario_args, terminal)?.scenario(scenario_args)
 }
@@ -147,7 +142,6 @@ impl ScenarioSource {
         if inside && here.is_file() { Some(ScenarioSource::File(here)) } else { shipped.map(ScenarioSource::BuiltIn) }
     }
 
-    /// The input, if it is Kubernetes manifests.
     pub(crate) fn as_manifests(&self) -> Option<&ImportedManifests> {
         match self {
             ScenarioSource::Manifests(manifests) => Some(manifests),

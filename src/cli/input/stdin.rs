@@ -11,7 +11,7 @@ use crate::cli::exit::Failure;
 use crate::cli::output::terminal::Terminal;
 
 /// How often to check for Ctrl-C while waiting for input.
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
+const CTRL_C_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Reads standard input to its end, or to one byte past the size limit so that the caller can detect oversized input.
 /// Manifests have a higher limit than scenarios.
@@ -31,7 +31,7 @@ pub(crate) fn read_stdin(terminal: &Terminal) -> Result<Vec<u8>, Failure> {
         let _ = sender.send(read.map(|_| bytes));
     });
     loop {
-        match receiver.recv_timeout(POLL_INTERVAL) {
+        match receiver.recv_timeout(CTRL_C_POLL_INTERVAL) {
             Ok(Ok(bytes)) => return Ok(bytes),
             Ok(Err(error)) => {
                 return Err(Failure::Input(format!("<stdin>: error: cannot read standard input: {error}")));

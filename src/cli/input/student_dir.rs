@@ -5,14 +5,15 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::base::Collect;
-use rollproof::lab::{self, ANSWERS_FILE, LAB_ID_FILE, LabDefinition, SCENARIO_FILE, Submission, builtin, is_manifest};
+use rollproof::lab::{
+    self, LAB_ANSWERS_FILE, LAB_ID_FILE, LabDefinition, LabSubmission, SCENARIO_FILE, builtin, is_yaml_file_name,
+};
 use rollproof::report::safe::escaped;
 use serde::{Deserialize, Serialize};
 
-use super::lab_folder::{self, all_or_errors, file_name, path_error, read_file, sorted_visible_paths};
+use super::lab_folder::{self, all_or_errors, file_name, path_error, read_lab_file, sorted_visible_paths};
 use crate::cli::exit::Failure;
 
-/// The file that records how many hints the student has seen.
 pub(crate) const HINT_COUNT_FILE: &str = ".hints";
 
 const RUN_LAB_START_HINT: &str = "run `rollproof lab start N DIR` to create the lab's missing files";
@@ -39,9 +40,9 @@ impl ClaimedLabIdentity {
             let help = format!("delete it, then {RUN_LAB_START_HINT}");
             let invalid =
                 |error: toml::de::Error| path_error(&path, &format!("is invalid: {}", escaped(error.message())), &help);
-            return toml::from_str(&read_file(&path, &help)?).map(Some).map_err(invalid);
+            return toml::from_str(&read_lab_file(&path, &help)?).map(Some).map_err(invalid);
         }
-        let scenario = read_file(&dir.join(SCENARIO_FILE), RUN_LAB_START_HINT).unwrap_or_default();
+        let scenario = read_lab_file(&dir.join(SCENARIO_FILE), RUN_LAB_START_HINT).unwrap_or_default();
         Ok(lab::of_text(&scenario).map(|(_, lab)| ClaimedLabIdentity {
             lab: lab.slug.to_owned(),
             folder: None,
@@ -81,7 +82,6 @@ impl ClaimedLabIdentity {
         }
     }
 
-    /// Returns the number or name of the lab exercise that the student's directory identifies.
     pub(crate) fn lab_number_or_name(&self) -> String {
         self.builtin_lab_definition().map_or_else(|| self.lab.clone(), |lab| lab.id())
     }
@@ -89,7 +89,7 @@ impl ClaimedLabIdentity {
 
 /// Loads the lab exercise that the files in `dir` identify. A student can edit those files, so only commands that the
 /// student runs may rely on the result.
-pub(crate) fn claimed_lab(dir: &Path) -> Result<LabDefinition, Failure> {
+pub(crate) fn lab_named_in_dir(dir: &Path) -> Result<LabDefinition, Failure> {
     let Some(claim) = ClaimedLabIdentity::read(dir)? else { return Err(unidentified_lab_failure(dir)) };
     let Some(folder) = &claim.folder else {
         let help = "restore that file, or name the lab with --lab";
@@ -108,7 +108,6 @@ pub(crate) fn claimed_lab(dir: &Path) -> Result<LabDefinition, Failure> {
     Ok(lab)
 }
 
-/// Returns the error for a student's directory whose files do not identify any lab exercise.
 pub(crate) fn unidentified_lab_failure(dir: &Path) -> Failure {
     let path = dir.join(SCENARIO_FILE);
     match read_student_file(dir, SCENARIO_FILE) {
@@ -128,19 +127,19 @@ pub(crate) fn unidentified_lab_failure(dir: &Path) -> Failure {
 }
 
 /// Reads the files that the lab defines. A missing answers file counts as blank.
-pub(crate) fn read_submission(dir: &Path, lab: &LabDefinition) -> Result<Submission, Failure> {
+pub(crate) fn read_submission(dir: &Path, lab: &LabDefinition) -> Result<LabSubmission, Failure> {
     let has_answers = !lab.questions.is_empty()
-        && (dir.join(ANSWERS_FILE).exists() || find_misnamed_file(dir, ANSWERS_FILE).is_some());
-    let names = lab.starting_files.keys().map(String::as_str).chain(has_answers.then_some(ANSWERS_FILE));
+        && (dir.join(LAB_ANSWERS_FILE).exists() || find_misnamed_file(dir, LAB_ANSWERS_FILE).is_some());
+    let names = lab.starting_files.keys().map(String::as_str).chain(has_answers.then_some(LAB_ANSWERS_FILE));
     let files = all_or_errors(names.map(|name| Ok((name.to_owned(), read_student_file(dir, name)?))))?;
-    Ok(Submission { dir: dir.to_owned(), files: files.into_iter().collect_map() })
+    Ok(LabSubmission { dir: dir.to_owned(), files: files.into_iter().collect_map() })
 }
 
 fn read_student_file(dir: &Path, name: &str) -> Result<String, Failure> {
     let path = dir.join(name);
     match find_misnamed_file(dir, name) {
         Some(copy) => Err(path_error(&path, "is missing", &format!("rename `{}` to `{name}`", escaped(&copy)))),
-        None => read_file(&path, RUN_LAB_START_HINT),
+        None => read_lab_file(&path, RUN_LAB_START_HINT),
     }
 }
 
@@ -162,12 +161,11 @@ pub(crate) fn find_misnamed_file(dir: &Path, expected_name: &str) -> Option<Stri
 pub(crate) fn extra_manifests_and_scripts(dir: &Path, lab: &LabDefinition) -> Vec<String> {
     let names = sorted_visible_paths(dir).unwrap_or_default().into_iter().map(|path| file_name(&path));
     names
-        .filter(|name| (is_manifest(name) || name.ends_with(".sh")) && !lab.starting_files.contains_key(name))
+        .filter(|name| (is_yaml_file_name(name) || name.ends_with(".sh")) && !lab.starting_files.contains_key(name))
         .collect_vec()
 }
 
-/// The number of hints that the student has seen.
 pub(crate) fn hints_used(dir: &Path, lab: &LabDefinition) -> usize {
-    let count = read_file(&dir.join(HINT_COUNT_FILE), "").ok().and_then(|count| count.trim().parse().ok());
+    let count = read_lab_file(&dir.join(HINT_COUNT_FILE), "").ok().and_then(|count| count.trim().parse().ok());
     count.unwrap_or(0).min(lab.hints.len())
 }

@@ -1,9 +1,9 @@
-//! Estimates the remaining time from the rate of progress so far.
+//! Estimates a long command's remaining time from its rate of progress so far.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
-/// The minimum time and number of completed items to base an estimate on.
+/// The minimum elapsed time and number of completed items needed to estimate the remaining time.
 const MIN_TIME_AND_ITEMS_FOR_ETA: (Duration, u64) = (Duration::from_secs(3), 16);
 
 /// Estimates the remaining time from samples of elapsed time and completed items.
@@ -17,7 +17,6 @@ pub(crate) struct EtaEstimator {
 }
 
 impl EtaEstimator {
-    /// Records that `done` items are complete after the time `elapsed`.
     pub(crate) fn record(&mut self, elapsed: Duration, done: u64) {
         self.latest_sample = (elapsed, done);
         // Space the samples geometrically, so that a few dozen cover any duration.
@@ -45,7 +44,7 @@ mod tests {
     use super::*;
 
     /// The estimated seconds left after these samples of elapsed seconds and completed items.
-    fn seconds_left(samples: impl IntoIterator<Item = (u64, u64)>, total: u64) -> Option<u64> {
+    fn estimated_seconds_left(samples: impl IntoIterator<Item = (u64, u64)>, total: u64) -> Option<u64> {
         let mut pace = EtaEstimator::default();
         samples.into_iter().for_each(|(second, done)| pace.record(Duration::from_secs(second), done));
         pace.time_left(total).map(|left| left.as_secs())
@@ -53,17 +52,17 @@ mod tests {
 
     #[test]
     fn eta_uses_the_rate_of_the_later_half_of_the_elapsed_time() {
-        assert_eq!(seconds_left((0..=100).map(|second| (second, second * 10)), 2000), Some(100));
+        assert_eq!(estimated_seconds_left((0..=100).map(|second| (second, second * 10)), 2000), Some(100));
         let known_before = |second| if second == 0 { 0 } else { 100_000 + second };
-        let after = seconds_left((0..=100).map(|second| (second, known_before(second))), 100_300);
+        let after = estimated_seconds_left((0..=100).map(|second| (second, known_before(second))), 100_300);
         assert_eq!(after, Some(200), "what an earlier proof had done in no time is no pace");
     }
 
     #[test]
     fn no_eta_with_too_little_data_or_an_unknown_total() {
-        assert_eq!(seconds_left([(0, 0), (1, 1000)], 2000), None);
-        assert_eq!(seconds_left([(0, 0), (100, 3)], 2000), None);
-        assert_eq!(seconds_left([(0, 0), (100, 3000)], 0), None);
-        assert_eq!(seconds_left([(0, 0), (100, 2000)], 2000), None, "all is done");
+        assert_eq!(estimated_seconds_left([(0, 0), (1, 1000)], 2000), None);
+        assert_eq!(estimated_seconds_left([(0, 0), (100, 3)], 2000), None);
+        assert_eq!(estimated_seconds_left([(0, 0), (100, 3000)], 0), None);
+        assert_eq!(estimated_seconds_left([(0, 0), (100, 2000)], 2000), None, "all is done");
     }
 }

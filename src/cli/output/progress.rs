@@ -12,8 +12,8 @@ use rollproof::report::figures::clock;
 use super::eta::EtaEstimator;
 
 /// Delay before a run's spinner appears, and the interval at which a bar's elapsed time is refreshed.
-const DISPLAY_DELAY: Duration = Duration::from_secs(1);
-const REDRAW_HZ: u8 = 8;
+const PROGRESS_DISPLAY_DELAY: Duration = Duration::from_secs(1);
+const PROGRESS_REDRAW_HZ: u8 = 8;
 
 /// A progress bar for a known number of items. Any thread can update it.
 pub(crate) struct CountProgress {
@@ -21,10 +21,12 @@ pub(crate) struct CountProgress {
 }
 
 impl CountProgress {
-    /// Creates a bar labelled `label`, which is drawn only if `is_visible` is set.
     pub(crate) fn new(label: &'static str, is_visible: bool) -> CountProgress {
-        let target =
-            if is_visible { ProgressDrawTarget::stderr_with_hz(REDRAW_HZ) } else { ProgressDrawTarget::hidden() };
+        let target = if is_visible {
+            ProgressDrawTarget::stderr_with_hz(PROGRESS_REDRAW_HZ)
+        } else {
+            ProgressDrawTarget::hidden()
+        };
         let bar = ProgressBar::with_draw_target(None, target);
         if let Ok(style) = ProgressStyle::with_template("{msg} [{bar:40}] {pos} of {len} ({elapsed} elapsed)") {
             bar.set_style(style);
@@ -33,7 +35,6 @@ impl CountProgress {
         CountProgress { bar }
     }
 
-    /// Reports that `done` out of `total` items are complete.
     pub(crate) fn set_progress(&self, done: u64, total: u64) {
         self.bar.set_length(total);
         self.bar.set_position(done);
@@ -51,12 +52,11 @@ pub(crate) struct StageProgress {
     /// The progress bar. Hidden until the first progress update.
     bar: ProgressBar,
     is_visible: bool,
-    stage_state: Mutex<StageState>,
+    stage_state: Mutex<ProgressStageState>,
 }
 
 #[derive(Default)]
-struct StageState {
-    /// The current stage's name and the template for its counters.
+struct ProgressStageState {
     name_and_template: Option<(String, &'static str)>,
     /// When the stage began, as time since the progress bar was created.
     started_at: Duration,
@@ -67,7 +67,6 @@ struct StageState {
 }
 
 impl StageProgress {
-    /// Creates a bar that is drawn only if `is_visible` is set.
     pub(crate) fn new(is_visible: bool) -> StageProgress {
         let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::hidden());
         StageProgress { bar, is_visible, stage_state: Mutex::default() }
@@ -86,11 +85,11 @@ impl StageProgress {
             .name_and_template
             .as_ref()
             .is_none_or(|(stage, drawn)| (stage.as_str(), *drawn) != (stage_name, figures));
-        if !is_new && passed < course.last_update_at + Duration::from_secs(1) / u32::from(REDRAW_HZ) {
+        if !is_new && passed < course.last_update_at + Duration::from_secs(1) / u32::from(PROGRESS_REDRAW_HZ) {
             return;
         }
         if is_new {
-            // The previous stage's rate does not predict this one's.
+            // Reset the time estimate, because the previous stage's rate does not predict the new stage's.
             (course.started_at, course.eta_estimator) = (passed, EtaEstimator::default());
             course.name_and_template = Some((stage_name.to_owned(), figures));
             if let Ok(style) =
@@ -106,12 +105,12 @@ impl StageProgress {
             state.set_len(total.max(done));
             state.set_pos(done);
         });
-        // Only this call redraws the bar, so its counters and its time estimate always come from the same update.
+        // Only `set_message` redraws the bar, so its counters and its time estimate always come from the same update.
         self.bar.set_message(course.eta_and_notice_text(total));
         if self.is_visible && self.bar.is_hidden() {
-            self.bar.set_draw_target(ProgressDrawTarget::stderr_with_hz(REDRAW_HZ));
+            self.bar.set_draw_target(ProgressDrawTarget::stderr_with_hz(PROGRESS_REDRAW_HZ));
             // Keep the elapsed time ticking during a long run.
-            self.bar.enable_steady_tick(DISPLAY_DELAY);
+            self.bar.enable_steady_tick(PROGRESS_DISPLAY_DELAY);
         }
     }
 
@@ -120,12 +119,12 @@ impl StageProgress {
         self.lock_state().early_result.get_or_insert_with(make_notice);
     }
 
-    fn lock_state(&self) -> MutexGuard<'_, StageState> {
+    fn lock_state(&self) -> MutexGuard<'_, ProgressStageState> {
         self.stage_state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl StageState {
+impl ProgressStageState {
     /// The text after the elapsed time: the estimated time left in the stage, then any early result on its own line.
     fn eta_and_notice_text(&self, total: u64) -> String {
         let left = self.eta_estimator.time_left(total).map(|left| format!(", ~{:#} left", HumanDuration(left)));
@@ -168,9 +167,8 @@ impl RunSpinner {
         self.label.replace(format!("{stage_name}, {} of {total}", done + 1));
     }
 
-    /// Reports the current simulated time, in seconds.
     pub(crate) fn set_simulated_time(&self, seconds: f64) {
-        if !self.is_visible || self.started_at.elapsed() < DISPLAY_DELAY {
+        if !self.is_visible || self.started_at.elapsed() < PROGRESS_DISPLAY_DELAY {
             return;
         }
         self.bar.get_or_init(|| self.start()).set_message(format!(
@@ -181,7 +179,7 @@ impl RunSpinner {
     }
 
     fn start(&self) -> ProgressBar {
-        let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr_with_hz(REDRAW_HZ));
+        let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr_with_hz(PROGRESS_REDRAW_HZ));
         if let Ok(style) = ProgressStyle::with_template("{spinner} {msg} ({elapsed} elapsed)") {
             bar.set_style(style);
         }

@@ -28,8 +28,8 @@ pub(crate) fn print_result(
     save_result
 }
 
-/// Warns before a long search if its result cannot be saved.
-pub(crate) fn warn_if_unwritable(terminal: &Terminal, saved: Result<(), Failure>) {
+/// Warns before a long-running command starts if its result directory cannot be written.
+pub(crate) fn warn_if_result_unwritable(terminal: &Terminal, saved: Result<(), Failure>) {
     if let Err(Failure::Output { path, .. }) = saved {
         let path = path.to_string_lossy();
         terminal.print_note(&format!(

@@ -8,7 +8,6 @@ use rollproof::statistics::sequential::{Count, RateTest};
 
 use super::progress::StageProgress;
 
-/// Computes the progress totals for the stages of a proof.
 pub(crate) struct ProofProgressTotals {
     /// The number of passing seeds after which random sampling stops. 0 (unknown) with `--faults-per-hour`, which also
     /// counts failing runs.
@@ -33,7 +32,7 @@ impl ProofProgressTotals {
         ProofProgressTotals { passing_runs_needed: high }
     }
 
-    /// Adjusts a progress update, replacing a sampling stage's total with the number of runs expected to decide it.
+    /// Adjusts a progress update: the total of a random-seed stage becomes the number of runs expected for a verdict.
     pub(crate) fn progress_with_expected_total<'w>(
         &self,
         stage_name: &'w str,
@@ -59,7 +58,7 @@ pub(crate) struct RefutationNotifyingJournal<'a> {
 impl RefutationNotifyingJournal<'_> {
     fn notify_if_refuted(&self, tally: &Tally) {
         if let Some(first) = &tally.first {
-            self.progress_bar.show_message_below_bar_once(|| refuted_notice(first));
+            self.progress_bar.show_message_below_bar_once(|| counterexample_notice(first));
         }
     }
 }
@@ -87,7 +86,7 @@ impl Journal for RefutationNotifyingJournal<'_> {
 }
 
 /// A one-line progress message that names the violated invariant and the injected faults of a failing run.
-fn refuted_notice(witness: &Witness) -> String {
+fn counterexample_notice(witness: &Witness) -> String {
     let kind = |keys: &Vec<(String, String)>| {
         let kind = keys.iter().find(|(key, _)| key == "kind");
         kind.map(|(_, kind)| escaped(kind.trim_matches('"')).into_owned())
@@ -106,7 +105,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_sampling_stage_counts_up_to_the_runs_that_decide_it() {
+    fn sampling_progress_total_is_the_runs_needed_for_a_verdict() {
         let (kinds, laws) = (Vec::new(), None);
         let ask = Ask {
             faults: 2,
@@ -147,10 +146,10 @@ mod tests {
             ordinary: None,
         };
         assert_eq!(
-            refuted_notice(&by(vec![])),
+            counterexample_notice(&by(vec![])),
             "already refuted: invariant no-loss is violated with no fault injected"
         );
-        let two = refuted_notice(&by(vec![fault("api-cut"), fault("node-power-off")]));
+        let two = counterexample_notice(&by(vec![fault("api-cut"), fault("node-power-off")]));
         assert_eq!(two, "already refuted: invariant no-loss is violated with fault api-cut + node-power-off");
     }
 }

@@ -37,7 +37,6 @@ impl Terminal {
         }
     }
 
-    /// The flag that Ctrl-C sets.
     pub(crate) const fn interrupt(&self) -> &Interrupt {
         &self.interrupt
     }
@@ -77,7 +76,6 @@ impl Terminal {
         self.print(&(lines.join("\n") + "\n"))
     }
 
-    /// Writes text to stdout.
     pub(crate) fn print(&mut self, text: &str) -> Result<(), Failure> {
         self.stdout.print(text).map_err(|error| Failure::write_failed("<stdout>", &error))
     }
@@ -150,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn verdict_is_the_first_line_and_its_continuation_lines() {
+    fn report_verdict_is_the_first_line_and_its_continuation_lines() {
         assert_eq!(
             leading_verdict_of_report("✗ REFUTED: it\n    is lost\n  plan: kops\n    more\n"),
             "✗ REFUTED: it\n    is lost\n"

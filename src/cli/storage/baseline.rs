@@ -1,4 +1,4 @@
-//! `rollproof prove --baseline FILE`: saves a proof's result, or checks a proof for regressions against a saved one.
+//! `rollproof prove --baseline FILE`: saves a result as accepted, or checks a result for regressions against it.
 
 use std::fs::File;
 use std::io;
@@ -15,9 +15,9 @@ use crate::cli::args::ProveArgs;
 use crate::cli::exit::{Exit, Failure};
 
 /// Width at which to wrap the error message, whose lists of fault kinds can be long.
-const ERROR_WIDTH: usize = 80;
+const ERROR_WRAP_COLUMNS: usize = 80;
 
-/// The report lines and exit code from checking or updating a baseline.
+/// The report lines and exit code from checking or updating a baseline (a file of accepted proof results).
 pub(crate) struct BaselineOutcome {
     pub(crate) lines: Vec<String>,
     pub(crate) exit: Exit,
@@ -47,7 +47,7 @@ pub(crate) fn check_baseline_usable(
         .map_err(|error| unusable_baseline_error(file, &error))
 }
 
-/// Compares a proof with the baseline file.
+/// Checks a proof's result for regressions against the accepted result in the baseline file.
 ///
 /// # Errors
 /// If the file cannot be read, or its entry for this scenario was recorded with different options.
@@ -57,7 +57,7 @@ pub(crate) fn compare_with_baseline(file: &Path, proof: &Proof) -> Result<Baseli
     Ok(BaselineOutcome { lines: regressions.chain(checked.notes).collect_vec(), exit: checked.verdict.into() })
 }
 
-/// Saves the result of a proof in the baseline file.
+/// Saves a proof's result in the baseline file as the accepted result.
 ///
 /// # Errors
 /// If the file cannot be read or written.
@@ -97,11 +97,11 @@ fn lock_baseline(file: &Path) -> io::Result<File> {
 
 fn read_baseline(file: &Path) -> Result<BaselineFile, Failure> {
     let help = "use --update-baseline to create the baseline from the current result";
-    let text = read_text(file).map_err(|why| file_error(file, &why, help))?;
+    let text = read_text(file).map_err(|why| baseline_file_error(file, &why, help))?;
     BaselineFile::from_json(&text).map_err(|error| unusable_baseline_error(file, &error))
 }
 
-fn file_error(file: &Path, why: &str, help: &str) -> Failure {
+fn baseline_file_error(file: &Path, why: &str, help: &str) -> Failure {
     Failure::Input(format!("error: `{}`: {}\n  help: {help}", escaped(&file.to_string_lossy()), escaped(why)))
 }
 
@@ -116,8 +116,8 @@ fn unusable_baseline_error(file: &Path, error: &BaselineError) -> Failure {
             let help = "  help: run `prove` with the options that the baseline was recorded with, or replace the \
                         baseline with --update-baseline";
             let lines = [head].into_iter().chain(differences.iter().map(|it| format!("  {it}"))).chain([help.into()]);
-            return Failure::Input(lines.flat_map(|line| broken(&line, ERROR_WIDTH)).collect_vec().join("\n"));
+            return Failure::Input(lines.flat_map(|line| broken(&line, ERROR_WRAP_COLUMNS)).collect_vec().join("\n"));
         }
     };
-    file_error(file, &error.to_string(), help)
+    baseline_file_error(file, &error.to_string(), help)
 }

@@ -25,7 +25,7 @@ impl OutputDir {
     /// If a directory cannot be created or written to, or is a symbolic link.
     pub(crate) fn create_for_run(out: &Path, scenario: &str, hash: &str, seed: u64) -> Result<OutputDir, Failure> {
         let hash: String = hash.chars().filter(char::is_ascii_alphanumeric).take(12).collect();
-        let parent = out.join(slug(scenario));
+        let parent = out.join(scenario_slug(scenario));
         let path = parent.join(format!("{hash}-seed{seed}"));
         OutputDir::create_nested(out, &[&parent, &path])
     }
@@ -42,8 +42,8 @@ impl OutputDir {
         name: &str,
     ) -> Result<OutputDir, Failure> {
         let hash: String = hash.chars().filter(char::is_ascii_alphanumeric).take(12).collect();
-        let parent = out.join(slug(scenario));
-        let path = parent.join(format!("{hash}-{}", slug(name)));
+        let parent = out.join(scenario_slug(scenario));
+        let path = parent.join(format!("{hash}-{}", scenario_slug(name)));
         OutputDir::create_nested(out, &[&parent, &path])
     }
 
@@ -52,7 +52,7 @@ impl OutputDir {
     /// # Errors
     /// See [`OutputDir::create_for_run`].
     pub(crate) fn create_subdir(out: &Path, name: &str) -> Result<OutputDir, Failure> {
-        OutputDir::create_nested(out, &[&out.join(slug(name))])
+        OutputDir::create_nested(out, &[&out.join(scenario_slug(name))])
     }
 
     /// Wraps an existing directory without checking it.
@@ -190,7 +190,7 @@ fn sync_folder(_: &Path) -> io::Result<()> {
 /// Converts a scenario name into a directory name of lowercase letters, digits and single dashes.
 ///
 /// Different scenarios may get the same slug; the scenario hash keeps their results apart.
-pub(crate) fn slug(name: &str) -> String {
+pub(crate) fn scenario_slug(name: &str) -> String {
     let mut slug = String::new();
     for c in name.chars() {
         if slug.len() >= SLUG_MAX_LEN {
@@ -305,9 +305,10 @@ mod tests {
 
     #[test]
     fn slug_is_a_safe_directory_name_for_any_scenario_name() {
-        let slugs = ["../../etc/passwd", "\u{1b}[31m", "", "..", "NUL", "Größe 3", "a\u{202e}b", "com1"].map(slug);
+        let slugs =
+            ["../../etc/passwd", "\u{1b}[31m", "", "..", "NUL", "Größe 3", "a\u{202e}b", "com1"].map(scenario_slug);
         let tame = ["etc-passwd", "31m", "scenario", "scenario", "nul-scenario", "gr-e-3", "a-b", "com1-scenario"];
         assert_eq!(slugs, tame);
-        assert_eq!(slug(&"x".repeat(500)).len(), SLUG_MAX_LEN);
+        assert_eq!(scenario_slug(&"x".repeat(500)).len(), SLUG_MAX_LEN);
     }
 }

@@ -10,31 +10,32 @@ use rollproof::report::safe::escaped;
 use super::files::OutputDir;
 use crate::cli::exit::Failure;
 
-/// Name of the index file at the top of the output directory.
-const INDEX_FILE: &str = "index.md";
+const RESULTS_INDEX_FILE: &str = "index.md";
 /// The report in each result directory, whose first line goes into the index.
 const REPORT_FILE: &str = "report.txt";
 
-/// First line of the index. An `index.md` that starts differently is not ours and is left alone.
-const INDEX_HEADING: &str = "# Results of rollproof\n";
+/// First line of the results index. An `index.md` that starts differently is the user's and is left unchanged.
+const RESULTS_INDEX_HEADING: &str = "# Results of rollproof\n";
 
 /// Regenerates the index from the results in `output_dir`. Leaves an `index.md` that rollproof did not write unchanged.
 ///
 /// # Errors
 /// If the index cannot be written.
 pub(crate) fn update_results_index(output_dir: &Path) -> Result<(), Failure> {
-    if fs::read(output_dir.join(INDEX_FILE)).is_ok_and(|bytes| !bytes.starts_with(INDEX_HEADING.as_bytes())) {
+    if fs::read(output_dir.join(RESULTS_INDEX_FILE))
+        .is_ok_and(|bytes| !bytes.starts_with(RESULTS_INDEX_HEADING.as_bytes()))
+    {
         return Ok(());
     }
-    let mut text = format!("{INDEX_HEADING}\n| result | summary |\n|---|---|\n");
+    let mut text = format!("{RESULTS_INDEX_HEADING}\n| result | summary |\n|---|---|\n");
     for scenario in subdirectories(output_dir) {
         for result in subdirectories(&scenario).into_iter().filter(|folder| is_result_dir(folder)) {
             let Some(found) = first_line(&result.join(REPORT_FILE)) else { continue };
             let place = result.strip_prefix(output_dir).unwrap_or(&result).to_string_lossy().replace('\\', "/");
-            text.push_str(&format!("| [{place}]({place}/) | {} |\n", escape_cell(&found)));
+            text.push_str(&format!("| [{place}]({place}/) | {} |\n", escape_markdown_cell(&found)));
         }
     }
-    OutputDir::from_path_unchecked(output_dir).write(INDEX_FILE, text.as_bytes())
+    OutputDir::from_path_unchecked(output_dir).write(RESULTS_INDEX_FILE, text.as_bytes())
 }
 
 /// The sorted subdirectories of `parent`, without symbolic links. Empty if it cannot be read.
@@ -57,8 +58,7 @@ fn first_line(file: &Path) -> Option<String> {
     Some(line.trim_end().to_owned())
 }
 
-/// Escapes text for a Markdown table cell.
-fn escape_cell(text: &str) -> String {
+fn escape_markdown_cell(text: &str) -> String {
     let mut cell = String::new();
     for c in escaped(text).chars() {
         if matches!(c, '|' | '<' | '>' | '[' | ']' | '`' | '*' | '_' | '\\') {
@@ -87,7 +87,7 @@ mod tests {
         }
         fs::create_dir_all(out.path().join("c/empty")).expect("it can be made");
         update_results_index(out.path()).expect("it can be written");
-        let first = fs::read_to_string(out.path().join(INDEX_FILE)).expect("it is there");
+        let first = fs::read_to_string(out.path().join(RESULTS_INDEX_FILE)).expect("it is there");
         let rows: Vec<&str> = first.lines().skip(4).collect();
         let want = [
             "| [a/ba9876543210-prove-1](a/ba9876543210-prove-1/) | ✗ REFUTED: a\\|b |",
@@ -95,9 +95,9 @@ mod tests {
         ];
         assert_eq!(rows, want);
         update_results_index(out.path()).expect("it can be written again");
-        assert_eq!(first, fs::read_to_string(out.path().join(INDEX_FILE)).expect("it is there"));
-        fs::write(out.path().join(INDEX_FILE), "my own page").expect("it can be written");
+        assert_eq!(first, fs::read_to_string(out.path().join(RESULTS_INDEX_FILE)).expect("it is there"));
+        fs::write(out.path().join(RESULTS_INDEX_FILE), "my own page").expect("it can be written");
         update_results_index(out.path()).expect("it is left alone");
-        assert_eq!(fs::read_to_string(out.path().join(INDEX_FILE)).expect("it is there"), "my own page");
+        assert_eq!(fs::read_to_string(out.path().join(RESULTS_INDEX_FILE)).expect("it is there"), "my own page");
     }
 }

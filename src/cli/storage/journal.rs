@@ -16,14 +16,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::cli::exit::{Failure, JOURNAL_FILE};
 
-/// Completed batches or runs by name, backed by an append-only file.
+/// A proof's completed batches of runs or a comparison's runs, kept in an append-only file for resuming.
 pub(crate) struct FileJournal<T> {
     completed: BTreeMap<String, T>,
     /// Results that other processes (shards) computed and that are being merged, by name.
     shard_results: BTreeMap<String, T>,
-    /// The open file, or the error that stopped journaling. The search continues without a journal to reach a verdict.
+    /// The open file, or the error that stopped writes to it. After an error, the search continues without saving runs.
     file: Result<(File, PathBuf), Failure>,
-    /// Whether a write error is fatal. True for a shard, whose only output is its journal.
+    /// Whether a write error is fatal. True for a `--shard` process, whose only output is this file.
     must_be_writable: bool,
 }
 
@@ -48,8 +48,8 @@ impl<T: DeserializeOwned + Serialize> FileJournal<T> {
             }
             let valid_len;
             (known, valid_len) = parse_journal(&std::fs::read_to_string(&path).unwrap_or_default(), request_key);
-            let file =
-                open_truncated(&path, valid_len, request_key).map_err(|error| Failure::write_failed(&path, &error))?;
+            let file = open_journal_truncated(&path, valid_len, request_key)
+                .map_err(|error| Failure::write_failed(&path, &error))?;
             Ok((file, path))
         });
         match file {
@@ -68,7 +68,7 @@ impl<T: DeserializeOwned + Serialize> FileJournal<T> {
 
     fn add_entry(&mut self, name: &str, entry: &T) -> Result<(), String> {
         let Ok((file, path)) = &self.file else { return Ok(()) };
-        match append_entry(file, name, entry) {
+        match append_journal_entry(file, name, entry) {
             Err(error) if self.must_be_writable => return Err(format!("cannot write `{}`: {error}", path.display())),
             Err(error) => self.file = Err(Failure::write_failed(path, &error)),
             Ok(()) => {}
@@ -89,55 +89,55 @@ impl<T: DeserializeOwned + Serialize> FileJournal<T> {
 
 /// Returns the first line of the journal file in `folder`, which identifies the proof or comparison. `None` if there is
 /// no journal.
-pub(crate) fn read_request_key_line(folder: &Path) -> Option<String> {
+pub(crate) fn read_journal_header_line(folder: &Path) -> Option<String> {
     let mut line = String::new();
     BufReader::new(File::open(folder.join(JOURNAL_FILE)).ok()?).read_line(&mut line).ok()?;
     line.strip_suffix('\n').map(str::to_owned)
 }
 
-/// The completed batches or runs in the journal in `folder`.
-pub(crate) fn read_entries<T: DeserializeOwned>(folder: &Path) -> BTreeMap<String, T> {
+/// The completed batches or runs that the journal (the file used for resuming) in `folder` records.
+pub(crate) fn read_journal_entries<T: DeserializeOwned>(folder: &Path) -> BTreeMap<String, T> {
     let text = std::fs::read_to_string(folder.join(JOURNAL_FILE)).unwrap_or_default();
     let request = text.lines().next().unwrap_or_default();
     parse_journal(&text, request).0
 }
 
-/// Parses a journal, and returns its entries and the length in bytes of its valid prefix.
+/// Parses the file of completed runs (the journal). Returns its entries and the byte length of its valid prefix.
 fn parse_journal<T: DeserializeOwned>(text: &str, request: &str) -> (BTreeMap<String, T>, usize) {
     let mut known = BTreeMap::new();
     let mut lines = text.split_inclusive('\n');
     let Some(head) = lines.next().filter(|head| head.strip_suffix('\n') == Some(request)) else { return (known, 0) };
     let mut valid_len = head.len();
     for line in lines {
-        let Some((name, found)) = line.strip_suffix('\n').and_then(parse_line) else { break };
+        let Some((name, found)) = line.strip_suffix('\n').and_then(parse_journal_line) else { break };
         known.insert(name, found);
         valid_len += line.len();
     }
     (known, valid_len)
 }
 
-fn parse_line<T: DeserializeOwned>(line: &str) -> Option<(String, T)> {
+fn parse_journal_line<T: DeserializeOwned>(line: &str) -> Option<(String, T)> {
     let (sum, text) = line.split_once(' ')?;
-    (sum == checksum(text)).then_some(())?;
+    (sum == fnv1a_checksum(text)).then_some(())?;
     serde_json::from_str(text).ok()
 }
 
-fn checksum(text: &str) -> String {
+fn fnv1a_checksum(text: &str) -> String {
     format!(
         "{:08x}",
         text.bytes().fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193))
     )
 }
 
-fn append_entry(mut file: &File, name: &str, entry: &impl Serialize) -> std::io::Result<()> {
+fn append_journal_entry(mut file: &File, name: &str, entry: &impl Serialize) -> std::io::Result<()> {
     let text = serde_json::to_string(&(name, entry))?;
-    file.write_all(format!("{} {text}\n", checksum(&text)).as_bytes())?;
+    file.write_all(format!("{} {text}\n", fnv1a_checksum(&text)).as_bytes())?;
     file.flush()
 }
 
 /// Opens the journal for appending, truncated to `valid_len` bytes. Writes `request` as the first line if that leaves
 /// it empty.
-fn open_truncated(path: &Path, valid_len: usize, request: &str) -> std::io::Result<File> {
+fn open_journal_truncated(path: &Path, valid_len: usize, request: &str) -> std::io::Result<File> {
     let mut file = OpenOptions::new().create(true).truncate(false).write(true).open(path)?;
     file.set_len(valid_len as u64)?;
     std::io::Seek::seek(&mut file, std::io::SeekFrom::End(0))?;
@@ -147,26 +147,26 @@ fn open_truncated(path: &Path, valid_len: usize, request: &str) -> std::io::Resu
     Ok(file)
 }
 
-/// The stored results of one completed batch of a proof's simulation runs.
+/// The stored results of one completed batch of simulation runs of `rollproof prove`.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct StoredBatch {
+pub(crate) struct StoredRunBatch {
     tally: Tally,
     violations: Option<Violations>,
 }
 
-impl Journal for FileJournal<StoredBatch> {
+impl Journal for FileJournal<StoredRunBatch> {
     fn known(&self, batch: &str) -> Option<Tally> {
         let joined = || {
             let stored = self.shard_results.get(batch)?;
             // A failed write loses nothing, because the shard that computed these results still has them.
-            let _ = self.file.as_ref().map(|(file, _)| append_entry(file, batch, stored));
+            let _ = self.file.as_ref().map(|(file, _)| append_journal_entry(file, batch, stored));
             Some(stored)
         };
         self.completed.get(batch).or_else(joined).map(|stored| stored.tally.clone())
     }
 
     fn keep(&mut self, batch: &str, tally: &Tally) -> Result<(), String> {
-        self.add_entry(batch, &StoredBatch { tally: tally.clone(), violations: None })
+        self.add_entry(batch, &StoredRunBatch { tally: tally.clone(), violations: None })
     }
 
     fn known_violations(&self, batch: &str) -> Option<Violations> {
@@ -174,7 +174,7 @@ impl Journal for FileJournal<StoredBatch> {
     }
 
     fn keep_with_violations(&mut self, batch: &str, tally: &Tally, violations: &Violations) -> Result<(), String> {
-        self.add_entry(batch, &StoredBatch { tally: tally.clone(), violations: Some(violations.clone()) })
+        self.add_entry(batch, &StoredRunBatch { tally: tally.clone(), violations: Some(violations.clone()) })
     }
 }
 
@@ -204,32 +204,32 @@ impl Journal for FileJournal<Drawn> {
 mod tests {
     use super::*;
 
-    fn append_batch(folder: &Path, runs: u64) {
-        let mut journal = FileJournal::<StoredBatch>::open(Ok(folder), "{}", true).expect("it opens");
+    fn append_journal_batch(folder: &Path, runs: u64) {
+        let mut journal = FileJournal::<StoredRunBatch>::open(Ok(folder), "{}", true).expect("it opens");
         journal.keep(&format!("batch/{runs}"), &Tally { runs, ..Tally::default() }).expect("it is written");
     }
 
     #[test]
     fn reopened_journal_restores_batches_and_drops_a_truncated_line() {
         let folder = tempfile::tempdir().expect("there is room");
-        append_batch(folder.path(), 1);
-        append_batch(folder.path(), 2);
+        append_journal_batch(folder.path(), 1);
+        append_journal_batch(folder.path(), 2);
         let path = folder.path().join(JOURNAL_FILE);
         let whole = std::fs::read(&path).expect("it is there");
         std::fs::write(&path, &whole[..whole.len() - 3]).expect("it can be cut");
-        let journal = FileJournal::<StoredBatch>::open(Ok(folder.path()), "{}", true).expect("it opens");
+        let journal = FileJournal::<StoredRunBatch>::open(Ok(folder.path()), "{}", true).expect("it opens");
         assert_eq!(journal.known("batch/1").map(|tally| tally.runs), Some(1));
         assert_eq!(journal.known("batch/2"), None);
         drop(journal);
-        append_batch(folder.path(), 2);
+        append_journal_batch(folder.path(), 2);
         assert_eq!(std::fs::read(&path).expect("it is there"), whole);
     }
 
     #[test]
-    fn different_request_starts_an_empty_journal() {
+    fn different_options_start_an_empty_journal() {
         let folder = tempfile::tempdir().expect("there is room");
-        append_batch(folder.path(), 1);
-        let other = FileJournal::<StoredBatch>::open(Ok(folder.path()), "{\"faults\":2}", true).expect("it opens");
+        append_journal_batch(folder.path(), 1);
+        let other = FileJournal::<StoredRunBatch>::open(Ok(folder.path()), "{\"faults\":2}", true).expect("it opens");
         assert_eq!(other.restored_entry_count(), 0);
     }
 }

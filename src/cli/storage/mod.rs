@@ -1,4 +1,5 @@
-//! The files that commands write: results, journals, shards and baselines.
+//! Files that commands write: results, journals for resuming, partial results (shards) and accepted results
+//! (baselines).
 
 pub(super) mod baseline;
 pub(super) mod files;

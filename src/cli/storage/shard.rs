@@ -1,4 +1,4 @@
-//! A shard of a proof or comparison on disk: a directory with a journal and a metadata file.
+//! The files of one shard (the part of a search that one `--shard` process runs): its completed runs and metadata.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -20,8 +20,7 @@ use super::journal;
 use crate::cli::exit::{Exit, Failure};
 use crate::cli::output::terminal::Terminal;
 
-/// Name of the metadata file in a shard's directory.
-pub(crate) const METADATA_FILE: &str = "part.json";
+pub(crate) const SHARD_METADATA_FILE: &str = "part.json";
 /// Maximum depth of a shard's directory below `--out`.
 const MAX_SHARD_DIR_DEPTH: usize = 2;
 
@@ -48,7 +47,7 @@ impl ShardMetadata {
     }
 }
 
-/// A copy of a scenario stored in a shard, because the original files may be on another machine.
+/// A copy of a scenario in the output of a `--shard` process, because the original files may be on another machine.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct StoredScenario {
     /// The name for a scenario without a `name` key. Adding that key to the TOML would change the scenario's hash.
@@ -82,7 +81,6 @@ pub(crate) struct CompletedShard {
     pub(crate) request_key: String,
 }
 
-/// Appends the shard number and count, if any, to the name of a result directory.
 pub(crate) fn dir_name_with_shard_suffix(name: String, shard: Option<Part>) -> String {
     match shard {
         Some(shard) => format!("{name}-part-{}-of-{}", shard.number, shard.of),
@@ -97,7 +95,7 @@ pub(crate) fn finish_shard(
     completed_work_summary: &str,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
-    folder.write(METADATA_FILE, json::render(metadata).as_bytes())?;
+    folder.write(SHARD_METADATA_FILE, json::render(metadata).as_bytes())?;
     let path = folder.path().to_string_lossy().into_owned();
     terminal.print(&format!(
         "shard {} of {} finished: {completed_work_summary} saved in {}\nrun `rollproof merge` to combine the shards \
@@ -109,19 +107,18 @@ pub(crate) fn finish_shard(
     Ok(Exit::Success)
 }
 
-/// Finds the completed shards in and below `folders`, visiting subdirectories in name order.
+/// Finds the output directories of finished `--shard` processes in and below `folders`, in name order.
 pub(crate) fn find_completed_shards(folders: &[PathBuf]) -> Result<Vec<CompletedShard>, Failure> {
     let mut notes = Vec::new();
     folders.iter().for_each(|folder| collect_shard_metadata(folder, MAX_SHARD_DIR_DEPTH, &mut notes));
-    let found = |(folder, note): (PathBuf, ShardMetadata)| match journal::read_request_key_line(&folder) {
+    let found = |(folder, note): (PathBuf, ShardMetadata)| match journal::read_journal_header_line(&folder) {
         Some(question) => Ok(CompletedShard { folder, metadata: note, request_key: question }),
-        None => Err(damaged_file_error(&folder.join(crate::cli::exit::JOURNAL_FILE))),
+        None => Err(damaged_shard_error(&folder.join(crate::cli::exit::JOURNAL_FILE))),
     };
     notes.into_iter().map(found).collect()
 }
 
-/// The error for a damaged or incompatible shard file.
-pub(crate) fn damaged_file_error(file: &Path) -> Failure {
+pub(crate) fn damaged_shard_error(file: &Path) -> Failure {
     Failure::Input(format!(
         "error: shard file `{}` is damaged or from an incompatible version of rollproof\n  help: run that shard again",
         escaped(&file.to_string_lossy())
@@ -129,8 +126,9 @@ pub(crate) fn damaged_file_error(file: &Path) -> Failure {
 }
 
 fn collect_shard_metadata(folder: &Path, depth_left: usize, found_shards: &mut Vec<(PathBuf, ShardMetadata)>) {
-    let note =
-        std::fs::read_to_string(folder.join(METADATA_FILE)).ok().and_then(|text| serde_json::from_str(&text).ok());
+    let note = std::fs::read_to_string(folder.join(SHARD_METADATA_FILE))
+        .ok()
+        .and_then(|text| serde_json::from_str(&text).ok());
     if let Some(note) = note {
         return found_shards.push((folder.to_owned(), note));
     }
@@ -141,9 +139,9 @@ fn collect_shard_metadata(folder: &Path, depth_left: usize, found_shards: &mut V
     inside.iter().for_each(|path| collect_shard_metadata(path, depth_left, found_shards));
 }
 
-/// The combined results of all shards of one proof or comparison.
+/// The combined results of all `--shard` processes of one `rollproof prove` or `rollproof compare`.
 pub(crate) struct MergedShards<T> {
-    /// The first shard's directory, for error messages.
+    /// The result directory of the first merged `--shard` process, for error messages.
     folder: PathBuf,
     request_key: String,
     scenarios: Vec<Scenario>,
@@ -158,9 +156,9 @@ impl<T: DeserializeOwned> MergedShards<T> {
         Ok(MergedShards {
             folder: first.folder.clone(),
             request_key: first.request_key.clone(),
-            scenarios: plans.ok_or_else(|| damaged_file_error(&first.folder.join(METADATA_FILE)))?,
+            scenarios: plans.ok_or_else(|| damaged_shard_error(&first.folder.join(SHARD_METADATA_FILE)))?,
             grid: first.metadata.grid.clone(),
-            results: parts.iter().flat_map(|part| journal::read_entries(&part.folder)).collect_map(),
+            results: parts.iter().flat_map(|part| journal::read_journal_entries(&part.folder)).collect_map(),
         })
     }
 }
@@ -176,10 +174,9 @@ impl<T> MergedShards<T> {
         self.grid.as_ref()
     }
 
-    /// The base scenario and, for a comparison, its variants.
     pub(crate) fn base_scenario_and_variants(&self) -> Result<(Scenario, &[Scenario]), Failure> {
         let (first, others) =
-            self.scenarios.split_first().ok_or_else(|| damaged_file_error(&self.folder.join(METADATA_FILE)))?;
+            self.scenarios.split_first().ok_or_else(|| damaged_shard_error(&self.folder.join(SHARD_METADATA_FILE)))?;
         Ok((first.clone(), others))
     }
 
@@ -209,7 +206,7 @@ impl<T> MergedShards<T> {
     }
 }
 
-/// The program and simulation model versions that wrote a shard's results.
+/// The program and simulation model versions that wrote the results of a `--shard` process.
 #[derive(PartialEq, PartialOrd)]
 struct ProgramAndModelVersion {
     model: u32,
@@ -217,8 +214,8 @@ struct ProgramAndModelVersion {
     program: [u32; 3],
 }
 
-/// Returns the rollproof version that wrote `stored_request`, if it is older than the running version and the two JSON
-/// requests are equal in all other fields.
+/// Returns the rollproof version that wrote a shard's options `stored_request`, if it is older than the running version
+/// and all other JSON fields equal those of `current_request`.
 fn stored_version_if_only_older(stored_request: &str, current_request: &str) -> Option<ProgramAndModelVersion> {
     let split = |request: &str| {
         let mut fields = serde_json::from_str::<Map<String, Value>>(request).ok()?;

@@ -376,7 +376,7 @@ fn input_at_every_nesting_limit_is_dropped_without_a_stack_overflow() {
 }
 
 #[test]
-fn more_values_than_the_limit_are_refused() {
+fn too_many_toml_values_are_refused() {
     let said = parse_on_a_small_stack(format!("a = [{}]", "1,".repeat(table::MAX_VALUES + 1)));
     assert!(said.contains("error[E0106]: the input has more than 2000000 values"), "{said:.300}");
     assert_eq!(said.matches("E0106").count(), 1);

@@ -34,12 +34,11 @@ fn table_value_from_entries(entries: std::collections::BTreeMap<String, ValueKin
     ValueKind::Table(Table { entries: entries.into_iter().map(entry).collect(), place: Place::Nowhere })
 }
 
-/// Returns a copy of the value with all source locations removed.
-fn without_locations(value: &Value) -> Value {
+fn without_source_locations(value: &Value) -> Value {
     let kind = match &value.kind {
-        ValueKind::Array(items) => ValueKind::Array(items.iter().map(without_locations).collect()),
+        ValueKind::Array(items) => ValueKind::Array(items.iter().map(without_source_locations).collect()),
         ValueKind::Table(table) => table_value_from_entries(
-            table.entries.iter().map(|(key, value)| (key.name.clone(), without_locations(value).kind)).collect(),
+            table.entries.iter().map(|(key, value)| (key.name.clone(), without_source_locations(value).kind)).collect(),
         ),
         kind @ (ValueKind::String(_)
         | ValueKind::Integer(_)
@@ -96,7 +95,7 @@ proptest! {
         let again = parse(&sources, id, &problems);
         prop_assert!(problems.is_empty(), "{}", render(&sources, &problems));
         let root = Value { kind: ValueKind::Table(again.clone()), place: Place::Nowhere };
-        prop_assert_eq!(without_locations(&root).kind, ValueKind::Table(table.clone()));
+        prop_assert_eq!(without_source_locations(&root).kind, ValueKind::Table(table.clone()));
         prop_assert_eq!(again.fingerprint(), table.fingerprint());
     }
 

@@ -1,8 +1,8 @@
-//! Translates the parameters that experiments share into scenario overrides for the cluster, workload and clients.
+//! Translates the parameters that real-cluster experiments share into overrides for the cluster, workload and clients.
 
 use super::super::line::Line;
 use super::super::params::Params;
-use super::super::requests::{CLIENT_LEAD_TIME, ClientStats, LoadProfile};
+use super::super::requests::{CLIENT_LEAD_TIME, ClientRequestStats, LoadProfile};
 use super::EXPERIMENT_ACTION_TIME;
 use crate::base::{Span, Time, Version};
 
@@ -23,7 +23,7 @@ pub(super) fn time_limit_override(time_after_action: Span) -> String {
 ///   server, which in this version waits for such clients.
 /// - A restarted kubelet renews its Lease after 3 s.
 /// - containerd 2.1 takes longer than 1.6 to remove a sandbox.
-/// - The workload responds more slowly while containers start and stop (`WORKLOAD_OVERRIDE_1_36`).
+/// - The workload responds more slowly while containers start and stop (`K8S_1_36_LATENCY_OVERRIDE`).
 ///
 /// The last two were calibrated from the rollout metrics "deleted to unready" and "cut".
 const K8S_1_36_SCENARIO_OVERRIDES: [&str; 3] = [
@@ -31,17 +31,17 @@ const K8S_1_36_SCENARIO_OVERRIDES: [&str; 3] = [
     "cluster.timings.kubelet_start=\"3s\"",
     "cluster.timings.sandbox_removal={uniform=[\"150ms\",\"400ms\"]}",
 ];
-const WORKLOAD_OVERRIDE_1_36: &str = "app.web.latency_busy={uniform=[\"30ms\",\"190ms\"]}";
+const K8S_1_36_LATENCY_OVERRIDE: &str = "app.web.latency_busy={uniform=[\"30ms\",\"190ms\"]}";
 
-/// Returns whether the measurement is from the 1.36.2 cluster. Measurements from the 1.20.2 cluster have no `version`.
-fn is_1_36_cluster(params: &Params<'_>) -> bool {
+/// Whether the measurement is from Kubernetes 1.34 or 1.36. Measurements from the 1.20.2 cluster have no `version`.
+fn is_recent_cluster(params: &Params<'_>) -> bool {
     params.has("version")
 }
 
-/// Returns an override for the 1.36.2 cluster, where each drain command of the measurement script took longer.
-/// Calibrated from the drain metric "first deletion".
-pub(super) fn command_time_override(params: &Params<'_>) -> Option<String> {
-    is_1_36_cluster(params).then(|| "strategy.command_time={uniform=[\"40ms\",\"80ms\"]}".to_owned())
+/// Returns an override that slows the drain commands, as measured on the Kubernetes 1.36.2 cluster. Calibrated from the
+/// drain metric "first deletion".
+pub(super) fn drain_command_time_override(params: &Params<'_>) -> Option<String> {
+    is_recent_cluster(params).then(|| "strategy.command_time={uniform=[\"40ms\",\"80ms\"]}".to_owned())
 }
 
 /// Returns overrides for the measured Kubernetes and etcd versions. The scenario's versions apply if none are given.
@@ -57,7 +57,7 @@ pub(in crate::fidelity) fn version_overrides(params: &Params<'_>) -> Vec<String>
             Err(error) => params.reject_text(key, text, &error.to_string()),
         }
     }
-    if is_1_36_cluster(params) {
+    if is_recent_cluster(params) {
         overrides.extend(K8S_1_36_SCENARIO_OVERRIDES.map(str::to_owned));
     }
     // Validated but otherwise ignored: both kube-proxy modes program the same rules at the same rate, and a simulated
@@ -84,8 +84,8 @@ pub(super) fn workload_overrides(params: &Params<'_>) -> Vec<String> {
     // A zero-length preStop hook is nearly the same as none, and measurements with `prestop` 0 had no hook.
     let pre_stop = params.duration("prestop", Span::ZERO);
     overrides.push(format!("app.web.pre_stop=\"{}ms\"", whole_millis(pre_stop)));
-    if is_1_36_cluster(params) {
-        overrides.push(WORKLOAD_OVERRIDE_1_36.to_owned());
+    if is_recent_cluster(params) {
+        overrides.push(K8S_1_36_LATENCY_OVERRIDE.to_owned());
     }
     if params.choice("sleep", &["exec", "native"]) == "native" {
         overrides.push("app.web.pre_stop_kind=\"sleep\"".to_owned());
@@ -125,7 +125,8 @@ pub(super) fn client_overrides_and_load(params: &Params<'_>, measurement: &Line)
     let rps = params.count("rps", 100, 1, 10_000);
     let kept = params.has("keepalive").then(|| params.flag("keepalive", true));
     // Without a `secs` parameter, derive the duration from the number of requests sent, since the rate was constant.
-    let sent = measurement.result.get("load").and_then(|load| serde_json::from_value::<ClientStats>(load.clone()).ok());
+    let sent =
+        measurement.result.get("load").and_then(|load| serde_json::from_value::<ClientRequestStats>(load.clone()).ok());
     let lasting = sent.map_or(Span::ZERO, |load| Span::millis(load.sent.min(1_000_000_000) * 1000 / rps));
     let lasting = params.duration("secs", lasting).max(CLIENT_LEAD_TIME + Span::secs(1));
     let sending = LoadProfile { rps, duration: lasting, uses_keep_alive: kept };

@@ -5,7 +5,7 @@ use serde::Deserialize;
 
 use super::super::line::{Line, Problem};
 use super::super::params::Params;
-use super::super::requests::{self, CLIENT_LEAD_TIME, ClientStats};
+use super::super::requests::{self, CLIENT_LEAD_TIME, ClientRequestStats};
 use super::super::row::{Aspect, Rows, least, most};
 use super::{EXPERIMENT_ACTION_TIME, Experiment, Plan, cluster, result_field};
 use crate::base::{Collect, Span, Time};
@@ -31,12 +31,11 @@ pub static EXPERIMENT: Experiment = Experiment {
     fitted_on_1_36: &[],
 };
 
-/// Number of control-plane nodes in the measured cluster.
-const CONTROL_PLANE_NODES: u32 = 3;
+const CONTROL_PLANE_NODE_COUNT: u32 = 3;
 /// A failed write sent up to this many seconds before a node's restart is attributed to that restart.
 const PRE_RESTART_FAILURE_WINDOW_SECS: f64 = 1.0;
-/// Latency in seconds above which a write counts as slow.
-const SLOW_WRITE_SECS: f64 = 0.5;
+/// Latency in seconds above which a write to the Kubernetes API counts as slow.
+const SLOW_API_WRITE_SECS: f64 = 0.5;
 
 fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
     let (clients, sending) = cluster::client_overrides_and_load(params, measurement);
@@ -48,7 +47,7 @@ fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
     let step = if measurement.result.contains_key("exits") { Span::ZERO } else { down + pause };
     // With the `staged` parameter, etcd is stopped last, so the measurement script waits for processes to exit twice
     // per node.
-    let end = (down.max(exit * (1 + u64::from(staged))) + pause) * u64::from(CONTROL_PLANE_NODES);
+    let end = (down.max(exit * (1 + u64::from(staged))) + pause) * u64::from(CONTROL_PLANE_NODE_COUNT);
     let (from, until) = (
         cluster::time_until_experiment_action().saturating_sub(CLIENT_LEAD_TIME),
         cluster::time_until_experiment_action() + end,
@@ -72,20 +71,19 @@ fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
 }
 
 /// A failed API write: when it was sent and how long it took to fail, both in seconds.
-type FailedWrite = (f64, f64);
+type FailedApiWrite = (f64, f64);
 
-/// The measured timing of one control-plane node's restart.
 #[derive(Clone, Debug, Deserialize)]
-struct RestartTiming {
-    /// When the restart began, in seconds after the experiment started.
+struct NodeRestartTiming {
+    /// When the node's restart began, in seconds after the experiment started.
     at: f64,
     /// Seconds from the start of the restart until each process exited, by name. Killed processes are absent.
     exited: std::collections::BTreeMap<String, f64>,
-    /// Seconds from the start of the restart until the first process was started again.
+    /// Seconds from the start of the node's restart until the first of its processes was started again.
     down: f64,
 }
 
-impl RestartTiming {
+impl NodeRestartTiming {
     /// Returns the seconds until the node's API server exited, or `down` if it had to be killed.
     fn api_server_exit_secs(&self) -> f64 {
         self.exited.get("api").copied().unwrap_or(self.down)
@@ -94,19 +92,21 @@ impl RestartTiming {
 
 fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
     let mut rows = Rows::default();
-    if let Some(load) = result_field::<ClientStats>(measurement, "load")? {
+    if let Some(load) = result_field::<ClientRequestStats>(measurement, "load")? {
         requests::append_measured_metrics(&load, &mut rows);
     }
-    for (key, name) in
-        [("api_sent", WRITES_SENT_METRIC), ("api_failed", WRITES_FAILED_METRIC), ("api_slow", WRITES_SLOW_METRIC)]
-    {
+    for (key, name) in [
+        ("api_sent", API_WRITES_SENT_METRIC),
+        ("api_failed", API_WRITES_FAILED_METRIC),
+        ("api_slow", API_WRITES_SLOW_METRIC),
+    ] {
         if let Some(count) = result_field(measurement, key)? {
             rows.count(Aspect::Writes, name, count);
         }
     }
     if let Some(failed) = result_field::<Vec<(f64, f64, serde_json::Value)>>(measurement, "api_bad")? {
         let failed = failed.into_iter().map(|(sent, took, _)| (sent, took)).collect_vec();
-        let exits = result_field::<Vec<RestartTiming>>(measurement, "exits")?;
+        let exits = result_field::<Vec<NodeRestartTiming>>(measurement, "exits")?;
         let begins = exits.as_ref().map(|exits| exits.iter().map(|restart| restart.at).collect_vec());
         append_failed_write_metrics(
             &failed,
@@ -128,15 +128,15 @@ fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
     if let Some(leaders) = result_field::<Vec<String>>(measurement, "etcd_leader_at_start")? {
         let own =
             leaders.iter().enumerate().filter(|(restart_index, leader)| **leader == format!("m{}", restart_index + 1));
-        rows.count(Aspect::Writes, LEADER_RESTARTS_METRIC, own.count() as u64);
+        rows.count(Aspect::Writes, ETCD_LEADER_RESTARTS_METRIC, own.count() as u64);
     }
     Ok(rows)
 }
 
-const WRITES_SENT_METRIC: &str = "API writes sent";
-const WRITES_FAILED_METRIC: &str = "API writes failed";
-const WRITES_SLOW_METRIC: &str = "API writes slow";
-const LEADER_RESTARTS_METRIC: &str = "turns of the etcd leader";
+const API_WRITES_SENT_METRIC: &str = "API writes sent";
+const API_WRITES_FAILED_METRIC: &str = "API writes failed";
+const API_WRITES_SLOW_METRIC: &str = "API writes slow";
+const ETCD_LEADER_RESTARTS_METRIC: &str = "turns of the etcd leader";
 
 /// Returns the seconds between the starts of consecutive node restarts. The parameters have already been validated.
 fn restart_interval_secs(measurement: &Line) -> f64 {
@@ -147,7 +147,7 @@ fn restart_interval_secs(measurement: &Line) -> f64 {
 
 /// Returns the start times of node restarts that are `interval_secs` seconds apart.
 fn evenly_spaced_restart_times(interval_secs: f64) -> Vec<f64> {
-    (0..CONTROL_PLANE_NODES).map(|restart_index| f64::from(restart_index) * interval_secs).collect_vec()
+    (0..CONTROL_PLANE_NODE_COUNT).map(|restart_index| f64::from(restart_index) * interval_secs).collect_vec()
 }
 
 fn api_server_exit_metric_name(restart_index: usize) -> String {
@@ -156,7 +156,7 @@ fn api_server_exit_metric_name(restart_index: usize) -> String {
 
 /// Appends metrics on failed writes: for each node's restart, their count and when the first and last failed writes
 /// were sent, and overall the longest time to fail.
-fn append_failed_write_metrics(failed: &[FailedWrite], restart_starts: &[f64], rows: &mut Rows) {
+fn append_failed_write_metrics(failed: &[FailedApiWrite], restart_starts: &[f64], rows: &mut Rows) {
     for (restart_index, begin) in restart_starts.iter().enumerate() {
         // Failed writes after the last restart are attributed to that restart.
         let end =
@@ -180,20 +180,20 @@ fn simulated_metrics(finished: &Finished, plan: &Plan) -> Rows {
     let mut rows = Rows::default();
     let Some(trace) = &finished.trace else { return rows };
     requests::append_simulated_metrics(&finished.outcome, trace, EXPERIMENT_ACTION_TIME, &mut rows);
-    let (mut sent, mut slow, mut failed) = (0, 0, Vec::<FailedWrite>::new());
+    let (mut sent, mut slow, mut failed) = (0, 0, Vec::<FailedApiWrite>::new());
     for record in &trace.records {
         if let Fact::Probed { sent: at, result, took, .. } = record.fact {
             let took = took.as_secs_f64();
             sent += 1;
             match result {
-                Ok(()) => slow += u64::from(took > SLOW_WRITE_SECS),
+                Ok(()) => slow += u64::from(took > SLOW_API_WRITE_SECS),
                 Err(_) => failed.push((at.secs_f64() - EXPERIMENT_ACTION_TIME.secs_f64(), took)),
             }
         }
     }
-    rows.count(Aspect::Writes, WRITES_SENT_METRIC, sent);
-    rows.count(Aspect::Writes, WRITES_FAILED_METRIC, failed.len() as u64);
-    rows.count(Aspect::Writes, WRITES_SLOW_METRIC, slow);
+    rows.count(Aspect::Writes, API_WRITES_SENT_METRIC, sent);
+    rows.count(Aspect::Writes, API_WRITES_FAILED_METRIC, failed.len() as u64);
+    rows.count(Aspect::Writes, API_WRITES_SLOW_METRIC, slow);
     let begins = match plan.step.is_zero() {
         true => restart_start_times(finished),
         false => evenly_spaced_restart_times(plan.step.as_secs_f64()),
@@ -210,7 +210,7 @@ fn simulated_metrics(finished: &Finished, plan: &Plan) -> Rows {
         etcd_leader_at(trace, EXPERIMENT_ACTION_TIME + Span::nanos((**begin * 1e9) as u64))
             == Some(MasterId(*restart_index as u32))
     });
-    rows.count(Aspect::Writes, LEADER_RESTARTS_METRIC, own.count() as u64);
+    rows.count(Aspect::Writes, ETCD_LEADER_RESTARTS_METRIC, own.count() as u64);
     rows
 }
 

@@ -26,12 +26,12 @@ pub static EXPERIMENT: Experiment = Experiment {
     fitted_on_1_36: &[],
 };
 
-/// The scenario's client groups, in order. They are also keys of a measured result.
-const CLIENT_GROUPS: [&str; 2] = ["fresh", "reused"];
-/// Parameters that only record the versions of programs.
-const VERSION_PARAMS: [&str; 4] = ["coredns", "kubelet", "kube_proxy", "containerd"];
+/// The names of the scenario's groups of DNS clients, in order. They are also keys of a measured result.
+const DNS_CLIENT_GROUP_NAMES: [&str; 2] = ["fresh", "reused"];
+/// Measurement parameters that only record the versions of cluster components.
+const SOFTWARE_VERSION_PARAMS: [&str; 4] = ["coredns", "kubelet", "kube_proxy", "containerd"];
 
-/// The parameters for which the scenario reproduces only one value, with that value.
+/// The CoreDNS experiment's parameters for which the scenario supports only one value, each with that value.
 fn only_supported_param_values() -> [(&'static str, Value); 14] {
     [
         ("replicas", json!(2)),
@@ -57,7 +57,7 @@ fn scenario_for_measurement(params: &Params<'_>, line: &Line) -> Plan {
             params.reject(key, value, format!("this experiment is simulated only with {only}"));
         }
     }
-    for key in VERSION_PARAMS {
+    for key in SOFTWARE_VERSION_PARAMS {
         params.text(key);
     }
     let overrides = vec![
@@ -69,9 +69,9 @@ fn scenario_for_measurement(params: &Params<'_>, line: &Line) -> Plan {
     Plan { name: "coredns", text, overrides, ..Plan::default() }
 }
 
-/// The queries of one client group that got no answer: the `fresh` or `reused` field of a measured result.
+/// The unanswered DNS queries of one group of clients: the `fresh` or `reused` field of a measured result.
 #[derive(Deserialize)]
-struct LostQueries {
+struct LostDnsQueries {
     lost: u64,
     first_loss: Option<f64>,
     last_loss: Option<f64>,
@@ -85,8 +85,8 @@ fn append_lost_query_metrics(group: &str, lost: LostRequests, rows: &mut Rows) {
 
 fn measured_metrics(line: &Line) -> Result<Rows, Problem> {
     let mut rows = Rows::default();
-    for group in CLIENT_GROUPS {
-        if let Some(LostQueries { lost, first_loss, last_loss }) = result_field(line, group)? {
+    for group in DNS_CLIENT_GROUP_NAMES {
+        if let Some(LostDnsQueries { lost, first_loss, last_loss }) = result_field(line, group)? {
             append_lost_query_metrics(
                 group,
                 LostRequests { count: lost, first_sent_at: first_loss, last_sent_at: last_loss },
@@ -105,7 +105,7 @@ fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
     let Some(trace) = &finished.trace else { return rows };
     let first = |is_wanted: fn(&Fact) -> bool| trace.records.iter().find(|it| is_wanted(&it.fact)).map(|it| it.at);
     let Some(evicted) = first(|fact| matches!(fact, Fact::Evicted { .. })) else { return rows };
-    for (index, group) in CLIENT_GROUPS.into_iter().enumerate() {
+    for (index, group) in DNS_CLIENT_GROUP_NAMES.into_iter().enumerate() {
         append_lost_query_metrics(group, requests::requests_lost_by_client_group(trace, index, evicted), &mut rows);
     }
     let exited = first(|fact| matches!(fact, Fact::PodExited { .. }));

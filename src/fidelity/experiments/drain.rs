@@ -22,7 +22,6 @@ pub(super) struct DrainStats {
 }
 
 impl DrainStats {
-    /// Appends the drain's metrics to `rows`, prefixing their names with `name_prefix`.
     pub(super) fn append_metrics(&self, name_prefix: &str, rows: &mut Rows) {
         if let Some(secs) = self.secs {
             rows.seconds(Aspect::Course, format!("{name_prefix}drain"), Some(secs));
@@ -36,16 +35,13 @@ impl DrainStats {
     }
 }
 
-/// The drain of one node in a simulated run.
 pub(super) struct SimulatedDrain {
     pub(super) node_name: String,
     /// When the drain started, in seconds after the experiment's action.
     pub(super) start_secs: f64,
-    /// The drain's duration and eviction counts.
     pub(super) stats: DrainStats,
 }
 
-/// All drains of a simulated run, in order.
 pub(super) fn simulated_drains(finished: &Finished, trace: &Trace) -> Vec<SimulatedDrain> {
     let steps = finished.outcome.upgrade.steps.iter().filter(|step| step.phase == "draining");
     let one = |step: &crate::sim::outcome::Step| {

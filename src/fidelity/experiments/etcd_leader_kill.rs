@@ -31,8 +31,7 @@ pub static EXPERIMENT: Experiment = Experiment {
     fitted_on_1_36: &[],
 };
 
-/// Number of control-plane nodes in the measured cluster.
-const CONTROL_PLANE_NODES: u32 = 3;
+const CONTROL_PLANE_NODE_COUNT: u32 = 3;
 
 fn scenario_for_measurement(params: &Params<'_>, _: &Line) -> Plan {
     let signal = params.choice("sig", &["kill", "term"]);
@@ -40,7 +39,7 @@ fn scenario_for_measurement(params: &Params<'_>, _: &Line) -> Plan {
     let mut faults = vec![format!(
         "{{kind=\"etcd-member-stop\",target=\"etcd-leader\",at=\"{at}ms\",signal=\"{signal}\",lasting=\"never\"}}"
     )];
-    for master in 1..=CONTROL_PLANE_NODES {
+    for master in 1..=CONTROL_PLANE_NODE_COUNT {
         faults.push(format!("{{kind=\"api-server-crash\",target=\"master-{master}\",at=\"1s\",lasting=\"never\"}}"));
     }
     let puts = "probe=[{name=\"puts\",kind=\"etcd-put\",target=\"each-member\",interval=\"20ms\",\
@@ -53,7 +52,7 @@ fn scenario_for_measurement(params: &Params<'_>, _: &Line) -> Plan {
 /// The write statistics of the client of one surviving etcd member.
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
 #[serde(default)]
-struct MemberWriteStats {
+struct EtcdMemberWriteStats {
     longest_ok_gap: Option<(f64, f64)>,
     failed: u64,
     failed_sent: Option<(f64, f64)>,
@@ -61,10 +60,10 @@ struct MemberWriteStats {
     slow: u64,
 }
 
-impl From<&ProbeFigures> for MemberWriteStats {
-    fn from(figures: &ProbeFigures) -> MemberWriteStats {
+impl From<&ProbeFigures> for EtcdMemberWriteStats {
+    fn from(figures: &ProbeFigures) -> EtcdMemberWriteStats {
         let from_act = |at: f64| at - EXPERIMENT_ACTION_TIME.secs_f64();
-        MemberWriteStats {
+        EtcdMemberWriteStats {
             longest_ok_gap: figures.longest_ok_gap_s.map(|[length, start]| (length, from_act(start))),
             failed: figures.failed,
             failed_sent: figures.failed_sent_s.map(|[first, last]| (from_act(first), from_act(last))),
@@ -75,7 +74,7 @@ impl From<&ProbeFigures> for MemberWriteStats {
 }
 
 fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
-    let members = result_field::<BTreeMap<String, MemberWriteStats>>(measurement, "members")?;
+    let members = result_field::<BTreeMap<String, EtcdMemberWriteStats>>(measurement, "members")?;
     Ok(members.map(|members| etcd_member_write_metrics(&members.into_values().collect_vec())).unwrap_or_default())
 }
 
@@ -89,12 +88,12 @@ fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
     });
     let probed = finished.outcome.probes.values().flatten();
     let survivors = probed.filter(|(label, _)| Some(*label) != stopped.as_ref());
-    etcd_member_write_metrics(&survivors.map(|(_, figures)| MemberWriteStats::from(figures)).collect_vec())
+    etcd_member_write_metrics(&survivors.map(|(_, figures)| EtcdMemberWriteStats::from(figures)).collect_vec())
 }
 
-fn etcd_member_write_metrics(members: &[MemberWriteStats]) -> Rows {
+fn etcd_member_write_metrics(members: &[EtcdMemberWriteStats]) -> Rows {
     let mut rows = Rows::default();
-    let mean = |of: fn(&MemberWriteStats) -> u64| {
+    let mean = |of: fn(&EtcdMemberWriteStats) -> u64| {
         let sum: u64 = members.iter().map(of).sum();
         (!members.is_empty()).then(|| sum as f64 / members.len() as f64)
     };

@@ -23,8 +23,8 @@ pub static EXPERIMENT: Experiment = Experiment {
     fitted_on_1_36: &[],
 };
 
-/// The shortest gap between successful writes that counts as an outage, in seconds: the client's timeout.
-const OUTAGE_MIN_SECS: f64 = 1.0;
+/// The shortest interval between successful etcd writes that counts as an outage, in seconds: the client's timeout.
+const MIN_WRITE_OUTAGE_SECS: f64 = 1.0;
 
 /// Measurement parameters that only record how the experiment was set up. The simulated scenario has the same fixed
 /// values.
@@ -94,7 +94,7 @@ fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
 }
 
 fn append_write_metrics(longest_gap_secs: f64, failed: u64, rows: &mut Rows) {
-    rows.seconds(Aspect::Writes, "outage", Some(longest_gap_secs).filter(|gap| *gap >= OUTAGE_MIN_SECS));
+    rows.seconds(Aspect::Writes, "outage", Some(longest_gap_secs).filter(|gap| *gap >= MIN_WRITE_OUTAGE_SECS));
     rows.count(Aspect::Writes, "writes failed", failed);
 }
 

@@ -23,8 +23,8 @@ pub static EXPERIMENT: Experiment = Experiment {
     fitted_on_1_36: &[],
 };
 
-/// Upper bound on the time until a standby takes over.
-const MAX_FAILOVER_TIME: Span = Span::secs(60);
+/// Upper bound on the time until a standby controller manager or scheduler acquires the leader Lease.
+const MAX_LEADER_FAILOVER_TIME: Span = Span::secs(60);
 
 fn scenario_for_measurement(params: &Params<'_>, _: &Line) -> Plan {
     let (kind, target) = match params.choice("what", &["kcm", "scheduler", "sched"]) {
@@ -35,7 +35,7 @@ fn scenario_for_measurement(params: &Params<'_>, _: &Line) -> Plan {
     let at = cluster::whole_millis(cluster::time_until_experiment_action());
     let fault =
         format!("fault=[{{kind=\"{kind}\",target=\"{target}\",at=\"{at}ms\",signal=\"{signal}\",lasting=\"never\"}}]");
-    let overrides = vec![fault, cluster::time_limit_override(MAX_FAILOVER_TIME)];
+    let overrides = vec![fault, cluster::time_limit_override(MAX_LEADER_FAILOVER_TIME)];
     let text = include_str!("../../../scenarios/measured/leasekill.toml");
     Plan { name: "leasekill", text, overrides, ..Plan::default() }
 }

@@ -32,13 +32,13 @@ pub(super) use cluster::version_overrides;
 pub struct Experiment {
     /// The value of `experiment` in measurement files.
     pub name: &'static str,
-    /// A one-sentence description of the procedure.
+    /// A one-sentence description of what the experiment does on the real cluster.
     pub about: &'static str,
-    /// Explains metrics whose names are not enough, and how measurement and simulation were made comparable.
+    /// Explains the experiment's less obvious metrics, and how measurement and simulation were made comparable.
     pub details: &'static str,
     /// Builds the scenario that reproduces a measurement.
     pub(super) build_plan: fn(&Params<'_>, &Line) -> Plan,
-    /// The keys of a measured `result` that are compared.
+    /// The keys of a measurement's `result` object that are compared with the simulation.
     pub(super) compared_result_keys: &'static [&'static str],
     /// Extracts the metrics from a measurement.
     pub(super) measured_metrics: fn(&Line) -> Result<Rows, Problem>,
@@ -47,11 +47,11 @@ pub struct Experiment {
     /// Metrics that were used to calibrate the model, each with the parameter that it set. These metrics are excluded
     /// from the verdict.
     pub fitted: &'static [(&'static str, &'static str)],
-    /// Additional calibration metrics, like `fitted`, for measurements that name a version (the 1.36.2 cluster).
+    /// Like `fitted`, metrics used to calibrate the model, but only for measurements that name a Kubernetes version.
     pub fitted_on_1_36: &'static [(&'static str, &'static str)],
 }
 
-/// The scenario and overrides that reproduce one measurement.
+/// The scenario and `--set` overrides that reproduce one real-cluster measurement in the simulator.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Plan {
     /// The scenario's name.

@@ -2,7 +2,7 @@
 
 use super::super::line::{Line, Problem};
 use super::super::params::Params;
-use super::super::requests::{self, ClientStats};
+use super::super::requests::{self, ClientRequestStats};
 use super::super::row::{Aspect, Rows};
 use super::{EXPERIMENT_ACTION_TIME, Experiment, Plan, cluster, result_field};
 use crate::base::{Span, Time};
@@ -25,23 +25,22 @@ pub static EXPERIMENT: Experiment = Experiment {
     fitted_on_1_36: &[],
 };
 
-/// Minimum simulated time after the link fails. It exceeds the node monitor grace period.
-const MIN_OBSERVATION_TIME: Span = Span::secs(75);
-/// Metric names for the first two endpoint changes.
+/// Minimum simulated time after the node's network link fails. It exceeds the node monitor grace period.
+const MIN_TIME_AFTER_LINK_FAILURE: Span = Span::secs(75);
 const ENDPOINT_CHANGE_METRICS: [&str; 2] = ["first endpoint change", "second endpoint change"];
 
 fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
     let (clients, sending) = cluster::client_overrides_and_load(params, measurement);
     let mut overrides = cluster::workload_overrides(params);
     overrides.extend(clients);
-    overrides.push(cluster::time_limit_override(cluster::client_stop_time(&sending).max(MIN_OBSERVATION_TIME)));
+    overrides.push(cluster::time_limit_override(cluster::client_stop_time(&sending).max(MIN_TIME_AFTER_LINK_FAILURE)));
     let text = include_str!("../../../scenarios/measured/nodekill.toml");
     Plan { name: "nodekill", text, overrides, ..Plan::default() }
 }
 
 fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
     let mut rows = Rows::default();
-    if let Some(load) = result_field::<ClientStats>(measurement, "load")? {
+    if let Some(load) = result_field::<ClientRequestStats>(measurement, "load")? {
         requests::append_measured_metrics(&load, &mut rows);
     }
     if measurement.result.contains_key("notready") {
@@ -75,19 +74,19 @@ fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
     let Some(trace) = &finished.trace else { return rows };
     requests::append_simulated_metrics(&finished.outcome, trace, EXPERIMENT_ACTION_TIME, &mut rows);
     let unknown = |fact: &Fact| matches!(fact, Fact::NodeReadyIs { ready: NodeReady::Unknown, .. });
-    rows.seconds(Aspect::Course, "node not ready", event_times(trace, unknown).next());
+    rows.seconds(Aspect::Course, "node not ready", trace_event_secs(trace, unknown).next());
     let left = |fact: &Fact| matches!(fact, Fact::EndpointSet { endpoint: Endpoint::Absent, .. });
-    let mut changes = event_times(trace, left);
+    let mut changes = trace_event_secs(trace, left);
     for name in ENDPOINT_CHANGE_METRICS {
         rows.seconds(Aspect::Pods, name, changes.next());
     }
     let deleting = |fact: &Fact| matches!(fact, Fact::PodDeleting { .. });
-    rows.seconds(Aspect::Pods, "first eviction", event_times(trace, deleting).next());
+    rows.seconds(Aspect::Pods, "first eviction", trace_event_secs(trace, deleting).next());
     rows
 }
 
 /// Returns the times of the matching trace events, in seconds after the link failure.
-fn event_times<'t>(trace: &'t Trace, wanted: impl Fn(&Fact) -> bool + 't) -> impl Iterator<Item = f64> + 't {
+fn trace_event_secs<'t>(trace: &'t Trace, wanted: impl Fn(&Fact) -> bool + 't) -> impl Iterator<Item = f64> + 't {
     let after = |at: Time| at.since(EXPERIMENT_ACTION_TIME).as_secs_f64();
     trace
         .records

@@ -2,8 +2,8 @@
 
 use super::super::line::{Line, Problem};
 use super::super::params::Params;
-use super::super::pods::{self, PodTimes};
-use super::super::requests::{self, ClientStats};
+use super::super::pods::{self, PodLifecycleTimes};
+use super::super::requests::{self, ClientRequestStats};
 use super::super::row::{Aspect, Rows, most};
 use super::{EXPERIMENT_ACTION_TIME, Experiment, Plan, cluster, result_field};
 use crate::base::{Collect, Span};
@@ -34,15 +34,15 @@ pub static EXPERIMENT: Experiment = Experiment {
 };
 
 /// The measured Deployment's `maxSurge`: the number of new pods created before the first old one is deleted.
-const MAX_SURGE: usize = 1;
+const ROLLOUT_MAX_SURGE: usize = 1;
 /// Upper bound on the time that the slowest pods take to terminate after the last deletion.
-const MAX_TERMINATION_TIME: Span = Span::secs(90);
+const MAX_POD_TERMINATION_TIME: Span = Span::secs(90);
 
 fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
     let (clients, sending) = cluster::client_overrides_and_load(params, measurement);
     let mut overrides = cluster::workload_overrides(params);
     overrides.extend(clients);
-    overrides.push(cluster::time_limit_override(cluster::client_stop_time(&sending) + MAX_TERMINATION_TIME));
+    overrides.push(cluster::time_limit_override(cluster::client_stop_time(&sending) + MAX_POD_TERMINATION_TIME));
     Plan {
         name: "rollout",
         text: include_str!("../../../scenarios/measured/rollout.toml"),
@@ -53,7 +53,7 @@ fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
 
 fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
     let mut rows = Rows::default();
-    if let Some(load) = result_field::<ClientStats>(measurement, "load")? {
+    if let Some(load) = result_field::<ClientRequestStats>(measurement, "load")? {
         requests::append_measured_metrics(&load, &mut rows);
     }
     if let Some(seconds) = result_field(measurement, "rollout_secs")? {
@@ -62,9 +62,9 @@ fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
     if let Some(seconds) = result_field(measurement, "all_gone_secs")? {
         rows.seconds(Aspect::Course, "old pods gone", Some(seconds));
     }
-    if let Some(times) = result_field::<Vec<PodTimes>>(measurement, "pods")? {
-        let times = times.into_iter().map(PodTimes::clear_startup_if_preexisting).collect_vec();
-        pods::append_pod_lifecycle_metrics(&times, MAX_SURGE, &mut rows);
+    if let Some(times) = result_field::<Vec<PodLifecycleTimes>>(measurement, "pods")? {
+        let times = times.into_iter().map(PodLifecycleTimes::clear_startup_if_preexisting).collect_vec();
+        pods::append_pod_lifecycle_metrics(&times, ROLLOUT_MAX_SURGE, &mut rows);
     }
     Ok(rows)
 }
@@ -77,6 +77,6 @@ fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
     let complete = most(times.iter().flat_map(|pod| [pod.deleting, pod.ready]).flatten());
     rows.seconds(Aspect::Course, "rollout complete", complete);
     rows.seconds(Aspect::Course, "old pods gone", most(times.iter().filter_map(|pod| pod.gone)));
-    pods::append_pod_lifecycle_metrics(&times, MAX_SURGE, &mut rows);
+    pods::append_pod_lifecycle_metrics(&times, ROLLOUT_MAX_SURGE, &mut rows);
     rows
 }

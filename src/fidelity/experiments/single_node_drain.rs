@@ -2,8 +2,8 @@
 
 use super::super::line::{Line, Problem};
 use super::super::params::Params;
-use super::super::pods::{self, PodTimes};
-use super::super::requests::{self, ClientStats};
+use super::super::pods::{self, PodLifecycleTimes};
+use super::super::requests::{self, ClientRequestStats};
 use super::super::row::Rows;
 use super::drain::{self, DrainStats};
 use super::{EXPERIMENT_ACTION_TIME, Experiment, Plan, cluster, result_field};
@@ -27,14 +27,13 @@ pub static EXPERIMENT: Experiment = Experiment {
     fitted_on_1_36: &[],
 };
 
-/// Upper bound on the time that the slowest pods take to terminate.
-const MAX_TERMINATION_TIME: Span = Span::secs(90);
+const MAX_POD_TERMINATION_TIME: Span = Span::secs(90);
 
 fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
     let (clients, sending) = cluster::client_overrides_and_load(params, measurement);
     let mut overrides = cluster::workload_overrides(params);
     overrides.extend(clients);
-    overrides.extend(cluster::command_time_override(params));
+    overrides.extend(cluster::drain_command_time_override(params));
     // In measurements that name no node, the pods were on the first worker. The simulator may schedule them elsewhere,
     // so drain the busiest node.
     let nodes = match params.text("node") {
@@ -55,7 +54,7 @@ fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
     // The run ends `limits.tail` after the drain. Make that long enough for the client to finish sending.
     let tail = cluster::whole_millis(cluster::client_stop_time(&sending));
     overrides.push(format!("limits.tail=\"{tail}ms\""));
-    overrides.push(cluster::time_limit_override(cluster::client_stop_time(&sending) + MAX_TERMINATION_TIME));
+    overrides.push(cluster::time_limit_override(cluster::client_stop_time(&sending) + MAX_POD_TERMINATION_TIME));
     Plan {
         name: "drainone",
         text: include_str!("../../../scenarios/measured/drainone.toml"),
@@ -66,14 +65,14 @@ fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
 
 fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
     let mut rows = Rows::default();
-    if let Some(load) = result_field::<ClientStats>(measurement, "load")? {
+    if let Some(load) = result_field::<ClientRequestStats>(measurement, "load")? {
         requests::append_measured_metrics(&load, &mut rows);
     }
     if let Some(drain) = result_field::<DrainStats>(measurement, "drain")? {
         drain.append_metrics("", &mut rows);
     }
-    if let Some(times) = result_field::<Vec<PodTimes>>(measurement, "pods")? {
-        let times = times.into_iter().map(PodTimes::clear_startup_if_preexisting).collect_vec();
+    if let Some(times) = result_field::<Vec<PodLifecycleTimes>>(measurement, "pods")? {
+        let times = times.into_iter().map(PodLifecycleTimes::clear_startup_if_preexisting).collect_vec();
         pods::append_pod_lifecycle_metrics(&times, 0, &mut rows);
     }
     Ok(rows)

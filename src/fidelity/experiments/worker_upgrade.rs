@@ -4,8 +4,8 @@ use serde::Deserialize;
 
 use super::super::line::{Line, Problem};
 use super::super::params::Params;
-use super::super::pods::{self, PodTimes};
-use super::super::requests::{self, ClientStats};
+use super::super::pods::{self, PodLifecycleTimes};
+use super::super::requests::{self, ClientRequestStats};
 use super::super::row::{Aspect, Rows};
 use super::drain::{self, DrainStats};
 use super::{EXPERIMENT_ACTION_TIME, Experiment, Plan, cluster, result_field};
@@ -32,13 +32,11 @@ pub static EXPERIMENT: Experiment = Experiment {
     ],
 };
 
-/// Upper bound on the time that the slowest pods take to terminate.
-const MAX_TERMINATION_TIME: Span = Span::secs(90);
+const MAX_POD_TERMINATION_TIME: Span = Span::secs(90);
 
-/// The measured timing of one worker node's drain and restart.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
-struct WorkerTiming {
+struct WorkerUpgradeTiming {
     node: String,
     start: Option<f64>,
     drain: Option<DrainStats>,
@@ -53,20 +51,20 @@ fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
     overrides.push(format!("strategy.worker_down=\"{}ms\"", cluster::whole_millis(down)));
     let tail = cluster::whole_millis(cluster::client_stop_time(&sending));
     overrides.push(format!("limits.tail=\"{tail}ms\""));
-    overrides.push(cluster::time_limit_override(cluster::client_stop_time(&sending) + MAX_TERMINATION_TIME * 3));
+    overrides.push(cluster::time_limit_override(cluster::client_stop_time(&sending) + MAX_POD_TERMINATION_TIME * 3));
     let text = include_str!("../../../scenarios/measured/upgradeworkers.toml");
     Plan { name: "upgradeworkers", text, overrides, ..Plan::default() }
 }
 
 fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
     let mut rows = Rows::default();
-    if let Some(load) = result_field::<ClientStats>(measurement, "load")? {
+    if let Some(load) = result_field::<ClientRequestStats>(measurement, "load")? {
         requests::append_measured_metrics(&load, &mut rows);
     }
     if let Some(seconds) = result_field(measurement, "secs")? {
         rows.seconds(Aspect::Course, "whole upgrade", Some(seconds));
     }
-    for step in result_field::<Vec<WorkerTiming>>(measurement, "steps")?.unwrap_or_default() {
+    for step in result_field::<Vec<WorkerUpgradeTiming>>(measurement, "steps")?.unwrap_or_default() {
         let of = format!("{}: ", step.node);
         if let Some(start) = step.start {
             rows.seconds(Aspect::Course, format!("{of}begins"), Some(start));
@@ -76,8 +74,8 @@ fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
             rows.seconds(Aspect::Course, format!("{of}ready after start"), Some(seconds));
         }
     }
-    if let Some(times) = result_field::<Vec<PodTimes>>(measurement, "pods")? {
-        let times = times.into_iter().map(PodTimes::clear_startup_if_preexisting).collect_vec();
+    if let Some(times) = result_field::<Vec<PodLifecycleTimes>>(measurement, "pods")? {
+        let times = times.into_iter().map(PodLifecycleTimes::clear_startup_if_preexisting).collect_vec();
         pods::append_pod_lifecycle_metrics(&times, 0, &mut rows);
     }
     Ok(rows)

@@ -12,7 +12,7 @@ const SCENARIO_PATH_AND_TOML: (&str, &str) =
     ("public/api-cut.toml", include_str!("../../../scenarios/public/api-cut.toml"));
 const NETWORK_PARTITION_SECS: f64 = 40.0;
 
-/// An etcd outage with a leader election renew deadline that is longer than the outage.
+/// A published incident: an etcd outage that is shorter than the leader election renew deadline.
 pub(super) const ETCD_OUTAGE_LONG_LEASE_CASE: PublicCase = PublicCase {
     name: "etcd-cut-long-lease",
     about: "The API servers cannot reach etcd for 40 s, in a cluster with a leader election renew deadline of 107 s \
@@ -31,7 +31,7 @@ pub(super) const ETCD_OUTAGE_LONG_LEASE_CASE: PublicCase = PublicCase {
     judge: judge_node_grace_40s_vs_50s,
 };
 
-/// An etcd outage with the default leader election timings.
+/// A published incident: a 40 s etcd outage with the default leader election timings.
 pub(super) const ETCD_OUTAGE_DEFAULT_LEASE_CASE: PublicCase = PublicCase {
     name: "etcd-cut-default-lease",
     about: "The API servers cannot reach etcd for 40 s, with default leader election timings (15, 10 and 2 s) and a 40 \
@@ -52,7 +52,7 @@ pub(super) const ETCD_OUTAGE_DEFAULT_LEASE_CASE: PublicCase = PublicCase {
     ..ETCD_OUTAGE_LONG_LEASE_CASE
 };
 
-/// Only the clients behind the load balancer lose access to the API servers.
+/// A published incident in which only the clients behind the load balancer lose access to the API servers.
 pub(super) const API_CLIENT_PARTITION_CASE: PublicCase = PublicCase {
     name: "client-cut",
     about: "Only the kubelets and other clients behind the load balancer lose access to the API servers for 40 s, with \

@@ -4,19 +4,19 @@
 use super::{Judged, PublicCase, Sample, Variant};
 use crate::sim::Finished;
 
-const RESTART_SCENARIO: (&str, &str) =
+const LB_POD_RESTART_SCENARIO: (&str, &str) =
     ("public/balancer-restart.toml", include_str!("../../../scenarios/public/balancer-restart.toml"));
 const LOCAL_TRAFFIC_SCENARIO: (&str, &str) =
     ("public/balancer-local.toml", include_str!("../../../scenarios/public/balancer-local.toml"));
 
-/// A rolling restart behind an AWS Application Load Balancer.
+/// A published report on a rolling restart behind an AWS Application Load Balancer.
 pub(super) const AWS_ALB_ROLLING_RESTART_CASE: PublicCase = PublicCase {
     name: "alb-restart",
     about: "A rolling restart behind an AWS Application Load Balancer, with a preStop hook of 5 s or 25 s",
     expected: "behind an AWS ALB, a rolling restart drops requests with a 5 s preStop hook, but not with a 25 s hook",
     source: "kubernetes-sigs/aws-load-balancer-controller issue 1064",
     assumed: "the simulation assumes that two replicas serve 20 requests per second",
-    scenario: RESTART_SCENARIO,
+    scenario: LB_POD_RESTART_SCENARIO,
     variants: &[
         Variant { name: "5 s", overrides: &[] },
         Variant { name: "25 s", overrides: &["app.web.pre_stop=\"25s\""] },
@@ -26,14 +26,14 @@ pub(super) const AWS_ALB_ROLLING_RESTART_CASE: PublicCase = PublicCase {
     judge: judge_short_vs_long_prestop,
 };
 
-/// A rolling restart behind an AWS Network Load Balancer.
+/// A published report on a rolling restart behind an AWS Network Load Balancer.
 pub(super) const AWS_NLB_ROLLING_RESTART_CASE: PublicCase = PublicCase {
     name: "nlb-restart",
     about: "A rolling restart behind an AWS Network Load Balancer, with a preStop hook of 60 s or 150 s",
     expected: "an AWS NLB takes two minutes to deregister a target, so the preStop hook must last at least that long",
     source: "kubernetes-sigs/aws-load-balancer-controller issue 2366",
     assumed: "the simulation assumes that two replicas with readiness gates serve 20 requests per second",
-    scenario: RESTART_SCENARIO,
+    scenario: LB_POD_RESTART_SCENARIO,
     variants: &[
         Variant { name: "60 s", overrides: &[NLB_IP_OVERRIDE, "app.web.pre_stop=\"60s\""] },
         Variant { name: "150 s", overrides: &[NLB_IP_OVERRIDE, "app.web.pre_stop=\"150s\""] },
@@ -52,7 +52,7 @@ pub(super) const GKE_INGRESS_POD_REPLACEMENT_CASE: PublicCase = PublicCase {
     expected: "a GKE Ingress typically returns HTTP 502 for 15 to 20 s when its only backend pod is replaced",
     source: "kubernetes/ingress-gce issue 1718",
     assumed: "the simulation assumes that the pod's readiness gate passes immediately, as the GitHub issue describes",
-    scenario: RESTART_SCENARIO,
+    scenario: LB_POD_RESTART_SCENARIO,
     variants: &[Variant {
         name: "plain",
         overrides: &[
@@ -67,7 +67,7 @@ pub(super) const GKE_INGRESS_POD_REPLACEMENT_CASE: PublicCase = PublicCase {
     },
 };
 
-/// A node loses its only backend pod behind a Google Cloud passthrough Network Load Balancer.
+/// A published report: a node loses its only backend pod behind a Google Cloud passthrough Network Load Balancer.
 pub(super) const GCP_PASSTHROUGH_NLB_CASE: PublicCase = PublicCase {
     name: "google-local",
     about: "One of two nodes loses its only backend pod behind a Google Cloud passthrough Network Load Balancer, with \
@@ -92,7 +92,7 @@ pub(super) const GCP_PASSTHROUGH_NLB_CASE: PublicCase = PublicCase {
     },
 };
 
-/// Node drains behind an Azure Standard Load Balancer.
+/// A published report on node drains behind an Azure Standard Load Balancer.
 pub(super) const AZURE_LB_NODE_DRAIN_CASE: PublicCase = PublicCase {
     name: "azure-local",
     about: "All worker nodes are drained one at a time behind an Azure Standard Load Balancer, with \

@@ -7,8 +7,8 @@ use crate::world::messages::fact::{Fact, Loss};
 
 /// Maximum seconds from the last cordon until the load balancer has no targets: the service controller's next node sync
 /// (100 s), deregistration (5 s) and a 5 s margin for operations in flight.
-const MAX_SECS_TO_OUTAGE: f64 = 110.0;
-/// The outage must last until the end of the run, with this tolerance in seconds.
+const MAX_CORDON_TO_OUTAGE_SECS: f64 = 110.0;
+/// The ingress outage must last until the end of the simulated run, with this tolerance in seconds.
 const OUTAGE_END_TOLERANCE_SECS: f64 = 1.0;
 
 /// Cordoning all ingress nodes causes an outage on Kubernetes 1.18, but not on 1.19.
@@ -36,8 +36,8 @@ pub(super) const CORDONED_INGRESS_NODES_CASE: PublicCase = PublicCase {
 fn outage_after_cordon_metrics(finished: &Finished) -> Vec<f64> {
     let requests = &finished.outcome.requests;
     let cordoned = last_event_secs(finished, |fact| matches!(fact, Fact::NodeCordoned { unschedulable: true, .. }));
-    // Count only losses with no target. In-flight requests are also cut when a single node is deregistered, even if
-    // other nodes remain.
+    // Count only requests lost because the load balancer had no target. In-flight requests are also cut when a single
+    // node is deregistered, even if other nodes remain.
     let unserved = trace_records(finished).iter().filter_map(|record| match record.fact {
         Fact::RequestsLost { loss: Loss::NoTarget, since, .. } => Some(since.secs_f64()),
         _ => None,
@@ -59,12 +59,13 @@ fn compare_with_published_report(samples: &[Sample]) -> Judged {
             old.median(2) / 60.0,
             new.total(3)
         ),
-        fits: old.all_within(0, 0.0, MAX_SECS_TO_OUTAGE)
+        fits: old.all_within(0, 0.0, MAX_CORDON_TO_OUTAGE_SECS)
             && whole
             && old.count_above(3, 0.0) == old.runs.len()
             && new.runs.iter().all(|run| run[3] == 0.0),
         why: format!(
-            "on 1.18, requests start failing within {MAX_SECS_TO_OUTAGE:.0} s of the last cordon and none succeeds \
+            "on 1.18, requests start failing within {MAX_CORDON_TO_OUTAGE_SECS:.0} s of the last cordon and none \
+             succeeds \
              afterwards; on 1.19, no request is lost"
         ),
     }

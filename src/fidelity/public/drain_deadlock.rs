@@ -1,15 +1,14 @@
 //! Reproduces a published incident: all workers are cordoned at once, so PodDisruptionBudgets block the drain.
 
 use super::trace_search::trace_records;
-use super::{DEFAULT_VARIANTS, Judged, PublicCase, Sample};
+use super::{Judged, PublicCase, SINGLE_DEFAULT_VARIANT, Sample};
 use crate::sim::Finished;
 use crate::sim::outcome::UpgradeResult;
 use crate::world::messages::fact::Fact;
 
-/// Number of worker nodes in the scenario.
-const WORKER_COUNT: f64 = 3.0;
+const WORKER_NODE_COUNT: f64 = 3.0;
 
-/// The drain deadlocks, and the simulator must report a stall caused by a PodDisruptionBudget.
+/// A published incident in which a drain deadlocks. The simulator must report a stall caused by a PodDisruptionBudget.
 pub(super) const PDB_DRAIN_DEADLOCK_CASE: PublicCase = PublicCase {
     name: "drain-deadlock",
     about: "Three worker nodes are cordoned at once and drained; two workloads each have two replicas and a \
@@ -21,7 +20,7 @@ pub(super) const PDB_DRAIN_DEADLOCK_CASE: PublicCase = PublicCase {
               nodes at once and evicts pods node by node; in the reported incident, pods were evicted from all nodes \
               concurrently",
     scenario: ("public/drain-deadlock.toml", include_str!("../../../scenarios/public/drain-deadlock.toml")),
-    variants: DEFAULT_VARIANTS,
+    variants: SINGLE_DEFAULT_VARIANT,
     seeds: 10,
     figures: stalled_drain_metrics,
     judge: compare_with_published_report,
@@ -57,7 +56,7 @@ fn compare_with_published_report(samples: &[Sample]) -> Judged {
             sample.total(1),
             sample.median(2)
         ),
-        fits: all(0, 1.0) && all(1, 1.0) && all(2, WORKER_COUNT),
+        fits: all(0, 1.0) && all(1, 1.0) && all(2, WORKER_NODE_COUNT),
         why: "in every run, a PodDisruptionBudget stalls the drain while all worker nodes are cordoned".to_owned(),
     }
 }

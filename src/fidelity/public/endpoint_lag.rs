@@ -5,7 +5,7 @@ use super::{Judged, PublicCase, Sample, Variant};
 use crate::sim::Finished;
 
 /// Accepted range for the fraction of requests lost without the preStop hook.
-const LOST_FRACTION_RANGE: (f64, f64) = (0.001, 0.005);
+const LOST_REQUEST_FRACTION_RANGE: (f64, f64) = (0.001, 0.005);
 
 /// A rolling update loses about 0.25% of requests without a preStop hook, and none with one.
 pub(super) const ENDPOINT_PROPAGATION_LAG_CASE: PublicCase = PublicCase {
@@ -35,7 +35,7 @@ fn sent_and_lost_request_counts(finished: &Finished) -> Vec<f64> {
 
 fn compare_with_published_report(samples: &[Sample]) -> Judged {
     let (without, with) = (&samples[0], &samples[1]);
-    let (share, (low, high)) = (without.total(1) / without.total(0), LOST_FRACTION_RANGE);
+    let (share, (low, high)) = (without.total(1) / without.total(0), LOST_REQUEST_FRACTION_RANGE);
     let (least, most) = without.range(1);
     Judged {
         simulated: format!(

@@ -11,7 +11,7 @@ const SCENARIO_PATH_AND_TOML: (&str, &str) =
 const GKE_DRAIN_MEASUREMENTS_SOURCE: &str =
     "one author's measurements of node drains on GKE, with one request per second and a single run per configuration";
 /// Length of the observation window in seconds: the author sent 33 requests per drain, one per second.
-const OBSERVATION_SECS: f64 = 33.0;
+const DRAIN_OBSERVATION_SECS: f64 = 33.0;
 /// Maximum endpoint propagation delay in seconds: kube-proxy's sync interval, plus the time for an update to reach it.
 const MAX_ENDPOINT_LAG_SECS: f64 = 11.0;
 
@@ -65,25 +65,26 @@ pub(super) const DRAIN_WITH_PRESTOP_CASE: PublicCase = PublicCase {
     ..DRAIN_ONLY_REPLICA_CASE
 };
 
-/// Returns the failures within `OBSERVATION_SECS` of the first pod deletion, the seconds from that deletion to the
-/// first and to the last failure, and whether a pod was deleted (0 or 1).
+/// Returns the failures within `DRAIN_OBSERVATION_SECS` of the first pod deletion, the seconds from that deletion to
+/// the first and to the last failure, and whether a pod was deleted (0 or 1).
 fn failures_after_deletion_metrics(finished: &Finished) -> Vec<f64> {
     let Some(trace) = &finished.trace else { return vec![f64::NAN; 4] };
     let is_web = |pod| belongs_to_workload(trace, pod, "web");
     let begin = first_event_secs(finished, 0.0, |fact| matches!(fact, Fact::PodDeleting { pod } if is_web(*pod)));
     let found = request_loss_events(finished, "web")
         .map(|(since, at, count)| (since.secs_f64() - begin, at.secs_f64() - begin, count));
-    let here = found.filter(|(since, ..)| (0.0..OBSERVATION_SECS).contains(since)).collect_vec();
+    let here = found.filter(|(since, ..)| (0.0..DRAIN_OBSERVATION_SECS).contains(since)).collect_vec();
     let lost: u64 = here.iter().map(|(.., count)| count).sum();
     let soonest = here.iter().map(|(since, ..)| *since).fold(f64::NAN, f64::min);
     let latest = here.iter().map(|(_, at, _)| *at).fold(f64::NAN, f64::max);
     vec![lost as f64, soonest, latest, if begin.is_finite() { 1.0 } else { 0.0 }]
 }
 
-fn describe_sample(sample: &Sample) -> String {
+fn describe_failed_requests(sample: &Sample) -> String {
     let (least, most) = sample.range(0);
     format!(
-        "{:.0} of {OBSERVATION_SECS:.0} requests failed (median; range {least:.0} to {most:.0}), between {:.1} and \
+        "{:.0} of {DRAIN_OBSERVATION_SECS:.0} requests failed (median; range {least:.0} to {most:.0}), between \
+         {:.1} and \
          {:.1} s after the pod was deleted",
         sample.median(0),
         sample.range(1).0,
@@ -97,7 +98,7 @@ fn judge_drain_of_only_replica(samples: &[Sample]) -> Judged {
     let sample = &samples[0];
     let in_a_row = sample.runs.iter().all(|run| run[2] - run[1] <= run[0] + 1.5);
     Judged {
-        simulated: describe_sample(sample),
+        simulated: describe_failed_requests(sample),
         fits: (10.5..=42.0).contains(&sample.median(0)) && in_a_row,
         why: "the median run has 10.5 to 42 failed requests, and the failures in each run are consecutive".to_owned(),
     }
@@ -107,8 +108,10 @@ fn judge_brief_loss_without_prestop(samples: &[Sample]) -> Judged {
     let sample = &samples[0];
     let latest = sample.range(2).1;
     Judged {
-        simulated: describe_sample(sample),
-        fits: sample.total(0) > 0.0 && latest <= MAX_ENDPOINT_LAG_SECS && sample.range(0).1 < OBSERVATION_SECS / 2.0,
+        simulated: describe_failed_requests(sample),
+        fits: sample.total(0) > 0.0
+            && latest <= MAX_ENDPOINT_LAG_SECS
+            && sample.range(0).1 < DRAIN_OBSERVATION_SECS / 2.0,
         why: format!(
             "at least one request fails across all runs, fewer than half fail in any run, and none fails more than \
              {MAX_ENDPOINT_LAG_SECS:.0} s after the pod is deleted"

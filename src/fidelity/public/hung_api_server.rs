@@ -2,18 +2,17 @@
 //! HTTP/2 pings.
 
 use super::trace_search::{first_fault_secs, last_event_secs, trace_records};
-use super::{DEFAULT_VARIANTS, Judged, PublicCase, Sample};
+use super::{Judged, PublicCase, SINGLE_DEFAULT_VARIANT, Sample};
 use crate::base::Collect;
 use crate::sim::Finished;
 use crate::world::messages::fact::Fact;
 use crate::world::store::NodeReady;
 
-/// Number of worker nodes in the scenario.
-const WORKER_COUNT: f64 = 30.0;
+const WORKER_NODE_COUNT: f64 = 30.0;
 /// Accepted range for the fraction of workers that become NotReady, averaged over all runs.
-const NOT_READY_FRACTION_RANGE: (f64, f64) = (0.2, 0.45);
+const NOT_READY_NODE_FRACTION_RANGE: (f64, f64) = (0.2, 0.45);
 /// Accepted range for the minutes until the last worker is Ready again.
-const RECOVERY_MINUTES_RANGE: (f64, f64) = (13.0, 17.0);
+const NODE_RECOVERY_MINUTES_RANGE: (f64, f64) = (13.0, 17.0);
 
 /// When one of three API servers hangs, about a third of the workers are NotReady for about 15 minutes.
 pub(super) const HUNG_API_SERVER_CASE: PublicCase = PublicCase {
@@ -25,7 +24,7 @@ pub(super) const HUNG_API_SERVER_CASE: PublicCase = PublicCase {
     source: "kubernetes-incubator/kube-aws issue 598, kubernetes PR 52176, kubernetes/kops issue 4946",
     assumed: "",
     scenario: ("public/pinned-master.toml", include_str!("../../../scenarios/public/pinned-master.toml")),
-    variants: DEFAULT_VARIANTS,
+    variants: SINGLE_DEFAULT_VARIANT,
     seeds: 20,
     figures: not_ready_worker_metrics,
     judge: compare_with_published_report,
@@ -41,7 +40,7 @@ fn not_ready_worker_metrics(finished: &Finished) -> Vec<f64> {
     });
     let lost = lost.collect_set();
     let back = last_event_secs(finished, |fact| matches!(fact, Fact::NodeReadyIs { ready: NodeReady::True, .. }));
-    vec![lost.len() as f64 / WORKER_COUNT, (back - first_fault_secs(finished)) / 60.0]
+    vec![lost.len() as f64 / WORKER_NODE_COUNT, (back - first_fault_secs(finished)) / 60.0]
 }
 
 fn compare_with_published_report(samples: &[Sample]) -> Judged {
@@ -56,15 +55,15 @@ fn compare_with_published_report(samples: &[Sample]) -> Judged {
             least * 100.0,
             most * 100.0
         ),
-        fits: (NOT_READY_FRACTION_RANGE.0..=NOT_READY_FRACTION_RANGE.1).contains(&share)
-            && sample.all_within(1, RECOVERY_MINUTES_RANGE.0, RECOVERY_MINUTES_RANGE.1),
+        fits: (NOT_READY_NODE_FRACTION_RANGE.0..=NOT_READY_NODE_FRACTION_RANGE.1).contains(&share)
+            && sample.all_within(1, NODE_RECOVERY_MINUTES_RANGE.0, NODE_RECOVERY_MINUTES_RANGE.1),
         why: format!(
             "on average {:.0} to {:.0}% of worker nodes become NotReady, and in every run they recover after {:.0} \
              to {:.0} min",
-            NOT_READY_FRACTION_RANGE.0 * 100.0,
-            NOT_READY_FRACTION_RANGE.1 * 100.0,
-            RECOVERY_MINUTES_RANGE.0,
-            RECOVERY_MINUTES_RANGE.1
+            NOT_READY_NODE_FRACTION_RANGE.0 * 100.0,
+            NOT_READY_NODE_FRACTION_RANGE.1 * 100.0,
+            NODE_RECOVERY_MINUTES_RANGE.0,
+            NODE_RECOVERY_MINUTES_RANGE.1
         ),
     }
 }

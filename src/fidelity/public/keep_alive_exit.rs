@@ -2,12 +2,12 @@
 //! replaced in turn. The process exits immediately on SIGTERM.
 
 use super::trace_search::trace_records;
-use super::{DEFAULT_VARIANTS, Judged, PublicCase, Sample};
+use super::{Judged, PublicCase, SINGLE_DEFAULT_VARIANT, Sample};
 use crate::sim::Finished;
 use crate::world::messages::fact::{Fact, Loss};
 
 /// Accepted range for the fraction of requests that fail with a connection reset.
-const RESET_FRACTION_RANGE: (f64, f64) = (0.000_1, 0.000_5);
+const TCP_RESET_FRACTION_RANGE: (f64, f64) = (0.000_1, 0.000_5);
 /// Connections per pod, inferred from the reported resets, and the factor by which simulated resets may differ.
 const CONNECTIONS_PER_POD_AND_TOLERANCE: (f64, f64) = (52.0, 2.0);
 
@@ -21,7 +21,7 @@ pub(super) const KEEP_ALIVE_RESET_ON_EXIT_CASE: PublicCase = PublicCase {
     assumed: "the published test used 104 closed-loop connections (27 ms latency), but the simulated load is \
               open-loop, so the second pod to terminate holds more than half of the connections",
     scenario: ("public/keep-alive-exit.toml", include_str!("../../../scenarios/public/keep-alive-exit.toml")),
-    variants: DEFAULT_VARIANTS,
+    variants: SINGLE_DEFAULT_VARIANT,
     seeds: 20,
     figures: connection_reset_metrics,
     judge: compare_with_published_report,
@@ -40,7 +40,7 @@ fn compare_with_published_report(samples: &[Sample]) -> Judged {
     let sample = &samples[0];
     let share = sample.total(1) / sample.total(0);
     let each = sample.total(1) / sample.total(3);
-    let ((low, high), (connections, factor)) = (RESET_FRACTION_RANGE, CONNECTIONS_PER_POD_AND_TOLERANCE);
+    let ((low, high), (connections, factor)) = (TCP_RESET_FRACTION_RANGE, CONNECTIONS_PER_POD_AND_TOLERANCE);
     Judged {
         simulated: format!(
             "{:.0} connection resets (median) in {:.0} requests ({:.4}%), {each:.0} per terminated pod; another \

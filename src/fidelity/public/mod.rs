@@ -90,7 +90,7 @@ pub struct Variant {
 /// The result of comparing a simulation with the published report that it reproduces.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Judged {
-    /// A description of the simulated results.
+    /// A description of the simulated results, for comparison with the published report.
     pub simulated: String,
     /// Whether the simulated results match the published report.
     pub fits: bool,
@@ -148,4 +148,4 @@ impl PublicCase {
 }
 
 /// The variant list for a published report whose scenario runs unmodified.
-const DEFAULT_VARIANTS: &[Variant] = &[Variant { name: "plain", overrides: &[] }];
+const SINGLE_DEFAULT_VARIANT: &[Variant] = &[Variant { name: "plain", overrides: &[] }];

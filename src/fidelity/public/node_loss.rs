@@ -2,7 +2,7 @@
 //! up to Kubernetes 1.12, by taint from 1.13, and ten seconds later from 1.32.
 
 use super::trace_search::{belongs_to_workload, first_event_secs, first_fault_secs};
-use super::{DEFAULT_VARIANTS, Judged, PublicCase, Sample, Variant};
+use super::{Judged, PublicCase, SINGLE_DEFAULT_VARIANT, Sample, Variant};
 use crate::sim::Finished;
 use crate::world::messages::fact::Fact;
 
@@ -10,8 +10,8 @@ const SCENARIO_PATH_AND_TOML: (&str, &str) =
     ("public/node-loss.toml", include_str!("../../../scenarios/public/node-loss.toml"));
 const NODE_FAILURE_OUTAGE_SOURCE: &str =
     "Vayghan et al., arXiv 1901.04946, node failure with the default configuration (outage 300.852 s)";
-const ASSUMPTION_NOTE: &str = "the simulation assumes that the replacement pod's image is already on its node and that \
-                       its process starts listening within 2 s";
+const POD_STARTUP_ASSUMPTION: &str = "the simulation assumes that the replacement pod's image is already on its \
+    node and that its process starts listening within 2 s";
 /// Fraction by which each run's outage may fall outside the expected range.
 const OUTAGE_TOLERANCE_FRACTION: f64 = 0.05;
 
@@ -22,9 +22,9 @@ pub(super) const TIMEOUT_EVICTION_CASE: PublicCase = PublicCase {
          (Kubernetes 1.12)",
     expected: "a 300.9 s outage after a node fails: 5 min from its last heartbeat until eviction, plus pod startup",
     source: NODE_FAILURE_OUTAGE_SOURCE,
-    assumed: ASSUMPTION_NOTE,
+    assumed: POD_STARTUP_ASSUMPTION,
     scenario: SCENARIO_PATH_AND_TOML,
-    variants: DEFAULT_VARIANTS,
+    variants: SINGLE_DEFAULT_VARIANT,
     seeds: 20,
     figures: pod_replacement_time_metrics,
     judge: |samples| compare_with_published_outage(samples, 300.9, 300.9),

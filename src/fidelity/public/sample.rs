@@ -5,7 +5,7 @@ use crate::base::Collect;
 /// The numbers (figures) extracted from each simulated run of one scenario variant, in seed order.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Sample {
-    /// The variant's name.
+    /// The name of the scenario variant that was simulated.
     pub variant: &'static str,
     /// The numbers extracted from each run. A number is NaN if the event that it measures never happened.
     pub runs: Vec<Vec<f64>>,

@@ -1,7 +1,7 @@
 //! Reproduces a published report: a pod's sandbox crashes, and its process ignores SIGTERM.
 
 use super::trace_search::{first_event_secs, first_fault_secs};
-use super::{DEFAULT_VARIANTS, Judged, PublicCase, Sample};
+use super::{Judged, PublicCase, SINGLE_DEFAULT_VARIANT, Sample};
 use crate::sim::Finished;
 use crate::world::messages::fact::Fact;
 
@@ -19,7 +19,7 @@ pub(super) const POD_SANDBOX_CRASH_CASE: PublicCase = PublicCase {
     assumed: "the simulation assumes that the process ignores SIGTERM, as the length of the reported outage suggests, \
               and that its image is already on the node",
     scenario: ("public/sandbox-crash.toml", include_str!("../../../scenarios/public/sandbox-crash.toml")),
-    variants: DEFAULT_VARIANTS,
+    variants: SINGLE_DEFAULT_VARIANT,
     seeds: 20,
     figures: crash_recovery_time_metrics,
     judge: compare_with_published_report,

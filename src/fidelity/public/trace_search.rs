@@ -28,7 +28,6 @@ pub(super) fn first_fault_secs(finished: &Finished) -> f64 {
     first_event_secs(finished, 0.0, |fact| matches!(fact, Fact::FaultStruck { .. }))
 }
 
-/// Returns whether the pod belongs to the workload named `app`.
 pub(super) fn belongs_to_workload(trace: &Trace, pod: PodId, app: &str) -> bool {
     trace.names.app_of.get(pod).is_some_and(|of| trace.names.apps[*of] == app)
 }

@@ -9,11 +9,11 @@ use crate::import::objects::kinds::Kind;
 use crate::import::output::gaps::{Gap, UnsimulatedPart};
 use crate::import::syntax::tree::YamlRef;
 
-/// Fields that operators use for a pod count.
-const POD_COUNT_FIELDS: [&str; 6] =
+/// Custom resource fields that operators use for a pod count.
+const OPERATOR_POD_COUNT_FIELDS: [&str; 6] =
     ["instances", "members", "nodeCount", "replicaCount", "replicas", "replicasPerShard"];
-/// Fields that operators use for a pod template or a list of pod groups.
-const POD_TEMPLATE_FIELDS: [&str; 4] = ["nodeSets", "podSpec", "podTemplate", "podTemplateSpec"];
+/// Custom resource fields that operators use for a pod template or a list of pod groups.
+const OPERATOR_POD_TEMPLATE_FIELDS: [&str; 4] = ["nodeSets", "podSpec", "podTemplate", "podTemplateSpec"];
 /// How many levels below a custom resource's `spec` are searched for pod declarations; an estimate. This reaches
 /// `template.spec.containers`, but not the patterns of policy engines, which also mention containers.
 const MAX_POD_FIELD_SEARCH_DEPTH: usize = 3;
@@ -21,7 +21,7 @@ const MAX_POD_FIELD_SEARCH_DEPTH: usize = 3;
 const MACHINE_API_GROUPS: [&str; 3] = ["cluster.x-k8s.io/", "machine.openshift.io/", "machine.sapcloud.io/"];
 
 /// Reports as not simulated each unknown custom resource that declares pods and owns no imported workload.
-pub(crate) fn unsimulated_operator_gaps(objects: &[Object<'_>], apps: &[App<'_>]) -> Vec<Gap> {
+pub(crate) fn unsimulated_operator_reports(objects: &[Object<'_>], apps: &[App<'_>]) -> Vec<Gap> {
     let owners = workload_owners(objects, apps);
     let gap = |object: &Object<'_>| {
         let at = find_field_declaring_pods(object.yaml.field("spec")?, MAX_POD_FIELD_SEARCH_DEPTH).or_else(|| {
@@ -57,14 +57,14 @@ fn find_field_declaring_pods(yaml: YamlRef<'_>, max_depth: usize) -> Option<Yaml
     let max_depth = max_depth.checked_sub(1)?;
     let mut fields = yaml.map_entries().chain(yaml.list_items().flat_map(YamlRef::map_entries));
     let is_stopped =
-        yaml.map_entries().any(|(key, value)| POD_COUNT_FIELDS.contains(&key) && value.as_int() == Some(0));
+        yaml.map_entries().any(|(key, value)| OPERATOR_POD_COUNT_FIELDS.contains(&key) && value.as_int() == Some(0));
     fields
         .find_map(|(key, value)| {
             // Rook has a `count` for each component, next to the settings of its pods.
-            let is_count =
-                POD_COUNT_FIELDS.contains(&key) || key == "count" && max_depth == MAX_POD_FIELD_SEARCH_DEPTH - 2;
+            let is_count = OPERATOR_POD_COUNT_FIELDS.contains(&key)
+                || key == "count" && max_depth == MAX_POD_FIELD_SEARCH_DEPTH - 2;
             let declares = is_count && value.as_int() > Some(0)
-                || POD_TEMPLATE_FIELDS.contains(&key)
+                || OPERATOR_POD_TEMPLATE_FIELDS.contains(&key)
                 || key == "containers" && value.list_items().any(|container| container.field("image").is_some());
             if declares { Some(value) } else { find_field_declaring_pods(value, max_depth) }
         })

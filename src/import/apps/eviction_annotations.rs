@@ -11,7 +11,7 @@ const SAFE_TO_EVICT_ANNOTATION: &str = "cluster-autoscaler.kubernetes.io/safe-to
 
 /// Sets `do_not_disrupt` and `safe_to_evict`. An annotation on one live pod counts for all pods of its workload.
 pub(crate) fn import_eviction_annotations(app: &mut App<'_>) {
-    // Karpenter ignores any value other than "true" or a positive duration.
+    // Karpenter ignores any `do-not-disrupt` value other than "true" or a positive duration.
     let protection = |at: YamlRef<'_>| match at.text()? {
         "true" => Some(("true".to_owned(), at.location())),
         text => span(text).ok().filter(|span| !span.is_zero()).map(|_| (toml_string(text), at.location())),

@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 
 use super::App;
 use crate::base::{Collect, DynSort};
-use crate::config::selector::{LabelRequirement, Operator, Selector};
+use crate::config::selector::{LabelRequirement, Selector, SelectorOperator};
 use crate::import::objects::kinds::Kind;
 
-/// Workload indices by namespace and pod label.
 #[derive(Debug)]
 pub(super) struct WorkloadLabelIndex<'a> {
     namespaces: BTreeMap<&'a str, NamespaceWorkloadIndex<'a>>,
@@ -37,7 +36,6 @@ impl<'a> WorkloadLabelIndex<'a> {
         WorkloadLabelIndex { namespaces }
     }
 
-    /// Returns the indices of the workloads in a namespace, in ascending order.
     pub(super) fn workload_indices_in_namespace(&self, namespace: &str) -> &[usize] {
         self.namespaces.get(namespace).map_or(&[], |namespace| &namespace.workload_indexes)
     }
@@ -46,7 +44,7 @@ impl<'a> WorkloadLabelIndex<'a> {
     pub(super) fn candidate_workload_indices(&self, namespace: &str, selector: &Selector) -> Vec<usize> {
         let Some(namespace) = self.namespaces.get(namespace) else { return Vec::new() };
         let lists_of = |rule: &LabelRequirement| {
-            let Operator::In(values) = &rule.operator else { return None };
+            let SelectorOperator::In(values) = &rule.operator else { return None };
             let by_value = namespace.by_label.get(rule.key.as_str());
             Some(values.iter().filter_map(|value| by_value?.get(value.as_str())).collect_vec())
         };

@@ -20,7 +20,6 @@ use super::objects::{Labels, Object};
 use super::output::tables::{ScenarioTable, Sourced};
 use super::syntax::tree::YamlRef;
 
-/// The kind of controller that manages a workload's pods.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum WorkloadKind {
     Deployment,
@@ -49,12 +48,10 @@ impl WorkloadKind {
 pub(super) struct App<'a> {
     /// The workload's unique name in the scenario.
     pub(super) name: String,
-    /// The Kubernetes object that defines the workload.
     pub(super) object: Object<'a>,
     pub(super) workload_kind: WorkloadKind,
     /// The pod spec. For a custom resource, its own `spec`.
     pub(super) pod_spec: YamlRef<'a>,
-    /// The labels of the workload's pods.
     pub(super) labels: Labels<'a>,
     pub(super) replicas: Sourced<u32>,
     /// The PodDisruptionBudget that selects the workload's pods and no others.
@@ -95,7 +92,6 @@ impl<'a> App<'a> {
     }
 }
 
-/// How many of a workload's pods a selector matches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SelectedPodCount {
     None,

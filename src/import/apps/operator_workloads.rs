@@ -8,11 +8,12 @@ use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
 use crate::import::output::tables::{ScenarioTable, Sourced};
 
-/// The fields that operators use for the pod count.
-const POD_COUNT_PATHS: [&str; 5] = ["spec.replicas", "spec.instances", "spec.nodes", "spec.size", "spec.nodeCount"];
+/// The custom resource fields that operators use for the pod count.
+const OPERATOR_POD_COUNT_PATHS: [&str; 5] =
+    ["spec.replicas", "spec.instances", "spec.nodes", "spec.size", "spec.nodeCount"];
 
 /// `spec` fields that suggest that an operator creates pods for a resource: requests, storage, an image or a template.
-const POD_RELATED_FIELDS: [&str; 13] = [
+const OPERATOR_POD_RELATED_FIELDS: [&str; 13] = [
     "resources",
     "storage",
     "image",
@@ -33,11 +34,11 @@ pub(crate) fn is_operator_workload(object: &Object<'_>) -> bool {
     let spec = object.yaml.field("spec");
     object.kind == Kind::Other
         && declared_pod_count(object).is_some()
-        && spec.is_some_and(|spec| POD_RELATED_FIELDS.iter().any(|mark| spec.field(mark).is_some()))
+        && spec.is_some_and(|spec| OPERATOR_POD_RELATED_FIELDS.iter().any(|mark| spec.field(mark).is_some()))
 }
 
 fn declared_pod_count(object: &Object<'_>) -> Option<Sourced<u32>> {
-    let counts = POD_COUNT_PATHS.iter().filter_map(|path| object.yaml.get(path));
+    let counts = OPERATOR_POD_COUNT_PATHS.iter().filter_map(|path| object.yaml.get(path));
     counts.filter_map(|at| Some(Sourced::from_input(u32::try_from(at.as_int()?).ok()?, at.location()))).next()
 }
 

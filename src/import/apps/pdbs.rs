@@ -93,7 +93,7 @@ fn workloads_selected_by_pdb(
 /// Reports as not simulated a PodDisruptionBudget that misses a workload only because one of the two has no
 /// `metadata.namespace`. `kubectl apply --namespace`, Helm and kustomize would put the two objects in the same
 /// namespace.
-fn pdb_missing_namespace_gap(pdb: &Object<'_>, apps: &[App<'_>]) -> Option<Gap> {
+fn pdb_missing_namespace_report(pdb: &Object<'_>, apps: &[App<'_>]) -> Option<Gap> {
     let selector = pdb.yaml.get("spec.selector").map(Selector::from_label_selector)?;
     let has_namespace = |object: &Object<'_>| object.yaml.get("metadata.namespace").is_some();
     let mut others = apps.iter().filter(|app| has_namespace(&app.object) != has_namespace(pdb));
@@ -150,7 +150,7 @@ pub(crate) fn import_pdbs<'a>(
     for budget in objects.iter().filter(|object| object.kind == Kind::Pdb) {
         let (chosen, spot) = (workloads_selected_by_pdb(budget, apps, &labels), budget.yaml.location());
         if chosen.is_empty() {
-            if let Some(gap) = pdb_missing_namespace_gap(budget, apps) {
+            if let Some(gap) = pdb_missing_namespace_report(budget, apps) {
                 cluster.unsimulated_inputs.push(gap);
                 continue;
             }
@@ -199,7 +199,7 @@ pub(crate) fn import_pdbs<'a>(
 /// Whether the workload has several replicas and its own PodDisruptionBudget keeps at least one replica Ready.
 pub(super) fn pdb_keeps_a_pod_ready(app: &App<'_>) -> bool {
     let replicas = u64::from(app.replicas.value);
-    // The disruption controller rounds a percentage up.
+    // Kubernetes' disruption controller rounds a PodDisruptionBudget's percentage up to whole pods.
     let pods = |at: YamlRef<'_>| match at.text()?.strip_suffix('%') {
         Some(percent) => Some((percent.parse::<u64>().ok()? * replicas).div_ceil(100)),
         None => u64::try_from(at.as_int()?).ok(),

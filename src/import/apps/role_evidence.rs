@@ -12,7 +12,6 @@ use crate::import::output::tables::toml_string;
 use crate::import::syntax::tree::YamlRef;
 use crate::world::spec::WorkloadRole;
 
-/// How to recognize the stateful software products that share one role.
 struct StatefulProductMarkers {
     role: WorkloadRole,
     /// A description such as "a data store", for the comment in the scenario.
@@ -62,7 +61,6 @@ const REQUEST_SERVING_CONTROLLER_KEYWORDS: &str = "ingress gateway admission web
 const BLOCK_DEVICE_VOLUME_SOURCES: [&str; 6] =
     ["awsElasticBlockStore", "gcePersistentDisk", "azureDisk", "iscsi", "rbd", "fc"];
 
-/// A workload's inferred role and the evidence for that role.
 struct InferredRole {
     role: WorkloadRole,
     reason: String,

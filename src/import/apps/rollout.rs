@@ -5,7 +5,7 @@ use crate::base::Collect;
 use crate::import::output::tables::{toml_int_or_percent, toml_seconds};
 use crate::import::syntax::tree::{Location, YamlRef};
 
-pub(crate) fn add_rollout_keys(app: &mut App<'_>) {
+pub(crate) fn import_rollout_strategy(app: &mut App<'_>) {
     let spec = app.object.yaml.field("spec");
     let at = |path: &str| spec.and_then(|spec| spec.get(path));
     let mut parts: Vec<(String, Location)> = Vec::new();

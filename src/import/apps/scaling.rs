@@ -16,9 +16,8 @@ use crate::import::syntax::tree::YamlRef;
 
 /// KEDA's default `maxReplicaCount`. An HPA must give its maximum. Source: KEDA documentation, ScaledObject
 /// specification.
-const DEFAULT_MAX_REPLICAS: u32 = 100;
+const KEDA_DEFAULT_MAX_REPLICAS: u32 = 100;
 
-/// Returns the name of the workload that serves the resource metrics API.
 fn metrics_server_workload_name(apps: &[App<'_>], services: &[Service<'_>], objects: &[Object<'_>]) -> Option<String> {
     let is_metrics_api = |object: &&Object<'_>| {
         object.kind == Kind::ApiService && object.name.split_once('.').is_some_and(|(_, it)| it == "metrics.k8s.io")
@@ -73,9 +72,9 @@ fn apply_autoscaler(app: &mut App<'_>, scaler: &Object<'_>, metrics_server_name:
         true => ("spec.minReplicaCount", "spec.maxReplicaCount"),
         false => ("spec.minReplicas", "spec.maxReplicas"),
     };
-    // A workload that can scale to zero has one replica as soon as it has work.
+    // Simulate at least one replica: a workload that can scale to zero has one as soon as it has work.
     let min = count(least).unwrap_or(1).max(1);
-    let max = count(most).unwrap_or(DEFAULT_MAX_REPLICAS).max(min);
+    let max = count(most).unwrap_or(KEDA_DEFAULT_MAX_REPLICAS).max(min);
     let at_min = Sourced::from_input(min, scaler.yaml.get(least).unwrap_or(scaler.yaml).location());
     let is_live = app.object.yaml.get("metadata.uid").is_some() || app.object.yaml.get("status.replicas").is_some();
     let target = cpu_and_rps_targets(scaler);

@@ -27,7 +27,6 @@ const RESOURCES_WRITTEN_BY_UPGRADE: [(&str, &str); 11] = [
     ("coordination.k8s.io", "leases"),
 ];
 
-/// Builds the `[[webhook]]` tables.
 pub(crate) fn build_webhook_tables(
     objects: &[Object<'_>],
     apps: &[App<'_>],
@@ -105,7 +104,7 @@ fn add_failure_policy_and_timeout(table: &mut ScenarioTable, webhook: YamlRef<'_
 
 fn intercepted_api_operations(webhook: YamlRef<'_>, objects: &[Object<'_>]) -> Vec<String> {
     let mut found: Vec<String> = Vec::new();
-    let leases = matches_namespace(webhook, "kube-node-lease", &namespace_labels(objects));
+    let leases = webhook_matches_namespace(webhook, "kube-node-lease", &namespace_labels(objects));
     for rule in webhook.items_at("rules") {
         let has = |field: &str, wanted: &str| {
             rule.items_at(field).filter_map(YamlRef::text).any(|text| text == "*" || text == wanted)
@@ -141,13 +140,12 @@ fn intercepted_api_operations(webhook: YamlRef<'_>, objects: &[Object<'_>]) -> V
     found
 }
 
-/// The labels of each Namespace in the input.
 fn namespace_labels<'a>(objects: &[Object<'a>]) -> BTreeMap<&'a str, Labels<'a>> {
     objects.iter().filter(|object| object.kind == Kind::Namespace).map(|it| (it.name, it.labels())).collect_map()
 }
 
 /// Whether a webhook's `namespaceSelector` matches this namespace.
-fn matches_namespace(webhook: YamlRef<'_>, namespace: &str, namespaces: &BTreeMap<&str, Labels<'_>>) -> bool {
+fn webhook_matches_namespace(webhook: YamlRef<'_>, namespace: &str, namespaces: &BTreeMap<&str, Labels<'_>>) -> bool {
     let Some(selector) = webhook.get("namespaceSelector").map(Selector::from_label_selector) else { return true };
     let mut labels = namespaces.get(namespace).cloned().unwrap_or_default();
     // Since Kubernetes 1.21, every namespace has this label.
@@ -164,8 +162,9 @@ fn add_webhook_exempt_workloads(
 ) {
     let by_object = webhook.get("objectSelector").map(Selector::from_label_selector).unwrap_or_default();
     let namespaces = namespace_labels(objects);
-    let asked =
-        |app: &&App<'_>| matches_namespace(webhook, app.object.namespace, &namespaces) && by_object.fits(&app.labels);
+    let asked = |app: &&App<'_>| {
+        webhook_matches_namespace(webhook, app.object.namespace, &namespaces) && by_object.fits(&app.labels)
+    };
     let free = apps.iter().filter(|app| !asked(app)).map(|app| toml_string(&app.name)).collect_vec();
     let at = webhook.get("namespaceSelector").or(webhook.get("objectSelector"));
     if let Some(at) = at.filter(|_| !free.is_empty()) {

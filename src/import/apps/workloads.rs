@@ -58,7 +58,6 @@ fn kind_to_simulate(object: &Object<'_>, objects: &[Object<'_>]) -> Option<Workl
     }
 }
 
-/// Whether a PodDisruptionBudget selects a workload's pods by their labels.
 fn has_pdb(workload: &Object<'_>, objects: &[Object<'_>]) -> bool {
     let labels = labels_at(workload.yaml, "spec.template.metadata.labels");
     let budgets = objects.iter().filter(|object| object.kind == Kind::Pdb && object.namespace == workload.namespace);
@@ -144,7 +143,6 @@ fn assign_pods_to_workloads<'a>(objects: &[Object<'a>], apps: &mut [App<'a>]) ->
     groups.into_iter().filter_map(|((_, kind, name), pods)| app_from_pods(kind, name, &pods)).collect_vec()
 }
 
-/// Whether a pod has finished or is terminating.
 pub(crate) fn is_finished_or_terminating(pod: &Object<'_>) -> bool {
     let is_finished = matches!(pod.yaml.text_at("status.phase"), Some("Succeeded" | "Failed"));
     is_finished || pod.yaml.get("metadata.deletionTimestamp").is_some()
@@ -163,10 +161,10 @@ fn app_from_pods<'a>(owner_kind: &'a str, name: &'a str, pods: &[&Object<'a>]) -
         "ReplicaSet" | "ReplicationController" => WorkloadKind::Deployment,
         "DaemonSet" => WorkloadKind::DaemonSet,
         "Job" => WorkloadKind::Job,
-        // An operator's pods usually have stable names.
+        // An operator's pods usually have stable names, so simulate them as a StatefulSet.
         _ => WorkloadKind::StatefulSet,
     };
-    // A ReplicaSet has its Deployment's name and a hash.
+    // A ReplicaSet's name is its Deployment's name plus a hash, so strip the hash.
     let name = match owner_kind {
         "ReplicaSet" => name.rsplit_once('-').map_or(name, |(deployment, _)| deployment),
         _ => name,

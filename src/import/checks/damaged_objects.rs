@@ -30,7 +30,7 @@ const CORE_KINDS: [(&str, &str); 11] = [
 ];
 
 /// The kinds of the API groups `apps` and `policy` that are not in [`CORE_KINDS`].
-const OTHER_APPS_AND_POLICY_KINDS: [&str; 3] = ["ControllerRevision", "PodSecurityPolicy", "Eviction"];
+const OTHER_APPS_AND_POLICY_API_KINDS: [&str; 3] = ["ControllerRevision", "PodSecurityPolicy", "Eviction"];
 
 const MISSING_FIELD_HELP_TEXT: &str = "add the missing field, or restore the file if it is truncated";
 
@@ -70,7 +70,8 @@ fn truncated_document_problem(yaml: YamlRef<'_>, file_has_objects: bool) -> Opti
     let has = |wanted: &str| yaml.map_entries().any(|(key, _)| key.eq_ignore_ascii_case(wanted));
     let has_body = has("metadata") || has("spec") || has("items");
     let is_alone = yaml.map_entries().count() == 1;
-    // Other tools use these keys too, as in Grafana's `apiVersion: 1` and Drone's `kind: pipeline`.
+    // Other tools also use `apiVersion` and `kind` (Grafana's `apiVersion: 1`, Drone's `kind: pipeline`), so check the
+    // values.
     let has_api = yaml.node.child("apiVersion").is_some_and(|api| !api.text().is_some_and(starts_with_digit));
     let has_kind = yaml.node.child("kind").is_some_and(|kind| !kind.text().is_some_and(starts_with_lowercase));
     if has_api && (has_body || is_alone || has("kind")) {
@@ -113,8 +114,8 @@ fn api_group(api_version: &str) -> &str {
 fn suggest_api_version_or_kind_fix(object: &Object<'_>) -> Option<String> {
     let meant = CORE_KINDS.into_iter().find(|(kind, _)| kind.eq_ignore_ascii_case(object.kind_name));
     let Some((kind, api)) = meant else {
-        let is_unknown =
-            matches!(object.api_group(), "apps" | "policy") && !OTHER_APPS_AND_POLICY_KINDS.contains(&object.kind_name);
+        let is_unknown = matches!(object.api_group(), "apps" | "policy")
+            && !OTHER_APPS_AND_POLICY_API_KINDS.contains(&object.kind_name);
         return is_unknown.then(|| "check the spelling of `kind`".to_owned());
     };
     // The group of a custom resource always contains a dot, and it may reuse a name such as `Service`.
@@ -173,7 +174,7 @@ fn first_missing_required_field(object: &Object<'_>, files: &Files) -> Option<&'
     }
     // An Argo Rollout can take its pod template from a Deployment.
     let has_pods = is_workload_kind(object.kind) && at.get("spec.workloadRef").is_none();
-    if has_pods && containers(object).next().is_none() {
+    if has_pods && pod_spec_containers(object).next().is_none() {
         return Some("containers");
     }
     // An object can be simulated without the fields checked below, so their absence matters only as a sign of
@@ -190,9 +191,10 @@ fn first_missing_required_field(object: &Object<'_>, files: &Files) -> Option<&'
         let has_port = at.items_at("spec.ports").last().is_some_and(|port| port.field("port").is_some());
         return (!is_portless && !has_port).then_some("`port` in `spec.ports`");
     }
-    let last_container =
-        containers(object).last().filter(|container| last_leaf_value(*container).location() == last.location())?;
-    // OpenShift fills in the image of a DeploymentConfig from a trigger.
+    let last_container = pod_spec_containers(object)
+        .last()
+        .filter(|container| last_leaf_value(*container).location() == last.location())?;
+    // A DeploymentConfig needs no `image`, because OpenShift fills it in from a trigger.
     (last_container.field("image").is_none() && object.kind_name != "DeploymentConfig")
         .then_some("`image` in its last container")
 }
@@ -209,7 +211,7 @@ fn missing_pdb_field(yaml: YamlRef<'_>) -> Option<&'static str> {
     (!has_limit).then_some("`spec.minAvailable` or `spec.maxUnavailable`")
 }
 
-fn containers<'a>(object: &Object<'a>) -> impl Iterator<Item = YamlRef<'a>> {
+fn pod_spec_containers<'a>(object: &Object<'a>) -> impl Iterator<Item = YamlRef<'a>> {
     object.yaml.items_at(if object.kind == Kind::Pod { "spec.containers" } else { "spec.template.spec.containers" })
 }
 
@@ -230,5 +232,5 @@ fn looks_like_merge_patch(object: &Object<'_>) -> bool {
         return matches!(object.kind, Kind::Service | Kind::Pdb) && lacks_selector;
     }
     let lacks_labels = object.kind != Kind::Pod && object.yaml.get("spec.template.metadata.labels").is_none();
-    lacks_selector && lacks_labels || containers(object).any(|container| container.field("image").is_none())
+    lacks_selector && lacks_labels || pod_spec_containers(object).any(|container| container.field("image").is_none())
 }

@@ -14,7 +14,7 @@ use crate::import::sources::read::Files;
 use crate::import::syntax::tree::{YamlRef, YamlValue};
 
 /// Fields that change between two exports of the same live object although the object does not.
-const VOLATILE_FIELDS: [&str; 3] = ["resourceVersion", "lastHeartbeatTime", "managedFields"];
+const VOLATILE_OBJECT_FIELDS: [&str; 3] = ["resourceVersion", "lastHeartbeatTime", "managedFields"];
 
 /// Keeps one definition of each object. Objects with the same [`Object::identity`] must be adjacent.
 pub(crate) fn merge_duplicate_objects(objects: &mut Vec<Object<'_>>, files: &Files) -> Vec<Message> {
@@ -68,7 +68,7 @@ fn conflicting_definition_error(first: &Object<'_>, second: &Object<'_>, files: 
 
 /// Whether two objects with the same identity agree, regardless of format, key order and quoting.
 fn is_same_definition(a: &Object<'_>, b: &Object<'_>) -> bool {
-    // The items of a typed list omit `apiVersion` and `kind`, and a manifest may omit the default namespace.
+    // Ignore what copies may omit: `apiVersion` and `kind` in a typed list, and the default namespace.
     let same_metadata = match (a.yaml.field("metadata"), b.yaml.field("metadata")) {
         (Some(a), Some(b)) => have_equal_fields(a, b, &["namespace"]),
         (a, b) => a.is_none() && b.is_none(),
@@ -85,7 +85,7 @@ fn have_equal_fields(a: YamlRef<'_>, b: YamlRef<'_>, ignored_keys: &[&str]) -> b
 }
 
 fn comparable_fields<'a>(yaml: YamlRef<'a>, ignored_keys: &[&str]) -> BTreeMap<&'a str, YamlRef<'a>> {
-    let is_compared = |key: &str| !ignored_keys.contains(&key) && !VOLATILE_FIELDS.contains(&key);
+    let is_compared = |key: &str| !ignored_keys.contains(&key) && !VOLATILE_OBJECT_FIELDS.contains(&key);
     yaml.map_entries().filter(|(key, value)| is_compared(key) && !value.node.is_null()).collect_map()
 }
 

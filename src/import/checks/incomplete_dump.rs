@@ -15,7 +15,7 @@ const IMPORTED_CUSTOM_API_GROUPS: [(&str, &str); 3] = [
 /// Labels that Karpenter puts on its nodes. Source: karpenter `pkg/apis/v1/labels.go`.
 const KARPENTER_LABELS: [&str; 2] = ["karpenter.sh/nodepool", "karpenter.sh/provisioner-name"];
 
-const CUSTOM_RESOURCES_HELP: &str = "read the cluster with --context NAME, which includes custom resources";
+const MISSING_CUSTOM_RESOURCES_HELP: &str = "read the cluster with --context NAME, which includes custom resources";
 
 /// Warns about kinds that are missing from an exported file. Not needed with `--context`, which reports each kind that
 /// it could not list.
@@ -25,8 +25,8 @@ pub(crate) fn missing_kind_warnings(objects: &[Object<'_>]) -> Vec<Message> {
     let warning = |text: String, help: &str| Message::warning(code::DOUBTFUL, "", text).with_help(help);
     let mut found = Vec::new();
 
-    // Every cluster has these kinds, and only the command from `--print-command` exports them along with pods. That
-    // command also exports PDBs, so their absence then means that the cluster has none.
+    // Only the `--print-command` export has APIServices and PriorityClasses along with pods. It also includes PDBs, so
+    // their absence then means that the cluster has none.
     let is_full_export = [Kind::ApiService, Kind::PriorityClass].iter().all(|kind| kinds.contains(kind));
     let has_live_pods = of_kind(Kind::Pod).any(|pod| pod.yaml.get("status.phase").is_some());
     if has_live_pods && !kinds.contains(&Kind::Pdb) && !is_full_export {
@@ -39,7 +39,7 @@ pub(crate) fn missing_kind_warnings(objects: &[Object<'_>]) -> Vec<Message> {
     let is_karpenter_node = |node: &Object<'_>| node.labels().iter().any(|(key, _)| KARPENTER_LABELS.contains(key));
     if !kinds.contains(&Kind::KarpenterNodePool) && of_kind(Kind::Node).any(is_karpenter_node) {
         let text = "the input contains Karpenter nodes but no NodePool, so the default disruption budget is assumed";
-        found.push(warning(text.to_owned(), CUSTOM_RESOURCES_HELP));
+        found.push(warning(text.to_owned(), MISSING_CUSTOM_RESOURCES_HELP));
     }
 
     let is_rollout = |owner: Option<(&str, &str)>| owner.is_some_and(|(kind, _)| kind == "Rollout");
@@ -47,15 +47,15 @@ pub(crate) fn missing_kind_warnings(objects: &[Object<'_>]) -> Vec<Message> {
         && !of_kind(Kind::Deployment).any(|workload| workload.kind_name == "Rollout")
     {
         let text = "the input contains ReplicaSets of Argo Rollouts, but no Rollout";
-        found.push(warning(text.to_owned(), CUSTOM_RESOURCES_HELP));
+        found.push(warning(text.to_owned(), MISSING_CUSTOM_RESOURCES_HELP));
     }
 
-    // The API server registers an APIService for each group of custom resources.
+    // The API server registers an APIService per custom resource group, which reveals groups that the export omits.
     for (group, missing) in IMPORTED_CUSTOM_API_GROUPS {
         let is_served = of_kind(Kind::ApiService).any(|service| service.yaml.text_at("spec.group") == Some(group));
         if is_served && !objects.iter().any(|object| object.api_version.split('/').next() == Some(group)) {
             let text = format!("the cluster serves {group}, but the input contains no {missing}");
-            found.push(warning(text, CUSTOM_RESOURCES_HELP));
+            found.push(warning(text, MISSING_CUSTOM_RESOURCES_HELP));
         }
     }
     found

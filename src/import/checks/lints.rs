@@ -10,7 +10,7 @@ use crate::import::syntax::tree::YamlRef;
 use crate::world::behaviour::removed_apis::removed_api;
 
 /// The fields read by the import that hold an integer, or an integer or a percentage.
-const NUMERIC_FIELDS: [&str; 16] = [
+const LINTED_NUMERIC_FIELDS: [&str; 16] = [
     "replicas",
     "minReadySeconds",
     "progressDeadlineSeconds",
@@ -61,7 +61,7 @@ const fn has_linted_numeric_fields(kind: Kind) -> bool {
 
 fn warn_about_quoted_numbers(yaml: YamlRef<'_>, file_names: &[String], warnings: &mut Vec<Message>) {
     for (key, value) in yaml.map_entries() {
-        if NUMERIC_FIELDS.contains(&key) && value.is_quoted() && value.as_int().is_some() {
+        if LINTED_NUMERIC_FIELDS.contains(&key) && value.is_quoted() && value.as_int().is_some() {
             let text = format!("`{key}` is a number in quotes, which the API server rejects");
             warnings.push(
                 Message::warning(code::DOUBTFUL, format_location(value.location(), file_names), text)
@@ -73,7 +73,6 @@ fn warn_about_quoted_numbers(yaml: YamlRef<'_>, file_names: &[String], warnings:
     yaml.list_items().for_each(|item| warn_about_quoted_numbers(item, file_names, warnings));
 }
 
-/// Warns if there are no workloads among `objects`, which include those that operators create.
 pub(crate) fn warn_if_no_workloads(objects: &[Object<'_>], warnings: &mut Vec<Message>) {
     let has = |kind: Kind| objects.iter().any(|object| object.kind == kind);
     let pods = [Kind::Deployment, Kind::ReplicaSet, Kind::StatefulSet, Kind::DaemonSet, Kind::Pod, Kind::Job];

@@ -13,7 +13,7 @@ use crate::import::sources::read::Files;
 /// Returns an error for each `sleep` hook that is longer than its pod's termination grace period.
 pub(crate) fn check_sleep_within_grace_period(objects: &[Object<'_>], files: &Files) -> Vec<Message> {
     let mut errors = Vec::new();
-    // A kustomization that is not built may raise the grace period.
+    // Skip files under an unbuilt kustomization, which may raise the grace period.
     for object in objects
         .iter()
         .filter(|it| is_workload_kind(it.kind) && *files.kustomize_role(it.yaml) == KustomizeRole::Standalone)

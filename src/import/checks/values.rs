@@ -14,14 +14,12 @@ use crate::import::syntax::quantity::{parse_mebibytes, parse_millicores};
 use crate::import::syntax::tree::{YamlRef, YamlValue};
 use crate::import::syntax::unrendered;
 
-/// The type that a field must have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ExpectedFieldType {
     /// An integer from 0 to `i32::MAX`.
     Count,
-    /// Any integer, including a negative one.
     Integer,
-    /// A count, or a percentage up to the given maximum.
+    /// A non-negative integer, or a percentage up to the given maximum.
     CountOrPercent(u32),
     Duration,
     Cpu,
@@ -137,12 +135,11 @@ impl ExpectedFieldType {
     }
 }
 
-/// Whether `key` is one of the fields of built-in kinds that this module checks.
+/// Whether `key` names a field of a built-in kind whose value type the import validates.
 pub(crate) fn is_type_checked_field(key: &str) -> bool {
     ExpectedFieldType::for_field_name(key).is_some()
 }
 
-/// A value that does not have the type of its field.
 struct InvalidValue<'a> {
     key: &'a str,
     value: YamlRef<'a>,

@@ -14,7 +14,7 @@ pub(super) fn read_capi_cluster(objects: &[Object<'_>]) -> Cluster {
     let of = |kind: Kind| objects.iter().filter(move |object| object.kind == kind);
     let mut cluster = Cluster::default();
     let definition = of(Kind::CapiCluster).next();
-    let mut names = UniqueNameAllocator::with_reserved(super::nodes::RESERVED_POOL_NAMES);
+    let mut names = UniqueNameAllocator::with_reserved(super::nodes::RESERVED_NODE_POOL_NAMES);
     let mut rows: Vec<TomlLine> = Vec::new();
     if let Some(object) = definition {
         let at = object.yaml;
@@ -26,7 +26,7 @@ pub(super) fn read_capi_cluster(objects: &[Object<'_>]) -> Cluster {
             let groups =
                 topology.items_at("workers.machineDeployments").chain(topology.items_at("workers.machinePools"));
             for group in groups {
-                cluster.pools.push(read_node_pool(group, group.text_at("name").unwrap_or("workers"), &mut names));
+                cluster.pools.push(read_capi_node_pool(group, group.text_at("name").unwrap_or("workers"), &mut names));
             }
         }
     }
@@ -47,7 +47,7 @@ pub(super) fn read_capi_cluster(objects: &[Object<'_>]) -> Cluster {
     }
     for group in of(Kind::CapiMachineGroup) {
         record_lowest_version(&mut cluster, group.yaml.get("spec.template.spec.version"));
-        let mut pool = read_node_pool(group.yaml.get("spec").unwrap_or(group.yaml), group.name, &mut names);
+        let mut pool = read_capi_node_pool(group.yaml.get("spec").unwrap_or(group.yaml), group.name, &mut names);
         read_instance_type(&mut pool, group, objects);
         cluster.pools.push(pool);
     }
@@ -94,9 +94,9 @@ fn read_control_plane_nodes(yaml: Option<YamlRef<'_>>) -> Option<ControlPlaneNod
 }
 
 /// Builds a node pool from the `spec` of a MachineDeployment or MachinePool, or from an entry of a Cluster topology.
-fn read_node_pool(pool_spec: YamlRef<'_>, name: &str, names: &mut UniqueNameAllocator) -> NodePool {
+fn read_capi_node_pool(pool_spec: YamlRef<'_>, name: &str, names: &mut UniqueNameAllocator) -> NodePool {
     let mut pool = NodePool::from_definition(name, pool_spec.location(), cluster_api_strategy(), names);
-    read_rolling_update(&mut pool, pool_spec);
+    read_capi_rolling_update(&mut pool, pool_spec);
     pool.count = Some(match pool_spec.field("replicas").map(|given| (given.as_int(), given.location())) {
         Some((Some(count), spot)) => Sourced::from_input(count.clamp(1, 100_000) as u32, spot),
         Some((None, spot)) => {
@@ -114,8 +114,8 @@ fn read_node_pool(pool_spec: YamlRef<'_>, name: &str, names: &mut UniqueNameAllo
     pool.labels = template.map(|_| {
         let own =
             labels_at(pool_spec, "template.metadata.labels").into_iter().chain(labels_at(pool_spec, "metadata.labels"));
-        // Cluster API copies only these labels to the Node. Source: cluster-api proposal
-        // 20220927-label-sync-between-machine-and-nodes.
+        // Cluster API copies only node-role and `node.cluster.x-k8s.io` labels to the Node. Source: cluster-api
+        // proposal 20220927-label-sync-between-machine-and-nodes.
         to_owned_pairs(
             own.filter(|(key, _)| key.starts_with("node-role.kubernetes.io/") || key.contains("node.cluster.x-k8s.io")),
         )
@@ -146,7 +146,7 @@ fn read_instance_type(pool: &mut NodePool, group: &Object<'_>, objects: &[Object
 }
 
 /// Reads rolling update settings from a MachineDeployment's `spec` or a topology entry, in v1beta2 or v1beta1.
-fn read_rolling_update(pool: &mut NodePool, yaml: YamlRef<'_>) {
+fn read_capi_rolling_update(pool: &mut NodePool, yaml: YamlRef<'_>) {
     let strategy = yaml.get("rollout.strategy").or(yaml.field("strategy"));
     let rolling = |field: &str| strategy?.field("rollingUpdate")?.field(field);
     pool.add_upgrade_tool_setting("max_surge", rolling("maxSurge"), toml_int_or_percent);

@@ -24,7 +24,7 @@ pub(super) fn read_eksctl_cluster(objects: &[Object<'_>]) -> Cluster {
             .and_then(parse_version_and_has_patch)
             .map(|(version, _)| Sourced::from_input(version, given.location()));
     }
-    let mut names = UniqueNameAllocator::with_reserved(super::nodes::RESERVED_POOL_NAMES);
+    let mut names = UniqueNameAllocator::with_reserved(super::nodes::RESERVED_NODE_POOL_NAMES);
     let unmanaged = UpgradeTool::assumed("eksctl", "the ClusterConfig lists the group under nodeGroups");
     cluster.pools =
         at.items_at("nodeGroups").map(|group| read_node_group(at, group, unmanaged.clone(), &mut names)).collect_vec();
@@ -73,7 +73,7 @@ fn read_managed_node_group(
     pool
 }
 
-/// The field that puts a group on Spot Instances, if any.
+/// The field that puts a node group on Spot Instances, if any.
 fn find_spot_instances_field(group: YamlRef<'_>) -> Option<YamlRef<'_>> {
     let share = group.get("instancesDistribution.onDemandPercentageAboveBaseCapacity");
     group.field("spot").filter(|at| at.as_bool() == Some(true)).or(share.filter(|at| at.as_int() != Some(100)))
@@ -124,7 +124,7 @@ fn read_node_group(
     match node_group.field("instanceType").or(first) {
         Some(given) => pool.set_instance_type(Some(given)),
         None => {
-            // Source: eksctl `defaults.go`, DefaultNodeType.
+            // eksctl's default instance type is m5.large. Source: eksctl `defaults.go`, DefaultNodeType.
             let size = crate::import::cluster::instance_types::allocatable_of_instance_type("m5.large");
             pool.cpu = size.map(|size| {
                 Sourced::assumed(size.millicores, "eksctl's default instance type (m5.large), minus reserved resources")

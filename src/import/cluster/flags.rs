@@ -21,8 +21,8 @@ const RATE_LIMIT_FLAGS: [&str; 8] = [
     "concurrent-service-endpoint-syncs",
 ];
 
-/// Each flag that takes a duration, with its scenario key and the unit of a plain number.
-const DURATION_FLAGS: [(&str, &str, &str); 11] = [
+/// Each control-plane flag that takes a duration, with its scenario key and the unit of a plain number.
+const COMPONENT_DURATION_FLAGS: [(&str, &str, &str); 11] = [
     ("node-monitor-grace-period", "control_plane.controllers.node_monitor_grace", ""),
     ("node-monitor-period", "control_plane.controllers.node_monitor_period", ""),
     ("pod-eviction-timeout", "control_plane.controllers.pod_eviction_timeout", ""),
@@ -38,7 +38,7 @@ const DURATION_FLAGS: [(&str, &str, &str); 11] = [
 
 /// Records one flag of `component`, if the scenario has a key for it.
 fn record_component_flag(cluster: &mut Cluster, component: &str, name: &str, value: &str, location: Location) {
-    // kube-scheduler has rate limit flags with the same names.
+    // Check the component, because kube-scheduler has rate limit flags with the same names as the controller manager.
     if CONTROLLER_MANAGER_NAMES.contains(&component) && RATE_LIMIT_FLAGS.contains(&name) {
         record_rate_limit_flag(cluster, name, value.trim(), location);
     } else {
@@ -47,7 +47,7 @@ fn record_component_flag(cluster: &mut Cluster, component: &str, name: &str, val
 }
 
 fn record_rate_limit_flag(cluster: &mut Cluster, name: &str, value: &str, location: Location) {
-    // `--kube-api-qps` may have a fraction.
+    // Parse as a float, because `--kube-api-qps` may have a fraction.
     match value.parse::<f64>().ok().filter(|number| *number >= 1.0) {
         Some(number) => {
             let key = format!("control_plane.controllers.{}", name.replace('-', "_"));
@@ -61,7 +61,7 @@ fn record_rate_limit_flag(cluster: &mut Cluster, name: &str, value: &str, locati
 }
 
 fn record_duration_flag(cluster: &mut Cluster, name: &str, value: &str, location: Location) {
-    let Some((_, key, unit)) = DURATION_FLAGS.iter().find(|(flag, ..)| *flag == name) else { return };
+    let Some((_, key, unit)) = COMPONENT_DURATION_FLAGS.iter().find(|(flag, ..)| *flag == name) else { return };
     let plain = !value.is_empty() && value.bytes().all(|b| b.is_ascii_digit());
     let written = if plain { format!("{value}{unit}") } else { value.to_owned() };
     if crate::config::quantity::span(&written)
@@ -71,8 +71,8 @@ fn record_duration_flag(cluster: &mut Cluster, name: &str, value: &str, location
     }
 }
 
-/// Reads a container's arguments, in the forms `--name=value` and `--name value`.
-pub(super) fn read_container_args(cluster: &mut Cluster, container: YamlRef<'_>) {
+/// Reads a control-plane container's flags, in the forms `--name=value` and `--name value`.
+pub(super) fn read_control_plane_args(cluster: &mut Cluster, container: YamlRef<'_>) {
     let component = container.text_at("name").unwrap_or_default();
     let words = container.items_at("command").chain(container.items_at("args")).collect_vec();
     for (index, word) in words.iter().enumerate() {

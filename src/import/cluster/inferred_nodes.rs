@@ -12,22 +12,21 @@ use crate::import::objects::kinds::Kind;
 use crate::import::output::tables::Sourced;
 use crate::import::syntax::tree::{Location, YamlRef};
 
-/// The number of zones that the nodes are assigned to in rotation. An estimate: most regions have three.
-const ASSUMED_ZONE_COUNT: usize = 3;
+/// The number of zones that inferred nodes are assigned to in rotation. An estimate: most regions have three.
+const ASSUMED_NODE_ZONE_COUNT: usize = 3;
 /// The number of control-plane nodes if only a static pod's manifest is known. An estimate.
 const ASSUMED_CONTROL_PLANE_NODES: u32 = 3;
 /// The kubelet's default for `maxPods`.
-const DEFAULT_MAX_PODS: u32 = 110;
+const KUBELET_DEFAULT_MAX_PODS: u32 = 110;
 /// A node's capacity is assumed to be this multiple of the busiest node's load, so that its size blocks no drain.
 const NODE_CAPACITY_HEADROOM_FACTOR: u32 = 2;
 
-const NO_NODES_REASON: &str = "the input has no Nodes; sized for twice the pods of the busiest node";
+const NO_NODES_SIZING_REASON: &str = "the input has no Nodes; sized for twice the pods of the busiest node";
 
 /// A node that is known only from the pods that run on it.
 struct InferredNode<'a> {
     name: &'a str,
     location: Location,
-    /// The total CPU that the node's pods request, in millicores.
     requested_millicores: u32,
     requested_mib: u32,
     pods: u32,
@@ -90,19 +89,19 @@ fn assumed_node_capacity(
     default_capacity: u32,
 ) -> Option<Sourced<u32>> {
     let needed = hosts.iter().map(usage_of_node).max()?.saturating_mul(NODE_CAPACITY_HEADROOM_FACTOR);
-    (needed > default_capacity).then(|| Sourced::assumed(needed, NO_NODES_REASON))
+    (needed > default_capacity).then(|| Sourced::assumed(needed, NO_NODES_SIZING_REASON))
 }
 
 fn assumed_zone_count(hosts: &[InferredNode<'_>]) -> Sourced<u32> {
     let reason = "the input has no Node objects with zone labels; one zone per node, up to 3";
-    Sourced::assumed(hosts.len().clamp(1, ASSUMED_ZONE_COUNT) as u32, reason)
+    Sourced::assumed(hosts.len().clamp(1, ASSUMED_NODE_ZONE_COUNT) as u32, reason)
 }
 
 fn to_live_nodes(hosts: &[InferredNode<'_>], taints: &[Taint]) -> Vec<LiveNode> {
     let node = |(index, host): (usize, &InferredNode<'_>)| LiveNode {
         name: host.name.to_owned(),
         has_node_object: false,
-        zone: Some(format!("zone-{}", index % ASSUMED_ZONE_COUNT + 1)),
+        zone: Some(format!("zone-{}", index % ASSUMED_NODE_ZONE_COUNT + 1)),
         labels: Vec::new(),
         taints: taints.to_vec(),
         cpu: None,
@@ -125,7 +124,7 @@ fn infer_worker_pool(hosts: &[InferredNode<'_>]) -> Option<NodePool> {
         zone_count: Some(assumed_zone_count(hosts)),
         cpu: assumed_node_capacity(hosts, |host| host.requested_millicores, TYPICAL_NODE_MILLICORES_AND_MIB.0),
         memory: assumed_node_capacity(hosts, |host| host.requested_mib, TYPICAL_NODE_MILLICORES_AND_MIB.1),
-        max_pods: assumed_node_capacity(hosts, |host| host.pods, DEFAULT_MAX_PODS),
+        max_pods: assumed_node_capacity(hosts, |host| host.pods, KUBELET_DEFAULT_MAX_PODS),
         upgrade_tool: provider::upgrade_tool_from_node_name(first.name),
         nodes: to_live_nodes(hosts, &[]),
         ..NodePool::new("workers", None)

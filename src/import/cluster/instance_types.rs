@@ -9,11 +9,9 @@ pub(crate) const TYPICAL_NODE_MILLICORES_AND_MIB: (u32, u32) = (3_900, 14_000);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct InstanceCapacity {
     cores: u32,
-    /// Memory in MiB.
     memory_mib: u32,
 }
 
-/// The CPU and memory of an instance type that are allocatable to pods.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct AllocatableSize {
     /// Allocatable CPU in millicores.
@@ -27,16 +25,16 @@ pub(crate) fn allocatable_of_instance_type(name: &str) -> Option<AllocatableSize
     let name = name.trim();
     let by_pods = |capacity: InstanceCapacity| eks_reserved_mib(capacity.memory_mib);
     let by_tiers = |capacity: InstanceCapacity| gke_aks_reserved_mib(capacity.memory_mib);
-    let (capacity, kept) = if let Some(found) = ec2_capacity(name) {
+    let (capacity, kept) = if let Some(found) = ec2_instance_capacity(name) {
         (found, by_pods(found))
     } else if let Some(found) =
-        azure_capacity(name).or_else(|| gce_capacity(name)).or_else(|| capacity_from_vcpu_gb_name(name))
+        azure_vm_capacity(name).or_else(|| gce_machine_capacity(name)).or_else(|| capacity_from_vcpu_gb_name(name))
     {
         (found, by_tiers(found))
     } else {
         return None;
     };
-    let cpu = capacity.cores * 1000 - reserved_millicores(capacity.cores);
+    let cpu = capacity.cores * 1000 - node_reserved_millicores(capacity.cores);
     Some(AllocatableSize {
         millicores: cpu,
         memory_mib: capacity.memory_mib.saturating_sub(kept + EVICTION_THRESHOLD_MIB).max(256),
@@ -49,7 +47,7 @@ const EVICTION_THRESHOLD_MIB: u32 = 100;
 
 /// Millicores reserved on a node: 6% of the first core, 1% of the second, 0.5% of the next two, 0.25% of the rest.
 /// Source: awslabs/amazon-eks-ami `files/bootstrap.sh`, after GKE's "Plan node sizes".
-fn reserved_millicores(cores: u32) -> u32 {
+fn node_reserved_millicores(cores: u32) -> u32 {
     let tiers = [(1, 6000), (2, 1000), (4, 500), (u32::MAX, 250)];
     sum_at_tiered_rates(cores, &tiers).div_ceil(100)
 }
@@ -58,7 +56,7 @@ fn reserved_millicores(cores: u32) -> u32 {
 /// `files/bootstrap.sh`.
 const fn eks_reserved_mib(memory_mib: u32) -> u32 {
     let kept = 255 + 11 * 110;
-    // Small instances have few IP addresses, so they run fewer pods and reserve less.
+    // Cap reserved memory at 20%: small instances have few IP addresses, so they run fewer pods and reserve less.
     if kept > memory_mib / 5 { memory_mib / 5 } else { kept }
 }
 
@@ -81,12 +79,11 @@ fn sum_at_tiered_rates(amount: u32, tiers: &[(u32, u32)]) -> u32 {
     u32::try_from(sum).unwrap_or(u32::MAX)
 }
 
-fn capacity_if_plausible(cores: u32, gibibytes: f64) -> Option<InstanceCapacity> {
+fn plausible_instance_capacity(cores: u32, gibibytes: f64) -> Option<InstanceCapacity> {
     let sound = (1..=2048).contains(&cores) && gibibytes > 0.0;
     sound.then_some(InstanceCapacity { cores, memory_mib: (gibibytes * 1024.0) as u32 })
 }
 
-/// Splits a text into its leading number and the rest.
 fn split_leading_number(text: &str) -> Option<(u32, &str)> {
     let end = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
     Some((text[..end].parse().ok()?, &text[end..]))
@@ -94,17 +91,17 @@ fn split_leading_number(text: &str) -> Option<(u32, &str)> {
 
 /// Parses an EC2 instance type such as `r6i.2xlarge`: series, generation and size. Source: AWS, "Amazon EC2 instance
 /// type naming conventions", and the specifications of the instance families.
-fn ec2_capacity(name: &str) -> Option<InstanceCapacity> {
+fn ec2_instance_capacity(name: &str) -> Option<InstanceCapacity> {
     let (family, size) = name.split_once('.')?;
     let letters = family.find(|c: char| c.is_ascii_digit())?;
     let (series, generation) = (&family[..letters], split_leading_number(&family[letters..])?.0);
     if series == "t" {
         return match size {
-            "nano" => capacity_if_plausible(2, 0.5),
-            "micro" => capacity_if_plausible(2, 1.0),
-            "small" => capacity_if_plausible(if generation == 2 { 1 } else { 2 }, 2.0),
-            "medium" => capacity_if_plausible(2, 4.0),
-            _ => ec2_size_vcpus(size).and_then(|cores| capacity_if_plausible(cores, f64::from(cores) * 4.0)),
+            "nano" => plausible_instance_capacity(2, 0.5),
+            "micro" => plausible_instance_capacity(2, 1.0),
+            "small" => plausible_instance_capacity(if generation == 2 { 1 } else { 2 }, 2.0),
+            "medium" => plausible_instance_capacity(2, 4.0),
+            _ => ec2_size_vcpus(size).and_then(|cores| plausible_instance_capacity(cores, f64::from(cores) * 4.0)),
         };
     }
     // GiB of memory per vCPU.
@@ -136,7 +133,7 @@ fn ec2_capacity(name: &str) -> Option<InstanceCapacity> {
         _ => return None,
     };
     let cores = if size == "medium" { 1 } else { ec2_size_vcpus(size)? };
-    capacity_if_plausible(cores, f64::from(cores) * per_core)
+    plausible_instance_capacity(cores, f64::from(cores) * per_core)
 }
 
 /// Returns the vCPU count of an EC2 size such as `large`, `xlarge` or `8xlarge`.
@@ -150,7 +147,7 @@ fn ec2_size_vcpus(size: &str) -> Option<u32> {
 
 /// Parses an Azure VM size such as `Standard_D4s_v5`: family, vCPUs, features and version. Source: Azure, "Virtual
 /// machine sizes naming conventions", and the specifications of the families.
-fn azure_capacity(name: &str) -> Option<InstanceCapacity> {
+fn azure_vm_capacity(name: &str) -> Option<InstanceCapacity> {
     let rest = name.strip_prefix("Standard_").or_else(|| name.strip_prefix("standard_"))?;
     let letters = rest.find(|c: char| c.is_ascii_digit())?;
     let family = rest[..letters].to_ascii_uppercase();
@@ -183,31 +180,31 @@ fn azure_capacity(name: &str) -> Option<InstanceCapacity> {
         _ if family.starts_with('N') => 7.0,
         _ => return None,
     };
-    capacity_if_plausible(cores, f64::from(cores) * per_core)
+    plausible_instance_capacity(cores, f64::from(cores) * per_core)
 }
 
 fn azure_dv2_capacity(size: u32) -> Option<InstanceCapacity> {
     match size {
-        1..=5 => capacity_if_plausible(1 << (size - 1), 3.5 * f64::from(1 << (size - 1))),
-        11..=14 => capacity_if_plausible(2 << (size - 11), 14.0 * f64::from(1 << (size - 11))),
-        15 => capacity_if_plausible(20, 140.0),
+        1..=5 => plausible_instance_capacity(1 << (size - 1), 3.5 * f64::from(1 << (size - 1))),
+        11..=14 => plausible_instance_capacity(2 << (size - 11), 14.0 * f64::from(1 << (size - 11))),
+        15 => plausible_instance_capacity(20, 140.0),
         _ => None,
     }
 }
 
 /// Parses a Compute Engine machine type such as `e2-standard-4` or `n2-custom-4-8192`. Source: Compute Engine, "Machine
 /// families resource and comparison guide".
-fn gce_capacity(name: &str) -> Option<InstanceCapacity> {
+fn gce_machine_capacity(name: &str) -> Option<InstanceCapacity> {
     let parts = name.split('-').collect_vec();
     let at = |index: usize| parts.get(index).and_then(|part| part.parse::<u32>().ok());
     match parts.as_slice() {
-        ["f1", "micro"] => capacity_if_plausible(1, 0.6),
-        ["g1", "small"] => capacity_if_plausible(1, 1.7),
-        ["e2", "micro"] => capacity_if_plausible(2, 1.0),
-        ["e2", "small"] => capacity_if_plausible(2, 2.0),
-        ["e2", "medium"] => capacity_if_plausible(2, 4.0),
-        ["custom", ..] => capacity_if_plausible(at(1)?, f64::from(at(2)?) / 1024.0),
-        [_, "custom", ..] => capacity_if_plausible(at(2)?, f64::from(at(3)?) / 1024.0),
+        ["f1", "micro"] => plausible_instance_capacity(1, 0.6),
+        ["g1", "small"] => plausible_instance_capacity(1, 1.7),
+        ["e2", "micro"] => plausible_instance_capacity(2, 1.0),
+        ["e2", "small"] => plausible_instance_capacity(2, 2.0),
+        ["e2", "medium"] => plausible_instance_capacity(2, 4.0),
+        ["custom", ..] => plausible_instance_capacity(at(1)?, f64::from(at(2)?) / 1024.0),
+        [_, "custom", ..] => plausible_instance_capacity(at(2)?, f64::from(at(3)?) / 1024.0),
         [family, kind, _, ..] if family.len() <= 4 => {
             let per_core = match (*family, *kind) {
                 ("n1", "standard") => 3.75,
@@ -221,7 +218,7 @@ fn gce_capacity(name: &str) -> Option<InstanceCapacity> {
                 (_, "ultramem") => 24.0,
                 _ => return None,
             };
-            capacity_if_plausible(at(2)?, f64::from(at(2)?) * per_core)
+            plausible_instance_capacity(at(2)?, f64::from(at(2)?) * per_core)
         }
         _ => None,
     }
@@ -233,7 +230,10 @@ fn capacity_from_vcpu_gb_name(name: &str) -> Option<InstanceCapacity> {
         let digits = name[..name.find(unit)?].trim_end_matches('-');
         digits[digits.rfind(|c: char| !c.is_ascii_digit()).map_or(0, |at| at + 1)..].parse::<u32>().ok()
     };
-    capacity_if_plausible(before("vcpu").or_else(|| before("cpu"))?, f64::from(before("gb").or_else(|| before("g"))?))
+    plausible_instance_capacity(
+        before("vcpu").or_else(|| before("cpu"))?,
+        f64::from(before("gb").or_else(|| before("g"))?),
+    )
 }
 
 #[cfg(test)]
@@ -243,9 +243,9 @@ mod tests {
     #[test]
     fn instance_type_names_of_each_cloud_give_cpu_and_memory() {
         let found = |name: &str| {
-            ec2_capacity(name)
-                .or_else(|| azure_capacity(name))
-                .or_else(|| gce_capacity(name))
+            ec2_instance_capacity(name)
+                .or_else(|| azure_vm_capacity(name))
+                .or_else(|| gce_machine_capacity(name))
                 .or_else(|| capacity_from_vcpu_gb_name(name))
         };
         for (name, cores, gibibytes) in [
@@ -268,7 +268,7 @@ mod tests {
             ("n2-custom-4-8192", 4, 8.0),
             ("s-2vcpu-4gb", 2, 4.0),
         ] {
-            assert_eq!(found(name), capacity_if_plausible(cores, gibibytes), "{name}");
+            assert_eq!(found(name), plausible_instance_capacity(cores, gibibytes), "{name}");
         }
         for name in ["", "m1.x", "VM.Standard.E4.Flex", "${TYPE}", "large", "cx22"] {
             assert_eq!(found(name), None, "{name}");

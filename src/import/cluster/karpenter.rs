@@ -22,7 +22,7 @@ pub(super) fn add_karpenter_node_pools(cluster: &mut Cluster, objects: &[Object<
     }
     let taken = cluster.pools.iter().map(|pool| pool.name.as_str());
     let mut names = UniqueNameAllocator::with_reserved(
-        &taken.chain(super::nodes::RESERVED_POOL_NAMES.iter().copied()).collect_vec(),
+        &taken.chain(super::nodes::RESERVED_NODE_POOL_NAMES.iter().copied()).collect_vec(),
     );
     for object in objects.iter().filter(|object| object.kind == Kind::KarpenterNodePool) {
         let at = object.yaml;

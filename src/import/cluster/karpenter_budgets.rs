@@ -8,7 +8,7 @@ use crate::config::quantity::{span, whole_percentage};
 use crate::import::output::tables::{Origin, TomlLine, UnsupportedField, toml_string};
 use crate::import::syntax::tree::{Location, YamlRef};
 
-/// The default of a budget's `nodes`, and the budget of a NodePool that has none.
+/// The default `nodes` of a Karpenter disruption budget, and the budget of a NodePool that has none.
 const DEFAULT_NODE_DISRUPTION_BUDGET: IntOrPercent = IntOrPercent::Percent(10);
 const UNLIMITED_DISRUPTION_BUDGET: IntOrPercent = IntOrPercent::Percent(100);
 const ONE_DAY: Span = Span::mins(24 * 60);
@@ -23,7 +23,7 @@ pub(super) struct DisruptionSettings {
 /// A NodePool disruption budget that is active for part of each day.
 struct ScheduledDisruptionBudget {
     nodes: IntOrPercent,
-    /// The start of the active window, as time since midnight.
+    /// The start of the disruption budget's daily active window, as time since midnight.
     start_time_of_day: Span,
     duration: Span,
     origin: Origin,

@@ -22,7 +22,7 @@ pub(super) fn read_kops_cluster(objects: &[Object<'_>]) -> Cluster {
     let groups = objects.iter().filter(|object| object.kind == Kind::KopsInstanceGroup).collect_vec();
     let definition = objects.iter().find(|object| object.kind == Kind::KopsCluster);
     if let Some(object) = definition {
-        read_cluster_spec(&mut cluster, object);
+        read_kops_cluster_spec(&mut cluster, object);
     }
     if definition.is_none() && groups.is_empty() {
         let is_kops_node = |object: &Object<'_>| {
@@ -40,7 +40,7 @@ pub(super) fn read_kops_cluster(objects: &[Object<'_>]) -> Cluster {
     let tool =
         UpgradeTool::assumed(kops_strategy_for_version(&cluster), "the input contains a kOps Cluster or InstanceGroup");
     let mut masters: Vec<&Object<'_>> = Vec::new();
-    let mut names = UniqueNameAllocator::with_reserved(super::nodes::RESERVED_POOL_NAMES);
+    let mut names = UniqueNameAllocator::with_reserved(super::nodes::RESERVED_NODE_POOL_NAMES);
     for group in groups {
         match group.yaml.text_at("spec.role") {
             Some("Master" | "ControlPlane") => masters.push(group),
@@ -54,9 +54,11 @@ pub(super) fn read_kops_cluster(objects: &[Object<'_>]) -> Cluster {
             Some(_) | None => cluster.pools.push(read_instance_group(group, &tool, &mut names)),
         }
     }
-    cluster.control_plane = control_plane_nodes(&masters).or(cluster.control_plane);
-    cluster.strategy =
-        Some(UpgradeTool { setting_lines: rolling_update_defaults(&mut cluster, &tool, definition, objects), ..tool });
+    cluster.control_plane = kops_control_plane_nodes(&masters).or(cluster.control_plane);
+    cluster.strategy = Some(UpgradeTool {
+        setting_lines: kops_rolling_update_defaults(&mut cluster, &tool, definition, objects),
+        ..tool
+    });
     cluster
 }
 
@@ -64,7 +66,7 @@ fn report_unsupported_field(cluster: &mut Cluster, field: &str, reason: &str, lo
     cluster.unsupported_fields.push(UnsupportedField { field: field.to_owned(), reason: reason.to_owned(), location });
 }
 
-fn read_cluster_spec(cluster: &mut Cluster, object: &Object<'_>) {
+fn read_kops_cluster_spec(cluster: &mut Cluster, object: &Object<'_>) {
     let at = object.yaml;
     cluster.name = Some(Sourced::from_input(object.name.to_owned(), at.get("metadata.name").unwrap_or(at).location()));
     if let Some(given) = at.get("spec.kubernetesVersion") {
@@ -114,7 +116,7 @@ fn instance_group_zones(yaml: YamlRef<'_>) -> BTreeSet<&str> {
     if named.is_empty() { yaml.items_at("spec.subnets").filter_map(YamlRef::text).collect_set() } else { named }
 }
 
-fn control_plane_nodes(groups: &[&Object<'_>]) -> Option<ControlPlaneNodes> {
+fn kops_control_plane_nodes(groups: &[&Object<'_>]) -> Option<ControlPlaneNodes> {
     let first = groups.first()?;
     let count: u64 = groups.iter().map(|group| group.yaml.u64_at("spec.minSize").unwrap_or(1)).sum();
     let zones = groups.iter().flat_map(|group| instance_group_zones(group.yaml)).collect_set();
@@ -128,7 +130,7 @@ fn control_plane_nodes(groups: &[&Object<'_>]) -> Option<ControlPlaneNodes> {
 fn read_instance_group(group: &Object<'_>, tool: &UpgradeTool, names: &mut UniqueNameAllocator) -> NodePool {
     let at = group.yaml;
     let mut pool = NodePool::from_definition(group.name, at.location(), tool.clone(), names);
-    read_rolling_update(&mut pool, at);
+    read_kops_rolling_update(&mut pool, at);
     if at.text_at("spec.manager") == Some("Karpenter") {
         pool.upgrade_tool =
             Some(UpgradeTool::assumed(KARPENTER_STRATEGY_NAME, "the instance group is managed by Karpenter"));
@@ -173,7 +175,7 @@ fn read_instance_group(group: &Object<'_>, tool: &UpgradeTool, names: &mut Uniqu
     pool
 }
 
-/// The strategy for the kOps releases that support the cluster's version.
+/// Returns the upgrade strategy that models the kOps releases for the cluster's Kubernetes version.
 fn kops_strategy_for_version(cluster: &Cluster) -> &'static str {
     match cluster.version.as_ref().map(|known| known.value) {
         Some(version) if !version.at_least(1, 13) => "kops-2018",
@@ -183,7 +185,7 @@ fn kops_strategy_for_version(cluster: &Cluster) -> &'static str {
 }
 
 /// Reads `spec.rollingUpdate` of a Cluster or an InstanceGroup. The strategies for older kOps releases ignore it.
-fn read_rolling_update(pool: &mut NodePool, yaml: YamlRef<'_>) {
+fn read_kops_rolling_update(pool: &mut NodePool, yaml: YamlRef<'_>) {
     let Some(rolling) = yaml.get("spec.rollingUpdate").filter(|_| pool.upgrade_tool_name() == Some("kops")) else {
         return;
     };
@@ -196,7 +198,7 @@ fn read_rolling_update(pool: &mut NodePool, yaml: YamlRef<'_>) {
 
 /// Returns the rolling update defaults for all instance groups. kOps surges by default only on AWS. Source: kops
 /// `pkg/instancegroups/settings.go`, `resolveSettings`.
-fn rolling_update_defaults(
+fn kops_rolling_update_defaults(
     cluster: &mut Cluster,
     tool: &UpgradeTool,
     definition: Option<&Object<'_>>,
@@ -204,7 +206,7 @@ fn rolling_update_defaults(
 ) -> Vec<TomlLine> {
     let mut defaults = NodePool { upgrade_tool: Some(tool.clone()), ..NodePool::new("", None) };
     if let Some(object) = definition {
-        read_rolling_update(&mut defaults, object.yaml);
+        read_kops_rolling_update(&mut defaults, object.yaml);
     }
     cluster.unsupported_fields.append(&mut defaults.unsupported_fields);
     let mut rows = defaults.upgrade_tool.map_or_else(Vec::new, |tool| tool.setting_lines);

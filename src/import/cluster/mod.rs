@@ -43,7 +43,6 @@ pub(super) struct Cluster {
     /// The version to which a Terraform plan upgrades the cluster.
     pub(super) target_version: Option<Sourced<Version>>,
     pub(super) control_plane: Option<ControlPlaneNodes>,
-    /// The control-plane Nodes in the input.
     pub(super) control_plane_nodes: Vec<LiveNode>,
     pub(super) pools: Vec<NodePool>,
     /// The address ranges from which the node pools' nodes take IP addresses.
@@ -56,7 +55,6 @@ pub(super) struct Cluster {
     pub(super) actor_tables: Vec<ScenarioTable>,
 }
 
-/// The number, zones and schedulability of the control-plane nodes.
 #[derive(Clone, Debug)]
 pub(super) struct ControlPlaneNodes {
     pub(super) count: Sourced<u32>,
@@ -65,18 +63,15 @@ pub(super) struct ControlPlaneNodes {
     pub(super) allocatable: Option<ControlPlaneAllocatable>,
 }
 
-/// The allocatable resources of a control-plane node that runs workloads.
 #[derive(Clone, Debug)]
 pub(super) struct ControlPlaneAllocatable {
     /// The location in the input that shows that the node runs workloads.
     pub(super) location: Location,
-    /// Allocatable CPU in millicores.
     pub(super) millicores: Sourced<u32>,
     /// Allocatable memory in MiB.
     pub(super) memory_mib: Sourced<u32>,
 }
 
-/// A pool of worker nodes.
 #[derive(Clone, Debug)]
 pub(super) struct NodePool {
     pub(super) name: String,
@@ -84,7 +79,6 @@ pub(super) struct NodePool {
     pub(super) defined_at: Option<Location>,
     /// The provider's name for the node group, used to match live nodes with their definition.
     pub(super) node_group_name: Option<String>,
-    /// The pool's upgrade tool, with the settings that the input gives for this pool.
     pub(super) upgrade_tool: Option<UpgradeTool>,
     /// Additional TOML lines of the pool's `[[node_pool]]` table.
     pub(super) lines: Vec<TomlLine>,
@@ -108,7 +102,6 @@ pub(super) struct NodePool {
     pub(super) unsimulated_inputs: Vec<Gap>,
 }
 
-/// An upgrade tool, with the settings that the input gives.
 #[derive(Clone, Debug)]
 pub(super) struct UpgradeTool {
     pub(super) name: Sourced<&'static str>,
@@ -190,11 +183,10 @@ impl NodePool {
 }
 
 impl Taint {
-    /// Reads the list of taints at a dotted path.
     pub(super) fn read_list<'a>(yaml: YamlRef<'a>, path: &str) -> Vec<Taint> {
         let text = |taint: YamlRef<'_>, key: &str| taint.text_at(key).unwrap_or_default().to_owned();
         let taint = |yaml: YamlRef<'a>| match yaml.text() {
-            // The string form `key=value:effect`, which kOps and the kubelet use.
+            // A taint in the string form `key=value:effect`, which kOps and the kubelet use.
             Some(written) => {
                 let (rest, effect) = written.rsplit_once(':').unwrap_or((written, "NoSchedule"));
                 let (key, value) = rest.split_once('=').unwrap_or((rest, ""));
@@ -206,7 +198,6 @@ impl Taint {
     }
 }
 
-/// Reads the cluster's description from all sources in the input and merges them.
 pub(super) fn read_cluster(objects: &[Object<'_>]) -> Cluster {
     let sources = [
         static_pods::read_cluster_from_static_pods(objects),
@@ -277,7 +268,6 @@ impl Cluster {
     }
 }
 
-/// Converts borrowed label pairs to owned strings.
 fn to_owned_pairs(all: impl Iterator<Item = (impl AsRef<str>, impl AsRef<str>)>) -> Vec<(String, String)> {
     all.map(|(key, value)| (key.as_ref().to_owned(), value.as_ref().to_owned())).collect_vec()
 }

@@ -17,7 +17,6 @@ use crate::import::syntax::quantity::parse_millicores_and_mib;
 use crate::import::syntax::tree::{Location, YamlRef};
 use crate::import::syntax::versions::parse_version_and_has_patch;
 
-/// Labels that mark a control-plane node.
 const CONTROL_PLANE_LABELS: [&str; 4] = [
     "node-role.kubernetes.io/control-plane",
     "node-role.kubernetes.io/master",
@@ -51,7 +50,6 @@ const CORDON_TAINT: &str = "node.kubernetes.io/unschedulable";
 /// The taints of a node whose Ready condition is False or Unknown.
 const NOT_READY_TAINTS: [&str; 2] = ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"];
 
-/// A Node object with its parsed labels and taints.
 struct NodeObject<'a> {
     labels: Labels<'a>,
     taints: Vec<Taint>,
@@ -182,7 +180,7 @@ fn node_labels_selected_by_pods(objects: &[Object<'_>]) -> BTreeSet<String> {
 
 fn control_plane_nodes(nodes: &[NodeObject<'_>]) -> Option<ControlPlaneNodes> {
     let first = nodes.first()?;
-    // Before taints existed, control-plane nodes were permanently cordoned instead.
+    // Old clusters cordoned their control-plane nodes instead of tainting them, so check for both.
     let is_open = |node: &&NodeObject<'_>| {
         !node.taints.iter().any(Taint::blocks_scheduling) && !node.object.yaml.is_true_at("spec.unschedulable")
     };
@@ -218,7 +216,6 @@ fn zone_count(nodes: &[NodeObject<'_>]) -> Sourced<u32> {
     }
 }
 
-/// The properties by which Node objects are grouped into node pools.
 #[derive(Default, PartialEq, Eq, PartialOrd, Ord)]
 struct PoolGroupingKey<'a> {
     name: Option<&'a str>,
@@ -243,7 +240,7 @@ fn group_into_pools(nodes: &[NodeObject<'_>], selected_label_keys: &BTreeSet<Str
         }
         groups.entry(key).or_default().push(node);
     }
-    let mut names = UniqueNameAllocator::with_reserved(RESERVED_POOL_NAMES);
+    let mut names = UniqueNameAllocator::with_reserved(RESERVED_NODE_POOL_NAMES);
     groups
         .into_iter()
         .map(|(key, nodes)| pool_from_nodes(&names.allocate_first_unused(&[key.name.unwrap_or("workers")]), &nodes))
@@ -255,7 +252,7 @@ fn is_karpenter_node(node: &NodeObject<'_>) -> bool {
 }
 
 /// Names that a node pool cannot have, because a scenario reserves them for the control plane.
-pub(super) const RESERVED_POOL_NAMES: &[&str] = &["master", "masters", "cluster"];
+pub(super) const RESERVED_NODE_POOL_NAMES: &[&str] = &["master", "masters", "cluster"];
 
 /// Whether Kubernetes adds and removes the taint as the node's state changes.
 fn is_transient_taint(taint: &Taint) -> bool {
@@ -281,7 +278,6 @@ fn pool_from_nodes(name: &str, nodes: &[&NodeObject<'_>]) -> NodePool {
         if is_karpenter_node(first) { sizes.max() } else { sizes.min() }.map(|size| Sourced::from_input(size, at))
     };
     (pool.cpu, pool.memory, pool.max_pods) = (size(|it| it.cpu), size(|it| it.memory), size(|it| it.max_pods));
-    // The pool has the labels that all its nodes share.
     let shared = first.labels.iter().filter(|(key, value)| nodes.iter().all(|node| node.label(key) == Some(value)));
     pool.labels = Some(to_owned_pairs(shared.copied()));
     let lasting = |taint: &&Taint| !is_transient_taint(taint) && nodes.iter().all(|node| node.taints.contains(taint));

@@ -8,18 +8,17 @@ use crate::strategy::per_pool::{PerPoolUpgradeTool, can_combine_strategies};
 /// Settings that are always written per node pool, because in `[strategy]` they would apply to the control plane too.
 const PER_POOL_ONLY_SETTINGS: [&str; 2] = ["drain_and_terminate", "node_drain_timeout"];
 
-/// The names of the detected and the simulated upgrade strategy of the cluster.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct DetectedAndChosenStrategy<'o> {
-    /// The strategy that the input indicates.
+    /// The upgrade strategy detected from the input.
     pub(crate) detected: &'static str,
     /// The upgrade strategy to simulate. `--strategy` overrides the detected one, except for node pools that use a
     /// different tool.
     pub(crate) chosen: &'o str,
 }
 
-/// Adds each node pool's upgrade settings to the pool's TOML lines (`rows`). A setting that is the same in all pools
-/// that use the cluster's upgrade tool goes to the `strategy` table instead.
+/// Adds each node pool's upgrade settings to its TOML lines. A setting shared by all pools that use the cluster's
+/// upgrade tool goes to the `strategy` table instead.
 pub(crate) fn assign_pool_upgrade_settings(
     pools: &mut [NodePool],
     tools: DetectedAndChosenStrategy<'_>,

@@ -7,7 +7,7 @@ use super::upgrade_tools::{EKS_AUTO_STRATEGY_NAME, KARPENTER_STRATEGY_NAME};
 use crate::import::objects::Object;
 use crate::import::syntax::tree::YamlRef;
 
-/// Labels that name a node's pool, each with the strategy that it suggests (if any) and the reason.
+/// Labels that name a node's pool, each with the upgrade strategy that it suggests (if any) and the reason.
 const NODE_POOL_NAME_LABELS: [(&str, &str, &str); 13] = [
     ("karpenter.sh/nodepool", KARPENTER_STRATEGY_NAME, "the nodes have Karpenter labels"),
     ("karpenter.sh/provisioner-name", KARPENTER_STRATEGY_NAME, "the nodes have Karpenter labels"),
@@ -28,7 +28,7 @@ const NODE_POOL_NAME_LABELS: [(&str, &str, &str); 13] = [
     ("node-group", "", ""),
 ];
 
-/// Prefixes of labels and annotations, each with the strategy that it suggests and the reason.
+/// Prefixes of Node labels and annotations, each with the upgrade strategy that it suggests and the reason.
 const UPGRADE_TOOL_BY_LABEL_PREFIX: [(&str, &str, &str); 6] = [
     ("cluster.x-k8s.io/", "cluster-api", "the nodes have Cluster API annotations"),
     ("machineconfiguration.openshift.io/", "openshift-mco", "the nodes have OpenShift annotations"),
@@ -61,7 +61,6 @@ pub(super) fn pool_name<'a>(node: &Object<'a>) -> Option<&'a str> {
         .or_else(|| node.annotation("cluster.x-k8s.io/owner-name"))
 }
 
-/// The tool that upgrades a node, if its Node object suggests one.
 pub(super) fn detect_upgrade_tool(node: &Object<'_>) -> Option<UpgradeTool> {
     let by_pool =
         NODE_POOL_NAME_LABELS.iter().find(|(key, name, _)| !name.is_empty() && node_label_value(node, key).is_some());
@@ -92,7 +91,6 @@ pub(super) fn detect_upgrade_tool(node: &Object<'_>) -> Option<UpgradeTool> {
     }
 }
 
-/// The upgrade tool that a node's name suggests.
 pub(super) fn upgrade_tool_from_node_name(node: &str) -> Option<UpgradeTool> {
     UPGRADE_TOOL_BY_NODE_NAME_PREFIX
         .iter()

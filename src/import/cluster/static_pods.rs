@@ -33,7 +33,7 @@ pub(super) fn read_cluster_from_static_pods(objects: &[Object<'_>]) -> Cluster {
                 }
                 _ => {}
             }
-            flags::read_container_args(&mut cluster, container);
+            flags::read_control_plane_args(&mut cluster, container);
         }
     }
     cluster.settings.dyn_sort_by(|a, b| a.key.cmp(&b.key));
@@ -72,7 +72,6 @@ pub(super) fn has_api_server(objects: &[Object<'_>]) -> bool {
     objects.iter().any(is_api_server)
 }
 
-/// The names of the nodes that run an API server.
 pub(super) fn api_server_nodes<'a>(objects: &[Object<'a>]) -> BTreeSet<&'a str> {
     objects
         .iter()

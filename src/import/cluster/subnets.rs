@@ -9,12 +9,11 @@ use crate::import::output::naming::UniqueNameAllocator;
 use crate::import::output::tables::{ScenarioTable, toml_string};
 use crate::import::syntax::tree::{Location, YamlRef};
 
-/// The addresses that Azure reserves in every subnet.
+/// The number of IP addresses that Azure reserves in every subnet.
 const AZURE_RESERVED_ADDRESSES: u64 = 5;
 /// The default maximum number of pods on an AKS node whose pods take addresses from the node subnet.
 pub(super) const AZURE_CNI_MAX_PODS: u32 = 30;
 
-/// A range of IPv4 addresses.
 #[derive(Clone, Debug)]
 pub(super) struct AddressRange {
     /// The range in CIDR notation, which identifies it.
@@ -53,7 +52,7 @@ impl AddressRange {
     }
 }
 
-/// How many addresses of a range each node takes.
+/// How many IP addresses each node takes from an address range.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum AddressesPerNode {
     Fixed(u64),
@@ -71,7 +70,6 @@ pub(super) struct NodeGroupSubnet {
     pub(super) per_node: AddressesPerNode,
 }
 
-/// Builds one table for each address range that a node pool of the scenario uses.
 pub(crate) fn build_subnet_toml_tables(cluster: &Cluster) -> Vec<ScenarioTable> {
     let (mut names, mut tables) = (UniqueNameAllocator::with_reserved(&[]), Vec::new());
     let uses = &cluster.subnet_uses;

@@ -11,7 +11,7 @@ use crate::strategy::per_pool::can_combine_strategies;
 pub(super) const KARPENTER_STRATEGY_NAME: &str = "karpenter-drift";
 pub(super) const EKS_AUTO_STRATEGY_NAME: &str = "eks-auto";
 
-/// The longest duration that a strategy's setting accepts.
+/// The longest duration that an upgrade strategy's setting accepts.
 const MAX_STRATEGY_SETTING_DURATION: Span = Span::mins(7 * 24 * 60);
 
 impl NodePool {

@@ -1,4 +1,4 @@
-//! Applies the facts file's entries about a workload's clients: request rates and connection handling.
+//! Applies user-supplied request rates and connection handling (from the facts file) to a workload's simulated clients.
 
 use super::workloads::{FactsByWorkload, ResolvedWorkloadFacts, kind_and_namespaced_name};
 use crate::base::Collect;
@@ -22,7 +22,7 @@ struct ClientGroup {
 }
 
 impl ClientGroup {
-    /// Creates a client group that only the facts file mentions.
+    /// Creates a group of simulated clients that only the user's facts file mentions.
     fn new(name: String, client_location: &str, origin: Origin) -> ClientGroup {
         let mut group = ClientGroup { name, lines: Vec::new() };
         group.set_toml_key("from", toml_string(client_location), origin);
@@ -63,7 +63,6 @@ impl ClientGroup {
         self.set_toml_key(&line.key, line.value.clone(), line.origin.clone());
     }
 
-    /// Returns the name of the calling workload, if the clients run in one.
     fn calling_workload_name(&self) -> Option<&str> {
         self.line_with_key("from")?.value.trim_matches('"').strip_prefix("app:")
     }
@@ -145,7 +144,7 @@ impl FactsByWorkload<'_> {
     }
 }
 
-/// The workload's client groups with the values from the user's facts file applied.
+/// Returns the workload's groups of simulated clients with the user-supplied overrides applied.
 fn client_groups_with_overrides(
     app: &App<'_>,
     entry: &ResolvedWorkloadFacts<'_>,
@@ -164,7 +163,7 @@ fn client_groups_with_overrides(
                 stated.clone(),
             ));
         }
-        split_rate_evenly(
+        split_request_rate_evenly(
             rate,
             groups.iter_mut().filter(|group| group.calling_workload_name().is_none()).collect_vec(),
         );
@@ -188,8 +187,8 @@ fn client_groups_with_overrides(
     groups
 }
 
-/// Divides a rate evenly among groups, such as the clients of a load balancer and of an Ingress.
-fn split_rate_evenly(rate: &TomlLine, groups: Vec<&mut ClientGroup>) {
+/// Divides a request rate evenly among groups of clients, such as those of a load balancer and of an Ingress.
+fn split_request_rate_evenly(rate: &TomlLine, groups: Vec<&mut ClientGroup>) {
     let each = rate.value.parse::<f64>().unwrap_or_default() / groups.len() as f64;
     groups.into_iter().for_each(|group| group.set_toml_key("rps", each.to_string(), rate.origin.clone()));
 }

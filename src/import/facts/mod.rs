@@ -18,20 +18,20 @@ use super::syntax::pattern::Pattern;
 use super::syntax::tree::Location;
 use crate::config::nearest;
 
-/// The name of the facts file that is read automatically if it is in the input.
+/// The name of the facts file (user-supplied values that manifests lack), which is read automatically if present.
 pub const FACTS_FILE: &str = "rollproof-facts.toml";
 
-/// The contents of a valid facts file, in which users give values that manifests lack, as scenario keys and values.
+/// A parsed facts file, in which users give values that manifests lack, as scenario keys and values.
 #[derive(Clone, Debug, Default)]
 pub(super) struct FactsFile {
-    /// The facts file's path as the user wrote it. Empty if there is no facts file.
+    /// The path of the facts file (user-supplied values) as the user wrote it. Empty if there is no such file.
     pub(super) file: String,
     workloads: Vec<WorkloadOverrides>,
     objective: Vec<TomlLine>,
     accepted_issues: Vec<AcceptedIssueEntry>,
 }
 
-/// A `[workload."NAMESPACE/NAME"]` table of the facts file.
+/// User-supplied values for one workload: a `[workload."NAMESPACE/NAME"]` table of the facts file.
 #[derive(Clone, Debug)]
 struct WorkloadOverrides {
     name: WorkloadRef,
@@ -43,7 +43,7 @@ struct WorkloadOverrides {
     callers: Vec<CallerOverrides>,
 }
 
-/// A `[workload."NAMESPACE/NAME".callers."NAMESPACE/NAME"]` table of the facts file.
+/// User-supplied values for one calling workload: a `[workload."NAMESPACE/NAME".callers."NAMESPACE/NAME"]` table.
 #[derive(Clone, Debug)]
 struct CallerOverrides {
     name: WorkloadRef,
@@ -67,7 +67,7 @@ struct AcceptedIssueEntry {
 }
 
 impl FactsFile {
-    /// Returns the `[objective]` table, if the facts file has one.
+    /// Returns the `[objective]` table (the limits that the upgrade must meet), if the user's facts file has one.
     pub(super) fn objective_toml_table(&self) -> Option<ScenarioTable> {
         (!self.objective.is_empty())
             .then(|| ScenarioTable { lines: self.objective.clone(), ..ScenarioTable::new("[objective]") })
@@ -77,7 +77,7 @@ impl FactsFile {
         format!("{}:{}", self.file, location.line)
     }
 
-    /// The warning for an entry of the facts file that has no effect.
+    /// Builds the warning for a user-supplied value (an entry of the facts file) that has no effect.
     fn unused_entry_warning(&self, location: Location, text: String, help: impl Into<String>) -> Message {
         Message::warning(code::UNUSED_FACT, self.format_location(location), text).with_help(help)
     }
@@ -91,12 +91,12 @@ fn did_you_mean_hint<'k>(name: &str, mut known_names: impl Iterator<Item = &'k s
     Some(format!("did you mean \"{meant}\"?"))
 }
 
-/// Whether a path has the name of the default facts file.
+/// Whether a path has the default name of the facts file (user-supplied values that manifests lack).
 pub(super) fn is_facts_file(path: &Path) -> bool {
     path.ends_with(FACTS_FILE)
 }
 
-/// The default facts file among `paths` or directly in one of their directories.
+/// Finds a facts file (user-supplied values) with the default name among `paths` or directly in their directories.
 pub(super) fn find_facts_file(paths: &[PathBuf], exclude: &[Pattern]) -> Result<Option<PathBuf>, Unusable> {
     let candidate = |path: &PathBuf| match path.is_dir() {
         true => Some(path.join(FACTS_FILE)).filter(|file| file.symlink_metadata().is_ok()),

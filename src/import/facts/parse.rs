@@ -1,4 +1,4 @@
-//! Parses a facts file, and reports all its errors at once.
+//! Parses a facts file (user-supplied values that manifests lack), and reports all its errors at once.
 
 use super::{AcceptedIssueEntry, CallerOverrides, FactsFile, WorkloadOverrides, WorkloadRef};
 use crate::base::{Collect, Span};
@@ -11,12 +11,12 @@ use crate::import::syntax::tree::Location;
 use crate::observe::laws;
 use crate::world::spec::{REPLICATION_SETTINGS_SCHEMA, WorkloadRole};
 
-/// The version of the facts file format.
-const SCHEMA_VERSION: u32 = 1;
-/// The value that disables a limit in the facts file's `[objective]` table.
+/// The format version of the facts file (user-supplied values that manifests lack).
+const FACTS_SCHEMA_VERSION: u32 = 1;
+/// The value that disables a limit, such as the maximum upgrade duration, in the facts file's `[objective]` table.
 const NO_LIMIT_KEYWORD: &str = "any";
 
-/// The values that a key of the facts file accepts: a subset of what the same key accepts in a scenario.
+/// The values that a key of the facts file (user-supplied workload settings) accepts: a subset of a scenario's.
 #[derive(Clone, Copy, Debug)]
 enum ValueType {
     Choice(&'static [&'static str]),
@@ -64,19 +64,18 @@ const OBJECTIVE_SETTING_TYPES: &[(&str, ValueType)] = &[
     ("max_api_degraded", ValueType::OrUnlimited(&DURATION_TYPE)),
     ("laws", ValueType::Invariants),
 ];
-/// The keys of `[objective]` that `[objective.faults.N]` does not have.
+/// The upgrade limits that are valid in `[objective]` but not in `[objective.faults.N]`.
 const TOP_LEVEL_OBJECTIVE_KEYS: &[(&str, ValueType)] =
     &[("max_duration", ValueType::OrUnlimited(&POSITIVE_DURATION_TYPE))];
 
 impl ValueType {
-    /// Reports a value that does not have this type.
     fn report_type_mismatch(self, item: &Item<'_>) {
         let choice = |item: &Item<'_>, names: &mut dyn Iterator<Item = &'static str>| {
             item.choice(&names.map(|name| (name, ())).collect_vec());
         };
         match self {
             ValueType::Choice(names) => choice(item, &mut names.iter().copied()),
-            ValueType::Role => _ = item.choice(&WorkloadRole::choices()),
+            ValueType::Role => _ = item.choice(&WorkloadRole::roles_with_names()),
             ValueType::Bool => _ = item.bool(),
             ValueType::Rate => _ = item.rate(),
             ValueType::Count { max } => _ = item.u64(0..=max),
@@ -91,7 +90,8 @@ impl ValueType {
     }
 }
 
-/// Parses the source `id`, which is `None` if it could not be read. `file_index` is its index among the input's files.
+/// Parses a facts file (user-supplied values). `id` is `None` if the file could not be read; `file_index` is its index
+/// among the input files.
 pub(crate) fn parse_facts_file(
     sources: &Sources,
     id: Option<SourceId>,
@@ -125,7 +125,7 @@ impl FactsParser<'_> {
     }
 
     fn parse_root(&self, mut reader: Reader<'_>) -> FactsFile {
-        let _ = reader.optional("schema").u32(SCHEMA_VERSION..=SCHEMA_VERSION);
+        let _ = reader.optional("schema").u32(FACTS_SCHEMA_VERSION..=FACTS_SCHEMA_VERSION);
         let (workloads, accept) = (reader.optional("workload").entries(), reader.optional("accept").entries());
         let objective = reader.optional("objective").table().map(|reader| self.parse_objective(reader));
         reader.finish();
@@ -192,7 +192,7 @@ impl FactsParser<'_> {
         rows
     }
 
-    /// Reads the client keys of a workload or caller table. `inherited` are the keys and values of the enclosing table.
+    /// Reads the simulated-client settings of a workload or caller table. `inherited` are those of the enclosing table.
     fn parse_client_settings(&self, reader: &mut Reader<'_>, inherited: &[TomlLine]) -> Vec<TomlLine> {
         let rows = self.parse_keys_to_toml_lines(reader, CLIENT_SETTING_TYPES);
         let has = |rows: &[TomlLine], key: &str| rows.iter().any(|row| row.key == key);

@@ -1,4 +1,5 @@
-//! Finds the workload that each entry of a facts file names, and applies the entry's start-up and shutdown values.
+//! Matches each entry of a facts file (user-supplied values) to a workload, and applies its start-up and shutdown
+//! values.
 
 use std::collections::BTreeMap;
 
@@ -8,10 +9,10 @@ use crate::import::apps::App;
 use crate::import::message::{Message, code};
 use crate::import::output::tables::{Origin, TomlLine};
 
-/// The entries of a facts file that name a workload of the input.
+/// The entries of a facts file (user-supplied values) that name a workload of the input.
 pub(crate) struct FactsByWorkload<'f> {
     pub(super) facts: &'f FactsFile,
-    /// The facts file's entry for each workload, by workload index.
+    /// The user-supplied values (facts) for each workload, by workload index.
     pub(super) entries: BTreeMap<usize, ResolvedWorkloadFacts<'f>>,
 }
 
@@ -22,7 +23,7 @@ pub(super) struct ResolvedWorkloadFacts<'f> {
     pub(super) callers: BTreeMap<usize, &'f [TomlLine]>,
 }
 
-/// Resolves workload names in the facts file, and reports those that do not identify exactly one workload.
+/// Resolves workload names in the user's facts file, and reports those that do not identify exactly one workload.
 struct WorkloadNameResolver<'r> {
     facts: &'r FactsFile,
     /// The indexes of the workloads, by their names with and without the kind.
@@ -91,7 +92,7 @@ impl<'f> FactsByWorkload<'f> {
         FactsByWorkload { facts, entries }
     }
 
-    /// Replaces the assumed or measured start-up and shutdown behaviour of workloads with the facts file's values.
+    /// Overrides workloads' start-up and shutdown behaviour with the user-supplied values from the facts file.
     pub(crate) fn apply_start_and_stop_overrides(&self, apps: &mut [App<'_>], messages: &mut Vec<Message>) {
         for (index, entry) in &self.entries {
             let app = &mut apps[*index];

@@ -7,7 +7,7 @@ use super::rule::{
     unsupported_harmless_fields, unsupported_risky_fields,
 };
 
-const OTHER_ANNOTATIONS: FieldRule =
+const OTHER_ANNOTATIONS_RULE: FieldRule =
     irrelevant_fields("*", "no component that takes part in an upgrade is known to read it");
 
 const SET_LOAD_BALANCER_HINT: &str = "set `load_balancer` in the imported scenario";
@@ -52,7 +52,7 @@ pub(super) const POD_ANNOTATION_RULES: Schema = &[
     )
     .only_when(|field| field.is_enabled()),
     unclassified_fields("karpenter.sh/* sidecar.istio.io/* config.alpha.linkerd.io/* config.beta.linkerd.io/*"),
-    OTHER_ANNOTATIONS,
+    OTHER_ANNOTATIONS_RULE,
 ];
 
 pub(super) const NODE_ANNOTATION_RULES: Schema = &[
@@ -67,7 +67,7 @@ pub(super) const NODE_ANNOTATION_RULES: Schema = &[
         "bookkeeping of Karpenter",
     ),
     unclassified_fields("karpenter.sh/*"),
-    OTHER_ANNOTATIONS,
+    OTHER_ANNOTATIONS_RULE,
 ];
 
 pub(super) const NAMESPACE_ANNOTATION_RULES: Schema = &[
@@ -76,7 +76,7 @@ pub(super) const NAMESPACE_ANNOTATION_RULES: Schema = &[
         "admission adds this node selector to every pod in the namespace",
         "add the selector to `node_selector` of the namespace's workloads in the imported scenario",
     ),
-    OTHER_ANNOTATIONS,
+    OTHER_ANNOTATIONS_RULE,
 ];
 
 pub(super) const SERVICE_ANNOTATION_RULES: Schema = &[
@@ -93,7 +93,7 @@ pub(super) const SERVICE_ANNOTATION_RULES: Schema = &[
         "networking.gke.io/weighted-load-balancing",
         "the simulated load balancer gives each healthy node the same weight",
     ),
-    OTHER_ANNOTATIONS,
+    OTHER_ANNOTATIONS_RULE,
 ];
 
 pub(super) const INGRESS_ANNOTATION_RULES: Schema = &[
@@ -102,7 +102,7 @@ pub(super) const INGRESS_ANNOTATION_RULES: Schema = &[
         "nginx.ingress.kubernetes.io/proxy-next-upstream* nginx.ingress.kubernetes.io/service-upstream",
         "the ingress controller is simulated with its default retries and endpoints; change them with `router`",
     ),
-    OTHER_ANNOTATIONS,
+    OTHER_ANNOTATIONS_RULE,
 ];
 
 /// Rules for the `aws-load-balancer-*` annotations of a Service. Sources: cloud-provider-aws and

@@ -1,10 +1,10 @@
-//! Rules that many kinds share: type and object metadata, and label selectors.
+//! Field classification rules that many Kubernetes kinds share: type and object metadata, and label selectors.
 
 use super::rule::{FieldRule, Schema, irrelevant_fields, nested_fields, simulated_fields, unsupported_risky_fields};
 
-pub(super) const TYPE_META: FieldRule = simulated_fields("apiVersion kind");
+pub(super) const TYPE_META_RULE: FieldRule = simulated_fields("apiVersion kind");
 
-pub(super) const IDENTITY_FIELDS: FieldRule =
+pub(super) const IDENTITY_METADATA_RULE: FieldRule =
     simulated_fields("name namespace labels ownerReferences uid creationTimestamp selfLink");
 
 pub(super) const BOOKKEEPING_METADATA_RULE: FieldRule = irrelevant_fields(
@@ -12,13 +12,13 @@ pub(super) const BOOKKEEPING_METADATA_RULE: FieldRule = irrelevant_fields(
     "bookkeeping of the API server",
 );
 
-pub(super) const DELETION_FIELDS: FieldRule =
+pub(super) const DELETION_METADATA_RULE: FieldRule =
     irrelevant_fields("deletionTimestamp finalizers", "the object is simulated as it is until its deletion completes");
 
-/// The metadata of a kind that has no annotation with an effect on an upgrade, other than those the import reads.
+/// The field rule for `metadata` of kinds whose annotations need no rules of their own.
 pub(super) const COMMON_METADATA_RULE: FieldRule = nested_fields(
     "metadata",
-    &[IDENTITY_FIELDS, BOOKKEEPING_METADATA_RULE, DELETION_FIELDS, simulated_fields("annotations")],
+    &[IDENTITY_METADATA_RULE, BOOKKEEPING_METADATA_RULE, DELETION_METADATA_RULE, simulated_fields("annotations")],
 );
 
 pub(super) const IGNORED_STATUS_FIELD_RULE: FieldRule =

@@ -42,7 +42,7 @@ pub(super) fn report_unsupported_fields<'a>(
             is_active: app.replicas.value > 0,
         };
         let mut found = find_unsupported_fields(&app.object, usage);
-        // Admission can add fields to a pod, and will add them to its replacement too.
+        // Also check a live pod: admission can add fields to a pod, and will add them to its replacement too.
         found.extend(app.pods.first().into_iter().flat_map(|pod| find_unsupported_fields(pod, usage)));
         record_unsupported_fields(found, &app.object, &mut app.table);
     }
@@ -95,14 +95,13 @@ fn is_removed_by_drain(pod: &Object<'_>) -> bool {
 /// How an object is used, which decides whether its unsupported fields could hide a violation.
 #[derive(Clone, Copy, Debug)]
 struct ObjectUsageFlags {
-    /// Whether the object's pods belong to DaemonSets; see [`InputField::is_for_daemon_set`].
+    /// Whether the pods that the object runs or selects belong to DaemonSets, which a drain does not move.
     is_for_daemon_set: bool,
     /// False for a workload without replicas, a Service without clients and a Node without pods to evict. Their known
     /// fields cannot hide a violation.
     is_active: bool,
 }
 
-/// An unsupported field in the input.
 #[derive(Clone, Debug)]
 struct UnsupportedFieldReport<'a> {
     /// The keys that lead to the field, from the object's root.
@@ -189,7 +188,7 @@ fn is_null_or_empty(yaml: YamlRef<'_>) -> bool {
     }
 }
 
-/// Reports each field once, however many containers or pods have it.
+/// Reports each unsupported field once, however many containers or pods have it.
 fn record_unsupported_fields(
     field_reports: Vec<UnsupportedFieldReport<'_>>,
     object: &Object<'_>,

@@ -1,8 +1,8 @@
-//! The fields of each Kubernetes kind that the import reads, other than Pod.
+//! Classifies the fields of each imported Kubernetes kind other than Pod as simulated, irrelevant or unsupported.
 
 use super::common::{
-    BOOKKEEPING_METADATA_RULE, COMMON_METADATA_RULE, DELETION_FIELDS, IDENTITY_FIELDS, IGNORED_STATUS_FIELD_RULE,
-    LABEL_SELECTOR_FIELD_RULES, TYPE_META,
+    BOOKKEEPING_METADATA_RULE, COMMON_METADATA_RULE, DELETION_METADATA_RULE, IDENTITY_METADATA_RULE,
+    IGNORED_STATUS_FIELD_RULE, LABEL_SELECTOR_FIELD_RULES, TYPE_META_RULE,
 };
 use super::rule::{
     FieldRule, InputField, Schema, irrelevant_fields, nested_fields, simulated_fields, unsupported_harmless_fields,
@@ -72,7 +72,7 @@ const UPDATE_STRATEGY_FIELD_RULES: Schema =
 
 /// Field rules for Deployment, and for ReplicaSet and ReplicationController, which have a subset of its fields.
 const DEPLOYMENT_FIELD_RULES: Schema = &[
-    TYPE_META,
+    TYPE_META_RULE,
     COMMON_METADATA_RULE,
     simulated_fields("status"),
     nested_fields(
@@ -89,7 +89,7 @@ const DEPLOYMENT_FIELD_RULES: Schema = &[
 
 /// Field rules for an Argo Rollout or an OpenShift DeploymentConfig.
 const ROLLOUT_AND_DEPLOYMENT_CONFIG_RULES: Schema = &[
-    TYPE_META,
+    TYPE_META_RULE,
     COMMON_METADATA_RULE,
     simulated_fields("status"),
     nested_fields(
@@ -113,7 +113,7 @@ const ROLLOUT_AND_DEPLOYMENT_CONFIG_RULES: Schema = &[
 ];
 
 const STATEFUL_SET_FIELD_RULES: Schema = &[
-    TYPE_META,
+    TYPE_META_RULE,
     COMMON_METADATA_RULE,
     simulated_fields("status"),
     nested_fields(
@@ -136,7 +136,7 @@ const STATEFUL_SET_FIELD_RULES: Schema = &[
 const STATEFUL_SET_ROLLING_UPDATE_FIELD_RULES: Schema = &[simulated_fields("partition maxUnavailable")];
 
 const DAEMON_SET_FIELD_RULES: Schema = &[
-    TYPE_META,
+    TYPE_META_RULE,
     COMMON_METADATA_RULE,
     IGNORED_STATUS_FIELD_RULE,
     nested_fields(
@@ -151,7 +151,7 @@ const DAEMON_SET_FIELD_RULES: Schema = &[
 ];
 
 const JOB_FIELD_RULES: Schema = &[
-    TYPE_META,
+    TYPE_META_RULE,
     COMMON_METADATA_RULE,
     simulated_fields("status"),
     nested_fields(
@@ -170,7 +170,7 @@ const JOB_FIELD_RULES: Schema = &[
 ];
 
 const PDB_FIELD_RULES: Schema = &[
-    TYPE_META,
+    TYPE_META_RULE,
     COMMON_METADATA_RULE,
     IGNORED_STATUS_FIELD_RULE,
     nested_fields(
@@ -189,13 +189,13 @@ const PDB_FIELD_RULES: Schema = &[
 ];
 
 const SERVICE_FIELD_RULES: Schema = &[
-    TYPE_META,
+    TYPE_META_RULE,
     nested_fields(
         "metadata",
         &[
-            IDENTITY_FIELDS,
+            IDENTITY_METADATA_RULE,
             BOOKKEEPING_METADATA_RULE,
-            DELETION_FIELDS,
+            DELETION_METADATA_RULE,
             nested_fields("annotations", annotations::SERVICE_ANNOTATION_RULES),
         ],
     ),
@@ -256,13 +256,13 @@ fn is_headless(field: &InputField<'_>) -> bool {
 }
 
 const INGRESS_FIELD_RULES: Schema = &[
-    TYPE_META,
+    TYPE_META_RULE,
     nested_fields(
         "metadata",
         &[
-            IDENTITY_FIELDS,
+            IDENTITY_METADATA_RULE,
             BOOKKEEPING_METADATA_RULE,
-            DELETION_FIELDS,
+            DELETION_METADATA_RULE,
             nested_fields("annotations", annotations::INGRESS_ANNOTATION_RULES),
         ],
     ),
@@ -274,7 +274,7 @@ const INGRESS_FIELD_RULES: Schema = &[
 ];
 
 const HPA_FIELD_RULES: Schema = &[
-    TYPE_META,
+    TYPE_META_RULE,
     COMMON_METADATA_RULE,
     IGNORED_STATUS_FIELD_RULE,
     nested_fields(
@@ -287,7 +287,7 @@ const HPA_FIELD_RULES: Schema = &[
 ];
 
 const WEBHOOK_CONFIGURATION_FIELD_RULES: Schema = &[
-    TYPE_META,
+    TYPE_META_RULE,
     COMMON_METADATA_RULE,
     nested_fields(
         "webhooks",
@@ -318,7 +318,7 @@ const WEBHOOK_RULE_FIELD_RULES: Schema = &[
 ];
 
 const API_SERVICE_FIELD_RULES: Schema = &[
-    TYPE_META,
+    TYPE_META_RULE,
     COMMON_METADATA_RULE,
     IGNORED_STATUS_FIELD_RULE,
     nested_fields(
@@ -334,20 +334,20 @@ const API_SERVICE_FIELD_RULES: Schema = &[
 ];
 
 const PRIORITY_CLASS_FIELD_RULES: Schema = &[
-    TYPE_META,
+    TYPE_META_RULE,
     COMMON_METADATA_RULE,
     simulated_fields("globalDefault preemptionPolicy value"),
     irrelevant_fields("description", "documentation"),
 ];
 
 const NODE_FIELD_RULES: Schema = &[
-    TYPE_META,
+    TYPE_META_RULE,
     nested_fields(
         "metadata",
         &[
-            IDENTITY_FIELDS,
+            IDENTITY_METADATA_RULE,
             BOOKKEEPING_METADATA_RULE,
-            DELETION_FIELDS,
+            DELETION_METADATA_RULE,
             nested_fields("annotations", annotations::NODE_ANNOTATION_RULES),
         ],
     ),
@@ -384,7 +384,7 @@ fn is_ready_condition_not_true(conditions: &InputField<'_>) -> bool {
 }
 
 const PERSISTENT_VOLUME_CLAIM_FIELD_RULES: Schema = &[
-    TYPE_META,
+    TYPE_META_RULE,
     COMMON_METADATA_RULE,
     IGNORED_STATUS_FIELD_RULE,
     nested_fields(
@@ -400,7 +400,7 @@ const PERSISTENT_VOLUME_CLAIM_FIELD_RULES: Schema = &[
 ];
 
 const PERSISTENT_VOLUME_FIELD_RULES: Schema = &[
-    TYPE_META,
+    TYPE_META_RULE,
     COMMON_METADATA_RULE,
     IGNORED_STATUS_FIELD_RULE,
     nested_fields(
@@ -422,7 +422,7 @@ const PERSISTENT_VOLUME_FIELD_RULES: Schema = &[
 ];
 
 const STORAGE_CLASS_FIELD_RULES: Schema = &[
-    TYPE_META,
+    TYPE_META_RULE,
     COMMON_METADATA_RULE,
     simulated_fields("provisioner"),
     irrelevant_fields(
@@ -432,21 +432,24 @@ const STORAGE_CLASS_FIELD_RULES: Schema = &[
 ];
 
 const NAMESPACE_FIELD_RULES: Schema = &[
-    TYPE_META,
+    TYPE_META_RULE,
     nested_fields(
         "metadata",
         &[
-            IDENTITY_FIELDS,
+            IDENTITY_METADATA_RULE,
             BOOKKEEPING_METADATA_RULE,
-            DELETION_FIELDS,
+            DELETION_METADATA_RULE,
             nested_fields("annotations", annotations::NAMESPACE_ANNOTATION_RULES),
         ],
     ),
     irrelevant_fields("spec status", "they concern the deletion of the namespace"),
 ];
 
-const LIMIT_RANGE_FIELD_RULES: Schema =
-    &[TYPE_META, COMMON_METADATA_RULE, nested_fields("spec", &[nested_fields("limits", LIMIT_RANGE_ITEM_FIELD_RULES)])];
+const LIMIT_RANGE_FIELD_RULES: Schema = &[
+    TYPE_META_RULE,
+    COMMON_METADATA_RULE,
+    nested_fields("spec", &[nested_fields("limits", LIMIT_RANGE_ITEM_FIELD_RULES)]),
+];
 
 const LIMIT_RANGE_ITEM_FIELD_RULES: Schema = &[
     simulated_fields("default defaultRequest max min type"),
@@ -454,14 +457,14 @@ const LIMIT_RANGE_ITEM_FIELD_RULES: Schema = &[
 ];
 
 const RESOURCE_QUOTA_FIELD_RULES: Schema = &[
-    TYPE_META,
+    TYPE_META_RULE,
     COMMON_METADATA_RULE,
     simulated_fields("status"),
     nested_fields("spec", &[simulated_fields("hard scopeSelector scopes")]),
 ];
 
 const CONFIG_MAP_FIELD_RULES: Schema = &[
-    TYPE_META,
+    TYPE_META_RULE,
     COMMON_METADATA_RULE,
     simulated_fields("data"),
     irrelevant_fields("binaryData immutable", "they contain no Service address"),

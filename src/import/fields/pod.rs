@@ -1,8 +1,9 @@
-//! The fields of Pods and pod templates.
+//! Classifies the fields of Pods and pod templates as simulated, irrelevant or unsupported.
 
 use super::annotations;
 use super::common::{
-    BOOKKEEPING_METADATA_RULE, IDENTITY_FIELDS, LABEL_SELECTOR_FIELD_RULES, SELECTOR_REQUIREMENT_FIELD_RULES, TYPE_META,
+    BOOKKEEPING_METADATA_RULE, IDENTITY_METADATA_RULE, LABEL_SELECTOR_FIELD_RULES, SELECTOR_REQUIREMENT_FIELD_RULES,
+    TYPE_META_RULE,
 };
 use super::rule::{
     FieldRule, Schema, irrelevant_fields, nested_fields, simulated_fields, unsupported_harmless_fields,
@@ -11,11 +12,11 @@ use super::rule::{
 use crate::import::syntax::tree::YamlRef;
 
 pub(super) const POD_FIELD_RULES: Schema =
-    &[TYPE_META, POD_METADATA_RULE, nested_fields("spec", POD_SPEC_FIELD_RULES), simulated_fields("status")];
+    &[TYPE_META_RULE, POD_METADATA_RULE, nested_fields("spec", POD_SPEC_FIELD_RULES), simulated_fields("status")];
 pub(super) const POD_TEMPLATE_FIELD_RULES: Schema = &[POD_METADATA_RULE, nested_fields("spec", POD_SPEC_FIELD_RULES)];
 
-/// The toleration that admission adds for unready and unreachable nodes, in seconds.
-/// Source: kubernetes `plugin/pkg/admission/defaulttolerationseconds`.
+/// How long pods tolerate unready and unreachable nodes by default, in seconds. Source: kubernetes
+/// `plugin/pkg/admission/defaulttolerationseconds`.
 const DEFAULT_TOLERATION_SECONDS: i64 = 300;
 
 const NODE_SELECTOR_FIX_HINT: &str =
@@ -24,7 +25,7 @@ const NODE_SELECTOR_FIX_HINT: &str =
 const POD_METADATA_RULE: FieldRule = nested_fields(
     "metadata",
     &[
-        IDENTITY_FIELDS,
+        IDENTITY_METADATA_RULE,
         BOOKKEEPING_METADATA_RULE,
         simulated_fields("deletionTimestamp"),
         nested_fields("annotations", annotations::POD_ANNOTATION_RULES),
@@ -162,14 +163,14 @@ const AFFINITY_FIELD_RULES: Schema = &[
         "nodeAffinity",
         &[
             nested_fields(
-                REQUIRED_TERMS_KEY,
+                REQUIRED_AFFINITY_TERMS_KEY,
                 &[nested_fields(
                     "nodeSelectorTerms",
                     &[nested_fields("matchExpressions matchFields", SELECTOR_REQUIREMENT_FIELD_RULES)],
                 )],
             ),
             unsupported_harmless_fields(
-                PREFERRED_TERMS_KEY,
+                PREFERRED_AFFINITY_TERMS_KEY,
                 "preferred node affinity is ignored when pods are scheduled",
             ),
         ],
@@ -177,21 +178,24 @@ const AFFINITY_FIELD_RULES: Schema = &[
     nested_fields(
         "podAffinity",
         &[
-            nested_fields(REQUIRED_TERMS_KEY, POD_AFFINITY_TERM_FIELD_RULES),
+            nested_fields(REQUIRED_AFFINITY_TERMS_KEY, POD_AFFINITY_TERM_FIELD_RULES),
             unsupported_harmless_fields(
-                PREFERRED_TERMS_KEY,
+                PREFERRED_AFFINITY_TERMS_KEY,
                 "preferred pod affinity is ignored when pods are scheduled",
             ),
         ],
     ),
     nested_fields(
         "podAntiAffinity",
-        &[nested_fields(REQUIRED_TERMS_KEY, POD_AFFINITY_TERM_FIELD_RULES), simulated_fields(PREFERRED_TERMS_KEY)],
+        &[
+            nested_fields(REQUIRED_AFFINITY_TERMS_KEY, POD_AFFINITY_TERM_FIELD_RULES),
+            simulated_fields(PREFERRED_AFFINITY_TERMS_KEY),
+        ],
     ),
 ];
 
-const REQUIRED_TERMS_KEY: &str = "requiredDuringSchedulingIgnoredDuringExecution";
-const PREFERRED_TERMS_KEY: &str = "preferredDuringSchedulingIgnoredDuringExecution";
+const REQUIRED_AFFINITY_TERMS_KEY: &str = "requiredDuringSchedulingIgnoredDuringExecution";
+const PREFERRED_AFFINITY_TERMS_KEY: &str = "preferredDuringSchedulingIgnoredDuringExecution";
 
 const POD_AFFINITY_TERM_FIELD_RULES: Schema = &[
     simulated_fields("matchLabelKeys mismatchLabelKeys namespaces topologyKey"),

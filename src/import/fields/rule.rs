@@ -7,7 +7,6 @@ use crate::import::syntax::tree::YamlRef;
 /// The rules for the fields of one API type, or for the keys of a map such as `annotations`.
 pub(super) type Schema = &'static [FieldRule];
 
-/// How the import treats a field.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum FieldHandling {
     /// The import reads the field and everything below it.
@@ -27,7 +26,6 @@ pub(super) enum FieldHandling {
     Unclassified,
 }
 
-/// A field that is present in the input.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct InputField<'a> {
     pub(super) yaml: YamlRef<'a>,
@@ -66,7 +64,7 @@ impl FieldRule {
         FieldRule { field_patterns: names, handling: class, should_report: |_| true }
     }
 
-    /// Reports the field only if `applies` returns true.
+    /// Makes the rule report an unsupported field only if `applies` returns true.
     pub(super) const fn only_when(self, applies: fn(&InputField<'_>) -> bool) -> FieldRule {
         FieldRule { should_report: applies, ..self }
     }
@@ -83,7 +81,7 @@ impl FieldRule {
     }
 }
 
-/// Every rule that names `key`, or else the first whose pattern matches it. Empty if the key is unclassified.
+/// Returns each rule that names the field `key`, or else the first whose pattern matches. Empty if there is none.
 pub(super) fn rules_for_key(schema: Schema, key: &str) -> Vec<&'static FieldRule> {
     let mut rules = schema.iter().filter(|rule| rule.field_names().any(|name| name == key)).collect_vec();
     if rules.is_empty() {
@@ -101,7 +99,7 @@ pub(super) const fn simulated_fields(names: &'static str) -> FieldRule {
     FieldRule::new(names, FieldHandling::Simulated)
 }
 
-/// Marks fields that cannot affect an upgrade. `reason` only documents the rule.
+/// Marks manifest fields that cannot affect an upgrade. `reason` only documents the rule.
 pub(super) const fn irrelevant_fields(names: &'static str, reason: &'static str) -> FieldRule {
     assert!(!reason.is_empty(), "an irrelevant field needs a reason");
     FieldRule::new(names, FieldHandling::Irrelevant)

@@ -58,9 +58,8 @@ pub(crate) enum Kind {
     TerraformPool,
     KarpenterNodePool,
     Kubeadm,
-    /// The configuration of a kind (Kubernetes in Docker) cluster.
     KindClusterConfig,
-    /// Known to be irrelevant to upgrades; see [`IRRELEVANT_KINDS`].
+    /// A kind that is known not to affect upgrades.
     Irrelevant,
     /// A resource from which a tool generates other objects, such as a Flux HelmRelease.
     ManifestGenerator,
@@ -271,7 +270,7 @@ const IRRELEVANT_KINDS: [(&str, &str); 35] = [
     // Monitoring configuration, which does not affect an upgrade.
     ("monitoring.coreos.com", "PodMonitor Probe PrometheusRule ScrapeConfig ServiceMonitor"),
     ("telemetry.istio.io", "*"),
-    // Machine and volume provisioning, which does not determine how many of them exist.
+    // Machine and volume provisioning details, which do not determine how many machines or volumes exist.
     ("bootstrap.cluster.x-k8s.io", "*"),
     ("infrastructure.cluster.x-k8s.io", "*"),
     ("karpenter.azure.com", "*"),

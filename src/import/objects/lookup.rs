@@ -29,7 +29,6 @@ impl<'a> ObjectIndex<'a> {
         self.by_kind.get(kind).into_iter().flat_map(BTreeMap::values).flatten().copied()
     }
 
-    /// Finds a namespaced object.
     pub(crate) fn get(&self, kind: &str, namespace: &str, name: &str) -> Option<Object<'a>> {
         let named = self.by_kind.get(kind)?.get(name)?;
         let first = named.get(named.partition_point(|object| object.namespace < namespace))?;
@@ -43,7 +42,6 @@ impl<'a> ObjectIndex<'a> {
         rest.take_while(|object| object.namespace == namespace).find(|object| object.api_group() == group).copied()
     }
 
-    /// Finds a cluster-scoped object.
     pub(crate) fn get_cluster_scoped(&self, kind: &str, name: &str) -> Option<Object<'a>> {
         self.by_kind.get(kind)?.get(name)?.first().copied()
     }

@@ -16,7 +16,6 @@ use selector::Selector;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Object<'a> {
     pub(super) kind: Kind,
-    /// The `apiVersion` field.
     pub(super) api_version: &'a str,
     /// The `kind` field, spelled as in the manifest.
     pub(super) kind_name: &'a str,
@@ -62,12 +61,10 @@ impl<'a> Object<'a> {
         }
     }
 
-    /// Returns `metadata.labels`.
     pub(super) fn labels(&self) -> Labels<'a> {
         labels_at(self.yaml, "metadata.labels")
     }
 
-    /// Returns the value of the annotation `name`.
     pub(super) fn annotation(&self, name: &str) -> Option<&'a str> {
         self.yaml.get("metadata.annotations")?.field(name)?.text()
     }
@@ -92,7 +89,6 @@ pub(super) struct ObjectId<'a> {
 /// Label keys and values, in file order.
 pub(super) type Labels<'a> = Vec<(&'a str, &'a str)>;
 
-/// Reads the labels at a dotted path.
 pub(super) fn labels_at<'a>(yaml: YamlRef<'a>, path: &str) -> Labels<'a> {
     let all = yaml.get(path).into_iter().flat_map(YamlRef::map_entries);
     all.map(|(key, value)| (key, value.text().unwrap_or_default())).collect_vec()
@@ -155,7 +151,6 @@ const fn is_namespaced(kind: Kind) -> bool {
 /// The `apiVersion` and `kind` that a typed list such as `PodList` gives to its items.
 type ListItemType<'a> = Option<(&'a str, &'a str)>;
 
-/// The objects in a set of documents, with all lists expanded.
 #[derive(Debug, Default)]
 pub(super) struct FlattenedObjects<'a> {
     pub(super) objects: Vec<Object<'a>>,

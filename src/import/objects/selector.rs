@@ -2,7 +2,7 @@
 
 use crate::base::Collect;
 pub use crate::config::selector::Selector;
-use crate::config::selector::{LabelRequirement, Operator};
+use crate::config::selector::{LabelRequirement, SelectorOperator};
 use crate::import::syntax::tree::YamlRef;
 
 impl Selector {
@@ -17,7 +17,7 @@ impl Selector {
     pub(crate) fn from_label_map(yaml: Option<YamlRef<'_>>) -> Selector {
         let rule = |(key, value): (&str, YamlRef<'_>)| LabelRequirement {
             key: key.to_owned(),
-            operator: Operator::In(vec![value.text().unwrap_or_default().to_owned()]),
+            operator: SelectorOperator::In(vec![value.text().unwrap_or_default().to_owned()]),
         };
         Selector { requirements: yaml.into_iter().flat_map(YamlRef::map_entries).map(rule).collect_vec() }
     }
@@ -28,12 +28,12 @@ impl Selector {
             let values = at.items_at("values").filter_map(|value| Some(value.text()?.to_owned())).collect_vec();
             let number = || values.first().and_then(|value| value.parse().ok()).unwrap_or_default();
             let test = match at.text_at("operator") {
-                Some("NotIn") => Operator::NotIn(values),
-                Some("Exists") => Operator::Exists,
-                Some("DoesNotExist") => Operator::DoesNotExist,
-                Some("Gt") => Operator::GreaterThan(number()),
-                Some("Lt") => Operator::LessThan(number()),
-                Some(_) | None => Operator::In(values),
+                Some("NotIn") => SelectorOperator::NotIn(values),
+                Some("Exists") => SelectorOperator::Exists,
+                Some("DoesNotExist") => SelectorOperator::DoesNotExist,
+                Some("Gt") => SelectorOperator::GreaterThan(number()),
+                Some("Lt") => SelectorOperator::LessThan(number()),
+                Some(_) | None => SelectorOperator::In(values),
             };
             self.requirements
                 .push(LabelRequirement { key: at.text_at("key").unwrap_or_default().to_owned(), operator: test });

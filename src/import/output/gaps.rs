@@ -18,14 +18,16 @@ use crate::import::syntax::tree::Location;
 /// What a gap (unsimulated input) in a Kubernetes object is about. Determines the prefix of the gap's id.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum UnsimulatedPart<'a> {
-    /// An unsupported field with this name.
     Field(&'a str),
     /// A custom resource whose pods are not in the input.
     OperatorPods,
     /// A Gateway whose proxies are not in the input.
     GatewayProxies,
     /// The Service with this namespace and name, whose requests reach no pod.
-    PodlessService { namespace: &'a str, service: &'a str },
+    PodlessService {
+        namespace: &'a str,
+        service: &'a str,
+    },
 }
 
 const NO_PODS_GAP_ID_PREFIX: &str = "no-pods";
@@ -109,15 +111,14 @@ fn strip_line_and_column(place: &str) -> &str {
     }
 }
 
-/// Returns the gaps (unsimulated input) of all warnings and tables, ordered by id. Gaps that share an id are merged
-/// into the first.
-pub(crate) fn collect_gaps(
+/// Returns the gaps (unsimulated input) of all warnings and tables, ordered by id and merged if they share an id.
+pub(crate) fn collect_unsimulated(
     messages: &[Message],
     tables: &[ScenarioTable],
     file_names: &[String],
     filters: &Wanted,
 ) -> Vec<ReportedGap> {
-    // `--selector` leaves out workloads on purpose, but keeps their Services.
+    // `--selector` omits workloads on purpose but keeps their Services, so do not report those as having no pods.
     let is_wanted = |gap: &&Gap| filters.selector.is_none() || !gap.id.starts_with(NO_PODS_GAP_ID_PREFIX);
     let in_objects = tables.iter().flat_map(|table| &table.unsimulated_inputs).filter(is_wanted).cloned();
     let located = |Gap { id, message, fix, location }| Gap {
@@ -138,7 +139,7 @@ pub(crate) fn collect_gaps(
 }
 
 /// Renders the unsimulated input as `[[gap]]` tables in TOML.
-pub(crate) fn render_gaps_as_toml(gaps: &[ReportedGap]) -> String {
+pub(crate) fn render_unsimulated_input_toml(gaps: &[ReportedGap]) -> String {
     let mut text = String::new();
     for Gap { id, message, fix, location } in gaps {
         text.push_str("\n[[gap]]\n");

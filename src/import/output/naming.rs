@@ -3,17 +3,15 @@
 use crate::base::Collect;
 use std::collections::BTreeSet;
 
-/// The maximum length of a name, which is that of a DNS label. Source: RFC 1123.
-const MAX_NAME_LENGTH: usize = 63;
+/// The maximum length of a DNS label, and so of a name in a scenario. Source: RFC 1123.
+const MAX_DNS_LABEL_LENGTH: usize = 63;
 
-/// Allocates names that are unique DNS labels.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct UniqueNameAllocator {
     used_names: BTreeSet<String>,
 }
 
 impl UniqueNameAllocator {
-    /// Creates an allocator that never returns one of the `taken` names.
     pub(crate) fn with_reserved(taken: &[&str]) -> UniqueNameAllocator {
         UniqueNameAllocator { used_names: taken.iter().map(|name| (*name).to_owned()).collect_set() }
     }
@@ -26,7 +24,7 @@ impl UniqueNameAllocator {
             let last = labels.last().map_or("x", String::as_str);
             let numbered = |number: u32| {
                 let end = format!("-{number}");
-                format!("{}{end}", last[..last.len().min(MAX_NAME_LENGTH - end.len())].trim_end_matches('-'))
+                format!("{}{end}", last[..last.len().min(MAX_DNS_LABEL_LENGTH - end.len())].trim_end_matches('-'))
             };
             (2..).map(numbered).find(|name| !self.used_names.contains(name)).unwrap_or_default()
         });
@@ -45,7 +43,7 @@ pub(crate) fn to_dns_label(text: &str) -> String {
             label.push('-');
         }
     }
-    label.truncate(MAX_NAME_LENGTH);
+    label.truncate(MAX_DNS_LABEL_LENGTH);
     let kept = label.trim_end_matches('-').len();
     label.truncate(kept);
     if label.is_empty() { "x".to_owned() } else { label }

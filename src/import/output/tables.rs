@@ -21,7 +21,6 @@ pub enum Origin {
 }
 
 impl Origin {
-    /// Marks a value as assumed for `reason`.
     pub(crate) fn assumed(reason: impl Into<String>) -> Origin {
         Origin::Guessed(reason.into())
     }
@@ -49,22 +48,18 @@ impl<T> Sourced<T> {
 pub(crate) struct TomlLine {
     /// The TOML key, which may be dotted.
     pub(crate) key: String,
-    /// The value, formatted as TOML.
     pub(crate) value: String,
     pub(crate) origin: Origin,
 }
 
-/// A field of the input that is not simulated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct UnsupportedField {
-    /// The name of the field in the Kubernetes object.
     pub(crate) field: String,
     /// Why the field is not simulated, or how the simulation differs as a result.
     pub(crate) reason: String,
     pub(crate) location: Location,
 }
 
-/// A TOML table of the scenario.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ScenarioTable {
     /// The header, such as `[cluster]` or `[[node_pool]]`. Empty for the top-level table.
@@ -90,33 +85,27 @@ impl ScenarioTable {
         self.lines.push(TomlLine { key: key.to_owned(), value: value.to_string(), origin });
     }
 
-    /// Appends a `key = value` line whose value was read from the input at `location`.
     pub(crate) fn add_from_input(&mut self, key: &str, value: impl Display, location: Location) {
         self.add_line(key, value, Origin::Taken(location));
     }
 
-    /// Appends a `key = value` line whose value is assumed for `reason`.
     pub(crate) fn add_assumed(&mut self, key: &str, value: impl Display, reason: impl Into<String>) {
         self.add_line(key, value, Origin::assumed(reason));
     }
 
-    /// Appends a `key = value` line for a number whose source is already recorded.
     pub(crate) fn add_sourced_number(&mut self, key: &str, number: &Sourced<u32>) {
         self.add_line(key, number.value, number.origin.clone());
     }
 
-    /// Lists a field of the input as not simulated.
     pub(crate) fn add_unsupported_field(&mut self, field: &str, reason: impl Into<String>, location: Location) {
         self.unsupported_fields.push(UnsupportedField { field: field.to_owned(), reason: reason.into(), location });
     }
 
-    /// Whether the table sets this key.
     pub(crate) fn has_key(&self, key: &str) -> bool {
         self.lines.iter().any(|row| row.key == key)
     }
 }
 
-/// Formats a text as a TOML string.
 pub(crate) fn toml_string(text: &str) -> String {
     printed_value(&TomlValue { kind: ValueKind::String(text.to_owned()), place: Place::Nowhere })
 }
@@ -126,14 +115,14 @@ pub(crate) fn toml_seconds(count: u64) -> String {
     format!("\"{count}s\"")
 }
 
-/// The longest array that is written on one line, in bytes.
-const INLINE_ARRAY_MAX_BYTES: usize = 80;
+/// The length of the longest TOML array that is written on one line, in bytes.
+const TOML_INLINE_ARRAY_MAX_BYTES: usize = 80;
 
 /// Formats TOML values as an array: on one line if it is short, otherwise one value per line.
 pub(crate) fn toml_array(values: impl Iterator<Item = String>) -> String {
     let values = values.collect_vec();
     match values.join(", ") {
-        inline if inline.len() <= INLINE_ARRAY_MAX_BYTES => format!("[{inline}]"),
+        inline if inline.len() <= TOML_INLINE_ARRAY_MAX_BYTES => format!("[{inline}]"),
         _ => format!("[\n  {},\n]", values.join(",\n  ")),
     }
 }

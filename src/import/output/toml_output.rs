@@ -6,13 +6,13 @@ use super::tables::{Origin, ScenarioTable, TomlLine, UnsupportedField, toml_stri
 use crate::config::escaped;
 use crate::import::syntax::tree::Location;
 
-/// The maximum width of a line with a trailing comment. If it would be wider, the comment goes above the value.
-const MAX_LINE_WIDTH: usize = 110;
+/// The maximum width of a TOML line with a trailing comment. If it would be wider, the comment goes above the value.
+const MAX_TOML_LINE_WIDTH: usize = 110;
 
 /// The smallest request, in millicores or MiB, that a scenario accepts without a warning about the missing unit.
 const MIN_UNITLESS_RESOURCE_REQUEST: u32 = 10;
 
-/// The header of a scenario file, which explains the origin comments.
+/// The header of a scenario file, which explains the comments that give each value's origin.
 const SCENARIO_HEADER: &str = "\
 # Written by `rollproof import`. Comments show the origin of each value:
 #   read FILE:LINE        the value comes from this line of the input
@@ -44,13 +44,13 @@ pub(crate) fn render_scenario(tables: &[ScenarioTable], file_names: &[String]) -
 }
 
 fn write_line_with_origin_comment(text: &mut String, row: &TomlLine, file_names: &[String]) {
-    let line = format!("{} = {}", row.key, value_with_unit(row));
+    let line = format!("{} = {}", row.key, toml_value_with_unit(row));
     let origin = match &row.origin {
         Origin::Taken(spot) => format!("read {}", format_location(*spot, file_names)),
         Origin::Guessed(reason) => format!("assumed: {}", escaped(reason)),
         Origin::Asked(option) => format!("set by {option}"),
     };
-    let _ = match line.chars().count() + origin.chars().count() + 4 > MAX_LINE_WIDTH {
+    let _ = match line.chars().count() + origin.chars().count() + 4 > MAX_TOML_LINE_WIDTH {
         true => writeln!(text, "# {origin}\n{line}"),
         false => writeln!(text, "{line}  # {origin}"),
     };
@@ -58,7 +58,7 @@ fn write_line_with_origin_comment(text: &mut String, row: &TomlLine, file_names:
 
 /// The value of a scenario line as TOML. Small amounts of CPU and memory get a unit, without which a scenario gets a
 /// warning.
-fn value_with_unit(row: &TomlLine) -> String {
+fn toml_value_with_unit(row: &TomlLine) -> String {
     let unit = match row.key.rsplit('.').next() {
         Some("cpu") => "m",
         Some("memory") => "Mi",
@@ -70,7 +70,6 @@ fn value_with_unit(row: &TomlLine) -> String {
     }
 }
 
-/// Formats the `not simulated:` comment for an unsupported field.
 pub(crate) fn unsupported_field_comment(field: &UnsupportedField, file_names: &[String]) -> String {
     format!(
         "not simulated: {} ({}): {}",
@@ -80,7 +79,6 @@ pub(crate) fn unsupported_field_comment(field: &UnsupportedField, file_names: &[
     )
 }
 
-/// Formats a location as `FILE:LINE`.
 pub(crate) fn format_location(location: Location, file_names: &[String]) -> String {
     let name = file_names.get(location.file as usize).map_or("", String::as_str);
     format!("{}:{}", escaped(name), location.line)

@@ -32,7 +32,6 @@ const TAINTS_POLICY_PATCH_COMMENT: &str = "Does not count cordoned nodes, which 
 const MATCH_LABEL_KEYS_PATCH_COMMENT: &str =
     "Counts only pods of the same revision, so that it also holds after a rolling update.";
 
-/// Returns the paths of an autoscaler's minimum and maximum replica fields.
 fn min_max_replicas_paths(autoscaler: &Object<'_>) -> [&'static str; 2] {
     match autoscaler.kind == Kind::ScaledObject {
         true => ["spec.minReplicaCount", "spec.maxReplicaCount"],
@@ -117,7 +116,7 @@ impl<'a> PatchPlanner<'_, 'a> {
             let selector = budget.yaml.get("spec.selector").map(Selector::from_label_selector);
             selector.is_some_and(|it| it.fits(&app.labels) || app.pods.iter().any(|pod| it.fits(&pod.labels())))
         };
-        // An object without a namespace may be deployed to any namespace.
+        // An object without a namespace may be deployed to any namespace, so such a PDB may select this workload.
         let has_namespace = |object: &Object<'_>| object.yaml.get("metadata.namespace").is_some();
         let may_meet =
             |it: &&Object<'_>| it.namespace == app.object.namespace || has_namespace(it) != has_namespace(&app.object);
@@ -178,7 +177,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         Ok(PlannedEdits::for_object(pdb, edits))
     }
 
-    /// Fails if the cluster is too old for one of the fields.
+    /// Fails if the cluster's Kubernetes version is too old to support one of `fields`.
     fn check_cluster_supports_fields(&self, fields: &FieldValues) -> Result<(), ManualChangeReason> {
         let minors = [
             ("unhealthyPodEvictionPolicy", EVICTION_POLICY_SINCE_K8S_MINOR),
@@ -232,7 +231,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         let is_own = |it: YamlRef<'_>| {
             it.field("labelSelector").is_some_and(|selector| Selector::from_label_selector(selector).fits(&app.labels))
         };
-        // The API server allows one hard constraint for each topology key.
+        // The API server allows one hard spread constraint per topology key, so look for an existing one to edit.
         let edits = match same_key
             .clone()
             .find(|(_, it)| is_hard_spread_constraint(*it))

@@ -19,7 +19,7 @@ const CONNECTION_DRAINING_PATCH_COMMENT: &str =
     "Lets requests in flight finish when the load balancer removes a target.";
 const HEALTH_CHECK_PATCH_COMMENT: &str =
     "Changes how quickly the load balancer notices that a target has started or stopped.";
-const NO_SUCH_FIELD_MESSAGE: &str = "The input has no field for that, so configure it at your cloud provider.";
+const NO_BALANCER_FIELD_MESSAGE: &str = "The input has no field for that, so configure it at your cloud provider.";
 
 /// A Service behind a load balancer, and the Ingress that creates the load balancer, if any.
 #[derive(Clone, Copy)]
@@ -66,9 +66,9 @@ impl<'a> PatchPlanner<'_, 'a> {
                 "google-http" => Some(self.plan_gke_backend_config(backend, change)?),
                 _ => None,
             };
-            steps.edits.extend(planned.ok_or(NO_SUCH_FIELD_MESSAGE)?.edits);
+            steps.edits.extend(planned.ok_or(NO_BALANCER_FIELD_MESSAGE)?.edits);
         }
-        if steps.edits.is_empty() { Err(NO_SUCH_FIELD_MESSAGE.to_owned()) } else { Ok(steps) }
+        if steps.edits.is_empty() { Err(NO_BALANCER_FIELD_MESSAGE.to_owned()) } else { Ok(steps) }
     }
 
     /// The workload's Services behind the load balancer that the scenario simulates.
@@ -162,7 +162,7 @@ impl<'a> PatchPlanner<'_, 'a> {
             | BalancerChange::KeepUnhealthyConnections
             | BalancerChange::TrafficPolicy(_)
             | BalancerChange::ReadinessGate
-            | BalancerChange::PodTargets => return Err(NO_SUCH_FIELD_MESSAGE.to_owned()),
+            | BalancerChange::PodTargets => return Err(NO_BALANCER_FIELD_MESSAGE.to_owned()),
         };
         let config = find_gke_backend_config(&backend.service, self.input.object_index).ok_or_else(|| {
             let service = backend.service.display_name();

@@ -9,9 +9,8 @@ use crate::config::quantity::span;
 /// A new value for a key of an imported scenario.
 #[derive(Clone, Debug)]
 pub(crate) struct SettingChangeRequest {
-    /// The dotted key, such as `app.web.pre_stop`.
+    /// The dotted scenario key to change, such as `app.web.pre_stop`.
     pub(crate) path: String,
-    /// The new value, formatted as TOML.
     pub(crate) value: String,
 }
 
@@ -44,7 +43,6 @@ pub(super) enum WorkloadChange {
 /// Fields of a Kubernetes object with their new values.
 pub(super) type FieldValues = Vec<(&'static str, NumberOrText)>;
 
-/// A number, or text such as a percentage.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum NumberOrText {
     Number(u64),
@@ -140,7 +138,7 @@ impl WorkloadChange {
             WorkloadChange::Replicas(count) => format!("run at least {count} replicas"),
             WorkloadChange::MaxReplicas(count) => format!("let the autoscaler scale up to {count} replicas"),
             WorkloadChange::Pdb(fields) => {
-                format!("give the pods a PodDisruptionBudget with {}", format_assignments(fields))
+                format!("give the pods a PodDisruptionBudget with {}", format_field_values(fields))
             }
             WorkloadChange::GracePeriod(seconds) => format!("set terminationGracePeriodSeconds: {seconds}"),
             WorkloadChange::PreStopSleep(seconds) => {
@@ -156,10 +154,10 @@ impl WorkloadChange {
                 "add a readinessProbe to the server".to_owned()
             }
             WorkloadChange::ReadinessProbe(fields) => {
-                format!("give the server a readinessProbe with {}", format_assignments(fields))
+                format!("give the server a readinessProbe with {}", format_field_values(fields))
             }
             WorkloadChange::StartupProbe(fields) => {
-                format!("give the server a startupProbe with {}", format_assignments(fields))
+                format!("give the server a startupProbe with {}", format_field_values(fields))
             }
             WorkloadChange::Spread(SpreadTopology::Hosts) => {
                 "spread the pods over nodes with topologySpreadConstraints".to_owned()
@@ -171,7 +169,7 @@ impl WorkloadChange {
                 "keep the pods on different nodes with a required podAntiAffinity".to_owned()
             }
             WorkloadChange::SpreadField(fields) => {
-                format!("set {} in topologySpreadConstraints", format_assignments(fields))
+                format!("set {} in topologySpreadConstraints", format_field_values(fields))
             }
             WorkloadChange::NativeSidecar => {
                 "run the proxy as a native sidecar (in initContainers, with restartPolicy: Always)".to_owned()
@@ -259,7 +257,7 @@ fn probe_fields_from_toml(table: &Table) -> Option<FieldValues> {
     table.iter().map(field).collect()
 }
 
-fn format_assignments(fields: &FieldValues) -> String {
+fn format_field_values(fields: &FieldValues) -> String {
     let assignment = |(name, value): &(&str, NumberOrText)| match value {
         NumberOrText::Number(number) => format!("{name}: {number}"),
         NumberOrText::Text(text) => format!("{name}: {text}"),

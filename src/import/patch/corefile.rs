@@ -17,7 +17,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         if may_hold_secret(corefile) {
             return Err("The Corefile may contain a credential, so it is not copied into a patch.".to_owned());
         }
-        let changed = with_lameduck(corefile, seconds)
+        let changed = corefile_with_lameduck(corefile, seconds)
             .ok_or("The Corefile has no `health` plugin that a patch can edit, so add the setting by hand.")?;
         let reason = "Keeps a terminating pod answering until kube-proxy stops routing queries to it.";
         let note = "CoreDNS reads the new Corefile only with the `reload` plugin or after a restart. Your distribution \
@@ -29,7 +29,7 @@ impl<'a> PatchPlanner<'_, 'a> {
 
 /// The Corefile with this `lameduck` in its `health` plugin. `None` unless exactly one line starts that plugin, and any
 /// block of it spans several lines.
-fn with_lameduck(corefile: &str, seconds: u64) -> Option<String> {
+fn corefile_with_lameduck(corefile: &str, seconds: u64) -> Option<String> {
     let code = |line: &'_ str| line.split('#').next().unwrap_or_default().trim_end().to_owned();
     let starts_with = |line: &str, word: &str| code(line).split_whitespace().next() == Some(word);
     let mut lines = corefile.lines().filter(|it| !starts_with(it, "lameduck")).map(str::to_owned).collect_vec();
@@ -56,12 +56,15 @@ mod tests {
     fn lameduck_is_added_to_or_replaced_in_the_health_plugin() {
         let expected = ".:53 {\n  health :8080 {\n      lameduck 10s\n  }\n  ready\n}\n";
         for health in ["health :8080", "health :8080 {\n  }", "health :8080 {\n    lameduck 1s # short\n  }"] {
-            assert_eq!(with_lameduck(&format!(".:53 {{\n  {health}\n  ready\n}}\n"), 10).as_deref(), Some(expected));
+            assert_eq!(
+                corefile_with_lameduck(&format!(".:53 {{\n  {health}\n  ready\n}}\n"), 10).as_deref(),
+                Some(expected)
+            );
         }
         for corefile in
             [".:53 {\n  ready\n}", ".:53 {\n  health { lameduck 1s }\n}", "a {\n health\n}\nb {\n health\n}"]
         {
-            assert_eq!(with_lameduck(corefile, 10), None, "{corefile}");
+            assert_eq!(corefile_with_lameduck(corefile, 10), None, "{corefile}");
         }
     }
 }

@@ -6,7 +6,7 @@ use crate::import::objects::Object;
 use crate::import::syntax::tree::{YamlNode, YamlRef, YamlValue};
 
 /// API groups whose merge keys both kustomize and the API server know. A merge patch replaces the lists of other kinds.
-const BUILT_IN_GROUPS: [&str; 4] = ["", "apps", "autoscaling", "policy"];
+const MERGE_PATCH_API_GROUPS: [&str; 4] = ["", "apps", "autoscaling", "policy"];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum PathStep {
@@ -16,16 +16,15 @@ enum PathStep {
     /// An element of a list other than `containers`. kustomize and kubectl merge such lists differently, so editing it
     /// needs a JSON patch.
     Index(usize),
-    /// A new last element of a list.
     Append,
 }
 
-/// The location of a field in an object.
+/// The path from the root of a Kubernetes object to one of its fields.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct FieldPath(Vec<PathStep>);
 
 impl FieldPath {
-    /// A path such as `spec.replicas`.
+    /// Parses a dotted field path such as `spec.replicas`.
     pub(super) fn new(dotted_path: &str) -> FieldPath {
         FieldPath(Vec::new()).join(dotted_path)
     }
@@ -44,7 +43,6 @@ impl FieldPath {
         dotted_path.split('.').fold(self.clone(), |path, key| path.with_key_appended(key))
     }
 
-    /// Appends one key, which may contain dots.
     pub(super) fn with_key_appended(&self, key: &str) -> FieldPath {
         self.with_step(PathStep::Key(key.to_owned()))
     }
@@ -123,7 +121,7 @@ impl Edit {
 
     pub(super) fn apply(&self, object: &mut YamlNode) {
         let Edit { path, value, .. } = self.rebase_to_first_missing_field(root_yaml_ref(object));
-        set_at_path(object, &path.0, &value);
+        set_yaml_at_path(object, &path.0, &value);
     }
 }
 
@@ -132,29 +130,27 @@ fn root_yaml_ref(node: &YamlNode) -> YamlRef<'_> {
 }
 
 /// Sets the field at `steps` to `value`. All steps but the last must exist in `node`.
-fn set_at_path(node: &mut YamlNode, steps: &[PathStep], value: &Yaml) {
+fn set_yaml_at_path(node: &mut YamlNode, steps: &[PathStep], value: &Yaml) {
     let Some((step, rest)) = steps.split_first() else { return *node = value.to_node(node.line) };
     match (&mut node.value, step) {
         (YamlValue::Map(entries), PathStep::Key(key)) => match entries.iter().position(|(name, _)| **name == **key) {
             Some(index) if rest.is_empty() && *value == Yaml::Null => drop(entries.remove(index)),
-            Some(index) => set_at_path(&mut entries[index].1, rest, value),
+            Some(index) => set_yaml_at_path(&mut entries[index].1, rest, value),
             None if *value == Yaml::Null => {}
             None => entries.push((key.as_str().into(), value.to_node(node.line))),
         },
         (YamlValue::List(items), PathStep::Container(index) | PathStep::Index(index)) if *index < items.len() => {
-            set_at_path(&mut items[*index], rest, value);
+            set_yaml_at_path(&mut items[*index], rest, value);
         }
         (YamlValue::List(items), PathStep::Append) => items.push(value.to_node(node.line)),
-        // The manifest has a value of the wrong type here, which the API server rejects.
+        // Skip the edit: the manifest has a value of the wrong type at this path, which the API server rejects.
         (YamlValue::Scalar { .. } | YamlValue::List(_) | YamlValue::Map(_), _) => {}
     }
 }
 
-/// An object of the input with its edits.
 #[derive(Debug)]
 pub(super) struct EditedObject<'a> {
     pub(super) object: Object<'a>,
-    /// The object after the edits.
     pub(super) node: YamlNode,
     edits: Vec<Edit>,
 }
@@ -164,7 +160,6 @@ impl<'a> EditedObject<'a> {
         EditedObject { object, node: object.yaml.node.clone(), edits: Vec::new() }
     }
 
-    /// Whether the edit would change `object`.
     pub(super) fn would_change(object: YamlRef<'_>, edit: &Edit) -> bool {
         edit.path.find_value_in(object).map_or(Yaml::Null, Yaml::from_parsed) != edit.value
     }
@@ -183,7 +178,7 @@ impl<'a> EditedObject<'a> {
     }
 
     pub(super) fn is_built_in_kind(&self) -> bool {
-        BUILT_IN_GROUPS.contains(&self.object.api_group()) && self.object.kind_name != "DeploymentConfig"
+        MERGE_PATCH_API_GROUPS.contains(&self.object.api_group()) && self.object.kind_name != "DeploymentConfig"
     }
 
     /// The edits as a strategic merge patch without the object's header, unless they need a JSON patch.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::edit::EditedObject;
 use super::is_exported_from_cluster;
 use super::planner::{NewPdb, PatchPlanner};
-use super::yaml::{CommentedEntry, Yaml, format_comment};
+use super::yaml::{CommentedEntry, Yaml, format_yaml_comment};
 use crate::base::{Collect, DynSort};
 use crate::config::escape::shell_quote;
 use crate::import::objects::kinds::Kind;
@@ -13,10 +13,9 @@ use crate::import::objects::{Object, is_workload_kind};
 use crate::import::output::naming::UniqueNameAllocator;
 use crate::import::sources::kustomize::PATCH_KUSTOMIZATION_HEADER;
 
-/// The name of the script that applies the patch to a cluster.
 pub(crate) const APPLY_SCRIPT_FILE_NAME: &str = "apply.sh";
 
-/// A new object, or the patch of an existing one.
+/// A file that holds a new Kubernetes object or the patch of an existing one.
 #[derive(Clone, Debug)]
 pub(crate) struct PatchFile {
     pub(crate) name: String,
@@ -25,7 +24,6 @@ pub(crate) struct PatchFile {
     pub(crate) title: String,
     /// The arguments with which kubectl applies the file. The file's path comes after these arguments.
     pub(crate) kubectl_args: Vec<String>,
-    /// Whether applying the file replaces running pods.
     pub(crate) restarts_pods: bool,
     /// The file's entry in the kustomize component's `patches`. `None` for a new object.
     kustomize_entry: Option<Yaml>,
@@ -78,7 +76,7 @@ fn build_patch_file(edited: &EditedObject<'_>, name_is_unique: bool, names: &mut
     let namespace = object.yaml.text_at("metadata.namespace");
     let merge_patch = edited.to_strategic_merge_patch();
     let mut entry = vec![CommentedEntry::new("path", name.as_str())];
-    // A kustomization sets its `namespace` after it applies components, so the object may not have that namespace yet.
+    // Use a `target`: a kustomization sets `namespace` after applying components, so the object may not have it yet.
     if merge_patch.is_none() || name_is_unique && namespace.is_some() && !is_exported_from_cluster(object) {
         entry.push(CommentedEntry::new("target", kustomize_patch_target(object, name_is_unique)));
     }
@@ -89,7 +87,7 @@ fn build_patch_file(edited: &EditedObject<'_>, name_is_unique: bool, names: &mut
     let text = match merge_patch {
         Some(fields) => with_object_header(object, fields).render(),
         None => {
-            format_comment(&format!("JSON patch (RFC 6902) for {}.", object.display_name()), 0)
+            format_yaml_comment(&format!("JSON patch (RFC 6902) for {}.", object.display_name()), 0)
                 + "\n"
                 + &edited.to_json_patch().render()
         }
@@ -159,15 +157,17 @@ fn render_kustomize_component(objects: &[PatchFile], manual_instructions: &[&str
         fields.push(CommentedEntry::new("resources", Yaml::string_list(resources)));
     }
     fields.extend((!patches.is_empty()).then(|| CommentedEntry::new("patches", Yaml::List(patches))));
-    let manual_instructions: String =
-        manual_instructions.iter().map(|it| format!("#\n{}", format_comment(&format!("By hand: {it}"), 0))).collect();
+    let manual_instructions: String = manual_instructions
+        .iter()
+        .map(|it| format!("#\n{}", format_yaml_comment(&format!("By hand: {it}"), 0)))
+        .collect();
     format!("{PATCH_KUSTOMIZATION_HEADER}\n{manual_instructions}{}", Yaml::Map(fields).render())
 }
 
 fn render_apply_script(objects: &[PatchFile]) -> String {
     let about = "Applies the patch to objects that are already in the cluster. Arguments, such as --context NAME or \
                  --dry-run=server, are passed to kubectl.";
-    let mut text = format!("#!/bin/sh\n{}set -eu\nfolder=$(dirname -- \"$0\")\n\n", format_comment(about, 0));
+    let mut text = format!("#!/bin/sh\n{}set -eu\nfolder=$(dirname -- \"$0\")\n\n", format_yaml_comment(about, 0));
     for file in objects {
         let words = file.kubectl_args.iter().map(|word| shell_quote(word)).collect_vec();
         // kubectl splits the value of -f at commas, which the folder's path may contain.

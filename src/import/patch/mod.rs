@@ -1,4 +1,4 @@
-//! The reverse of the import: turns changes of scenario keys into patches of the objects that the keys came from.
+//! Turns changes of scenario settings into patches of the Kubernetes objects that the settings were imported from.
 
 mod availability;
 mod balancers;
@@ -30,7 +30,6 @@ use planner::PatchPlanner;
 #[cfg(feature = "cli")]
 pub(crate) use selectors::is_label_stable_across_releases;
 
-/// The objects of an import and the relations between them.
 pub(super) struct ResolvedInput<'r, 'a> {
     pub(super) objects: &'r [Object<'a>],
     pub(super) object_index: &'r ObjectIndex<'a>,
@@ -46,7 +45,6 @@ pub(super) struct ResolvedInput<'r, 'a> {
 /// A callback that receives the resolved objects once during an import.
 pub(super) type InspectInputFn<'f> = &'f mut dyn FnMut(&ResolvedInput<'_, '_>);
 
-/// The result of planning a patch for one [`SettingChangeRequest`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum PatchOutcome {
     Patched,
@@ -56,16 +54,15 @@ pub(crate) enum PatchOutcome {
     NoMatchingField,
 }
 
-/// The patches for a list of requests.
+/// The Kubernetes patches planned for a list of requested scenario changes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PatchDraft {
-    /// The outcome of each request, in the order of the requests.
+    /// The result of planning each requested setting change, in request order.
     pub(crate) outcomes: Vec<PatchOutcome>,
     /// The patch files, in the order in which they are applied.
     pub(crate) files: Vec<PatchFile>,
     /// Notes on what the user should check before applying the patches, each with the objects that it concerns.
     pub(crate) objects_by_review_note: BTreeMap<String, Vec<String>>,
-    /// The input with the patches applied.
     pub(crate) patched_input: Files,
     /// The files that contain objects. Empty if an object was exported from a cluster, which is not how it is deployed.
     pub(crate) source_files: Vec<String>,
@@ -86,7 +83,7 @@ pub(crate) fn plan_patches(
         let mut planner = PatchPlanner::new(input, version);
         let outcomes = planner.plan_all_requests(requests);
         let objects = folder::patch_files_in_apply_order(&planner);
-        let (patched, sources) = (apply_patches(files, &planner), source_file_names(files, input.objects));
+        let (patched, sources) = (apply_patches_to_input(files, &planner), source_file_names(files, input.objects));
         draft = PatchDraft {
             outcomes,
             files: objects,
@@ -99,8 +96,8 @@ pub(crate) fn plan_patches(
 }
 
 /// A copy of `files` with the edited and the new objects.
-fn apply_patches(files: &Files, planner: &PatchPlanner<'_, '_>) -> Files {
-    // The input may define an object several times, and the copies must stay identical.
+fn apply_patches_to_input(files: &Files, planner: &PatchPlanner<'_, '_>) -> Files {
+    // The input may define an object several times, so patch every copy to keep them identical.
     let copies = FlattenedObjects::from_documents(&files.documents).objects.into_iter();
     let nodes = planner.edited_objects.iter().map(|(identity, it)| (*identity, object_after_rollout(it))).collect_map();
     let replacements = copies
@@ -108,7 +105,7 @@ fn apply_patches(files: &Files, planner: &PatchPlanner<'_, '_>) -> Files {
         .collect_map();
     let mut patched = files.clone();
     for (original, copy) in files.documents.iter().zip(&mut patched.documents) {
-        replace_objects(&original.node, &mut copy.node, &replacements);
+        replace_yaml_objects(&original.node, &mut copy.node, &replacements);
     }
     for budget in &planner.new_pdbs {
         patched
@@ -132,18 +129,18 @@ fn object_after_rollout(edited: &EditedObject<'_>) -> YamlNode {
 }
 
 /// Replaces the objects in `copy`, a clone of `original`. Objects are identified by their address in `original`.
-fn replace_objects(original: &YamlNode, copy: &mut YamlNode, replacements: &BTreeMap<*const YamlNode, &YamlNode>) {
+fn replace_yaml_objects(original: &YamlNode, copy: &mut YamlNode, replacements: &BTreeMap<*const YamlNode, &YamlNode>) {
     if let Some(replacement) = replacements.get(&std::ptr::from_ref(original)) {
         return copy.clone_from(replacement);
     }
     let original = YamlRef { file_index: 0, node: original };
     match &mut copy.value {
         YamlValue::List(items) => {
-            original.list_items().zip(items).for_each(|(at, item)| replace_objects(at.node, item, replacements))
+            original.list_items().zip(items).for_each(|(at, item)| replace_yaml_objects(at.node, item, replacements))
         }
         YamlValue::Map(entries) => {
             let list = original.field("items").zip(entries.iter_mut().find(|(key, _)| &**key == "items"));
-            list.into_iter().for_each(|(at, (_, items))| replace_objects(at.node, items, replacements));
+            list.into_iter().for_each(|(at, (_, items))| replace_yaml_objects(at.node, items, replacements));
         }
         YamlValue::Scalar { .. } => {}
     }
@@ -159,7 +156,6 @@ fn source_file_names(files: &Files, objects: &[Object<'_>]) -> Vec<String> {
     indexes.into_iter().map(|index| files.file_names[index as usize].clone()).collect_vec()
 }
 
-/// Whether the object was exported from a cluster.
 fn is_exported_from_cluster(object: &Object<'_>) -> bool {
     object.yaml.get("metadata.uid").is_some()
 }

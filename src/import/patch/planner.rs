@@ -1,4 +1,4 @@
-//! Decides which objects each change edits, and whether a patch may edit them.
+//! Decides which Kubernetes objects each recommended change edits, and whether a patch may edit them.
 
 use std::collections::BTreeMap;
 
@@ -50,7 +50,6 @@ impl<'a> PlannedEdits<'a> {
     }
 }
 
-/// A PodDisruptionBudget that the patch adds.
 #[derive(Debug)]
 pub(super) struct NewPdb<'a> {
     pub(super) workload: Object<'a>,
@@ -58,19 +57,17 @@ pub(super) struct NewPdb<'a> {
     pub(super) manifest: Yaml,
 }
 
-/// A workload and the Services that select its pods.
 pub(super) struct WorkloadWithServices<'r, 'a> {
     pub(super) app: &'r App<'a>,
     pub(super) services: Vec<&'r Service<'a>>,
 }
 
-/// Plans patches. Holds the input and the edits that were planned so far.
+/// Plans patches of Kubernetes objects. Holds the imported objects and the edits planned so far.
 pub(super) struct PatchPlanner<'r, 'a> {
     pub(super) input: &'r ResolvedInput<'r, 'a>,
     /// The oldest version among the API server and the kubelets.
     pub(super) oldest_version: Version,
     objects_by_kind: BTreeMap<(Kind, &'a str), Vec<Object<'a>>>,
-    /// The PodDisruptionBudgets of all namespaces.
     pub(super) pdbs: Vec<Object<'a>>,
     pub(super) apps_by_namespace: BTreeMap<&'a str, Vec<&'r App<'a>>>,
     pub(super) edited_objects: BTreeMap<ObjectId<'a>, EditedObject<'a>>,
@@ -106,13 +103,12 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
         self.objects_by_kind.get(&(kind, namespace)).map_or(&[], Vec::as_slice)
     }
 
-    /// Returns the object's YAML with all edits planned so far applied.
     pub(super) fn object_with_planned_edits<'s>(&'s self, object: &Object<'a>) -> YamlRef<'s> {
         let edited = self.edited_objects.get(&object.identity());
         edited.map_or(object.yaml, |edited| YamlRef { file_index: object.yaml.file_index, node: &edited.node })
     }
 
-    /// Plans all requests, and returns their outcomes in the same order.
+    /// Plans a patch for each requested setting change, and returns the outcomes in the same order.
     pub(super) fn plan_all_requests(&mut self, requests: &[SettingChangeRequest]) -> Vec<PatchOutcome> {
         let mut subjects =
             self.input.apps.iter().map(|app| WorkloadWithServices { app, services: Vec::new() }).collect_vec();
@@ -253,7 +249,7 @@ fn check_not_controller_managed(object: &Object<'_>) -> Result<(), ManualChangeR
     if let Some((kind, name)) = object.owner_kind_and_name() {
         return Err(format!("An operator manages this {}, so make the change in {kind} {name}.", object.kind_name));
     }
-    // Source: kubernetes `cluster/addons/addon-manager/README.md`.
+    // The add-on manager reverts changes in this mode. Source: kubernetes `cluster/addons/addon-manager/README.md`.
     match object.labels().contains(&("addonmanager.kubernetes.io/mode", "Reconcile")) {
         true => Err(format!("The add-on manager reverts changes to this {}, so ask your provider.", object.kind_name)),
         false => Ok(()),

@@ -16,9 +16,9 @@ use crate::import::syntax::tree::YamlRef;
 /// The path of the preStop hook with which Envoy Gateway drains its proxies.
 const ENVOY_GATEWAY_SHUTDOWN_PATH: &str = "/shutdown/ready";
 
-/// The least time that a server gets to shut down after its hook, in seconds; an estimate.
-const SHUTDOWN_MARGIN_SECONDS: u64 = 5;
-/// The first minor version that enables native sidecars by default. Source: KEP-753.
+/// The least time that a container gets to shut down after its preStop hook, in seconds; an estimate.
+const POD_SHUTDOWN_MARGIN_SECONDS: u64 = 5;
+/// The first Kubernetes minor version that enables native sidecars by default. Source: KEP-753.
 const NATIVE_SIDECAR_SINCE_K8S_MINOR: u16 = 29;
 /// Parts of the names of images that contain neither a shell nor `sleep`.
 const IMAGES_WITHOUT_SHELL: [&str; 2] = ["distroless", "coredns"];
@@ -31,7 +31,6 @@ const PRE_STOP_PATCH_COMMENT: &str = "Keeps the pod serving until kube-proxy and
 const READINESS_PROBE_PATCH_COMMENT: &str =
     "The pod gets requests, and a drain continues, only once the server is ready.";
 
-/// A container that serves requests, and its position in the pod template.
 #[derive(Clone, Copy)]
 struct ServingContainer<'a> {
     index: usize,
@@ -80,7 +79,6 @@ pub(super) fn may_hold_secret(text: &str) -> bool {
     CREDENTIAL_KEYWORDS.iter().any(|word| text.contains(word))
 }
 
-/// The edits to one container's preStop hook.
 #[derive(Default)]
 struct PreStopHookEdits {
     edits: Vec<Edit>,
@@ -116,7 +114,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         let hooks: Vec<PreStopHookEdits> = hooks.collect::<Result<_, _>>()?;
         let before = app.pod_spec.u64_at("terminationGracePeriodSeconds").unwrap_or(DEFAULT_GRACE_SECONDS);
         let inserted = hooks.iter().map(|hook| hook.inserted_sleep_seconds).max().filter(|inserted| *inserted > 0);
-        let grace = inserted.map_or(0, |inserted| before + inserted).max(seconds + SHUTDOWN_MARGIN_SECONDS);
+        let grace = inserted.map_or(0, |inserted| before + inserted).max(seconds + POD_SHUTDOWN_MARGIN_SECONDS);
         let note = hooks.iter().any(|hook| hook.needs_sleep_binary).then_some(
             "the preStop hook runs `sleep` in the container. Check that the image has it; distroless and scratch \
              images do not, and the hook then has no effect.",
@@ -150,7 +148,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         let path = FieldPath::in_container(server.index, "lifecycle.preStop");
         let name = server.yaml.text_at("name").unwrap_or_default();
         let existing = server.yaml.get("lifecycle.preStop").filter(|at| at.map_entries().next().is_some());
-        // A tcpSocket handler always fails, so nothing is lost by replacing it.
+        // A tcpSocket preStop handler always fails, so nothing is lost by replacing it.
         if let Some(at) = existing.filter(|at| !hooks::hook_only_sleeps(*at) && at.field("tcpSocket").is_none()) {
             if at.text_at("httpGet.path") == Some(ENVOY_GATEWAY_SHUTDOWN_PATH) {
                 return Err(format!(
@@ -204,7 +202,7 @@ impl<'a> PatchPlanner<'_, 'a> {
                 .map(|(field, value)| Edit::set(path(probed).with_key_appended(field), value.to_yaml(), reason));
             return Ok(PlannedEdits::for_object(object, edits));
         }
-        // A pod is Ready once all its containers are, so one probe is enough.
+        // A pod is Ready only once all its containers are, so a readiness probe on one container is enough.
         let reused = servers.iter().find_map(|server| Some((server, probe_from_health_endpoint(server.yaml)?)));
         let tcp =
             || servers.iter().find_map(|server| Some((server, tcp_probe(subject.serving_tcp_port(server.yaml)?))));
@@ -284,7 +282,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         };
         Ok(PlannedEdits::for_object(
             app.object,
-            self.raise_grace_period(app, seconds + SHUTDOWN_MARGIN_SECONDS).into_iter().chain([edit]),
+            self.raise_grace_period(app, seconds + POD_SHUTDOWN_MARGIN_SECONDS).into_iter().chain([edit]),
         ))
     }
 }
@@ -336,7 +334,7 @@ struct NewReadinessProbe {
     review_note: Option<&'static str>,
 }
 
-/// The handler and timeout of a probe, if it has one of these handlers and can be copied.
+/// Copies a probe's handler and timeout, if the handler is one of `handlers` and can be copied.
 fn copy_probe_handler(probe: YamlRef<'_>, handlers: &[&str]) -> Option<Vec<CommentedEntry>> {
     let (key, handler) = handlers.iter().find_map(|key| Some((key, probe.field(key)?)))?;
     // Command arguments stay strings even if they look like numbers. An empty argument was too long for the parser to

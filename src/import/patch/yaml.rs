@@ -6,8 +6,8 @@ use crate::base::Collect;
 use crate::config::{escaped, is_unsafe};
 use crate::import::syntax::tree::{YamlNode, YamlRef, YamlValue};
 
-/// The width at which comments are wrapped, in characters.
-const COMMENT_WIDTH: usize = 80;
+/// The width at which YAML comments in patches are wrapped, in characters.
+const YAML_COMMENT_WIDTH: usize = 80;
 /// Words that YAML 1.1, which kubectl reads, takes for a boolean or null unless they are quoted.
 const YAML_KEYWORDS: [&str; 9] = ["y", "n", "yes", "no", "on", "off", "true", "false", "null"];
 
@@ -21,7 +21,6 @@ pub(super) enum Yaml {
     Map(Vec<CommentedEntry>),
 }
 
-/// A key of a mapping, with the comment above it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct CommentedEntry {
     pub(super) key: String,
@@ -75,13 +74,12 @@ impl Yaml {
         }
     }
 
-    /// Converts the value to the YAML parser's tree type, giving every node the line number `line`.
     pub(super) fn to_node(&self, line: u32) -> YamlNode {
         let scalar = |text: &str, quoted| YamlValue::Scalar { text: text.into(), quoted };
         let value = match self {
             Yaml::Null => scalar("null", false),
             Yaml::Integer(number) => scalar(&number.to_string(), false),
-            Yaml::Text(text) => scalar(text, !is_safe_unquoted(text)),
+            Yaml::Text(text) => scalar(text, !is_safe_unquoted_in_yaml(text)),
             Yaml::List(items) => YamlValue::List(items.iter().map(|item| item.to_node(line)).collect_vec()),
             Yaml::Map(entries) => {
                 YamlValue::Map(entries.iter().map(|it| (it.key.as_str().into(), it.value.to_node(line))).collect_vec())
@@ -90,7 +88,6 @@ impl Yaml {
         YamlNode { line, value }
     }
 
-    /// Formats the value as a complete YAML document.
     pub(super) fn render(&self) -> String {
         let mut text = String::new();
         self.write_indented(&mut text, 0, "");
@@ -102,7 +99,7 @@ impl Yaml {
         match self {
             Yaml::Null => Some("null".to_owned()),
             Yaml::Integer(number) => Some(number.to_string()),
-            Yaml::Text(text) => Some(format_scalar(text)),
+            Yaml::Text(text) => Some(format_yaml_scalar(text)),
             Yaml::List(items) => items.is_empty().then(|| "[]".to_owned()),
             Yaml::Map(entries) => entries.is_empty().then(|| "{}".to_owned()),
         }
@@ -121,9 +118,9 @@ impl Yaml {
             Yaml::Map(entries) if !entries.is_empty() => {
                 for (index, entry) in entries.iter().enumerate() {
                     let list_markers = dashes_of(index);
-                    text.push_str(&format_comment(&entry.comment, indent - list_markers.len()));
+                    text.push_str(&format_yaml_comment(&entry.comment, indent - list_markers.len()));
                     let value = entry.value.render_inline().map(|value| format!(" {value}")).unwrap_or_default();
-                    let _ = writeln!(text, "{list_markers:>indent$}{}:{value}", format_scalar(&entry.key));
+                    let _ = writeln!(text, "{list_markers:>indent$}{}:{value}", format_yaml_scalar(&entry.key));
                     if value.is_empty() {
                         entry.value.write_indented(text, indent + 2, "");
                     }
@@ -136,11 +133,11 @@ impl Yaml {
     }
 }
 
-/// Comment lines at column `indent`. They are also valid in a shell script.
-pub(super) fn format_comment(text: &str, indent: usize) -> String {
+/// Formats `text` as YAML comment lines at column `indent`. They are also valid in a shell script.
+pub(super) fn format_yaml_comment(text: &str, indent: usize) -> String {
     let mut lines: Vec<String> = Vec::new();
     for word in escaped(text).split(' ').filter(|word| !word.is_empty()) {
-        match lines.last_mut().filter(|line| line.len() + 1 + word.len() <= COMMENT_WIDTH) {
+        match lines.last_mut().filter(|line| line.len() + 1 + word.len() <= YAML_COMMENT_WIDTH) {
             Some(line) => *line += &format!(" {word}"),
             None => lines.push(format!("{:indent$}# {word}", "")),
         }
@@ -149,14 +146,14 @@ pub(super) fn format_comment(text: &str, indent: usize) -> String {
 }
 
 /// Whether every YAML version reads the text as a string without quotes.
-fn is_safe_unquoted(text: &str) -> bool {
+fn is_safe_unquoted_in_yaml(text: &str) -> bool {
     text.starts_with(|c: char| c.is_ascii_alphabetic() || c == '/')
         && text.chars().all(|c| c.is_ascii_alphanumeric() || "-_./~=".contains(c))
         && !YAML_KEYWORDS.iter().any(|word| word.eq_ignore_ascii_case(text))
 }
 
-fn format_scalar(text: &str) -> String {
-    if is_safe_unquoted(text) {
+fn format_yaml_scalar(text: &str) -> String {
+    if is_safe_unquoted_in_yaml(text) {
         return text.to_owned();
     }
     let mut quoted = String::from('"');

@@ -9,11 +9,9 @@ use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::syntax::tree::{Location, YamlRef};
 
-/// The PersistentVolumeClaims that one storage system provides, and the workloads that mount them.
 #[derive(Debug, Default)]
 pub(super) struct StorageSystemPvcs<'a> {
     pub(super) count: u64,
-    /// The indexes of the workloads that mount one of the volumes.
     pub(super) mounting_workloads: BTreeSet<usize>,
     /// The volumes' StorageClasses, as far as they are in the input.
     pub(super) classes: Vec<Object<'a>>,

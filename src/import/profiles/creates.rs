@@ -14,7 +14,7 @@ use crate::import::objects::selector::Selector;
 use crate::import::objects::{FlattenedObjects, Labels, Object, is_workload_kind, labels_at};
 use crate::import::syntax::tree::{Document, YamlNode, YamlValue};
 
-/// A `[[creates]]` table of a profile.
+/// A product profile's `[[creates]]` table: the objects that an operator creates for a custom resource.
 #[derive(Clone, Debug)]
 pub(super) struct OperatorCreationRule {
     /// Queries for the owner objects, such as custom resources, for which the operator creates objects.
@@ -48,7 +48,6 @@ impl OperatorCreationRule {
         OperatorCreationRule { owner_queries: from, for_each_item: each, lookups, manifest }
     }
 
-    /// The objects that the operator creates for `owner`.
     fn build_owned_objects<'a>(&self, owner: &Object<'a>, index: &ObjectIndex<'a>) -> Vec<Document> {
         let mut scope = ExprVariables { object: Some(owner.yaml), bindings: Vec::new() };
         self.lookups.bind_results_as_variables(&mut scope, index, owner.namespace);
@@ -104,7 +103,6 @@ fn with_owner_reference(mut node: YamlNode, owner: &Object<'_>) -> YamlNode {
     node
 }
 
-/// The pods and pod templates of the input, by namespace.
 struct ExistingPods<'a>(BTreeMap<&'a str, Vec<(Kind, Labels<'a>)>>);
 
 impl<'a> ExistingPods<'a> {
@@ -131,7 +129,7 @@ impl<'a> ExistingPods<'a> {
 }
 
 impl Profile {
-    /// Whether the profile reads objects of this kind, or knows that they have no pods of their own.
+    /// Whether the product profile reads objects of this kind, or declares that they have no pods of their own.
     fn recognizes_object_kind(&self, object: &Object<'_>) -> bool {
         let mut sources =
             self.creation_rules.iter().flat_map(|rule| &rule.owner_queries).chain(&self.extra_resource_queries);
@@ -140,7 +138,8 @@ impl Profile {
 }
 
 impl Profiles {
-    /// Builds the objects that operators create for `objects`, and marks the custom resources that a profile knows.
+    /// Builds the objects that operators create for `objects`, and marks custom resources that a product profile
+    /// covers.
     pub(crate) fn generate_operator_objects(&self, objects: &mut [Object<'_>]) -> Vec<Document> {
         for object in objects.iter_mut().filter(|object| object.kind == Kind::Other) {
             if self.iter().any(|profile| profile.recognizes_object_kind(object)) {

@@ -1,4 +1,4 @@
-//! The `$(...)` expressions with which a profile reads values from Kubernetes objects.
+//! The `$(...)` expressions with which a product profile reads values from Kubernetes objects.
 //!
 //! An expression is `[not] VALUE [OPERATOR VALUE]`. A value is one or more terms separated by `|`, of which the first
 //! that exists counts. A term is a dotted path, a literal, or `min` or `max` followed by paths.
@@ -10,7 +10,7 @@ use crate::import::syntax::tree::{Location, YamlRef, YamlValue};
 /// from [`ExprVariables`].
 const OBJECT_TOP_LEVEL_FIELDS: [&str; 4] = ["metadata", "spec", "status", "data"];
 
-/// A value that an expression yields.
+/// The result of evaluating a product profile's `$(...)` expression.
 #[derive(Clone, Debug)]
 pub(super) enum ExprValue<'a> {
     /// A YAML node of any type from the input files.
@@ -115,7 +115,7 @@ fn collect_values_at_path<'a>(yaml: YamlRef<'a>, path: &[String], found: &mut Ve
 enum Operand {
     Literal(String),
     Path(Vec<String>),
-    /// The smallest number at any of the paths.
+    /// The smallest number found at any of these dotted field paths.
     Min(Vec<Vec<String>>),
     Max(Vec<Vec<String>>),
 }
@@ -185,8 +185,8 @@ pub(super) struct Expression {
     operation: Option<(BinaryOperator, Vec<Operand>)>,
 }
 
-/// Splits an expression at spaces, except within single quotes.
-fn split_words(text: &str) -> Result<Vec<&str>, String> {
+/// Splits a product profile's `$(...)` expression at spaces, except within single quotes.
+fn split_expr_words(text: &str) -> Result<Vec<&str>, String> {
     let (mut words, mut rest) = (Vec::new(), text.trim());
     while !rest.is_empty() {
         let end = match rest.strip_prefix('\'') {
@@ -200,10 +200,10 @@ fn split_words(text: &str) -> Result<Vec<&str>, String> {
 }
 
 impl Expression {
-    /// Parses an expression whose paths may start with `variables`. The error says what is wrong with it.
+    /// Parses a `$(...)` expression whose paths may start with `variables`. The error says what is wrong with it.
     pub(super) fn parse(text: &str, variables: &[&str]) -> Result<Expression, String> {
         let parse = || {
-            let all = split_words(text)?;
+            let all = split_expr_words(text)?;
             let words = all.strip_prefix(&["not"]).unwrap_or(&all);
             let terms = |words: &[&str]| -> Result<Vec<Operand>, String> {
                 words.split(|word| *word == "|").map(|term| Operand::parse(term, variables)).collect()
@@ -246,16 +246,16 @@ impl Expression {
                 }
             }
         };
-        if self.is_negated { Some(computed((!is_true(value.as_ref())).to_string())) } else { value }
+        if self.is_negated { Some(computed((!is_truthy_value(value.as_ref())).to_string())) } else { value }
     }
 
     /// Whether the expression has a value other than `false`.
     pub(super) fn evaluates_to_true(&self, scope: &ExprVariables<'_>) -> bool {
-        is_true(self.evaluate(scope).as_ref())
+        is_truthy_value(self.evaluate(scope).as_ref())
     }
 }
 
-fn is_true(value: Option<&ExprValue<'_>>) -> bool {
+fn is_truthy_value(value: Option<&ExprValue<'_>>) -> bool {
     value.is_some_and(|value| value.text().is_none_or(|text| !text.eq_ignore_ascii_case("false")))
 }
 
@@ -270,7 +270,7 @@ enum TemplatePart {
 pub(super) struct ExpressionTemplate(Vec<TemplatePart>);
 
 impl ExpressionTemplate {
-    /// Parses a text whose expressions may use `variables`. The error says what is wrong with it.
+    /// Parses a text whose `$(...)` expressions may use `variables`. The error says what is wrong with the text.
     pub(super) fn parse(text: &str, variables: &[&str]) -> Result<ExpressionTemplate, String> {
         let (mut pieces, mut rest) = (Vec::new(), text);
         while let Some((before, after)) = rest.split_once("$(") {

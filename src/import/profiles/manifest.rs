@@ -1,8 +1,8 @@
-//! The `manifest` of a `[[creates]]` table: YAML documents whose values may be expressions.
+//! Manifest templates in a product profile's `[[creates]]` table: YAML whose values may be `$(...)` expressions.
 
 use super::expression::{ExprValue, ExprVariables, Expression, ExpressionTemplate};
 use crate::base::Collect;
-use crate::import::syntax::parse::{self, ParseFailure};
+use crate::import::syntax::parse::{self, FileParseFailure};
 use crate::import::syntax::tree::{Location, YamlNode, YamlRef, YamlValue};
 
 /// The key in a templated YAML mapping that lists the conditions under which the mapping is generated.
@@ -16,15 +16,14 @@ pub(super) enum YamlTemplate {
     Map { conditions: Vec<Expression>, entries: Vec<(Box<str>, YamlTemplate)> },
 }
 
-/// An error in a manifest template of a product profile.
 #[derive(Debug)]
 pub(super) struct ManifestError {
-    /// The line within the manifest, starting at 1.
+    /// The line number within the manifest template, starting at 1.
     pub(super) line: u32,
     pub(super) message: String,
 }
 
-/// Parses the documents of a manifest whose expressions may use `variables`, and adds its mistakes to `errors`.
+/// Parses a product profile's manifest template, whose expressions may use `variables`. Appends problems to `errors`.
 pub(super) fn parse_manifest_template(
     text: &str,
     variables: &[&str],
@@ -34,10 +33,10 @@ pub(super) fn parse_manifest_template(
     let documents =
         parse::parse_manifest_file("manifest", text).map(|parsed| parsed.documents).unwrap_or_else(|failure| {
             errors.push(match failure {
-                ParseFailure::Invalid(message) => {
+                FileParseFailure::Invalid(message) => {
                     ManifestError { line: line_of(&message.place), message: message.text }
                 }
-                ParseFailure::UnrenderedTemplate { location: place } => ManifestError {
+                FileParseFailure::UnrenderedTemplate { location: place } => ManifestError {
                     line: line_of(&place),
                     message: "write an expression as `$(...)`, not `{{ ... }}`".to_owned(),
                 },
@@ -110,7 +109,6 @@ impl YamlTemplate {
     }
 }
 
-/// Copies a YAML tree, setting the line number of every node to `line`.
 fn copy_with_line_number(node: &YamlNode, line: u32) -> YamlNode {
     let value = match &node.value {
         YamlValue::Scalar { .. } => node.value.clone(),

@@ -1,7 +1,7 @@
-//! The `match` table of a profile's rule, which recognizes workloads by kind, name, image and labels.
+//! The `match` table of a product profile's rule, which recognizes workloads by kind, name, image and labels.
 
 use crate::base::Collect;
-use crate::config::selector::{Operator, Selector};
+use crate::config::selector::{Selector, SelectorOperator};
 use crate::config::{Item, Reader, code};
 use crate::import::apps::App;
 use crate::import::syntax::pattern::Pattern;
@@ -14,14 +14,14 @@ pub(super) struct WorkloadMatcher {
     /// The workload's kind. For pods whose owner is not in the input, this is the owner's kind.
     kinds: Vec<Pattern>,
     names: Vec<Pattern>,
-    /// The repository of any container's image. See [`image_matches_any`].
+    /// Glob patterns, one of which must match the image repository of one of the workload's containers.
     images: Vec<Pattern>,
     /// The labels of the pod template, or of the first pod if the template is not in the input.
     labels: Option<LabelPatterns>,
 }
 
 impl WorkloadMatcher {
-    /// Parses one table, or an array of tables that are alternatives.
+    /// Parses one `match` table of a product profile, or an array of them that are alternatives.
     pub(super) fn parse_alternatives(item: &Item<'_>) -> Vec<WorkloadMatcher> {
         let tables = if item.is_table() { item.table().into_iter().collect_vec() } else { item.tables() };
         tables.into_iter().map(WorkloadMatcher::parse).collect_vec()
@@ -85,11 +85,12 @@ impl LabelPatterns {
                 value.is_some_and(|value| patterns.iter().any(|pattern| Pattern::new(pattern).fits(value)))
             };
             match &rule.operator {
-                Operator::In(patterns) => is_among(patterns),
-                Operator::NotIn(patterns) => !is_among(patterns),
-                Operator::Exists | Operator::DoesNotExist | Operator::GreaterThan(_) | Operator::LessThan(_) => {
-                    Selector { requirements: vec![rule.clone()] }.fits(labels)
-                }
+                SelectorOperator::In(patterns) => is_among(patterns),
+                SelectorOperator::NotIn(patterns) => !is_among(patterns),
+                SelectorOperator::Exists
+                | SelectorOperator::DoesNotExist
+                | SelectorOperator::GreaterThan(_)
+                | SelectorOperator::LessThan(_) => Selector { requirements: vec![rule.clone()] }.fits(labels),
             }
         })
     }

@@ -31,7 +31,7 @@ use query::ObjectQuery;
 
 pub(super) use creates::merge_operator_objects;
 
-/// Pairs the name of each file in `shipped/` with its contents.
+/// Pairs the name of each built-in product profile in `shipped/` with its contents.
 macro_rules! embedded {
     ($($name:literal,)*) => { &[$(($name, include_str!(concat!("shipped/", $name)))),*] };
 }
@@ -62,17 +62,18 @@ const BUILT_IN_PROFILE_FILES: &[(&str, &str)] = embedded! {
     "traefik.toml",
 };
 
-/// The shipped profiles. A test ensures that none is dropped here for being invalid.
+/// The built-in product profiles. A test ensures that none is dropped here for being invalid.
 static BUILT_IN_PROFILES: LazyLock<Vec<Profile>> = LazyLock::new(|| {
     BUILT_IN_PROFILE_FILES.iter().filter_map(|(name, text)| parse_profile_text(name, text).ok()).collect_vec()
 });
 
-/// The contents of a valid profile file.
+/// A parsed product profile: a TOML description of how an operator or other product behaves.
 #[derive(Clone, Debug)]
 pub(super) struct Profile {
     /// The profile file's path as the user wrote it, or the file name of a built-in profile.
     file: String,
-    /// The identifier, such as `cloudnative-pg`. A user's profile replaces the shipped one with the same name.
+    /// The product profile's identifier, such as `cloudnative-pg`. A user's profile replaces a built-in one of that
+    /// name.
     pub(super) name: String,
     /// The product's name in messages, such as `CloudNativePG`.
     pub(super) product_name: String,
@@ -83,31 +84,30 @@ pub(super) struct Profile {
     network: network::L2AndGatewaySettings,
 }
 
-/// A `[[workload]]` table of a profile: which workloads it applies to, and one field for each section that describes
-/// them.
+/// A product profile's `[[workload]]` table: the workloads that it matches, and their operator and network settings.
 #[derive(Clone, Debug)]
 pub(super) struct WorkloadRule {
-    /// The rule applies to a workload that satisfies any of these matchers.
+    /// The product profile's rule applies to a workload that satisfies any of these matchers.
     matchers: Vec<WorkloadMatcher>,
     operator: Option<OperatorRule>,
     network: network::NetworkRule,
 }
 
-/// The shipped profiles and those that the user added.
+/// The built-in and user-supplied product profiles (TOML descriptions of operators and other products).
 #[derive(Clone, Debug, Default)]
 pub(super) struct Profiles {
     user_profiles: Vec<Profile>,
 }
 
 impl Profiles {
-    /// Iterates over the user's profiles, and then over the shipped ones that they do not replace.
+    /// Iterates over the user's product profiles, and then over the built-in ones that they do not replace.
     fn iter(&self) -> impl Iterator<Item = &Profile> {
         let is_replaced = |shipped: &Profile| self.user_profiles.iter().any(|added| added.name == shipped.name);
         self.user_profiles.iter().chain(BUILT_IN_PROFILES.iter().filter(move |shipped| !is_replaced(shipped)))
     }
 
-    /// Iterates over the rules that match a workload, in order of precedence. Callers use the first rule that has the
-    /// section they need.
+    /// Iterates over the product profile rules that match a workload, in order of precedence. Callers use the first
+    /// rule that has the section they need.
     pub(super) fn rules_matching_workload<'p>(
         &'p self,
         app: &App<'_>,
@@ -156,7 +156,7 @@ pub(super) fn parse_profile_text(name: &str, text: &str) -> Result<Profile, Unus
     parse_profile_source(&sources, Some(id), &Diagnostics::new())
 }
 
-/// Parses the source `id`, which is `None` if it could not be read.
+/// Parses the product profile in the source file `id`, which is `None` if the file could not be read.
 pub(super) fn parse_profile_source(
     sources: &Sources,
     id: Option<SourceId>,

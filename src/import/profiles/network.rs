@@ -6,11 +6,11 @@ use super::{Profile, Profiles};
 use crate::base::{Collect, Span, Version};
 use crate::config::{Item, Reader, code};
 use crate::import::apps::App;
-use crate::import::syntax::parse::{self, ParseFailure};
+use crate::import::syntax::parse::{self, FileParseFailure};
 use crate::import::syntax::pattern::Pattern;
 use crate::import::syntax::tree::YamlNode;
 
-/// The networking keys of a `[[workload]]` rule.
+/// The networking settings in a product profile's `[[workload]]` table.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct NetworkRule {
     pub(crate) shutdown: Option<GracefulShutdownRule>,
@@ -27,7 +27,6 @@ pub(crate) enum RouterPreset {
     Envoy,
 }
 
-/// What a workload does for the cluster's network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NetworkRole {
     /// A DNS cache on each node, which reaches cluster DNS over TCP.
@@ -47,7 +46,7 @@ pub(crate) struct GracefulShutdownRule {
     /// mounted ConfigMaps.
     pub(crate) duration_setting_name: Option<String>,
     pub(crate) default_duration: Span,
-    /// The duration to assume if none of the pods' ConfigMaps is in the input.
+    /// The shutdown duration to assume if none of the pods' ConfigMaps is in the input.
     pub(crate) duration_without_config_map: Option<Span>,
     /// The HTTP probe path that fails while the product delays its shutdown.
     pub(crate) failing_probe_path: Option<String>,
@@ -119,7 +118,7 @@ pub(crate) struct GatewayController {
     /// Pairs of a field in a Gateway's parameter object and the generated object's field that it sets, each as
     /// `Kind.path`.
     pub(crate) parameter_mappings: Vec<(String, String)>,
-    /// Source fields that change the data plane in a way that `parameters` cannot express.
+    /// Fields of the parameter objects that change the data plane in a way that the import cannot simulate.
     pub(crate) unsupported_fields: Vec<String>,
     /// Whether a Gateway's parameters add to those of its class. Otherwise they replace them.
     pub(crate) merges_parameters: bool,
@@ -144,15 +143,15 @@ pub(crate) enum DataPlane {
 /// The boolean keys of a scenario's `l2_announcement`.
 const L2_ANNOUNCEMENT_BOOLEAN_KEYS: [&str; 3] = ["follows_endpoints", "waits_for_network", "honors_exclude_label"];
 
-fn optional_text(reader: &mut Reader<'_>, key: &'static str) -> Option<String> {
+fn read_optional_string(reader: &mut Reader<'_>, key: &'static str) -> Option<String> {
     reader.optional(key).string().map(str::to_owned)
 }
 
-fn required_text(reader: &mut Reader<'_>, key: &'static str) -> String {
+fn read_required_string(reader: &mut Reader<'_>, key: &'static str) -> String {
     reader.required(key).string().unwrap_or_default().to_owned()
 }
 
-fn string_list(item: &Item<'_>) -> Vec<String> {
+fn parse_string_list(item: &Item<'_>) -> Vec<String> {
     item.names().unwrap_or_default().into_iter().map(str::to_owned).collect_vec()
 }
 
@@ -168,15 +167,15 @@ impl NetworkRule {
     pub(super) fn parse(reader: &mut Reader<'_>) -> NetworkRule {
         let shutdown = |reader: &mut Reader<'_>| GracefulShutdownRule {
             is_in_pre_stop: reader.optional("phase").choice(&[("lameduck", false), ("pre-stop", true)]) == Some(true),
-            duration_setting_name: optional_text(reader, "setting"),
+            duration_setting_name: read_optional_string(reader, "setting"),
             default_duration: reader.optional("default").span().unwrap_or_default(),
             duration_without_config_map: reader.optional("assumed").span(),
-            failing_probe_path: optional_text(reader, "failing_probe"),
+            failing_probe_path: read_optional_string(reader, "failing_probe"),
             drains_connections: reader.optional("drains").bool().unwrap_or(false),
         };
         let switch = |reader: &mut Reader<'_>| ConfigMapFeatureFlag {
-            config_map: required_text(reader, "config_map"),
-            key: required_text(reader, "key"),
+            config_map: read_required_string(reader, "config_map"),
+            key: read_required_string(reader, "key"),
             enabling_values: parse_glob_patterns(&reader.required("values")),
         };
         let roles = [
@@ -208,10 +207,10 @@ impl L2AndGatewaySettings {
 impl L2Announcer {
     fn parse(reader: &mut Reader<'_>) -> L2Announcer {
         let timing = |reader: &mut Reader<'_>| {
-            (required_text(reader, "key"), reader.required("default").span().unwrap_or_default())
+            (read_required_string(reader, "key"), reader.required("default").span().unwrap_or_default())
         };
         let lease = |reader: &mut Reader<'_>| LeaseSettings {
-            config_map: required_text(reader, "config_map"),
+            config_map: read_required_string(reader, "config_map"),
             duration: parse_table(&reader.required("duration"), timing).unwrap_or_default(),
             renew_deadline: parse_table(&reader.required("renew_deadline"), timing).unwrap_or_default(),
         };
@@ -222,13 +221,13 @@ impl L2Announcer {
         let preset = reader.required("preset").choice(&[("metallb", "metallb"), ("cilium", "cilium")]);
         L2Announcer {
             preset: preset.unwrap_or_default().to_owned(),
-            policy_kind: required_text(reader, "policy_kind"),
-            enabled_field_path: optional_text(reader, "enabled_by"),
-            service_selector_path: optional_text(reader, "service_selector"),
-            node_selector_path: optional_text(reader, "node_selector"),
-            address_pools_path: optional_text(reader, "pools"),
-            pool_annotations: string_list(&reader.optional("pool_annotations")),
-            enabling_config_text: optional_text(reader, "config_text"),
+            policy_kind: read_required_string(reader, "policy_kind"),
+            enabled_field_path: read_optional_string(reader, "enabled_by"),
+            service_selector_path: read_optional_string(reader, "service_selector"),
+            node_selector_path: read_optional_string(reader, "node_selector"),
+            address_pools_path: read_optional_string(reader, "pools"),
+            pool_annotations: parse_string_list(&reader.optional("pool_annotations")),
+            enabling_config_text: read_optional_string(reader, "config_text"),
             load_balancer_classes: parse_glob_patterns(&reader.optional("classes")),
             lease: parse_table(&reader.optional("lease"), lease),
             feature_min_versions: parse_table(&reader.optional("since"), since).unwrap_or_default(),
@@ -262,11 +261,11 @@ impl GatewayController {
             controller_names: parse_glob_patterns(&reader.required("controllers")),
             gateway_classes: parse_glob_patterns(&reader.optional("classes")),
             data_plane,
-            default_namespace: optional_text(&mut reader, "namespace").unwrap_or_default(),
+            default_namespace: read_optional_string(&mut reader, "namespace").unwrap_or_default(),
             parameter_mappings: reader.optional("parameters").entries().into_iter().filter_map(parameter).collect_vec(),
-            unsupported_fields: string_list(&reader.optional("unsupported")),
+            unsupported_fields: parse_string_list(&reader.optional("unsupported")),
             merges_parameters: reader.optional("merges_parameters").bool().unwrap_or(true),
-            class_defaults_label: optional_text(&mut reader, "class_defaults_label"),
+            class_defaults_label: read_optional_string(&mut reader, "class_defaults_label"),
             manifests,
         };
         reader.finish();
@@ -280,8 +279,8 @@ fn parse_manifests(item: &Item<'_>) -> Vec<YamlNode> {
         None => return Vec::new(),
         Some(Ok(parsed)) if parsed.documents.iter().all(is_object) => return parsed.documents,
         Some(Ok(_)) => "each document needs `apiVersion`, `kind` and `metadata`".to_owned(),
-        Some(Err(ParseFailure::Invalid(error))) => error.text,
-        Some(Err(ParseFailure::UnrenderedTemplate { .. })) => "it contains a template action".to_owned(),
+        Some(Err(FileParseFailure::Invalid(error))) => error.text,
+        Some(Err(FileParseFailure::UnrenderedTemplate { .. })) => "it contains a template action".to_owned(),
     };
     item.error(code::VALUE, format!("`{}` is not a list of Kubernetes manifests: {problem}", item.path()));
     Vec::new()

@@ -1,4 +1,4 @@
-//! The keys of a `[[workload]]` rule that describe a replicated application, its operator or an eviction webhook.
+//! The settings in a product profile's `[[workload]]` table for replication, operators and eviction webhooks.
 
 use super::expression::{Expression, ExpressionTemplate};
 use super::matcher::{LabelPatterns, parse_glob_patterns};
@@ -10,7 +10,7 @@ use crate::import::output::tables::toml_string;
 use crate::import::syntax::pattern::Pattern;
 use crate::world::spec::{EVICTION_SETTINGS_SCHEMA, OPERATOR_SETTINGS_SCHEMA, REPLICATION_SETTINGS_SCHEMA};
 
-/// The variables that every expression in a profile's rule may use, in addition to those from its `lookup` table.
+/// The variables that every `$(...)` expression in a product profile may use, besides those from its `lookup` table.
 const PREDEFINED_EXPRESSION_VARIABLES: [&str; 4] = ["instance", "pod", "config", "classes"];
 /// The keys of a profile's `[[workload]]` table that are valid only together with a `replication` or `evictions` table.
 const KEYS_NEEDING_REPLICATION_OR_EVICTIONS: [&str; 15] = [
@@ -40,7 +40,7 @@ pub(super) struct OperatorRule {
     /// The label that groups workloads into one application by its value. If `None`, each workload is a separate
     /// application.
     pub(super) group_by_label: Option<String>,
-    /// The minimum pod count that an application needs for the rule to apply.
+    /// The minimum pod count that an application needs for the product profile's rule to apply.
     pub(super) min_members: u32,
     /// Label patterns of the application's workloads that hold data. `None` means all of them.
     pub(super) members: Option<LabelPatterns>,
@@ -49,7 +49,7 @@ pub(super) struct OperatorRule {
     /// The labels that the leader's pod gets at run time. A pod with any one of them is the leader.
     pub(super) leader_labels: Vec<RoleLabel>,
     pub(super) follower_labels: Vec<RoleLabel>,
-    /// Whether the rule applies only if a Service selects the leader.
+    /// Whether the product profile's rule applies only if a Service selects the application's leader pod.
     pub(super) needs_leader_service: bool,
     /// The custom resource that configures the application.
     pub(super) custom_resource: Option<ObjectQuery>,
@@ -79,7 +79,7 @@ pub(super) struct StorageProvisioner {
     pub(super) storage_classes: Vec<Pattern>,
 }
 
-/// Scenario keys that apply if all conditions hold.
+/// Scenario settings of a product profile that apply if all conditions hold.
 #[derive(Clone, Debug)]
 pub(super) struct ConditionalSettings {
     pub(super) conditions: Vec<Expression>,
@@ -90,7 +90,7 @@ pub(super) struct ConditionalSettings {
     pub(super) unsimulated_feature: Option<UnsimulatedFeatureNote>,
 }
 
-/// A scenario key that a profile sets.
+/// A scenario key that a product profile sets, and its value.
 #[derive(Clone, Debug)]
 pub(super) struct KeyAssignment {
     /// The dotted key, such as `replication.copies`.

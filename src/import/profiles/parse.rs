@@ -1,4 +1,4 @@
-//! Parses a profile file, and reports all its errors at once.
+//! Parses a product profile (a TOML description of an operator or other product), and reports all its errors at once.
 
 use super::creates::OperatorCreationRule;
 use super::matcher::WorkloadMatcher;
@@ -9,14 +9,13 @@ use super::{Profile, WorkloadRule};
 use crate::base::Collect;
 use crate::config::{Diagnostics, Reader, SourceId, Sources, parse};
 
-/// The version of the product profile file format.
-const SCHEMA_VERSION: u32 = 1;
+const PROFILE_SCHEMA_VERSION: u32 = 1;
 
-/// Parses the source `id`. The result is meaningful only if no error was reported to `problems`.
+/// Parses the product profile in source file `id`. The result is valid only if no error was reported to `problems`.
 pub(super) fn parse_profile(sources: &Sources, id: SourceId, problems: &Diagnostics) -> Profile {
     let root = parse(sources, id, problems);
     let mut reader = Reader::new(&root, problems);
-    let _ = reader.optional("schema").u32(SCHEMA_VERSION..=SCHEMA_VERSION);
+    let _ = reader.optional("schema").u32(PROFILE_SCHEMA_VERSION..=PROFILE_SCHEMA_VERSION);
     let name = reader.required("name").name().unwrap_or_default();
     let product = reader.optional("product").string().unwrap_or(name);
     // `version` and `sources` only document what the profile was checked against, so their values are discarded.

@@ -1,4 +1,4 @@
-//! Applies the profiles' rules to the workloads of an import, and writes the scenario keys that follow from them.
+//! Matches product profiles against the imported workloads, and writes the scenario settings that they define.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,9 +20,9 @@ use crate::import::output::gaps::{Gap, UnsimulatedPart};
 use crate::import::output::tables::{Origin, ScenarioTable, toml_array, toml_string};
 use crate::import::syntax::pattern::Pattern;
 use crate::import::syntax::tree::YamlRef;
-use crate::world::spec::MAX_COPIES_OR_VOLUMES;
+use crate::world::spec::MAX_DATA_COPIES_OR_VOLUMES;
 
-/// The workloads that one rule describes as one installation of a product.
+/// The workloads that form one installation of a product, according to one rule of its product profile.
 struct ProductInstance<'p> {
     profile: &'p Profile,
     rule: &'p OperatorRule,
@@ -51,7 +51,7 @@ pub(crate) struct DetectedProducts<'p, 'a> {
 }
 
 /// The imported workloads and objects that the rules of product profiles are matched against.
-struct ProfileInput<'c, 'a> {
+struct ProfileMatchInput<'c, 'a> {
     apps: &'c [App<'a>],
     index: &'c ObjectIndex<'a>,
     services: ServicesByLabel<'a>,
@@ -96,7 +96,7 @@ impl Profiles {
         index: &ObjectIndex<'a>,
         format_location: &dyn Fn(YamlRef<'_>) -> String,
     ) -> DetectedProducts<'p, 'a> {
-        let context = ProfileInput { apps, index, services: ServicesByLabel::new(objects), format_location };
+        let context = ProfileMatchInput { apps, index, services: ServicesByLabel::new(objects), format_location };
         let mut products = DetectedProducts::default();
         for mut installation in self.group_into_product_instances(apps) {
             // Make a workload that holds data the application's main (first) workload.
@@ -122,7 +122,7 @@ impl ProductInstance<'_> {
             .collect_vec()
     }
 
-    fn meets_rule_preconditions(&self, context: &ProfileInput<'_, '_>) -> bool {
+    fn meets_rule_preconditions(&self, context: &ProfileMatchInput<'_, '_>) -> bool {
         let apps = || self.workload_indices.iter().map(|index| &context.apps[*index]);
         let pods =
             |app: &App<'_>| if app.workload_kind == WorkloadKind::DaemonSet { u32::MAX } else { app.replicas.value };
@@ -137,7 +137,7 @@ impl ProductInstance<'_> {
     fn expression_variables<'a>(
         &self,
         claims: &StorageSystemPvcs<'a>,
-        context: &ProfileInput<'_, 'a>,
+        context: &ProfileMatchInput<'_, 'a>,
     ) -> ExprVariables<'a> {
         let (app, mut scope) = (&context.apps[self.workload_indices[0]], ExprVariables::default());
         let names = app.pod_spec.items_at("volumes").filter_map(|volume| volume.text_at("configMap.name"));
@@ -184,7 +184,11 @@ fn workload_names_as_toml<'i>(indexes: impl IntoIterator<Item = &'i usize>, apps
 }
 
 impl<'p, 'a> DetectedProducts<'p, 'a> {
-    fn apply_profile_and_add_product(&mut self, installation: ProductInstance<'p>, context: &ProfileInput<'_, 'a>) {
+    fn apply_profile_and_add_product(
+        &mut self,
+        installation: ProductInstance<'p>,
+        context: &ProfileMatchInput<'_, 'a>,
+    ) {
         let (rule, apps) = (installation.rule, context.apps);
         let object = apps[installation.workload_indices[0]].object;
         let claims = rule
@@ -203,7 +207,7 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
             .example_location
             .filter(|_| apps[installation.workload_indices[0]].workload_kind == WorkloadKind::DaemonSet)
         {
-            keys.set_from_input("replication.volumes", claims.count.clamp(1, MAX_COPIES_OR_VOLUMES), spot);
+            keys.set_from_input("replication.volumes", claims.count.clamp(1, MAX_DATA_COPIES_OR_VOLUMES), spot);
             keys.set_from_input("replication.used_by", workload_names_as_toml(&claims.mounting_workloads, apps), spot);
         }
         if rule.is_replicated {
@@ -220,7 +224,7 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
         &mut self,
         installation: &ProductInstance<'_>,
         scope: &mut ExprVariables<'a>,
-        context: &ProfileInput<'_, 'a>,
+        context: &ProfileMatchInput<'_, 'a>,
     ) -> Option<String> {
         let (query, workload) =
             (installation.rule.custom_resource.as_ref()?, context.apps[installation.workload_indices[0]].object);
@@ -247,7 +251,7 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
         &mut self,
         installation: &ProductInstance<'_>,
         keys: &mut ProductSettings,
-        context: &ProfileInput<'_, 'a>,
+        context: &ProfileMatchInput<'_, 'a>,
     ) {
         let rule = installation.rule;
         for (labels, role) in [(&rule.leader_labels, "\"leader\""), (&rule.follower_labels, "\"followers\"")] {
@@ -269,7 +273,7 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
         installation: &ProductInstance<'_>,
         keys: &mut ProductSettings,
         scope: &ExprVariables<'_>,
-        context: &ProfileInput<'_, 'a>,
+        context: &ProfileMatchInput<'_, 'a>,
     ) {
         let rule = installation.rule;
         if rule.pdb_name_patterns.is_empty() || keys.value("operator.pdb").is_none_or(|pdb| pdb == "\"none\"") {

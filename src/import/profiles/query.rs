@@ -1,4 +1,4 @@
-//! Queries with which a profile finds objects of the input, such as `Cluster.postgresql.cnpg.io $(instance)`.
+//! Queries with which a product profile finds input objects, such as `Cluster.postgresql.cnpg.io $(instance)`.
 
 use super::expression::{ExprValue, ExprVariables, ExpressionTemplate};
 use crate::base::Collect;
@@ -18,7 +18,7 @@ pub(super) struct ObjectQuery {
 }
 
 impl ObjectQuery {
-    /// Parses a query whose expressions may use `variables`.
+    /// Parses a query for Kubernetes objects, whose `$(...)` expressions may use `variables`.
     pub(super) fn parse(item: &Item<'_>, variables: &[&str]) -> Option<ObjectQuery> {
         let text = item.string()?;
         let (qualified, filter) = text.split_once(' ').map_or((text, None), |(kind, filter)| (kind, Some(filter)));
@@ -86,7 +86,7 @@ impl NamedQueries {
         NamedQueries(lookups)
     }
 
-    /// Runs the queries, and adds their results to `scope`.
+    /// Runs the object queries, and adds each result to `scope` as a variable with the query's name.
     pub(super) fn bind_results_as_variables<'a>(
         &self,
         scope: &mut ExprVariables<'a>,

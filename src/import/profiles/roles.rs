@@ -59,7 +59,6 @@ impl OperatorRule {
         selector.is_some_and(|selector| app.pods_matching_selector(pdb.namespace, &selector) != SelectedPodCount::None)
     }
 
-    /// The live pod of `app` that is labelled as the leader.
     pub(super) fn leader_pod<'a>(&self, app: &App<'a>) -> Option<Object<'a>> {
         let is_leader = |pod: &Object<'_>| {
             let labels = pod.labels();

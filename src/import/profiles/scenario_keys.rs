@@ -1,4 +1,4 @@
-//! Evaluates the scenario keys of a profile's rule for one installation of a product.
+//! Computes the scenario settings that a product profile gives to one installation of the product.
 
 use super::Profile;
 use super::expression::{ExprValue, ExprVariables};
@@ -13,7 +13,7 @@ use crate::world::spec::REPLICATION_SETTINGS_SCHEMA;
 /// Prefixes of the `operator` keys that are set on every workload of an application, not only on its main workload.
 const KEY_PREFIXES_SET_ON_ALL_WORKLOADS: [&str; 2] = ["operator.resource", "operator.fields."];
 
-/// The `replication`, `operator` and `evictions` keys of one installation, and what its profile does not cover.
+/// The `replication`, `operator` and `evictions` settings of one installed product, and its unsimulated features.
 #[derive(Debug, Default)]
 pub(super) struct ProductSettings {
     lines: Vec<TomlLine>,
@@ -47,7 +47,9 @@ impl ProductSettings {
                         let Some(found) = template.evaluate(scope) else { continue };
                         match setting_value_as_toml_if_valid(entry, setting, &found) {
                             Some(value) => keys.set(key, value, found.input_location().map_or(origin, Origin::Taken)),
-                            None => keys.unsimulated_inputs.push(unreadable_value_gap(key, &found, profile, workload)),
+                            None => {
+                                keys.unsimulated_inputs.push(unreadable_value_report(key, &found, profile, workload))
+                            }
                         }
                     }
                 }
@@ -137,7 +139,7 @@ fn setting_value_as_toml_if_valid(
     (!problems.has_errors()).then_some(value)
 }
 
-fn unreadable_value_gap(key: &str, found: &ExprValue<'_>, profile: &Profile, workload: &Object<'_>) -> Gap {
+fn unreadable_value_report(key: &str, found: &ExprValue<'_>, profile: &Profile, workload: &Object<'_>) -> Gap {
     let message = format!("the value that the profile `{}` reads for `{key}` is not valid", profile.name);
     let gap = Gap::for_object(
         UnsimulatedPart::Field(key),

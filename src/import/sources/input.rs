@@ -27,10 +27,10 @@ pub struct Input {
     pub context: Option<String>,
     /// Whether to render paths that are kustomizations or Helm charts with `kustomize` or `helm`.
     pub render: bool,
-    /// The facts file. Without one, a [`FACTS_FILE`](crate::import::FACTS_FILE) among `paths` or directly in one of
-    /// their directories is read.
+    /// The facts file, with user-supplied values that manifests lack. Without one, a
+    /// [`FACTS_FILE`](crate::import::FACTS_FILE) among `paths` or directly in one of their directories is read.
     pub facts: Option<PathBuf>,
-    /// Product profiles to use in addition to the shipped ones.
+    /// Product profiles (TOML descriptions of operators and other products) to use in addition to the built-in ones.
     pub profiles: Vec<PathBuf>,
 }
 
@@ -103,7 +103,7 @@ impl Files {
     }
 }
 
-/// Adds the facts file at `path` to `files`, and reports its errors together with those of the manifests.
+/// Adds the facts file (user-supplied values) at `path` to `files`, reporting its errors with those of the manifests.
 fn read_facts_file(files: Result<Files, Unusable>, path: &Path) -> Result<Files, Unusable> {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let id = sources.read(path, &problems);
@@ -119,7 +119,7 @@ fn read_facts_file(files: Result<Files, Unusable>, path: &Path) -> Result<Files,
     }
 }
 
-/// Adds the profile at `path` to `files`, and reports its errors together with the earlier ones.
+/// Adds the product profile at `path` to `files`, and reports its errors together with those of earlier files.
 fn read_profile_file(files: Result<Files, Unusable>, path: &Path) -> Result<Files, Unusable> {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let id = sources.read(path, &problems);

@@ -11,15 +11,15 @@ use crate::import::syntax::unrendered;
 
 /// The first line of the kustomization that `advise --patch` writes.
 pub(crate) const PATCH_KUSTOMIZATION_HEADER: &str = "# Add this folder to `components` in your kustomization.yaml.";
-/// [`PATCH_KUSTOMIZATION_HEADER`] as version 0.1.0 wrote it.
-const LEGACY_PATCH_HEADER: &str = "# Name this folder under `components` of your kustomization.";
+/// The first line of the kustomization that `advise --patch` wrote in version 0.1.0.
+const OLD_KUSTOMIZATION_HEADER: &str = "# Name this folder under `components` of your kustomization.";
 
 /// The file names that kustomize looks for in a directory.
 pub(crate) const KUSTOMIZATION_FILE_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 
-/// Fields that list files or directories with complete objects.
+/// Kustomization fields that list files or directories with complete objects.
 const KUSTOMIZE_RESOURCE_LIST_FIELDS: [&str; 3] = ["resources", "bases", "components"];
-/// Fields that list patch files, either as a path or as a mapping with `path`.
+/// Kustomization fields that list patch files, either as a path or as a mapping with `path`.
 const KUSTOMIZE_PATCH_LIST_FIELDS: [&str; 3] = ["patches", "patchesStrategicMerge", "patchesJson6902"];
 
 /// A parsed kustomization file. Paths are normalized and relative to the working directory.
@@ -30,7 +30,6 @@ pub(crate) struct Kustomization {
     patches: Vec<PathBuf>,
     /// Whether the kustomization has no field that changes or generates objects.
     only_lists_resources: bool,
-    /// Whether `advise --patch` wrote the kustomization.
     is_written_by_advise: bool,
     /// The warning to report if the kustomization needs `kustomize build`.
     warning: Message,
@@ -62,7 +61,7 @@ impl Kustomization {
             resources: paths(&KUSTOMIZE_RESOURCE_LIST_FIELDS),
             patches: paths(&KUSTOMIZE_PATCH_LIST_FIELDS),
             only_lists_resources: document.map_entries().all(|(key, _)| is_neutral(key)),
-            is_written_by_advise: [PATCH_KUSTOMIZATION_HEADER, LEGACY_PATCH_HEADER]
+            is_written_by_advise: [PATCH_KUSTOMIZATION_HEADER, OLD_KUSTOMIZATION_HEADER]
                 .iter()
                 .any(|header| text.starts_with(header)),
             warning: unrendered::kustomization_warning(&format!("{name}:{line}"), &folder.display().to_string()),
@@ -84,7 +83,7 @@ impl Kustomization {
 /// How the kustomizations in the input use a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum KustomizeRole {
-    /// No unbuilt kustomization affects the file.
+    /// The file is not part of any kustomization that still needs `kustomize build`.
     Standalone,
     /// The file belongs to a directory whose objects an unbuilt kustomization may rename or change.
     Overlaid {
@@ -93,22 +92,18 @@ pub(crate) enum KustomizeRole {
         /// Whether a kustomization lists the file as a resource, so that it cannot be a patch.
         is_resource: bool,
     },
-    /// A kustomization lists the file as a patch.
     Patch,
-    /// `advise --patch` wrote the file.
     WrittenByAdvise,
 }
 
-/// The kustomize role of each input file, and the warnings about unbuilt kustomizations.
-pub(crate) struct FileRoles {
+pub(crate) struct KustomizeFileRoles {
     /// How the kustomizations use each input file, by file index.
     pub(crate) roles: Vec<KustomizeRole>,
     /// One warning for each kustomization that needs a build.
     pub(crate) warnings: Vec<Message>,
 }
 
-/// Determines how the kustomizations use each file in `file_names`, for example as a patch.
-pub(crate) fn assign_kustomize_roles(kustomizations: &[Kustomization], file_names: &[String]) -> FileRoles {
+pub(crate) fn assign_kustomize_roles(kustomizations: &[Kustomization], file_names: &[String]) -> KustomizeFileRoles {
     let files = file_names.iter().map(|name| normalize_path(Path::new(name))).collect_vec();
     let read = files.iter().map(PathBuf::as_path).collect_set();
     let [mut advice, mut patches, mut resources, mut folders] = [const { BTreeSet::<&Path>::new() }; 4];
@@ -137,7 +132,7 @@ pub(crate) fn assign_kustomize_roles(kustomizations: &[Kustomization], file_name
             None => KustomizeRole::Standalone,
         }
     };
-    FileRoles { roles: files.iter().map(role).collect_vec(), warnings }
+    KustomizeFileRoles { roles: files.iter().map(role).collect_vec(), warnings }
 }
 
 /// Removes `.` and resolves `..` without consulting the file system.

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use super::kustomize::{self, Kustomization, KustomizeRole};
 use super::live::LiveClusterInfo;
 use super::terraform;
-use super::walk::{MAX_ENTRIES, MAX_LEVELS, WalkEntry, WalkLimitError, walk_directory};
+use super::walk::{DirWalkLimitError, MAX_ENTRIES, MAX_LEVELS, WalkEntry, walk_directory};
 use crate::base::DynSort;
 use crate::config::{code as config_code, no_text, utf16};
 use crate::import::checks::damaged_objects;
@@ -18,7 +18,7 @@ use crate::import::message::{Message, Unusable, code};
 use crate::import::objects::{FlattenedObjects, Object, Wanted};
 use crate::import::output::toml_output;
 use crate::import::profiles::Profiles;
-use crate::import::syntax::parse::{self, EXPORT_AS_YAML_HELP_TEXT, ParseFailure, ParsedFile};
+use crate::import::syntax::parse::{self, EXPORT_AS_YAML_HELP_TEXT, FileParseFailure, ParsedFile};
 use crate::import::syntax::pattern::Pattern;
 use crate::import::syntax::sniff::{looks_like_manifest, names_a_kind};
 use crate::import::syntax::tree::{Document, YamlNode, YamlRef};
@@ -31,7 +31,6 @@ pub const MAX_BYTES: u64 = 1 << 30;
 pub const MAX_FILES: usize = MAX_ENTRIES;
 /// Standard input is rejected if no Kubernetes object appears within this many bytes.
 const STDIN_SNIFF_BYTES: usize = 4 << 20;
-/// The file name of standard input in messages.
 const STDIN_NAME: &str = "<stdin>";
 
 /// A YAML or JSON file in a directory that contributes nothing to the scenario.
@@ -113,7 +112,6 @@ impl Files {
         toml_output::format_location(yaml.location(), &self.file_names)
     }
 
-    /// Returns the kustomize role of the file that contains a value.
     pub(crate) fn kustomize_role(&self, yaml: YamlRef<'_>) -> &KustomizeRole {
         self.kustomize_roles.get(yaml.file_index as usize).unwrap_or(&KustomizeRole::Standalone)
     }
@@ -145,7 +143,7 @@ impl Files {
 
     /// Removes the documents of kustomize patches, which are not objects of their own.
     fn remove_kustomize_patches(&mut self) {
-        let kustomize::FileRoles { roles, warnings } =
+        let kustomize::KustomizeFileRoles { roles, warnings } =
             kustomize::assign_kustomize_roles(&self.kustomizations, &self.file_names);
         self.messages.extend(warnings);
         self.documents.retain(|document| {
@@ -212,14 +210,14 @@ impl Files {
         }
     }
 
-    fn report_directory_limit_exceeded(&mut self, name: &str, error: &WalkLimitError) {
+    fn report_directory_limit_exceeded(&mut self, name: &str, error: &DirWalkLimitError) {
         let help = "pass only the directory that contains the manifests, or pass the files directly";
         match error {
-            WalkLimitError::TooManyEntries => {
+            DirWalkLimitError::TooManyEntries => {
                 let text = format!("the directory contains more than {MAX_ENTRIES} files and subdirectories");
                 self.push_error(config_code::TOO_MUCH, name, text, help);
             }
-            WalkLimitError::TooDeep(path) => {
+            DirWalkLimitError::TooDeep(path) => {
                 let text = format!("directories are nested more than {MAX_LEVELS} levels deep");
                 self.push_error(config_code::TOO_MUCH, &path.display().to_string(), text, help);
             }
@@ -309,13 +307,13 @@ impl Files {
                 self.messages.push(parse::too_many_documents_error(&name));
             }
             Ok(parsed) => self.add_documents(name, &text, parsed, named_by_user),
-            Err(ParseFailure::UnrenderedTemplate { location: place })
+            Err(FileParseFailure::UnrenderedTemplate { location: place })
                 if is_expected() || unrendered::has_top_level_template_action(&text) =>
             {
                 self.messages.push(unrendered::go_template_warning(&place));
             }
-            Err(ParseFailure::Invalid(error)) if is_expected() => self.messages.push(error),
-            Err(ParseFailure::UnrenderedTemplate { .. } | ParseFailure::Invalid(_)) => {
+            Err(FileParseFailure::Invalid(error)) if is_expected() => self.messages.push(error),
+            Err(FileParseFailure::UnrenderedTemplate { .. } | FileParseFailure::Invalid(_)) => {
                 self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST_SKIP_REASON });
             }
         }

@@ -7,11 +7,11 @@ use std::process::Command;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use super::subprocess::{self, ProgramOutput, RunError};
+use super::subprocess::{self, ProgramOutput, SubprocessError};
 use crate::import::message::{Message, code};
 
 /// The time limit for kustomize or helm. An estimate: enough to clone the remote bases of a kustomization.
-const RENDER_TIMEOUT: Duration = Duration::from_secs(300);
+const MANIFEST_RENDER_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The file names that mark a directory as a kustomization or a Helm chart, in order of precedence.
 const RENDER_TOOL_BY_MARKER_FILE: [(&str, RenderTool); 4] = [
@@ -23,7 +23,7 @@ const RENDER_TOOL_BY_MARKER_FILE: [(&str, RenderTool); 4] = [
 
 /// Phrases in the tools' errors, and the cause that each indicates. The errors themselves are never shown, because
 /// they quote patches and values.
-const KNOWN_ERROR_CAUSES: [(&str, &str); 6] = [
+const KNOWN_RENDER_ERROR_CAUSES: [(&str, &str); 6] = [
     ("--enable-helm", "the kustomization inflates a Helm chart, which rollproof does not enable"),
     ("external plugins disabled", "the kustomization needs a plugin or function, which rollproof does not enable"),
     ("missing in charts/", "the chart's dependencies are missing; run `helm dependency build` first"),
@@ -38,7 +38,6 @@ enum RenderTool {
     Helm,
 }
 
-/// A directory that kustomize or helm can render.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct HelmOrKustomizeDir {
     directory: PathBuf,
@@ -69,7 +68,7 @@ impl HelmOrKustomizeDir {
             // The leading `./` keeps the tool from taking the directory for a flag or a repository URL.
             command.args(arguments).arg(Path::new(".").join(&self.directory));
             let shown = format!("{} {} {place}", command.get_program().display(), arguments.join(" "));
-            subprocess::run_with_timeout(&mut command, RENDER_TIMEOUT, cancel_flag)
+            subprocess::run_with_timeout(&mut command, MANIFEST_RENDER_TIMEOUT, cancel_flag)
                 .map(|output| manifests_from_output(output, &shown, &place))
         };
         match self.tool {
@@ -80,7 +79,7 @@ impl HelmOrKustomizeDir {
                 attempt(helm, &["template", "--skip-tests"]).map_err(|error| error.to_message("helm", &place))?
             }
             RenderTool::Kustomize => match attempt(Command::new("kustomize"), &["build"]) {
-                Err(RunError::NotInstalled) => attempt(subprocess::kubectl_command(), &["kustomize"]),
+                Err(SubprocessError::NotInstalled) => attempt(subprocess::kubectl_command(), &["kustomize"]),
                 ran => ran,
             }
             .map_err(|error| error.to_message("kustomize", &place))?,
@@ -91,7 +90,7 @@ impl HelmOrKustomizeDir {
 fn manifests_from_output(output: ProgramOutput, command: &str, place: &str) -> Result<Vec<u8>, Message> {
     let error = |text: String| Message::error(code::PROGRAM, place, text);
     if !output.succeeded {
-        let cause = KNOWN_ERROR_CAUSES.iter().find(|(phrase, _)| output.stderr.contains(phrase));
+        let cause = KNOWN_RENDER_ERROR_CAUSES.iter().find(|(phrase, _)| output.stderr.contains(phrase));
         let cause = cause.map(|(_, cause)| format!(": {cause}")).unwrap_or_default();
         return Err(error(format!("`{command}` failed{cause}")).with_help(
             "run that command to see its error, which is hidden here because it can quote configuration values;\n\

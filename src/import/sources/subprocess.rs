@@ -10,9 +10,8 @@ use super::read::MAX_BYTES;
 use crate::import::message::{Message, code};
 
 /// How often the stop flag is checked while a program runs. Estimate: too short for a user to notice.
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
+const CANCEL_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The output of a program that ran to completion.
 #[derive(Debug)]
 pub(crate) struct ProgramOutput {
     pub(crate) succeeded: bool,
@@ -22,9 +21,8 @@ pub(crate) struct ProgramOutput {
     pub(crate) stderr: String,
 }
 
-/// Why a program produced no [`ProgramOutput`].
 #[derive(Debug)]
-pub(crate) enum RunError {
+pub(crate) enum SubprocessError {
     NotInstalled,
     Io(io::Error),
     TimedOut(Duration),
@@ -32,21 +30,21 @@ pub(crate) enum RunError {
     Interrupted,
 }
 
-impl RunError {
+impl SubprocessError {
     /// Converts the error to a user-facing message. `place` names the input that `program` was run on.
     pub(crate) fn to_message(&self, program: &str, place: &str) -> Message {
         let error = |text: String| Message::error(code::PROGRAM, place, text);
         match self {
-            RunError::NotInstalled => error(format!("{program} was not found on PATH"))
+            SubprocessError::NotInstalled => error(format!("{program} was not found on PATH"))
                 .with_help(format!("install {program}, or add its directory to PATH")),
-            RunError::Io(cause) => error(format!("cannot run {program}: {cause}")),
-            RunError::TimedOut(limit) => error(format!("{program} did not finish within {} s", limit.as_secs()))
+            SubprocessError::Io(cause) => error(format!("cannot run {program}: {cause}")),
+            SubprocessError::TimedOut(limit) => error(format!("{program} did not finish within {} s", limit.as_secs()))
                 .with_help(format!("run {program} yourself to see whether it is waiting for a login or the network")),
-            RunError::TooMuchOutput => {
+            SubprocessError::TooMuchOutput => {
                 error(format!("the output of {program} exceeds the import limit of {} MiB", MAX_BYTES >> 20))
                     .with_help("export fewer namespaces or kinds to a file, and pass that file instead")
             }
-            RunError::Interrupted => error(format!("{program} was interrupted")),
+            SubprocessError::Interrupted => error(format!("{program} was interrupted")),
         }
     }
 }
@@ -56,12 +54,12 @@ pub(crate) fn run_with_timeout(
     command: &mut Command,
     time_limit: Duration,
     stop: &AtomicBool,
-) -> Result<ProgramOutput, RunError> {
+) -> Result<ProgramOutput, SubprocessError> {
     // The child must not inherit stdin, which may carry manifests.
     let spawned = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
     let mut child = spawned.map_err(|error| match error.kind() {
-        io::ErrorKind::NotFound => RunError::NotInstalled,
-        _ => RunError::Io(error),
+        io::ErrorKind::NotFound => SubprocessError::NotInstalled,
+        _ => SubprocessError::Io(error),
     })?;
     let output = collect_output(&mut child, time_limit, stop);
     if output.is_err() {
@@ -72,22 +70,26 @@ pub(crate) fn run_with_timeout(
     output
 }
 
-fn collect_output(child: &mut Child, limit: Duration, cancel_flag: &AtomicBool) -> Result<ProgramOutput, RunError> {
+fn collect_output(
+    child: &mut Child,
+    limit: Duration,
+    cancel_flag: &AtomicBool,
+) -> Result<ProgramOutput, SubprocessError> {
     let (stdout, stderr) = (read_in_background(child.stdout.take()), read_in_background(child.stderr.take()));
     let mut waited = Duration::ZERO;
     let mut receive = |stream: Receiver<io::Result<Vec<u8>>>| loop {
-        match stream.recv_timeout(POLL_INTERVAL) {
-            _ if cancel_flag.load(Ordering::Relaxed) => return Err(RunError::Interrupted),
-            Ok(Ok(bytes)) if bytes.len() as u64 > MAX_BYTES => return Err(RunError::TooMuchOutput),
-            Ok(read) => return read.map_err(RunError::Io),
-            Err(RecvTimeoutError::Timeout) if waited >= limit => return Err(RunError::TimedOut(limit)),
-            Err(RecvTimeoutError::Timeout) => waited += POLL_INTERVAL,
-            Err(RecvTimeoutError::Disconnected) => return Err(RunError::Io(io::ErrorKind::BrokenPipe.into())),
+        match stream.recv_timeout(CANCEL_POLL_INTERVAL) {
+            _ if cancel_flag.load(Ordering::Relaxed) => return Err(SubprocessError::Interrupted),
+            Ok(Ok(bytes)) if bytes.len() as u64 > MAX_BYTES => return Err(SubprocessError::TooMuchOutput),
+            Ok(read) => return read.map_err(SubprocessError::Io),
+            Err(RecvTimeoutError::Timeout) if waited >= limit => return Err(SubprocessError::TimedOut(limit)),
+            Err(RecvTimeoutError::Timeout) => waited += CANCEL_POLL_INTERVAL,
+            Err(RecvTimeoutError::Disconnected) => return Err(SubprocessError::Io(io::ErrorKind::BrokenPipe.into())),
         }
     };
     let stdout = receive(stdout)?;
     let stderr = String::from_utf8_lossy(&receive(stderr)?).into_owned();
-    Ok(ProgramOutput { succeeded: child.wait().map_err(RunError::Io)?.success(), stdout, stderr })
+    Ok(ProgramOutput { succeeded: child.wait().map_err(SubprocessError::Io)?.success(), stdout, stderr })
 }
 
 /// Reads a pipe to its end on a new thread. stdout and stderr need a thread each: a program blocks when either pipe is
@@ -98,7 +100,7 @@ fn read_in_background(pipe: Option<impl Read + Send + 'static>) -> Receiver<io::
         std::thread::spawn(move || {
             let mut bytes = Vec::new();
             let read = pipe.take(MAX_BYTES + 1).read_to_end(&mut bytes);
-            // The receiver is gone after a timeout or an interrupt.
+            // Ignore a failed send: the receiver is gone after a timeout or an interrupt.
             let _ = sender.send(read.map(|_| bytes));
         });
     }
@@ -120,7 +122,7 @@ mod tests {
     #[cfg(unix)]
     fn a_program_that_hangs_is_killed_at_the_limit_or_on_request() {
         let sleep = |limit, stop| run_with_timeout(Command::new("sleep").arg("600"), limit, &AtomicBool::new(stop));
-        assert!(matches!(sleep(POLL_INTERVAL, false), Err(RunError::TimedOut(POLL_INTERVAL))));
-        assert!(matches!(sleep(Duration::MAX, true), Err(RunError::Interrupted)));
+        assert!(matches!(sleep(CANCEL_POLL_INTERVAL, false), Err(SubprocessError::TimedOut(CANCEL_POLL_INTERVAL))));
+        assert!(matches!(sleep(Duration::MAX, true), Err(SubprocessError::Interrupted)));
     }
 }

@@ -28,24 +28,19 @@ pub(crate) enum WalkEntry {
     UnreadablePath {
         path: PathBuf,
         error: io::Error,
-        /// Whether the path has the name of a YAML or JSON file.
         is_manifest: bool,
     },
-    /// A directory that cannot be read.
     UnreadableDirectory(PathBuf, io::Error),
 }
 
-/// The limit that a directory tree exceeds.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum WalkLimitError {
-    /// The tree has more than [`MAX_ENTRIES`] entries.
+pub(crate) enum DirWalkLimitError {
     TooManyEntries,
-    /// This directory is nested more than [`MAX_LEVELS`] deep.
     TooDeep(PathBuf),
 }
 
 /// Lists a directory recursively. Skips hidden and excluded paths, and does not follow links to directories.
-pub(crate) fn walk_directory(folder: &Path, exclude: &[Pattern]) -> Result<Vec<WalkEntry>, WalkLimitError> {
+pub(crate) fn walk_directory(folder: &Path, exclude: &[Pattern]) -> Result<Vec<WalkEntry>, DirWalkLimitError> {
     let mut walk = DirectoryWalker { entries: Vec::new(), remaining_entries: MAX_ENTRIES, exclude };
     walk.visit_directory(folder, MAX_LEVELS)?;
     Ok(walk.entries)
@@ -54,7 +49,6 @@ pub(crate) fn walk_directory(folder: &Path, exclude: &[Pattern]) -> Result<Vec<W
 struct DirectoryWalker<'p> {
     exclude: &'p [Pattern],
     entries: Vec<WalkEntry>,
-    /// How many more directory entries may be listed.
     remaining_entries: usize,
 }
 
@@ -66,9 +60,9 @@ impl DirectoryWalker<'_> {
         self.exclude.iter().any(|pattern| pattern.fits(&name()))
     }
 
-    fn visit_directory(&mut self, folder: &Path, remaining_depth: usize) -> Result<(), WalkLimitError> {
+    fn visit_directory(&mut self, folder: &Path, remaining_depth: usize) -> Result<(), DirWalkLimitError> {
         let remaining_depth =
-            remaining_depth.checked_sub(1).ok_or_else(|| WalkLimitError::TooDeep(folder.to_owned()))?;
+            remaining_depth.checked_sub(1).ok_or_else(|| DirWalkLimitError::TooDeep(folder.to_owned()))?;
         let entries = match fs::read_dir(folder) {
             Ok(entries) => entries,
             Err(error) => {
@@ -82,7 +76,7 @@ impl DirectoryWalker<'_> {
                 Ok(path) if self.is_excluded(&path) => {}
                 Ok(path) => {
                     self.remaining_entries =
-                        self.remaining_entries.checked_sub(1).ok_or(WalkLimitError::TooManyEntries)?;
+                        self.remaining_entries.checked_sub(1).ok_or(DirWalkLimitError::TooManyEntries)?;
                     inside.push(path);
                 }
                 Err(error) => {
@@ -154,7 +148,7 @@ mod tests {
         fs::create_dir_all(nested(MAX_LEVELS + 1)).expect("there is room");
         assert_eq!(
             walk_directory(home.path(), &[]).expect_err("it is far"),
-            WalkLimitError::TooDeep(nested(MAX_LEVELS + 1))
+            DirWalkLimitError::TooDeep(nested(MAX_LEVELS + 1))
         );
     }
 
@@ -168,7 +162,7 @@ mod tests {
             DirectoryWalker { entries: Vec::new(), remaining_entries: left, exclude: &[] }
                 .visit_directory(home.path(), MAX_LEVELS)
         };
-        assert_eq!((with(3), with(2)), (Ok(()), Err(WalkLimitError::TooManyEntries)));
+        assert_eq!((with(3), with(2)), (Ok(()), Err(DirWalkLimitError::TooManyEntries)));
     }
 
     #[test]

@@ -17,10 +17,10 @@ pub(crate) fn to_api_format(node: YamlNode) -> YamlNode {
         YamlValue::Map(entries) => {
             let is_object = entries.iter().any(|(key, _)| &**key == "Spec");
             let (data, own): (Vec<_>, Vec<_>) =
-                entries.into_iter().partition(|(key, _)| is_object && METADATA_FIELDS.contains(&&**key));
+                entries.into_iter().partition(|(key, _)| is_object && OBJECT_META_FIELD_NAMES.contains(&&**key));
             let one = |(key, node): (Box<str>, YamlNode)| {
                 // Label keys are user-defined, so they keep their case.
-                let labels = LABEL_FIELDS.contains(&&*key) && node.child("matchLabels").is_none();
+                let labels = LABEL_MAP_FIELD_NAMES.contains(&&*key) && node.child("matchLabels").is_none();
                 (json_field_name(&key), if labels { node } else { to_api_format(node) })
             };
             let mut all = own.into_iter().map(one).collect_vec();
@@ -35,7 +35,7 @@ pub(crate) fn to_api_format(node: YamlNode) -> YamlNode {
 }
 
 /// The `metadata` fields, which `encoding/json` inlines into the object because `ObjectMeta` is an embedded struct.
-const METADATA_FIELDS: [&str; 13] = [
+const OBJECT_META_FIELD_NAMES: [&str; 13] = [
     "name",
     "generateName",
     "namespace",
@@ -52,7 +52,7 @@ const METADATA_FIELDS: [&str; 13] = [
 ];
 
 /// Fields whose value is a map of labels.
-const LABEL_FIELDS: [&str; 3] = ["matchLabels", "NodeSelector", "Selector"];
+const LABEL_MAP_FIELD_NAMES: [&str; 3] = ["matchLabels", "NodeSelector", "Selector"];
 
 /// Converts a Go field name to its JSON name. Keys with punctuation are user-defined and stay unchanged.
 fn json_field_name(key: &str) -> Box<str> {

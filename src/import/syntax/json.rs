@@ -8,7 +8,7 @@ use std::io::{self, Read};
 use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
 use super::tree::YamlNode;
-use super::yaml::{DuplicateKey, MAX_DEPTH, ParseError, TreeBuilder};
+use super::yaml::{DuplicateKey, MAX_DEPTH, YamlParseError, YamlTreeBuilder};
 
 /// Parses a text that is exactly one strict JSON value and starts on line `first_line`. Returns `None` for any other
 /// text, which is left to the YAML parser: it accepts more and has better error messages.
@@ -16,12 +16,12 @@ pub(crate) fn parse_json(
     text: &str,
     first_line: u32,
     duplicate_keys: &mut Vec<DuplicateKey>,
-) -> Option<Result<YamlNode, ParseError>> {
+) -> Option<Result<YamlNode, YamlParseError>> {
     let at = ReadPosition { line: Cell::new(first_line), byte: Cell::new(0) };
     let mut reader =
         serde_json::Deserializer::from_reader(PositionTrackingReader { rest: text.as_bytes(), position: &at });
     let known = duplicate_keys.len();
-    let (mut builder, mut fault) = (TreeBuilder::new(first_line, duplicate_keys), None);
+    let (mut builder, mut fault) = (YamlTreeBuilder::new(first_line, duplicate_keys), None);
     let next = JsonTreeVisitor { builder: &mut builder, builder_error: &mut fault, position: &at, line: first_line };
     let read = next.deserialize(&mut reader).and_then(|()| reader.end());
     let value = builder.into_documents().pop();
@@ -32,7 +32,6 @@ pub(crate) fn parse_json(
     fault.map(Err)
 }
 
-/// The reader's current line and byte offset.
 struct ReadPosition {
     line: Cell<u32>,
     byte: Cell<usize>,
@@ -65,11 +64,10 @@ impl Read for PositionTrackingReader<'_> {
 
 /// A serde visitor that passes the next JSON value to the tree builder.
 struct JsonTreeVisitor<'b, 't> {
-    builder: &'b mut TreeBuilder<'t>,
+    builder: &'b mut YamlTreeBuilder<'t>,
     /// Receives the YAML tree builder's error, which a serde error cannot carry.
-    builder_error: &'b mut Option<ParseError>,
+    builder_error: &'b mut Option<YamlParseError>,
     position: &'b ReadPosition,
-    /// The line on which the value starts.
     line: u32,
 }
 
@@ -86,7 +84,7 @@ impl<'t> JsonTreeVisitor<'_, 't> {
     #[inline]
     fn with_builder<E: Error>(
         &mut self,
-        action: impl FnOnce(&mut TreeBuilder<'t>, usize) -> Result<(), ParseError>,
+        action: impl FnOnce(&mut YamlTreeBuilder<'t>, usize) -> Result<(), YamlParseError>,
     ) -> Result<(), E> {
         action(self.builder, self.position.byte.get()).map_err(|fault| {
             *self.builder_error = Some(fault);
@@ -101,7 +99,7 @@ impl<'t> JsonTreeVisitor<'_, 't> {
 
     /// Opens a list or a map. Returns `false` if the builder skips its contents.
     fn begin_collection<E: Error>(&mut self, is_map: bool) -> Result<bool, E> {
-        if self.builder.depth() >= MAX_DEPTH {
+        if self.builder.nesting_depth() >= MAX_DEPTH {
             return Err(E::custom("the JSON input is nested too deeply"));
         }
         let line = self.line;
@@ -159,7 +157,7 @@ impl<'de> Visitor<'de> for JsonTreeVisitor<'_, '_> {
         } else {
             while list.next_element::<IgnoredAny>()?.is_some() {}
         }
-        self.with_builder(TreeBuilder::end_collection)
+        self.with_builder(YamlTreeBuilder::end_collection)
     }
 
     fn visit_map<A: MapAccess<'de>>(mut self, mut map: A) -> Result<(), A::Error> {
@@ -171,7 +169,7 @@ impl<'de> Visitor<'de> for JsonTreeVisitor<'_, '_> {
         } else {
             while map.next_entry::<IgnoredAny, IgnoredAny>()?.is_some() {}
         }
-        self.with_builder(TreeBuilder::end_collection)
+        self.with_builder(YamlTreeBuilder::end_collection)
     }
 }
 
@@ -197,6 +195,6 @@ mod tests {
             assert!(read(text).is_none(), "{text}");
         }
         let wide = read(&format!("[{}1]", "1, ".repeat(MAX_WIDTH)));
-        assert!(matches!(wide, Some(Err(ParseError::TooManyEntries { .. }))));
+        assert!(matches!(wide, Some(Err(YamlParseError::TooManyEntries { .. }))));
     }
 }

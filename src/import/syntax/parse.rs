@@ -3,7 +3,7 @@
 use super::segments::{FileSegment, blank_out_log_lines, split_yaml_and_json_segments};
 use super::sniff::looks_like_manifest;
 use super::tree::YamlNode;
-use super::yaml::{self, DuplicateKey, MAX_DOCUMENTS, MAX_WIDTH, ParseError};
+use super::yaml::{self, DuplicateKey, MAX_DOCUMENTS, MAX_WIDTH, YamlParseError};
 use super::{json, unrendered};
 use crate::config::code as config_code;
 use crate::import::message::{Message, code};
@@ -15,37 +15,35 @@ pub(crate) const EXPORT_AS_YAML_HELP_TEXT: &str =
 /// How kubectl starts the line that reports a failed request, such as a kind that RBAC denies.
 const KUBECTL_SERVER_ERROR_PREFIX: &str = "Error from server";
 
-/// The contents of a file that parses.
 #[derive(Debug, Default)]
 pub(crate) struct ParsedFile {
     pub(crate) documents: Vec<YamlNode>,
     pub(crate) duplicate_keys: Vec<DuplicateKey>,
 }
 
-/// Why a file does not parse.
 #[derive(Debug)]
-pub(crate) enum ParseFailure {
-    /// The file is a template. `place` is `FILE:LINE:COLUMN` of the first action that is not valid YAML.
+pub(crate) enum FileParseFailure {
+    /// The file is a template. `location` is `FILE:LINE:COLUMN` of the first action that is not valid YAML.
     UnrenderedTemplate { location: String },
     /// The file is damaged or exceeds a limit.
     Invalid(Message),
 }
 
 /// Parses all YAML and JSON documents in `text`. `file_name` identifies the file in messages.
-pub(crate) fn parse_manifest_file(file_name: &str, text: &str) -> Result<ParsedFile, ParseFailure> {
+pub(crate) fn parse_manifest_file(file_name: &str, text: &str) -> Result<ParsedFile, FileParseFailure> {
     let pieces = split_yaml_and_json_segments(text);
     if pieces.len() > MAX_DOCUMENTS {
-        return Err(ParseFailure::Invalid(too_many_documents_error(file_name)));
+        return Err(FileParseFailure::Invalid(too_many_documents_error(file_name)));
     }
     if unrendered::is_kubectl_table(text) && !looks_like_manifest(text) {
         let text = "the input is kubectl table output, not YAML or JSON";
-        return Err(ParseFailure::Invalid(
+        return Err(FileParseFailure::Invalid(
             Message::error(code::NO_OBJECT, file_name, text).with_help(EXPORT_AS_YAML_HELP_TEXT),
         ));
     }
     // Check for conflict markers and kubectl errors first, because in some positions they are valid YAML.
     if let Some(error) = pieces.iter().find_map(|piece| find_conflict_or_kubectl_error(file_name, *piece)) {
-        return Err(ParseFailure::Invalid(error));
+        return Err(FileParseFailure::Invalid(error));
     }
     let mut parsed = ParsedFile::default();
     for piece in pieces {
@@ -57,13 +55,11 @@ pub(crate) fn parse_manifest_file(file_name: &str, text: &str) -> Result<ParsedF
     Ok(parsed)
 }
 
-/// The error for input with more than [`MAX_DOCUMENTS`] documents.
 pub(crate) fn too_many_documents_error(place: &str) -> Message {
     let text = format!("the input exceeds the import limit of {MAX_DOCUMENTS} YAML or JSON documents");
     Message::error(config_code::TOO_MUCH, place, text).with_help("export fewer namespaces or kinds, or omit this file")
 }
 
-/// Whether the text is what `kubectl get` prints instead of objects: a table or an error.
 pub(crate) fn is_kubectl_table_or_error(text: &str) -> bool {
     unrendered::is_kubectl_table(text) || text.starts_with(KUBECTL_SERVER_ERROR_PREFIX)
 }
@@ -83,7 +79,7 @@ fn find_conflict_or_kubectl_error(file_name: &str, segment: FileSegment<'_>) -> 
     Some(Message::error(config_code::SYNTAX, format!("{file_name}:{number}"), text).with_help(help))
 }
 
-fn parse_segment(segment: FileSegment<'_>) -> Result<ParsedFile, ParseError> {
+fn parse_segment(segment: FileSegment<'_>) -> Result<ParsedFile, YamlParseError> {
     let mut duplicate_keys = Vec::new();
     if segment.text.starts_with(['{', '['])
         && let Some(value) = json::parse_json(segment.text, segment.first_line, &mut duplicate_keys)
@@ -96,40 +92,41 @@ fn parse_segment(segment: FileSegment<'_>) -> Result<ParsedFile, ParseError> {
             .map(|documents| ParsedFile { documents, duplicate_keys })
     };
     parse_yaml(segment.text).or_else(|fault| {
-        // `kubectl get 2>&1` mixes warnings with the objects.
-        let cleaned = matches!(fault, ParseError::Syntax { .. }).then(|| blank_out_log_lines(segment.text)).flatten();
+        // `kubectl get 2>&1` mixes warnings with the objects, so blank them out after a syntax error.
+        let cleaned =
+            matches!(fault, YamlParseError::Syntax { .. }).then(|| blank_out_log_lines(segment.text)).flatten();
         cleaned.map_or(Err(fault), |text| parse_yaml(&text))
     })
 }
 
 /// Converts a parse error at byte `offset` of the file into a message, or recognizes the file as a template.
-fn describe_parse_error(file_name: &str, text: &str, offset: usize, error: &ParseError) -> ParseFailure {
+fn describe_parse_error(file_name: &str, text: &str, offset: usize, error: &YamlParseError) -> FileParseFailure {
     let offset = (0..=offset.min(text.len())).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0);
     let line_start = text[..offset].rfind('\n').map_or(0, |newline| newline + 1);
     let (line, column) = (text[..offset].matches('\n').count() + 1, text[line_start..offset].chars().count() + 1);
     let place = format!("{file_name}:{line}:{column}");
-    ParseFailure::Invalid(match error {
-        ParseError::TooManyAliasCopies { .. } => {
+    FileParseFailure::Invalid(match error {
+        YamlParseError::TooManyAliasCopies { .. } => {
             Message::error(config_code::TOO_MUCH, place, "YAML aliases expand to more data than the import limit")
                 .with_help("replace the aliases with the values that they refer to")
         }
-        ParseError::TooManyEntries { .. } => {
+        YamlParseError::TooManyEntries { .. } => {
             let text = format!("a list or mapping has more than {MAX_WIDTH} entries, which exceeds the import limit");
             Message::error(config_code::TOO_MUCH, place, text)
                 .with_help("omit this file; it is unlikely to be a Kubernetes manifest")
         }
-        ParseError::TooManyDocuments { .. } => too_many_documents_error(&place),
-        ParseError::UnrenderedTemplate { .. } | ParseError::Syntax { .. }
+        YamlParseError::TooManyDocuments { .. } => too_many_documents_error(&place),
+        YamlParseError::UnrenderedTemplate { .. } | YamlParseError::Syntax { .. }
             if unrendered::template_explains_syntax_error(text, line_start) =>
         {
-            return ParseFailure::UnrenderedTemplate { location: place };
+            return FileParseFailure::UnrenderedTemplate { location: place };
         }
-        ParseError::UnrenderedTemplate { .. } => Message::error(
+        YamlParseError::UnrenderedTemplate { .. } => Message::error(
             config_code::SYNTAX,
             place,
             "invalid manifest: expected a key, but found a YAML mapping or list",
         ),
-        ParseError::Syntax { message, .. } => {
+        YamlParseError::Syntax { message, .. } => {
             // Text copied from a web page often contains no-break spaces, which look like indentation.
             let help = match text[line_start..].lines().next().is_some_and(|line| line.contains('\u{a0}')) {
                 true => "this line contains a no-break space (U+00A0); replace it with a regular space",

@@ -6,12 +6,10 @@ use crate::config::Resource;
 /// The cap on an amount, in millicores or MiB. Larger quantities are valid, but no node satisfies them either.
 const MAX_MILLICORES_OR_MIB: u64 = 1 << 30;
 
-/// CPU in millicores, or `None` if the text is not a quantity.
 pub(crate) fn parse_millicores(text: &str) -> Option<u32> {
     Resource::Cpu.read(text).map(|amount| amount.min(MAX_MILLICORES_OR_MIB) as u32)
 }
 
-/// Memory in MiB, or `None` if the text is not a quantity.
 pub(crate) fn parse_mebibytes(text: &str) -> Option<u32> {
     Resource::Memory.read(text).map(|amount| amount.min(MAX_MILLICORES_OR_MIB) as u32)
 }

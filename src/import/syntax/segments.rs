@@ -7,7 +7,6 @@
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct FileSegment<'t> {
     pub(crate) text: &'t str,
-    /// The segment's byte offset in the file.
     pub(crate) byte_offset: usize,
     /// The number of the segment's first line, starting at 1.
     pub(crate) first_line: u32,
@@ -31,7 +30,6 @@ pub(crate) fn split_yaml_and_json_segments(text: &str) -> Vec<FileSegment<'_>> {
 
 struct SegmentSplitter<'t> {
     text: &'t str,
-    /// The byte offset at which the unprocessed text starts.
     offset: usize,
     line: u32,
     segments: Vec<FileSegment<'t>>,
@@ -171,7 +169,7 @@ fn is_log_message(line: &str) -> bool {
     if !line.starts_with(char::is_alphabetic) || line.split_whitespace().count() < MIN_WORDS_IN_LOG_MESSAGE {
         return false;
     }
-    // A key is a single word before a colon.
+    // A YAML key is a single word before a colon, so any other line is a log message.
     line.split_once(':').is_none_or(|(key, _)| key.trim_end().contains(' ') || key.eq_ignore_ascii_case("warning"))
 }
 

@@ -1,7 +1,6 @@
 //! The tree of a parsed YAML or JSON document, with line numbers. Scalars stay text, and the caller chooses their type:
 //! in Kubernetes `"3"` is a valid label value but an invalid count, and `yes` can mean true.
 
-/// A parsed YAML or JSON document, with the index of its file.
 #[derive(Clone, Debug)]
 pub(crate) struct Document {
     pub(crate) file_index: u32,
@@ -24,7 +23,6 @@ pub(crate) struct YamlNode {
     pub(crate) value: YamlValue,
 }
 
-/// A YAML or JSON scalar, list or mapping.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum YamlValue {
     /// A string, number, boolean or null, kept as its source text.
@@ -45,7 +43,6 @@ impl YamlNode {
         ))
     }
 
-    /// Returns the value of `key`, if this node is a mapping that has it.
     pub(crate) fn child(&self, key: &str) -> Option<&YamlNode> {
         let YamlValue::Map(entries) = &self.value else { return None };
         entries.iter().find(|(name, _)| &**name == key).map(|(_, node)| node)
@@ -66,7 +63,6 @@ pub(crate) struct YamlRef<'a> {
 }
 
 impl<'a> YamlRef<'a> {
-    /// Returns the file and line of the value.
     pub(crate) fn location(self) -> Location {
         Location { file: self.file_index, line: self.node.line }
     }
@@ -110,7 +106,6 @@ impl<'a> YamlRef<'a> {
         self.node.text()
     }
 
-    /// Returns the text of the scalar at a dotted path.
     pub(crate) fn text_at(self, path: &str) -> Option<&'a str> {
         self.get(path)?.text()
     }
@@ -120,7 +115,6 @@ impl<'a> YamlRef<'a> {
         parse_yaml_int(self.text()?.trim())
     }
 
-    /// Returns the integer at a dotted path, unless it is negative.
     pub(crate) fn u64_at(self, path: &str) -> Option<u64> {
         self.get(path)?.as_int().and_then(|number| u64::try_from(number).ok())
     }
@@ -134,7 +128,6 @@ impl<'a> YamlRef<'a> {
         }
     }
 
-    /// Whether the boolean at a dotted path is present and true.
     pub(crate) fn is_true_at(self, path: &str) -> bool {
         self.get(path).and_then(YamlRef::as_bool) == Some(true)
     }

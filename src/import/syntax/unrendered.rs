@@ -8,7 +8,6 @@ fn not_rendered_warning(place: &str, text: &str, help: impl Into<String>) -> Mes
     Message::warning(code::NOT_RENDERED, place, text).with_help(help)
 }
 
-/// The warning for a file with Go template actions.
 pub(crate) fn go_template_warning(place: &str) -> Message {
     let help = "pass the chart's directory with --render, or run `helm template CHART | rollproof import -`";
     not_rendered_warning(place, "the file is an unrendered template (it contains `{{ }}`)", help)
@@ -23,7 +22,6 @@ pub(crate) fn has_template_file_extension(name: &str) -> bool {
     })
 }
 
-/// The warning for a file whose extension marks it as a template.
 pub(crate) fn template_file_warning(place: &str) -> Message {
     let help = "pass the rendered manifests instead of this file, or read the live cluster with --context";
     not_rendered_warning(place, "the file is an unrendered template of Kubernetes objects", help)
@@ -35,7 +33,6 @@ pub(crate) fn unsubstituted_variable_warning(place: &str) -> Message {
     not_rendered_warning(place, "`replicas` is an unsubstituted variable, so the replica count is unknown", help)
 }
 
-/// The warning for the directory of a Helm chart.
 pub(crate) fn unrendered_helm_chart_warning(folder: &str) -> Message {
     let help = format!(
         "pass this directory with --render, or run `helm template {} | rollproof import -`",
@@ -63,14 +60,12 @@ pub(crate) fn stray_kustomize_patch_warning(place: &str) -> Message {
     )
 }
 
-/// The warning for a Docker Compose file, if `document` is one.
 pub(crate) fn compose_file_warning(document: &YamlNode, place: &str) -> Option<Message> {
     document.child("services")?;
     let help = "convert the file to Kubernetes manifests first: `kompose convert`";
     Some(not_rendered_warning(place, "this is a Docker Compose file, not a Kubernetes manifest", help))
 }
 
-/// The warning for a GitOps resource that deploys objects from another source, if `document` is one.
 pub(crate) fn gitops_resource_warning(document: &YamlNode, place: &str) -> Option<Message> {
     let text = |key: &str| document.child(key).and_then(YamlNode::text);
     let (resource, help) = match (text("apiVersion")?.rsplit_once('/')?.0, text("kind")?) {
@@ -85,7 +80,7 @@ pub(crate) fn gitops_resource_warning(document: &YamlNode, place: &str) -> Optio
             "Argo CD Application",
             "render the objects with `argocd app manifests NAME`, or read the live cluster with --context",
         ),
-        // A resource with a `uid` was exported from a cluster that has already deployed its objects, or never will.
+        // Warn only without a `uid`: an exported resource has already deployed its objects, or never will.
         (group, kind)
             if is_chart_or_template_installer(group, kind) && document.child("metadata")?.child("uid").is_none() =>
         {
@@ -126,7 +121,6 @@ pub(crate) fn has_top_level_template_action(text: &str) -> bool {
     text.lines().any(|line| line.starts_with("{{") || line.starts_with("{%"))
 }
 
-/// Whether the text is the default table output of `kubectl get`.
 pub(crate) fn is_kubectl_table(text: &str) -> bool {
     let first = text.lines().find(|line| !line.trim().is_empty()).unwrap_or_default();
     let mut columns = first.split_whitespace();

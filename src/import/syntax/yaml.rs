@@ -16,12 +16,12 @@ pub const MAX_COPIED: usize = 1_000_000;
 /// Bytes of memory that aliases may copy for each byte of text (estimate). A ratio also bounds the total over many
 /// small files.
 const ALIAS_COPY_BYTES_PER_INPUT_BYTE: usize = 200;
-/// Bytes that aliases may copy however short the text is (estimate).
+/// The number of bytes that YAML aliases may always copy, however short the text is (estimate).
 const MIN_ALIAS_COPY_BUDGET_BYTES: usize = 256 << 10;
-/// Bytes that aliases may copy however long the text is (estimate).
+/// The upper limit on bytes that YAML aliases may copy, however long the text is (estimate).
 const MAX_ALIAS_COPY_BYTES: usize = 128 << 20;
 /// Bytes that may be parsed again to skip comments that have no space before them: a few seconds of work (estimate).
-const MAX_REPARSED_BYTES: usize = 128 << 20;
+const MAX_REPARSED_YAML_BYTES: usize = 128 << 20;
 
 /// The maximum number of entries in one list or mapping, not counting objects in a list. Real manifests have a few
 /// hundred.
@@ -38,29 +38,35 @@ const SKIPPED_MANIFEST_KEYS: [&str; 6] =
 /// The longest scalar that is kept, in bytes. It fits a preStop script, but not an embedded dashboard.
 const MAX_SCALAR_BYTES: usize = 4096;
 
-/// Why a YAML or JSON document could not be parsed. `at` is a byte offset.
+/// Why a YAML or JSON document could not be parsed. `offset` is in bytes.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum ParseError {
-    /// The text is not valid YAML.
-    Syntax { message: String, offset: usize },
+pub(crate) enum YamlParseError {
+    Syntax {
+        message: String,
+        offset: usize,
+    },
     /// A mapping or list is used as a key, which is how the parser sees an unrendered `{{ }}` template action.
-    UnrenderedTemplate { offset: usize },
-    /// YAML aliases exceed the [`AliasCopyBudget`].
-    TooManyAliasCopies { offset: usize },
-    /// A list or mapping has more than [`MAX_WIDTH`] entries.
-    TooManyEntries { offset: usize },
-    /// The text has more than [`MAX_DOCUMENTS`] documents.
-    TooManyDocuments { offset: usize },
+    UnrenderedTemplate {
+        offset: usize,
+    },
+    TooManyAliasCopies {
+        offset: usize,
+    },
+    TooManyEntries {
+        offset: usize,
+    },
+    TooManyDocuments {
+        offset: usize,
+    },
 }
 
-impl ParseError {
-    /// The byte offset of the error in the parsed text.
+impl YamlParseError {
     pub(crate) const fn offset(&self) -> usize {
-        let (ParseError::Syntax { offset: at, .. }
-        | ParseError::UnrenderedTemplate { offset: at }
-        | ParseError::TooManyAliasCopies { offset: at }
-        | ParseError::TooManyEntries { offset: at }
-        | ParseError::TooManyDocuments { offset: at }) = self;
+        let (YamlParseError::Syntax { offset: at, .. }
+        | YamlParseError::UnrenderedTemplate { offset: at }
+        | YamlParseError::TooManyAliasCopies { offset: at }
+        | YamlParseError::TooManyEntries { offset: at }
+        | YamlParseError::TooManyDocuments { offset: at }) = self;
         *at
     }
 }
@@ -80,9 +86,9 @@ pub(crate) fn parse_documents(
     text: &str,
     first_line: u32,
     duplicate_keys: &mut Vec<DuplicateKey>,
-) -> Result<Vec<YamlNode>, ParseError> {
+) -> Result<Vec<YamlNode>, YamlParseError> {
     let (mut text, known) = (Cow::Borrowed(text), duplicate_keys.len());
-    let mut retries = MAX_REPARSED_BYTES / text.len().max(1);
+    let mut retries = MAX_REPARSED_YAML_BYTES / text.len().max(1);
     // Kubernetes accepts a comment directly after a quote or bracket, which YAML 1.2 forbids. Only the parser can tell
     // such a comment from a `#` inside a string, so each one costs a retry.
     loop {
@@ -93,7 +99,7 @@ pub(crate) fn parse_documents(
         let at = error.marker().byte_offset().unwrap_or_default();
         let is_comment = text.get(at..).is_some_and(|rest| rest.starts_with('#'));
         if !(matches!(error.kind(), ErrorKind::CommentNotSeparated) && is_comment && retries > 0) {
-            return Err(ParseError::Syntax { message: error.info(), offset: at });
+            return Err(YamlParseError::Syntax { message: error.info(), offset: at });
         }
         // Overwrite the YAML comment with spaces rather than removing it, so that all byte offsets stay valid.
         let length = text[at..].find(['\n', '\r']).unwrap_or(text.len() - at);
@@ -109,13 +115,13 @@ fn parse_without_retry(
     text: &str,
     first_line: u32,
     duplicate_keys: &mut Vec<DuplicateKey>,
-) -> Result<Result<Vec<YamlNode>, ScanError>, ParseError> {
-    let mut builder = TreeBuilder::new(first_line, duplicate_keys);
+) -> Result<Result<Vec<YamlNode>, ScanError>, YamlParseError> {
+    let mut builder = YamlTreeBuilder::new(first_line, duplicate_keys);
     builder.alias_budget.remaining_bytes = text
         .len()
         .saturating_mul(ALIAS_COPY_BYTES_PER_INPUT_BYTE)
         .clamp(MIN_ALIAS_COPY_BUDGET_BYTES, MAX_ALIAS_COPY_BYTES);
-    for event in Parser::new_from_str_with_options(text, parser_options()) {
+    for event in Parser::new_from_str_with_options(text, yaml_parser_options()) {
         let (event, span) = match event {
             Ok(event) => event,
             Err(error) => return Ok(Err(error)),
@@ -124,11 +130,11 @@ fn parse_without_retry(
         // The parser tolerates a tab before the first key of a block mapping and counts only the spaces before the tab,
         // which can move the key to another level. Kubernetes rejects it.
         if matches!(event, Event::MappingStart { style: StructureStyle::Block, .. }) && follows_tab_indent(text, at) {
-            return Err(ParseError::Syntax { message: "a tab is used for indentation".to_owned(), offset: at });
+            return Err(YamlParseError::Syntax { message: "a tab is used for indentation".to_owned(), offset: at });
         }
         builder.handle_event(&event, u32::try_from(span.start.line()).unwrap_or(u32::MAX), at)?;
         if builder.documents.len() > MAX_DOCUMENTS {
-            return Err(ParseError::TooManyDocuments { offset: at });
+            return Err(YamlParseError::TooManyDocuments { offset: at });
         }
     }
     Ok(Ok(builder.documents))
@@ -140,12 +146,12 @@ fn follows_tab_indent(text: &str, byte_offset: usize) -> bool {
     (rest.is_empty() || rest.ends_with('\n')) && before[rest.len()..].contains('\t')
 }
 
-fn parser_options() -> Options {
+fn yaml_parser_options() -> Options {
     options! { emit_comments: false, flow_nesting_limit: MAX_DEPTH, block_nesting_limit: MAX_DEPTH }
 }
 
 /// Builds document trees from a stream of parser events.
-pub(crate) struct TreeBuilder<'t> {
+pub(crate) struct YamlTreeBuilder<'t> {
     first_line: u32,
     duplicate_keys: &'t mut Vec<DuplicateKey>,
     open_collections: Vec<OpenYamlCollection>,
@@ -156,7 +162,6 @@ pub(crate) struct TreeBuilder<'t> {
     skipped_depth: usize,
 }
 
-/// A list or mapping whose end has not been parsed yet.
 struct OpenYamlCollection {
     line: u32,
     anchor_id: usize,
@@ -166,16 +171,15 @@ struct OpenYamlCollection {
     entries: Vec<(Box<str>, YamlNode)>,
 }
 
-/// Whether an open mapping expects a key next, or the value for a given key.
 enum MappingKeyState {
     ExpectingKey,
     ExpectingValue(Box<str>),
 }
 
-impl<'t> TreeBuilder<'t> {
-    pub(crate) fn new(first_line: u32, duplicate_keys: &'t mut Vec<DuplicateKey>) -> TreeBuilder<'t> {
+impl<'t> YamlTreeBuilder<'t> {
+    pub(crate) fn new(first_line: u32, duplicate_keys: &'t mut Vec<DuplicateKey>) -> YamlTreeBuilder<'t> {
         let (open, done, anchors) = (Vec::new(), Vec::new(), BTreeMap::new());
-        TreeBuilder {
+        YamlTreeBuilder {
             first_line,
             duplicate_keys,
             open_collections: open,
@@ -186,7 +190,7 @@ impl<'t> TreeBuilder<'t> {
         }
     }
 
-    fn handle_event(&mut self, event: &Event<'_>, line: u32, offset: usize) -> Result<(), ParseError> {
+    fn handle_event(&mut self, event: &Event<'_>, line: u32, offset: usize) -> Result<(), YamlParseError> {
         let line = line.saturating_add(self.first_line - 1);
         match event {
             Event::Scalar { value, style, anchor_id, .. } => {
@@ -203,7 +207,7 @@ impl<'t> TreeBuilder<'t> {
                     Some(node) => {
                         self.alias_budget
                             .copy_node_within_budget(node)
-                            .ok_or(ParseError::TooManyAliasCopies { offset })?
+                            .ok_or(YamlParseError::TooManyAliasCopies { offset })?
                             .value
                     }
                     None => YamlValue::Map(Vec::new()),
@@ -223,17 +227,14 @@ impl<'t> TreeBuilder<'t> {
         self.documents
     }
 
-    /// Returns the number of open lists and mappings.
-    pub(crate) fn depth(&self) -> usize {
+    pub(crate) fn nesting_depth(&self) -> usize {
         self.open_collections.len() + self.skipped_depth
     }
 
-    /// Whether the parser is inside a collection that is being dropped.
     pub(crate) fn is_in_dropped_collection(&self) -> bool {
         self.skipped_depth > 0
     }
 
-    /// Adds a scalar, as a mapping key or as a value.
     #[inline]
     pub(crate) fn add_scalar(
         &mut self,
@@ -242,12 +243,12 @@ impl<'t> TreeBuilder<'t> {
         line: u32,
         anchor_id: usize,
         offset: usize,
-    ) -> Result<(), ParseError> {
+    ) -> Result<(), YamlParseError> {
         if self.skipped_depth > 0 {
             return Ok(());
         }
         if self.open_collections.last().is_some_and(|open| open.items.len().max(open.entries.len()) >= MAX_WIDTH) {
-            return Err(ParseError::TooManyEntries { offset });
+            return Err(YamlParseError::TooManyEntries { offset });
         }
         if let Some(OpenYamlCollection { key: Some(key @ MappingKeyState::ExpectingKey), .. }) =
             self.open_collections.last_mut()
@@ -272,21 +273,20 @@ impl<'t> TreeBuilder<'t> {
         Ok(())
     }
 
-    /// Opens a list or a mapping.
     pub(crate) fn begin_collection(
         &mut self,
         is_map: bool,
         line: u32,
         anchor_id: usize,
         offset: usize,
-    ) -> Result<(), ParseError> {
+    ) -> Result<(), YamlParseError> {
         if self.skipped_depth > 0 {
             self.skipped_depth += 1;
             return Ok(());
         }
         match self.open_collections.last().and_then(|open| open.key.as_ref()) {
             // Manifests never use a collection as a key, but `{{ .Values.x }}` parses as one.
-            Some(MappingKeyState::ExpectingKey) => return Err(ParseError::UnrenderedTemplate { offset }),
+            Some(MappingKeyState::ExpectingKey) => return Err(YamlParseError::UnrenderedTemplate { offset }),
             Some(MappingKeyState::ExpectingValue(name)) if SKIPPED_MANIFEST_KEYS.contains(&&**name) => {
                 self.skipped_depth = 1;
                 return Ok(());
@@ -298,8 +298,7 @@ impl<'t> TreeBuilder<'t> {
         Ok(())
     }
 
-    /// Closes the innermost open list or mapping.
-    pub(crate) fn end_collection(&mut self, offset: usize) -> Result<(), ParseError> {
+    pub(crate) fn end_collection(&mut self, offset: usize) -> Result<(), YamlParseError> {
         if self.skipped_depth > 0 {
             self.skipped_depth -= 1;
             if self.skipped_depth == 0 {
@@ -319,7 +318,6 @@ impl<'t> TreeBuilder<'t> {
         Ok(())
     }
 
-    /// Appends a value to the innermost open collection, or to the completed documents if none is open.
     fn append_value(&mut self, node: YamlNode) {
         match self.open_collections.last_mut() {
             None => self.documents.push(node),
@@ -333,10 +331,10 @@ impl<'t> TreeBuilder<'t> {
     }
 
     /// Stores a copy of the value for later aliases, if it has an anchor.
-    fn store_anchor(&mut self, anchor_id: usize, node: &YamlNode, offset: usize) -> Result<(), ParseError> {
+    fn store_anchor(&mut self, anchor_id: usize, node: &YamlNode, offset: usize) -> Result<(), YamlParseError> {
         if anchor_id > 0 {
             let copied =
-                self.alias_budget.copy_node_within_budget(node).ok_or(ParseError::TooManyAliasCopies { offset })?;
+                self.alias_budget.copy_node_within_budget(node).ok_or(YamlParseError::TooManyAliasCopies { offset })?;
             self.anchors.insert(anchor_id, copied);
         }
         Ok(())
@@ -391,7 +389,6 @@ fn is_implicit_scalar(style: ScalarStyle) -> bool {
     matches!(style, ScalarStyle::Plain { implicit: true, .. })
 }
 
-/// How many values and bytes YAML anchors and aliases may still copy.
 struct AliasCopyBudget {
     remaining_values: usize,
     remaining_bytes: usize,
@@ -429,7 +426,7 @@ impl AliasCopyBudget {
 mod tests {
     use super::*;
 
-    fn parse_text(text: &str) -> Result<Vec<YamlNode>, ParseError> {
+    fn parse_yaml_text(text: &str) -> Result<Vec<YamlNode>, YamlParseError> {
         parse_documents(text, 1, &mut Vec::new())
     }
 
@@ -439,7 +436,7 @@ mod tests {
 
     #[test]
     fn aliases_are_expanded_and_explicit_keys_override_merge_keys() {
-        let all = parse_text("p: &p {period: 5, path: /}\nq: {<<: *p, period: 6}\nr: *p\n").expect("it is YAML");
+        let all = parse_yaml_text("p: &p {period: 5, path: /}\nq: {<<: *p, period: 6}\nr: *p\n").expect("it is YAML");
         assert_eq!(
             ["q.period", "q.path", "r.period"].map(|path| text_at_path(&all[0], path)),
             [Some("6"), Some("/"), Some("5")]
@@ -461,32 +458,42 @@ mod tests {
             let below = format!("*a{}", level - 1);
             bomb.push_str(&format!("a{level}: &a{level} [{}]\n", vec![below; 10].join(", ")));
         }
-        assert!(matches!(parse_text(&bomb), Err(ParseError::TooManyAliasCopies { .. })));
+        assert!(matches!(parse_yaml_text(&bomb), Err(YamlParseError::TooManyAliasCopies { .. })));
         let within = bomb.replace('\n', "\n  ");
-        assert!(matches!(parse_text(&format!("spec:\n  {within}")), Err(ParseError::TooManyAliasCopies { .. })));
+        assert!(matches!(
+            parse_yaml_text(&format!("spec:\n  {within}")),
+            Err(YamlParseError::TooManyAliasCopies { .. })
+        ));
     }
 
     #[test]
     fn oversized_lists_mappings_and_document_streams_are_rejected() {
         assert!(matches!(
-            parse_text(&format!("a: [{}]", "1, ".repeat(MAX_WIDTH + 1))),
-            Err(ParseError::TooManyEntries { .. })
+            parse_yaml_text(&format!("a: [{}]", "1, ".repeat(MAX_WIDTH + 1))),
+            Err(YamlParseError::TooManyEntries { .. })
         ));
         let keys: String = (0..=MAX_WIDTH).map(|key| format!("k{key}: 1\n")).collect();
-        assert!(matches!(parse_text(&keys), Err(ParseError::TooManyEntries { .. })));
-        assert!(matches!(parse_text(&"--- a\n".repeat(MAX_DOCUMENTS + 1)), Err(ParseError::TooManyDocuments { .. })));
+        assert!(matches!(parse_yaml_text(&keys), Err(YamlParseError::TooManyEntries { .. })));
+        assert!(matches!(
+            parse_yaml_text(&"--- a\n".repeat(MAX_DOCUMENTS + 1)),
+            Err(YamlParseError::TooManyDocuments { .. })
+        ));
     }
 
     #[test]
     fn templates_are_distinguished_from_syntax_errors_and_depth_is_limited() {
-        assert!(matches!(parse_text("replicas: {{ .Values.replicas }}\n"), Err(ParseError::UnrenderedTemplate { .. })));
-        assert!(matches!(parse_text("a:\n\t- b\n"), Err(ParseError::Syntax { .. })));
-        assert!(matches!(parse_text(&"[".repeat(100_000)), Err(ParseError::Syntax { .. })));
+        assert!(matches!(
+            parse_yaml_text("replicas: {{ .Values.replicas }}\n"),
+            Err(YamlParseError::UnrenderedTemplate { .. })
+        ));
+        assert!(matches!(parse_yaml_text("a:\n\t- b\n"), Err(YamlParseError::Syntax { .. })));
+        assert!(matches!(parse_yaml_text(&"[".repeat(100_000)), Err(YamlParseError::Syntax { .. })));
     }
 
     #[test]
     fn managed_fields_are_dropped_and_later_keys_are_kept() {
-        let all = parse_text("metadata:\n  managedFields: [{a: {b: 1}}]\n  labels: {images: x}\n").expect("it is YAML");
+        let all =
+            parse_yaml_text("metadata:\n  managedFields: [{a: {b: 1}}]\n  labels: {images: x}\n").expect("it is YAML");
         assert_eq!(text_at_path(&all[0], "metadata.labels.images"), Some("x"));
         assert!(
             all[0]

@@ -6,8 +6,8 @@
 use serde::Serialize;
 
 use super::result::{Advice, Remains};
-use super::search::{FixSearch, TestedChanges};
-use super::trials::TrialResults;
+use super::search::{FixSearch, TestedScenarioChanges};
+use super::trials::MultiSeedResults;
 use crate::prove::ask::Ask;
 use crate::prove::assess::risk::StoredRisk;
 use crate::prove::explore::flaws;
@@ -16,16 +16,16 @@ use crate::prove::report::Proof;
 use crate::prove::stored::batch::Failed;
 use crate::sim::outcome::Verdict;
 
-/// The most full proofs to run after the first. Each can reveal avoidable harm that earlier problems hid.
+/// The most full fault searches to run after the first. Each can reveal avoidable harm that earlier problems hid.
 const MAX_FOLLOW_UP_PROOFS: usize = 4;
 
-/// The results of the default proof with one fault.
+/// The results of the default search over seeds and faults, with one fault per run.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct WithFaults {
-    /// The verdict of the proof with all advised changes.
+    /// The verdict of the search over seeds and faults, with all advised changes.
     pub verdict: Verdict,
-    /// The number of runs in the proof with all advised changes.
+    /// The number of runs in the search over seeds and faults, with all advised changes.
     pub runs: u64,
     /// The flaws (avoidable harm from faults) that remain once the problems without faults are fixed.
     pub flaws_before: Vec<StoredRisk>,
@@ -35,7 +35,6 @@ pub struct WithFaults {
     pub residual_risks: Vec<StoredRisk>,
 }
 
-/// The result of the search for changes that make a scenario tolerate one fault.
 pub(super) struct FaultToleranceFixResult {
     pub(super) results: WithFaults,
     /// The problems behind the remaining flaws (avoidable harm from faults).
@@ -47,7 +46,7 @@ impl FixSearch<'_, '_, '_, '_> {
     /// faults.
     pub(super) fn fix_avoidable_fault_harm(
         &mut self,
-        state: &mut TestedChanges,
+        state: &mut TestedScenarioChanges,
     ) -> Result<FaultToleranceFixResult, Failed> {
         let ask = Ask { statics: false, ..Ask::default() };
         let mut proof = self.prove_with_one_fault(state, &ask)?;
@@ -62,10 +61,10 @@ impl FixSearch<'_, '_, '_, '_> {
                     self.fault_kinds.push(kind);
                 }
             }
-            let mut flawed = TrialResults { problems: state.problems.clone(), ..TrialResults::default() };
+            let mut flawed = MultiSeedResults { problems: state.problems.clone(), ..MultiSeedResults::default() };
             flawed.add_problems(problems.iter().cloned());
             let improved =
-                self.apply_remedies_until_done(TestedChanges { problems: flawed.problems, ..state.clone() })?;
+                self.apply_remedies_until_done(TestedScenarioChanges { problems: flawed.problems, ..state.clone() })?;
             if improved.scenario.hash == state.scenario.hash || !improved.normal_start.failing_seeds.is_empty() {
                 break;
             }
@@ -84,7 +83,7 @@ impl FixSearch<'_, '_, '_, '_> {
         Ok(FaultToleranceFixResult { results, problems })
     }
 
-    fn prove_with_one_fault(&self, state: &TestedChanges, request: &Ask) -> Result<Proof, Failed> {
+    fn prove_with_one_fault(&self, state: &TestedScenarioChanges, request: &Ask) -> Result<Proof, Failed> {
         self.trial_runner.runner.report_progress("proving with one fault", 0, 0);
         flaws::run_nested_proof_for_flaws(&state.scenario, request, self.trial_runner.runner.work_for_nested_search())
     }
@@ -104,10 +103,10 @@ impl FixSearch<'_, '_, '_, '_> {
         &self,
         advice: &mut Advice,
         original_scenario: &crate::scenario::Scenario,
-        state: &TestedChanges,
+        state: &TestedScenarioChanges,
         hardened: FaultToleranceFixResult,
     ) {
-        let mut left = TrialResults::default();
+        let mut left = MultiSeedResults::default();
         left.add_problems(hardened.problems);
         for finding in self.remaining_findings(original_scenario, state, &left) {
             let of = finding.workload.clone().unwrap_or_else(|| finding.invariant.clone());

@@ -4,7 +4,7 @@ use super::Question;
 use crate::base::Collect;
 use crate::config::printed::printed_key;
 use crate::config::{Table, ValueKind, nearest};
-use crate::prove::remedies::change::WORKLOAD_SETTINGS;
+use crate::prove::remedies::change::TUNABLE_WORKLOAD_SETTINGS;
 use crate::scenario::{self, Scenario};
 
 impl Question {
@@ -33,7 +33,6 @@ impl Question {
     }
 }
 
-/// Whether `key_path` is a key within the table `table_path`.
 fn is_key_within_table(key_path: &str, table_path: &str) -> bool {
     key_path.strip_prefix(table_path).is_some_and(|rest| rest.starts_with('.'))
 }
@@ -47,7 +46,7 @@ fn all_key_paths(root: &Table) -> Vec<String> {
             let path = format!("{above}{}", printed_key(&key.name));
             if let ValueKind::Table(within) = &value.kind {
                 if above == "app." {
-                    all.extend(WORKLOAD_SETTINGS.iter().map(|setting| format!("{path}.{}", setting.key)));
+                    all.extend(TUNABLE_WORKLOAD_SETTINGS.iter().map(|setting| format!("{path}.{}", setting.key)));
                 }
                 open.push((format!("{path}."), within));
             }

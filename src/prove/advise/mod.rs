@@ -25,21 +25,21 @@ use crate::base::Collect;
 use crate::scenario::assumed::AssumptionTopic;
 use crate::scenario::{self, ObjectName, Scenario, Severity};
 use crate::sim;
-use search::{FixSearch, RemedyStep, TestedChanges};
-use trials::{TrialResults, TrialRunner, none_if_never_healthy};
+use search::{FixSearch, RemedyStep, TestedScenarioChanges};
+use trials::{CandidateFixRunner, MultiSeedResults, none_if_never_healthy};
 
 /// The options for `advise`, which searches for changes that make an upgrade safe.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Question {
-    /// The number of seeds, counted from 1, on which the changes are confirmed.
+    /// The number of seeds, counted from 1, on which the advised changes are confirmed.
     pub seeds: u64,
     /// Scenario paths that must not change, such as `app.web.replicas` or `strategy`.
     pub keep: Vec<String>,
     /// The limit on simulation events for confirming the advice; fewer seeds are used to stay within it. Events count
     /// several times in a cluster with many client groups, where they take longer. `None` means all seeds.
     pub events: Option<u64>,
-    /// If above 0, the changes must also pass the default proof with one fault.
+    /// If above 0, the advised changes must also pass the default search with one injected fault.
     pub faults: u32,
 }
 
@@ -49,11 +49,11 @@ impl Default for Question {
     }
 }
 
-/// The number of simulation events up to which a run is short enough for [`next`] to answer in about a second.
+/// The most simulation events of a run for which [`next`] can suggest a fix in about a second.
 pub const SHORT_RUN: u64 = 150_000;
 /// The most seeds on which candidate fixes are compared at first. Runs longer than [`SHORT_RUN`] get fewer seeds.
-const MAX_INITIAL_SEEDS: u64 = 4;
-/// The fewest seeds on which the changes are confirmed, however long a run takes.
+const MAX_INITIAL_ADVICE_SEEDS: u64 = 4;
+/// The fewest seeds on which the advised changes are confirmed, however long a run takes.
 const MIN_FIX_CONFIRMATION_SEEDS: u64 = 8;
 /// One in this many of the seeds that confirm the advice is also run with slow pod start-ups.
 const SLOW_START_SEED_STRIDE: usize = 4;
@@ -61,8 +61,8 @@ const SLOW_START_SEED_STRIDE: usize = 4;
 const SEEDS_PER_BATCH: usize = 16;
 /// The most times that the search for fixes resumes because a confirming seed shows a new problem.
 const MAX_FIX_SEARCH_RESUMPTIONS: usize = 3;
-/// The most failing seeds that are added to the search each time that it resumes.
-const MAX_SEEDS_ADDED_PER_RESUMPTION: usize = 2;
+/// The most failing seeds that are added to the search for fixes each time that it resumes.
+const MAX_SEEDS_ADDED_PER_FIX_SEARCH_RETRY: usize = 2;
 
 /// Searches for changes with which the scenario holds. Once [`Work::over`] is true, it returns the best result that it
 /// has simulated so far.
@@ -75,14 +75,15 @@ pub fn advise(plan: &Scenario, asked: &Question, work: &mut Work<'_>) -> Result<
     runner.report_progress("testing the unchanged scenario", 0, 0);
     let review = catch_run_failure(ENUMERATED_SEED, Vec::new, || AssumptionReview::new(plan, ENUMERATED_SEED, stop))?;
     let basis = review.scenario_to_simulate(plan);
-    let mut search = FixSearch::new(&basis, TrialRunner::new(&basis, &runner), &asked.keep, ENUMERATED_SEED);
-    let mut unchanged = search.simulate_unchanged()?;
+    let mut search = FixSearch::new(&basis, CandidateFixRunner::new(&basis, &runner), &asked.keep, ENUMERATED_SEED);
+    let mut unchanged = search.simulate_original_scenario()?;
     let cost = search.trial_runner.weighted_events_per_run();
     search.fixes_similar_workloads = cost > SHORT_RUN;
     search.seeds =
-        (1..=(MAX_INITIAL_SEEDS * SHORT_RUN / cost).min(MAX_INITIAL_SEEDS).min(asked.seeds).max(1)).collect_vec();
+        (1..=(MAX_INITIAL_ADVICE_SEEDS * SHORT_RUN / cost).min(MAX_INITIAL_ADVICE_SEEDS).min(asked.seeds).max(1))
+            .collect_vec();
     if search.seeds.len() > 1 {
-        unchanged = search.simulate_unchanged()?;
+        unchanged = search.simulate_original_scenario()?;
     }
     let affordable = asked.events.map_or(asked.seeds, |most| (most / cost).max(MIN_FIX_CONFIRMATION_SEEDS));
     let all = (1..=affordable.min(asked.seeds).max(1)).collect_vec();
@@ -97,12 +98,13 @@ pub fn advise(plan: &Scenario, asked: &Question, work: &mut Work<'_>) -> Result<
     if let Some(hardened) = hardened {
         search.add_single_fault_proof_results(&mut advice, plan, &state, hardened);
     }
-    // Skip measuring each change's effect if some are for fault tolerance: runs without faults make those look useless.
+    // Skip measuring each change's effect if some are for fault tolerance: fault-free runs make those look useless.
     if search.trial_runner.weighted_events_per_run() <= SHORT_RUN && !had_flaws {
         search.measure_without_each_change(&state, &mut advice.changes)?;
     }
     advice.application_changes = search.workloads_needing_code_changes(&state)?;
-    let changed = TrialRunner::new(plan, &runner).scenario_with_changes(&search::effective_changes(&state.steps));
+    let changed =
+        CandidateFixRunner::new(plan, &runner).scenario_with_changes(&search::effective_changes(&state.steps));
     let advised = review.scenario_to_simulate(changed.as_ref().unwrap_or(plan));
     let monitor = ProgressAndCancellation::new(stop, runner.work_for_nested_search().progress);
     advice.caveats =
@@ -120,8 +122,8 @@ pub fn advise(plan: &Scenario, asked: &Question, work: &mut Work<'_>) -> Result<
 /// As [`advise`].
 pub fn next(plan: &Scenario, seed: u64, work: &mut Work<'_>) -> Result<Option<Advice>, Failed> {
     let runner = BatchRunner::new(work)?;
-    let mut search = FixSearch::new(plan, TrialRunner::new(plan, &runner), &[], seed);
-    let mut unchanged = search.simulate_unchanged()?;
+    let mut search = FixSearch::new(plan, CandidateFixRunner::new(plan, &runner), &[], seed);
+    let mut unchanged = search.simulate_original_scenario()?;
     if unchanged.normal_start.failing_seeds.is_empty() {
         return Ok(None);
     }
@@ -129,10 +131,9 @@ pub fn next(plan: &Scenario, seed: u64, work: &mut Work<'_>) -> Result<Option<Ad
     search.build_advice(plan, &unchanged, &state, confirmed).map(Some)
 }
 
-/// The results of the final changes on all seeds, with normal and with slow pod start-ups.
 struct FixConfirmationResults {
-    normal_start: TrialResults,
-    slow_start: TrialResults,
+    normal_start: MultiSeedResults,
+    slow_start: MultiSeedResults,
 }
 
 impl FixSearch<'_, '_, '_, '_> {
@@ -140,9 +141,9 @@ impl FixSearch<'_, '_, '_, '_> {
     /// search, and `unchanged` is then simulated on it too.
     fn find_and_confirm_changes(
         &mut self,
-        unchanged: &mut TestedChanges,
+        unchanged: &mut TestedScenarioChanges,
         all_seeds: &[u64],
-    ) -> Result<(TestedChanges, FixConfirmationResults), Failed> {
+    ) -> Result<(TestedScenarioChanges, FixConfirmationResults), Failed> {
         let (mut state, mut resumptions) = (unchanged.clone(), 0);
         loop {
             state = self.apply_remedies_until_done(state)?;
@@ -156,9 +157,9 @@ impl FixSearch<'_, '_, '_, '_> {
             // With few seeds, also fix similar workloads. Fixing only the workloads that failed on those seeds would
             // leave no unused seed to confirm the result.
             self.fixes_similar_workloads |= all_seeds.len() <= 2 * SEEDS_PER_BATCH
-                && self.trial_runner.weighted_events_per_run() > SHORT_RUN / MAX_INITIAL_SEEDS;
+                && self.trial_runner.weighted_events_per_run() > SHORT_RUN / MAX_INITIAL_ADVICE_SEEDS;
             self.seeds.extend(new_seeds);
-            *unchanged = self.simulate_unchanged()?;
+            *unchanged = self.simulate_original_scenario()?;
             state = self
                 .evaluate_candidate(state.steps, &state.unfixed_drain_blockers)?
                 .unwrap_or_else(|| unchanged.clone());
@@ -168,12 +169,12 @@ impl FixSearch<'_, '_, '_, '_> {
     /// Withdraws the changes that newly violate a cluster-wide invariant or newly block a drain.
     fn without_regressions(
         &mut self,
-        unchanged: &TestedChanges,
-        state: TestedChanges,
-    ) -> Result<TestedChanges, Failed> {
+        unchanged: &TestedScenarioChanges,
+        state: TestedScenarioChanges,
+    ) -> Result<TestedScenarioChanges, Failed> {
         // An upgrade that was blocked never reached its later problems, so those are not regressions.
         let was_blocked = unchanged.normal_start.problems.values().any(|problem| problem.severity == Severity::Blocks);
-        let is_no_worse = |state: &TestedChanges| {
+        let is_no_worse = |state: &TestedScenarioChanges| {
             let is_serious =
                 |subject: &ProblemSubject, severity| subject.workload().is_none() || severity == Severity::Blocks;
             let problems = state.normal_start.problems.values().chain(state.unfixed_drain_blockers.values());
@@ -191,11 +192,11 @@ impl FixSearch<'_, '_, '_, '_> {
         )
     }
 
-    /// Runs the seeds that the search has not used. If `stop_at_new_problem`, stops at the first seeds that show a new
-    /// problem, and returns them.
+    /// Tests the fixes on seeds not used to find them. If `stop_at_new_problem`, stops at and returns the first seeds
+    /// that show a new problem.
     fn confirm_on_unused_seeds(
         &self,
-        state: &TestedChanges,
+        state: &TestedScenarioChanges,
         all_seeds: &[u64],
         stop_at_new_problem: bool,
     ) -> Result<(FixConfirmationResults, Vec<u64>), Failed> {
@@ -221,8 +222,11 @@ impl FixSearch<'_, '_, '_, '_> {
                 .failing_seeds
                 .iter()
                 .filter(|(_, all_seeds)| all_seeds.iter().any(|it| it.workload().is_some() && is_new(it)));
-            let new =
-                usual_seeds.chain(slow_seeds).map(|(seed, _)| *seed).take(MAX_SEEDS_ADDED_PER_RESUMPTION).collect_set();
+            let new = usual_seeds
+                .chain(slow_seeds)
+                .map(|(seed, _)| *seed)
+                .take(MAX_SEEDS_ADDED_PER_FIX_SEARCH_RETRY)
+                .collect_set();
             confirmed.normal_start.add(usual);
             confirmed.slow_start.add(slow);
             if stop_at_new_problem && !new.is_empty() && !self.is_out_of_time() {
@@ -234,7 +238,7 @@ impl FixSearch<'_, '_, '_, '_> {
 
     /// Simulates the advice without each change, and stores the results in `needed`. One set of runs leaves a key out
     /// for all workloads at once.
-    fn measure_without_each_change(&self, state: &TestedChanges, needed: &mut [Needed]) -> Result<(), Failed> {
+    fn measure_without_each_change(&self, state: &TestedScenarioChanges, needed: &mut [Needed]) -> Result<(), Failed> {
         let changes = search::effective_changes(&state.steps);
         let mut without: BTreeMap<String, Came> = BTreeMap::new();
         let keys = changes.iter().map(|change| change.setting.key).collect_set();
@@ -257,7 +261,7 @@ impl FixSearch<'_, '_, '_, '_> {
 
     /// The workloads that would still drop requests with worse assumptions about SIGTERM handling and keep-alive
     /// clients. Only their own code can prevent that.
-    fn workloads_needing_code_changes(&self, state: &TestedChanges) -> Result<Vec<ObjectName>, Failed> {
+    fn workloads_needing_code_changes(&self, state: &TestedScenarioChanges) -> Result<Vec<ObjectName>, Failed> {
         let changed = self
             .trial_runner
             .scenario_with_changes(&search::effective_changes(&state.steps))

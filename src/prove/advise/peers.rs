@@ -18,7 +18,6 @@ use crate::world::ids::AppId;
 pub(super) struct ProblemInferredFromPeer {
     /// The presumed problem. It has no evidence, because no run showed it for this workload.
     pub(super) problem: Problem,
-    /// The workload in which the problem was observed.
     pub(super) observed_in: AppId,
 }
 

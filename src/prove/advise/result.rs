@@ -1,12 +1,12 @@
-//! The result of a search for advice.
+//! The result of a search for scenario changes that make an upgrade safe.
 
 use std::collections::BTreeMap;
 
 use serde::Serialize;
 
 use super::FixConfirmationResults;
-use super::search::{self, FixSearch, TestedChanges};
-use super::trials::TrialResults;
+use super::search::{self, FixSearch, TestedScenarioChanges};
+use super::trials::MultiSeedResults;
 use crate::base::{Collect, DynSort};
 use crate::prove::findings::{self, Problem, ProblemSubject};
 use crate::prove::remedies::{self, Change, ScenarioIndex};
@@ -20,7 +20,7 @@ use crate::sim::outcome::{LIMIT, ScenarioId, Verdict};
 /// The results of a scenario on the seeds that were simulated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
 pub struct Came {
-    /// The number of seeds.
+    /// The number of seeds that were simulated.
     pub seeds: u64,
     /// The number of seeds on which the scenario does not hold.
     pub failing: u64,
@@ -37,11 +37,11 @@ pub struct Came {
 /// An advised change to one scenario key.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Needed {
-    /// The full key, such as `app.web.pre_stop`.
+    /// The full scenario key to change, such as `app.web.pre_stop`.
     pub path: String,
     /// The name of the changed workload or, for other changes, of the scenario table, such as `strategy`.
     pub of: String,
-    /// The new value, as TOML.
+    /// The advised value of the scenario key, as TOML.
     pub value: String,
     /// The effect of the change, such as `keeps a pod serving while another is replaced`.
     pub about: &'static str,
@@ -61,7 +61,7 @@ pub struct Fix {
     /// The problem before the changes. Its `fix` lists the changes in words.
     #[serde(flatten)]
     pub finding: Finding,
-    /// The [`Needed::path`] of each change.
+    /// The scenario key ([`Needed::path`]) of each change, such as `app.web.pre_stop`.
     pub paths: Vec<String>,
     /// Whether the problem occurs only if pods start more slowly, or exit sooner, than assumed.
     pub only_with_slow_start: bool,
@@ -98,7 +98,7 @@ impl Remains {
 pub struct Advice {
     /// Version of this JSON format.
     pub schema: u32,
-    /// The unchanged scenario.
+    /// Identifies the scenario before the advised changes.
     pub scenario: ScenarioId,
     /// Version of the simulation model.
     pub model_version: String,
@@ -112,9 +112,9 @@ pub struct Advice {
     /// Problems that the cluster had before the upgrade.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub existing_problems: Vec<String>,
-    /// The results without the changes.
+    /// The simulation results without the advised changes.
     pub before: Came,
-    /// The results with the changes.
+    /// The simulation results with the advised changes.
     pub after: Came,
     /// The results with the changes if pods take 60 s to start. `seeds` is 0 if that was not simulated.
     pub slow_start: Came,
@@ -143,15 +143,15 @@ pub struct Advice {
 }
 
 impl Advice {
-    /// Whether [`Advice::verdict`] is `holds`.
+    /// Whether the scenario passes with the advised changes ([`Advice::verdict`] is `holds`).
     pub fn holds(&self) -> bool {
         self.verdict == Verdict::Holds
     }
 }
 
 /// The results of a candidate fix for one workload or invariant, with slow start-ups if those fail more often.
-pub(super) fn results_for_problem_subject(subject: &ProblemSubject, state: &TestedChanges) -> Came {
-    let of = |tried: &TrialResults| {
+pub(super) fn results_for_problem_subject(subject: &ProblemSubject, state: &TestedScenarioChanges) -> Came {
+    let of = |tried: &MultiSeedResults| {
         let evidence = tried.problems.get(subject).map(|problem| &problem.evidence);
         Came {
             failing: tried.failing_seeds.iter().filter(|(_, subjects)| subjects.contains(subject)).count() as u64,
@@ -189,8 +189,8 @@ impl FixSearch<'_, '_, '_, '_> {
     pub(super) fn build_advice(
         &self,
         original_scenario: &Scenario,
-        unchanged: &TestedChanges,
-        state: &TestedChanges,
+        unchanged: &TestedScenarioChanges,
+        state: &TestedScenarioChanges,
         confirmed: FixConfirmationResults,
     ) -> Result<Advice, Failed> {
         let plan = self.index.plan;
@@ -242,8 +242,8 @@ impl FixSearch<'_, '_, '_, '_> {
     fn fixes_and_changes(
         &self,
         original_scenario: &Scenario,
-        unchanged: &TestedChanges,
-        state: &TestedChanges,
+        unchanged: &TestedScenarioChanges,
+        state: &TestedScenarioChanges,
     ) -> (Vec<Fix>, Vec<Needed>) {
         let mut changes =
             search::effective_changes(&state.steps).into_iter().map(|change| (change.path(), change)).collect_map();
@@ -268,7 +268,7 @@ impl FixSearch<'_, '_, '_, '_> {
             Some(Fix { finding, paths, only_with_slow_start, observed_in })
         };
         let mut fixes = paths.into_iter().filter_map(fix).collect_vec();
-        fixes.dyn_sort_by_key(|fix| (fix.only_with_slow_start, findings::sort_key(&fix.finding)));
+        fixes.dyn_sort_by_key(|fix| (fix.only_with_slow_start, findings::finding_sort_key(&fix.finding)));
         let in_order = fixes.iter().flat_map(|fix| &fix.paths).filter_map(|path| changes.remove(path));
         let changes = in_order.map(advised_change).collect_vec();
         (fixes, changes)
@@ -278,8 +278,8 @@ impl FixSearch<'_, '_, '_, '_> {
     pub(super) fn remaining_findings(
         &self,
         original_scenario: &Scenario,
-        state: &TestedChanges,
-        confirmed: &TrialResults,
+        state: &TestedScenarioChanges,
+        confirmed: &MultiSeedResults,
     ) -> Vec<Finding> {
         let index = ScenarioIndex::new(&state.scenario);
         let is_blocker = |problem: &&Problem| {
@@ -303,7 +303,7 @@ impl FixSearch<'_, '_, '_, '_> {
             Finding { fix, ..finding_with_location(index, original_scenario, problem) }
         };
         let mut findings = blockers.chain(others).map(describe).collect_vec();
-        findings.dyn_sort_by_key(findings::sort_key);
+        findings.dyn_sort_by_key(findings::finding_sort_key);
         findings
     }
 }

@@ -8,7 +8,7 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::peers::{self, ProblemInferredFromPeer};
-use super::trials::{TrialResults, TrialRunner, none_if_never_healthy, with_slow_start};
+use super::trials::{CandidateFixRunner, MultiSeedResults, none_if_never_healthy, with_slow_start};
 use crate::base::{Collect, Span};
 use crate::prove::findings::{Problem, ProblemSubject};
 use crate::prove::remedies::{Change, Remedy, ScenarioIndex, change};
@@ -19,33 +19,32 @@ use crate::world::ids::AppId;
 /// The most rounds of remedies. Each round uncovers problems that were hidden by the problems fixed before.
 const MAX_REMEDY_ROUNDS: usize = 12;
 /// The most values that are tried for one scenario key.
-const MAX_VALUES_PER_KEY: usize = 3;
+const MAX_TRIED_VALUES_PER_KEY: usize = 3;
 /// A change counts as helping only if the time at risk without the change exceeds 1.5 times the time with it, plus this
 /// margin. An estimate of the noise between two runs that differ in unrelated settings.
 const TIME_AT_RISK_NOISE_MARGIN: Span = Span::millis(100);
 
-/// Changes that are made and removed together.
+/// Advised scenario changes that are applied and withdrawn together.
 #[derive(Clone, Debug)]
 pub(super) struct RemedyStep {
     pub(super) changes: Vec<Change>,
     /// Whether the changes are standard practice, and so are kept even if the simulated seeds do not need them.
     is_standard_practice: bool,
-    /// The workload or invariant whose problem these changes address.
     pub(super) subject: ProblemSubject,
 }
 
 /// A set of changes with its results on the search's seeds.
 #[derive(Clone, Debug)]
-pub(super) struct TestedChanges {
+pub(super) struct TestedScenarioChanges {
     pub(super) steps: Vec<RemedyStep>,
     /// The drain blockers that no change removes. They are simulated as removed, so that the other fixes can be tested.
     pub(super) unfixed_drain_blockers: BTreeMap<AppId, Problem>,
-    /// The scenario with the steps applied and without the `blockers`.
+    /// The scenario with `steps` applied and without the `unfixed_drain_blockers`.
     pub(super) scenario: Scenario,
-    /// `plan` with slow pod start-ups, if any workload is to be tested that way.
+    /// `scenario` with slow pod start-ups, if any workload is to be tested that way.
     pub(super) slow_start_plan: Option<Scenario>,
-    pub(super) normal_start: TrialResults,
-    pub(super) slow_start: TrialResults,
+    pub(super) normal_start: MultiSeedResults,
+    pub(super) slow_start: MultiSeedResults,
     /// The problems found with normal start-ups, slow start-ups or injected faults.
     pub(super) problems: BTreeMap<ProblemSubject, Problem>,
 }
@@ -59,13 +58,12 @@ pub(super) fn effective_changes(steps: &[RemedyStep]) -> Vec<&Change> {
     changes
 }
 
-/// Whether the problem leaves the upgrade unfinished or a workload permanently unavailable.
 fn is_blocking_or_lasting_outage(problem: &Problem) -> bool {
     problem.severity == Severity::Blocks || problem.evidence.ready_pods_if_unavailable.is_some()
 }
 
 /// Whether problem `one` is clearly worse than `other`. `None` means that there is no problem.
-fn is_worse(one: Option<&Problem>, other: Option<&Problem>) -> bool {
+fn is_worse_problem(one: Option<&Problem>, other: Option<&Problem>) -> bool {
     one.is_some_and(|one| {
         other.is_none_or(|other| {
             let (risk, other_risk) = (one.evidence.time_at_risk, other.evidence.time_at_risk);
@@ -76,12 +74,9 @@ fn is_worse(one: Option<&Problem>, other: Option<&Problem>) -> bool {
     })
 }
 
-/// The cache key of a candidate fix: everything that its simulation results depend on.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct CandidateFixCacheKey {
-    /// The new value of each changed scenario key.
     changed_settings: BTreeMap<String, String>,
-    /// The workloads that the changes are for.
     changed_workloads: BTreeSet<AppId>,
     drain_blockers: Vec<AppId>,
 }
@@ -89,13 +84,12 @@ struct CandidateFixCacheKey {
 /// The cached results of a candidate fix on the seeds simulated so far.
 #[derive(Clone, Default)]
 struct CandidateFixResults {
-    normal_start: TrialResults,
-    slow_start: TrialResults,
+    normal_start: MultiSeedResults,
+    slow_start: MultiSeedResults,
 }
 
-/// The state of the search for fixes to one scenario.
 pub(super) struct FixSearch<'p, 'c, 'a, 'w> {
-    pub(super) trial_runner: TrialRunner<'p, 'c, 'a, 'w>,
+    pub(super) trial_runner: CandidateFixRunner<'p, 'c, 'a, 'w>,
     pub(super) index: ScenarioIndex<'p>,
     /// The scenario keys that must not change (`--keep`).
     protected_keys: &'p [String],
@@ -108,7 +102,6 @@ pub(super) struct FixSearch<'p, 'c, 'a, 'w> {
     pub(super) similar_workloads: BTreeMap<ProblemSubject, AppId>,
     /// The values that were tried, by scenario key.
     tried_values: BTreeMap<String, Vec<String>>,
-    /// The problem of each workload or invariant before any change was made for it.
     pub(super) original_problems: BTreeMap<ProblemSubject, Problem>,
     /// The workloads and invariants whose changes were withdrawn, each with the reason.
     pub(super) withdrawal_reasons: BTreeMap<ProblemSubject, String>,
@@ -119,7 +112,7 @@ pub(super) struct FixSearch<'p, 'c, 'a, 'w> {
 impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
     pub(super) fn new(
         plan: &'p Scenario,
-        trials: TrialRunner<'p, 'c, 'a, 'w>,
+        trials: CandidateFixRunner<'p, 'c, 'a, 'w>,
         protected_keys: &'p [String],
         seed: u64,
     ) -> Self {
@@ -143,7 +136,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
     }
 
     /// Simulates the unchanged scenario. Unlike for a candidate fix, a failure to run is an error.
-    pub(super) fn simulate_unchanged(&self) -> Result<TestedChanges, Failed> {
+    pub(super) fn simulate_original_scenario(&self) -> Result<TestedScenarioChanges, Failed> {
         self.simulate_candidate(self.index.plan.clone(), Vec::new(), BTreeMap::new())
     }
 
@@ -152,7 +145,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         &self,
         steps: Vec<RemedyStep>,
         blockers: &BTreeMap<AppId, Problem>,
-    ) -> Result<Option<TestedChanges>, Failed> {
+    ) -> Result<Option<TestedScenarioChanges>, Failed> {
         let Some(plan) = self.trial_runner.scenario_with_changes(&effective_changes(&steps)) else { return Ok(None) };
         let plan = if blockers.is_empty() {
             plan
@@ -167,7 +160,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         plan: Scenario,
         steps: Vec<RemedyStep>,
         blockers: BTreeMap<AppId, Problem>,
-    ) -> Result<TestedChanges, Failed> {
+    ) -> Result<TestedScenarioChanges, Failed> {
         // Test slow pod start-ups for each changed workload, and for each workload whose start-up time is only assumed.
         let changed = steps.iter().filter_map(|step| step.subject.workload()).collect_set();
         let is_tested = |app: &AppId| changed.contains(app) || self.index.is_start_up_assumed(*app);
@@ -186,7 +179,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         both.add_problems(slow.problems.values().filter(|problem| problem.subject.workload().is_some()).cloned());
         both.add_problems(self.problems_under_faults(&plan)?);
         both.problems.retain(|subject, _| subject.workload().is_none_or(|app| !blockers.contains_key(&app)));
-        Ok(TestedChanges {
+        Ok(TestedScenarioChanges {
             steps,
             unfixed_drain_blockers: blockers,
             scenario: plan,
@@ -218,7 +211,10 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
 
     /// Applies remedies until none is left to try, then removes those that do not help. If time runs out, returns the
     /// last state in which the changes did no lasting harm.
-    pub(super) fn apply_remedies_until_done(&mut self, mut state: TestedChanges) -> Result<TestedChanges, Failed> {
+    pub(super) fn apply_remedies_until_done(
+        &mut self,
+        mut state: TestedScenarioChanges,
+    ) -> Result<TestedScenarioChanges, Failed> {
         let mut harmless = state.clone();
         for round in 1..=MAX_REMEDY_ROUNDS {
             if self.is_out_of_time() {
@@ -244,7 +240,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
 
     /// Applies the next untried remedy for every problem and simulates the result. `None` if there is nothing left to
     /// try.
-    fn apply_next_remedies(&mut self, state: &TestedChanges) -> Result<Option<TestedChanges>, Failed> {
+    fn apply_next_remedies(&mut self, state: &TestedScenarioChanges) -> Result<Option<TestedScenarioChanges>, Failed> {
         let index = ScenarioIndex::new(&state.scenario);
         let (mut kept, mut blockers, mut added) =
             (state.steps.clone(), state.unfixed_drain_blockers.clone(), Vec::new());
@@ -284,7 +280,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         if let Some(next) = self.evaluate_candidate(all(), &blockers)? {
             return Ok(Some(next));
         }
-        // The usual reason for an unusable candidate is that the added replicas do not fit, so try more nodes.
+        // A candidate fix is usually unusable because its added replicas do not fit, so try more nodes.
         let nodes = self
             .trial_runner
             .scenario_with_changes(&effective_changes(&all()))
@@ -301,7 +297,11 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
     }
 
     /// The standard fixes for the workloads that are configured like one with a problem.
-    fn steps_for_similar_workloads(&mut self, index: &ScenarioIndex<'_>, state: &TestedChanges) -> Vec<RemedyStep> {
+    fn steps_for_similar_workloads(
+        &mut self,
+        index: &ScenarioIndex<'_>,
+        state: &TestedScenarioChanges,
+    ) -> Vec<RemedyStep> {
         let mut steps = Vec::new();
         for ProblemInferredFromPeer { problem, observed_in } in
             peers::problems_inferred_from_peers(index, &state.problems)
@@ -327,7 +327,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         }
         let is_untried = |change: &Change| {
             let values = self.tried_values.get(&change.path());
-            values.is_none_or(|values| values.len() < MAX_VALUES_PER_KEY && !values.contains(&change.value))
+            values.is_none_or(|values| values.len() < MAX_TRIED_VALUES_PER_KEY && !values.contains(&change.value))
         };
         let standard =
             Some(self.allowed_changes(remedy.best_practices)).filter(|changes| changes.iter().any(is_untried));
@@ -348,12 +348,13 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
     fn allowed_changes(&self, mut changes: Vec<Change>) -> Vec<Change> {
         let lacks =
             |setting| changes.iter().any(|change| change.setting == setting && self.changes_protected_key(change));
-        let lacks_replica = lacks(change::REPLICAS) || lacks(change::HPA_MIN);
-        let lacks_sleep = lacks(change::GRACE_PERIOD) || lacks(change::PRE_STOP);
+        let lacks_replica = lacks(change::REPLICAS_SETTING) || lacks(change::HPA_MIN_SETTING);
+        let lacks_sleep = lacks(change::GRACE_PERIOD_SETTING) || lacks(change::PRE_STOP_SETTING);
         changes.retain(|it| {
             let needs_replica =
-                [change::REPLICAS, change::HPA_MIN, change::HPA_MAX, change::PDB_SETTING].contains(&it.setting);
-            let needs_sleep = [change::PRE_STOP, change::GRACE_PERIOD].contains(&it.setting);
+                [change::REPLICAS_SETTING, change::HPA_MIN_SETTING, change::HPA_MAX_SETTING, change::PDB_SETTING]
+                    .contains(&it.setting);
+            let needs_sleep = [change::PRE_STOP_SETTING, change::GRACE_PERIOD_SETTING].contains(&it.setting);
             !(self.changes_protected_key(it) || lacks_replica && needs_replica || lacks_sleep && needs_sleep)
         });
         changes
@@ -362,11 +363,11 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
     /// Adds as many of `steps` to `state` as pass `is_acceptable`, by bisection. The others are withdrawn.
     pub(super) fn add_acceptable_steps(
         &mut self,
-        mut state: TestedChanges,
+        mut state: TestedScenarioChanges,
         steps: &[RemedyStep],
-        is_acceptable: &dyn Fn(&TestedChanges) -> bool,
+        is_acceptable: &dyn Fn(&TestedScenarioChanges) -> bool,
         rejection_reason: &str,
-    ) -> Result<TestedChanges, Failed> {
+    ) -> Result<TestedScenarioChanges, Failed> {
         let mut parts = vec![steps];
         while let Some(part) = parts.pop().filter(|_| !self.is_out_of_time()) {
             match (
@@ -387,7 +388,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
     }
 
     /// Removes the optional changes that do not help, one scenario key at a time, starting with the latest key.
-    fn remove_useless_steps(&mut self, mut state: TestedChanges) -> Result<TestedChanges, Failed> {
+    fn remove_useless_steps(&mut self, mut state: TestedScenarioChanges) -> Result<TestedScenarioChanges, Failed> {
         let key_of = |step: &RemedyStep| {
             step.changes.first().filter(|_| !step.is_standard_practice).map(|change| change.setting.key)
         };
@@ -401,7 +402,8 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
             self.trial_runner.runner.report_progress("removing changes that do not help", 0, 0);
             let rest = state.steps.iter().filter(|step| key_of(step) != Some(key)).cloned().collect_vec();
             let Some(without) = self.evaluate_candidate(rest, &state.unfixed_drain_blockers)? else { continue };
-            let needs = |subject: &ProblemSubject| is_worse(without.problems.get(subject), state.problems.get(subject));
+            let needs =
+                |subject: &ProblemSubject| is_worse_problem(without.problems.get(subject), state.problems.get(subject));
             let is_needed_by_any = without.problems.keys().any(needs);
             let is_needed = |step: &RemedyStep| match step.changes.iter().all(|change| change.workload().is_some()) {
                 _ if key_of(step) != Some(key) => true,

@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use super::Came;
 use crate::base::Collect;
 use crate::engine::Dist;
-use crate::prove::findings::{Problem, ProblemSubject, diagnose};
+use crate::prove::findings::{Problem, ProblemSubject, diagnose_problems};
 use crate::prove::remedies::{Change, ScenarioIndex};
 use crate::prove::stored::batch::{BatchRunner, Failed, catch_run_failure};
 use crate::scenario::{self, Scenario};
@@ -17,9 +17,8 @@ use crate::sim::{self, Outcome, OutcomeDetailLevel, Watch};
 use crate::world::ids::AppId;
 use crate::world::spec::OnSigterm;
 
-/// The results of one scenario on some seeds.
 #[derive(Clone, Debug, Default)]
-pub(super) struct TrialResults {
+pub(super) struct MultiSeedResults {
     pub(super) totals: Came,
     /// The worst problem of each workload or invariant on any seed, with the causes from all seeds. Accepted problems
     /// are left out.
@@ -29,8 +28,8 @@ pub(super) struct TrialResults {
     pub(super) failing_seeds: Vec<(u64, BTreeSet<ProblemSubject>)>,
 }
 
-impl TrialResults {
-    fn from_run(seed: u64, outcome: &Outcome, index: &ScenarioIndex<'_>) -> TrialResults {
+impl MultiSeedResults {
+    fn from_run(seed: u64, outcome: &Outcome, index: &ScenarioIndex<'_>) -> MultiSeedResults {
         let came = Came {
             seeds: 1,
             failing: u64::from(outcome.verdict != Verdict::Holds),
@@ -39,16 +38,15 @@ impl TrialResults {
             seconds: outcome.upgrade.seconds,
             extra_node_hours: outcome.cost.extra_node_hours,
         };
-        let mut tried = TrialResults { totals: came, ..TrialResults::default() };
-        tried.add_problems(diagnose(index, outcome).into_iter().filter(|problem| !problem.accepted));
+        let mut tried = MultiSeedResults { totals: came, ..MultiSeedResults::default() };
+        tried.add_problems(diagnose_problems(index, outcome).into_iter().filter(|problem| !problem.accepted));
         if outcome.verdict != Verdict::Holds {
             tried.failing_seeds.push((seed, tried.problems.keys().cloned().collect_set()));
         }
         tried
     }
 
-    /// Adds the results of more seeds.
-    pub(super) fn add(&mut self, more: TrialResults) {
+    pub(super) fn add(&mut self, more: MultiSeedResults) {
         let (sum, part) = (&mut self.totals, more.totals);
         (sum.seeds, sum.failing, sum.lost) = (sum.seeds + part.seeds, sum.failing + part.failing, sum.lost + part.lost);
         sum.exposed_s = sum.exposed_s.max(part.exposed_s);
@@ -78,18 +76,16 @@ impl TrialResults {
 /// `clusters` benchmark.
 const CLIENT_GROUPS_PER_EVENT_WEIGHT: u64 = 16;
 
-/// Builds and runs variants of one scenario.
-pub(super) struct TrialRunner<'p, 'c, 'a, 'w> {
+pub(super) struct CandidateFixRunner<'p, 'c, 'a, 'w> {
     scenario: &'p Scenario,
     scenario_toml: String,
     pub(super) runner: &'c BatchRunner<'a, 'w>,
-    /// The most simulation events of any run so far.
     max_events_per_run: Cell<u64>,
 }
 
-impl<'p, 'c, 'a, 'w> TrialRunner<'p, 'c, 'a, 'w> {
-    pub(super) fn new(plan: &'p Scenario, runner: &'c BatchRunner<'a, 'w>) -> TrialRunner<'p, 'c, 'a, 'w> {
-        TrialRunner {
+impl<'p, 'c, 'a, 'w> CandidateFixRunner<'p, 'c, 'a, 'w> {
+    pub(super) fn new(plan: &'p Scenario, runner: &'c BatchRunner<'a, 'w>) -> CandidateFixRunner<'p, 'c, 'a, 'w> {
+        CandidateFixRunner {
             scenario: plan,
             scenario_toml: scenario::document(plan),
             runner,
@@ -105,7 +101,6 @@ impl<'p, 'c, 'a, 'w> TrialRunner<'p, 'c, 'a, 'w> {
             .saturating_mul(1 + self.scenario.spec.groups.len() as u64 / CLIENT_GROUPS_PER_EVENT_WEIGHT)
     }
 
-    /// The scenario with these changes; `None` if it is invalid with them.
     pub(super) fn scenario_with_changes(&self, changes: &[&Change]) -> Option<Scenario> {
         if changes.is_empty() {
             return Some(self.scenario.clone());
@@ -114,20 +109,19 @@ impl<'p, 'c, 'a, 'w> TrialRunner<'p, 'c, 'a, 'w> {
         scenario::parse_with(&self.scenario.name, &self.scenario_toml, (&sets, None), &self.scenario.own).ok()
     }
 
-    /// Runs each scenario on its seeds, all in parallel.
     pub(super) fn run_scenarios_on_seeds<const N: usize>(
         &self,
         plans: [(&Scenario, &[u64]); N],
-    ) -> Result<[TrialResults; N], Failed> {
+    ) -> Result<[MultiSeedResults; N], Failed> {
         self.run_scenarios_until(plans, &|| false)
     }
 
-    /// Like [`TrialRunner::run_scenarios_on_seeds`], but starts no run once `is_out_of_time` is true.
+    /// Like [`CandidateFixRunner::run_scenarios_on_seeds`], but starts no run once `is_out_of_time` is true.
     pub(super) fn run_scenarios_until<const N: usize>(
         &self,
         plans: [(&Scenario, &[u64]); N],
         is_out_of_time: &(dyn Fn() -> bool + Sync),
-    ) -> Result<[TrialResults; N], Failed> {
+    ) -> Result<[MultiSeedResults; N], Failed> {
         let stop = self.runner.stop_flag();
         let indexes = plans.map(|(plan, _)| ScenarioIndex::new(plan));
         let runs = (0..N).flat_map(|at| plans[at].1.iter().map(move |seed| (at, *seed))).collect_vec();
@@ -137,16 +131,16 @@ impl<'p, 'c, 'a, 'w> TrialRunner<'p, 'c, 'a, 'w> {
                 return Err(Failed::Stopped);
             }
             if is_out_of_time() {
-                return Ok((TrialResults::default(), 0));
+                return Ok((MultiSeedResults::default(), 0));
             }
             let watch = Watch { stop: Some(stop), ..Watch::default() };
             let outcome = catch_run_failure(seed, Vec::new, || {
                 sim::run_with_detail_level(OutcomeDetailLevel::Findings, plans[at].0, seed, watch)
             })?
             .outcome;
-            Ok((TrialResults::from_run(seed, &outcome, &indexes[at]), outcome.events))
+            Ok((MultiSeedResults::from_run(seed, &outcome, &indexes[at]), outcome.events))
         };
-        let mut all = [(); N].map(|()| TrialResults::default());
+        let mut all = [(); N].map(|()| MultiSeedResults::default());
         for ((at, _), ran) in runs.iter().zip(self.runner.map_parallel(&runs, one)) {
             let (tried, events) = ran?;
             self.max_events_per_run.set(self.max_events_per_run.get().max(events));

@@ -28,7 +28,6 @@ use crate::world::ids::AppId;
 /// unavoidable events.
 const MAX_REPLAYED_CONTROL_RUNS: usize = 3;
 
-/// Whether the scenario sets its own limit on the time at risk for this number of faults.
 pub(crate) fn scenario_limits_time_at_risk(plan: &Scenario, fault_count: u32) -> bool {
     explicitly_limited_invariants(plan, fault_count).contains(laws::NO_EXPOSURE)
 }
@@ -50,7 +49,6 @@ pub(crate) struct HarmClassifier {
     is_control_plane_assumed: bool,
 }
 
-/// The result of classifying one run.
 #[derive(Debug, Default)]
 pub(crate) struct HarmClassification {
     /// The harm that the same faults do without an upgrade, if that had to be measured.
@@ -63,7 +61,6 @@ pub(crate) struct HarmClassification {
 #[derive(Clone, Debug, PartialEq)]
 struct HarmBeyondControlRuns {
     invariant: String,
-    /// The harmed workload, or `None` for the cluster as a whole.
     app: Option<AppId>,
     measure: Measure,
     observed: Span,
@@ -81,7 +78,6 @@ impl HarmBeyondControlRuns {
     }
 }
 
-/// The run being classified, with its injected faults.
 #[derive(Clone, Copy)]
 struct RunToClassify<'r> {
     outcome: &'r Outcome,
@@ -90,16 +86,16 @@ struct RunToClassify<'r> {
 }
 
 /// The worst harm in the control runs (same faults, no upgrade) of one run.
-struct ControlRunComparison {
+struct HarmInControlRuns {
     without_upgrade: WorstHarm,
-    /// The worst harm without an upgrade, including the runs that replay the failovers and reconnections in
-    /// `handovers`.
+    /// The worst harm without an upgrade, including the runs that replay the leader changes and reconnections in
+    /// `failovers`.
     with_replayed_failovers: WorstHarm,
     failovers: Vec<ControlPlaneFailover>,
 }
 
 impl HarmClassifier {
-    /// Creates a classifier. `plan` must already have the objective for this number of faults.
+    /// Creates a classifier of fault harm. `plan` must already have the pass criteria for this number of faults.
     pub(crate) fn new(plan: &Scenario, faults: u32) -> HarmClassifier {
         HarmClassifier {
             control_runs: ControlRuns::new(plan),
@@ -283,7 +279,7 @@ impl HarmClassifier {
         &self,
         run: RunToClassify<'_>,
         standard_controls: &ControlRunSample,
-    ) -> Result<ControlRunComparison, InternalError> {
+    ) -> Result<HarmInControlRuns, InternalError> {
         let harms = |controls: &WorstHarm| {
             let all = self.harm_beyond_control_runs(run.outcome, controls);
             // Harm that follows a loss of etcd quorum always counts, even if the faults do as much without an upgrade.
@@ -325,7 +321,7 @@ impl HarmClassifier {
                 }
             }
         }
-        Ok(ControlRunComparison {
+        Ok(HarmInControlRuns {
             without_upgrade: sample.worst.clone(),
             with_replayed_failovers: replayed,
             failovers: handovers,
@@ -337,7 +333,7 @@ impl HarmClassifier {
         run: RunToClassify<'_>,
         class: ViolationClass,
         excesses: &[HarmBeyondControlRuns],
-        compared: Option<&ControlRunComparison>,
+        compared: Option<&HarmInControlRuns>,
     ) -> Vec<Violation> {
         let spec = self.control_runs.cluster_spec();
         let had = |kind| compared.is_some_and(|compared| compared.failovers.iter().any(|other| other.kind == kind));

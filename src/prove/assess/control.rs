@@ -47,7 +47,6 @@ pub(crate) struct ControlRunSpec {
     seed: u64,
     /// The injection time, in steps of [`CONTROL_RUN_INJECTION_STAGGER`].
     injection_delay_steps: u64,
-    /// The target of each fault.
     targets: Vec<Target>,
 }
 
@@ -253,7 +252,7 @@ impl ControlRuns {
         }
         // A leader failover or API reconnection is temporary, so replaying one never excuses permanent harm.
         let lasts = run.is_exposed() && replay.is_none();
-        let outcome = run.with_totals_only().complete(&plan, Watch::default())?.outcome;
+        let outcome = run.with_outcome_totals_only().complete(&plan, Watch::default())?.outcome;
         let laws = outcome.reasons.into_iter().map(|reason| reason.law).collect_set();
         let cost = Cost { exposed: to_nanos(outcome.requests.exposed_s), lasts, laws };
         Ok(Some(ControlRunResult {

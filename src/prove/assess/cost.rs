@@ -43,7 +43,7 @@ pub struct Ordinary {
     pub exposed: u64,
     /// Whether some run with these faults but no upgrade never recovered.
     pub lasts: bool,
-    /// The longest time at risk during the upgrade, in nanoseconds.
+    /// The longest time at risk of dropping requests with these faults during the upgrade, in nanoseconds.
     pub in_upgrade: u64,
 }
 
@@ -55,7 +55,6 @@ impl Ordinary {
     }
 }
 
-/// Converts seconds to whole nanoseconds.
 pub(in crate::prove) fn to_nanos(seconds: f64) -> u64 {
     (seconds * 1e9).round().max(0.0) as u64
 }

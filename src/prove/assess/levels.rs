@@ -1,4 +1,4 @@
-//! A proof's verdict for each number of injected faults.
+//! The verdict of a proof (a search over seeds and faults) for each number of injected faults.
 
 use serde::Serialize;
 
@@ -20,13 +20,13 @@ pub struct Level {
     pub verdict: Option<Verdict>,
     /// The verdict's summary in a few words, such as `zero downtime without faults`.
     pub summary: String,
-    /// The number of runs.
+    /// The number of simulation runs with this number of faults.
     pub runs: u64,
-    /// Whether some injection points were skipped, as equivalent to others or because only every n-th was used.
+    /// Whether some fault injection times were skipped, as equivalent to others or because only every n-th was used.
     pub reduced: bool,
 }
 
-/// The verdict for each number of faults. All other fields of `proof` must be final.
+/// The search's verdict for each number of injected faults. All other fields of `proof` must be final.
 pub(in crate::prove) fn verdicts_by_fault_count(proof: &Proof) -> Vec<Level> {
     (0..=proof.scope.faults.max(MAX_ALWAYS_LISTED_FAULT_COUNT))
         .map(|faults| verdict_for_fault_count(proof, faults))

@@ -1,4 +1,4 @@
-//! Evaluates the runs of a proof: objectives, control runs and the classification of risks.
+//! Evaluates runs with faults: pass criteria, comparison with runs without an upgrade, and risk classification.
 
 pub(super) mod classify;
 mod control;

@@ -1,4 +1,4 @@
-//! The objective that an upgrade plan is checked against, for each number of faults.
+//! The objective (limits and invariants) that an upgrade plan is checked against, for each number of faults.
 
 use super::outage::Term;
 use crate::observe::laws::{self, Completion, Objective};
@@ -23,7 +23,7 @@ pub fn with_faults(scenario: &Scenario, ask: &Ask, faults: u32, _: &[Term]) -> O
     objective
 }
 
-/// A copy of the scenario with the objective for this number of faults.
+/// A copy of the scenario with the objective (limits and invariants) for this number of faults.
 pub fn held_to(scenario: &Scenario, ask: &Ask, faults: u32, terms: &[Term]) -> Scenario {
     let mut held = scenario.clone();
     held.objective = with_faults(scenario, ask, faults, terms);
@@ -31,7 +31,7 @@ pub fn held_to(scenario: &Scenario, ask: &Ask, faults: u32, terms: &[Term]) -> S
     held
 }
 
-/// Describes each condition of a scenario's objective.
+/// Describes each pass criterion of a scenario (its `[objective]` table).
 pub(in crate::prove) fn describe_objective(plan: &Scenario, compares_with_control_runs: bool) -> Vec<String> {
     let objective = &plan.objective;
     let mut says = Vec::new();

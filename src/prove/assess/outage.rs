@@ -30,7 +30,7 @@ pub struct Term {
 const MAX_LEASE_RETRY_PERIOD_TENTHS: u64 = 22;
 
 /// The maximum of a distribution, or its 99.9999th percentile if it is unbounded.
-fn upper_bound(dist: &Dist) -> Span {
+fn distribution_max(dist: &Dist) -> Span {
     dist.max().unwrap_or_else(|| dist.quantile(Ratio::from_ppm(999_999)))
 }
 
@@ -48,7 +48,9 @@ pub fn terms(scenario: &Scenario) -> Vec<Term> {
         .proxy_min_sync
         .unwrap_or_else(|| versions.iter().map(|version| version.proxy_min_sync).max().unwrap_or_default());
     let dead_api = if versions.iter().all(|version| version.http2_ping) { PING_FINDS_DEAD } else { TCP_GIVES_UP };
-    let writes = (upper_bound(&timings.reconcile) + upper_bound(&timings.watch) + upper_bound(&timings.network)) * 3;
+    let writes =
+        (distribution_max(&timings.reconcile) + distribution_max(&timings.watch) + distribution_max(&timings.network))
+            * 3;
     vec![
         term(
             "lease fail-over",
@@ -57,7 +59,7 @@ pub fn terms(scenario: &Scenario) -> Vec<Term> {
         ),
         term(
             "cache sync",
-            upper_bound(&controllers.cache_sync),
+            distribution_max(&controllers.cache_sync),
             "time for a new kube-controller-manager leader to sync its informer caches",
         ),
         term("node grace", grace, "--node-monitor-grace-period"),
@@ -70,7 +72,7 @@ pub fn terms(scenario: &Scenario) -> Vec<Term> {
         ),
         term(
             "proxy gate",
-            gate + upper_bound(&timings.proxy_sync),
+            gate + distribution_max(&timings.proxy_sync),
             "kube-proxy --iptables-min-sync-period, plus one sync",
         ),
         term(

@@ -55,8 +55,8 @@ pub struct Risk {
     pub(crate) example: ViolatingRun,
     #[serde(skip)]
     pub(crate) control_plane: bool,
-    /// Whether the fault kind of the worst run triggers this risk only on random seeds, and at no enumerated injection
-    /// point. A fix must then be tested on random seeds too.
+    /// Whether the worst run's fault kind triggers this risk only on random seeds, and at no systematically tested
+    /// time. A fix must then be tested on random seeds too.
     #[serde(skip)]
     pub(crate) needs_sampling: bool,
 }
@@ -93,7 +93,7 @@ pub struct Trigger {
     pub kind: String,
     /// Whether a fault targets the control plane.
     pub control_plane: bool,
-    /// The number of runs in the proof in which this fault kind triggered the risk.
+    /// The number of simulation runs in which this fault kind triggered the risk.
     pub runs: u64,
     /// The time in which this fault kind triggers the risk, summed over its targets. `None` if it was not measured.
     #[serde(flatten)]
@@ -110,7 +110,7 @@ pub struct Window {
     pub window_interval_s: [f64; 2],
     /// The number of nodes or pods that the fault can hit.
     pub targets: u64,
-    /// The number of sampled runs.
+    /// The number of runs with a randomly timed fault on which the estimate is based.
     pub sampled: u64,
     /// The number of sampled runs with the violation. If 0, `window_s` is only a lower limit.
     pub hits: u64,
@@ -130,9 +130,9 @@ pub struct WorstRun {
     pub measure: Measure,
     /// The harmed workload, if the harm is specific to one.
     pub workload: Option<String>,
-    /// The value of `measure`, in seconds. For `etcd-quorum`, the time without quorum.
+    /// The amount of harm (see `measure`), in seconds. For `etcd-quorum`, the time without quorum.
     pub harm_s: f64,
-    /// The value of `measure` with the same faults and no upgrade, in seconds.
+    /// The amount of harm (see `measure`) with the same faults and no upgrade, in seconds.
     pub control_s: Option<f64>,
     /// The value of `measure` with the same faults and only the upgrade's unavoidable leader failovers and API
     /// reconnections. `None` if no such event overlapped the harm.
@@ -186,7 +186,6 @@ impl Default for FailureRate {
 /// The data for the plot of fault kind against upgrade time.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct RiskPlotData {
-    /// The injected kinds, each with its number of targets.
     pub(crate) target_counts_by_kind: Vec<(&'static str, u64)>,
     pub(crate) points: Vec<RiskPlotPoint>,
     /// The periods of the fault-free upgrade to highlight, such as drains and leader failovers, by label.
@@ -194,12 +193,12 @@ pub(crate) struct RiskPlotData {
     pub(crate) end: Time,
 }
 
-/// A flaw or residual risk (avoidable or unavoidable harm from faults) as certificates and baselines store it. The
-/// record does not depend on the failure rate.
+/// A flaw or residual risk (avoidable or unavoidable harm from faults) as stored in result files (certificates and
+/// baselines). The record does not depend on the failure rate.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct StoredRisk {
-    /// The id of the failure mechanism. See [`Risk::id`].
+    /// The id of the failure mechanism, such as `total-outage/web`. See [`Risk::id`].
     pub id: String,
     /// The time in which a fault triggers this risk, in seconds. See [`Risk::window_s`].
     pub window_s: Option<f64>,
@@ -221,8 +220,8 @@ impl StoredRisk {
 }
 
 impl Risks {
-    /// Builds the lists of avoidable and unavoidable harm from the violations in `violations`. `enumerated` is the part
-    /// of `violations` that came from systematic fault injection, as opposed to faults at random times.
+    /// Builds the lists of avoidable and unavoidable harm. `enumerated` is the part of `violations` that came from
+    /// systematic fault injection rather than from randomly timed faults.
     pub(in crate::prove) fn new(
         violations: &Violations,
         enumerated: &Violations,

@@ -30,11 +30,10 @@ pub enum Measure {
     TimeAtRisk,
     /// The longest period in which every request of a client group failed.
     TotalOutage,
-    /// An invariant other than `no-exposure` was violated.
+    /// An invariant other than `no-exposure` (the limit on time at risk of dropping requests) was violated.
     Invariant,
 }
 
-/// A run that shows a violation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ViolatingRun {
     pub(crate) seed: u64,
@@ -64,7 +63,6 @@ impl ViolatingRun {
         self.observed_ns.saturating_sub(self.control_ns.unwrap_or(0))
     }
 
-    /// The sort key for severity. Greater is worse.
     pub(crate) fn severity_key(&self) -> (Measure, u64) {
         (self.measure, self.harm_beyond_control_ns())
     }
@@ -104,19 +102,16 @@ fn format_seconds(nanos: u64) -> String {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct ViolationKey {
     pub(crate) class: ViolationClass,
-    /// The number of faults injected in each run.
     pub(crate) faults: u32,
-    /// For avoidable harm (a flaw), the violated invariant and the measure.
+    /// For harm that another upgrade plan could avoid, the violated invariant and the metric of the harm.
     pub(crate) harm: Option<(String, Measure)>,
     /// For avoidable harm (a flaw), the harmed workload.
     pub(crate) workload: Option<String>,
-    /// Whether a fault targeted the control plane.
     pub(crate) control_plane: bool,
     /// The fault kinds, joined by ` + `.
     pub(crate) kinds: String,
 }
 
-/// One violation in one run.
 #[derive(Clone, Debug)]
 pub(crate) struct Violation {
     pub(crate) key: ViolationKey,
@@ -172,12 +167,11 @@ pub struct Violations {
     pub(crate) residual: u64,
     /// The violations grouped by mechanism and fault kinds, sorted by key.
     pub(crate) groups: Vec<ViolationGroup>,
-    /// The points of the risk plot, sorted by fault kind and second.
+    /// The points of the plot of fault kind against upgrade time, sorted by fault kind and second.
     pub(crate) marks: Vec<RiskPlotPoint>,
 }
 
 impl Violations {
-    /// Adds the violations of one run.
     pub(crate) fn add_run(&mut self, run: Vec<Violation>) {
         let Some(first) = run.first() else { return };
         let is_flaw = first.key.class == ViolationClass::Flaw;
@@ -192,7 +186,7 @@ impl Violations {
         }
     }
 
-    /// Adds another batch. Its counts may come from an edited file, so sums saturate.
+    /// Adds the violations of another batch of runs. Its counts may come from an edited file, so sums saturate.
     pub(crate) fn add(&mut self, other: &Violations) {
         self.flawed = self.flawed.saturating_add(other.flawed);
         self.residual = self.residual.saturating_add(other.residual);

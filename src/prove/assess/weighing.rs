@@ -18,7 +18,7 @@ pub const SEEDS_LEAST: u64 = 1_000;
 /// The probability of one number of faults, and the failure rate with that many.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Part {
-    /// The number of faults.
+    /// The number of faults during one upgrade.
     pub faults: u32,
     /// The probability that exactly this many faults occur during an upgrade.
     pub chance: f64,
@@ -69,7 +69,6 @@ pub(in crate::prove) fn failure_probability(
     Weighed { faults_per_hour, hours, parts, more, fails }
 }
 
-/// The probability that a Poisson variable with this mean equals `count`.
 pub(in crate::prove) fn poisson_pmf(mean: f64, count: u32) -> f64 {
     (1..=count).fold(libm::exp(-mean), |chance, k| chance * mean / f64::from(k))
 }

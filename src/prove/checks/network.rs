@@ -4,7 +4,7 @@ use super::{MessagesWithFixes, check_workloads_with_clients};
 use crate::base::Collect;
 use crate::prove::remedies::{Cause, ScenarioIndex};
 use crate::world::ids::GroupId;
-use crate::world::spec::{AnnouncerElection, ClientAddressing, UDP_CONNTRACK_TIMEOUT};
+use crate::world::spec::{ClientAddressing, L2AnnouncerElection, UDP_CONNTRACK_TIMEOUT};
 
 pub(super) fn check_no_lameduck(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     check_workloads_with_clients(index, Cause::ShortLameduck, |id, app| {
@@ -43,7 +43,7 @@ pub(super) fn check_stale_dns_conntrack(index: &ScenarioIndex<'_>) -> MessagesWi
     })
 }
 
-pub(super) fn check_cached_addresses(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
+pub(super) fn check_cached_pod_addresses(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     check_workloads_with_clients(index, Cause::CachedAddresses, |id, app| {
         let interval = index.address_cache_interval(id).filter(|interval| *interval > index.shutdown_delay(id))?;
         Some(format!(
@@ -69,7 +69,7 @@ pub(super) fn check_vip_on_node_without_pod(index: &ScenarioIndex<'_>) -> Messag
 pub(super) fn check_vip_returns_before_network(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     check_workloads_with_clients(index, Cause::L2EarlyFailback, |id, app| {
         let announcement = index.vip_announcement(id)?;
-        (announcement.election == AnnouncerElection::Hash && !announcement.waits_for_network).then(|| {
+        (announcement.election == L2AnnouncerElection::Hash && !announcement.waits_for_network).then(|| {
             format!("the address of workload `{}` returns to a restarted node before its pod network works", app.name)
         })
     })

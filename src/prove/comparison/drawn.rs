@@ -38,7 +38,7 @@ impl Ending {
         }
     }
 
-    /// The name of the ending in reports.
+    /// The name of this upgrade outcome in reports.
     pub const fn name(self) -> &'static str {
         match self {
             Ending::Completed => "completed",
@@ -62,7 +62,7 @@ impl Ending {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Drawn {
     pub(crate) refuted: bool,
-    /// Whether the run met the objectives. False for refuted and for undecided runs.
+    /// Whether the run met the scenario's limits and invariants. False for refuted and for undecided runs.
     pub(crate) holds: bool,
     /// The names of the violated invariants.
     pub(crate) violated: Vec<String>,
@@ -92,7 +92,6 @@ pub struct Drawn {
     pub(in crate::prove) point: Point,
 }
 
-/// Converts nanoseconds to seconds.
 pub(crate) fn to_seconds(nanos: u64) -> f64 {
     nanos as f64 / 1e9
 }

@@ -22,11 +22,11 @@ use crate::statistics::{holm, paired};
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Figure {
-    /// The number of seeds on which the objectives are not met.
+    /// The number of seeds on which the upgrade violates the scenario's limits or invariants.
     Refuted,
     /// The number of seeds on which the upgrade completed.
     Completed,
-    /// Time at risk, in seconds.
+    /// Time at risk of dropping requests, in seconds.
     Exposure,
     /// Duration of a completed upgrade, in seconds.
     Length,
@@ -59,7 +59,6 @@ pub struct Difference {
 }
 
 impl Difference {
-    /// Whether the whole confidence interval of the difference is above zero.
     fn is_significantly_positive(&self) -> bool {
         self.interval.is_some_and(|(low, _)| low > 0.0) || self.chance_interval.is_some_and(|[low, _]| low > 0.0)
     }
@@ -87,7 +86,7 @@ pub enum NoWinner {
     FaultMissed,
     /// The variant never completes the upgrade.
     NotCompleted,
-    /// No variant meets the objectives on every seed.
+    /// No variant meets the scenario's limits and invariants on every seed.
     ObjectivesNotMet,
     /// The variant is not significantly better than every other variant.
     Tie,
@@ -95,7 +94,6 @@ pub enum NoWinner {
     RiskNotMeasured,
 }
 
-/// How the top-ranked variant compares with the other variants.
 #[derive(Default)]
 pub(in crate::prove) struct TopVariantComparison {
     pub(in crate::prove) pairs: Vec<Pair>,
@@ -104,7 +102,6 @@ pub(in crate::prove) struct TopVariantComparison {
     pub(in crate::prove) no_winner: Option<NoWinner>,
 }
 
-/// How a ranking metric is obtained from a variant's results.
 enum RunMetric {
     /// Whether the run succeeded. Compared with the McNemar test.
     Success(fn(&Row, &Drawn) -> bool),
@@ -185,8 +182,7 @@ fn chance_difference_interval(first: Option<Chance>, second: Option<Chance>) -> 
     [second_low - first_high, second_high - first_low]
 }
 
-/// The first criterion in which two variants differ.
-fn deciding_criterion(one: &Row, other: &Row) -> Option<Figure> {
+fn deciding_rank_criterion(one: &Row, other: &Row) -> Option<Figure> {
     RANKING_CRITERIA.into_iter().find(|figure| figure.compare_rows(one, other).is_ne())
 }
 
@@ -196,9 +192,9 @@ pub(in crate::prove) fn rank_variants(
     confidence: f64,
     requires_risk_measurement: bool,
 ) -> TopVariantComparison {
-    // Cost and names break exact ties, so that the order of the input does not matter.
+    // Extra node-hours and names break exact ties, so that the order of the variants does not matter.
     rows.dyn_sort_by(|one, other| {
-        let figure = deciding_criterion(one, other).unwrap_or(Figure::ExtraNodeHours);
+        let figure = deciding_rank_criterion(one, other).unwrap_or(Figure::ExtraNodeHours);
         figure.compare_rows(one, other).then_with(|| one.name.cmp(&other.name))
     });
     mark_pareto_front(rows);
@@ -216,7 +212,7 @@ pub(in crate::prove) fn rank_variants(
             let p = p_by_criterion.iter().find(|(figure, _)| *figure == lead.figure).and_then(|(_, p)| p.get(index));
             p.map_or(lead.is_significantly_positive(), |p| *p <= 1.0 - confidence)
         };
-        let ranked_by = deciding_criterion(first, other).map(difference);
+        let ranked_by = deciding_rank_criterion(first, other).map(difference);
         let no_worse = RANKING_CRITERIA.into_iter().take_while(|figure| figure.compare_rows(first, other).is_le());
         let beaten_by =
             no_worse.filter(|figure| figure.compare_rows(first, other).is_lt()).map(difference).find(is_significant);

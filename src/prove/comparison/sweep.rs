@@ -73,7 +73,7 @@ impl Sweep {
             }
         }
     }
-    /// The number of runs.
+    /// The number of simulation runs in the histograms.
     pub fn runs(&self) -> u64 {
         self.lost.values().fold(0, |sum, count| sum.saturating_add(*count))
     }
@@ -88,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn merged_sweeps_equal_one_sweep_of_all_runs() {
+    fn merged_histograms_equal_one_histogram_of_all_runs() {
         let point = |lost, first_lost| Point { lost: to_three_significant_digits(lost), seconds: Some(60), first_lost };
         let points = [point(0, None), point(7, Some(12)), point(123_456, Some(12)), point(0, None)];
         let mut all = Sweep::default();

@@ -17,38 +17,38 @@ use crate::world::ids::AppId;
 use crate::world::messages::fact::StepPhase;
 use crate::world::spec::Spec;
 
-/// Approximate number of injections that are run to the end as a cross-check, regardless of their equivalence class.
-const CROSS_CHECK_SAMPLE_SIZE: u64 = 64;
-/// If there are at most this many injections, all are run, which takes only seconds.
-const MAX_EXHAUSTIVE_INJECTIONS: u64 = 40_000;
+/// About how many random fault injections are run to the end, to verify that skipping equivalent ones is safe.
+const FULL_RUN_INJECTION_SAMPLE_SIZE: u64 = 64;
+/// If there are at most this many fault injections, all are simulated, which takes only seconds.
+const MAX_EXHAUSTIVE_FAULT_INJECTIONS: u64 = 40_000;
 
 /// Which fault injections are simulated, and for how long.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reach {
-    /// Run representatives of each equivalence class until the cluster recovers, and a random sample to the end.
+    /// Run a few of each group of equivalent fault injections until recovery, and a random sample to the end.
     Classes,
     /// Run every fault injection to the end of the upgrade.
     Every,
 }
 
-/// Options for how a proof searches: coverage, early termination and sharding.
+/// Options for a proof (a search over seeds and faults): coverage, early termination and sharding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Manner {
     /// Which fault injections are simulated.
     pub reach: Reach,
     /// Whether to stop after the first batch that refutes the plan, and report that run without minimizing it.
     pub fail_fast: bool,
-    /// The shard of batches to run. Other batches are treated as passing, so the result is not a proof: it only fills a
-    /// journal for the merge.
+    /// The shard of the search to run. Runs of other shards count as passing, so the result is no verdict: it only
+    /// stores results for merging the shards.
     pub part: Option<Part>,
 }
 
-/// One of several equal shards of a search.
+/// One of several equal shards of a search over seeds and faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Part {
     /// The shard's number, starting at 1.
     pub number: u32,
-    /// The total number of shards.
+    /// The total number of shards into which the search is split.
     pub of: u32,
 }
 
@@ -74,26 +74,25 @@ impl Default for Manner {
     }
 }
 
-/// Whether and how one fault injection is simulated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::prove) enum InjectionSelection {
-    /// The fault injection is simulated as a representative of its equivalence class.
+    /// The fault injection is simulated on behalf of a group of equivalent injections.
     Representative,
-    /// The fault injection is simulated to the end of the upgrade, to cross-check early stopping and the skipping of
+    /// The fault injection is simulated to the end of the upgrade, to validate early stopping and the skipping of
     /// equivalent injections.
     CrossCheck,
     /// The fault injection is skipped, because an equivalent injection is simulated.
     Skipped,
 }
 
-/// A point in the fault-free run at which faults are injected.
+/// A point in the fault-free upgrade at which faults are injected.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::prove) struct InjectionPoint<'a> {
-    /// The upgrade phase that the point belongs to, if any.
+    /// The upgrade phase in which the fault is injected, if any.
     pub(in crate::prove) started_phase: Option<&'a Begun>,
     /// The position within the phase: 0 for the start, 1 for the middle, 2 for the end.
     pub(in crate::prove) position_in_phase: usize,
-    /// The leader election or endpoint change just before or after this injection point, if any.
+    /// The leader election or endpoint change just before or after this fault injection time, if any.
     pub(in crate::prove) adjacent_change: Option<&'a Beside>,
 }
 
@@ -119,11 +118,10 @@ enum NodeGroupKey {
     Other,
 }
 
-/// Counts the injections seen in each equivalence class, and decides which ones to simulate.
+/// Counts the fault injections in each group of equivalent ones, and decides which to simulate.
 pub(in crate::prove) struct EquivalenceClasses {
     injection_coverage: Reach,
     workload_classes: IdVec<AppId, u32>,
-    /// The kind index and target index of each fault.
     kind_and_target_indices: Vec<(usize, usize)>,
     targets: Vec<Target>,
     target_state_ids: BTreeMap<Situation, u32>,
@@ -132,7 +130,7 @@ pub(in crate::prove) struct EquivalenceClasses {
     /// Injections seen per class. Indexed by class of injection point, then by target state, whether the target's
     /// workload has an endpoint change, and fault kind.
     injections_per_class: Vec<Vec<u32>>,
-    /// The indices of the remaining injections in the cross-check sample, in descending order.
+    /// The indices of the remaining fault injections that were sampled to run to the end, in descending order.
     cross_check_indices: Vec<u64>,
     /// The number of fault injections that have been classified so far.
     seen_injections: u64,
@@ -140,8 +138,7 @@ pub(in crate::prove) struct EquivalenceClasses {
 }
 
 impl EquivalenceClasses {
-    /// Creates empty classes for the faults in `targeted_faults`, of which `expected_injections` injections are
-    /// expected in total.
+    /// Creates empty groups of equivalent fault injections, for about `expected_injections` injections in total.
     pub(in crate::prove) fn new(
         injection_coverage: Reach,
         targeted_faults: &[Aimed],
@@ -155,7 +152,7 @@ impl EquivalenceClasses {
             .map(|one| (index_or_push(&mut kinds, one.kind.entry.name), index_or_push(&mut targets, one.target)));
         let targeted_faults = places.collect_vec();
         let mut draw = Draws::new(seed, 1).at(0, Name::new("a check of alike faults"), 0);
-        let drawn = (0..CROSS_CHECK_SAMPLE_SIZE).map(|_| draw.below(expected_injections)).collect_set();
+        let drawn = (0..FULL_RUN_INJECTION_SAMPLE_SIZE).map(|_| draw.below(expected_injections)).collect_set();
         EquivalenceClasses {
             injection_coverage,
             workload_classes: likeness(spec),
@@ -207,7 +204,8 @@ impl EquivalenceClasses {
                 lots.push(match is_drawn {
                     true => InjectionSelection::CrossCheck,
                     false
-                        if self.expected_injections <= MAX_EXHAUSTIVE_INJECTIONS || is_simulated_class_member(*met) =>
+                        if self.expected_injections <= MAX_EXHAUSTIVE_FAULT_INJECTIONS
+                            || is_simulated_class_member(*met) =>
                     {
                         InjectionSelection::Representative
                     }

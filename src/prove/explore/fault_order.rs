@@ -7,7 +7,7 @@
 use crate::fault::FaultEntry;
 use crate::fault::catalog::MOST_DAMAGING_FAULT_KINDS;
 
-/// The fault kinds to inject in one pass over the injection points.
+/// The fault kinds to inject in one pass over the fault-free upgrade.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FaultKindPass {
     All,
@@ -16,7 +16,7 @@ pub(crate) enum FaultKindPass {
 }
 
 impl FaultKindPass {
-    /// The passes of a search. Together they cover every fault kind once.
+    /// The passes over the upgrade in which faults are injected. Together they cover every fault kind once.
     pub(crate) const fn passes_in_order(fail_fast: bool) -> &'static [FaultKindPass] {
         if fail_fast { &[FaultKindPass::MostDamaging, FaultKindPass::Remaining] } else { &[FaultKindPass::All] }
     }

@@ -6,14 +6,14 @@ use std::sync::atomic::AtomicBool;
 
 use crate::base::Collect;
 use crate::fault::FaultEntry;
-use crate::observe::harm::Downtime;
+use crate::observe::harm::WorkloadDowntime;
 use crate::observe::laws;
 use crate::prove::ask::Ask;
 use crate::prove::assess::objective::held_to;
 use crate::prove::assess::risk::{Fix, Measure, Risk};
 use crate::prove::explore::screening::FaultSampleScreening;
 use crate::prove::explore::search::{self, AnalysisDepth};
-use crate::prove::findings::{Problem, ProblemSubject, diagnose};
+use crate::prove::findings::{Problem, ProblemSubject, diagnose_problems};
 use crate::prove::minimize::counterexample::with_faults;
 use crate::prove::remedies::{self, Cause, Change, ScenarioIndex};
 use crate::prove::report::Proof;
@@ -26,11 +26,11 @@ use crate::sim::{self, Watch};
 const MAX_DIAGNOSIS_REPLAYS: usize = 32;
 /// The most flaws (avoidable harm from faults) for which a proof tests fixes. `advise --faults 1` covers all flaws.
 const MAX_FLAWS_TO_FIX: usize = 4;
-/// The most candidate fixes that a proof tests in all. Each test takes about as long as injecting one fault kind.
+/// The most candidate fixes tested in one fault search. Each test takes about as long as injecting one fault kind.
 const MAX_CANDIDATE_FIXES: usize = 6;
 /// The most remedies that are combined into the fix of one flaw (avoidable harm from a fault).
 const MAX_REMEDIES_PER_FIX: usize = 3;
-/// The number of random seeds that a quick proof samples in addition to its enumerated injection points.
+/// The number of random seeds that a quick fault search samples besides its systematic fault injections.
 const QUICK_PROOF_SEEDS: u64 = 8;
 
 /// Diagnoses the flaws (avoidable harm from faults). The result has one entry per flaw, which is `None` if the flaw's
@@ -49,7 +49,9 @@ pub(crate) fn diagnose_each_flaw(
         if replayed.len() < MAX_DIAGNOSIS_REPLAYS && !replayed.contains_key(&run) {
             let table = with_faults(&held_to(plan, request, flaw.faults, &[]), run.1);
             let problems = match scenario::from_table(&plan.name, table, &plan.own) {
-                Ok(faulty) => diagnose(&index, &sim::run(&faulty, run.0, Watch { stop, ..Watch::default() })?.outcome),
+                Ok(faulty) => {
+                    diagnose_problems(&index, &sim::run(&faulty, run.0, Watch { stop, ..Watch::default() })?.outcome)
+                }
                 Err(_) => Vec::new(),
             };
             replayed.insert(run, problems);
@@ -79,7 +81,7 @@ fn problem_behind_flaw(flaw: &Risk, problems: &[Problem], index: &ScenarioIndex<
     // If the fault hits a control-plane node, which runs none of the workload's pods, then running pods can only have
     // become NotReady because their kubelets lost the API server.
     let is_stranded = flaw.control_plane
-        && problem.evidence.downtime.as_ref().is_some_and(Downtime::had_running_pod)
+        && problem.evidence.downtime.as_ref().is_some_and(WorkloadDowntime::had_running_pod)
         && problem
             .subject
             .workload()
@@ -141,13 +143,12 @@ pub(crate) fn add_causes_and_fixes(
     Ok(())
 }
 
-/// The cache key of a proof that tests one candidate fix.
+/// The cache key of a fault search that tests one candidate fix.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct FixProofCacheKey {
-    /// The fix as `--set` arguments.
     set_arguments: Vec<String>,
     fault_kind: &'static str,
-    /// Whether the fix must also be tested on random seeds. See [`Risk::needs_sampling`].
+    /// Whether the fix must also be tested on random seeds, because only those show the harm.
     needs_sampling: bool,
 }
 
@@ -195,7 +196,11 @@ impl FixTester<'_, '_> {
                 if self.remaining_risks_by_fix.len() == MAX_CANDIDATE_FIXES {
                     break;
                 }
-                (self.execution_options.progress)(progress::FIXES_STAGE, self.remaining_risks_by_fix.len() as u64, 0);
+                (self.execution_options.progress)(
+                    progress::FIX_TESTING_STAGE,
+                    self.remaining_risks_by_fix.len() as u64,
+                    0,
+                );
                 let ask = match flaw.needs_sampling {
                     true => Ask {
                         faults: 1,
@@ -208,7 +213,7 @@ impl FixTester<'_, '_> {
                 };
                 let found = match run_nested_proof_for_flaws(&changed, &ask, self.execution_options) {
                     Err(Failed::Broken { never_healthy: true, .. }) => None,
-                    proof => Some(proof?).filter(is_fully_enumerated).map(|proof| proof.risks.flaws),
+                    proof => Some(proof?).filter(tested_all_single_faults).map(|proof| proof.risks.flaws),
                 };
                 self.remaining_risks_by_fix.insert(key.clone(), found);
             }
@@ -237,13 +242,13 @@ pub(crate) fn fault_kind_of_worst_run(flaw: &Risk, request: &Ask) -> Option<&'st
     request.kinds.iter().copied().find(|kind| kind.entry.name == name.trim_matches('"'))
 }
 
-/// The options of a proof that enumerates these kinds and samples only a few seeds.
+/// Options for a quick search that injects these fault kinds systematically and samples only a few seeds.
 pub(crate) fn quick_proof_options(kinds: Vec<&'static FaultEntry>) -> Ask {
     Ask { kinds, seeds: QUICK_PROOF_SEEDS, statics: false, ..Ask::default() }
 }
 
-/// Whether a proof has injected a fault at all its injection points.
-fn is_fully_enumerated(proof: &Proof) -> bool {
+/// Whether the search has injected single faults at all their candidate times.
+fn tested_all_single_faults(proof: &Proof) -> bool {
     proof.stages.get(1).is_some_and(|stage| stage.complete)
 }
 

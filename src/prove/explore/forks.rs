@@ -1,4 +1,4 @@
-//! Pauses the fault-free run at each injection point, and forks it once for each fault to inject there.
+//! Pauses the fault-free run at each fault injection time, and copies it once for each fault to inject there.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,33 +18,32 @@ use crate::sim::{self, Begun, Calm, Held, Outcome, RecoveryCheckGranularity, Sim
 use crate::world::messages::fact::StepPhase;
 
 /// The most paused copies of the simulation that are kept in memory at once to inject faults into.
-const MAX_FORKS_PER_BATCH: usize = 48;
+const MAX_RUN_FORKS_PER_BATCH: usize = 48;
 /// The most fault injections that are enumerated exhaustively. Beyond that, only every n-th injection point is used,
 /// and the report says so.
 pub const WHOLE: u64 = 400_000;
 /// The most fault injections that are enumerated when equivalence classes reduce the number of runs.
 const MAX_CLASSIFIED_INJECTIONS: u64 = 100_000_000;
 
-/// The inputs that all single-fault runs share.
 pub(crate) struct SingleFaultContext<'a> {
-    /// The scenario, with the objective for one fault.
+    /// The scenario, with the pass criteria for runs with one fault.
     pub(crate) scenario: &'a Scenario,
     pub(crate) classifier: &'a HarmClassifier,
     pub(crate) seed: u64,
     pub(crate) targeted_faults: &'a [Aimed],
-    /// The full specification of each fault in `aimed`, cached because its default settings are parsed from text.
+    /// The full specification of each of `targeted_faults`, cached because its default settings are parsed from text.
     faults: Vec<FaultSpec>,
     pub(crate) injection_points: Instants,
     /// The periods of the fault-free run in which a fault is most likely to matter, by label.
     pub(crate) notable_periods: Vec<(&'static str, Vec<(Time, Time)>)>,
-    /// The stride: only every n-th injection point is used.
+    /// Only every n-th candidate time for a fault injection is used.
     pub(crate) stride: u64,
     /// The fault-free reference run, if runs may stop early once they have recovered.
     pub(crate) fault_free_health: Option<Calm>,
 }
 
 impl<'a> SingleFaultContext<'a> {
-    /// Runs the scenario without faults to find its injection points.
+    /// Runs the scenario without faults to find the times at which to inject them.
     pub(crate) fn from_fault_free_run(
         plan: &'a Scenario,
         classifier: &'a HarmClassifier,
@@ -84,7 +83,7 @@ impl<'a> SingleFaultContext<'a> {
         })
     }
 
-    pub(crate) fn fault_spec(&self, injection: &Injection) -> FaultSpec {
+    pub(crate) fn fault_spec(&self, injection: &FaultInjection) -> FaultSpec {
         FaultSpec { trigger: injection.1, ..self.faults[injection.0].clone() }
     }
 
@@ -112,25 +111,25 @@ fn failover_and_drain_periods(outcome: &Outcome) -> Vec<(&'static str, Vec<(Time
 }
 
 /// One fault injection: the index of the fault and its trigger.
-pub(crate) struct Injection(usize, Trigger);
+pub(crate) struct FaultInjection(usize, Trigger);
 
-/// A copy of the fault-free run, paused just before an injection point, and the faults to inject there.
+/// A copy of the fault-free run, paused just before a fault injection time, and the faults to inject there.
 pub(crate) struct PausedRunFork {
     paused_run: Simulation,
-    /// The index of the first injection point at which this copy of the run is paused.
+    /// The index of the first fault injection time at which this copy of the run is paused.
     first_point_index: u64,
     pub(crate) at: Time,
     /// The number of events already scheduled when a run from the start would schedule the fault. Reusing that number
     /// keeps simultaneous events in the same order as in such a run.
     scheduled_event_count: u64,
-    /// The injections that represent their equivalence classes.
-    representatives: Vec<Injection>,
+    /// The fault injections that are simulated on behalf of their groups of equivalent injections.
+    representatives: Vec<FaultInjection>,
     /// The injections that were sampled to cross-check early stopping and the skipping of equivalent injections.
-    cross_check_sample: Vec<Injection>,
+    cross_check_sample: Vec<FaultInjection>,
 }
 
 /// A paused copy of the fault-free run, and one of the faults to inject into it.
-pub(crate) type ForkInjection<'f> = (&'f PausedRunFork, &'f Injection);
+pub(crate) type ForkInjection<'f> = (&'f PausedRunFork, &'f FaultInjection);
 
 impl PausedRunFork {
     pub(crate) fn representative_injections(&self) -> impl Iterator<Item = ForkInjection<'_>> {
@@ -142,11 +141,10 @@ impl PausedRunFork {
     }
 
     /// A key that identifies the resulting run. Phases that start together give several triggers for the same run.
-    pub(crate) const fn run_deduplication_key(&self, injection: &Injection) -> (u64, usize) {
+    pub(crate) const fn run_deduplication_key(&self, injection: &FaultInjection) -> (u64, usize) {
         (self.first_point_index, injection.0)
     }
 
-    /// Clones the paused run and adds this fault.
     pub(crate) fn with_fault(&self, fault: &FaultSpec) -> Simulation {
         let mut run = self.paused_run.clone();
         run.add_backdated_fault(self.scheduled_event_count, fault.clone(), self.at);
@@ -154,7 +152,7 @@ impl PausedRunFork {
     }
 }
 
-/// An injection point that the fault-free run has yet to reach.
+/// A fault injection time that the fault-free run has yet to reach.
 #[derive(Clone, Copy)]
 enum PendingInjectionPoint {
     /// Just before or after a leader or endpoint change, given by its index.
@@ -164,13 +162,13 @@ enum PendingInjectionPoint {
 }
 
 /// Advances the fault-free run, and yields copies of it that are paused at the fault injection points.
-pub(crate) struct ForkGenerator<'a> {
+pub(crate) struct RunForkGenerator<'a> {
     context: &'a SingleFaultContext<'a>,
     classes: EquivalenceClasses,
-    /// For each fault, whether it is injected in this pass over the injection points.
+    /// For each fault, whether it is injected in this pass over the fault-free upgrade.
     is_fault_in_pass: Vec<bool>,
     fault_free_run: Simulation,
-    /// The known future injection points, by time and then by scheduling order.
+    /// The known future fault injection times, by time and then by scheduling order.
     pending_points: BTreeMap<(Time, u64), Vec<PendingInjectionPoint>>,
     /// The number of scheduled events at the start of the run, when faults with a fixed time are scheduled.
     initial_event_count: u64,
@@ -178,18 +176,18 @@ pub(crate) struct ForkGenerator<'a> {
     /// The number of fault injections enumerated so far, including those skipped as equivalent.
     pub(crate) enumerated_injections: u64,
     pub(crate) skipped_injections: u64,
-    /// Number of injections so far that represent an equivalence class, whether or not they were yielded.
+    /// Fault injections so far that stand for a group of equivalent ones, whether or not they were yielded.
     pub(crate) representative_count: u64,
-    /// Only one in this many representative injections is yielded.
+    /// Only one in this many of the fault injections selected for simulation is yielded.
     sampling_stride: u64,
 }
 
-impl<'a> ForkGenerator<'a> {
+impl<'a> RunForkGenerator<'a> {
     pub(crate) fn new(
         context: &'a SingleFaultContext<'a>,
         injection_coverage: Reach,
         fault_pass: FaultKindPass,
-    ) -> Result<ForkGenerator<'a>, Failed> {
+    ) -> Result<RunForkGenerator<'a>, Failed> {
         let mut run =
             catch_run_failure(context.seed, Vec::new, || Simulation::new(context.scenario, context.seed, false))?;
         let classes = EquivalenceClasses::new(
@@ -205,7 +203,7 @@ impl<'a> ForkGenerator<'a> {
             .map(|(place, at)| ((*at, at_start), vec![PendingInjectionPoint::LeaderOrEndpointChange(place)]))
             .collect_map();
         let taken = context.targeted_faults.iter().map(|aimed| fault_pass.includes(aimed.kind)).collect_vec();
-        Ok(ForkGenerator {
+        Ok(RunForkGenerator {
             context,
             classes,
             is_fault_in_pass: taken,
@@ -221,15 +219,15 @@ impl<'a> ForkGenerator<'a> {
     }
 
     /// Yields only one in `stride` of the injections that represent an equivalence class.
-    pub(crate) fn with_sampling_stride(self, stride: u64) -> ForkGenerator<'a> {
-        ForkGenerator { sampling_stride: stride, ..self }
+    pub(crate) fn with_sampling_stride(self, stride: u64) -> RunForkGenerator<'a> {
+        RunForkGenerator { sampling_stride: stride, ..self }
     }
 
     /// The next forks, until they hold `size` representative injections or the search is cancelled. `None` when there
     /// are no more.
     pub(crate) fn next_batch(&mut self, size: usize, stop: &AtomicBool) -> Result<Option<Vec<PausedRunFork>>, Failed> {
         let (mut batch, mut standing) = (Vec::new(), 0);
-        while batch.len() < MAX_FORKS_PER_BATCH && standing < size && !stop.load(Ordering::Relaxed) {
+        while batch.len() < MAX_RUN_FORKS_PER_BATCH && standing < size && !stop.load(Ordering::Relaxed) {
             let until = self.pending_points.first_key_value().map_or(Time::NEVER, |((at, _), _)| *at);
             let fork = match catch_run_failure(self.context.seed, Vec::new, || {
                 self.fault_free_run.advance(self.context.scenario, until)
@@ -247,7 +245,7 @@ impl<'a> ForkGenerator<'a> {
         Ok(Some(batch))
     }
 
-    /// Forks at the start of these phases, and schedules their later injection points.
+    /// Copies the run at the start of these upgrade phases, and schedules the later fault injection times in them.
     fn on_phases_started(&mut self, phases: &[Begun]) -> Option<PausedRunFork> {
         let (scheduled, mut starts) = (self.fault_free_run.scheduled_event_count(), Vec::new());
         for &begun in phases {
@@ -271,7 +269,7 @@ impl<'a> ForkGenerator<'a> {
         self.fork_current_state(self.fault_free_run.now(), scheduled, &starts)
     }
 
-    /// Forks the run in its current state. `None` if all injections here are skipped.
+    /// Copies the paused run to inject faults into it. `None` if all fault injections at this time are skipped.
     fn fork_current_state(
         &mut self,
         at: Time,
@@ -292,10 +290,10 @@ impl<'a> ForkGenerator<'a> {
                     InjectionSelection::Representative => {
                         self.representative_count += 1;
                         if self.representative_count.is_multiple_of(self.sampling_stride) {
-                            standing.push(Injection(aimed, trigger));
+                            standing.push(FaultInjection(aimed, trigger));
                         }
                     }
-                    InjectionSelection::CrossCheck => sample.push(Injection(aimed, trigger)),
+                    InjectionSelection::CrossCheck => sample.push(FaultInjection(aimed, trigger)),
                     InjectionSelection::Skipped => self.skipped_injections += 1,
                 }
             }
@@ -313,7 +311,7 @@ impl<'a> ForkGenerator<'a> {
 }
 
 impl PendingInjectionPoint {
-    /// The scenario trigger for this injection point, and the properties by which it is classified.
+    /// The scenario trigger for this fault injection time, and the properties that decide which times are equivalent.
     fn trigger_and_point<'m>(&'m self, at: Time, instants: &'m Instants) -> (Trigger, InjectionPoint<'m>) {
         match self {
             PendingInjectionPoint::LeaderOrEndpointChange(place) => (
@@ -348,7 +346,7 @@ mod tests {
             (Aimed::all(&kinds, &plan.spec), HarmClassifier::new(&plan, 1), AtomicBool::new(false));
         let context =
             SingleFaultContext::from_fault_free_run(&plan, &classifier, 1, &aimed, Reach::Every, &stop).unwrap();
-        let mut forks = ForkGenerator::new(&context, Reach::Every, FaultKindPass::All).unwrap();
+        let mut forks = RunForkGenerator::new(&context, Reach::Every, FaultKindPass::All).unwrap();
         while let Some(batch) = forks.next_batch(usize::MAX, &stop).unwrap() {
             for (fork, placed) in batch.iter().flat_map(PausedRunFork::representative_injections) {
                 let mut own = plan.clone();

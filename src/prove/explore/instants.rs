@@ -11,8 +11,8 @@ use crate::world::messages::fact::Fact;
 
 /// How long before and after a leader or endpoint change a fault is injected.
 pub(in crate::prove) const INJECTION_OFFSET_FROM_CHANGE: Span = Span::millis(1);
-/// A phase shorter than this gets an injection point only at its start.
-const MIN_PHASE_LENGTH_FOR_THREE_POINTS: Span = Span::millis(100);
+/// An upgrade phase shorter than this gets faults injected only at its start.
+const MIN_PHASE_LENGTH_FOR_3_INJECTION_POINTS: Span = Span::millis(100);
 
 /// The leader elections and endpoint changes that occur just before or after a fault injection point.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -23,25 +23,25 @@ pub struct Beside {
     pub lease: bool,
     /// Pods whose endpoints change.
     pub pods: Vec<PodId>,
-    /// Whether the injection point is after the change rather than before it.
+    /// Whether the fault is injected after the leader or endpoint change rather than before it.
     pub after: bool,
 }
 
-/// The injection points of a fault-free run.
+/// The times in a fault-free upgrade at which faults are injected.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Instants {
     /// For each upgrade phase, in order of start time, the offsets from its start at which faults are injected.
     pub offsets: Vec<Vec<Span>>,
-    /// The injection times next to leader and endpoint changes, in order.
+    /// The fault injection times just before and after leader and endpoint changes, in order.
     pub changes: Vec<Time>,
-    /// For each time in `changes`, what changes next to it.
+    /// For each fault injection time in `changes`, the leader or endpoint changes just before or after it.
     pub beside: Vec<Beside>,
     /// The start of the first upgrade phase and the end of the last.
     pub during: (Time, Time),
 }
 
 impl Instants {
-    /// Finds the injection points in the outcome and trace of a fault-free run.
+    /// Finds the times at which to inject faults, from the outcome and trace of a fault-free run.
     pub fn of(outcome: &Outcome, trace: &Trace) -> Instants {
         let nanos = |seconds: f64| (seconds * 1e9).round() as u64;
         let steps = &outcome.upgrade.steps;
@@ -57,7 +57,7 @@ impl Instants {
         Instants { offsets: offsets.collect_vec(), changes, beside, during }
     }
 
-    /// The number of injection points.
+    /// The number of times in the upgrade at which faults are injected.
     pub fn count(&self) -> u64 {
         self.offsets.iter().map(|of| of.len() as u64).sum::<u64>() + self.changes.len() as u64
     }
@@ -65,7 +65,7 @@ impl Instants {
 
 /// The offsets of the start, middle and end of a phase of this length, in whole milliseconds.
 fn start_middle_end_offsets(phase_length: Span) -> Vec<Span> {
-    if phase_length < MIN_PHASE_LENGTH_FOR_THREE_POINTS {
+    if phase_length < MIN_PHASE_LENGTH_FOR_3_INJECTION_POINTS {
         return vec![Span::ZERO];
     }
     let millis = phase_length.as_nanos() / 1_000_000;

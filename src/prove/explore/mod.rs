@@ -1,4 +1,4 @@
-//! The search of a proof: which faults are injected, into which targets and when.
+//! The search over seeds and faults: which faults are injected, into which targets and when.
 
 pub mod alike;
 mod fault_order;

@@ -22,21 +22,21 @@ use crate::prove::stored::tally::{BatchResult, Sum, Tally};
 use crate::scenario::Scenario;
 use crate::sim::{Begun, Calm, Held, Simulation};
 
-/// The number of first faults in a batch. Each is combined with all its second faults.
+/// The number of first faults in a batch of fault pairs. Each is combined with all its second faults.
 const FIRST_FAULTS_PER_BATCH: usize = 16;
-/// One in this many pairs, sampled uniformly, is run to the end as a cross-check of early stopping.
-const CROSS_CHECK_ONE_IN: u64 = 64;
+/// One in this many fault pairs, sampled uniformly, is run to the end to verify that stopping early is safe.
+const FULL_RUN_ONE_IN_N_PAIRS: u64 = 64;
 
 /// The result of enumerating pairs of faults.
 #[derive(Clone, Debug)]
 pub struct Pairs {
-    /// The number of injection points for the first fault: the phase starts of the fault-free run.
+    /// The number of times at which the first fault is injected: the phase starts of the fault-free upgrade.
     pub instants: u64,
     /// The number of combinations of fault kind and target.
     pub aimed: u64,
-    /// The number of injections of the first fault that were run.
+    /// The number of injections of a fault pair's first fault that were simulated.
     pub firsts: u64,
-    /// The totals of the runs.
+    /// The totals of the runs with two faults.
     pub tally: Tally,
     /// Whether the enumeration finished, rather than stopping at the time budget or at a refutation.
     pub complete: bool,
@@ -56,7 +56,7 @@ struct FirstFaultOfPair {
     fault_index: usize,
 }
 
-/// Enumerates pairs of faults. `plan` must have the objective for two faults.
+/// Simulates pairs of faults systematically. `plan` must have the pass criteria for two faults.
 pub(in crate::prove) fn enumerate_fault_pairs(
     plan: &Scenario,
     seed: u64,
@@ -148,7 +148,6 @@ fn phase_trigger(started_phase: &Begun) -> Option<Trigger> {
     started_phase.unit.map(|unit| Trigger::Phase { unit, phase: started_phase.phase, offset: crate::base::Span::ZERO })
 }
 
-/// The inputs that all runs with a pair of faults share.
 struct FaultPairSearch<'a> {
     plan: &'a Scenario,
     seed: u64,
@@ -161,7 +160,6 @@ struct FaultPairSearch<'a> {
 }
 
 impl FaultPairSearch<'_> {
-    /// Runs all fault pairs that have this first fault.
     fn run_pairs_with_first_fault(&self, paused_run: &Simulation, first: &FirstFaultOfPair) -> Vec<RunResult> {
         let Some(trigger) = phase_trigger(&first.started_phase) else { return Vec::new() };
         let one = (self.targeted_faults[first.fault_index].when(trigger), first.started_phase.at);
@@ -202,10 +200,10 @@ impl FaultPairSearch<'_> {
         ran
     }
 
-    /// Whether this pair is sampled to run to the end, as a cross-check of early stopping.
-    fn is_cross_checked(&self, at: Time, second_fault_index: usize, started_phase: &Begun) -> bool {
+    /// Whether this fault pair is sampled to run to the end, to verify that stopping early is safe.
+    fn is_sampled_for_full_run(&self, at: Time, second_fault_index: usize, started_phase: &Begun) -> bool {
         let pair = Name::new("a check of pairs").part(at.nanos()).part(started_phase.at.nanos());
-        Draws::new(self.seed, 1).at(0, pair, second_fault_index as u64).below(CROSS_CHECK_ONE_IN) == 0
+        Draws::new(self.seed, 1).at(0, pair, second_fault_index as u64).below(FULL_RUN_ONE_IN_N_PAIRS) == 0
     }
 
     /// Adds the second fault to a copy of `run`, which already has the first fault, and simulates the copy.
@@ -220,7 +218,8 @@ impl FaultPairSearch<'_> {
         let Some(trigger) = phase_trigger(started_phase) else { return Err(Failed::Stopped) };
         let other = self.targeted_faults[second_fault_index].when(trigger);
         let keys = || vec![first.keys(&self.plan.spec), other.keys(&self.plan.spec)];
-        let calm = self.fault_free_health.filter(|_| !self.is_cross_checked(at, second_fault_index, started_phase));
+        let calm =
+            self.fault_free_health.filter(|_| !self.is_sampled_for_full_run(at, second_fault_index, started_phase));
         let faults = [(first, at), (&other, started_phase.at)];
         let branch = || {
             let mut run = run.clone();

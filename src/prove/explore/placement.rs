@@ -1,4 +1,4 @@
-//! The combinations of fault kind and target that a proof injects.
+//! The combinations of fault kind and target that the fault search injects.
 
 use crate::base::Collect;
 use crate::fault::{FaultEntry, FaultSpec, Target, Trigger};

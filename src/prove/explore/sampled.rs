@@ -18,8 +18,8 @@ use crate::scenario::Scenario;
 use crate::sim::{Simulation, Watch};
 use crate::statistics::sequential::{Count, Decision, RateTest};
 
-/// Seeds per batch. The first batches are smaller, because one failing seed already refutes the plan.
-const SEEDS_PER_BATCH: u64 = 256;
+/// Seeds per batch of runs. The first batches are smaller, because one failing seed already refutes the plan.
+const SAMPLED_SEEDS_PER_BATCH: u64 = 256;
 const SEEDS_IN_FIRST_BATCH: u64 = 8;
 
 /// The result of sampling seeds with a fixed number of faults.
@@ -29,20 +29,17 @@ pub struct Sampled {
     pub faults: u32,
     /// The totals of the runs, aggregated in seed order from seed 1.
     pub tally: Tally,
-    /// The decision of the sequential test, or `None` if there were too few seeds.
+    /// The decision of the sequential test of the failure rate, or `None` if there were too few seeds.
     pub decision: Option<Decision>,
 }
 
-/// The parameters for sampling seeds with a fixed number of faults.
 pub(in crate::prove) struct SamplingOptions<'a> {
     pub(in crate::prove) runner: FaultedRunSimulator<'a>,
     pub(in crate::prove) fault_count: u32,
     pub(in crate::prove) test: RateTest,
     /// The possible targets, grouped by fault kind.
     pub(in crate::prove) targets_by_kind: &'a [Vec<Aimed>],
-    /// The period in which faults are injected.
     pub(in crate::prove) injection_period: (Time, Time),
-    /// The minimum and maximum number of seeds.
     pub(in crate::prove) seed_count_range: RangeInclusive<u64>,
 }
 
@@ -53,12 +50,11 @@ pub(in crate::prove) struct SeedSampler {
     run_counts: Count,
     decision: Option<Decision>,
     last_seed: u64,
-    /// Whether the time budget ran out during a batch.
     ran_out_of_time: bool,
 }
 
 impl SeedSampler {
-    /// Runs batches of seeds until the test decides or seed `last_seed` has been run.
+    /// Runs batches of seeds until the sequential test of the failure rate decides or seed `last_seed` has been run.
     pub(in crate::prove) fn run_seeds_until_decided(
         &mut self,
         options: &SamplingOptions<'_>,
@@ -71,7 +67,7 @@ impl SeedSampler {
         while self.needs_more_seeds(options) && self.last_seed < last_seed && !runner.poll_is_out_of_time() {
             runner.report_progress(&what, self.run_counts.runs, most);
             let from = self.last_seed + 1;
-            let to = (from - 1 + from.clamp(SEEDS_IN_FIRST_BATCH, SEEDS_PER_BATCH)).min(most);
+            let to = (from - 1 + from.clamp(SEEDS_IN_FIRST_BATCH, SAMPLED_SEEDS_PER_BATCH)).min(most);
             let before = self.run_counts;
             let tally = runner.run_or_load_batch(&format!("sampled-{faults}/{from}"), to + 1 - from, |runner| {
                 let batch = (from..=to).collect_vec();
@@ -106,12 +102,10 @@ impl SeedSampler {
         is_asked && self.last_seed < *options.seed_count_range.end() && !self.ran_out_of_time
     }
 
-    /// The totals of the seeds that have been run.
     pub(in crate::prove) fn totals(&self) -> &Tally {
         self.totals.so_far()
     }
 
-    /// Whether a seed has refuted the plan.
     pub(in crate::prove) const fn has_failing_seed(&self) -> bool {
         self.run_counts.failed > 0
     }
@@ -140,10 +134,9 @@ fn aggregate_until_decided(
     Ok(sum.into_batch())
 }
 
-/// Simulates whole runs with given faults.
 #[derive(Clone, Copy)]
 pub(in crate::prove) struct FaultedRunSimulator<'a> {
-    /// The scenario, with the objective for the number of faults.
+    /// The scenario, with the pass criteria for the number of injected faults.
     pub(in crate::prove) plan: &'a Scenario,
     /// Compares failing runs with control runs (same faults, no upgrade). `None` for runs without faults.
     pub(in crate::prove) classifier: Option<&'a HarmClassifier>,
@@ -162,7 +155,8 @@ impl FaultedRunSimulator<'_> {
             for (fault, at) in faults {
                 run.add_fault(fault.clone(), Some(*at));
             }
-            let finished = run.with_totals_only().complete(plan, Watch { stop: Some(stop), ..Watch::default() })?;
+            let finished =
+                run.with_outcome_totals_only().complete(plan, Watch { stop: Some(stop), ..Watch::default() })?;
             let faults = faults.iter().map(|(fault, at)| (fault, *at)).collect_vec();
             match classifier {
                 Some(classifier) => {

@@ -5,29 +5,28 @@
 
 use super::alike::Reach;
 use super::fault_order::FaultKindPass;
-use super::forks::{ForkGenerator, PausedRunFork, SingleFaultContext, WHOLE};
-use super::singles::{self, Alike, INJECTIONS_PER_BATCH, Singles};
+use super::forks::{PausedRunFork, RunForkGenerator, SingleFaultContext, WHOLE};
+use super::singles::{self, Alike, FAULT_INJECTIONS_PER_BATCH, Singles};
 use crate::base::Collect;
 use crate::prove::progress;
 use crate::prove::stored::batch::{BatchRunner, Failed, none_if_timed_out};
 use crate::prove::stored::tally::{Sum, Tally};
 
-/// The prefix of the names of the screening sample's batches of runs.
-pub(super) const SCREENING_BATCH_PREFIX: &str = "screening/";
+/// The name prefix of the batches of runs that try a sample of single faults before the full search.
+pub(super) const FAULT_SAMPLE_BATCH_PREFIX: &str = "screening/";
 
-/// The search version that a proof certificate records if the proof began with a screening sample of single faults. It
-/// follows the last version in `Course`.
-pub(in crate::prove) const SCREENED_SEARCH_VERSION: u32 = 4;
+/// The search version recorded in a stored result (a proof certificate) if the search began with a sample of single
+/// faults. It follows the last version in `Course`.
+pub(in crate::prove) const SEARCH_VERSION_WITH_FAULT_SAMPLE: u32 = 4;
 
-/// The average number of simulation events in a fault-free run from which a proof is screened. The default number of
-/// seeds then takes over a minute of CPU time. An estimate.
-const MIN_EVENTS_PER_RUN_FOR_SCREENING: u64 = 20_000;
+/// Mean simulation events per fault-free run above which a sample of faults is tried before the full search. The
+/// default number of seeds then takes over a minute of CPU time. An estimate.
+const MIN_EVENTS_PER_RUN_TO_SAMPLE_FAULTS: u64 = 20_000;
 
-/// The approximate number of runs in the screening sample: under two minutes of CPU time on 30 nodes. An estimate.
-const SCREENING_SAMPLE_RUNS: u64 = 4_000;
+/// About how many single faults are sampled before a full search: under two CPU minutes on 30 nodes. An estimate.
+const FAULT_SCREENING_SAMPLE_RUNS: u64 = 4_000;
 
-/// Whether a proof of a large cluster first runs a sample of its single faults, and stops if the sample refutes the
-/// plan.
+/// Whether the search of a large cluster first runs a sample of single faults, and stops if the plan fails on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FaultSampleScreening {
     Allowed,
@@ -36,7 +35,7 @@ pub(crate) enum FaultSampleScreening {
 
 /// Whether the totals of the fault-free runs show that a full search would be slow.
 pub(super) fn has_long_runs(fault_free: &Tally) -> bool {
-    fault_free.events / fault_free.runs.max(1) >= MIN_EVENTS_PER_RUN_FOR_SCREENING
+    fault_free.events / fault_free.runs.max(1) >= MIN_EVENTS_PER_RUN_TO_SAMPLE_FAULTS
 }
 
 /// Runs an evenly spaced sample of the single faults that the full search would run. `None` if no run of the sample
@@ -49,7 +48,7 @@ pub(super) fn find_refuting_sample(
         return Ok(None);
     }
     let mut sum = Sum::default();
-    none_if_timed_out(run_single_fault_sample(context, SCREENING_SAMPLE_RUNS, &mut sum, runner))?;
+    none_if_timed_out(run_single_fault_sample(context, FAULT_SCREENING_SAMPLE_RUNS, &mut sum, runner))?;
     let tally = sum.finish();
     Ok((tally.refuted > 0).then(|| Singles {
         instants: context.injection_points.count(),
@@ -61,25 +60,25 @@ pub(super) fn find_refuting_sample(
     }))
 }
 
-/// Adds up to `runs` runs to `totals`. A first pass over the injection points only counts the candidates.
+/// Runs a sample of up to `runs` single faults into `totals`. A first pass only counts the candidates.
 fn run_single_fault_sample(
     context: &SingleFaultContext<'_>,
     runs: u64,
     totals: &mut Sum,
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<(), Failed> {
-    runner.report_progress(progress::SCREENING_STAGE, 0, 0);
+    runner.report_progress(progress::FAULT_SCREENING_STAGE, 0, 0);
     let generator = |stride| {
-        ForkGenerator::new(context, Reach::Classes, FaultKindPass::All).map(|it| it.with_sampling_stride(stride))
+        RunForkGenerator::new(context, Reach::Classes, FaultKindPass::All).map(|it| it.with_sampling_stride(stride))
     };
     let mut counter = generator(u64::MAX)?;
     while runner.fail_if_cancelled(counter.next_batch(usize::MAX, runner.stop_flag()))?.is_some() {}
     let stride = counter.representative_count.div_ceil(runs).max(1);
     let (mut forks, mut number) = (generator(stride)?, 0);
-    while let Some(batch) = forks.next_batch(INJECTIONS_PER_BATCH, runner.stop_flag())? {
+    while let Some(batch) = forks.next_batch(FAULT_INJECTIONS_PER_BATCH, runner.stop_flag())? {
         let sample = batch.iter().flat_map(PausedRunFork::representative_injections).collect_vec();
         totals.add_tally(&singles::run_injection_batch(
-            SCREENING_BATCH_PREFIX,
+            FAULT_SAMPLE_BATCH_PREFIX,
             number,
             context,
             context.fault_free_health.as_ref(),
@@ -87,7 +86,11 @@ fn run_single_fault_sample(
             runner,
         )?);
         number += 1;
-        runner.report_progress(progress::SCREENING_STAGE, totals.so_far().runs, counter.representative_count / stride);
+        runner.report_progress(
+            progress::FAULT_SCREENING_STAGE,
+            totals.so_far().runs,
+            counter.representative_count / stride,
+        );
     }
     Ok(())
 }
@@ -103,7 +106,7 @@ mod tests {
     use crate::scenario::{self, shipped};
 
     #[test]
-    fn a_sample_has_the_requested_size_and_finds_the_quorum_loss_of_a_three_member_etcd() {
+    fn fault_sample_has_the_requested_size_and_finds_quorum_loss_of_a_three_member_etcd() {
         let plan = scenario::parse("book.toml", shipped::find("book-ch18").unwrap().text, &[], None).unwrap();
         let aimed = Aimed::all(&ask::kinds(&["etcd-member-stop".to_owned()]).unwrap(), &plan.spec);
         let (classifier, stop) = (HarmClassifier::new(&plan, 1), AtomicBool::new(false));

@@ -1,4 +1,4 @@
-//! The stages of a proof, and the verdict that they lead to.
+//! The stages of a proof (a search over seeds and faults), and the verdict that they lead to.
 
 use std::sync::atomic::AtomicBool;
 
@@ -6,7 +6,7 @@ use super::alike::{Manner, Reach};
 use super::forks::SingleFaultContext;
 use super::placement::Aimed;
 use super::sampled::{FaultedRunSimulator, SamplingOptions, SeedSampler};
-use super::screening::{self, FaultSampleScreening, SCREENING_BATCH_PREFIX};
+use super::screening::{self, FAULT_SAMPLE_BATCH_PREFIX, FaultSampleScreening};
 use super::shortcuts::{EARLY_STOP_BATCH_PREFIX, FULL_RUN_BATCH_PREFIX, REPRESENTATIVE_BATCH_PREFIX};
 use super::summary::{proof_scope, summary_sentence, unfired_fault_hints};
 use super::windows::{self, VulnerableWindows};
@@ -43,8 +43,7 @@ pub const ENUMERATED_SEED: u64 = 1;
 /// or the screening sample of a large cluster.
 const INITIAL_FAULT_FREE_SEEDS: u64 = 32;
 
-/// Limits the cost of measuring when the upgrade is vulnerable to faults: the proof's simulation events, divided by
-/// this number.
+/// Measuring when faults harm the upgrade may cost the main search's simulation events divided by this number.
 const VULNERABLE_WINDOW_BUDGET_DIVISOR: u64 = 12;
 
 /// The version of the search procedure, which sets the order and length of runs. Certificate digests depend on it, but
@@ -62,7 +61,7 @@ pub enum Course {
 }
 
 impl Course {
-    /// The version of the search procedure that new proofs use.
+    /// The version of the procedure for searching seeds and faults that new searches use.
     pub const NEWEST: Course = Course::Third;
 }
 
@@ -71,23 +70,23 @@ impl Course {
 pub(in crate::prove) enum AnalysisDepth {
     /// The lowest level: finds only the flaws and residual risks (avoidable and unavoidable harm from faults).
     ClassifyHarm,
-    /// This level also measures for how long during the upgrade a fault can cause each kind of harm.
+    /// This analysis depth also measures for how long during the upgrade a fault can cause each kind of harm.
     VulnerableWindows,
-    /// This level also builds a counterexample and diagnoses the causes of the flaws (avoidable harm from faults).
+    /// This analysis depth also builds a counterexample and diagnoses the causes of avoidable harm from faults.
     Counterexample,
-    /// This level also tests fixes for the flaws (avoidable harm from faults).
+    /// This analysis depth also tests fixes for the flaws (avoidable harm from faults).
     Fixes,
 }
 
-/// The state of a proof in progress.
+/// The state of a proof (a search over seeds and faults) in progress.
 struct ProofSearch<'s, 'a, 'w> {
     plan: &'s Scenario,
     options: &'s Ask,
     search_mode: Manner,
     screening: FaultSampleScreening,
-    /// Whether the cluster was large enough to be screened with a sample of single faults.
+    /// Whether the cluster was large enough to try a sample of single faults before the full search.
     was_screened: bool,
-    /// Whether the search ended early because the screening sample of single faults refuted the plan.
+    /// Whether the search ended early because an initial sample of single faults made the upgrade plan fail.
     stopped_after_screening: bool,
     outage_delays: Vec<Term>,
     /// For each number of faults from 1, the scenario with the objective for that number, and its harm classifier.
@@ -103,7 +102,7 @@ struct ProofSearch<'s, 'a, 'w> {
     runner: BatchRunner<'a, 'w>,
 }
 
-/// Proves or refutes a plan.
+/// Searches seeds and faults for a run in which the upgrade plan violates an invariant.
 ///
 /// # Errors
 /// Fails if a run cannot be completed.
@@ -111,7 +110,7 @@ pub fn prove(plan: &Scenario, ask: &Ask, work: &mut Work<'_>) -> Result<Proof, F
     prove_within(plan, ask, Manner::default(), work)
 }
 
-/// Like [`prove`], with options for exhaustive enumeration, early termination and sharding.
+/// Searches seeds and faults like [`prove`], with options for coverage, early termination and sharding.
 ///
 /// # Errors
 /// Fails if a run cannot be completed.
@@ -130,7 +129,7 @@ pub(crate) fn prove_with_screening(
     prove_to_depth(plan, request, search_mode, screening, AnalysisDepth::Fixes, work)
 }
 
-/// Like [`prove`], with the same verdict but without a counterexample.
+/// Searches seeds and faults like [`prove`], with the same verdict, but builds no counterexample.
 pub(crate) fn prove_without_counterexample(
     plan: &Scenario,
     options: &Ask,
@@ -139,7 +138,7 @@ pub(crate) fn prove_without_counterexample(
     prove_to_depth(plan, options, Manner::default(), FaultSampleScreening::Disabled, AnalysisDepth::ClassifyHarm, work)
 }
 
-/// Like [`prove_with_screening`], but does only the analysis that `depth` asks for.
+/// Searches seeds and faults like [`prove_with_screening`], but does only the analysis that `depth` asks for.
 pub(in crate::prove) fn prove_to_depth(
     plan: &Scenario,
     request: &Ask,
@@ -155,7 +154,7 @@ pub(in crate::prove) fn prove_to_depth(
     })?;
     let basis = review.scenario_to_simulate(plan);
     let mut proof = search_for_violation(&basis, request, search_mode, screening, depth, work)?;
-    // A shard runs only part of the search and has no verdict, so skip the review of assumptions.
+    // A shard runs only part of the search and has no verdict, so skip testing whether assumed values affect it.
     if search_mode.part.is_some() {
         return Ok(proof);
     }
@@ -245,7 +244,7 @@ pub(in crate::prove) fn search_for_violation(
     let witness = search.stages.iter().find_map(|stage| stage.tally.first.as_ref().map(|first| (stage.faults, first)));
     let counterexample = match witness {
         None => None,
-        // A shard builds no counterexample; the merge of the shards does.
+        // One shard of a distributed search builds no counterexample; the merge of the shards does.
         Some(_) if search_mode.part.is_some() || depth < AnalysisDepth::Counterexample => None,
         Some((faults, witness)) => {
             let small = !search.runner.has_timed_out() && !search_mode.fail_fast;
@@ -270,7 +269,6 @@ pub(in crate::prove) fn search_for_violation(
     Ok(proof)
 }
 
-/// The scenario and classifier for this number of faults, or `None` for zero faults.
 fn scenario_and_classifier_for(
     levels: &[(Scenario, HarmClassifier)],
     fault_count: u32,
@@ -323,7 +321,7 @@ impl ProofSearch<'_, '_, '_> {
         Ok(())
     }
 
-    /// Injects a sample of the single faults, and keeps the result only if it refutes the plan.
+    /// Injects a sample of the single faults, and keeps the result only if it makes the upgrade plan fail.
     fn screen_single_faults(&mut self) -> Result<(), Failed> {
         self.was_screened = true;
         let (one, classifier) = &self.scenarios_by_fault_count[0];
@@ -341,7 +339,7 @@ impl ProofSearch<'_, '_, '_> {
         Ok(())
     }
 
-    /// Injects one fault at each injection point of the fault-free run.
+    /// Injects one fault per run, at each candidate time of the fault-free upgrade.
     fn inject_single_faults(&mut self) -> Result<(), Failed> {
         let (one, classifier) = &self.scenarios_by_fault_count[0];
         let aimed = Aimed::excluding_client_nodes(&self.options.kinds, &self.plan.spec);
@@ -391,7 +389,6 @@ impl ProofSearch<'_, '_, '_> {
         Ok(())
     }
 
-    /// The targets of each requested fault kind that has a target.
     fn targets_by_kind(&self) -> Vec<Vec<Aimed>> {
         let kinds = self.options.kinds.iter().map(|kind| Aimed::excluding_client_nodes(&[*kind], &self.plan.spec));
         kinds.filter(|aimed| !aimed.is_empty()).collect_vec()
@@ -450,7 +447,7 @@ impl ProofSearch<'_, '_, '_> {
     /// The violations so far, without those of the duplicate runs that cross-check early stopping, or that the
     /// full search repeats after a screening sample.
     fn violations_so_far(&self) -> Violations {
-        let is_repeated = |batch: &str| batch.starts_with(SCREENING_BATCH_PREFIX) && !self.stopped_after_screening;
+        let is_repeated = |batch: &str| batch.starts_with(FAULT_SAMPLE_BATCH_PREFIX) && !self.stopped_after_screening;
         self.runner.violations_of_batches(|batch| !batch.starts_with(EARLY_STOP_BATCH_PREFIX) && !is_repeated(batch))
     }
 
@@ -459,7 +456,7 @@ impl ProofSearch<'_, '_, '_> {
         // The risk plot shows the timeline of the enumerated seed. Add points from other seeds only for fault kinds
         // that would otherwise be missing.
         let enumerated = self.runner.violations_of_batches(|batch| match self.stopped_after_screening {
-            true => batch.starts_with(SCREENING_BATCH_PREFIX),
+            true => batch.starts_with(FAULT_SAMPLE_BATCH_PREFIX),
             false => batch.starts_with(REPRESENTATIVE_BATCH_PREFIX) || batch.starts_with(FULL_RUN_BATCH_PREFIX),
         });
         let plotted = enumerated.marks.iter().map(|mark| &mark.kind).collect_set();

@@ -8,28 +8,28 @@ use serde::{Serialize, Serializer};
 use crate::base::Collect;
 use crate::prove::stored::tally::Tally;
 
-/// The name prefixes of stored results: for the faults that represent their equivalence classes, and for the
-/// cross-check sample when run to the end and when stopped early.
+/// The name prefixes of stored results: for the faults that stand for groups of equivalent ones, and for a random
+/// sample of faults when run to the end and when stopped early.
 pub(in crate::prove) const REPRESENTATIVE_BATCH_PREFIX: &str = "singles/";
 pub(in crate::prove) const FULL_RUN_BATCH_PREFIX: &str = "singles-alike/";
 pub(in crate::prove) const EARLY_STOP_BATCH_PREFIX: &str = "singles-followed/";
 
-/// The result of cross-checking equivalence classes and early stopping on a sample of single faults.
+/// The result of validating two search shortcuts on sampled faults: skipping equivalent faults and stopping early.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Shortcuts {
     /// The number of fault injections that were run both to the end and with early stopping.
     pub both_ways: u64,
-    /// The number of sampled injections that refute the plan when run to the end.
+    /// The number of sampled fault injections that fail the plan when run to the end of the upgrade.
     pub refuted_to_the_end: u64,
-    /// The number of sampled injections that refute the plan when stopped after recovery.
+    /// The number of sampled fault injections that fail the plan when the run stops once the cluster has recovered.
     pub refuted_until_over: u64,
-    /// The fault kinds that refute the plan in the sample, but in no run of a class representative.
+    /// The fault kinds that fail the plan in the random sample, but in none of the runs chosen by equivalence class.
     pub missed_kinds: Vec<String>,
 }
 
 impl Shortcuts {
-    /// Computes the cross-check from the batches of a proof.
+    /// Compares the fault injections that were run both to the end and with early stopping, given a search's batches.
     pub fn of(batches: &[(String, Tally)]) -> Shortcuts {
         let refuting = |sort: &str| -> BTreeSet<&String> {
             let kinds = batches.iter().filter(|(name, _)| name.starts_with(sort)).flat_map(|(_, tally)| &tally.by_kind);
@@ -51,7 +51,7 @@ impl Shortcuts {
     }
 }
 
-/// Serializes only the cross-check summary of the batches. A proof certificate stores them in full.
+/// Serializes only how sampled full runs compare with early-stopped ones. A stored certificate has all batches.
 pub(in crate::prove) fn serialize_cross_check<S: Serializer>(
     batches: &[(String, Tally)],
     serializer: S,
@@ -65,7 +65,7 @@ mod tests {
     use crate::prove::stored::tally::Counts;
 
     #[test]
-    fn failures_found_only_by_cross_check_runs_are_counted_and_named() {
+    fn failures_found_only_by_sampled_full_runs_are_counted_and_named() {
         let batch = |name: &str, kind: &str, refuted| {
             let by_kind = [(kind.to_owned(), Counts { runs: 5, refuted })].into();
             (name.to_owned(), Tally { runs: 5, refuted, by_kind, ..Tally::default() })

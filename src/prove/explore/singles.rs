@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::alike::{Manner, Reach};
 use super::fault_order::FaultKindPass;
-use super::forks::{ForkGenerator, ForkInjection, PausedRunFork, SingleFaultContext};
+use super::forks::{ForkInjection, PausedRunFork, RunForkGenerator, SingleFaultContext};
 use super::shortcuts::{EARLY_STOP_BATCH_PREFIX, FULL_RUN_BATCH_PREFIX, REPRESENTATIVE_BATCH_PREFIX};
 use crate::base::{Collect, Time};
 use crate::fault::FaultSpec;
@@ -25,21 +25,21 @@ pub use super::forks::WHOLE;
 
 /// The fewest fault injections that are simulated and stored together as a batch; those of one injection point stay
 /// together. The first batches are smaller, so that an early refutation is reported quickly.
-pub(super) const INJECTIONS_PER_BATCH: usize = 1024;
+pub(super) const FAULT_INJECTIONS_PER_BATCH: usize = 1024;
 const INJECTIONS_IN_FIRST_BATCH: usize = 32;
 
 /// The result of enumerating single faults.
 #[derive(Clone, Debug)]
 pub struct Singles {
-    /// The number of injection points.
+    /// The number of times in the upgrade at which faults are injected.
     pub instants: u64,
     /// The number of combinations of fault kind and target.
     pub aimed: u64,
-    /// The stride: only every n-th injection point was used.
+    /// Only every n-th candidate time for a fault injection was used.
     pub every: u64,
-    /// The totals of the runs.
+    /// The totals of the runs with one fault.
     pub tally: Tally,
-    /// The injections that were skipped as equivalent. `None` if every injection was run to the end.
+    /// The fault injections that were skipped as equivalent to others. `None` if every one was run to the end.
     pub alike: Option<Alike>,
     /// Whether the enumeration finished, rather than stopping at the time budget or through `--fail-fast`.
     pub complete: bool,
@@ -49,15 +49,15 @@ pub struct Singles {
 /// cross-checks the skipping.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Alike {
-    /// The number of injections that were skipped because an equivalent one was run.
+    /// The number of fault injections that were skipped because an equivalent one was run.
     pub left_out: u64,
-    /// The number of uniformly sampled injections that were run to the end of the upgrade.
+    /// The number of uniformly sampled fault injections that were run to the end of the upgrade.
     pub checked: u64,
-    /// The number of sampled injections that refute the plan.
+    /// The number of fault injections in the random sample that make the upgrade plan fail.
     pub refuted: u64,
 }
 
-/// Enumerates single faults, and returns a partial result if the time budget runs out.
+/// Injects each single fault at each candidate time. Returns a partial result if the time budget runs out.
 pub(in crate::prove) fn enumerate_single_faults(
     context: &SingleFaultContext<'_>,
     search_mode: Manner,
@@ -88,11 +88,12 @@ fn run_single_fault_batches(
     let has_any = |round: &&FaultKindPass| context.targeted_faults.iter().any(|aimed| round.includes(aimed.kind));
     for round in FaultKindPass::passes_in_order(search_mode.fail_fast).iter().filter(has_any) {
         let (mut forks, left_out) =
-            (ForkGenerator::new(context, search_mode.reach, *round)?, equivalence_stats.left_out);
+            (RunForkGenerator::new(context, search_mode.reach, *round)?, equivalence_stats.left_out);
         runner.report_progress(progress::SINGLE_FAULTS_STAGE, placed, context.injection_count());
-        while let Some(batch) = forks
-            .next_batch(INJECTIONS_PER_BATCH.min(INJECTIONS_IN_FIRST_BATCH << number.min(16)), runner.stop_flag())?
-        {
+        while let Some(batch) = forks.next_batch(
+            FAULT_INJECTIONS_PER_BATCH.min(INJECTIONS_IN_FIRST_BATCH << number.min(16)),
+            runner.stop_flag(),
+        )? {
             let standing = batch.iter().flat_map(PausedRunFork::representative_injections).collect_vec();
             totals.add_tally(&run_injection_batch(
                 REPRESENTATIVE_BATCH_PREFIX,
@@ -194,12 +195,14 @@ pub(in crate::prove) fn simulate_fork(
 ) -> Result<Seen, InternalError> {
     let watch = Watch { stop: Some(stop), ..Watch::default() };
     let followed = fault_free_health
-        .map(|fault_free_health| make_fork().with_totals_only().run_until_recovered(plan, fault_free_health, watch))
+        .map(|fault_free_health| {
+            make_fork().with_outcome_totals_only().run_until_recovered(plan, fault_free_health, watch)
+        })
         .transpose()?
         .flatten();
     let (finished, followed) = match followed {
         Some(ended) => ended,
-        None => (make_fork().with_totals_only().complete(plan, watch)?, false),
+        None => (make_fork().with_outcome_totals_only().complete(plan, watch)?, false),
     };
     let seen = Seen::from_classified_outcome(finished.outcome, faults, classifier, &plan.spec, stop)?;
     Ok(if followed { seen.mark_stopped_early() } else { seen })

@@ -43,13 +43,12 @@ pub(super) fn unfired_fault_hints(plan: &Scenario, stop: &AtomicBool) -> Result<
     Ok(catch_run_failure(ENUMERATED_SEED, Vec::new, run)?.outcome.never_struck.iter().map(told).collect_vec())
 }
 
-/// The requested fault kinds that have no target in this cluster.
 fn kinds_without_target(plan: &Scenario, request: &Ask) -> Vec<&'static str> {
     let without = request.kinds.iter().filter(|kind| Aimed::excluding_client_nodes(&[**kind], &plan.spec).is_empty());
     without.map(|kind| kind.entry.name).collect_vec()
 }
 
-/// Summarizes the result of a proof in one sentence.
+/// Summarizes the result of a proof (a search over seeds and faults) in one sentence.
 pub(super) fn summary_sentence(
     verdict: Verdict,
     plan: &Scenario,

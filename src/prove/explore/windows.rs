@@ -21,17 +21,17 @@ use crate::prove::stored::tally::{BatchResult, Sum, Tally};
 pub(crate) const VULNERABLE_WINDOW_BATCH_PREFIX: &str = "windows/";
 /// The number of simulation runs whose results are stored together.
 const RUNS_PER_BATCH: u64 = 256;
-/// The fewest runs for each fault kind and target class, whatever the budget.
-const MIN_RUNS_PER_STRATUM: u64 = 24;
+/// The fewest runs for each fault kind and class of target (control plane or other), whatever the run budget.
+const MIN_RUNS_PER_FAULT_STRATUM: u64 = 24;
 /// The most violations whose vulnerable period is found by a direct search, because no randomly timed fault caused
 /// them.
-const MAX_WINDOW_EDGE_SEARCHES: usize = 12;
+const MAX_FAULT_WINDOW_EDGE_SEARCHES: usize = 12;
 /// The distances from a known violation at which a search looks for the edge of the period in which a fault causes it,
 /// in milliseconds.
-const WINDOW_EDGE_SEARCH_STEPS_MS: [u64; 6] = [250, 1_000, 4_000, 16_000, 64_000, 256_000];
+const FAULT_WINDOW_SEARCH_STEPS_MS: [u64; 6] = [250, 1_000, 4_000, 16_000, 64_000, 256_000];
 /// How many bisection steps refine each edge of a period in which a fault causes a violation. Three steps locate the
 /// edge to an eighth of the last search step.
-const WINDOW_EDGE_BISECTIONS: u32 = 3;
+const FAULT_WINDOW_EDGE_BISECTIONS: u32 = 3;
 
 /// A sampling stratum: one fault kind, on either control-plane nodes or all other targets.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -67,12 +67,11 @@ pub(crate) struct VulnerableWindows {
     pub(crate) tally: Tally,
 }
 
-/// The inputs for measuring when the upgrade is vulnerable to a fault.
 pub(crate) struct VulnerableWindowOptions<'a> {
     pub(crate) runner: FaultedRunSimulator<'a>,
     /// Every fault kind on every target.
     pub(crate) targeted_faults: &'a [Aimed],
-    /// The violations that the proof has found so far.
+    /// The invariant violations that the search over seeds and faults has found so far.
     pub(crate) known_violations: &'a Violations,
     /// The time at which the fault-free upgrade ends, measured on one seed.
     pub(crate) upgrade_end: Time,
@@ -106,8 +105,9 @@ fn measure_vulnerable_windows_into(
 ) -> Result<(), Failed> {
     let singles = options.known_violations.groups.iter().filter(|group| group.key.faults == 1);
     let strata = singles.map(|group| FaultStratum::of_violation(&group.key)).collect_set();
-    let runs =
-        (options.total_runs / strata.len().max(1) as u64).max(MIN_RUNS_PER_STRATUM).min(options.max_runs_per_stratum);
+    let runs = (options.total_runs / strata.len().max(1) as u64)
+        .max(MIN_RUNS_PER_FAULT_STRATUM)
+        .min(options.max_runs_per_stratum);
     let total = runs * strata.len() as u64;
     for (done, stratum) in (0..).step_by(runs as usize).zip(strata) {
         let targets = stratum_targets(options.targeted_faults, &stratum);
@@ -139,7 +139,8 @@ fn measure_vulnerable_windows_into(
     let missed = group_by_failure_mechanism(options.known_violations)
         .into_iter()
         .filter(|(_, groups)| !groups.iter().any(was_hit));
-    let missed = missed.filter_map(|(_, groups)| groups.first().copied()).take(MAX_WINDOW_EDGE_SEARCHES).collect_vec();
+    let missed =
+        missed.filter_map(|(_, groups)| groups.first().copied()).take(MAX_FAULT_WINDOW_EDGE_SEARCHES).collect_vec();
     for (number, group) in missed.into_iter().enumerate() {
         let batch = run_vulnerable_window_batch(&format!("search/{number}"), runner, |_| {
             search_vulnerable_window_edges(options, group)
@@ -196,7 +197,7 @@ fn search_vulnerable_window_edges(
             Ok::<bool, Failed>(violates)
         };
         let (mut inside, mut outside) = (0, None);
-        for step in WINDOW_EDGE_SEARCH_STEPS_MS {
+        for step in FAULT_WINDOW_SEARCH_STEPS_MS {
             if !violates(step)? {
                 outside = Some(step);
                 break;
@@ -204,7 +205,7 @@ fn search_vulnerable_window_edges(
             inside = step;
         }
         let Some(mut outside) = outside else { continue };
-        for _ in 0..WINDOW_EDGE_BISECTIONS {
+        for _ in 0..FAULT_WINDOW_EDGE_BISECTIONS {
             let middle = u64::midpoint(inside, outside);
             *(if violates(middle)? { &mut inside } else { &mut outside }) = middle;
         }

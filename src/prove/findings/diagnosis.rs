@@ -4,7 +4,7 @@ use super::operators;
 use super::runbook::ResponsibleRunbookLine;
 use super::wording::PDB_INVARIANT;
 use crate::base::{Collect, DynSort, Span};
-use crate::observe::harm::FailureSymptom;
+use crate::observe::harm::RequestFailureSymptom;
 use crate::observe::laws;
 use crate::prove::remedies::{Cause, ScenarioIndex};
 use crate::scenario::Severity;
@@ -16,7 +16,6 @@ use crate::world::ids::AppId;
 use crate::world::messages::fact::Fact;
 use crate::world::spec::{Keeper, OnSigterm, RolloutKind, Spread};
 
-/// The name of the invariant that components comply with the version skew policy.
 const VERSION_SKEW_INVARIANT: &str = "version-skew";
 
 /// The workload, or the cluster-wide invariant, that a problem concerns.
@@ -36,7 +35,6 @@ impl ProblemSubject {
     }
 }
 
-/// A diagnosed problem, from which a finding is written.
 #[derive(Clone, Debug)]
 pub(crate) struct Problem {
     pub(crate) subject: ProblemSubject,
@@ -46,7 +44,6 @@ pub(crate) struct Problem {
     pub(crate) accepted: bool,
     /// The workload's evidence from the run. Empty for a cluster-wide problem.
     pub(crate) evidence: WorkloadEvidence,
-    /// The violation behind a problem of the cluster.
     pub(crate) cluster_violation: Option<Reason>,
     /// The runbook command that led to the problem, if the upgrade strategy is a runbook.
     pub(crate) runbook: Option<ResponsibleRunbookLine>,
@@ -63,14 +60,13 @@ impl Problem {
         self.accepted && self.causes == [Cause::StaleDnsConntrack] && self.evidence.symptoms.is_empty()
     }
 
-    /// The workload that the problem concerns, if it blocks the upgrade.
     pub(crate) fn blocking_workload(&self) -> Option<AppId> {
         self.subject.workload().filter(|_| self.severity == Severity::Blocks)
     }
 }
 
 /// The problems of a run: at least one if it is refuted, and otherwise only problems that the scenario accepts.
-pub(crate) fn diagnose(index: &ScenarioIndex<'_>, outcome: &Outcome) -> Vec<Problem> {
+pub(crate) fn diagnose_problems(index: &ScenarioIndex<'_>, outcome: &Outcome) -> Vec<Problem> {
     let violates = |law: &str| outcome.reasons.iter().any(|reason| reason.law == law);
     let is_stopped = violates(laws::COMPLETION)
         || outcome.upgrade.result == UpgradeResult::Horizon && violates(LIMIT) && violates(PDB_INVARIANT);
@@ -188,7 +184,7 @@ fn permanent_pdb_block_cause(index: &ScenarioIndex<'_>, app: AppId) -> Option<Ca
     }
 }
 
-/// The workload's outage or dropped requests, if they count against the objective or are accepted.
+/// The workload's outage or dropped requests, if they violate the scenario's limits or the scenario accepts them.
 fn traffic_problem(
     index: &ScenarioIndex<'_>,
     app: AppId,
@@ -213,8 +209,9 @@ fn traffic_problem(
     causes.extend(operators::quorum_loss_cause(index, app, evidence));
     let mut symptoms = evidence.symptoms.iter().map(|(symptom, _)| *symptom).collect_vec();
     // Put missing endpoints first, because the other symptoms of an outage usually cover only its first seconds.
-    symptoms
-        .dyn_sort_by_key(|symptom| !matches!(symptom, FailureSymptom::NoEndpoints | FailureSymptom::NoHealthyTargets));
+    symptoms.dyn_sort_by_key(|symptom| {
+        !matches!(symptom, RequestFailureSymptom::NoEndpoints | RequestFailureSymptom::NoHealthyTargets)
+    });
     for cause in symptoms.into_iter().map(|symptom| cause_of_symptom(index, app, evidence, symptom)) {
         if !causes.contains(&cause) {
             causes.push(cause);
@@ -238,50 +235,56 @@ fn cause_of_symptom(
     index: &ScenarioIndex<'_>,
     app: AppId,
     evidence: &WorkloadEvidence,
-    symptom: FailureSymptom,
+    symptom: RequestFailureSymptom,
 ) -> Cause {
     let spec = index.app(app);
     if let Some(cause) = operators::request_failure_cause(index, app, evidence, symptom) {
         return cause;
     }
-    let lacks_pods = symptom == FailureSymptom::NoHealthyTargets && evidence.downtime.is_some();
+    let lacks_pods = symptom == RequestFailureSymptom::NoHealthyTargets && evidence.downtime.is_some();
     if let Some(cause) = index.network_cause(app, symptom).filter(|_| !lacks_pods) {
         return cause;
     }
     let fills_grace = !spec.pre_stop.is_zero() && spec.pre_stop >= spec.grace;
     match symptom {
-        FailureSymptom::NoEndpoints => no_endpoints_cause(index, app, evidence),
-        FailureSymptom::NoHealthyTargets if evidence.downtime.is_some() => no_endpoints_cause(index, app, evidence),
-        FailureSymptom::NoHealthyTargets => Cause::NoLoadBalancerTargets,
-        FailureSymptom::PodFailed
-        | FailureSymptom::DeletedPodStopped
-        | FailureSymptom::ConnectionsClosed
-        | FailureSymptom::NodeOrLoadBalancer
+        RequestFailureSymptom::NoEndpoints => no_endpoints_cause(index, app, evidence),
+        RequestFailureSymptom::NoHealthyTargets if evidence.downtime.is_some() => {
+            no_endpoints_cause(index, app, evidence)
+        }
+        RequestFailureSymptom::NoHealthyTargets => Cause::NoLoadBalancerTargets,
+        RequestFailureSymptom::PodFailed
+        | RequestFailureSymptom::DeletedPodStopped
+        | RequestFailureSymptom::ConnectionsClosed
+        | RequestFailureSymptom::NodeOrLoadBalancer
             if spec.is_daemon() =>
         {
             Cause::DaemonSetPod
         }
-        FailureSymptom::PodFailed => Cause::NotEvicted,
-        FailureSymptom::DeletedPodStopped | FailureSymptom::ConnectionsClosed if spec.sidecar_goes_first => {
+        RequestFailureSymptom::PodFailed => Cause::NotEvicted,
+        RequestFailureSymptom::DeletedPodStopped | RequestFailureSymptom::ConnectionsClosed
+            if spec.sidecar_goes_first =>
+        {
             Cause::SidecarStopsFirst
         }
-        FailureSymptom::DeletedPodStopped | FailureSymptom::ConnectionsClosed if fills_grace => {
+        RequestFailureSymptom::DeletedPodStopped | RequestFailureSymptom::ConnectionsClosed if fills_grace => {
             Cause::PreStopUsesUpGracePeriod
         }
-        FailureSymptom::ConnectionsClosed if spec.on_sigterm == OnSigterm::Ignore => Cause::IgnoresSigterm,
-        FailureSymptom::DeletedPodStopped | FailureSymptom::ConnectionsClosed if spec.pre_stop.is_zero() => {
+        RequestFailureSymptom::ConnectionsClosed if spec.on_sigterm == OnSigterm::Ignore => Cause::IgnoresSigterm,
+        RequestFailureSymptom::DeletedPodStopped | RequestFailureSymptom::ConnectionsClosed
+            if spec.pre_stop.is_zero() =>
+        {
             Cause::NoPreStop
         }
-        FailureSymptom::DeletedPodStopped => Cause::ShortPreStop,
-        FailureSymptom::ConnectionsClosed => Cause::CutConnections,
-        FailureSymptom::PodNotListening if spec.readiness.is_none() => Cause::NoReadinessProbe,
-        FailureSymptom::PodNotListening => Cause::EarlyReadiness,
-        FailureSymptom::NodeOrLoadBalancer => Cause::TransitNodeDown,
-        FailureSymptom::Overload => Cause::Overload,
-        FailureSymptom::Dns => Cause::DnsResolutionFailure,
-        FailureSymptom::StaleDnsConntrack => Cause::StaleDnsConntrack,
-        FailureSymptom::StaleDnsCache => Cause::CachedAddresses,
-        FailureSymptom::ServerError => Cause::BadVersion,
+        RequestFailureSymptom::DeletedPodStopped => Cause::ShortPreStop,
+        RequestFailureSymptom::ConnectionsClosed => Cause::CutConnections,
+        RequestFailureSymptom::PodNotListening if spec.readiness.is_none() => Cause::NoReadinessProbe,
+        RequestFailureSymptom::PodNotListening => Cause::EarlyReadiness,
+        RequestFailureSymptom::NodeOrLoadBalancer => Cause::TransitNodeDown,
+        RequestFailureSymptom::Overload => Cause::Overload,
+        RequestFailureSymptom::Dns => Cause::DnsResolutionFailure,
+        RequestFailureSymptom::StaleDnsConntrack => Cause::StaleDnsConntrack,
+        RequestFailureSymptom::StaleDnsCache => Cause::CachedAddresses,
+        RequestFailureSymptom::ServerError => Cause::BadVersion,
     }
 }
 

@@ -11,7 +11,7 @@ mod wording;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-pub(super) use diagnosis::{Problem, ProblemSubject, diagnose};
+pub(super) use diagnosis::{Problem, ProblemSubject, diagnose_problems};
 pub(super) use wording::describe_problem;
 
 use super::remedies::{Cause, ScenarioIndex};
@@ -38,7 +38,7 @@ pub(super) fn add_findings(
     let index = ScenarioIndex::new(simulated);
     let mut report =
         FindingCollector { index: &index, original_scenario, findings: Vec::new(), subjects: BTreeSet::new() };
-    let mut problems = diagnose(&index, &finished.outcome);
+    let mut problems = diagnose_problems(&index, &finished.outcome);
     problems.extend(accepted_drain_blockers(simulated));
     let mut blockers = unaccepted_drain_blockers(&problems).collect_set();
     report.add_problems(&problems, finished, false);
@@ -55,7 +55,7 @@ pub(super) fn add_findings(
             // The rerun uses a generated scenario, so its failure must not discard the result of the user's scenario.
             Err(InternalError::NeverHealthy(_) | InternalError::Broken { .. }) => break,
         };
-        problems = diagnose(&ScenarioIndex::new(&unblocked), &again.outcome);
+        problems = diagnose_problems(&ScenarioIndex::new(&unblocked), &again.outcome);
         problems.retain(|problem| !report.subjects.contains(&problem.subject));
         blockers.extend(unaccepted_drain_blockers(&problems));
         report.add_problems(&problems, &again, true);
@@ -64,12 +64,12 @@ pub(super) fn add_findings(
     finished.outcome.safe_workloads =
         safe.into_iter().flatten().map(|app| simulated.workload_object_name(app).clone()).collect_vec();
     finished.outcome.findings = report.findings;
-    finished.outcome.findings.dyn_sort_by_key(sort_key);
+    finished.outcome.findings.dyn_sort_by_key(finding_sort_key);
     Ok(())
 }
 
 /// The sort key that puts the worst finding first and the accepted findings last.
-pub(super) fn sort_key(finding: &Finding) -> impl Ord + use<> {
+pub(super) fn finding_sort_key(finding: &Finding) -> impl Ord + use<> {
     (finding.accepted, finding.severity, finding.workload.is_some(), Reverse(finding.seconds.to_bits()))
 }
 

@@ -3,13 +3,15 @@
 use super::Problem;
 use crate::base::words::{counted, length};
 use crate::base::{Collect, Span};
-use crate::observe::harm::FailureSymptom;
+use crate::observe::harm::RequestFailureSymptom;
 use crate::prove::remedies::{Cause, ScenarioIndex};
 use crate::scenario::Severity;
 use crate::sim::Outcome;
 use crate::sim::evidence::WorkloadEvidence;
 use crate::world::ids::AppId;
-use crate::world::spec::{LastCopyPolicy, OperatorPdb, ReplicatedApp, ServiceRole, Switchover, worst_case_time};
+use crate::world::spec::{
+    LastVolumeCopyPolicy, LeaderSwitchover, OperatorPdbPolicy, ReplicatedApp, ServiceSelection, worst_case_time,
+};
 
 /// How an operator's PodDisruptionBudgets block a drain, however healthy the application is.
 pub(in crate::prove) fn permanent_drain_block_cause(
@@ -17,16 +19,18 @@ pub(in crate::prove) fn permanent_drain_block_cause(
     application: &ReplicatedApp,
 ) -> Option<Cause> {
     let members: u32 = application.members.iter().map(|app| index.app(*app).replicas).sum();
-    let hands_over = application.leader.as_ref().is_some_and(|leader| leader.switchover == Switchover::OnCordon);
+    let hands_over = application.leader.as_ref().is_some_and(|leader| leader.switchover == LeaderSwitchover::OnCordon);
     match application.pdb {
-        OperatorPdb::None => None,
+        OperatorPdbPolicy::None => None,
         _ if !index.pdbs(application.app).is_empty() => Some(Cause::PdbOverlap),
-        OperatorPdb::ByRole => (members == 1 || members > 1 && !hands_over).then_some(Cause::OperatorPdbLeader),
-        OperatorPdb::PerNode(LastCopyPolicy::Block) => {
-            (application.copy_count(&index.plan.spec) == 1).then_some(Cause::LastVolumeCopy)
+        OperatorPdbPolicy::ByRole => (members == 1 || members > 1 && !hands_over).then_some(Cause::OperatorPdbLeader),
+        OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::Block) => {
+            (application.data_copy_count(&index.plan.spec) == 1).then_some(Cause::LastVolumeCopy)
         }
-        OperatorPdb::PerNode(LastCopyPolicy::Move | LastCopyPolicy::MoveAll | LastCopyPolicy::Allow)
-        | OperatorPdb::UntilInSync => None,
+        OperatorPdbPolicy::PerNode(
+            LastVolumeCopyPolicy::Move | LastVolumeCopyPolicy::MoveAll | LastVolumeCopyPolicy::Allow,
+        )
+        | OperatorPdbPolicy::UntilInSync => None,
     }
 }
 
@@ -36,9 +40,11 @@ pub(super) fn blocking_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: 
     let waiting = || {
         let mut peers = application.workloads().filter_map(|app| outcome.workloads.get(&app));
         match application.pdb {
-            OperatorPdb::PerNode(_) => Cause::LastVolumeCopy,
+            OperatorPdbPolicy::PerNode(_) => Cause::LastVolumeCopy,
             _ if peers.any(|peer| peer.pending_reason.is_some()) => Cause::PdbAwaitsPending,
-            OperatorPdb::None | OperatorPdb::ByRole | OperatorPdb::UntilInSync => Cause::OperatorPdbWaits,
+            OperatorPdbPolicy::None | OperatorPdbPolicy::ByRole | OperatorPdbPolicy::UntilInSync => {
+                Cause::OperatorPdbWaits
+            }
         }
     };
     // A node's storage pod also waits for the pods that mount its volumes. If a PDB blocks the eviction of such a pod,
@@ -53,7 +59,7 @@ pub(super) fn blocking_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: 
 /// Why drains can break an application's quorum, going by its configuration alone.
 pub(in crate::prove) fn quorum_weakness_cause(index: &ScenarioIndex<'_>, application: &ReplicatedApp) -> Option<Cause> {
     let spec = &index.plan.spec;
-    let tolerance = application.tolerated_failures(spec)?;
+    let tolerance = application.tolerated_member_failures(spec)?;
     let evictable = |app: AppId| index.pdbs(app).iter().map(|pdb| spec.evictions_allowed(pdb)).min();
     let is_unprotected = |app: AppId| evictable(app).unwrap_or(index.app(app).replicas) > tolerance;
     let is_ready_early = |app: &AppId| {
@@ -62,23 +68,23 @@ pub(in crate::prove) fn quorum_weakness_cause(index: &ScenarioIndex<'_>, applica
     };
     match application.pdb {
         _ if tolerance == 0 => Some(Cause::QuorumTooSmall),
-        OperatorPdb::ByRole | OperatorPdb::PerNode(_) | OperatorPdb::UntilInSync => None,
-        OperatorPdb::None if application.delays_shutdown_until_safe => None,
-        OperatorPdb::None if application.workloads().any(is_unprotected) => Some(Cause::QuorumUnprotected),
-        OperatorPdb::None if index.plan.layout.operators.deletes_pods_on_eviction(application.app) => None,
-        OperatorPdb::None => application.members.iter().any(is_ready_early).then_some(Cause::ReadyBeforeInSync),
+        OperatorPdbPolicy::ByRole | OperatorPdbPolicy::PerNode(_) | OperatorPdbPolicy::UntilInSync => None,
+        OperatorPdbPolicy::None if application.delays_shutdown_until_safe => None,
+        OperatorPdbPolicy::None if application.workloads().any(is_unprotected) => Some(Cause::QuorumUnprotected),
+        OperatorPdbPolicy::None if index.plan.layout.operators.deletes_pods_on_eviction(application.app) => None,
+        OperatorPdbPolicy::None => application.members.iter().any(is_ready_early).then_some(Cause::ReadyBeforeInSync),
     }
 }
 
 /// Why the replicated application whose main workload is `app` lost its quorum, if it did.
 pub(super) fn quorum_loss_cause(index: &ScenarioIndex<'_>, app: AppId, evidence: &WorkloadEvidence) -> Option<Cause> {
     let (application, (state, _)) = (index.replicated_application(app)?, evidence.quorum_loss?);
-    let has_one_copy = application.node_storage.is_some() && application.copy_count(&index.plan.spec) == 1;
+    let has_one_copy = application.node_storage.is_some() && application.data_copy_count(&index.plan.spec) == 1;
     Some(match quorum_weakness_cause(index, application) {
         _ if has_one_copy => Cause::QuorumTooSmall,
         Some(cause @ (Cause::QuorumTooSmall | Cause::QuorumUnprotected)) => cause,
         Some(_) | None if evidence.pdb_violation.is_some() => Cause::PdbBypassed,
-        Some(_) | None if state.members_lagging > 0 && application.pdb != OperatorPdb::UntilInSync => {
+        Some(_) | None if state.members_lagging > 0 && application.pdb != OperatorPdbPolicy::UntilInSync => {
             Cause::ReadyBeforeInSync
         }
         Some(_) | None => Cause::NotEvicted,
@@ -90,33 +96,32 @@ pub(super) fn request_failure_cause(
     index: &ScenarioIndex<'_>,
     app: AppId,
     evidence: &WorkloadEvidence,
-    symptom: FailureSymptom,
+    symptom: RequestFailureSymptom,
 ) -> Option<Cause> {
     let application = index.replicated_application(app)?;
     let members: u32 = application.members.iter().map(|app| index.app(*app).replicas).sum();
     let leader_change = application.leader.as_ref().filter(|_| members > 1).map(|_| Cause::LeaderChange);
     match symptom {
-        FailureSymptom::ServerError if members == 1 => Some(Cause::SingleReplica),
-        FailureSymptom::ServerError if evidence.downtime.is_some() && evidence.quorum_loss.is_none() => {
+        RequestFailureSymptom::ServerError if members == 1 => Some(Cause::SingleReplica),
+        RequestFailureSymptom::ServerError if evidence.downtime.is_some() && evidence.quorum_loss.is_none() => {
             Some(if index.pdb_protects_a_pod(app) { Cause::NotEvicted } else { Cause::NoPdb })
         }
-        FailureSymptom::ServerError => quorum_loss_cause(index, app, evidence)
+        RequestFailureSymptom::ServerError => quorum_loss_cause(index, app, evidence)
             .or(leader_change)
             .or_else(|| quorum_weakness_cause(index, application))
             .or(Some(Cause::NotEvicted)),
-        FailureSymptom::NoEndpoints
-        | FailureSymptom::NoHealthyTargets
-        | FailureSymptom::DeletedPodStopped
-        | FailureSymptom::ConnectionsClosed => {
-            leader_change.filter(|_| application.service_role() == ServiceRole::Leader && evidence.downtime.is_none())
-        }
-        FailureSymptom::PodNotListening
-        | FailureSymptom::PodFailed
-        | FailureSymptom::NodeOrLoadBalancer
-        | FailureSymptom::Overload
-        | FailureSymptom::StaleDnsConntrack
-        | FailureSymptom::StaleDnsCache
-        | FailureSymptom::Dns => None,
+        RequestFailureSymptom::NoEndpoints
+        | RequestFailureSymptom::NoHealthyTargets
+        | RequestFailureSymptom::DeletedPodStopped
+        | RequestFailureSymptom::ConnectionsClosed => leader_change
+            .filter(|_| application.service_role() == ServiceSelection::Leader && evidence.downtime.is_none()),
+        RequestFailureSymptom::PodNotListening
+        | RequestFailureSymptom::PodFailed
+        | RequestFailureSymptom::NodeOrLoadBalancer
+        | RequestFailureSymptom::Overload
+        | RequestFailureSymptom::StaleDnsConntrack
+        | RequestFailureSymptom::StaleDnsCache
+        | RequestFailureSymptom::Dns => None,
     }
 }
 
@@ -134,7 +139,7 @@ pub(super) fn operator_problem_evidence(index: &ScenarioIndex<'_>, app: AppId, p
         ));
     }
     let application = index.replicated_application(app)?;
-    if cause == Cause::PdbOverlap && application.pdb != OperatorPdb::None {
+    if cause == Cause::PdbOverlap && application.pdb != OperatorPdbPolicy::None {
         return Some("One of them is the operator's own.".to_owned());
     }
     let (state, _) = problem.evidence.quorum_loss.filter(|_| problem.severity == Severity::Outage)?;

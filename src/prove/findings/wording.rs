@@ -3,7 +3,7 @@
 use super::{Problem, ProblemSubject};
 use crate::base::words::{counted, length, listed};
 use crate::base::{Collect, Span};
-use crate::observe::harm::{Downtime, FailureSymptom, StartupStage};
+use crate::observe::harm::{PodStartupStage, RequestFailureSymptom, WorkloadDowntime};
 use crate::observe::trace::Trace;
 use crate::observe::{Heard, laws, tell};
 use crate::prove::remedies::{Cause, ScenarioIndex};
@@ -83,17 +83,16 @@ fn violated_invariant(problem: &Problem) -> &str {
 
 /// Returns the period without a Ready pod, if the problem is an outage in which the workload lacked Ready pods or
 /// targets.
-fn downtime_of_outage(problem: &Problem) -> Option<&Downtime> {
+fn downtime_of_outage(problem: &Problem) -> Option<&WorkloadDowntime> {
     let evidence = &problem.evidence;
     let lacked_pods = evidence.ready_pods_if_unavailable.is_some()
         || evidence
             .symptoms
             .iter()
-            .any(|it| matches!(it.0, FailureSymptom::NoEndpoints | FailureSymptom::NoHealthyTargets));
+            .any(|it| matches!(it.0, RequestFailureSymptom::NoEndpoints | RequestFailureSymptom::NoHealthyTargets));
     evidence.downtime.as_ref().filter(|_| problem.severity == Severity::Outage && lacked_pods)
 }
 
-/// The trace event with which the problem began.
 pub(super) fn problem_start_event(problem: &Problem) -> Option<Heard> {
     let evidence = &problem.evidence;
     match problem.severity {
@@ -175,24 +174,24 @@ fn problem_details(index: &ScenarioIndex<'_>, app: AppId, problem: &Problem) -> 
 }
 
 /// What the pod that ended an outage was waiting for during most of that outage.
-fn describe_longest_wait(index: &ScenarioIndex<'_>, app: AppId, downtime: &Downtime) -> Option<String> {
+fn describe_longest_wait(index: &ScenarioIndex<'_>, app: AppId, downtime: &WorkloadDowntime) -> Option<String> {
     let (stage, span) = downtime.slowest_stage().filter(|_| !downtime.had_running_pod())?;
     let (spec, time) = (index.app(app), length(span.as_secs_f64()));
     let attaches = spec.volume.is_some_and(|volume| !volume.on_node);
     let what = match stage {
-        StartupStage::Creation if spec.is_stateful() => "for the old pod to be removed",
-        StartupStage::Creation => "to be created",
-        StartupStage::Scheduling => "for a node",
-        StartupStage::VolumesAndImage if attaches && span >= FORCED_DETACH_TIMEOUT => {
+        PodStartupStage::Creation if spec.is_stateful() => "for the old pod to be removed",
+        PodStartupStage::Creation => "to be created",
+        PodStartupStage::Scheduling => "for a node",
+        PodStartupStage::VolumesAndImage if attaches && span >= FORCED_DETACH_TIMEOUT => {
             "for its volume: the old node stopped before unmounting it, and Kubernetes forces the detach only after \
              6 min"
         }
-        StartupStage::VolumesAndImage if attaches => {
+        PodStartupStage::VolumesAndImage if attaches => {
             "for its volume to detach from the old node and attach to the new one"
         }
-        StartupStage::VolumesAndImage => "for its image and container",
-        StartupStage::ProcessStartup => "for its process to start listening",
-        StartupStage::Readiness => "for its readiness probe",
+        PodStartupStage::VolumesAndImage => "for its image and container",
+        PodStartupStage::ProcessStartup => "for its process to start listening",
+        PodStartupStage::Readiness => "for its readiness probe",
     };
     Some(format!("The replacement pod waited {time} {what}."))
 }

@@ -49,7 +49,7 @@ pub struct Counterexample {
     pub shrunk: Vec<String>,
     /// The number of runs that minimization took.
     pub tries: u64,
-    /// The run's digest.
+    /// Hash of all trace events of the run, to check that a replay reproduces it.
     pub digest: String,
     /// The failing run of the original scenario, before minimization.
     pub plans_own: PlansOwn,
@@ -80,11 +80,11 @@ pub struct PlansOwn {
     pub ordinary_s: Option<f64>,
 }
 
-/// The number of transcript lines before and after the violation.
+/// The number of trace events that a counterexample shows before and after the violation.
 const TRANSCRIPT_LINES_BEFORE_AND_AFTER: (usize, usize) = (12, 3);
 
-/// Builds the counterexample for `witness`, and minimizes it if `minimize` is set and time allows. `original` is the
-/// original scenario, and `adjusted` has the objective for the witness's number of faults.
+/// Builds the counterexample for the failing run `witness`, and minimizes it if `minimize` is set and time allows.
+/// `adjusted` is `original` with the pass criteria for that run's number of faults.
 pub(in crate::prove) fn build_counterexample(
     original: &Scenario,
     mut adjusted: Scenario,
@@ -135,7 +135,7 @@ pub(in crate::prove) fn build_counterexample(
     assemble_counterexample(plan, &minimizer, &finished, witness, plans_own)
 }
 
-/// The scenario's TOML table with these faults appended and its objective written out explicitly.
+/// The scenario's TOML table with these faults appended and its pass criteria (`[objective]`) written out.
 pub fn with_faults(plan: &Scenario, faults: &[FaultKeys]) -> Table {
     let mut table = plan.table.clone();
     // Drop the list of assumed values, so that a replay simulates exactly these values.
@@ -153,7 +153,7 @@ pub fn with_faults(plan: &Scenario, faults: &[FaultKeys]) -> Table {
     table
 }
 
-/// A scenario's objective as a TOML table.
+/// A scenario's pass criteria (`[objective]`) as a TOML table.
 fn objective_table(plan: &Scenario) -> Value {
     let objective = &plan.objective;
     let any = || edit::string_value("any");
@@ -253,8 +253,9 @@ fn event_lines_around(finished: &Finished, time_secs: f64) -> Vec<String> {
         let record = &trace.records[place];
         format!("{} {}", record.at, tell::fact(&record.fact, &trace.names))
     };
-    let (before, after): (Vec<usize>, Vec<usize>) =
-        notable_records(trace).into_iter().partition(|place| trace.records[*place].at.secs_f64() <= time_secs);
+    let (before, after): (Vec<usize>, Vec<usize>) = transcript_record_indices(trace)
+        .into_iter()
+        .partition(|place| trace.records[*place].at.secs_f64() <= time_secs);
     let from = before.len().saturating_sub(TRANSCRIPT_LINES_BEFORE_AND_AFTER.0);
     before[from..]
         .iter()
@@ -263,7 +264,7 @@ fn event_lines_around(finished: &Finished, time_secs: f64) -> Vec<String> {
         .collect_vec()
 }
 
-fn notable_records(trace: &Trace) -> Vec<usize> {
+fn transcript_record_indices(trace: &Trace) -> Vec<usize> {
     use crate::world::messages::fact::Fact;
     let tells = |place: &usize| {
         let fact = &trace.records[*place].fact;

@@ -52,7 +52,6 @@ pub(crate) enum PathSegment {
     Index(usize),
 }
 
-/// Builds a path from table keys.
 pub(crate) fn key_path(names: &[&str]) -> Vec<PathSegment> {
     names.iter().map(|name| PathSegment::Key((*name).to_owned())).collect_vec()
 }
@@ -65,7 +64,6 @@ fn child_mut<'t>(value: &'t mut Value, step: &PathSegment) -> Option<&'t mut Val
     }
 }
 
-/// A mutable reference to the value at a path.
 pub(crate) fn value_at_path_mut<'t>(root: &'t mut Table, path: &[PathSegment]) -> Option<&'t mut Value> {
     let (PathSegment::Key(first), rest) = path.split_first()? else { return None };
     rest.iter().try_fold(root.get_mut(first)?, |value, step| child_mut(value, step))
@@ -92,7 +90,6 @@ pub(crate) fn set_key_at_path(root: &mut Table, path: &[PathSegment], key: &str,
     true
 }
 
-/// Removes the value at a path, and returns whether it existed.
 pub(crate) fn remove_value_at_path(root: &mut Table, path: &[PathSegment]) -> bool {
     let Some((last, before)) = path.split_last() else { return false };
     let drop_key = |table: &mut Table, key: &str| {

@@ -19,10 +19,9 @@ use crate::sim::outcome::{Reason, Verdict};
 use crate::sim::runbook::RunbookLine;
 use crate::sim::{self, Finished, Outcome, Watch};
 
-/// Separates the new value from the old one in the description of a shrinking step.
+/// Separates the new value from the old one in the description of a minimization step.
 const NEW_OLD_VALUE_SEPARATOR: &str = " instead of ";
 
-/// The most runs that minimization may take.
 const MAX_MINIMIZATION_RUNS: u64 = 600;
 /// The most simulation events over all minimization runs. This is a few seconds of work, whatever the cluster's size.
 const MAX_MINIMIZATION_EVENTS: u64 = 8_000_000;
@@ -30,7 +29,7 @@ const MAX_MINIMIZATION_EVENTS: u64 = 8_000_000;
 const BULK_REMOVAL_WORKLOAD_THRESHOLD: usize = 8;
 
 /// Fault kinds from the smallest blast radius to the largest: a process, a pod, a node, a zone.
-const KINDS_BY_BLAST_RADIUS: [&str; 12] = [
+const FAULT_KINDS_BY_BLAST_RADIUS: [&str; 12] = [
     "etcd-member-stop",
     "api-server-crash",
     "controller-manager-crash",
@@ -53,13 +52,11 @@ pub(crate) struct FailingRun<'a> {
     /// The custom invariants, strategies and fault kinds, which are not in the TOML table.
     pub(crate) extensions: &'a Own,
     pub(crate) seed: u64,
-    /// The name of the violated invariant.
     pub(crate) invariant: &'a str,
     /// The number of faults that the scenario had before the proof added its own.
     pub(crate) scenario_faults: usize,
 }
 
-/// The state of minimizing a failing run.
 pub(crate) struct Minimizer<'s> {
     name: String,
     table: Table,
@@ -87,7 +84,6 @@ pub(crate) struct Minimizer<'s> {
     stop: &'s AtomicBool,
 }
 
-/// The cause of most of the lost requests in a run.
 fn main_loss_cause(outcome: &Outcome) -> Option<String> {
     let mut most: Option<(&String, u64)> = None;
     for (cause, lost) in &outcome.requests.by_cause {
@@ -163,7 +159,7 @@ impl<'s> Minimizer<'s> {
         edit::child_paths(&self.table, &key_path(&["fault"])).len() - self.scenario_fault_count
     }
 
-    fn is_budget_spent(&self) -> bool {
+    fn is_run_budget_spent(&self) -> bool {
         self.run_count >= MAX_MINIMIZATION_RUNS || self.event_count >= MAX_MINIMIZATION_EVENTS
     }
 
@@ -187,7 +183,6 @@ impl<'s> Minimizer<'s> {
         ]
     }
 
-    /// The causal chain that led to the violation.
     fn causal_chain(&self, finished: &Finished) -> Vec<String> {
         let told = |reason| explain::indented_lines(&explain::chain_to_first_violation(finished, reason));
         self.target_invariant_violation(&finished.outcome).map(told).unwrap_or_default()
@@ -198,7 +193,7 @@ impl<'s> Minimizer<'s> {
         outcome.reasons.iter().find(|reason| outcome.verdict == Verdict::Refuted && reason.law == self.invariant)
     }
 
-    /// Whether the candidate's causal chain starts and ends like that of the original run.
+    /// Whether the smaller scenario's causal chain starts and ends like that of the original failing run.
     fn has_same_causes(&mut self, table: &Table) -> Result<bool, Failed> {
         let Ok(plan) = self.parse_scenario(table) else { return Ok(false) };
         let watch = Watch { trace: true, stop: Some(self.stop), ..Watch::default() };
@@ -207,7 +202,7 @@ impl<'s> Minimizer<'s> {
         Ok(normalized_causal_chain_ends(&self.causal_chain(&finished)) == self.causal_chain_ends)
     }
 
-    /// Whether the candidate meets the fault-free objective once the proof's faults are removed.
+    /// Whether the smaller scenario meets the fault-free pass criteria once the injected faults are removed.
     fn holds_without_faults(&mut self, table: &Table) -> Result<bool, Failed> {
         let mut calm = table.clone();
         for fault in edit::child_paths(table, &key_path(&["fault"])).iter().skip(self.scenario_fault_count).rev() {
@@ -242,7 +237,7 @@ impl<'s> Minimizer<'s> {
             || main_loss_cause(outcome) == self.main_loss_cause
     }
 
-    /// Simulates a candidate. Returns `None` if it is invalid, never becomes healthy or hits a simulator error.
+    /// Simulates a smaller scenario. `None` if it is invalid, never becomes healthy or hits a simulator error.
     fn simulate(&mut self, table: &Table) -> Result<Option<Outcome>, Failed> {
         if self.stop.load(Ordering::Relaxed) {
             return Err(Failed::Stopped);
@@ -264,7 +259,7 @@ impl<'s> Minimizer<'s> {
         self.target_invariant_violation(outcome).is_some()
     }
 
-    /// The candidate's outcome, if it violates the same invariant with the same main loss cause.
+    /// The smaller scenario's outcome, if it violates the original invariant with the same main cause of lost requests.
     fn failing_outcome(&mut self, table: &Table) -> Result<Option<Outcome>, Failed> {
         let outcome = self.simulate(table)?;
         let outcome = outcome.filter(|outcome| self.blamed_runbook_lines(outcome) == self.runbook_lines);
@@ -285,9 +280,9 @@ impl<'s> Minimizer<'s> {
         Ok(true)
     }
 
-    /// Adopts the candidate if it fails in the same way, and returns whether it did.
+    /// Adopts the smaller scenario if it fails like the original run, and returns whether it did.
     fn adopt_if_still_failing(&mut self, table: Table, step_description: String) -> Result<bool, Failed> {
-        if self.is_budget_spent() {
+        if self.is_run_budget_spent() {
             return Ok(false);
         }
         let Some(outcome) = self.failing_outcome(&table)? else { return Ok(false) };
@@ -305,8 +300,8 @@ impl<'s> Minimizer<'s> {
         Ok(true)
     }
 
-    /// Merges the last step into an earlier one for the same key, so that only the original and final values are
-    /// reported.
+    /// Merges the last minimization step into an earlier one for the same key, to report only the first and final
+    /// value.
     fn merge_last_simplification(&mut self, key: &str) {
         let Some((last, before)) = self.applied_steps.split_last() else { return };
         let Some(place) = before.iter().position(|what| what.starts_with(key)) else { return };
@@ -317,9 +312,9 @@ impl<'s> Minimizer<'s> {
         self.merged_step_count += 1;
     }
 
-    /// Applies all minimization passes until none makes progress or the budget is spent.
+    /// Applies all minimization passes until none makes progress or the limit on runs or events is reached.
     pub(crate) fn minimize(&mut self) -> Result<(), Failed> {
-        if self.is_budget_spent() {
+        if self.is_run_budget_spent() {
             return Ok(());
         }
         self.original_holds_without_faults =
@@ -331,7 +326,7 @@ impl<'s> Minimizer<'s> {
             let before = self.applied_steps.len() + self.merged_step_count;
             self.shrink_cluster()?;
             self.shrink_load()?;
-            if self.applied_steps.len() + self.merged_step_count == before || self.is_budget_spent() {
+            if self.applied_steps.len() + self.merged_step_count == before || self.is_run_budget_spent() {
                 break;
             }
         }
@@ -370,11 +365,11 @@ impl<'s> Minimizer<'s> {
             if !CATALOG.iter().any(|known| known.entry.name == kind) {
                 continue;
             }
-            let rank = KINDS_BY_BLAST_RADIUS
+            let rank = FAULT_KINDS_BY_BLAST_RADIUS
                 .iter()
                 .position(|simpler| *simpler == kind)
-                .unwrap_or(KINDS_BY_BLAST_RADIUS.len());
-            for simpler in &KINDS_BY_BLAST_RADIUS[..rank] {
+                .unwrap_or(FAULT_KINDS_BY_BLAST_RADIUS.len());
+            for simpler in &FAULT_KINDS_BY_BLAST_RADIUS[..rank] {
                 let mut table = self.table.clone();
                 edit::set_key_at_path(&mut table, &fault, "kind", edit::string_value(simpler));
                 if self.adopt_if_still_failing(table, format!("{simpler} instead of {kind}"))? {
@@ -450,7 +445,7 @@ impl<'s> Minimizer<'s> {
         Ok(())
     }
 
-    /// Tries to lower the count at this path to 1, 2, 3 or half its value.
+    /// Tries to lower the count at this scenario key to 1, 2, 3 or half its value while the run still fails.
     fn try_lower_count(&mut self, path: &[PathSegment]) -> Result<(), Failed> {
         let mut table = self.table.clone();
         let Some(Value { kind: ValueKind::Integer(now), .. }) = edit::value_at_path_mut(&mut table, path) else {

@@ -1,4 +1,4 @@
-//! The scenario keys that remedies change, each with its effect and its cost.
+//! The scenario keys that suggested fixes change, each with its effect and its cost.
 
 /// A scenario key that a remedy may change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub(crate) struct Change {
 }
 
 impl Change {
-    /// The full key, as `--set` takes it.
+    /// The full path of the changed scenario key, as `--set` takes it.
     pub(crate) fn path(&self) -> String {
         format!("{}.{}", self.table, self.setting.key)
     }
@@ -45,19 +45,19 @@ impl TunableSetting {
 /// actual field of the custom resource.
 pub(crate) const CUSTOM_RESOURCE_FIELD_PLACEHOLDER: &str = "a field of the operator's custom resource";
 
-pub(crate) const REPLICAS: TunableSetting = TunableSetting {
+pub(crate) const REPLICAS_SETTING: TunableSetting = TunableSetting {
     key: "replicas",
     effect: "keeps a pod serving while another is replaced",
     cost: "more pods to run",
     manifest_field: "spec.replicas",
 };
-pub(crate) const HPA_MIN: TunableSetting = TunableSetting {
+pub(crate) const HPA_MIN_SETTING: TunableSetting = TunableSetting {
     key: "hpa.min",
     effect: "keeps the autoscaler from removing the added replica",
     cost: "more pods to run at low load",
     manifest_field: "HorizontalPodAutoscaler spec.minReplicas",
 };
-pub(crate) const HPA_MAX: TunableSetting = TunableSetting {
+pub(crate) const HPA_MAX_SETTING: TunableSetting = TunableSetting {
     key: "hpa.max",
     effect: "lets the autoscaler run the added replica",
     cost: "more pods to run",
@@ -69,15 +69,15 @@ pub(crate) const PDB_SETTING: TunableSetting = TunableSetting {
     cost: "node drains may take longer",
     manifest_field: "PodDisruptionBudget spec.maxUnavailable",
 };
-/// The key of a `[[budget]]`, which selects several workloads.
+/// The tunable setting of a `[[budget]]`, a PodDisruptionBudget that selects several workloads.
 pub(crate) const SHARED_PDB_SETTING: TunableSetting = TunableSetting { key: "max_unavailable", ..PDB_SETTING };
-pub(crate) const PRE_STOP: TunableSetting = TunableSetting {
+pub(crate) const PRE_STOP_SETTING: TunableSetting = TunableSetting {
     key: "pre_stop",
     effect: "keeps the pod serving until kube-proxy and load balancers stop routing to it",
     cost: "each pod takes that much longer to terminate",
     manifest_field: "spec.template.spec.containers[].lifecycle.preStop",
 };
-pub(crate) const GRACE_PERIOD: TunableSetting = TunableSetting {
+pub(crate) const GRACE_PERIOD_SETTING: TunableSetting = TunableSetting {
     key: "grace",
     effect: "leaves the process time to shut down after the preStop hook",
     cost: "a pod that ignores SIGTERM takes longer to terminate",
@@ -89,7 +89,7 @@ pub(crate) const READINESS_PROBE_SETTING: TunableSetting = TunableSetting {
     cost: "the probe must fail until the application is really ready",
     manifest_field: "spec.template.spec.containers[].readinessProbe",
 };
-pub(crate) const READINESS_PERIOD: TunableSetting = TunableSetting {
+pub(crate) const READINESS_PERIOD_SETTING: TunableSetting = TunableSetting {
     key: "readiness.period",
     effect: "makes a terminating pod unready within its lameduck period, so that kube-proxy flushes its conntrack \
         entries",
@@ -126,13 +126,13 @@ pub(crate) const TOPOLOGY_SPREAD_SETTING: TunableSetting = TunableSetting {
     cost: "a pod stays Pending if no suitable node has capacity",
     manifest_field: "spec.template.spec.topologySpreadConstraints",
 };
-pub(crate) const NATIVE_SIDECAR: TunableSetting = TunableSetting {
+pub(crate) const NATIVE_SIDECAR_SETTING: TunableSetting = TunableSetting {
     key: "sidecar.native",
     effect: "stops the proxy only after the application container has exited",
     cost: "requires a service mesh that supports native sidecars",
     manifest_field: "spec.template.spec.initContainers, restartPolicy: Always",
 };
-pub(crate) const SIDECAR_PRE_STOP: TunableSetting = TunableSetting {
+pub(crate) const SIDECAR_PRE_STOP_SETTING: TunableSetting = TunableSetting {
     key: "sidecar.pre_stop",
     effect: "keeps the proxy running as long as the application container",
     cost: "each pod takes that much longer to terminate",
@@ -145,25 +145,25 @@ pub(crate) const SIGTERM_HANDLING_SETTING: TunableSetting = TunableSetting {
     cost: "a change to the application's shutdown code",
     manifest_field: "",
 };
-pub(crate) const TRAFFIC_POLICY: TunableSetting = TunableSetting {
+pub(crate) const TRAFFIC_POLICY_SETTING: TunableSetting = TunableSetting {
     key: "load_balancer.external_traffic_policy",
     effect: "lets every node forward load balancer traffic, even a node without a local pod",
     cost: "the client source IP is no longer preserved",
     manifest_field: "Service spec.externalTrafficPolicy",
 };
-pub(crate) const CONNECTION_DRAINING: TunableSetting = TunableSetting {
+pub(crate) const CONNECTION_DRAINING_SETTING: TunableSetting = TunableSetting {
     key: "load_balancer.draining",
     effect: "lets in-flight requests finish after their target is deregistered",
     cost: "deregistration takes longer",
     manifest_field: "the connection draining annotations of the Service or Ingress",
 };
-pub(crate) const READINESS_GATE: TunableSetting = TunableSetting {
+pub(crate) const READINESS_GATE_SETTING: TunableSetting = TunableSetting {
     key: "load_balancer.readiness_gate",
     effect: "makes the next eviction wait until the load balancer routes to the replacement pod",
     cost: "node drains and rollouts take longer",
     manifest_field: "Namespace label elbv2.k8s.aws/pod-readiness-gate-inject",
 };
-pub(crate) const READINESS_DELAY: TunableSetting = TunableSetting {
+pub(crate) const READINESS_DELAY_SETTING: TunableSetting = TunableSetting {
     key: "readiness.initial_delay",
     effect: "makes the next eviction wait until the restarted member has caught up",
     cost: "each restart takes that long, and a slower catch-up still breaks the quorum",
@@ -175,13 +175,13 @@ pub(crate) const DATA_COPIES_SETTING: TunableSetting = TunableSetting {
     cost: "more storage, and existing data must be copied before the upgrade",
     manifest_field: "",
 };
-pub(crate) const CLIENT_RETRY: TunableSetting = TunableSetting {
+pub(crate) const CLIENT_RETRY_SETTING: TunableSetting = TunableSetting {
     key: "replication.client_retry",
     effect: "lets clients wait for the new leader instead of failing",
     cost: "requests are slow during a leader change, and must be safe to repeat",
     manifest_field: "",
 };
-pub(crate) const OPERATOR_PDB: TunableSetting = TunableSetting {
+pub(crate) const OPERATOR_PDB_SETTING: TunableSetting = TunableSetting {
     key: "operator.pdb",
     effect: "lets drains evict the leader",
     cost: "the application is down until that pod runs again",
@@ -205,13 +205,13 @@ pub(crate) const NODE_COUNT: TunableSetting = TunableSetting {
     cost: "more nodes to run",
     manifest_field: "",
 };
-pub(crate) const CONTROL_PLANE_NODES: TunableSetting = TunableSetting {
+pub(crate) const CONTROL_PLANE_NODES_SETTING: TunableSetting = TunableSetting {
     key: "control_plane.replicas",
     effect: "lets etcd keep its quorum while members are down",
     cost: "more control-plane nodes to run",
     manifest_field: "",
 };
-pub(crate) const API_HEALTH_CHECK: TunableSetting = TunableSetting {
+pub(crate) const API_HEALTH_CHECK_SETTING: TunableSetting = TunableSetting {
     key: "control_plane.load_balancer.check",
     effect: "takes an API server out of rotation when it cannot reach etcd or is shutting down",
     cost: "the load balancer must be able to make HTTPS health checks",
@@ -225,25 +225,25 @@ pub(crate) const API_LOAD_BALANCER_ON_DOWN_SETTING: TunableSetting = TunableSett
 };
 
 /// The settings that advice can change in an `[app.NAME]` table.
-pub(crate) const WORKLOAD_SETTINGS: &[TunableSetting] = &[
-    REPLICAS,
-    HPA_MIN,
-    HPA_MAX,
+pub(crate) const TUNABLE_WORKLOAD_SETTINGS: &[TunableSetting] = &[
+    REPLICAS_SETTING,
+    HPA_MIN_SETTING,
+    HPA_MAX_SETTING,
     PDB_SETTING,
-    PRE_STOP,
-    GRACE_PERIOD,
+    PRE_STOP_SETTING,
+    GRACE_PERIOD_SETTING,
     READINESS_PROBE_SETTING,
-    READINESS_PERIOD,
+    READINESS_PERIOD_SETTING,
     READINESS_FAILURE_THRESHOLD_SETTING,
     COREDNS_LAMEDUCK_SETTING,
     VIP_WAITS_FOR_NETWORK_SETTING,
     STARTUP_PROBE_SETTING,
     TOPOLOGY_SPREAD_SETTING,
-    NATIVE_SIDECAR,
-    SIDECAR_PRE_STOP,
+    NATIVE_SIDECAR_SETTING,
+    SIDECAR_PRE_STOP_SETTING,
     SIGTERM_HANDLING_SETTING,
-    TRAFFIC_POLICY,
-    CONNECTION_DRAINING,
-    READINESS_GATE,
-    READINESS_DELAY,
+    TRAFFIC_POLICY_SETTING,
+    CONNECTION_DRAINING_SETTING,
+    READINESS_GATE_SETTING,
+    READINESS_DELAY_SETTING,
 ];

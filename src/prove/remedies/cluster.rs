@@ -1,4 +1,4 @@
-//! Changes to the upgrade strategy, the node pools and the control plane.
+//! Suggested changes to the upgrade strategy, the node pools and the control plane.
 
 use super::change::{self, Change, TunableSetting};
 use super::{Cause, Remedy, ScenarioIndex};
@@ -14,13 +14,10 @@ const CONTROL_PLANE_NODES_MIN: u32 = 3;
 /// The purpose of a change to the strategy's settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum StrategyGoal {
-    /// Upgrade one worker node at a time.
     OneWorkerAtATime,
-    /// Upgrade one control-plane node at a time.
     OneControlPlaneNodeAtATime,
     /// Add a node before draining one.
     Surge,
-    /// Wait longer for a drain.
     LongerDrainTimeout,
     /// Drain nodes, and use the Eviction API for it.
     UseEvictionApi,
@@ -104,7 +101,7 @@ impl ScenarioIndex<'_> {
     pub(super) fn cluster_remedy(&self, cause: Cause) -> Remedy {
         let plane = &self.plan.spec.control_plane;
         let three = (plane.replicas < CONTROL_PLANE_NODES_MIN && !plane.managed).then(|| {
-            change::CONTROL_PLANE_NODES.change_to("cluster", CONTROL_PLANE_NODES_MIN, "3 control-plane nodes")
+            change::CONTROL_PLANE_NODES_SETTING.change_to("cluster", CONTROL_PLANE_NODES_MIN, "3 control-plane nodes")
         });
         let control_plane = |manual: &str| {
             Remedy::manual(manual)
@@ -130,7 +127,7 @@ impl ScenarioIndex<'_> {
         }
     }
 
-    /// The changes with this purpose that the strategy offers and the scenario has not made yet.
+    /// The suggested strategy settings for `purpose` that the strategy offers and the scenario does not have yet.
     pub(super) fn strategy_changes(&self, purpose: StrategyGoal) -> Vec<Change> {
         let change = |(_, key, target): &(StrategyGoal, &'static str, SuggestedValue)| {
             let value = self.suggested_value(key, *target)?;

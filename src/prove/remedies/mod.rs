@@ -23,12 +23,12 @@ use crate::world::ids::AppId;
 use crate::world::spec::Keeper;
 use cluster::StrategyGoal;
 
-/// The changes and manual steps that address a root cause.
+/// The scenario changes and manual steps that fix the root cause of a finding.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Remedy {
     /// The changes that are standard practice, and so are worth applying even where one simulation does not need them.
     pub(super) best_practices: Vec<Change>,
-    /// Alternative sets of changes to try, in order, if the problem remains. An alternative is kept only if it helps.
+    /// Alternative sets of scenario changes to try, in order, if the problem remains. One is kept only if it helps.
     pub(super) alternatives: Vec<Vec<Change>>,
     /// What to do if no change applies, or why nothing can be done. Whole sentences, starting in lower case.
     pub(super) manual_steps: String,
@@ -44,14 +44,14 @@ impl Remedy {
         self
     }
 
-    /// Adds one alternative that consists of all these changes.
+    /// Adds one alternative fix to try, which consists of all these changes.
     fn with_alternative(mut self, changes: impl IntoIterator<Item = Change>) -> Remedy {
         let changes = changes.into_iter().collect_vec();
         self.alternatives.extend(Some(changes).filter(|changes| !changes.is_empty()));
         self
     }
 
-    /// Adds each change as an alternative of its own.
+    /// Adds each change as a separate alternative fix to try.
     fn with_each_as_alternative(self, changes: impl IntoIterator<Item = Change>) -> Remedy {
         changes.into_iter().fold(self, |remedy, change| remedy.with_alternative([change]))
     }
@@ -67,7 +67,7 @@ impl Remedy {
     }
 }
 
-/// The changes as a list in a sentence.
+/// Lists the suggested changes as a phrase for use in a sentence.
 pub(super) fn summarize_changes<'c>(changes: impl IntoIterator<Item = &'c Change>) -> String {
     let summaries = changes.into_iter().map(|change| change.summary.as_str());
     listed(&summaries.filter(|summary| !summary.is_empty()).collect_vec())
@@ -169,14 +169,12 @@ impl ScenarioIndex<'_> {
             .with_each_as_alternative(changes)
     }
 
-    /// The remedy for pods that share a node.
     fn same_node_remedy(&self, app: AppId) -> Remedy {
         Remedy::manual("remove the pod affinity, and spread the pods across nodes")
             .with_standard_changes(self.node_spread_change(app))
             .with_standard_changes(self.missing_protections(app))
     }
 
-    /// The remedy for a drain that times out.
     fn drain_timeout_remedy(&self, app: AppId) -> Remedy {
         Remedy::manual("spread the pods across nodes, or allow more evictions at a time")
             .with_each_as_alternative(self.strategy_changes(StrategyGoal::LongerDrainTimeout))
@@ -193,7 +191,6 @@ impl ScenarioIndex<'_> {
             )
     }
 
-    /// The remedy for pods whose node stops without a drain.
     fn undrained_node_remedy(&self) -> Remedy {
         Remedy::manual(
             "use a strategy that drains each node before it stops. Only client retries can hide a sudden failure",
@@ -217,7 +214,7 @@ impl ScenarioIndex<'_> {
     }
 }
 
-/// The causes whose remedy needs a decision that only the owner can make.
+/// The root causes whose fix needs a decision that only the workload's or cluster's owner can make.
 const MANUAL_FIXES: &[(Cause, &str)] = &[
     (Cause::NoSpareAppMember, "run five members, or keep two more copies of the data than a write needs"),
     (Cause::PdbOverlap, "change the selectors so that only one PodDisruptionBudget selects each pod"),

@@ -5,7 +5,7 @@ use super::cluster::StrategyGoal;
 use super::workload::{PRE_STOP_SLEEP_MARGIN_S, format_seconds_with_a_or_an, seconds_rounded_up};
 use super::{Cause, Remedy, ScenarioIndex};
 use crate::base::{Collect, Span};
-use crate::observe::harm::FailureSymptom;
+use crate::observe::harm::RequestFailureSymptom;
 use crate::world::ids::AppId;
 use crate::world::spec::{ExternalPolicy, L2Announcement};
 
@@ -36,7 +36,7 @@ impl ScenarioIndex<'_> {
         self.app(app).balancer.as_ref().is_some_and(|balancer| balancer.policy == ExternalPolicy::Local)
     }
 
-    /// Whether a node without a pod of the workload can announce its address, and then drops all of its traffic.
+    /// Whether a node without a pod of the workload can announce its virtual IP, and then drops all of its traffic.
     pub(crate) fn can_podless_node_announce_vip(&self, app: AppId) -> bool {
         let ignores_endpoints =
             self.vip_announcement(app).is_some_and(|announcement| !announcement.requires_local_endpoint);
@@ -49,8 +49,9 @@ impl ScenarioIndex<'_> {
     }
 
     /// The cause of a symptom, if the workload's role in cluster networking explains it.
-    pub(crate) fn network_cause(&self, app: AppId, symptom: FailureSymptom) -> Option<Cause> {
-        let is_early_exit = matches!(symptom, FailureSymptom::DeletedPodStopped | FailureSymptom::ConnectionsClosed);
+    pub(crate) fn network_cause(&self, app: AppId, symptom: RequestFailureSymptom) -> Option<Cause> {
+        let is_early_exit =
+            matches!(symptom, RequestFailureSymptom::DeletedPodStopped | RequestFailureSymptom::ConnectionsClosed);
         let spec = self.app(app);
         if is_early_exit && self.is_cluster_dns(app) && spec.pre_stop.is_zero() && !spec.is_daemon() {
             return Some(Cause::ShortLameduck);
@@ -59,11 +60,11 @@ impl ScenarioIndex<'_> {
             self.vip_announcement(app)?.requires_local_endpoint && self.has_local_traffic_policy(app);
         [
             (
-                symptom == FailureSymptom::NodeOrLoadBalancer && self.can_podless_node_announce_vip(app),
+                symptom == RequestFailureSymptom::NodeOrLoadBalancer && self.can_podless_node_announce_vip(app),
                 Cause::L2AnnouncedWithoutPod,
             ),
-            (symptom == FailureSymptom::NodeOrLoadBalancer, Cause::L2Failover),
-            (symptom == FailureSymptom::NoHealthyTargets, Cause::L2EarlyFailback),
+            (symptom == RequestFailureSymptom::NodeOrLoadBalancer, Cause::L2Failover),
+            (symptom == RequestFailureSymptom::NoHealthyTargets, Cause::L2EarlyFailback),
             (is_early_exit && follows_endpoints && !spec.is_daemon(), Cause::L2MovesAfterPodExit),
         ]
         .into_iter()
@@ -81,8 +82,8 @@ impl ScenarioIndex<'_> {
             self.workload_change(app, setting, format!("\"{seconds}s\""), summary)
         };
         let grace = seconds_rounded_up(self.app(app).pre_stop) + seconds + LAMEDUCK_MIN_S;
-        let longer_grace =
-            (self.app(app).grace < Span::secs(grace)).then(|| timed(change::GRACE_PERIOD, grace, "grace period"));
+        let longer_grace = (self.app(app).grace < Span::secs(grace))
+            .then(|| timed(change::GRACE_PERIOD_SETTING, grace, "grace period"));
         [timed(change::COREDNS_LAMEDUCK_SETTING, seconds, "lameduck period")]
             .into_iter()
             .chain(longer_grace)
@@ -109,7 +110,7 @@ impl ScenarioIndex<'_> {
         let Some(probe) = self.app(app).readiness.filter(|_| can_fail) else { return remedy };
         let seconds = seconds_rounded_up(DNS_PROBE_PERIOD);
         let summary = format!("periodSeconds: {seconds} in the readiness probe");
-        let period = self.workload_change(app, change::READINESS_PERIOD, format!("\"{seconds}s\""), summary);
+        let period = self.workload_change(app, change::READINESS_PERIOD_SETTING, format!("\"{seconds}s\""), summary);
         let threshold = self.workload_change(
             app,
             change::READINESS_FAILURE_THRESHOLD_SETTING,
@@ -134,14 +135,14 @@ impl ScenarioIndex<'_> {
             .with_standard_changes(self.missing_protections(app))
     }
 
-    /// The remedy for a Service whose announced address depends on where its pods run.
+    /// The remedy for a Service whose virtual IP is announced depending on where its pods run.
     pub(super) fn vip_with_local_policy_remedy(&self, app: AppId) -> Remedy {
         Remedy::manual("set externalTrafficPolicy: Cluster, or run the pods as a DaemonSet")
             .with_standard_changes(self.cluster_traffic_policy_change(app))
             .with_standard_changes(self.missing_protections(app))
     }
 
-    /// The remedy for an address that returns to a restarted node before that node has a pod network.
+    /// The remedy for a Service's virtual IP that returns to a restarted node before that node has a pod network.
     pub(super) fn early_vip_return_remedy(&self, app: AppId) -> Remedy {
         let summary = "a speaker that waits for the pod network (MetalLB 0.13.10 or later)";
         let is_early = self.vip_announcement(app).is_some_and(|announcement| !announcement.waits_for_network);
@@ -151,7 +152,7 @@ impl ScenarioIndex<'_> {
             )
     }
 
-    /// The remedy for the requests that are lost whenever an announced address moves to another node.
+    /// The remedy for the requests that are lost whenever a Service's virtual IP moves to another node.
     pub(super) fn address_failover_remedy(&self, app: AppId) -> Remedy {
         let accept = crate::sim::findings::ACCEPT_OUTAGE_ADVICE;
         let honors_label = self.vip_announcement(app).is_some_and(|announcement| announcement.honors_exclude_label);

@@ -6,13 +6,14 @@ use super::{Cause, Remedy, ScenarioIndex};
 use crate::base::{Collect, Span};
 use crate::world::ids::AppId;
 use crate::world::spec::{
-    CustomResource, EvictionAnswer, LastCopyPolicy, OperatorPdb, ReplicatedApp, ServiceRole, worst_case_time,
+    CustomResource, EvictionHookResponse, LastVolumeCopyPolicy, OperatorPdbPolicy, ReplicatedApp, ServiceSelection,
+    worst_case_time,
 };
 
 /// The factor between a suggested delay and the simulated catch-up or leader change time, neither of which is known
 /// exactly. An estimate.
 const SUGGESTED_DELAY_SAFETY_FACTOR: u64 = 2;
-/// The shortest delay to suggest, in seconds. An estimate that covers start-up and endpoint updates.
+/// The shortest delay to suggest in a fix, in seconds. An estimate that covers start-up and endpoint updates.
 const MIN_SUGGESTED_DELAY_S: u64 = 30;
 /// The minimum number of voters or data copies that leaves a majority when one is down.
 const MIN_REPLICATED_APP_MEMBERS: u32 = 3;
@@ -37,7 +38,7 @@ impl<'p> ScenarioIndex<'p> {
 
     /// Whether an operator limits the workload's evictions with PodDisruptionBudgets of its own.
     pub(crate) fn has_operator_pdb(&self, app: AppId) -> bool {
-        self.plan.layout.operators.pdb_of(app) != OperatorPdb::None
+        self.plan.layout.operators.pdb_of(app) != OperatorPdbPolicy::None
     }
 
     /// Whether an operator turns one more replica into a member that can take over from the leader.
@@ -48,10 +49,10 @@ impl<'p> ScenarioIndex<'p> {
         is_managed && self.replicated_application(app).is_some_and(|application| application.leader.is_some())
     }
 
-    /// Whether the workload's clients are unaffected by how one of its pods stops, or would be affected regardless.
+    /// Whether the way a pod stops makes no difference to clients, because they retry or use only the leader.
     pub(crate) fn is_pod_shutdown_irrelevant_to_clients(&self, app: AppId) -> bool {
         self.replicated_application(app)
-            .is_some_and(|it| !it.client_retry_period.is_zero() || it.service_role() == ServiceRole::Leader)
+            .is_some_and(|it| !it.client_retry_period.is_zero() || it.service_role() == ServiceSelection::Leader)
     }
 
     /// The remedy for a cause that concerns a replicated application or its operator.
@@ -63,8 +64,13 @@ impl<'p> ScenarioIndex<'p> {
         if cause == Cause::OperatorPdbLeader {
             let no_pdb = "no PodDisruptionBudget from the operator, at the price of an outage";
             Remedy::manual("run a second member that can take over, or turn off the operator's PodDisruptionBudgets")
-                .with_standard_changes([self.workload_change(app, change::REPLICAS, 2, "2 replicas")])
-                .with_alternative([self.workload_change(application.app, change::OPERATOR_PDB, "\"none\"", no_pdb)])
+                .with_standard_changes([self.workload_change(app, change::REPLICAS_SETTING, 2, "2 replicas")])
+                .with_alternative([self.workload_change(
+                    application.app,
+                    change::OPERATOR_PDB_SETTING,
+                    "\"none\"",
+                    no_pdb,
+                )])
         } else if cause == Cause::LastVolumeCopy {
             self.last_volume_copy_remedy(application).with_each_as_alternative(patience())
         } else if cause == Cause::QuorumTooSmall {
@@ -88,7 +94,7 @@ impl<'p> ScenarioIndex<'p> {
     }
 
     fn last_volume_copy_remedy(&self, application: &ReplicatedApp) -> Remedy {
-        let (app, copies) = (application.app, application.copy_count(&self.plan.spec));
+        let (app, copies) = (application.app, application.data_copy_count(&self.plan.spec));
         let more = self.workload_change(
             app,
             change::DATA_COPIES_SETTING,
@@ -103,7 +109,9 @@ impl<'p> ScenarioIndex<'p> {
         );
         Remedy::manual("keep a healthy copy of each volume on a node that is not being drained")
             .with_standard_changes((copies < 2).then_some(more))
-            .with_alternative((application.pdb != OperatorPdb::PerNode(LastCopyPolicy::Move)).then_some(moves))
+            .with_alternative(
+                (application.pdb != OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::Move)).then_some(moves),
+            )
             .with_each_as_alternative(self.strategy_changes(StrategyGoal::OneWorkerAtATime))
     }
 
@@ -127,7 +135,7 @@ impl<'p> ScenarioIndex<'p> {
                     && self.app(app).replicas < members
                     && !self.app(app).is_daemon() =>
             {
-                Some(self.workload_change(app, change::REPLICAS, members, format!("{members} replicas")))
+                Some(self.workload_change(app, change::REPLICAS_SETTING, members, format!("{members} replicas")))
             }
             _ => None,
         };
@@ -159,7 +167,7 @@ impl<'p> ScenarioIndex<'p> {
             delay_secs_safely_exceeding(worst_case_time(&application.catch_up_time) + worst_case_time(&spec.start_up));
         let summary = format!("a readiness delay of {seconds} s, longer than the catch-up");
         match spec.readiness {
-            Some(_) => self.workload_change(app, change::READINESS_DELAY, format!("\"{seconds}s\""), summary),
+            Some(_) => self.workload_change(app, change::READINESS_DELAY_SETTING, format!("\"{seconds}s\""), summary),
             None => self.workload_change(
                 app,
                 change::READINESS_PROBE_SETTING,
@@ -175,14 +183,15 @@ impl<'p> ScenarioIndex<'p> {
             worst_case_time(&leader.switchover_time).max(worst_case_time(&leader.failover_time)),
         );
         let summary = format!("clients that retry for {seconds} s (a change to the applications that call it)");
-        (application.client_retry_period < Span::secs(seconds))
-            .then(|| self.workload_change(application.app, change::CLIENT_RETRY, format!("\"{seconds}s\""), summary))
+        (application.client_retry_period < Span::secs(seconds)).then(|| {
+            self.workload_change(application.app, change::CLIENT_RETRY_SETTING, format!("\"{seconds}s\""), summary)
+        })
     }
 
     /// The remedy for the workload `app`, which serves a webhook that denies evictions.
     fn denied_eviction_remedy(&self, app: AppId) -> Remedy {
         let hooks = self.plan.layout.operators.eviction_hooks.iter();
-        let denying = hooks.filter(|hook| hook.response != EvictionAnswer::Allow);
+        let denying = hooks.filter(|hook| hook.response != EvictionHookResponse::Allow);
         let changes = denying.filter_map(|hook| {
             let webhook = Some(&self.plan.spec.webhooks[hook.webhook]).filter(|webhook| webhook.app == app)?;
             let field =
@@ -225,7 +234,7 @@ impl<'p> ScenarioIndex<'p> {
         }
         let mut peers = self.replicated_application(app).into_iter().flat_map(ReplicatedApp::workloads);
         let changed = peers.find(|peer| change.workload() == Some(&self.app(*peer).name)).unwrap_or(app);
-        let is_own = is_pdb || change.workload().is_some() && change.setting != change::CLIENT_RETRY;
+        let is_own = is_pdb || change.workload().is_some() && change.setting != change::CLIENT_RETRY_SETTING;
         let Some(resource) = self.managing_custom_resource(changed).filter(|_| is_own) else { return Some(change) };
         let field = resource.fields.get(if is_pdb { change::PDB_SETTING.key } else { change.setting.key })?;
         let summary = format!("{} ({})", change.summary, resource.describe_field(field));

@@ -9,7 +9,7 @@ use crate::world::ids::AppId;
 use crate::world::spec::{AppSpec, BudgetSpec, Keeper, OnSigterm, ProbeSpec};
 
 /// The start-up time that a fix must tolerate. An estimate of a slow server, such as a JVM with a warm-up.
-const SLOW_START_UP_TIME: Span = Span::secs(60);
+const SLOW_POD_START_UP_TIME: Span = Span::secs(60);
 
 /// A scenario with an index of each workload's PodDisruptionBudgets, clients and assumed values.
 pub(crate) struct ScenarioIndex<'p> {
@@ -54,7 +54,6 @@ impl<'p> ScenarioIndex<'p> {
         &self.plan.spec.apps[app]
     }
 
-    /// The PodDisruptionBudgets that select the workload's pods.
     pub(crate) fn pdbs(&self, app: AppId) -> &[&'p BudgetSpec] {
         &self.pdbs[app]
     }
@@ -91,17 +90,17 @@ impl<'p> ScenarioIndex<'p> {
         is_addable && spec.keeper == Keeper::Controller && !spec.is_daemon() && !shares_a_volume
     }
 
-    /// The slowest start-up to test: [`SLOW_START_UP_TIME`], unless a probe would kill the container sooner.
+    /// The slowest start-up to test: [`SLOW_POD_START_UP_TIME`], unless a probe would kill the container sooner.
     pub(crate) fn slowest_start_up_to_test(&self, app: AppId) -> Span {
         let spec = self.app(app);
         spec.startup
             .or(spec.liveness)
-            .map_or(SLOW_START_UP_TIME, |probe| SLOW_START_UP_TIME.min(tolerated_start_up(probe)))
+            .map_or(SLOW_POD_START_UP_TIME, |probe| SLOW_POD_START_UP_TIME.min(tolerated_start_up(probe)))
     }
 
-    /// Whether the liveness probe would kill a container that takes [`SLOW_START_UP_TIME`] to start.
+    /// Whether the liveness probe would kill a container that takes [`SLOW_POD_START_UP_TIME`] to start.
     pub(super) fn needs_startup_probe(&self, app: AppId) -> bool {
-        self.app(app).startup.is_none() && self.slowest_start_up_to_test(app) < SLOW_START_UP_TIME
+        self.app(app).startup.is_none() && self.slowest_start_up_to_test(app) < SLOW_POD_START_UP_TIME
     }
 }
 

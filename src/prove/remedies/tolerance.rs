@@ -1,4 +1,4 @@
-//! Changes that let an upgrade tolerate one fault.
+//! Suggested changes that let an upgrade tolerate one fault.
 
 use super::change::{self, Change};
 use super::cluster::StrategyGoal;
@@ -13,7 +13,7 @@ const FAULT_TOLERANT_ETCD_SIZE: u32 = 5;
 const FAULT_TOLERANT_REPLICAS: u32 = 3;
 /// The preStop sleeps to try, in seconds. The first outlasts a leader failover (about 25 s) or the detection of a dead
 /// API server connection (45 s), and the second both delays together.
-const PRE_STOP_SLEEPS_S: [u64; 2] = [60, 90];
+const PRE_STOP_SLEEPS_TO_TRY_S: [u64; 2] = [60, 90];
 
 impl ScenarioIndex<'_> {
     /// The remedy for etcd losing quorum when a member fails during the upgrade.
@@ -39,7 +39,7 @@ impl ScenarioIndex<'_> {
 
     /// The remedy for a drained pod that exits while a fault delays endpoint updates.
     pub(super) fn longer_pre_stop_remedy(&self, app: AppId) -> Remedy {
-        let next = PRE_STOP_SLEEPS_S.into_iter().find(|seconds| Span::secs(*seconds) > self.app(app).pre_stop);
+        let next = PRE_STOP_SLEEPS_TO_TRY_S.into_iter().find(|seconds| Span::secs(*seconds) > self.app(app).pre_stop);
         Remedy::manual("make the API load balancer close connections to unhealthy API servers, and retry in clients")
             .with_standard_changes(next.into_iter().flat_map(|seconds| self.pre_stop_changes(app, seconds)))
             .with_alternative(self.five_control_planes_change())
@@ -60,7 +60,7 @@ impl ScenarioIndex<'_> {
         if plane.managed {
             return Remedy::manual("none, because the provider runs the API load balancer. Retry in clients");
         }
-        let check = change::API_HEALTH_CHECK.change_to(
+        let check = change::API_HEALTH_CHECK_SETTING.change_to(
             "cluster",
             "\"readyz\"",
             "/readyz as the API load balancer's health check",
@@ -79,7 +79,7 @@ impl ScenarioIndex<'_> {
     fn five_control_planes_change(&self) -> Option<Change> {
         let plane = &self.plan.spec.control_plane;
         (plane.replicas < FAULT_TOLERANT_ETCD_SIZE && !plane.managed).then(|| {
-            change::CONTROL_PLANE_NODES.change_to("cluster", FAULT_TOLERANT_ETCD_SIZE, "5 control-plane nodes")
+            change::CONTROL_PLANE_NODES_SETTING.change_to("cluster", FAULT_TOLERANT_ETCD_SIZE, "5 control-plane nodes")
         })
     }
 

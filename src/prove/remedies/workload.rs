@@ -1,4 +1,4 @@
-//! Changes to a workload and its load balancer.
+//! Suggested changes to a workload and its load balancer.
 
 use super::change::{self, Change, TunableSetting};
 use super::cluster::StrategyGoal;
@@ -21,7 +21,7 @@ const SHUTDOWN_TIME_RANGE_S: std::ops::RangeInclusive<u64> = 10..=20;
 /// A startup probe that allows 2 minutes, twice the slow start-up that advice is tested with.
 const STARTUP_PROBE_TOML: &str = "{ period = \"5s\", failure_threshold = 24 }";
 /// The connection draining timeout to suggest, in seconds. An estimate that covers ordinary requests.
-const DRAINING_TIMEOUT_S: u64 = 60;
+const LB_DRAINING_TIMEOUT_S: u64 = 60;
 /// The fewest members with which a consensus group survives the loss of one member.
 const QUORUM_MEMBERS_MIN: u32 = 3;
 /// The quantile used in place of the maximum of an unbounded distribution.
@@ -189,12 +189,20 @@ impl ScenarioIndex<'_> {
         if !self.can_scale(app) {
             return Vec::new();
         }
-        let count =
-            self.workload_change(app, change::REPLICAS, replicas.max(spec.replicas), format!("{replicas} replicas"));
+        let count = self.workload_change(
+            app,
+            change::REPLICAS_SETTING,
+            replicas.max(spec.replicas),
+            format!("{replicas} replicas"),
+        );
         let Some(hpa) = spec.hpa else { return vec![count] };
-        let min =
-            self.workload_change(app, change::HPA_MIN, replicas, format!("minReplicas: {replicas} in the autoscaler"));
-        let max = self.workload_change(app, change::HPA_MAX, replicas, format!("maxReplicas: {replicas}"));
+        let min = self.workload_change(
+            app,
+            change::HPA_MIN_SETTING,
+            replicas,
+            format!("minReplicas: {replicas} in the autoscaler"),
+        );
+        let max = self.workload_change(app, change::HPA_MAX_SETTING, replicas, format!("maxReplicas: {replicas}"));
         let count = Change { summary: String::new(), ..count };
         [count, min].into_iter().chain((hpa.max < replicas).then_some(max)).collect_vec()
     }
@@ -243,17 +251,17 @@ impl ScenarioIndex<'_> {
         let mut changes = Vec::new();
         // If the sidecar stops first, `spec.pre_stop` is the sidecar's hook rather than the application's.
         if new > old && !spec.sidecar_goes_first {
-            changes.push(timed(change::PRE_STOP, new, "preStop sleep"));
+            changes.push(timed(change::PRE_STOP_SETTING, new, "preStop sleep"));
         }
         if self.has_regular_sidecar(app) && (new > old || spec.sidecar_goes_first) {
             changes.push(match self.plan.spec.control_plane.from.at_least(1, 29) {
                 // Source: KEP-753: sidecar containers are enabled by default from 1.29.
-                true => self.workload_change(app, change::NATIVE_SIDECAR, true, "a native sidecar"),
-                false => timed(change::SIDECAR_PRE_STOP, new, "preStop sleep in the sidecar"),
+                true => self.workload_change(app, change::NATIVE_SIDECAR_SETTING, true, "a native sidecar"),
+                false => timed(change::SIDECAR_PRE_STOP_SETTING, new, "preStop sleep in the sidecar"),
             });
         }
         if grace < needed_grace && (new > old || old >= grace) {
-            changes.push(timed(change::GRACE_PERIOD, needed_grace, "grace period"));
+            changes.push(timed(change::GRACE_PERIOD_SETTING, needed_grace, "grace period"));
         }
         changes
     }
@@ -290,7 +298,7 @@ impl ScenarioIndex<'_> {
         let grace = seconds_rounded_up(spec.pre_stop + worst_case(&spec.latency)) + SHUTDOWN_TIME_RANGE_S.end();
         let longer = self.workload_change(
             app,
-            change::GRACE_PERIOD,
+            change::GRACE_PERIOD_SETTING,
             format!("\"{grace}s\""),
             format!("{} grace period", format_seconds_with_a_or_an(grace)),
         );
@@ -337,7 +345,8 @@ impl ScenarioIndex<'_> {
         Remedy::manual("replace fewer nodes at a time, and wait until the load balancer reports the new ones healthy")
             .with_standard_changes(self.missing_protections(app))
             .with_standard_changes(
-                lacks_gate.then(|| self.workload_change(app, change::READINESS_GATE, true, "a pod readiness gate")),
+                lacks_gate
+                    .then(|| self.workload_change(app, change::READINESS_GATE_SETTING, true, "a pod readiness gate")),
             )
             .with_alternative(self.cluster_traffic_policy_change(app))
             .with_each_as_alternative(self.strategy_changes(StrategyGoal::OneWorkerAtATime))
@@ -345,13 +354,18 @@ impl ScenarioIndex<'_> {
     }
 
     fn connection_draining_change(&self, app: AppId) -> Option<Change> {
-        self.app(app).balancer.as_ref()?.draining.filter(|timeout| *timeout < Span::secs(DRAINING_TIMEOUT_S))?;
-        let summary = format!("{DRAINING_TIMEOUT_S} s of connection draining on the load balancer");
-        Some(self.workload_change(app, change::CONNECTION_DRAINING, format!("\"{DRAINING_TIMEOUT_S}s\""), summary))
+        self.app(app).balancer.as_ref()?.draining.filter(|timeout| *timeout < Span::secs(LB_DRAINING_TIMEOUT_S))?;
+        let summary = format!("{LB_DRAINING_TIMEOUT_S} s of connection draining on the load balancer");
+        Some(self.workload_change(
+            app,
+            change::CONNECTION_DRAINING_SETTING,
+            format!("\"{LB_DRAINING_TIMEOUT_S}s\""),
+            summary,
+        ))
     }
 
     pub(super) fn cluster_traffic_policy_change(&self, app: AppId) -> Option<Change> {
         self.app(app).balancer.as_ref().filter(|it| it.policy == ExternalPolicy::Local && !it.to_pods)?;
-        Some(self.workload_change(app, change::TRAFFIC_POLICY, "\"Cluster\"", "externalTrafficPolicy: Cluster"))
+        Some(self.workload_change(app, change::TRAFFIC_POLICY_SETTING, "\"Cluster\"", "externalTrafficPolicy: Cluster"))
     }
 }

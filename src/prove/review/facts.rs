@@ -8,8 +8,8 @@ use crate::sim::caveats::Assumption;
 use crate::world::ids::AppId;
 use crate::world::spec::Place;
 
-/// Example facts-file lines that state the assumed value for the first affected workload. `None` if a facts file cannot
-/// state the topic, or the workload was not imported.
+/// Example `--facts` file lines that state the assumed value for the first affected workload. `None` if that file
+/// cannot state the topic, or the workload was not imported.
 pub(super) fn example_facts_file_lines(plan: &Scenario, assumption: &Assumption) -> Option<String> {
     let topic = AssumptionTopic::ALL.into_iter().find(|topic| topic.id() == assumption.id)?;
     let comment = match topic {
@@ -32,7 +32,7 @@ pub(super) fn example_facts_file_lines(plan: &Scenario, assumption: &Assumption)
     let subject = assumption.of.iter().find(is_affected).or(assumption.of.first())?;
     let app = plan.spec.apps.ids().find(|app| plan.spec.apps[*app].name == workload_name(subject))?;
     let mut header = format!("workload.{}", workload_key_in_facts_file(plan, app)?);
-    // A facts file states how clients connect once per workload, but a request rate for each caller.
+    // A facts file (`--facts`) states how clients connect once per workload, but a request rate for each caller.
     if let Some(caller) = workload_hosting_clients(plan, app, subject).filter(|_| topic == AssumptionTopic::RequestRate)
     {
         header += &format!(".callers.{}", workload_key_in_facts_file(plan, caller)?);
@@ -43,7 +43,7 @@ pub(super) fn example_facts_file_lines(plan: &Scenario, assumption: &Assumption)
     Some(format!("[{header}]\n{key} = {value}  # {comment}"))
 }
 
-/// The workload in which the clients of `app` run, for a subject `WORKLOAD/GROUP`.
+/// The workload in which the clients of `app` run, for a client group `subject` written as `WORKLOAD/GROUP`.
 fn workload_hosting_clients(plan: &Scenario, app: AppId, subject: &str) -> Option<AppId> {
     let (_, name) = subject.split_once('/')?;
     let group = plan.spec.groups.iter().find(|group| group.app == app && group.name == name)?;
@@ -51,7 +51,7 @@ fn workload_hosting_clients(plan: &Scenario, app: AppId, subject: &str) -> Optio
     Some(caller)
 }
 
-/// A workload's key in a facts file. It has the kind only if another workload has the same namespace and name.
+/// A workload's key in a `--facts` file. It has the kind only if another workload has the same namespace and name.
 fn workload_key_in_facts_file(plan: &Scenario, app: AppId) -> Option<String> {
     let object = plan.workload_object_name(app);
     object.namespace.as_ref()?;

@@ -31,7 +31,7 @@ const INFRASTRUCTURE_TOPICS: [AssumptionTopic; 3] =
 /// explain the pass.
 const CONFIRMATION_SEEDS: u64 = 3;
 /// A pod that stays unscheduled for longer than this lacks a node; a scheduler failover is shorter. An estimate.
-const MAX_NORMAL_PENDING_TIME: Span = Span::secs(30);
+const MAX_NORMAL_POD_PENDING_TIME: Span = Span::secs(30);
 /// The progress label while more favorable infrastructure is tested in place of the assumed infrastructure.
 const FAVORABLE_INFRASTRUCTURE_STAGE: &str = "testing the assumed infrastructure";
 /// The progress label while worse values are tested in place of the values that the import assumed.
@@ -122,7 +122,7 @@ struct SensitivityRun {
 }
 
 impl AssumptionReview {
-    /// Creates a review that keeps all assumed infrastructure values.
+    /// Creates a review of a scenario's assumed values that replaces none of the assumed infrastructure.
     pub(super) const fn keeping_assumed_values(seed: u64) -> AssumptionReview {
         AssumptionReview { seed, violation_due_to_assumption: None }
     }
@@ -192,8 +192,8 @@ impl AssumptionReview {
         benign.map_or(Cow::Borrowed(plan), Cow::Owned)
     }
 
-    /// Lists the unsimulated input and assumed values of `simulated_scenario`. If the `simulated_verdict` verdict is
-    /// `holds`, also tests whether worse values would change that verdict.
+    /// Lists the unsimulated input and assumed values of `simulated_scenario`. If `simulated_verdict` is `holds`, also
+    /// tests whether worse values would change that verdict.
     pub(super) fn caveats(
         &self,
         simulated_scenario: &Scenario,
@@ -362,17 +362,17 @@ fn assumptions_suspected_in_failure(
     Ok(suspects)
 }
 
-/// Whether a pod that was created during the run stayed unscheduled for longer than [`MAX_NORMAL_PENDING_TIME`].
+/// Whether a pod that was created during the run stayed unscheduled for longer than [`MAX_NORMAL_POD_PENDING_TIME`].
 fn had_pending_pod(trace: &Trace) -> bool {
     let mut waiting = BTreeMap::new();
     for record in &trace.records {
         if let Fact::PodCreated { pod } = record.fact {
             waiting.insert(pod, record.at);
         } else if let Fact::PodBound { pod, .. } | Fact::PodGone { pod } = record.fact
-            && waiting.remove(&pod).is_some_and(|created| record.at.since(created) > MAX_NORMAL_PENDING_TIME)
+            && waiting.remove(&pod).is_some_and(|created| record.at.since(created) > MAX_NORMAL_POD_PENDING_TIME)
         {
             return true;
         }
     }
-    waiting.into_values().any(|created| trace.end.since(created) > MAX_NORMAL_PENDING_TIME)
+    waiting.into_values().any(|created| trace.end.since(created) > MAX_NORMAL_POD_PENDING_TIME)
 }

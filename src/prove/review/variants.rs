@@ -23,7 +23,7 @@ const MIN_SLOW_REPLICATION_TIME: Span = Span::secs(30);
 /// How many times more or larger nodes the real cluster may plausibly have; an estimate.
 const BEST_CASE_NODE_CAPACITY_FACTOR: i64 = 2;
 /// The connection draining timeout that AWS applies when draining is enabled.
-const AWS_DRAINING_TIMEOUT: &str = "300s";
+const AWS_LB_DRAINING_TIMEOUT: &str = "300s";
 /// The load balancer preset that drops requests most readily: a Classic ELB has no connection draining by default.
 const LB_PRESET_WITHOUT_CONNECTION_DRAINING: &str = "elb-classic";
 /// The preset that is slowest to notice that a node has no pod left under `externalTrafficPolicy: Local`.
@@ -132,7 +132,7 @@ pub(super) fn with_favorable_assumed_values(
                 return false;
             }
             set_string_if_different(table, "on_down", "keep");
-            set_string_if_different(table, "draining", AWS_DRAINING_TIMEOUT)
+            set_string_if_different(table, "draining", AWS_LB_DRAINING_TIMEOUT)
         }
         AssumptionTopic::Strategy
         | AssumptionTopic::PreStop
@@ -146,8 +146,7 @@ pub(super) fn with_favorable_assumed_values(
 }
 
 /// Applies `change`, which returns whether it changed the table, to each workload, client group or node pool that has
-/// an assumed value in `topics`. The variant keeps the identity, the objective and the list of assumed values of
-/// `plan`.
+/// an assumed value in `topics`. The result keeps the identity, pass criteria and list of assumed values of `plan`.
 fn modify_tables_with_assumptions(
     plan: &Scenario,
     topics: &[AssumptionTopic],

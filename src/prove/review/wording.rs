@@ -7,8 +7,8 @@ use crate::scenario::assumed::{AssumedValues, AssumptionTopic, ReplicationTopic}
 use crate::sim::Outcome;
 use crate::sim::outcome::UpgradeResult;
 
-/// The maximum number of names that one sentence lists.
-const MAX_LISTED_NAMES: usize = 3;
+/// The maximum number of names, such as of workloads, that one sentence about an assumed value lists.
+const MAX_NAMES_PER_SENTENCE: usize = 3;
 
 /// The workload name in `subject`, which is either a workload or a client group written as `workload/group`.
 pub(super) fn workload_name(subject: &str) -> &str {
@@ -19,9 +19,9 @@ pub(super) fn workload_name(subject: &str) -> &str {
 fn format_name_list(noun: &str, item_names: &[impl AsRef<str>]) -> String {
     let mut names = item_names.iter().map(|name| format!("`{}`", workload_name(name.as_ref()))).collect_vec();
     names.dedup();
-    if names.len() > MAX_LISTED_NAMES {
-        let more = names.len() - MAX_LISTED_NAMES;
-        names.truncate(MAX_LISTED_NAMES);
+    if names.len() > MAX_NAMES_PER_SENTENCE {
+        let more = names.len() - MAX_NAMES_PER_SENTENCE;
+        names.truncate(MAX_NAMES_PER_SENTENCE);
         names.push(format!("{more} more"));
     }
     match names.as_slice() {

@@ -9,12 +9,12 @@ use crate::prove::assess::risk::StoredRisk;
 use crate::prove::{Ask, Proof};
 use crate::sim::outcome::Verdict;
 
-/// The accepted proof results of each upgrade plan.
+/// The accepted proof results of each upgrade plan, against which later proofs are checked for regressions.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Baseline {
     /// Version of the file format, currently 1.
     pub schema: u32,
-    /// The results by scenario and strategy, such as `book-ch18 kops-1.15`.
+    /// The accepted proof results by scenario and strategy, such as `book-ch18 kops-1.15`.
     pub plans: BTreeMap<String, Accepted>,
 }
 
@@ -34,7 +34,7 @@ pub struct Accepted {
     pub exposed_s: f64,
     /// The lowest etcd failure tolerance in any run. `None` if etcd is not observable.
     pub margin: Option<i64>,
-    /// Whether the proof ran out of time. Its figures are then incomplete, and are not compared with later proofs.
+    /// Whether the search ran out of time. Its figures are then incomplete, and are not compared with later results.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unfinished: bool,
 }
@@ -66,7 +66,7 @@ impl AcceptedRisks {
     }
 }
 
-/// The contents of a baseline file.
+/// The contents of a baseline file: accepted proof results against which later proofs are checked.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct BaselineFile {
@@ -84,7 +84,7 @@ impl BaselineFile {
         BaselineFile { baseline, risks }
     }
 
-    /// Adds or replaces the baseline entry for the proof's scenario and strategy.
+    /// Adds or replaces the accepted result for the proof's scenario and strategy.
     pub fn accept(&mut self, proof: &Proof) {
         self.baseline.plans.insert(plan_of(proof), Accepted::of(proof));
         self.risks.flaws.insert(plan_of(proof), StoredRisk::from_risks(&proof.risks.flaws));
@@ -112,12 +112,12 @@ impl Default for Baseline {
     }
 }
 
-/// The key of a proof in a baseline: its scenario name and strategy.
+/// The key under which a proof's accepted result is stored for regression checks: scenario name and strategy.
 pub fn plan_of(proof: &Proof) -> String {
     format!("{} {}", proof.scenario.name, proof.strategy)
 }
 
-/// Formats the options of a proof on one line, as a baseline stores them.
+/// Formats the options of a proof (a search over seeds and faults) on one line, as stored with accepted results.
 pub fn question(ask: &Ask) -> String {
     let kinds = ask.kinds.iter().map(|kind| kind.entry.name).collect_vec();
     format_options(ask.faults, &kinds, ask.laws.as_deref(), ask.seeds, ask.bound, ask.confidence)
@@ -136,13 +136,13 @@ fn format_options(
     format!("faults {faults}, kinds {kinds}, laws {invariants}, seeds {seeds}, bound {bound}, confidence {confidence}")
 }
 
-/// Splits formatted proof options into names and values.
+/// Splits the formatted options of a proof (a search over seeds and faults) into names and values.
 fn split_proof_options(formatted_options: &str) -> Vec<(&str, &str)> {
     formatted_options.split(", ").map(|part| part.split_once(' ').unwrap_or((part, ""))).collect_vec()
 }
 
 impl Accepted {
-    /// Summarizes a proof as a baseline entry.
+    /// Summarizes a proof as an accepted result, against which later proofs are checked for regressions.
     pub fn of(proof: &Proof) -> Accepted {
         let scope = &proof.scope;
         let tallies = || proof.stages.iter().map(|stage| &stage.tally);
@@ -170,24 +170,24 @@ impl Accepted {
         }
     }
 
-    /// The proof's options, without the model version.
+    /// The formatted options of the search that produced this result, without the model version.
     pub fn question(&self) -> &str {
         self.asked.split_once(MODEL_VERSION_SEPARATOR).map_or(&self.asked, |(question, _)| question)
     }
 
-    /// Describes each option in which `question` differs from this entry's options.
+    /// Describes each proof option in which `question` (formatted options) differs from this accepted result.
     pub fn apart(&self, question: &str) -> Vec<String> {
         let (before, now) = (split_proof_options(self.question()), split_proof_options(question));
         let differ = before.iter().zip(&now).filter(|(before, now)| before != now);
         differ.map(|((name, before), (_, now))| format!("{name}: was {before}, now {now}")).collect_vec()
     }
 
-    /// The version of the simulation model that produced this entry.
+    /// The version of the simulation model that produced this accepted result.
     pub fn model_version(&self) -> &str {
         self.asked.split_once(MODEL_VERSION_SEPARATOR).map_or("1", |(_, version)| version)
     }
 
-    /// Describes each regression from this entry to `now`. If this entry is unfinished, only the verdict is compared.
+    /// Describes each regression from this accepted result to `now`. If this one is unfinished, compares only verdicts.
     pub fn worse(&self, now: &Accepted) -> Vec<String> {
         let mut lines = Vec::new();
         if now.refuted && !self.refuted {
@@ -225,7 +225,7 @@ impl Accepted {
 mod tests {
     use super::*;
 
-    fn sample_entry() -> Accepted {
+    fn sample_accepted_result() -> Accepted {
         let refuting = BTreeMap::from([(0, 0), (1, 3)]);
         Accepted {
             asked: String::new(),
@@ -241,8 +241,8 @@ mod tests {
     #[test]
     fn an_entry_without_a_model_version_is_read_as_version_1() {
         let asked = "faults 1, kinds a,b, laws of the objective, seeds 100, bound 0.05, confidence 0.95";
-        let first = Accepted { asked: asked.to_owned(), ..sample_entry() };
-        let second = Accepted { asked: format!("{asked}, model 2"), ..sample_entry() };
+        let first = Accepted { asked: asked.to_owned(), ..sample_accepted_result() };
+        let second = Accepted { asked: format!("{asked}, model 2"), ..sample_accepted_result() };
         assert_eq!((first.question(), first.model_version()), (second.question(), "1"));
         assert_eq!(second.model_version(), "2");
     }
@@ -250,7 +250,7 @@ mod tests {
     #[test]
     fn each_differing_proof_option_is_reported() {
         let asked = "faults 1, kinds a,b, laws of the objective, seeds 100, bound 0.05, confidence 0.95, model 2";
-        let before = Accepted { asked: asked.to_owned(), ..sample_entry() };
+        let before = Accepted { asked: asked.to_owned(), ..sample_accepted_result() };
         let now = "faults 2, kinds a,b, laws no-loss, seeds 100, bound 0.05, confidence 0.95";
         assert_eq!(before.apart(now), ["faults: was 1, now 2", "laws: was of the objective, now no-loss"]);
         assert!(before.apart(before.question()).is_empty());
@@ -258,9 +258,10 @@ mod tests {
 
     #[test]
     fn only_metrics_that_got_worse_are_reported_as_regressions() {
-        assert!(sample_entry().worse(&sample_entry()).is_empty());
-        let better = Accepted { exposed_s: 0.1, margin: Some(1), refuting: BTreeMap::new(), ..sample_entry() };
-        assert!(sample_entry().worse(&better).is_empty());
+        assert!(sample_accepted_result().worse(&sample_accepted_result()).is_empty());
+        let better =
+            Accepted { exposed_s: 0.1, margin: Some(1), refuting: BTreeMap::new(), ..sample_accepted_result() };
+        assert!(sample_accepted_result().worse(&better).is_empty());
         let worse = Accepted {
             refuted: true,
             refuting: BTreeMap::from([(0, 1), (1, 3)]),
@@ -270,9 +271,9 @@ mod tests {
             asked: String::new(),
             unfinished: false,
         };
-        let lines = sample_entry().worse(&worse);
+        let lines = sample_accepted_result().worse(&worse);
         assert_eq!(lines.len(), 5, "{lines:?}");
-        let unfinished = Accepted { unfinished: true, ..sample_entry() };
+        let unfinished = Accepted { unfinished: true, ..sample_accepted_result() };
         assert_eq!(unfinished.worse(&worse), ["verdict: not refuted within the time budget, now REFUTED"]);
         let refuted = Accepted { refuted: true, ..unfinished };
         assert!(refuted.worse(&worse).is_empty(), "it had not come to the rest");

@@ -1,4 +1,4 @@
-//! Runs simulations in fixed-size batches, whose results a journal can store and reuse.
+//! Runs simulations in fixed-size batches, whose results can be stored so that a search can resume.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -36,7 +36,7 @@ pub enum Failed {
         /// The seed of the run.
         seed: u64,
     },
-    /// The search was interrupted. Completed batches are in the journal.
+    /// The search was interrupted. The results of completed batches of runs are stored, so it can be resumed.
     #[error("the simulation was interrupted")]
     Stopped,
     /// The search's time budget ran out during a batch of runs.
@@ -45,16 +45,16 @@ pub enum Failed {
     /// The worker threads could not be created.
     #[error("cannot start worker threads: {0}")]
     Threads(String),
-    /// The journal could not be written.
+    /// The result of a completed batch of runs could not be stored.
     #[error("{0}")]
     Journal(String),
 }
 
 /// Stores the results of completed batches by name, so that a resumed search can skip them.
 pub trait Journal {
-    /// The stored result of a batch, if there is one.
+    /// The stored result of a batch of runs, if there is one.
     fn known(&self, batch: &str) -> Option<Tally>;
-    /// Stores the result of a completed batch.
+    /// Stores the result of a completed batch of runs.
     ///
     /// # Errors
     /// Returns the reason if the result cannot be stored.
@@ -87,7 +87,7 @@ pub trait Journal {
     }
 }
 
-/// A journal that stores nothing.
+/// A store for completed batches of runs that keeps nothing, so a search cannot be resumed.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoJournal;
 
@@ -113,11 +113,11 @@ pub struct Work<'a> {
     pub stop: &'a AtomicBool,
     /// Returns whether the time budget has run out. Called between batches and after a cancellation.
     pub over: &'a (dyn Fn() -> bool + Sync),
-    /// The store for completed batches.
+    /// The store for the results of completed batches of runs, from which a search can resume.
     pub journal: &'a mut dyn Journal,
 }
 
-/// Runs batches of simulations on a thread pool, and handles the journal, progress reports and the time budget.
+/// Runs batches of simulations on a thread pool, and handles stored results, progress and the time limit.
 pub(in crate::prove) struct BatchRunner<'a, 'w> {
     shard: Option<Part>,
     work: &'a mut Work<'w>,
@@ -130,7 +130,7 @@ pub(in crate::prove) struct BatchRunner<'a, 'w> {
     last_progress: Mutex<ProgressState>,
 }
 
-/// The most recently reported stage and progress.
+/// The search stage and the amount of work done that were last passed to the progress callback.
 #[derive(Debug, Default)]
 struct ProgressState {
     stage_name: String,
@@ -168,7 +168,7 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         })
     }
 
-    /// Restricts the runner to the batches of one shard, if `shard` is given.
+    /// Restricts the runner to one shard (one part of a search that is split up), if `shard` is given.
     pub(in crate::prove) fn with_shard(self, shard: Option<Part>) -> BatchRunner<'a, 'w> {
         BatchRunner { shard, ..self }
     }
@@ -197,7 +197,6 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         self.pool.current_num_threads()
     }
 
-    /// The cancellation flag for runs.
     pub(in crate::prove) fn stop_flag(&self) -> &'w AtomicBool {
         self.work.stop
     }
@@ -207,11 +206,10 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         self.work.over
     }
 
-    /// Reports progress. If the total `total` is known, each item that `map_parallel` then finishes is reported too.
+    /// Reports progress. If `total` is known, each item that `map_parallel` then finishes is reported too.
     pub(in crate::prove) fn report_progress(&self, stage_name: &str, done: u64, total: u64) {
         let mut told = self.last_progress.lock().unwrap_or_else(PoisonError::into_inner);
-        // Fault injections that are cross-checked run twice and are counted twice, but the reported progress must never
-        // decrease.
+        // Injections that are also run in full to validate shortcuts count twice, but progress must never decrease.
         let done = if told.stage_name == stage_name && total > 0 { done.max(told.done) } else { done };
         *told = ProgressState { stage_name: stage_name.to_owned(), done, total };
         (self.work.progress)(stage_name, done, total);
@@ -256,7 +254,7 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         if self.work.stop.load(Ordering::Relaxed) { Err(self.cancellation_error()) } else { result }
     }
 
-    /// Whether an earlier check found the time budget exhausted. Does not count as a check.
+    /// Whether an earlier poll found the search's time budget exhausted. Does not count as a poll.
     pub(in crate::prove) const fn has_timed_out(&self) -> bool {
         self.timed_out_at_check.is_some()
     }

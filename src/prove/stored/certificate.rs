@@ -15,7 +15,7 @@ use crate::prove::ask::{self, Ask};
 use crate::prove::assess::risk::StoredRisk;
 use crate::prove::assess::violations::Violations;
 use crate::prove::explore::alike::{Manner, Reach};
-use crate::prove::explore::screening::{FaultSampleScreening, SCREENED_SEARCH_VERSION};
+use crate::prove::explore::screening::{FaultSampleScreening, SEARCH_VERSION_WITH_FAULT_SAMPLE};
 use crate::prove::explore::search::{self, AnalysisDepth, Course};
 use crate::prove::report::Proof;
 use crate::scenario::{self, Own, Scenario};
@@ -28,7 +28,7 @@ pub const SCHEMA: u32 = 1;
 /// A certificate: the scenario, options and results of a proof, from which others can verify the proof.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Certificate {
-    /// Version of this format.
+    /// Version of the certificate's file format.
     pub schema: u32,
     /// The scenario as TOML.
     pub scenario: String,
@@ -36,17 +36,17 @@ pub struct Certificate {
     pub hash: String,
     /// Version of the simulation model.
     pub model_version: String,
-    /// Fingerprint of the random samplers.
+    /// Fingerprint of the random number samplers that produced the runs.
     pub samplers: String,
-    /// The options of the proof.
+    /// The options of the search over seeds and faults.
     pub asked: Asked,
     /// The verdict: `holds`, `refuted` or `undecided`.
     pub verdict: String,
-    /// Hash of all runs' digests.
+    /// Hash of the digests of all simulation runs of the proof.
     pub digest: String,
     /// The number of time budget checks that passed before the budget ran out. `None` if it did not run out.
     pub over_after: Option<u64>,
-    /// The name and result of each batch, in order.
+    /// The name and result of each batch of simulation runs, in order.
     pub batches: Vec<(String, Tally)>,
 }
 
@@ -77,11 +77,11 @@ impl CertifiedRisks {
     }
 }
 
-/// The contents of `certificate.json`.
+/// The contents of `certificate.json`: the stored results from which others can verify a proof.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct CertificateFile {
-    /// The scenario, the options and the results of all batches.
+    /// The scenario, the search options and the results of all batches of runs.
     #[serde(flatten)]
     pub certificate: Certificate,
     /// The residual risks (unavoidable harm from faults) that the proof found.
@@ -90,7 +90,7 @@ pub struct CertificateFile {
 }
 
 impl CertificateFile {
-    /// Builds the contents of `certificate.json` for a proof.
+    /// Builds the contents of `certificate.json`, from which others can verify the proof.
     pub fn new(plan: &Scenario, ask: &Ask, proof: &Proof) -> CertificateFile {
         CertificateFile { certificate: certificate(plan, ask, proof), risks: CertifiedRisks::of(proof) }
     }
@@ -104,7 +104,7 @@ impl CertificateFile {
     }
 }
 
-/// The options of a proof, in serializable form.
+/// The options of a proof (a search over seeds and faults), in serializable form.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Asked {
     /// The maximum number of faults in one run.
@@ -117,11 +117,11 @@ pub struct Asked {
     pub seeds: u64,
     /// The highest acceptable fraction of failing runs.
     pub bound: f64,
-    /// The confidence level for `bound`.
+    /// The confidence level at which the fraction of failing runs is tested against `bound`.
     pub confidence: f64,
-    /// Whether the static checks were run.
+    /// Whether the scenario's static checks, which need no simulation, were run.
     pub statics: bool,
-    /// Whether every injection point was run, including equivalent ones.
+    /// Whether faults were injected at every candidate moment of the upgrade, including equivalent ones.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub every_placement: bool,
     /// Whether the search was to stop after the first batch that refutes the plan.
@@ -138,7 +138,7 @@ pub struct Asked {
     pub own: Vec<String>,
 }
 
-/// The version of the search procedure for certificates that do not record one.
+/// The version of the proof's search algorithm to assume for a stored certificate that records none.
 const fn first_search_version() -> u32 {
     Course::First as u32
 }
@@ -171,7 +171,7 @@ fn custom_definition_names(custom_catalog: &Own) -> Vec<String> {
         .collect_vec()
 }
 
-/// Builds the certificate of a proof.
+/// Builds the certificate of a proof: the stored scenario, options and results from which others can verify it.
 pub fn certificate(plan: &Scenario, ask: &Ask, proof: &Proof) -> Certificate {
     let owned = |names: &[&'static str]| names.iter().map(|name| (*name).to_owned()).collect_vec();
     Certificate {
@@ -190,7 +190,7 @@ pub fn certificate(plan: &Scenario, ask: &Ask, proof: &Proof) -> Certificate {
             statics: ask.statics,
             every_placement: proof.scope.every_placement,
             fail_fast: proof.scope.fail_fast,
-            course: if proof.was_screened { SCREENED_SEARCH_VERSION } else { Course::NEWEST as u32 },
+            course: if proof.was_screened { SEARCH_VERSION_WITH_FAULT_SAMPLE } else { Course::NEWEST as u32 },
             faults_per_hour: ask.faults_per_hour,
             own: custom_definition_names(&plan.own),
         },
@@ -278,24 +278,24 @@ impl Certificate {
         }
     }
 
-    /// The search options with which to repeat the proof.
+    /// The search options with which to repeat the certificate's runs.
     pub fn manner(&self) -> Manner {
         let reach = if self.asked.every_placement { Reach::Every } else { Reach::Classes };
         Manner { reach, fail_fast: self.asked.fail_fast || self.must_rerun_until_refuted(), part: None }
     }
 
-    /// Whether an older model refuted the plan and then ran out of time. The current model may need more batches, so
-    /// the repeated proof runs without that time limit until it refutes the plan too.
+    /// Whether an older simulation model refuted the plan and then ran out of time. The current model may need more
+    /// runs, so the repeated search ignores that time limit until it refutes the plan too.
     fn must_rerun_until_refuted(&self) -> bool {
         self.is_of_older_model() && self.over_after.is_some() && self.verdict == verdict_name(Verdict::Refuted)
     }
 
-    /// Repeats the proof with the certificate's search options.
+    /// Repeats the search over seeds and faults with the options stored in the certificate.
     ///
     /// # Errors
     /// If a run cannot be completed.
     pub fn prove_again(&self, plan: &Scenario, ask: &Ask, work: &mut Work<'_>) -> Result<Proof, Failed> {
-        let screening = if self.asked.course == SCREENED_SEARCH_VERSION {
+        let screening = if self.asked.course == SEARCH_VERSION_WITH_FAULT_SAMPLE {
             FaultSampleScreening::Allowed
         } else {
             FaultSampleScreening::Disabled
@@ -310,7 +310,7 @@ impl Certificate {
 
     /// Describes a mismatch between the recorded hash and the embedded scenario, if there is one. Simulates nothing.
     pub fn forged(&self, plan: &Scenario) -> Option<String> {
-        // The original file may have had no `name`, but the embedded scenario always has one.
+        // The original scenario file may have had no `name`, but the certificate's copy of it always has one.
         let unnamed = || {
             let mut table = plan.table.clone();
             table.entries.retain(|(key, _)| key.name != "name");
@@ -337,7 +337,7 @@ impl Certificate {
         })
     }
 
-    /// Describes the first difference between the certificate and the repeated proof, if there is one.
+    /// Describes the first difference between the stored results and the repeated search, if there is one.
     pub fn disagreement(&self, again: &Proof) -> Option<String> {
         if self.verdict != verdict_name(again.verdict) {
             return Some(format!(
@@ -376,23 +376,22 @@ fn describe_impossible_run_counts(batch_name: &str, tally: &Tally) -> Option<Str
     })
 }
 
-/// A journal that verifies a certificate: every n-th batch is run again and compared, and the other batches are
-/// trusted.
+/// Verifies a stored proof certificate: repeats and compares every n-th batch of runs, and trusts the others.
 #[derive(Debug)]
 pub struct Verifier<'c> {
     certificate: &'c Certificate,
     violations: Option<&'c BTreeMap<String, Violations>>,
     rerun_every_nth: usize,
-    /// Number of batches that were run again.
+    /// The number of batches of runs that were repeated to verify the certificate.
     pub again: u64,
     /// Number of runs in the batches that were run again.
     pub runs: u64,
-    /// The names of the batches whose result differed from the certificate.
+    /// The names of the batches of runs whose result differed from that in the stored proof certificate.
     pub differing: Vec<String>,
 }
 
 impl<'c> Verifier<'c> {
-    /// Creates a verifier that repeats every `every`-th batch. With 1, it repeats all batches.
+    /// Creates a verifier that repeats every `every`-th batch of the certificate's runs. With 1, it repeats all.
     pub fn new(certificate: &'c Certificate, every: usize) -> Verifier<'c> {
         Verifier {
             certificate,

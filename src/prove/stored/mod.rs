@@ -1,4 +1,4 @@
-//! Results that are stored and read again: batches, their totals, certificates and baselines.
+//! Proof results that are saved and read again: run totals, verifiable certificates and regression baselines.
 
 pub mod baseline;
 pub mod batch;

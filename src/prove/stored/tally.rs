@@ -22,9 +22,9 @@ pub type FaultKeys = Vec<(String, String)>;
 /// The totals over a set of runs.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Tally {
-    /// The number of runs.
+    /// The number of simulation runs.
     pub runs: u64,
-    /// The number of runs that refute the plan.
+    /// The number of runs that show the upgrade plan to be unsafe.
     pub refuted: u64,
     /// The number of runs that reached a simulation limit without a verdict.
     pub undecided: u64,
@@ -37,7 +37,7 @@ pub struct Tally {
     pub by_kind: BTreeMap<String, Counts>,
     /// The number of refuting runs, by the first invariant that they violated.
     pub by_law: BTreeMap<String, u64>,
-    /// The time at risk without and with the upgrade, for the fault kinds that were also simulated without an upgrade.
+    /// The time at risk of dropping requests without and with the upgrade, for fault kinds that were run both ways.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub ordinary: BTreeMap<String, Ordinary>,
     /// The longest time at risk of dropping requests in any run, in nanoseconds.
@@ -59,13 +59,13 @@ pub struct Tally {
 /// A count of runs, and of those that refute the plan.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Counts {
-    /// The number of runs.
+    /// The number of simulation runs.
     pub runs: u64,
-    /// The number of runs that refute the plan.
+    /// The number of runs that show the upgrade plan to be unsafe.
     pub refuted: u64,
 }
 
-/// A run that refutes the plan.
+/// A run that shows the upgrade plan to be unsafe.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Witness {
     /// The seed of the run.
@@ -78,7 +78,7 @@ pub struct Witness {
     pub at_ns: u64,
     /// A human-readable description of the violation. Verification ignores this text.
     pub message: String,
-    /// The run's digest.
+    /// Hash of all trace events of the run, to check that a replay reproduces it.
     pub digest: String,
     /// The run's time at risk of dropping requests, in nanoseconds.
     #[serde(default)]
@@ -200,18 +200,17 @@ impl Seen {
         Seen { stopped_early: true, sweep_point: self.sweep_point.without_duration(), ..self }
     }
 
-    /// Whether the run has a violation with this key.
+    /// Whether the run has a violation in the group `key` (same but for seed, target and injection time).
     pub(in crate::prove) fn has_violation(&self, key: &ViolationKey) -> bool {
         self.violations.iter().any(|violation| violation.key == *key)
     }
 
-    /// Whether the run refutes the plan.
+    /// Whether the run shows the upgrade plan to be unsafe.
     pub fn refutes(&self) -> bool {
         self.verdict == Verdict::Refuted
     }
 }
 
-/// The results of one batch of runs.
 #[derive(Clone, Debug, Default)]
 pub(in crate::prove) struct BatchResult {
     pub(in crate::prove) tally: Tally,

@@ -20,15 +20,11 @@ pub struct DrawError(String);
 /// Horizontal alignment of text relative to its anchor point. Text is always centred vertically.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Align {
-    /// The text starts at the anchor.
     Start,
-    /// The text is centred on the anchor.
     Middle,
-    /// The text ends at the anchor.
     End,
 }
 
-/// A piece of text with its position and style.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct TextLabel {
     pub(crate) x: i32,
@@ -41,7 +37,6 @@ pub(crate) struct TextLabel {
 }
 
 impl TextLabel {
-    /// The left and right edge of the text, in pixels.
     #[cfg(test)]
     pub(crate) fn edges(&self) -> (i32, i32) {
         let width = text_width(&self.text, self.font_size, self.bold);
@@ -53,34 +48,24 @@ impl TextLabel {
     }
 }
 
-/// A drawing primitive.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum DrawPrimitive {
-    /// A filled rectangle.
     Fill { x: i32, y: i32, w: i32, h: i32, color: Rgba },
-    /// A straight line between two points.
     Line { from: (i32, i32), to: (i32, i32), color: Rgba, width: u32 },
-    /// A polyline through `points`.
     Path { points: Vec<(i32, i32)>, color: Rgba, width: u32 },
-    /// A text label.
     Text(TextLabel),
-    /// A filled or outlined circle.
     Dot { center: (i32, i32), radius: i32, color: Rgba, filled: bool },
 }
 
-/// A drawing under construction.
 #[derive(Clone, Debug)]
 pub(crate) struct Canvas {
-    /// Width in pixels.
     pub(crate) width: i32,
-    /// Height in pixels.
     pub(crate) height: i32,
     /// The shapes in painting order: later ones cover earlier ones.
     pub(crate) shapes: Vec<DrawPrimitive>,
 }
 
 impl Canvas {
-    /// Creates an empty canvas.
     pub(crate) const fn new(width: i32, height: i32) -> Canvas {
         Canvas { width, height, shapes: Vec::new() }
     }
@@ -92,22 +77,18 @@ impl Canvas {
         }
     }
 
-    /// Draws a line that is one pixel wide.
     pub(crate) fn line(&mut self, from: (i32, i32), to: (i32, i32), color: Rgba) {
         self.shapes.push(DrawPrimitive::Line { from, to, color, width: 1 });
     }
 
-    /// Draws a polyline.
     pub(crate) fn path(&mut self, points: Vec<(i32, i32)>, color: Rgba, width: u32) {
         self.shapes.push(DrawPrimitive::Path { points, color, width });
     }
 
-    /// Draws a filled circle.
     pub(crate) fn dot(&mut self, at: (i32, i32), radius: i32, color: Rgba) {
         self.shapes.push(DrawPrimitive::Dot { center: at, radius, color, filled: true });
     }
 
-    /// Draws the outline of a circle.
     pub(crate) fn ring(&mut self, at: (i32, i32), radius: i32, color: Rgba) {
         self.shapes.push(DrawPrimitive::Dot { center: at, radius, color, filled: false });
     }
@@ -125,7 +106,6 @@ impl Canvas {
         }
     }
 
-    /// Draws text, with control characters escaped.
     pub(crate) fn text(&mut self, at: (i32, i32), text: &str, size: i32, color: Rgba, align: Align) {
         let (x, y) = at;
         self.shapes.push(DrawPrimitive::Text(TextLabel {
@@ -153,7 +133,6 @@ impl Canvas {
         }));
     }
 
-    /// Renders the drawing as SVG.
     pub(crate) fn svg(&self) -> Result<String, DrawError> {
         let mut text = String::new();
         let backend = SVGBackend::with_string(&mut text, self.size());
@@ -161,7 +140,6 @@ impl Canvas {
         Ok(text)
     }
 
-    /// Renders the drawing as PNG.
     pub(crate) fn png(&self) -> Result<Vec<u8>, DrawError> {
         /// plotters places text higher in bitmaps than in SVG, by this fraction of the font size (measured with 0.3.7).
         const BITMAP_TEXT_OFFSET_EM: f64 = 0.12;
@@ -238,7 +216,7 @@ pub(crate) fn truncate_to(text: &str, max_width: i32, size: i32, bold: bool) -> 
     if text_width(&text, size, bold) <= max_width {
         return text;
     }
-    // No letter is narrower than a fifth of its size, so this bounds the work for very long names.
+    // No letter is narrower than a fifth of the font size, so no more characters fit. This bounds the work.
     let most = (max_width.max(0) * 5 / size.max(1)) as usize;
     let mut cut: String = text.chars().take(most + 1).collect();
     while !cut.is_empty() && text_width(&format!("{cut}…"), size, bold) > max_width {
@@ -276,7 +254,6 @@ fn to_plotters_color(color: Rgba) -> RGBAColor {
     RGBAColor(r, g, b, f64::from(color.opacity) / 100.0)
 }
 
-/// Encodes 8-bit RGB pixels, given row by row.
 fn encode_png(pixels: &[u8], width: u32, height: u32) -> Result<Vec<u8>, png::EncodingError> {
     let mut file = Vec::new();
     let mut encoder = png::Encoder::new(&mut file, width, height);

@@ -16,7 +16,7 @@ use crate::report::sections::compare_content::{self as content, VariantStatus};
 use crate::report::sections::winner;
 
 const CHART_WIDTH_PX: i32 = 1200;
-const SIDE_MARGIN_PX: i32 = 28;
+const CHART_SIDE_MARGIN_PX: i32 = 28;
 pub(in crate::report) const TITLE_HEIGHT_PX: i32 = 50;
 const PLOT_X_RANGE_PX: (i32, i32) = (84, 790);
 const VARIANT_LIST_LEFT_PX: i32 = 840;
@@ -24,12 +24,12 @@ const PLOT_HEIGHT_PX: i32 = 420;
 const RANK_BADGE_RADIUS_PX: i32 = 12;
 pub(in crate::report) const TEXT_FONT_PX: i32 = 17;
 pub(in crate::report) const NOTE_FONT_PX: i32 = 15;
-const LINE_HEIGHT_PX: i32 = 18;
+const TEXT_LINE_HEIGHT_PX: i32 = 18;
 /// The maximum number of variants that are numbered and listed. The remaining variants are drawn as plain dots.
 const MAX_LISTED_VARIANTS: usize = 24;
 const MAX_AXIS_TICK_INTERVALS: f64 = 6.0;
 
-/// The chart as SVG.
+/// Renders the chart of each variant's cost against its duration as SVG.
 ///
 /// # Errors
 /// Only because of a bug: the fonts and the output are in memory.
@@ -37,7 +37,7 @@ pub fn svg(found: &Comparison) -> Result<String, DrawError> {
     comparison_chart_with_title(found).svg()
 }
 
-/// The chart as PNG, 1200 pixels wide.
+/// Renders the chart of each variant's cost against its duration as a PNG, 1200 pixels wide.
 ///
 /// # Errors
 /// Only because of a bug: the fonts and the output are in memory.
@@ -46,19 +46,19 @@ pub fn png(found: &Comparison) -> Result<Vec<u8>, DrawError> {
 }
 
 fn comparison_chart_with_title(comparison: &Comparison) -> Canvas {
-    let mut canvas = draw_chart(comparison, TITLE_HEIGHT_PX);
+    let mut canvas = draw_cost_time_chart(comparison, TITLE_HEIGHT_PX);
     draw_title(&mut canvas, &format!("{}: {}", comparison.scenario.name, winner::comparison_headline(comparison)));
     canvas
 }
 
 pub(in crate::report) fn chart_without_title(comparison: &Comparison) -> Canvas {
-    draw_chart(comparison, 0)
+    draw_cost_time_chart(comparison, 0)
 }
 
 pub(in crate::report) fn draw_title(canvas: &mut Canvas, text: &str) {
     canvas.bold_text(
-        (SIDE_MARGIN_PX, 30),
-        &truncate_to(text, CHART_WIDTH_PX - 2 * SIDE_MARGIN_PX, 22, true),
+        (CHART_SIDE_MARGIN_PX, 30),
+        &truncate_to(text, CHART_WIDTH_PX - 2 * CHART_SIDE_MARGIN_PX, 22, true),
         22,
         PRIMARY_TEXT_COLOR,
         Align::Start,
@@ -97,7 +97,7 @@ fn round_tick_spacings(unit: f64) -> impl Iterator<Item = f64> {
     (0..12).flat_map(move |power| [1.0, 2.0, 5.0].map(|digit| digit * unit * libm::pow(10.0, f64::from(power))))
 }
 
-fn time_axis(longest_s: f64) -> ZeroBasedAxis {
+fn duration_axis(longest_s: f64) -> ZeroBasedAxis {
     let minutes = [1.0, 2.0, 5.0, 10.0, 15.0, 30.0, 60.0, 120.0, 240.0, 360.0, 720.0].map(|minutes| minutes * 60.0);
     ZeroBasedAxis::new(longest_s, minutes.into_iter().chain(round_tick_spacings(86_400.0)), PLOT_X_RANGE_PX)
 }
@@ -112,7 +112,7 @@ fn time_label(seconds: f64) -> String {
     }
 }
 
-fn draw_chart(comparison: &Comparison, top: i32) -> Canvas {
+fn draw_cost_time_chart(comparison: &Comparison, top: i32) -> Canvas {
     let mut canvas = Canvas::new(CHART_WIDTH_PX, 0);
     let items = vec![
         LegendEntry::new(Swatch::Dot, GREEN, "safe on every seed"),
@@ -121,14 +121,14 @@ fn draw_chart(comparison: &Comparison, top: i32) -> Canvas {
         LegendEntry::new(Swatch::Ring, BLUE, "recommended"),
         LegendEntry::new(Swatch::Bar, MUTED_TEXT_COLOR, "5th to 95th percentile of the duration"),
     ];
-    legend::draw_row(&mut canvas, SIDE_MARGIN_PX, top + 12, &items, NOTE_FONT_PX);
+    legend::draw_legend_row(&mut canvas, CHART_SIDE_MARGIN_PX, top + 12, &items, NOTE_FONT_PX);
     let list_bottom = draw_variant_list(&mut canvas, comparison, top + 50);
     let y = (top + 70, (top + 70 + PLOT_HEIGHT_PX).max(list_bottom - 50));
     canvas.height = y.1 + 64;
     let plotted = || comparison.rows.iter().enumerate().filter(|(_, row)| row.completed > 0);
     let is_priced = comparison.rows.iter().all(|row| row.extra_cost.is_some());
     let cost = |row: &Row| row.extra_cost.filter(|_| is_priced).unwrap_or(row.extra_node_hours);
-    let across = time_axis(plotted().map(|(_, row)| row.seconds.high).fold(60.0, f64::max));
+    let across = duration_axis(plotted().map(|(_, row)| row.seconds.high).fold(60.0, f64::max));
     let up = ZeroBasedAxis::new(
         plotted().map(|(_, row)| cost(row)).fold(0.04, f64::max),
         round_tick_spacings(0.01),
@@ -150,7 +150,7 @@ fn draw_chart(comparison: &Comparison, top: i32) -> Canvas {
         let middle = ((PLOT_X_RANGE_PX.0 + PLOT_X_RANGE_PX.1) / 2, (y.0 + y.1) / 2 - 14);
         canvas.text(middle, "No variant completes the upgrade.", TEXT_FONT_PX, MUTED_TEXT_COLOR, Align::Middle);
     }
-    draw_badges(&mut canvas, comparison, &points, y.0, y.1);
+    draw_rank_badges(&mut canvas, comparison, &points, y.0, y.1);
     canvas
 }
 
@@ -182,7 +182,7 @@ fn draw_axes(canvas: &mut Canvas, x_axis: &ZeroBasedAxis, y_axis: &ZeroBasedAxis
         AXIS_LINE_COLOR,
         1,
     );
-    canvas.bold_text((SIDE_MARGIN_PX, top - 24), title, TEXT_FONT_PX, PRIMARY_TEXT_COLOR, Align::Start);
+    canvas.bold_text((CHART_SIDE_MARGIN_PX, top - 24), title, TEXT_FONT_PX, PRIMARY_TEXT_COLOR, Align::Start);
     canvas.bold_text(
         (PLOT_X_RANGE_PX.1, bottom + 50),
         "Duration (median)",
@@ -201,7 +201,7 @@ const fn status_color(status: VariantStatus) -> Rgba {
 }
 
 /// Draws a variant's rank on a disc, or on a square if the variant is unsafe.
-fn draw_badge(canvas: &mut Canvas, x: i32, y: i32, index: usize, status: VariantStatus) {
+fn draw_rank_badge(canvas: &mut Canvas, x: i32, y: i32, index: usize, status: VariantStatus) {
     if status == VariantStatus::Unsafe {
         let half = RANK_BADGE_RADIUS_PX - 1;
         canvas.fill(x - half, y - half, 2 * half, 2 * half, status_color(status));
@@ -216,7 +216,13 @@ fn draw_badge(canvas: &mut Canvas, x: i32, y: i32, index: usize, status: Variant
 }
 
 /// Draws each variant's rank badge on its point or, if other points are close, beside it at the end of a line.
-fn draw_badges(canvas: &mut Canvas, comparison: &Comparison, points: &[(usize, (i32, i32))], top: i32, bottom: i32) {
+fn draw_rank_badges(
+    canvas: &mut Canvas,
+    comparison: &Comparison,
+    points: &[(usize, (i32, i32))],
+    top: i32,
+    bottom: i32,
+) {
     const BADGE_OFFSET_DIRECTIONS: [(i32, i32); 8] =
         [(0, -1), (0, 1), (1, -1), (-1, -1), (1, 1), (-1, 1), (1, 0), (-1, 0)];
     let spacing = 2 * RANK_BADGE_RADIUS_PX + 6;
@@ -241,19 +247,19 @@ fn draw_badges(canvas: &mut Canvas, comparison: &Comparison, points: &[(usize, (
         canvas.dot(point, 4, status_color(VariantStatus::for_ranked_variant(comparison, index)))
     });
     placed.into_iter().for_each(|(index, (x, y))| {
-        draw_badge(canvas, x, y, index, VariantStatus::for_ranked_variant(comparison, index))
+        draw_rank_badge(canvas, x, y, index, VariantStatus::for_ranked_variant(comparison, index))
     });
 }
 
-/// Lists the variants from `top` down, and returns the bottom edge.
+/// Lists the compared variants beside the plot from `top` down, and returns the list's bottom edge.
 fn draw_variant_list(canvas: &mut Canvas, comparison: &Comparison, top: i32) -> i32 {
     let (left, mut y) = (VARIANT_LIST_LEFT_PX + 2 * RANK_BADGE_RADIUS_PX, top);
     for (index, row) in comparison.rows.iter().enumerate().take(MAX_LISTED_VARIANTS) {
         let status = VariantStatus::for_ranked_variant(comparison, index);
-        draw_badge(canvas, VARIANT_LIST_LEFT_PX, y + LINE_HEIGHT_PX / 2, index, status);
+        draw_rank_badge(canvas, VARIANT_LIST_LEFT_PX, y + TEXT_LINE_HEIGHT_PX / 2, index, status);
         for line in wrap_name(&row.label, CHART_WIDTH_PX - left - 8, TEXT_FONT_PX) {
             canvas.text((left, y), &line, TEXT_FONT_PX, PRIMARY_TEXT_COLOR, Align::Start);
-            y += LINE_HEIGHT_PX;
+            y += TEXT_LINE_HEIGHT_PX;
         }
         let figures = match row.completed {
             0 => format!("not plotted: {}", content::median_duration_text(row)),
@@ -267,7 +273,7 @@ fn draw_variant_list(canvas: &mut Canvas, comparison: &Comparison, top: i32) -> 
             }
         };
         canvas.text((left, y), &figures, NOTE_FONT_PX, MUTED_TEXT_COLOR, Align::Start);
-        y += LINE_HEIGHT_PX + 8;
+        y += TEXT_LINE_HEIGHT_PX + 8;
     }
     if let more @ 1.. = comparison.rows.len().saturating_sub(MAX_LISTED_VARIANTS) {
         canvas.text(
@@ -277,7 +283,7 @@ fn draw_variant_list(canvas: &mut Canvas, comparison: &Comparison, top: i32) -> 
             MUTED_TEXT_COLOR,
             Align::Start,
         );
-        y += LINE_HEIGHT_PX;
+        y += TEXT_LINE_HEIGHT_PX;
     }
     y
 }

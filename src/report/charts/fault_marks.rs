@@ -11,7 +11,6 @@ const FAULT_LABEL_ROW_HEIGHT_PX: i32 = 18;
 const FAULT_LABEL_GAP_PX: i32 = 5;
 const MAX_FAULT_LABEL_WIDTH_PX: i32 = 380;
 
-/// The height that the fault labels need above the panels, in pixels.
 pub(crate) const fn label_row_height(faults: &[FiredFault]) -> i32 {
     if faults.is_empty() { 0 } else { FAULT_LABEL_ROW_HEIGHT_PX }
 }

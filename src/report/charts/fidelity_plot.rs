@@ -15,23 +15,20 @@ use crate::report::charts::panels::{LABEL_FONT_PX, SMALL_FONT_PX};
 use crate::report::figures::counted;
 
 const CHART_WIDTH_PX: i32 = 1200;
-/// Left and right edge of the content, in pixels.
 const CONTENT_X_RANGE_PX: (i32, i32) = (28, 1172);
-/// Left and right edge of each row's axis, in pixels.
 const AXIS_X_RANGE_PX: (i32, i32) = (350, 970);
 /// Top of the content below the title and legend, in pixels.
 const CONTENT_TOP_PX: i32 = 92;
-const ROW_HEIGHT_PX: i32 = 24;
-/// Height of the heading above each experiment configuration, in pixels.
+const METRIC_ROW_HEIGHT_PX: i32 = 24;
 const HEADING_HEIGHT_PX: i32 = 34;
-const DOT_RADIUS_PX: i32 = 5;
+const DATA_DOT_RADIUS_PX: i32 = 5;
 
 /// Renders the plot as SVG.
 ///
 /// # Errors
 /// Fails only because of a bug: the fonts and the output are in memory.
 pub fn svg(family: &Family) -> Result<String, DrawError> {
-    draw_plot(family).svg()
+    draw_fidelity_plot(family).svg()
 }
 
 /// Renders the plot as a PNG that is 1200 pixels wide.
@@ -39,11 +36,11 @@ pub fn svg(family: &Family) -> Result<String, DrawError> {
 /// # Errors
 /// Fails only because of a bug: the fonts and the output are in memory.
 pub fn png(family: &Family) -> Result<Vec<u8>, DrawError> {
-    draw_plot(family).png()
+    draw_fidelity_plot(family).png()
 }
 
-fn draw_plot(family: &Family) -> Canvas {
-    let height = |setting: &Setting| HEADING_HEIGHT_PX + ROW_HEIGHT_PX * setting.rows.len() as i32;
+fn draw_fidelity_plot(family: &Family) -> Canvas {
+    let height = |setting: &Setting| HEADING_HEIGHT_PX + METRIC_ROW_HEIGHT_PX * setting.rows.len() as i32;
     let mut canvas = Canvas::new(CHART_WIDTH_PX, CONTENT_TOP_PX + family.settings.iter().map(height).sum::<i32>() + 20);
     let title = truncate_to(&plot_title(family), CONTENT_X_RANGE_PX.1 - CONTENT_X_RANGE_PX.0, 22, true);
     canvas.bold_text((CONTENT_X_RANGE_PX.0, 30), &title, 22, PRIMARY_TEXT_COLOR, Align::Start);
@@ -90,11 +87,14 @@ fn draw_experiment_setting(canvas: &mut Canvas, top: i32, setting: &Setting) {
         Align::Start,
     );
     for (index, row) in setting.rows.iter().enumerate() {
-        draw_metric_row(canvas, top + HEADING_HEIGHT_PX + ROW_HEIGHT_PX * index as i32 + ROW_HEIGHT_PX / 2, row);
+        draw_metric_row(
+            canvas,
+            top + HEADING_HEIGHT_PX + METRIC_ROW_HEIGHT_PX * index as i32 + METRIC_ROW_HEIGHT_PX / 2,
+            row,
+        );
     }
 }
 
-/// Draws the row of one metric, vertically centred on `y`.
 fn draw_metric_row(canvas: &mut Canvas, y: i32, row: &Figure) {
     let name = truncate_to(&row.name, AXIS_X_RANGE_PX.0 - CONTENT_X_RANGE_PX.0 - 80, LABEL_FONT_PX, false);
     canvas.text((CONTENT_X_RANGE_PX.0 + 12, y), &name, LABEL_FONT_PX, PRIMARY_TEXT_COLOR, Align::Start);
@@ -129,9 +129,9 @@ fn draw_metric_row(canvas: &mut Canvas, y: i32, row: &Figure) {
     for (value, judged) in row.measured.iter().zip(&row.judged) {
         let Some(value) = value else { continue };
         if *judged {
-            canvas.dot((x(*value), y), DOT_RADIUS_PX, PRIMARY_TEXT_COLOR)
+            canvas.dot((x(*value), y), DATA_DOT_RADIUS_PX, PRIMARY_TEXT_COLOR)
         } else {
-            canvas.ring((x(*value), y), DOT_RADIUS_PX, MUTED_TEXT_COLOR)
+            canvas.ring((x(*value), y), DATA_DOT_RADIUS_PX, MUTED_TEXT_COLOR)
         }
     }
     let end = |value: f64| match row.unit {

@@ -10,11 +10,11 @@ use crate::report::sections::compare_content::{self as content, VariantStatus};
 use crate::scenario::grid::Factor;
 
 const CHART_WIDTH_PX: i32 = 1200;
-const SIDE_MARGIN_PX: i32 = 28;
+const CHART_SIDE_MARGIN_PX: i32 = 28;
 const CELL_GRID_LEFT_PX: i32 = 270;
-const MIN_CELL_HEIGHT_PX: i32 = 64;
-const CELL_GAP_PX: i32 = 4;
-const LINE_HEIGHT_PX: i32 = 18;
+const MIN_HEAT_MAP_CELL_HEIGHT_PX: i32 = 64;
+const HEAT_MAP_CELL_GAP_PX: i32 = 4;
+const TEXT_LINE_HEIGHT_PX: i32 = 18;
 /// The opacity of the fastest and the slowest safe cell, in percent. Dark text stays readable on both.
 const CELL_OPACITY_RANGE_PERCENT: (f64, f64) = (8.0, 55.0);
 
@@ -72,28 +72,31 @@ fn draw_heat_map(comparison: &Comparison, top: i32) -> Option<Canvas> {
         LegendEntry::new(Swatch::Hatched, VERMILLION, "violates an objective"),
         LegendEntry::new(Swatch::Solid, ORANGE.with_opacity(35), "inconclusive"),
     ];
-    legend::draw_row(&mut canvas, SIDE_MARGIN_PX, top + 12, &items, NOTE_FONT_PX);
-    let width = (CHART_WIDTH_PX - SIDE_MARGIN_PX - CELL_GRID_LEFT_PX) / columns.values.len() as i32;
-    let heading = truncate_to(&columns.name, CHART_WIDTH_PX - SIDE_MARGIN_PX - CELL_GRID_LEFT_PX, TEXT_FONT_PX, true);
+    legend::draw_legend_row(&mut canvas, CHART_SIDE_MARGIN_PX, top + 12, &items, NOTE_FONT_PX);
+    let width = (CHART_WIDTH_PX - CHART_SIDE_MARGIN_PX - CELL_GRID_LEFT_PX) / columns.values.len() as i32;
+    let heading =
+        truncate_to(&columns.name, CHART_WIDTH_PX - CHART_SIDE_MARGIN_PX - CELL_GRID_LEFT_PX, TEXT_FONT_PX, true);
     canvas.bold_text(
-        ((CELL_GRID_LEFT_PX + CHART_WIDTH_PX - SIDE_MARGIN_PX) / 2, top + 46),
+        ((CELL_GRID_LEFT_PX + CHART_WIDTH_PX - CHART_SIDE_MARGIN_PX) / 2, top + 46),
         &heading,
         TEXT_FONT_PX,
         PRIMARY_TEXT_COLOR,
         Align::Middle,
     );
-    let name = wrap_name(&rows.name, CELL_GRID_LEFT_PX - SIDE_MARGIN_PX - 40, TEXT_FONT_PX);
+    let name = wrap_name(&rows.name, CELL_GRID_LEFT_PX - CHART_SIDE_MARGIN_PX - 40, TEXT_FONT_PX);
     let values = |factor: &Factor, width| -> Vec<Vec<String>> {
         factor.values.iter().map(|value| wrap_name(value, width, TEXT_FONT_PX)).collect_vec()
     };
-    let (across, down) =
-        (values(columns, width - 3 * CELL_GAP_PX), values(rows, CELL_GRID_LEFT_PX - SIDE_MARGIN_PX - 14));
-    let tallest = |labels: &[Vec<String>]| labels.iter().map(Vec::len).max().unwrap_or(1) as i32 * LINE_HEIGHT_PX;
-    let cells_top = top + 70 + tallest(&across).max(name.len() as i32 * LINE_HEIGHT_PX);
-    let height = MIN_CELL_HEIGHT_PX.max(tallest(&down) + 3 * CELL_GAP_PX);
+    let (across, down) = (
+        values(columns, width - 3 * HEAT_MAP_CELL_GAP_PX),
+        values(rows, CELL_GRID_LEFT_PX - CHART_SIDE_MARGIN_PX - 14),
+    );
+    let tallest = |labels: &[Vec<String>]| labels.iter().map(Vec::len).max().unwrap_or(1) as i32 * TEXT_LINE_HEIGHT_PX;
+    let cells_top = top + 70 + tallest(&across).max(name.len() as i32 * TEXT_LINE_HEIGHT_PX);
+    let height = MIN_HEAT_MAP_CELL_HEIGHT_PX.max(tallest(&down) + 3 * HEAT_MAP_CELL_GAP_PX);
     for (line, above) in name.iter().rev().zip(0..) {
         canvas.bold_text(
-            (CELL_GRID_LEFT_PX - 14, cells_top - 16 - above * LINE_HEIGHT_PX),
+            (CELL_GRID_LEFT_PX - 14, cells_top - 16 - above * TEXT_LINE_HEIGHT_PX),
             line,
             TEXT_FONT_PX,
             PRIMARY_TEXT_COLOR,
@@ -101,7 +104,7 @@ fn draw_heat_map(comparison: &Comparison, top: i32) -> Option<Canvas> {
         );
     }
     for (lines, column) in across.iter().zip(0..) {
-        let middle = cells_top - 7 - lines.len() as i32 * LINE_HEIGHT_PX / 2;
+        let middle = cells_top - 7 - lines.len() as i32 * TEXT_LINE_HEIGHT_PX / 2;
         draw_label(&mut canvas, CELL_GRID_LEFT_PX + column * width + width / 2, middle, lines, Align::Middle);
     }
     for (lines, row) in down.iter().zip(0..) {
@@ -110,11 +113,11 @@ fn draw_heat_map(comparison: &Comparison, top: i32) -> Option<Canvas> {
     for (index, row) in comparison.rows.iter().enumerate() {
         let (column, line) = (*row.levels.get(column_factor)? as i32, *row.levels.get(row_factor)? as i32);
         let (x, y) = (CELL_GRID_LEFT_PX + column * width, cells_top + line * height);
-        draw_cell(
+        draw_heat_map_cell(
             &mut canvas,
             comparison,
             index,
-            CellArea { x, y, width: width - CELL_GAP_PX, height: height - CELL_GAP_PX },
+            HeatMapCellArea { x, y, width: width - HEAT_MAP_CELL_GAP_PX, height: height - HEAT_MAP_CELL_GAP_PX },
         );
     }
     canvas.height = cells_top + down.len() as i32 * height + 12;
@@ -123,21 +126,26 @@ fn draw_heat_map(comparison: &Comparison, top: i32) -> Option<Canvas> {
 
 /// Draws lines of text that are vertically centred on a point.
 fn draw_label(canvas: &mut Canvas, x: i32, y: i32, lines: &[String], align: Align) {
-    let top = y - (lines.len() as i32 - 1) * LINE_HEIGHT_PX / 2;
+    let top = y - (lines.len() as i32 - 1) * TEXT_LINE_HEIGHT_PX / 2;
     lines.iter().zip(0..).for_each(|(line, at)| {
-        canvas.text((x, top + at * LINE_HEIGHT_PX), line, TEXT_FONT_PX, PRIMARY_TEXT_COLOR, align)
+        canvas.text((x, top + at * TEXT_LINE_HEIGHT_PX), line, TEXT_FONT_PX, PRIMARY_TEXT_COLOR, align)
     });
 }
 
 #[derive(Clone, Copy)]
-struct CellArea {
+struct HeatMapCellArea {
     x: i32,
     y: i32,
     width: i32,
     height: i32,
 }
 
-fn draw_cell(canvas: &mut Canvas, comparison: &Comparison, index: usize, CellArea { x, y, width, height }: CellArea) {
+fn draw_heat_map_cell(
+    canvas: &mut Canvas,
+    comparison: &Comparison,
+    index: usize,
+    HeatMapCellArea { x, y, width, height }: HeatMapCellArea,
+) {
     let (row, status) = (&comparison.rows[index], VariantStatus::for_ranked_variant(comparison, index));
     let mut note = format!("{} node-hours", content::format_amount_or_lower_bound(row, row.extra_node_hours));
     match status {
@@ -161,10 +169,11 @@ fn draw_cell(canvas: &mut Canvas, comparison: &Comparison, index: usize, CellAre
         false => canvas.path(outline, GRID_LINE_COLOR, 1),
     }
     let middle = (x + width / 2, y + height / 2);
-    let duration = truncate_to(&content::median_duration_text(row), width - CELL_GAP_PX, TEXT_FONT_PX + 3, true);
+    let duration =
+        truncate_to(&content::median_duration_text(row), width - HEAT_MAP_CELL_GAP_PX, TEXT_FONT_PX + 3, true);
     canvas.bold_text((middle.0, middle.1 - 9), &duration, TEXT_FONT_PX + 3, PRIMARY_TEXT_COLOR, Align::Middle);
     let note = if status == VariantStatus::Winner { format!("recommended, {note}") } else { note };
-    let note = truncate_to(&format!("#{}: {note}", index + 1), width - CELL_GAP_PX, NOTE_FONT_PX, false);
+    let note = truncate_to(&format!("#{}: {note}", index + 1), width - HEAT_MAP_CELL_GAP_PX, NOTE_FONT_PX, false);
     canvas.text(
         (middle.0, middle.1 + 13),
         &note,

@@ -4,22 +4,15 @@ use super::canvas::{Align, Canvas, text_width};
 use super::palette::{AXIS_LINE_COLOR, PRIMARY_TEXT_COLOR, Rgba};
 use crate::report::charts::panels::SMALL_FONT_PX;
 
-/// The shape of a legend entry's colour sample.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Swatch {
-    /// A legend symbol drawn as a filled square.
     Solid,
-    /// A legend symbol drawn as a hatched square.
     Hatched,
-    /// A legend symbol drawn as a thick line.
     Bar,
-    /// A legend symbol drawn as a filled circle.
     Dot,
-    /// A legend symbol drawn as an outlined circle.
     Ring,
 }
 
-/// One legend entry: a colour sample and its text.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct LegendEntry {
     pub(crate) swatch: Swatch,
@@ -37,7 +30,6 @@ impl LegendEntry {
     }
 }
 
-/// Side length of a colour sample, in pixels.
 const SWATCH_SIZE_PX: i32 = 12;
 const LEGEND_ENTRY_GAP_PX: i32 = 18;
 pub(crate) const LEGEND_ROW_HEIGHT_PX: i32 = 20;
@@ -70,7 +62,7 @@ pub(crate) fn draw_legend(
 }
 
 /// Draws a few items on one line, vertically centred on `y`, with text of this size.
-pub(crate) fn draw_row(canvas: &mut Canvas, mut x: i32, y: i32, items: &[LegendEntry], size: i32) {
+pub(crate) fn draw_legend_row(canvas: &mut Canvas, mut x: i32, y: i32, items: &[LegendEntry], size: i32) {
     for item in items {
         draw_swatch(canvas, x, y - SWATCH_SIZE_PX / 2, item);
         canvas.text((x + SWATCH_SIZE_PX + 6, y), &item.text, size, PRIMARY_TEXT_COLOR, Align::Start);

@@ -14,27 +14,27 @@ use crate::report::figures::{counted, short_length};
 use crate::report::sections::compare_content::confidence_percent_text;
 
 const CHART_WIDTH_PX: i32 = 1200;
-const TOP_MARGIN_PX: i32 = 120;
-const BOTTOM_MARGIN_PX: i32 = 50;
-const LINE_HEIGHT_PX: i32 = 16;
+const PLOT_TOP_MARGIN_PX: i32 = 120;
+const PLOT_BOTTOM_MARGIN_PX: i32 = 50;
+const TEXT_LINE_HEIGHT_PX: i32 = 16;
 const VARIANT_NAME_WIDTH_PX: i32 = 310;
 /// The left and right edges of the chart's two panels, in pixels.
 const PANEL_X_RANGES_PX: [(i32, i32); 2] = [(350, 720), (790, 1160)];
 
-/// The chart as SVG.
+/// Renders the chart of each variant's difference from the best one as SVG.
 ///
 /// # Errors
 /// Only because of a bug: the fonts and the output are in memory.
 pub fn svg(found: &Comparison) -> Result<String, DrawError> {
-    draw_chart(found).svg()
+    draw_pairwise_chart(found).svg()
 }
 
-/// The chart as PNG, 1200 pixels wide.
+/// Renders the chart of each variant's difference from the best one as a PNG, 1200 pixels wide.
 ///
 /// # Errors
 /// Only because of a bug: the fonts and the output are in memory.
 pub fn png(found: &Comparison) -> Result<Vec<u8>, DrawError> {
-    draw_chart(found).png()
+    draw_pairwise_chart(found).png()
 }
 
 /// A panel that shows one metric for all pairs of variants.
@@ -44,13 +44,14 @@ struct MetricPanel {
     interval: fn(&Pair) -> Option<(f64, f64)>,
 }
 
-fn draw_chart(comparison: &Comparison) -> Canvas {
+fn draw_pairwise_chart(comparison: &Comparison) -> Canvas {
     let name = |(row, rank): (&crate::prove::compare::Row, usize)| {
         wrap_name(&format!("#{rank} {}", row.label), VARIANT_NAME_WIDTH_PX, LABEL_FONT_PX)
     };
     let names = comparison.rows.iter().zip(1..).skip(1).map(name).collect_vec();
-    let row_height = (names.iter().map(Vec::len).max().unwrap_or(1) as i32 + 1) * LINE_HEIGHT_PX + 6;
-    let mut canvas = Canvas::new(CHART_WIDTH_PX, TOP_MARGIN_PX + row_height * names.len() as i32 + BOTTOM_MARGIN_PX);
+    let row_height = (names.iter().map(Vec::len).max().unwrap_or(1) as i32 + 1) * TEXT_LINE_HEIGHT_PX + 6;
+    let mut canvas =
+        Canvas::new(CHART_WIDTH_PX, PLOT_TOP_MARGIN_PX + row_height * names.len() as i32 + PLOT_BOTTOM_MARGIN_PX);
     let first = comparison.rows.first().map_or("", |row| row.label.as_str());
     let seeds = counted(comparison.seeds, "seed");
     draw_title(&mut canvas, &format!("{}: differences from {first} on the same {seeds}", comparison.scenario.name));
@@ -80,11 +81,11 @@ fn draw_chart(comparison: &Comparison) -> Canvas {
     for ((pair, lines), row) in comparison.pairs.iter().zip(&names).zip(0..) {
         let mut at = (
             PANEL_X_RANGES_PX[0].0 - 14,
-            TOP_MARGIN_PX + row * row_height + (row_height - lines.len() as i32 * LINE_HEIGHT_PX) / 2,
+            PLOT_TOP_MARGIN_PX + row * row_height + (row_height - lines.len() as i32 * TEXT_LINE_HEIGHT_PX) / 2,
         );
         for line in lines {
             canvas.text(at, line, LABEL_FONT_PX, PRIMARY_TEXT_COLOR, Align::End);
-            at.1 += LINE_HEIGHT_PX;
+            at.1 += TEXT_LINE_HEIGHT_PX;
         }
         canvas.text(at, &format!("worse on {} of {seeds}", pair.only.1), SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::End);
     }
@@ -92,7 +93,7 @@ fn draw_chart(comparison: &Comparison) -> Canvas {
 }
 
 impl MetricPanel {
-    /// The seconds from the centre of the axis to either edge.
+    /// Half the range of the panel's axis of differences between variants, in seconds.
     fn axis_half_range_secs(&self, pairs: &[Pair]) -> f64 {
         let ends = pairs.iter().filter_map(self.interval).flat_map(|(low, high)| [low.abs(), high.abs()]);
         let most = ends.fold(1.0, f64::max);
@@ -102,22 +103,22 @@ impl MetricPanel {
 
     fn draw(&self, canvas: &mut Canvas, pairs: &[Pair], row_height: i32) {
         let ((left, right), range, bottom) =
-            (self.x_range, self.axis_half_range_secs(pairs), TOP_MARGIN_PX + row_height * pairs.len() as i32);
+            (self.x_range, self.axis_half_range_secs(pairs), PLOT_TOP_MARGIN_PX + row_height * pairs.len() as i32);
         let x = |seconds: f64| left + ((seconds / range + 1.0) / 2.0 * f64::from(right - left)).round() as i32;
-        canvas.fill(left, TOP_MARGIN_PX, right - left, bottom - TOP_MARGIN_PX, PANEL_COLOR);
+        canvas.fill(left, PLOT_TOP_MARGIN_PX, right - left, bottom - PLOT_TOP_MARGIN_PX, PANEL_COLOR);
         for share in [-1.0, -0.5, 0.0, 0.5, 1.0] {
             let at = x(range * share);
             canvas.line(
-                (at, TOP_MARGIN_PX),
+                (at, PLOT_TOP_MARGIN_PX),
                 (at, bottom),
                 if share == 0.0 { AXIS_LINE_COLOR } else { GRID_LINE_COLOR },
             );
             let tick = format!("{}{}", if share < 0.0 { "-" } else { "" }, short_length((range * share).abs()));
             canvas.text((at, bottom + 16), &tick, SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::Middle);
         }
-        canvas.bold_text((left, TOP_MARGIN_PX - 16), self.title, LABEL_FONT_PX, PRIMARY_TEXT_COLOR, Align::Start);
+        canvas.bold_text((left, PLOT_TOP_MARGIN_PX - 16), self.title, LABEL_FONT_PX, PRIMARY_TEXT_COLOR, Align::Start);
         for (pair, row) in pairs.iter().zip(0..) {
-            let y = TOP_MARGIN_PX + row * row_height + row_height / 2;
+            let y = PLOT_TOP_MARGIN_PX + row * row_height + row_height / 2;
             match (self.interval)(pair) {
                 Some((low, high)) => {
                     let ink = if pair.only.1 > 0 { VERMILLION } else { BLUE };

@@ -14,7 +14,6 @@ const fn opaque_rgb(r: u8, g: u8, b: u8) -> Rgba {
 }
 
 impl Rgba {
-    /// The same colour with another opacity, in percent.
     pub(crate) const fn with_opacity(self, opacity: u8) -> Rgba {
         Rgba { opacity, ..self }
     }
@@ -27,12 +26,10 @@ pub(crate) const YELLOW: Rgba = opaque_rgb(0xf0, 0xe4, 0x42);
 pub(crate) const BLUE: Rgba = opaque_rgb(0x00, 0x72, 0xb2);
 pub(crate) const VERMILLION: Rgba = opaque_rgb(0xd5, 0x5e, 0x00);
 pub(crate) const PURPLE: Rgba = opaque_rgb(0xcc, 0x79, 0xa7);
-/// The background colour of a chart.
 pub(crate) const WHITE: Rgba = opaque_rgb(0xff, 0xff, 0xff);
 pub(crate) const PRIMARY_TEXT_COLOR: Rgba = opaque_rgb(0x22, 0x26, 0x2b);
 pub(crate) const MUTED_TEXT_COLOR: Rgba = opaque_rgb(0x5b, 0x63, 0x6e);
 pub(crate) const GRID_LINE_COLOR: Rgba = opaque_rgb(0xe3, 0xe6, 0xea);
-/// The colour of panel frames and axis lines.
 pub(crate) const AXIS_LINE_COLOR: Rgba = opaque_rgb(0xa9, 0xb0, 0xb9);
 pub(crate) const PANEL_COLOR: Rgba = opaque_rgb(0xf7, 0xf8, 0xfa);
 

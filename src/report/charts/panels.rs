@@ -17,20 +17,15 @@ pub(crate) const LABEL_FONT_PX: i32 = 14;
 /// odd sizes inconsistently.
 pub(crate) const SMALL_FONT_PX: i32 = 12;
 /// Minimum width of a mark in pixels, so that even the shortest event is visible.
-const MIN_MARK_WIDTH_PX: i32 = 2;
-/// Width of a histogram bar of lost requests, in pixels.
+const MIN_EVENT_MARK_WIDTH_PX: i32 = 2;
 const HISTOGRAM_BIN_WIDTH_PX: i32 = 4;
 
 /// Maps simulated time to x coordinates.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct TimeAxis {
-    /// Left edge, in pixels.
     pub(crate) left: i32,
-    /// Right edge, in pixels.
     pub(crate) right: i32,
-    /// The time at the left edge, in seconds.
     pub(crate) start_secs: f64,
-    /// The time at the right edge, in seconds.
     pub(crate) end_secs: f64,
 }
 
@@ -41,7 +36,6 @@ impl TimeAxis {
         self.left + (share * f64::from(self.width())).round() as i32
     }
 
-    /// The length of the axis, in pixels.
     pub(crate) const fn width(&self) -> i32 {
         self.right - self.left
     }
@@ -65,12 +59,9 @@ impl TimeAxis {
     }
 }
 
-/// The vertical position and size of a panel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct PanelArea {
-    /// Top edge, in pixels.
     pub(crate) top: i32,
-    /// Height, in pixels.
     pub(crate) height: i32,
 }
 
@@ -84,8 +75,7 @@ impl PanelArea {
 }
 
 /// Draws a panel's name, with a summary below it, to the left of the axis.
-pub(crate) fn draw_labels(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, name: &str, note: &str) {
-    /// Pixels reserved for the tick labels of the vertical axis.
+pub(crate) fn draw_panel_labels(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, name: &str, note: &str) {
     const TICK_LABEL_WIDTH_PX: i32 = 40;
     let x = axis.left - TICK_LABEL_WIDTH_PX;
     let room = x - 8;
@@ -105,15 +95,17 @@ fn draw_tick_label(canvas: &mut Canvas, axis: &TimeAxis, y: i32, text: &str) {
 /// Draws etcd's failure tolerance: a band while positive, a thin warning line at zero, and red hatching without quorum.
 pub(crate) fn draw_etcd(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, steps: &StepSeries<i64>) {
     if steps.is_empty() {
-        draw_labels(canvas, axis, area, "etcd", "not observed");
+        draw_panel_labels(canvas, axis, area, "etcd", "not observed");
         return;
     }
     let low = steps.iter().map(|&(_, margin)| margin).min().unwrap_or_default().min(-1);
     let high = steps.iter().map(|&(_, margin)| margin).max().unwrap_or_default().max(1);
     let y = |margin: i64| area.bottom() - (i64::from(area.height) * (margin - low) / (high - low)) as i32;
-    draw_labels(canvas, axis, area, "etcd failure tolerance", &etcd_note(axis, steps));
+    draw_panel_labels(canvas, axis, area, "etcd failure tolerance", &etcd_note(axis, steps));
     for (stretch, margin) in axis.step_intervals(steps) {
-        let Some((x, w)) = axis.pixel_span(stretch, if margin > 0 { 1 } else { MIN_MARK_WIDTH_PX }) else { continue };
+        let Some((x, w)) = axis.pixel_span(stretch, if margin > 0 { 1 } else { MIN_EVENT_MARK_WIDTH_PX }) else {
+            continue;
+        };
         match margin {
             1.. => {
                 canvas.fill(x, y(margin), w, y(0) - y(margin), BLUE.with_opacity(35));
@@ -158,12 +150,13 @@ pub(crate) fn draw_api(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, st
         (false, true) => format!("unavailable for {}", length(gone)),
         (false, false) => "always available".to_owned(),
     };
-    draw_labels(canvas, axis, area, "API server", &note);
+    draw_panel_labels(canvas, axis, area, "API server", &note);
     let mut ordered = pieces;
     // Draw worse states last, so that a short outage is not painted over.
     ordered.dyn_sort_by_key(|&(_, api)| api);
     for (stretch, api) in ordered {
-        let Some((x, w)) = axis.pixel_span(stretch, if api == ApiHealth::Available { 1 } else { MIN_MARK_WIDTH_PX })
+        let Some((x, w)) =
+            axis.pixel_span(stretch, if api == ApiHealth::Available { 1 } else { MIN_EVENT_MARK_WIDTH_PX })
         else {
             continue;
         };
@@ -200,25 +193,26 @@ pub(crate) fn draw_api_clients(canvas: &mut Canvas, axis: &TimeAxis, area: Panel
         canvas.text((axis.left - 6, top + height / 2), &words, SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::End);
         canvas.fill(axis.left, top, axis.width(), height, GREEN.with_opacity(40));
         for (stretch, is) in pieces.into_iter().filter(|(_, is)| is.served < is.total) {
-            let Some((x, w)) = axis.pixel_span(stretch, MIN_MARK_WIDTH_PX) else { continue };
+            let Some((x, w)) = axis.pixel_span(stretch, MIN_EVENT_MARK_WIDTH_PX) else { continue };
             let part = i64::from(height) * i64::from(is.total - is.served) / i64::from(is.total.max(1));
             let ink = if is.served == 0 { VERMILLION } else { ORANGE };
-            canvas.fill(x, top, w, (part as i32).max(MIN_MARK_WIDTH_PX), ink);
+            canvas.fill(x, top, w, (part as i32).max(MIN_EVENT_MARK_WIDTH_PX), ink);
         }
     }
 }
 
-/// Draws a workload's ready pods over time.
 pub(crate) fn draw_ready_pods(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, app: &ReadyPodSeries) {
     let note = format!("minimum {} of {}", app.min_ready, app.max_ready);
-    draw_labels(canvas, axis, area, &format!("{}: ready pods", app.app), &note);
+    draw_panel_labels(canvas, axis, area, &format!("{}: ready pods", app.app), &note);
     let most = app.max_ready.max(1);
     let y = |pods: i64| area.bottom() - (i64::from(area.height - 3) * pods / most) as i32;
     let mut line = Vec::new();
     for (stretch, pods) in axis.step_intervals(&app.steps) {
         // Periods with no ready pods get a minimum width, so that they are always visible. Other periods do not,
         // because overlapping translucent bars would look darker.
-        let Some((x, w)) = axis.pixel_span(stretch, if pods == 0 { MIN_MARK_WIDTH_PX } else { 0 }) else { continue };
+        let Some((x, w)) = axis.pixel_span(stretch, if pods == 0 { MIN_EVENT_MARK_WIDTH_PX } else { 0 }) else {
+            continue;
+        };
         let ink = if pods == 0 { VERMILLION } else { SKY_BLUE.with_opacity(45) };
         let top = y(pods).min(area.bottom() - 2);
         canvas.fill(x, top, w, area.bottom() - top, ink);
@@ -231,13 +225,9 @@ pub(crate) fn draw_ready_pods(canvas: &mut Canvas, axis: &TimeAxis, area: PanelA
     draw_tick_label(canvas, axis, area.bottom() - 5, "0");
 }
 
-/// The data of the requests panel.
 pub(crate) struct RequestSeries<'a> {
-    /// Requests per second over time.
     pub(crate) rates: &'a StepSeries<f64>,
-    /// The batches of lost requests to plot.
     pub(crate) lost_requests: &'a [LostRequestBatch],
-    /// The intervals in which requests were at risk of being dropped.
     pub(crate) at_risk_intervals: &'a [(f64, f64)],
 }
 
@@ -245,14 +235,13 @@ pub(crate) struct RequestSeries<'a> {
 /// lost request among thousands is visible.
 pub(crate) fn draw_requests(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, series: &RequestSeries<'_>) {
     let (marks, exposed) = (series.lost_requests, series.at_risk_intervals);
-    /// Height of the strip that shows the time at risk, in pixels.
     const AT_RISK_STRIP_HEIGHT_PX: i32 = 8;
     let bars = PanelArea { top: area.top, height: area.height - AT_RISK_STRIP_HEIGHT_PX - 4 };
     let total: u64 = marks.iter().map(|mark| mark.count).sum();
     let time: f64 = exposed.iter().map(|(from, to)| to - from).sum();
     let lost = if total == 0 { "none lost".to_owned() } else { format!("{} lost", count(total)) };
     let note = if time > 0.0 { format!("{lost}, at risk {}", length(time)) } else { lost };
-    draw_labels(canvas, axis, area, "requests per second", &note);
+    draw_panel_labels(canvas, axis, area, "requests per second", &note);
     let bins = bin_losses(axis, marks);
     let second = f64::from(axis.width()) / (axis.end_secs - axis.start_secs) / f64::from(HISTOGRAM_BIN_WIDTH_PX);
     let lost_most = bins.iter().map(|bin| bin.iter().sum::<f64>() * second).fold(0.0, f64::max);
@@ -275,7 +264,7 @@ pub(crate) fn draw_requests(canvas: &mut Canvas, axis: &TimeAxis, area: PanelAre
         canvas.line((axis.left, y), (axis.left + 6, y), MUTED_TEXT_COLOR);
     }
     for &stretch in exposed {
-        if let Some((x, w)) = axis.pixel_span(stretch, MIN_MARK_WIDTH_PX) {
+        if let Some((x, w)) = axis.pixel_span(stretch, MIN_EVENT_MARK_WIDTH_PX) {
             canvas.fill(
                 x,
                 area.bottom() - AT_RISK_STRIP_HEIGHT_PX,

@@ -1,4 +1,4 @@
-//! Bar chart of the time at risk that each kind of fault causes, without an upgrade and during the upgrade.
+//! Bar chart of the time at risk of dropping requests that each fault kind causes, without and during the upgrade.
 
 pub use super::canvas::DrawError;
 use super::canvas::{Align, Canvas, truncate_to};
@@ -13,7 +13,7 @@ const CHART_WIDTH_PX: i32 = 1200;
 const PLOT_LEFT_PX: i32 = 330;
 const PLOT_RIGHT_PX: i32 = 1040;
 const PLOT_TOP_PX: i32 = 100;
-const ROW_HEIGHT_PX: i32 = 44;
+const FAULT_ROW_HEIGHT_PX: i32 = 44;
 const BAR_HEIGHT_PX: i32 = 13;
 
 /// Renders the chart as SVG.
@@ -21,7 +21,7 @@ const BAR_HEIGHT_PX: i32 = 13;
 /// # Errors
 /// Fails only because of a bug: the fonts and the output are in memory.
 pub fn svg(proof: &Proof) -> Result<String, DrawError> {
-    draw_chart(proof).svg()
+    draw_risk_bar_chart(proof).svg()
 }
 
 /// Renders the chart as a PNG that is 1200 pixels wide.
@@ -29,12 +29,12 @@ pub fn svg(proof: &Proof) -> Result<String, DrawError> {
 /// # Errors
 /// Fails only because of a bug: the fonts and the output are in memory.
 pub fn png(proof: &Proof) -> Result<Vec<u8>, DrawError> {
-    draw_chart(proof).png()
+    draw_risk_bar_chart(proof).png()
 }
 
-fn draw_chart(proof: &Proof) -> Canvas {
+fn draw_risk_bar_chart(proof: &Proof) -> Canvas {
     let rows = &proof.quiet_day;
-    let mut canvas = Canvas::new(CHART_WIDTH_PX, PLOT_TOP_PX + ROW_HEIGHT_PX * rows.len() as i32 + 30);
+    let mut canvas = Canvas::new(CHART_WIDTH_PX, PLOT_TOP_PX + FAULT_ROW_HEIGHT_PX * rows.len() as i32 + 30);
     let title = format!("{}: longest time at risk of dropping requests, by fault", proof.scenario.name);
     canvas.bold_text(
         (28, 30),
@@ -53,18 +53,24 @@ fn draw_chart(proof: &Proof) -> Canvas {
         PLOT_LEFT_PX,
         PLOT_TOP_PX,
         PLOT_RIGHT_PX - PLOT_LEFT_PX,
-        ROW_HEIGHT_PX * rows.len() as i32,
+        FAULT_ROW_HEIGHT_PX * rows.len() as i32,
         PANEL_COLOR,
     );
     for (place, day) in rows.iter().enumerate() {
-        draw_row(&mut canvas, PLOT_TOP_PX + ROW_HEIGHT_PX * place as i32, day, most);
+        draw_risk_bar_row(&mut canvas, PLOT_TOP_PX + FAULT_ROW_HEIGHT_PX * place as i32, day, most);
     }
     canvas
 }
 
-fn draw_row(canvas: &mut Canvas, top: i32, day: &QuietDay, axis_max: f64) {
+fn draw_risk_bar_row(canvas: &mut Canvas, top: i32, day: &QuietDay, axis_max: f64) {
     let name = truncate_to(&day.faults, PLOT_LEFT_PX - 50, LABEL_FONT_PX, false);
-    canvas.text((PLOT_LEFT_PX - 14, top + ROW_HEIGHT_PX / 2), &name, LABEL_FONT_PX, PRIMARY_TEXT_COLOR, Align::End);
+    canvas.text(
+        (PLOT_LEFT_PX - 14, top + FAULT_ROW_HEIGHT_PX / 2),
+        &name,
+        LABEL_FONT_PX,
+        PRIMARY_TEXT_COLOR,
+        Align::End,
+    );
     let at_rest = if day.lasts { (axis_max, "no recovery".to_owned()) } else { (day.exposed_s, length(day.exposed_s)) };
     let bars = [(at_rest, BLUE), ((day.in_upgrade_s, length(day.in_upgrade_s)), VERMILLION)];
     for (place, ((seconds, told), color)) in bars.into_iter().enumerate() {

@@ -13,11 +13,11 @@ const CHART_WIDTH_PX: i32 = 1200;
 const PLOT_LEFT_PX: i32 = 250;
 const PLOT_RIGHT_PX: i32 = 1160;
 const PLOT_TOP_PX: i32 = 116;
-const ROW_HEIGHT_PX: i32 = 22;
-const MARK_WIDTH_PX: i32 = 4;
+const RISK_PLOT_ROW_HEIGHT_PX: i32 = 22;
+const HARM_MARK_WIDTH_PX: i32 = 4;
 /// The space between the rows of upgrade activities and the rows of fault kinds, and below the plot, in pixels.
-const ROW_GROUP_GAP_PX: i32 = 12;
-const BOTTOM_MARGIN_PX: i32 = 64;
+const PLOT_ROW_GROUP_GAP_PX: i32 = 12;
+const PLOT_BOTTOM_MARGIN_PX: i32 = 64;
 /// The lower limit of each shade in milliseconds of extra harm, with its opacity in percent and its label.
 const SHADES_BY_HARM_DURATION_MS: [(u64, u8, &str); 3] =
     [(0, 35, "under 10 s"), (10_000, 65, "10 s to 1 min"), (60_000, 100, "over 1 min")];
@@ -35,7 +35,7 @@ pub fn has_marks(proof: &Proof) -> bool {
 /// # Errors
 /// Fails only because of a bug: the fonts and the target are in memory.
 pub fn svg(proof: &Proof) -> Result<String, DrawError> {
-    draw_plot(proof).svg()
+    draw_harm_plot(proof).svg()
 }
 
 /// Draws the plot as a PNG that is 1200 pixels wide.
@@ -43,14 +43,14 @@ pub fn svg(proof: &Proof) -> Result<String, DrawError> {
 /// # Errors
 /// Fails only because of a bug: the fonts and the target are in memory.
 pub fn png(proof: &Proof) -> Result<Vec<u8>, DrawError> {
-    draw_plot(proof).png()
+    draw_harm_plot(proof).png()
 }
 
-fn draw_plot(proof: &Proof) -> Canvas {
+fn draw_harm_plot(proof: &Proof) -> Canvas {
     let map = &proof.risks.map;
-    let kinds_top = PLOT_TOP_PX + ROW_HEIGHT_PX * map.notable_periods.len() as i32 + ROW_GROUP_GAP_PX;
-    let bottom = kinds_top + ROW_HEIGHT_PX * map.target_counts_by_kind.len() as i32;
-    let mut canvas = Canvas::new(CHART_WIDTH_PX, bottom + BOTTOM_MARGIN_PX);
+    let kinds_top = PLOT_TOP_PX + RISK_PLOT_ROW_HEIGHT_PX * map.notable_periods.len() as i32 + PLOT_ROW_GROUP_GAP_PX;
+    let bottom = kinds_top + RISK_PLOT_ROW_HEIGHT_PX * map.target_counts_by_kind.len() as i32;
+    let mut canvas = Canvas::new(CHART_WIDTH_PX, bottom + PLOT_BOTTOM_MARGIN_PX);
     let title = format!("{}, {}: when one fault does extra harm", proof.scenario.name, proof.strategy);
     let title = truncate_to(&title, CHART_WIDTH_PX - 56, 22, true);
     canvas.bold_text((28, 30), &title, 22, PRIMARY_TEXT_COLOR, Align::Start);
@@ -64,15 +64,15 @@ fn draw_plot(proof: &Proof) -> Canvas {
     let end = map.points.iter().map(|mark| mark.second as f64).fold(map.end.secs_f64().max(1.0), f64::max);
     let x = |seconds: f64| {
         PLOT_LEFT_PX
-            + ((seconds / end).min(1.0) * f64::from(PLOT_RIGHT_PX - PLOT_LEFT_PX - MARK_WIDTH_PX)).round() as i32
+            + ((seconds / end).min(1.0) * f64::from(PLOT_RIGHT_PX - PLOT_LEFT_PX - HARM_MARK_WIDTH_PX)).round() as i32
     };
-    let activities = (PLOT_TOP_PX..).step_by(ROW_HEIGHT_PX as usize).zip(&map.notable_periods);
-    let kinds = (kinds_top..).step_by(ROW_HEIGHT_PX as usize).zip(&map.target_counts_by_kind);
+    let activities = (PLOT_TOP_PX..).step_by(RISK_PLOT_ROW_HEIGHT_PX as usize).zip(&map.notable_periods);
+    let kinds = (kinds_top..).step_by(RISK_PLOT_ROW_HEIGHT_PX as usize).zip(&map.target_counts_by_kind);
     let labels = activities.clone().map(|(top, (label, _))| (top, *label, MUTED_TEXT_COLOR));
     for (top, label, ink) in labels.chain(kinds.clone().map(|(top, (kind, _))| (top, *kind, PRIMARY_TEXT_COLOR))) {
-        canvas.fill(PLOT_LEFT_PX, top + 1, PLOT_RIGHT_PX - PLOT_LEFT_PX, ROW_HEIGHT_PX - 2, PANEL_COLOR);
+        canvas.fill(PLOT_LEFT_PX, top + 1, PLOT_RIGHT_PX - PLOT_LEFT_PX, RISK_PLOT_ROW_HEIGHT_PX - 2, PANEL_COLOR);
         canvas.text(
-            (PLOT_LEFT_PX - 12, top + ROW_HEIGHT_PX / 2),
+            (PLOT_LEFT_PX - 12, top + RISK_PLOT_ROW_HEIGHT_PX / 2),
             &truncate_to(label, PLOT_LEFT_PX - 40, LABEL_FONT_PX, false),
             LABEL_FONT_PX,
             ink,
@@ -82,7 +82,7 @@ fn draw_plot(proof: &Proof) -> Canvas {
     draw_time_axis(&mut canvas, end, bottom, &x);
     for (top, (_, periods)) in activities {
         for (from, to) in periods.iter().map(|(from, to)| (x(from.secs_f64()), x(to.secs_f64()))) {
-            canvas.fill(from, top + 5, (to - from).max(2), ROW_HEIGHT_PX - 10, MUTED_TEXT_COLOR);
+            canvas.fill(from, top + 5, (to - from).max(2), RISK_PLOT_ROW_HEIGHT_PX - 10, MUTED_TEXT_COLOR);
         }
     }
     for (top, (kind, _)) in kinds {
@@ -90,7 +90,7 @@ fn draw_plot(proof: &Proof) -> Canvas {
         let mut columns = std::collections::BTreeMap::new();
         for mark in map.points.iter().filter(|mark| mark.kind == *kind) {
             let worst: &mut (bool, u64) =
-                columns.entry((x(mark.second as f64) - PLOT_LEFT_PX) / MARK_WIDTH_PX).or_default();
+                columns.entry((x(mark.second as f64) - PLOT_LEFT_PX) / HARM_MARK_WIDTH_PX).or_default();
             // An invariant violation that has no duration gets the darkest shade.
             *worst = (*worst).max((mark.is_flaw, if mark.extra_ms == 0 { u64::MAX } else { mark.extra_ms }));
         }
@@ -101,10 +101,10 @@ fn draw_plot(proof: &Proof) -> Canvas {
                 .map_or(100, |(_, opacity, _)| *opacity);
             let ink = if is_flaw { VERMILLION } else { BLUE };
             canvas.fill(
-                PLOT_LEFT_PX + column * MARK_WIDTH_PX,
+                PLOT_LEFT_PX + column * HARM_MARK_WIDTH_PX,
                 top + 2,
-                MARK_WIDTH_PX,
-                ROW_HEIGHT_PX - 4,
+                HARM_MARK_WIDTH_PX,
+                RISK_PLOT_ROW_HEIGHT_PX - 4,
                 ink.with_opacity(opacity),
             );
         }

@@ -1,19 +1,18 @@
 //! Draws the timeline's lanes: one row for each node, or one area chart for each node pool if there are too many nodes.
 
-use super::panels::{PanelArea, SMALL_FONT_PX, TimeAxis, draw_labels};
+use super::panels::{PanelArea, SMALL_FONT_PX, TimeAxis, draw_panel_labels};
 use crate::base::{Collect, Version};
 use crate::report::charts::canvas::{Align, Canvas, text_width, truncate_to};
 use crate::report::charts::palette::{self, AXIS_LINE_COLOR, MUTED_TEXT_COLOR, PRIMARY_TEXT_COLOR, WHITE};
 use crate::report::history::lanes::{Interval, PHASES_IN_LEGEND_ORDER, TimelineLane};
 use crate::world::messages::fact::StepPhase;
 
-pub(crate) const MIN_ROW_HEIGHT_PX: i32 = 16;
-pub(crate) const MAX_ROW_HEIGHT_PX: i32 = 36;
+pub(crate) const MIN_NODE_ROW_HEIGHT_PX: i32 = 16;
+pub(crate) const MAX_NODE_ROW_HEIGHT_PX: i32 = 36;
 const MIN_PHASE_WIDTH_PX: i32 = 1;
 /// Upper bound on the floating-point error in a sum of node counts.
 const FLOAT_ROUNDING_TOLERANCE: f64 = 1e-6;
 
-/// Draws one row for each lane.
 pub(crate) fn draw_nodes(
     canvas: &mut Canvas,
     axis: &TimeAxis,
@@ -64,7 +63,7 @@ fn draw_phase_names(
 ) {
     for &(stretch, phase) in &lane.phases {
         let Some((x, w)) = axis.pixel_span(stretch, MIN_PHASE_WIDTH_PX) else { continue };
-        if row.height >= MIN_ROW_HEIGHT_PX - 2 && text_width(phase.name(), SMALL_FONT_PX, false) + 6 <= w {
+        if row.height >= MIN_NODE_ROW_HEIGHT_PX - 2 && text_width(phase.name(), SMALL_FONT_PX, false) + 6 <= w {
             let ink = if palette::phase_is_dark(phase) { WHITE } else { PRIMARY_TEXT_COLOR };
             canvas.text(
                 (x + w / 2, row.top + (row.height - bottom_strip_height) / 2),
@@ -79,7 +78,7 @@ fn draw_phase_names(
 
 /// Labels each instance with its Kubernetes version, in its longest interval without an upgrade phase.
 fn draw_version_names(canvas: &mut Canvas, axis: &TimeAxis, row: PanelArea, lane: &TimelineLane) {
-    if row.height < MIN_ROW_HEIGHT_PX - 2 {
+    if row.height < MIN_NODE_ROW_HEIGHT_PX - 2 {
         return;
     }
     for &(life, version) in &lane.instance_lifetimes {
@@ -140,7 +139,7 @@ pub(crate) fn draw_pool(
     let height = if most > 0.0 { area.height * 45 / 100 } else { area.height };
     let above = PanelArea { top: area.top, height };
     let below = PanelArea { top: above.top + above.height + 10, height: area.height - above.height - 10 };
-    draw_labels(canvas, axis, above, name, "Ready nodes by version");
+    draw_panel_labels(canvas, axis, above, name, "Ready nodes by version");
     let inks =
         versions.iter().map(|version| version_color(*version, versions)).chain([PRIMARY_TEXT_COLOR]).collect_vec();
     by_version.draw(
@@ -155,7 +154,7 @@ pub(crate) fn draw_pool(
         return;
     }
     let most = (most - FLOAT_ROUNDING_TOLERANCE).max(1.0);
-    draw_labels(canvas, axis, below, "nodes in progress", &format!("at most {} at once", most.ceil() as u64));
+    draw_panel_labels(canvas, axis, below, "nodes in progress", &format!("at most {} at once", most.ceil() as u64));
     by_phase.draw(
         canvas,
         axis,

@@ -16,10 +16,9 @@ use crate::report::figures::{about, counted, length};
 use crate::statistics::binomial::clopper_pearson;
 
 const CHART_SIZE_PX: (i32, i32) = (1200, 760);
-/// The left and right edge of the content, in pixels.
 const CONTENT_X_RANGE_PX: (i32, i32) = (28, 1172);
-/// Pointwise confidence level of the band around the share of runs without a loss.
-const BAND_CONFIDENCE_LEVEL: f64 = 0.95;
+/// Pointwise confidence level of the band around the share of runs that have lost no request.
+const CONFIDENCE_BAND_LEVEL: f64 = 0.95;
 const SERIES_COLORS: [Rgba; 6] = [BLUE, ORANGE, GREEN, VERMILLION, SKY_BLUE, PURPLE];
 
 /// Which dashes along a path belong to one series. Overlapping series are drawn as alternating dashes.
@@ -56,7 +55,7 @@ impl Pictures {
             true => format!("{}, top {} of {} variants", found.scenario.name, SERIES_COLORS.len(), found.rows.len()),
             false => found.scenario.name.clone(),
         };
-        // The legend has two rows of three entries.
+        // Truncate each variant's label so that the legend fits in two rows of three entries.
         let label = |rank: usize, label: &str| truncate_to(&format!("#{rank} {label}"), 260, SMALL_FONT_PX, false);
         Pictures::from_sweeps(
             &name,
@@ -79,7 +78,7 @@ impl Pictures {
             .iter_mut()
             .zip(0..)
             .for_each(|(line, place)| line.dash_pattern = DashPattern { series_index: place, series_count: all });
-        (!lines.is_empty()).then(|| Pictures(draw_chart(scenario, &lines)))
+        (!lines.is_empty()).then(|| Pictures(draw_distributions(scenario, &lines)))
     }
     /// Renders the chart as SVG.
     ///
@@ -114,7 +113,7 @@ impl PanelFrame {
     }
 }
 
-fn draw_chart(scenario: &str, lines: &[ChartSeries<'_>]) -> Canvas {
+fn draw_distributions(scenario: &str, lines: &[ChartSeries<'_>]) -> Canvas {
     let mut canvas = Canvas::new(CHART_SIZE_PX.0, CHART_SIZE_PX.1);
     let title = truncate_to(&chart_title(scenario, lines), CONTENT_X_RANGE_PX.1 - CONTENT_X_RANGE_PX.0, 22, true);
     canvas.bold_text((CONTENT_X_RANGE_PX.0, 30), &title, 22, PRIMARY_TEXT_COLOR, Align::Start);
@@ -128,8 +127,8 @@ fn draw_chart(scenario: &str, lines: &[ChartSeries<'_>]) -> Canvas {
         CONTENT_X_RANGE_PX.1,
         &[("", lines.iter().map(item).collect_vec())],
     );
-    draw_lost_requests(&mut canvas, lines);
-    draw_durations(&mut canvas, lines);
+    draw_lost_requests_cdf(&mut canvas, lines);
+    draw_duration_cdf(&mut canvas, lines);
     draw_survival_curve(&mut canvas, lines);
     canvas
 }
@@ -209,16 +208,16 @@ fn draw_series<'a>(
 /// The dashes of one series along a path. They depend on the position in the chart, so that the dashes of series with
 /// the same path interleave.
 fn dash_segments_for_series(path: &[(i32, i32)], pattern: DashPattern) -> Vec<[(i32, i32); 2]> {
-    const DASH_LENGTH_PX: i32 = 9;
+    const SERIES_DASH_LENGTH_PX: i32 = 9;
     let mut dashes = Vec::new();
     for ends in path.windows(2) {
         let [(x, y), (to_x, to_y)] = [ends[0], ends[1]];
         let is_level = y == to_y;
         let (from, to) = if is_level { (x.min(to_x), x.max(to_x)) } else { (y.min(to_y), y.max(to_y)) };
-        let own = (from.div_euclid(DASH_LENGTH_PX)..=to.div_euclid(DASH_LENGTH_PX))
+        let own = (from.div_euclid(SERIES_DASH_LENGTH_PX)..=to.div_euclid(SERIES_DASH_LENGTH_PX))
             .filter(|part| part.rem_euclid(pattern.series_count) == pattern.series_index);
         dashes.extend(own.filter_map(|part| {
-            let (start, end) = ((part * DASH_LENGTH_PX).max(from), ((part + 1) * DASH_LENGTH_PX).min(to));
+            let (start, end) = ((part * SERIES_DASH_LENGTH_PX).max(from), ((part + 1) * SERIES_DASH_LENGTH_PX).min(to));
             let at = |along: i32| if is_level { (along, y) } else { (x, along) };
             (start < end).then(|| [at(start), at(end)])
         }));
@@ -239,7 +238,7 @@ fn cumulative_shares<'a>(
 }
 
 /// Draws the cumulative distribution of lost requests, on a logarithmic axis that starts at zero.
-fn draw_lost_requests(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {
+fn draw_lost_requests_cdf(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {
     let most = lines.iter().filter_map(|line| line.sweep.lost.keys().next_back()).max().copied().unwrap_or_default();
     let decades = (1..).find(|decades| most < 10_u64.saturating_pow(*decades)).unwrap_or(1);
     // Logarithmic scale that includes zero: 0 lost requests are drawn at position 0, 1 at position 1, 10 at position 2.
@@ -269,8 +268,7 @@ fn time_ticks(frame: PanelFrame) -> Vec<(i32, String)> {
     (0..=5).map(|part| (frame.x_pixel(tick(part)), about(tick(part)))).collect_vec()
 }
 
-/// Draws the cumulative distribution of the upgrade's duration.
-fn draw_durations(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {
+fn draw_duration_cdf(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {
     let longest = lines.iter().filter_map(|line| line.sweep.seconds.keys().next_back()).max().copied();
     let frame =
         PanelFrame { x_range: (676, 1172), y_range: (130, 370), x_max: round_axis_end(longest.unwrap_or(60) as f64) };
@@ -313,7 +311,7 @@ fn draw_confidence_band(canvas: &mut Canvas, frame: PanelFrame, series: &ChartSe
     let (mut left, mut lost) = (frame.x_range.0, 0_u64);
     let ends = series.sweep.first_lost.iter().map(|(at, count)| (frame.x_pixel(*at as f64), *count));
     for (right, count) in ends.chain([(frame.x_range.1, 0)]) {
-        let share = clopper_pearson(runs.saturating_sub(lost), runs, BAND_CONFIDENCE_LEVEL);
+        let share = clopper_pearson(runs.saturating_sub(lost), runs, CONFIDENCE_BAND_LEVEL);
         let (top, bottom) = (frame.y_pixel(share.high), frame.y_pixel(share.low));
         canvas.fill(left, top, (right - left).max(0), (bottom - top).max(1), series.color.with_opacity(18));
         (left, lost) = (right, lost.saturating_add(count));

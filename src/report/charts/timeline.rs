@@ -27,9 +27,7 @@ use crate::sim::outcome::{Requests, Verdict};
 use crate::world::messages::fact::{Fact, Loss};
 
 const IMAGE_SIZE_PX: (i32, i32) = (1200, 800);
-/// Left and right edge of the time axis, in pixels.
 const TIME_AXIS_X_RANGE_PX: (i32, i32) = (212, 1172);
-/// Left and right edge of the title and legend, in pixels.
 const CONTENT_X_RANGE_PX: (i32, i32) = (28, 1172);
 /// Top of the content below the title and verdict, in pixels.
 const CONTENT_TOP_PX: i32 = 88;
@@ -55,7 +53,6 @@ pub fn png(outcome: &Outcome, trace: &Trace) -> Result<Vec<u8>, DrawError> {
     draw_timeline(outcome, trace).png()
 }
 
-/// The lanes and time series that the timeline shows.
 struct TimelineData {
     lanes: Vec<TimelineLane>,
     versions: Vec<Version>,
@@ -180,7 +177,7 @@ fn draw_panels(
     let room = room(&apps);
     let (shown, left_out) = apps;
     let (app, note) = (app(shown.len()), note(&left_out));
-    let rows = rows_height(&data.lanes, room);
+    let rows = node_rows_height(&data.lanes, room);
     let spare = (room - rows).max(0);
     // Give the height that the node rows do not need to the workload and request panels.
     let app = app + spare / 2 / (shown.len() as i32).max(1);
@@ -197,8 +194,8 @@ fn draw_panels(
     let note = next(note);
     let losses = next(losses);
     let all = PanelArea { top: first, height: losses.top + losses.height - first };
-    draw_grid(canvas, axis, all, &[&[etcd, api][..], &apps, &[losses]].concat());
-    draw_rows(canvas, axis, lanes, data);
+    draw_timeline_grid(canvas, axis, all, &[&[etcd, api][..], &apps, &[losses]].concat());
+    draw_node_rows(canvas, axis, lanes, data);
     if outcome.etcd.is_some() {
         panels::draw_etcd(canvas, axis, etcd, &series::etcd_tolerance(trace));
     }
@@ -243,7 +240,7 @@ fn worst_workloads_and_note<'a>(
 }
 
 /// Draws the panel backgrounds, vertical grid lines at round times, and the time labels below them.
-fn draw_grid(canvas: &mut Canvas, axis: &TimeAxis, whole_area: PanelArea, backgrounds: &[PanelArea]) {
+fn draw_timeline_grid(canvas: &mut Canvas, axis: &TimeAxis, whole_area: PanelArea, backgrounds: &[PanelArea]) {
     for ground in backgrounds.iter().filter(|ground| ground.height > 0) {
         canvas.fill(axis.left, ground.top, axis.width(), ground.height, PANEL_COLOR);
     }
@@ -300,27 +297,27 @@ fn lane_count_outside_pools(lanes: &[TimelineLane]) -> usize {
     if singles <= 9 { singles } else { 0 }
 }
 
-fn rows_height(lanes: &[TimelineLane], available_height: i32) -> i32 {
+fn node_rows_height(lanes: &[TimelineLane], available_height: i32) -> i32 {
     let count = lanes.len() as i32;
     if lanes_fit(lanes, available_height) {
-        (available_height / count.max(1)).min(rows::MAX_ROW_HEIGHT_PX) * count
+        (available_height / count.max(1)).min(rows::MAX_NODE_ROW_HEIGHT_PX) * count
     } else {
         available_height
     }
 }
 
 fn lanes_fit(lanes: &[TimelineLane], available_height: i32) -> bool {
-    lanes.len() as i32 * rows::MIN_ROW_HEIGHT_PX <= available_height
+    lanes.len() as i32 * rows::MIN_NODE_ROW_HEIGHT_PX <= available_height
 }
 
-fn draw_rows(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, data: &TimelineData) {
+fn draw_node_rows(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, data: &TimelineData) {
     let lanes = &data.lanes;
     if lanes_fit(lanes, area.height) {
         rows::draw_nodes(canvas, axis, area, lanes, &data.versions);
         return;
     }
     let singles = lane_count_outside_pools(lanes);
-    let height = singles as i32 * (rows::MIN_ROW_HEIGHT_PX + 1);
+    let height = singles as i32 * (rows::MIN_NODE_ROW_HEIGHT_PX + 1);
     let above = PanelArea { top: area.top, height };
     rows::draw_nodes(canvas, axis, above, &lanes[..singles], &data.versions);
     let pools = group_by_pool(lanes);

@@ -14,13 +14,13 @@ pub struct ComparisonFormat {
     pub name: &'static str,
     /// The file that the report is written to.
     pub file: &'static str,
-    /// A one-line description.
+    /// A one-line description of the report format.
     pub about: &'static str,
-    /// Renders the file.
+    /// Renders a comparison as the contents of the report file.
     pub render: fn(&Comparison) -> Result<String, DrawError>,
 }
 
-/// All formats, in the order of the manual.
+/// All report formats for a comparison, in the order of the manual.
 pub static CATALOG: &[ComparisonFormat] = &[
     ComparisonFormat {
         name: "html",
@@ -38,16 +38,16 @@ pub static CATALOG: &[ComparisonFormat] = &[
         name: "csv-seeds",
         file: "seeds.csv",
         about: "CSV of a comparison, with one line for each variant and seed",
-        render: |found| Ok(seeds_csv(found)),
+        render: |found| Ok(per_seed_runs_csv(found)),
     },
 ];
 
-/// Looks up a format by name.
+/// Looks up a comparison report format by name.
 pub fn find(name: &str) -> Option<&'static ComparisonFormat> {
     CATALOG.iter().find(|format| format.name == name)
 }
 
-fn seeds_csv(comparison: &Comparison) -> String {
+fn per_seed_runs_csv(comparison: &Comparison) -> String {
     let head = [
         "variant",
         "seed",

@@ -11,7 +11,7 @@ use crate::report::sections::compare_content::{self as content, MetricTable, Var
 use crate::report::sections::{caveats, winner};
 use crate::sim::outcome::Verdict;
 
-const REPORT_CSS: &str = include_str!("compare_html.css");
+const HTML_REPORT_CSS: &str = include_str!("compare_html.css");
 
 pub(crate) fn render_comparison_html(comparison: &Comparison) -> Result<String, DrawError> {
     let (name, variants) = (escape_html(&comparison.scenario.name), comparison.rows.len());
@@ -24,7 +24,7 @@ pub(crate) fn render_comparison_html(comparison: &Comparison) -> Result<String, 
             "Ranking",
             &table_html(
                 comparison,
-                &content::results_table(comparison).with_columns_of(content::costs_table(comparison)),
+                &content::ranking_metrics_table(comparison).with_columns_of(content::costs_table(comparison)),
             ),
         ),
     ];
@@ -56,7 +56,8 @@ pub(crate) fn render_comparison_html(comparison: &Comparison) -> Result<String, 
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n<meta name=\"viewport\" \
          content=\"width=device-width, initial-scale=1\">\n<meta http-equiv=\"Content-Security-Policy\" \
          content=\"default-src 'none'; style-src 'unsafe-inline'\">\n<title>{name}: {headline}</title>\n<style>\n\
-         {REPORT_CSS}</style>\n</head>\n<body>\n<header><p class=\"eyebrow\">Upgrade comparison · {variants} variants \
+         {HTML_REPORT_CSS}</style>\n</head>\n<body>\n\
+         <header><p class=\"eyebrow\">Upgrade comparison · {variants} variants \
          · {seeds} each</p><h1>{name}</h1><p class=\"about\">{about}</p></header>\n<main>\n{body}</main>\n\
          <footer>Simulated by rollproof {program}, model version {model}. Digest {digest}.</footer>\n</body>\n</html>\n\
          ",
@@ -108,7 +109,7 @@ fn recommendation_html(comparison: &Comparison) -> String {
     let mut figures = String::new();
     if let Some(row) = comparison.rows.first().filter(|_| comparison.winner.is_some()) {
         headline = format!("Use {}", row.label);
-        let table = content::results_table(comparison).with_columns_of(content::costs_table(comparison));
+        let table = content::ranking_metrics_table(comparison).with_columns_of(content::costs_table(comparison));
         // The recommendation's text already gives the ranking criteria, so its summary tiles show only duration and
         // cost.
         let start = table.columns.iter().position(|column| column.short_heading == "duration").unwrap_or_default();

@@ -28,7 +28,7 @@ pub(crate) fn render_comparison_markdown(comparison: &Comparison) -> String {
     blocks.push(markdown_table(
         comparison,
         "Ranking",
-        &content::results_table(comparison).with_columns_of(content::costs_table(comparison)),
+        &content::ranking_metrics_table(comparison).with_columns_of(content::costs_table(comparison)),
     ));
     let risks = content::risks_table(comparison);
     blocks.extend((!risks.columns.is_empty()).then(|| markdown_table(comparison, risks.title, &risks)));

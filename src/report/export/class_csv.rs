@@ -3,20 +3,20 @@
 use crate::base::Collect;
 use crate::lab::{Progress, StudentProgressRow};
 use crate::report::formats::table::{CsvCell, csv_text as csv};
-use crate::report::terminal::class_text::state_label;
+use crate::report::terminal::class_text::lab_state_label;
 
-const CSV_HEADER: [&str; 7] = ["student", "lab", "title", "state", "hints", "folder", "problem"];
+const LAB_CSV_HEADER: [&str; 7] = ["student", "lab", "title", "state", "hints", "folder", "problem"];
 /// Without the byte order mark, Excel reads a CSV file in the system's legacy code page and garbles accented names.
 const BYTE_ORDER_MARK: char = '\u{feff}';
 /// The number of significant digits that a spreadsheet keeps of a number.
 const SPREADSHEET_SIGNIFICANT_DIGITS: usize = 15;
 
-/// Renders one row for each lab folder, in the given order.
+/// Renders students' progress as CSV, with one row for each lab folder, in the given order.
 pub fn table(class: &[Progress]) -> String {
     lab_status_csv(&class.iter().map(StudentProgressRow::from).collect_vec())
 }
 
-/// Renders the rows in the given order. The column `lab` has a built-in lab's number, or the name of a teacher's lab.
+/// Renders students' lab progress as CSV. The column `lab` has a built-in lab's number, or a custom lab's name.
 pub(crate) fn lab_status_csv(rows: &[StudentProgressRow]) -> String {
     let cells = |row: &StudentProgressRow| {
         let Progress { student, lab, folder, state, hints } = &row.progress;
@@ -24,13 +24,13 @@ pub(crate) fn lab_status_csv(rows: &[StudentProgressRow]) -> String {
             name_cell(student),
             name_cell(&lab.map(|number| number.to_string()).or_else(|| row.name.clone()).unwrap_or_default()),
             CsvCell::text(&row.title),
-            CsvCell::text(state_label(*state)),
+            CsvCell::text(lab_state_label(*state)),
             CsvCell::count(*hints as u64),
             name_cell(folder),
             CsvCell::text(row.problem.as_deref().unwrap_or_default()),
         ]
     };
-    let text = csv(CSV_HEADER, rows.iter().map(cells)).expect("could not write the lab results as CSV to memory");
+    let text = csv(LAB_CSV_HEADER, rows.iter().map(cells)).expect("could not write the lab results as CSV to memory");
     format!("{BYTE_ORDER_MARK}{text}")
 }
 

@@ -3,14 +3,14 @@
 use serde_json::{Map, Value as Json, json};
 
 use crate::base::Collect;
-use crate::lab::{AskedQuestion, Checked, Grade, Lab, LabDefinition, LabWithDefects, builtin, changes};
+use crate::lab::{AskedQuestion, Checked, Lab, LabDefinition, LabGrade, LabWithDefects, builtin, changes};
 
-/// Lists all labs.
+/// Lists all training labs as JSON.
 pub fn list() -> Json {
     builtin::all_labs().iter().map(lab_list_entry_json).collect()
 }
 
-/// One lab's entry in the list.
+/// One training lab's entry in the JSON list of labs.
 fn lab_list_entry_json(lab: &LabDefinition) -> Json {
     json!({
         "lab": lab.number,
@@ -21,11 +21,11 @@ fn lab_list_entry_json(lab: &LabDefinition) -> Json {
         "text": lab.instructions,
         "real": lab.real_cluster_commands,
         "may_change": lab.editable_keys_and_files(),
-        "questions": questions_json(&lab.questions),
+        "questions": lab_questions_json(&lab.questions),
     })
 }
 
-fn questions_json(questions: &[AskedQuestion]) -> Json {
+fn lab_questions_json(questions: &[AskedQuestion]) -> Json {
     questions.iter().map(|question| json!({ "key": question.key, "asks": question.text.replace('\n', " ") })).collect()
 }
 
@@ -45,7 +45,7 @@ pub fn checked((number, lab): (usize, &Lab), checked: &Checked) -> Json {
 }
 
 /// The result of `lab check` as JSON, in the same format as [`checked`].
-pub(crate) fn lab_grade_json(lab: &LabDefinition, grade: &Grade) -> Json {
+pub(crate) fn lab_grade_json(lab: &LabDefinition, grade: &LabGrade) -> Json {
     let mut result = json!({
         "lab": lab.number,
         "name": lab.name,
@@ -61,10 +61,10 @@ pub(crate) fn lab_grade_json(lab: &LabDefinition, grade: &Grade) -> Json {
         "next": lab.next_lab,
     });
     match grade {
-        Grade::Passed => result["explanation"] = json!(lab.explanation),
-        Grade::LockedItemsChanged(keys) => result["changed"] = json!(keys),
-        Grade::Unanswered(questions) => result["unanswered"] = questions_json(questions),
-        Grade::GoalMissed(shortfall) => {
+        LabGrade::Passed => result["explanation"] = json!(lab.explanation),
+        LabGrade::LockedItemsChanged(keys) => result["changed"] = json!(keys),
+        LabGrade::Unanswered(questions) => result["unanswered"] = lab_questions_json(questions),
+        LabGrade::GoalMissed(shortfall) => {
             result["why"] = json!(shortfall.reason);
             result["chain"] = shortfall.counterexample.iter().flat_map(|found| found.chain.clone()).collect();
             result["command"] = json!(shortfall.runbook_command);
@@ -73,7 +73,7 @@ pub(crate) fn lab_grade_json(lab: &LabDefinition, grade: &Grade) -> Json {
     result
 }
 
-/// A hint, with its number and the total number of hints.
+/// A hint for a training lab as JSON, with its number and the total number of hints.
 pub fn hint((number, all): (usize, usize), text: &str) -> Json {
     json!({ "hint": number, "of": all, "text": text })
 }
@@ -83,7 +83,7 @@ pub fn answers(tried: &[((usize, &Lab), bool)]) -> Json {
     lab_solutions_json(&LabWithDefects::from_legacy_labs(tried))
 }
 
-/// The solutions of these labs, each with its defects.
+/// The solutions of these training labs as JSON, each with its defects.
 pub(crate) fn lab_solutions_json(labs: &[LabWithDefects]) -> Json {
     let one = |LabWithDefects { lab, defects }: &LabWithDefects| {
         let answers: Map<String, Json> =

@@ -24,17 +24,19 @@ pub static FORMAT: Format = Format {
 };
 
 /// Process ids in the Chrome trace. One groups the upgrade's tracks, and the other the cluster's tracks.
-const UPGRADE_PID: u32 = 1;
-const CLUSTER_PID: u32 = 2;
+const UPGRADE_TRACE_PID: u32 = 1;
+const CLUSTER_TRACE_PID: u32 = 2;
 
 fn render_chrome_trace(run_or_proof: Found<'_>, _: Origin<'_>) -> Option<String> {
     let Found::Run(outcome, trace) = run_or_proof else { return None };
-    let mut events =
-        vec![process_name_event(UPGRADE_PID, &outcome.strategy), process_name_event(CLUSTER_PID, "cluster")];
-    events.extend(phase_events(outcome));
+    let mut events = vec![
+        process_name_event(UPGRADE_TRACE_PID, &outcome.strategy),
+        process_name_event(CLUSTER_TRACE_PID, "cluster"),
+    ];
+    events.extend(phase_trace_events(outcome));
     if let Some(trace) = trace {
-        events.extend(counter_events(trace));
-        events.extend(instant_events(trace));
+        events.extend(trace_counter_events(trace));
+        events.extend(trace_instant_events(trace));
     }
     Some(json::render(&json!({ "displayTimeUnit": "ms", "traceEvents": events })))
 }
@@ -48,7 +50,7 @@ fn seconds_to_micros(seconds: f64) -> i64 {
 }
 
 /// One track for each node or node group, with one slice for each upgrade phase.
-fn phase_events(outcome: &Outcome) -> Vec<Json> {
+fn phase_trace_events(outcome: &Outcome) -> Vec<Json> {
     let mut units: Vec<&str> = Vec::new();
     let mut events = Vec::new();
     for step in &outcome.upgrade.steps {
@@ -56,23 +58,23 @@ fn phase_events(outcome: &Outcome) -> Vec<Json> {
             units.push(&step.unit);
             let row = units.len();
             events.push(json!({
-                "ph": "M", "name": "thread_name", "pid": UPGRADE_PID, "tid": row, "args": { "name": step.unit },
+                "ph": "M", "name": "thread_name", "pid": UPGRADE_TRACE_PID, "tid": row, "args": { "name": step.unit },
             }));
             row - 1
         });
         let (start, end) =
             (seconds_to_micros(step.start_s), seconds_to_micros(step.end_s.unwrap_or(outcome.sim_seconds)));
         events.push(json!({
-            "ph": "X", "name": step.phase, "pid": UPGRADE_PID, "tid": row + 1, "ts": start, "dur": end - start,
+            "ph": "X", "name": step.phase, "pid": UPGRADE_TRACE_PID, "tid": row + 1, "ts": start, "dur": end - start,
         }));
     }
     events
 }
 
-fn counter_events(trace: &Trace) -> Vec<Json> {
+fn trace_counter_events(trace: &Trace) -> Vec<Json> {
     let counter = |name: &str, at: f64, value: Json| {
         json!({
-            "ph": "C", "name": name, "pid": CLUSTER_PID, "tid": 0, "ts": seconds_to_micros(at),
+            "ph": "C", "name": name, "pid": CLUSTER_TRACE_PID, "tid": 0, "ts": seconds_to_micros(at),
             "args": { "value": value }
         })
     };
@@ -88,10 +90,10 @@ fn counter_events(trace: &Trace) -> Vec<Json> {
     events
 }
 
-fn instant_events(trace: &Trace) -> Vec<Json> {
+fn trace_instant_events(trace: &Trace) -> Vec<Json> {
     let mark = |name: String, at: f64| {
         json!({
-            "ph": "i", "s": "g", "name": name, "pid": CLUSTER_PID, "tid": 0, "ts": seconds_to_micros(at)
+            "ph": "i", "s": "g", "name": name, "pid": CLUSTER_TRACE_PID, "tid": 0, "ts": seconds_to_micros(at)
         })
     };
     let of = |record: &crate::observe::trace::Record| {

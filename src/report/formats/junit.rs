@@ -82,7 +82,7 @@ fn junit_cases_for_run(outcome: &Outcome) -> Vec<TestCase> {
         let messages = broken.iter().map(|reason| reason.message.as_str()).collect_vec();
         let causes = broken.iter().map(|reason| causal_chain_text(&reason.cause));
         let causes = causes.chain(next_steps_text(&suggested_next_steps(outcome))).collect_vec();
-        let mut case = TestCase::new(name, case_status(&messages.join("; "), &causes.join("\n\n")));
+        let mut case = TestCase::new(name, junit_case_status(&messages.join("; "), &causes.join("\n\n")));
         case.set_classname(class.as_str());
         case
     };
@@ -98,7 +98,7 @@ fn junit_cases_for_proof(proof: &Proof) -> Vec<TestCase> {
         let causes =
             found.map(|found| causal_chain_text(&[&found.plans_own.faults[..], &found.plans_own.chain].concat()));
         let causes = causes.into_iter().chain(next_steps_text(&proof.next)).collect_vec();
-        let mut case = TestCase::new(name, case_status(refuted, &causes.join("\n\n")));
+        let mut case = TestCase::new(name, junit_case_status(refuted, &causes.join("\n\n")));
         case.set_classname(class.as_str());
         case
     };
@@ -118,13 +118,12 @@ fn causal_chain_text(cause: &[String]) -> String {
     cause.iter().map(|line| timed(line)).collect_vec().join("\n")
 }
 
-/// The "Next steps" paragraph of a failure description, if there are any steps.
 fn next_steps_text(steps: &[String]) -> Option<String> {
     (!steps.is_empty()).then(|| format!("Next steps:\n{}", steps.join("\n")))
 }
 
 /// A JUnit failure status with `message`, or a success status if `message` is empty.
-fn case_status(message: &str, cause: &str) -> TestCaseStatus {
+fn junit_case_status(message: &str, cause: &str) -> TestCaseStatus {
     if message.is_empty() {
         return TestCaseStatus::success();
     }

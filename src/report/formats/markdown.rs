@@ -23,7 +23,7 @@ pub static FORMAT: Format = Format {
 
 /// The maximum number of listed findings, so that the summary fits in a pull request comment of 65,536 characters.
 const MAX_LISTED_FINDINGS: usize = 100;
-/// The maximum number of violations that are listed. The rest are only counted.
+/// The maximum number of invariant violations that the Markdown summary lists. The rest are only counted.
 const MAX_LISTED_VIOLATIONS: usize = 5;
 
 fn render_markdown_summary(run_or_proof: Found<'_>, origin: Origin<'_>) -> Option<String> {

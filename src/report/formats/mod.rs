@@ -34,14 +34,14 @@ pub struct Origin<'a> {
     pub command: &'a str,
 }
 
-/// An output format.
+/// An output format for a run or a proof, such as JUnit XML or SARIF.
 #[derive(Debug)]
 pub struct Format {
     /// The format's name on the command line.
     pub name: &'static str,
     /// The file that the output is written to.
     pub file: &'static str,
-    /// A one-line description.
+    /// A one-line description of the output format.
     pub about: &'static str,
     /// Whether the format supports proofs. Every format supports runs.
     pub of_proofs: bool,
@@ -49,7 +49,7 @@ pub struct Format {
     pub render: fn(Found<'_>, Origin<'_>) -> Option<String>,
 }
 
-/// All formats, in the order of the manual.
+/// All output formats for a run or a proof (a search over seeds and faults), in the order of the manual.
 pub static CATALOG: &[&Format] = &[
     &html::FORMAT,
     &markdown::FORMAT,
@@ -66,7 +66,7 @@ pub fn reproduce(words: &[String]) -> String {
     super::layout::command::shell_quoted_line(words)
 }
 
-/// Looks up a format by name.
+/// Looks up an output format by name.
 pub fn find(name: &str) -> Option<&'static Format> {
     CATALOG.iter().find(|format| format.name == name).copied()
 }

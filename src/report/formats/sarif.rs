@@ -87,14 +87,14 @@ impl<'a> SarifResult<'a> {
 fn render_sarif(run_or_proof: Found<'_>, origin: Origin<'_>) -> Option<String> {
     let entries = sarif_results(run_or_proof);
     let mut rules =
-        laws::CATALOG.iter().map(|law| rule_json(law.name(), law.entry.about, law.entry.details)).collect_vec();
+        laws::CATALOG.iter().map(|law| sarif_rule_json(law.name(), law.entry.about, law.entry.details)).collect_vec();
     for entry in &entries {
         if !rules.iter().any(|rule| rule["id"] == entry.rule) {
             let about = format!("The `{}` check must pass for the upgrade to hold.", entry.rule);
-            rules.push(rule_json(entry.rule, &about, &about));
+            rules.push(sarif_rule_json(entry.rule, &about, &about));
         }
     }
-    let results = entries.iter().map(|entry| result_json(entry, origin)).collect_vec();
+    let results = entries.iter().map(|entry| sarif_result_json(entry, origin)).collect_vec();
     let driver = json!({
         "name": "rollproof", "semanticVersion": env!("CARGO_PKG_VERSION"), "rules": rules,
         "informationUri": "https://docs.rs/rollproof",
@@ -134,14 +134,14 @@ fn proof_sarif_results(proof: &Proof) -> Vec<SarifResult<'_>> {
     entries
 }
 
-fn rule_json(name: &str, about: &str, details: &str) -> Json {
+fn sarif_rule_json(name: &str, about: &str, details: &str) -> Json {
     json!({
         "id": name, "shortDescription": { "text": about }, "fullDescription": { "text": details },
         "help": { "text": format!("{details} Run `rollproof advise` on the same input to test a fix.") },
     })
 }
 
-fn result_json(entry: &SarifResult<'_>, origin: Origin<'_>) -> Json {
+fn sarif_result_json(entry: &SarifResult<'_>, origin: Origin<'_>) -> Json {
     let at = |location: &'_ str| {
         let (file, line) = location.rsplit_once(':')?;
         // Standard input and live clusters have names such as `<stdin>`, which no viewer can open.

@@ -32,7 +32,6 @@ impl CsvCell {
     pub(in crate::report) fn seconds(seconds: Option<f64>) -> CsvCell {
         CsvCell(seconds.map(|seconds| format!("{seconds:.6}")).unwrap_or_default())
     }
-    /// An integer cell.
     pub(in crate::report) fn count(count: u64) -> CsvCell {
         CsvCell(count.to_string())
     }

@@ -12,9 +12,7 @@ use crate::world::tables::watch::ClientKind;
 /// How many API clients of one kind exist, and how many of them an API server is serving.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ApiClientCounts {
-    /// The total number of clients.
     pub(crate) total: u32,
-    /// The number of clients that an API server is serving.
     pub(crate) served: u32,
 }
 
@@ -23,7 +21,6 @@ pub(crate) struct ApiClientCounts {
 pub(crate) struct ClientSeries {
     /// The display name of this kind of API client, such as `kubelets`.
     pub(crate) name: &'static str,
-    /// The client counts after each change.
     pub(crate) steps: StepSeries<ApiClientCounts>,
 }
 

@@ -31,9 +31,8 @@ pub(crate) type Interval = (f64, f64);
 /// One timeline row: a node such as `workers-2` and its replacements, or the upgrade steps that concern no single node.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct TimelineLane {
-    /// The name shown beside the lane.
     pub(crate) label: String,
-    /// The group that the lane belongs to.
+    /// The part of the cluster that this timeline row belongs to.
     pub(crate) kind: LaneKind,
     /// The intervals in which the lane's successive instances existed, each with its Kubernetes version.
     pub(crate) instance_lifetimes: Vec<(Interval, Version)>,
@@ -50,9 +49,7 @@ pub(crate) struct TimelineLane {
 pub(crate) enum LaneKind {
     /// Upgrade steps that concern a whole node pool, the control plane or the cluster.
     UpgradeSteps,
-    /// The control-plane nodes.
     ControlPlane,
-    /// A worker node pool, by name.
     Pool(String),
 }
 
@@ -131,7 +128,7 @@ impl TimelineLane {
 /// Strips the replacement number from a node name: `workers-2.1` becomes `workers-2`.
 fn base_node_name(label: &str) -> &str {
     match label.rsplit_once('.') {
-        Some((base, ordinal)) if !base.is_empty() && is_number(ordinal) => base,
+        Some((base, ordinal)) if !base.is_empty() && is_all_digits(ordinal) => base,
         Some(_) | None => label,
     }
 }
@@ -139,12 +136,12 @@ fn base_node_name(label: &str) -> &str {
 /// Strips the node number to get the node pool's name: `workers-2` becomes `workers`.
 fn pool_name_from_node_name(node_name: &str) -> &str {
     match node_name.rsplit_once('-') {
-        Some((base, ordinal)) if !base.is_empty() && is_number(ordinal) => base,
+        Some((base, ordinal)) if !base.is_empty() && is_all_digits(ordinal) => base,
         Some(_) | None => node_name,
     }
 }
 
-fn is_number(text: &str) -> bool {
+fn is_all_digits(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit())
 }
 

@@ -34,20 +34,15 @@ pub(crate) struct LostRequestBatch {
     pub(crate) from: f64,
     /// When the last request was lost, in seconds.
     pub(crate) to: f64,
-    /// The cause of the loss.
     pub(crate) loss: Loss,
-    /// The number of lost requests.
     pub(crate) count: u64,
 }
 
 /// The number of a workload's pods that are Ready and not terminating, over time.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct ReadyPodSeries {
-    /// The workload's name.
     pub(crate) app: String,
-    /// The number of ready pods after each change.
     pub(crate) steps: StepSeries<i64>,
-    /// The highest number of ready pods during the run.
     pub(crate) max_ready: i64,
     /// The lowest number of ready pods, ignoring the time before the `since` argument of `ready_pods`.
     pub(crate) min_ready: i64,

@@ -7,8 +7,8 @@ use crate::report::safe::{columns, escaped};
 /// The longest piece of a word on one line. With quotes, indentation and backslash, the line stays below 80 columns.
 const MAX_WORD_FRAGMENT_WIDTH_COLUMNS: usize = 64;
 
-/// The maximum width of a line, excluding its trailing backslash.
-const MAX_LINE_WIDTH_COLUMNS: usize = 78;
+/// The maximum width of a line of a wrapped shell command, excluding its trailing backslash.
+const MAX_COMMAND_WIDTH_COLUMNS: usize = 78;
 
 /// Formats `label` and the words, quoted for a POSIX shell, as backslash-continued lines of at most 80 columns. Control
 /// characters are escaped, so a word that contains one does not round-trip.
@@ -18,7 +18,7 @@ pub(crate) fn shell_quoted_lines(label: &str, words: &[String]) -> Vec<String> {
     for word in words {
         for (index, piece) in shell_quoted_pieces(word).into_iter().enumerate() {
             let gap = if index == 0 { " " } else { "" };
-            if columns(&line) + gap.len() + columns(&piece) > MAX_LINE_WIDTH_COLUMNS {
+            if columns(&line) + gap.len() + columns(&piece) > MAX_COMMAND_WIDTH_COLUMNS {
                 lines.push(format!("{line}{gap}\\"));
                 line = String::new();
                 line.push_str(&piece);
@@ -32,7 +32,6 @@ pub(crate) fn shell_quoted_lines(label: &str, words: &[String]) -> Vec<String> {
     lines
 }
 
-/// Joins the shell-quoted words on one line.
 pub(crate) fn shell_quoted_line(words: &[String]) -> String {
     words.iter().map(|word| shell_quoted_pieces(word).concat()).collect_vec().join(" ")
 }

@@ -15,15 +15,10 @@ pub(crate) fn clamp_width(columns: usize) -> usize {
 /// The purpose of a text colour. Colour only reinforces what the text already says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Tone {
-    /// The colour for a success.
     Success,
-    /// The colour for a failure or request loss.
     Failure,
-    /// The colour for a warning or an undecided result.
     Warning,
-    /// The style for a heading.
     Heading,
-    /// The style for secondary information.
     Dim,
 }
 
@@ -59,12 +54,11 @@ impl Page {
         Page { text: String::new(), color, columns }
     }
 
-    /// The maximum line width of the report, in columns.
     pub(crate) const fn columns(&self) -> usize {
         self.columns
     }
 
-    /// Appends an empty line and a heading, with the summary `summary` on the heading's line.
+    /// Appends an empty line and a heading, with `summary` on the heading's line.
     pub(crate) fn heading(&mut self, title: &str, summary: &str) {
         self.text.push('\n');
         let gap = if summary.is_empty() { "" } else { "  " };
@@ -133,12 +127,10 @@ impl Page {
         }
     }
 
-    /// Appends an empty line.
     pub(crate) fn blank_line(&mut self) {
         self.text.push('\n');
     }
 
-    /// Returns the finished text.
     pub(crate) fn finish(self) -> String {
         self.text
     }

@@ -17,7 +17,7 @@ use crate::world::messages::fact::{Fact, Loss, StepPhase, Unit};
 use crate::world::store::{Endpoint, NodeReady};
 use crate::world::tables::watch::ClientKind;
 
-/// The maximum number of samples in a run for counts and other frequently changing values.
+/// The maximum number of samples that the HTML replay page keeps of one time series, such as a pod count.
 const MAX_SAMPLES_PER_SERIES: f64 = 2_000.0;
 
 /// Pod lifecycle states. The numbers must match those in the replay page's JavaScript.
@@ -31,39 +31,38 @@ const POD_STATE_SIGTERM_RECEIVED: u8 = 7;
 const POD_STATE_STOPPED: u8 = 8;
 const POD_STATE_REMOVED: u8 = 9;
 
-/// Rounds a time in seconds to microseconds.
 pub(super) fn round_to_microseconds(seconds: f64) -> f64 {
     (seconds * 1e6).round() / 1e6
 }
 
-/// The index of an upgrade phase in the page's list of phases.
-pub(super) fn phase_index(phase: StepPhase) -> usize {
+/// The index of an upgrade phase in the HTML replay page's list of phases.
+pub(super) fn upgrade_phase_index(phase: StepPhase) -> usize {
     PHASES_IN_LEGEND_ORDER.iter().position(|one| *one == phase).unwrap_or_default()
 }
 
-/// The index of a cause of request loss in the page's list of causes.
-fn loss_index(loss: Loss) -> usize {
+/// The index of a cause of request loss in the HTML replay page's list of causes.
+fn loss_cause_index(loss: Loss) -> usize {
     Loss::ALL.iter().position(|one| *one == loss).unwrap_or_default()
 }
 
-/// All changes in time order. `include_pods` includes individual pods, and `include_etcd` includes etcd members.
-pub(super) fn state_changes(trace: &Trace, include_pods: bool, include_etcd: bool) -> Vec<Json> {
+/// All cluster state changes in time order. The flags add those of individual pods and of etcd members.
+pub(super) fn replay_state_changes(trace: &Trace, include_pods: bool, include_etcd: bool) -> Vec<Json> {
     let mut phases = PhasesInProgress::default();
     let mut crowd = ReadyPodCounts::new(trace);
     let mut changes = Vec::new();
     let seen = |fact: &Fact| include_etcd || !is_etcd_event(fact);
     for (place, record) in trace.records.iter().enumerate().filter(|(_, record)| seen(&record.fact)) {
         let at = round_to_microseconds(record.at.secs_f64());
-        let told = phases.track_phase_change(at, record).or_else(|| node_change(at, &record.fact, trace));
+        let told = phases.track_phase_change(at, record).or_else(|| node_state_change(at, &record.fact, trace));
         if include_pods {
             changes.extend(kube_proxy_or_kubelet_change(at, &record.fact, trace.behind.get(&(place as u32)).copied()));
         }
         changes.extend(
             told.or_else(|| control_plane_change(at, &record.fact))
-                .or_else(|| traffic_change(at, &record.fact, include_pods)),
+                .or_else(|| traffic_state_change(at, &record.fact, include_pods)),
         );
         match include_pods {
-            true => changes.extend(pod_change(at, &record.fact)),
+            true => changes.extend(pod_state_change(at, &record.fact)),
             false => crowd.observe(at, &record.fact, &mut changes),
         }
     }
@@ -122,7 +121,7 @@ fn raft_log_changes(trace: &Trace) -> Vec<Json> {
         .collect_vec()
 }
 
-fn node_change(at: f64, fact: &Fact, trace: &Trace) -> Option<Json> {
+fn node_state_change(at: f64, fact: &Fact, trace: &Trace) -> Option<Json> {
     Some(match *fact {
         Fact::MachineLaunched { node } => json!([at, "power", node.0, 2]),
         Fact::MachineUp { node } => json!([at, "power", node.0, 3]),
@@ -161,19 +160,23 @@ fn control_plane_change(at: f64, fact: &Fact) -> Option<Json> {
     })
 }
 
-fn traffic_change(at: f64, fact: &Fact, include_pods: bool) -> Option<Json> {
+fn traffic_state_change(at: f64, fact: &Fact, include_pods: bool) -> Option<Json> {
     let named = |pod: Option<PodId>| pod.filter(|_| include_pods).map_or(-1, |pod| i64::from(pod.0));
     Some(match *fact {
         Fact::RequestsLost { group, pod, loss, count, .. } => {
-            json!([at, "lost", group.0, named(pod), loss_index(loss), count])
+            json!([at, "lost", group.0, named(pod), loss_cause_index(loss), count])
         }
-        Fact::ExposureBegan { group, pod, loss } => json!([at, "exposed", group.0, named(pod), loss_index(loss), 1]),
-        Fact::ExposureEnded { group, pod, loss } => json!([at, "exposed", group.0, named(pod), loss_index(loss), 0]),
+        Fact::ExposureBegan { group, pod, loss } => {
+            json!([at, "exposed", group.0, named(pod), loss_cause_index(loss), 1])
+        }
+        Fact::ExposureEnded { group, pod, loss } => {
+            json!([at, "exposed", group.0, named(pod), loss_cause_index(loss), 0])
+        }
         _ => return None,
     })
 }
 
-fn pod_change(at: f64, fact: &Fact) -> Option<Json> {
+fn pod_state_change(at: f64, fact: &Fact) -> Option<Json> {
     let (pod, is) = match *fact {
         Fact::PodCreated { pod } => (pod, POD_STATE_PENDING),
         Fact::PodBound { pod, .. } => (pod, POD_STATE_SCHEDULED),
@@ -217,7 +220,7 @@ impl PhasesInProgress {
             _ => return None,
         };
         let shown = self.open.get(&unit).and_then(|open| open.last());
-        let shown = shown.map_or(-1, |phase| phase_index(*phase) as i64);
+        let shown = shown.map_or(-1, |phase| upgrade_phase_index(*phase) as i64);
         Some(match unit {
             Unit::Node(node) => json!([at, "phase", node.0, shown]),
             Unit::Pool(pool) => json!([at, "phase", -1, shown, format!("pool {}", pool.0 + 1)]),
@@ -235,7 +238,7 @@ struct ReadyPodCounts<'a> {
     ready_by_app: BTreeMap<AppId, i64>,
     /// The nodes and workloads whose counts have changed since they were last emitted.
     changed: (Vec<NodeId>, Vec<AppId>),
-    /// The minimum interval between emitted counts, in seconds. `since` is when they were last emitted.
+    /// The minimum simulated time between two emitted ready-pod counts, in seconds.
     emit_interval_secs: f64,
     last_emitted_secs: f64,
 }

@@ -1,4 +1,4 @@
-//! The data that the replay page's script reads.
+//! The data that the script of the HTML replay page reads.
 
 use serde::Serialize;
 use serde_json::Value as Json;
@@ -6,7 +6,7 @@ use serde_json::Value as Json;
 use super::super::figures::{clock, count};
 use super::super::finding::{title, versions};
 use super::super::safe::escaped;
-use super::changes::{self, phase_index, round_to_microseconds};
+use super::changes::{self, round_to_microseconds, upgrade_phase_index};
 use super::{events, findings};
 use crate::base::{Collect, Id};
 use crate::observe::trace::Trace;
@@ -23,7 +23,7 @@ use crate::sim::outcome::{Share, UpgradeResult, Verdict};
 use crate::world::ids::NodeId;
 use crate::world::messages::fact::{Fact, Loss};
 
-/// In runs with more pods than this, the page shows pod counts per node instead of individual pods.
+/// In runs with more pods than this, the HTML replay page shows pod counts per node instead of individual pods.
 const MAX_PODS_SHOWN_INDIVIDUALLY: usize = 3_000;
 
 /// The replay page's data. The field names are those that the script reads.
@@ -100,7 +100,6 @@ struct ReplayNode {
     pool: String,
     /// The index of the control-plane position that the node fills, or -1 for a worker.
     master: i64,
-    /// The node's initial Kubernetes version.
     version: String,
     /// Whether the node exists at the start of the run.
     first: bool,
@@ -165,9 +164,9 @@ pub(super) fn replay_data(outcome: &Outcome, trace: &Trace, command: &str) -> Re
         lanes: lanes
             .iter()
             .map(|lane| {
-                lane.phases
-                    .iter()
-                    .map(|((a, b), phase)| (round_to_microseconds(*a), round_to_microseconds(*b), phase_index(*phase)))
+                lane.phases.iter().map(|((a, b), phase)| {
+                    (round_to_microseconds(*a), round_to_microseconds(*b), upgrade_phase_index(*phase))
+                })
             })
             .map(Iterator::collect)
             .collect_vec(),
@@ -179,7 +178,7 @@ pub(super) fn replay_data(outcome: &Outcome, trace: &Trace, command: &str) -> Re
             .iter()
             .map(|mark| (round_to_microseconds(mark.to), mark.count))
             .collect_vec(),
-        changes: changes::state_changes(trace, detail, etcd),
+        changes: changes::replay_state_changes(trace, detail, etcd),
         events: listed.events,
         chains: listed.causal_chains,
         left: listed.omitted_count,

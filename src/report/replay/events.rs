@@ -12,13 +12,13 @@ use crate::observe::trace::{Record, Trace};
 use crate::world::ids::NodeId;
 use crate::world::messages::fact::{Fact, Unit};
 
-/// The maximum number of listed events. Pod events are dropped first. In large clusters, only a sample of the nodes is
-/// listed, each with its complete history.
+/// The most events that the HTML replay page lists. Pod events are dropped first. In large clusters, only a sample of
+/// the nodes is listed, each with its complete history.
 const MAX_LISTED_EVENTS: usize = 20_000;
 /// The maximum number of request losses and at-risk periods whose full causal chain is kept.
 const MAX_CAUSAL_CHAINS: usize = 300;
 
-/// An event's category. If the replay has too many events to list, those of the earlier categories are kept.
+/// An event's category. If the HTML replay page has too many events to list, it keeps the earlier categories.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum ReplayEventCategory {
     RequestLoss,
@@ -103,7 +103,7 @@ pub(super) fn is_etcd_event(fact: &Fact) -> bool {
     )
 }
 
-/// The listed events, their causal chains, and the number of omitted events.
+/// The events that the HTML replay page lists, their causal chains, and the number of omitted events.
 pub(super) struct EventList {
     /// Each event as time, category, description, and the index of its cause or -1.
     pub(super) events: Vec<Json>,
@@ -194,7 +194,6 @@ fn select_records_to_list(
     wanted
 }
 
-/// The node that a trace event concerns.
 fn node_of_trace_event(fact: &Fact) -> Option<NodeId> {
     match *fact {
         Fact::StepBegan { unit: Unit::Node(node), .. }

@@ -13,9 +13,9 @@ use super::safe::escape_html;
 use crate::observe::trace::Trace;
 use crate::sim::Outcome;
 
-const PAGE_HTML_TEMPLATE: &str = include_str!("page.html");
-const PAGE_CSS: &str = include_str!("page.css");
-const PAGE_JAVASCRIPT: &str = concat!(include_str!("page.js"), include_str!("findings.js"));
+const REPLAY_PAGE_HTML_TEMPLATE: &str = include_str!("page.html");
+const REPLAY_PAGE_CSS: &str = include_str!("page.css");
+const REPLAY_PAGE_JAVASCRIPT: &str = concat!(include_str!("page.js"), include_str!("findings.js"));
 
 /// Renders the replay page. `command` reproduces the run. Returns `None` only because of a bug, since no I/O is
 /// involved.
@@ -24,12 +24,12 @@ pub fn render(outcome: &Outcome, trace: &Trace, command: &str) -> Option<String>
     let picture = timeline::svg(outcome, trace).ok()?;
     let parts = [
         ("title", escape_html(&story.head.title)),
-        ("style", PAGE_CSS.to_owned()),
+        ("style", REPLAY_PAGE_CSS.to_owned()),
         ("picture", picture),
         ("data", escape_embedded_json(&serde_json::to_string(&story).ok()?)),
-        ("script", PAGE_JAVASCRIPT.to_owned()),
+        ("script", REPLAY_PAGE_JAVASCRIPT.to_owned()),
     ];
-    Some(fill_template(PAGE_HTML_TEMPLATE, &parts))
+    Some(fill_template(REPLAY_PAGE_HTML_TEMPLATE, &parts))
 }
 
 /// Replaces the `{{name}}` placeholders in a template. Inserted text is not scanned for further placeholders.

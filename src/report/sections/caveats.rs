@@ -25,7 +25,7 @@ pub(crate) fn advice_for_undecided_verdict(caveats: &Caveats) -> Option<&'static
 }
 
 /// Whether [`print_caveats_section`] prints anything.
-pub(crate) fn is_section_printed(caveats: &Caveats, existing_problems: &[String], verdict: Verdict) -> bool {
+pub(crate) fn is_caveats_section_printed(caveats: &Caveats, existing_problems: &[String], verdict: Verdict) -> bool {
     !existing_problems.is_empty() || !labeled_caveat_paragraphs(caveats, verdict).is_empty()
 }
 

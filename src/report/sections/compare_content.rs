@@ -11,15 +11,12 @@ use crate::report::figures::{count, counted, length, short_length, timed};
 use crate::report::sections::risk_text;
 use crate::sim::outcome::NodeCount;
 
-/// The cell text for a metric that a variant does not have.
 const MISSING_METRIC_CELL_TEXT: &str = "-";
-/// The cell text for a metric that a managed control plane hides.
 const NOT_OBSERVABLE_CELL_TEXT: &str = "n/o";
 
 /// The most flaws (avoidable harm from faults) that are listed for one variant.
 const MAX_FLAWS_LISTED_PER_VARIANT: usize = 4;
 
-/// The warning for a comparison whose verdict is undecided.
 pub(crate) const UNDECIDED_VERDICT_WARNING: &str =
     "the unsimulated input or assumed values below could change the ranking";
 
@@ -76,7 +73,6 @@ pub(crate) struct MetricColumn {
     pub(crate) long_heading: &'static str,
     /// An explanation of the metric for the table's legend, if the heading needs one.
     pub(crate) definition: Option<&'static str>,
-    /// One cell for each row of the table.
     pub(crate) cells: Vec<String>,
 }
 
@@ -115,7 +111,7 @@ fn build_table<const N: usize>(title: &'static str, note: &str, columns: [Option
     }
 }
 
-/// The median duration, or how the upgrade ends if it never completes.
+/// A variant's median upgrade duration, or how its upgrade ends if it never completes.
 pub(crate) fn median_duration_text(row: &Row) -> String {
     match most_frequent_failure(row).filter(|_| row.completed == 0) {
         Some(ending) => ending.name().to_owned(),
@@ -129,7 +125,7 @@ pub(crate) fn format_amount_or_lower_bound(row: &Row, amount: f64) -> String {
 }
 
 /// The table of the metrics that the ranking is based on.
-pub(crate) fn results_table(comparison: &Comparison) -> MetricTable {
+pub(crate) fn ranking_metrics_table(comparison: &Comparison) -> MetricTable {
     let (rows, of_seeds) = (&comparison.rows, |some: u64| Some(format!("{some}/{}", comparison.seeds)));
     let failed = ["failed", "Failed", "counts the seeds that violate an objective"];
     let at_risk = ["at risk", "Time at risk", "is how long a request could have been lost"];
@@ -172,7 +168,8 @@ pub(crate) fn risks_table(comparison: &Comparison) -> MetricTable {
         build_column(rows, of_flaw, MISSING_METRIC_CELL_TEXT, |row| Some(odds(row.risk.as_ref()?.flaw_total))),
         build_column(rows, residual, MISSING_METRIC_CELL_TEXT, |row| Some(odds(row.risk.as_ref()?.residual_total))),
     ];
-    let note = comparison.failure_rate.map(|rate| format!("Chances assume that {}.", risk_text::describe_rate(rate)));
+    let note =
+        comparison.failure_rate.map(|rate| format!("Chances assume that {}.", risk_text::describe_fault_rate(rate)));
     build_table("With one fault", &note.unwrap_or_default(), columns)
 }
 
@@ -254,7 +251,7 @@ pub(crate) fn same_seed_comparison_table(comparison: &Comparison) -> MetricTable
     MetricTable { first_row_index: 1, ..build_table("On the same seeds", &note, columns) }
 }
 
-/// The confidence level as a percentage.
+/// The confidence level of the comparison's intervals, as a percentage.
 pub(crate) fn confidence_percent_text(comparison: &Comparison) -> String {
     format!("{}%", (comparison.confidence * 1e6).round() / 1e4)
 }
@@ -272,7 +269,7 @@ impl MetricTable {
         MetricTable { note: format!("{} {}", self.note, other.note), ..self }
     }
 
-    /// The index in the ranking and the cells of each row.
+    /// For each row, its variant's index in the ranking and its cells.
     pub(crate) fn rows(&self) -> impl Iterator<Item = (usize, Vec<&str>)> {
         let rows = 0..self.columns.first().map_or(0, |column| column.cells.len());
         rows.map(|row| {

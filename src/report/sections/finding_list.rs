@@ -17,10 +17,8 @@ const MAX_FINDINGS_LISTED_IN_FULL: usize = 60;
 /// The maximum number of findings that are listed under one shared cause if the total exceeds
 /// `MAX_FINDINGS_LISTED_IN_FULL`.
 const MAX_FINDINGS_LISTED_PER_CAUSE: usize = 5;
-/// The indentation of everything below a finding's label.
 const FINDING_DETAIL_INDENT: &str = "        ";
 
-/// How a list of findings is printed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FindingListOptions {
     /// Whether to print numbers of lost requests, which mislead if the request rate is only assumed.
@@ -70,7 +68,7 @@ pub(crate) fn print_findings_section(page: &mut Page, findings: &[&Finding], lis
     for group in &groups {
         match group.as_slice() {
             [only] => print_finding(page, only, listing),
-            several => print_group(page, several, shown, listing),
+            several => print_finding_group(page, several, shown, listing),
         }
     }
     if groups.iter().any(|group| group.len() > shown) {
@@ -125,7 +123,7 @@ fn fix_text(findings: &[&Finding]) -> String {
     format!("Fix: {}{accept}.", findings.first().map_or("", |first| &first.fix))
 }
 
-fn print_group(page: &mut Page, group: &[&Finding], shown: usize, listing: FindingListOptions) {
+fn print_finding_group(page: &mut Page, group: &[&Finding], shown: usize, listing: FindingListOptions) {
     let (first, (tone, label)) = (group[0], severity_label(group[0]));
     let what = if first.accepted { "Their findings are accepted." } else { first.explanation };
     page.styled_paragraph(tone, label, &format!("{}. {what}", counted(group.len() as u64, "workload")));

@@ -13,7 +13,6 @@ use crate::world::messages::fact::Loss;
 
 /// The maximum number of workloads, and of client groups, that are listed.
 const MAX_LOSS_BREAKDOWN_ROWS: usize = 5;
-/// Width of the longest bar in the chart of loss causes, in columns.
 const LOSS_BAR_MAX_WIDTH_COLUMNS: u64 = 14;
 
 /// Prints the REQUESTS section, or the LOST section if requests were lost or at risk.
@@ -74,7 +73,6 @@ fn print_loss_breakdown(page: &mut Page, heading: &str, shares: &BTreeMap<String
     page.append_omitted_count("               ", hit.len().saturating_sub(MAX_LOSS_BREAKDOWN_ROWS), "");
 }
 
-/// Prints the latency percentiles and the number of cancelled and in-flight requests.
 fn print_latency_and_unfinished(page: &mut Page, outcome: &Outcome) {
     let requests = &outcome.requests;
     let latency = requests.latency_s;

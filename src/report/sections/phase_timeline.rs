@@ -7,10 +7,9 @@ use crate::report::history::overlap::visible_phases;
 use crate::report::safe::padded;
 use crate::sim::outcome::Step;
 
-/// Columns that a line needs for everything except its bar.
+/// The columns that a line of the text timeline needs for everything except its bar of phase letters.
 const LINE_WIDTH_WITHOUT_BAR_COLUMNS: usize = 38;
-/// Width of the node or group name, in columns.
-pub(crate) const LABEL_WIDTH_COLUMNS: usize = 14;
+pub(crate) const NODE_LABEL_WIDTH_COLUMNS: usize = 14;
 
 /// The letter for each upgrade phase, in the order in which a node goes through them. The names are those of
 /// `StepPhase`.
@@ -45,14 +44,12 @@ pub(crate) fn phase_with_meaning(phase: &str) -> String {
 }
 
 /// The columns available for a bar on a page that is `columns` wide.
-pub(crate) const fn bar_columns(columns: usize) -> usize {
+pub(crate) const fn phase_bar_columns(columns: usize) -> usize {
     columns.saturating_sub(LINE_WIDTH_WITHOUT_BAR_COLUMNS)
 }
 
-/// The upgrade phases of one node or node group.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct PhaseBar<'a> {
-    /// The name of the node or group.
     pub(crate) node_or_group: &'a str,
     /// Phases as (name, start, end) in seconds. An unfinished phase lasts until the end of the run.
     pub(crate) phases: Vec<(&'a str, f64, f64)>,
@@ -61,11 +58,9 @@ pub(crate) struct PhaseBar<'a> {
 }
 
 impl PhaseBar<'_> {
-    /// Start of the first phase, in seconds.
     pub(crate) fn start(&self) -> f64 {
         self.phases.iter().map(|&(_, start, _)| start).fold(f64::INFINITY, f64::min)
     }
-    /// End of the last phase, in seconds.
     pub(crate) fn end(&self) -> f64 {
         self.phases.iter().map(|&(_, _, end)| end).fold(0.0, f64::max)
     }
@@ -74,7 +69,7 @@ impl PhaseBar<'_> {
     pub(crate) fn format_line(&self, from: f64, to: f64, columns: usize) -> String {
         format!(
             "  {} {:>7} {:>11}  {}",
-            padded(self.node_or_group, LABEL_WIDTH_COLUMNS),
+            padded(self.node_or_group, NODE_LABEL_WIDTH_COLUMNS),
             clock(self.start()),
             length(self.end() - self.start()),
             self.format_bar(from, to, columns)

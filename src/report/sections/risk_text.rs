@@ -18,7 +18,6 @@ const MAX_FAULT_KINDS_LISTED_PER_FLAW: usize = 4;
 /// Probabilities from this value up are printed as percentages, and lower ones as `1 in N`.
 const MIN_PROBABILITY_SHOWN_AS_PERCENT: f64 = 0.01;
 
-/// The label of the paragraph that gives a workload's file and line.
 pub(crate) const FILE_LOCATION_LABEL: &str = "file";
 
 /// Formats a number of injected faults as a report label.
@@ -26,7 +25,7 @@ pub(crate) fn fault_count_label(number: u32) -> String {
     if number == 0 { "no fault".to_owned() } else { counted(u64::from(number), "fault") }
 }
 
-/// The summary of the result for one number of faults, with its number of runs.
+/// Summarizes a proof's (fault search's) result for one number of injected faults, with its number of runs.
 pub(crate) fn fault_count_result_summary(level: &Level) -> String {
     match level.verdict {
         Some(_) => format!("{} ({})", level.summary, counted(level.runs, "run")),
@@ -34,7 +33,7 @@ pub(crate) fn fault_count_result_summary(level: &Level) -> String {
     }
 }
 
-/// One line for each number of faults, and a note if not all injection points were simulated.
+/// Prints a line for each number of injected faults, and a note if some candidate injections were skipped.
 pub(crate) fn print_results_by_fault_count(page: &mut Page, proof: &Proof) {
     for level in &proof.levels {
         let (tone, sign) = match level.verdict {
@@ -195,7 +194,7 @@ pub(crate) fn format_odds(probability: f64) -> String {
 }
 
 /// Describes a fault rate in words, for reports.
-pub(crate) fn describe_rate(rate: FailureRate) -> String {
+pub(crate) fn describe_fault_rate(rate: FailureRate) -> String {
     const SECONDS_PER_DAY: f64 = 86_400.0;
     match rate {
         FailureRate::MtbfS(mtbf) => {
@@ -210,14 +209,14 @@ pub(crate) fn describe_rate(rate: FailureRate) -> String {
     }
 }
 
-/// A note that defines the reported vulnerable times and gives the failure rate behind the chances. `None` if no chance
-/// was measured.
+/// A note that defines the reported times in which the upgrade is vulnerable to a fault, and gives the assumed fault
+/// rate. `None` if no probability of harm was measured.
 pub(crate) fn failure_rate_note(proof: &Proof) -> Option<String> {
     proof.risks.flaw_total.or(proof.risks.residual_total)?;
     Some(format!(
         "A window is the time in which a fault has this effect, summed over its targets. Chances assume that {}, and \
          have {}% confidence intervals.",
-        describe_rate(proof.risks.failure_rate),
+        describe_fault_rate(proof.risks.failure_rate),
         proof.scope.confidence * 100.0
     ))
 }

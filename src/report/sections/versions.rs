@@ -12,7 +12,6 @@ use crate::world::ids::NodeId;
 use crate::world::messages::fact::Fact;
 
 const MAX_LISTED_NODE_GROUPS: usize = 8;
-/// The label of the control-plane nodes in the list of node pools.
 const CONTROL_PLANE_LABEL: &str = "control plane";
 
 /// The nodes of a group that registered with one version, and the times of the first and last registration, in seconds.

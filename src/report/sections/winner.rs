@@ -50,8 +50,9 @@ pub(crate) fn ranking_reason_sentences(comparison: &Comparison) -> Vec<String> {
             why_ranked_lower(second, lead, comparison.seeds).map(|it| format!("Next is {}: it {it}.", second.label)),
         );
     }
-    sentences
-        .extend(comparison.ties.iter().take(MAX_VARIANTS_LISTED_BY_NAME - 1).map(|it| describe_tie(comparison, it)));
+    sentences.extend(
+        comparison.ties.iter().take(MAX_VARIANTS_LISTED_BY_NAME - 1).map(|it| describe_variant_tie(comparison, it)),
+    );
     if let more @ 1.. = comparison.ties.len().saturating_sub(MAX_VARIANTS_LISTED_BY_NAME - 1) {
         sentences.push(format!("Also tied with it: {}.", counted(more as u64, "more variant")));
     }
@@ -144,7 +145,7 @@ fn violated_objectives(row: &Row) -> String {
     listed(&row.violations.keys().collect_vec())
 }
 
-/// The most frequent ending other than completion.
+/// The most frequent way in which a variant's upgrade ends without completing.
 pub(crate) fn most_frequent_failure(row: &Row) -> Option<Ending> {
     let failures = row.endings.iter().filter(|(ending, _)| **ending != Ending::Completed);
     failures.max_by_key(|(_, seeds)| **seeds).map(|(ending, _)| *ending)
@@ -220,7 +221,7 @@ fn higher_etcd_tolerance_note(comparison: &Comparison, first: &Row) -> Option<St
 }
 
 /// Explains why a variant is tied with the top-ranked variant, and lists their significant differences.
-fn describe_tie(comparison: &Comparison, tie: &Tie) -> String {
+fn describe_variant_tie(comparison: &Comparison, tie: &Tie) -> String {
     let label = comparison.rows.iter().rfind(|row| row.name == tie.name).map_or(&tie.name, |row| &row.label);
     let reason =
         tie.ranked_by.as_ref().map_or_else(|| "all ranking criteria are equal".to_owned(), describe_insignificant_lead);
@@ -268,7 +269,6 @@ fn describe_significant_difference(difference: &Difference) -> Option<String> {
     })
 }
 
-/// A difference of durations, with its sign.
 pub(crate) fn signed_duration(seconds: f64) -> String {
     format!("{}{}", if seconds < 0.0 { '-' } else { '+' }, short_length(seconds.abs()))
 }

@@ -17,12 +17,12 @@ use crate::sim::outcome::{LIMIT, Verdict};
 const MAX_WORKLOADS_LISTED_BY_NAME: usize = 8;
 const FINDING_LIST_OPTIONS: FindingListOptions = FindingListOptions { shows_lost_requests: false, lists_all: false };
 
-/// Renders the advice for a terminal that is 80 columns wide.
+/// Renders the suggested fixes for a terminal that is 80 columns wide.
 pub fn render(advice: &Advice, style: &Style) -> String {
     render_within(advice, style, DEFAULT_TERMINAL_COLUMNS)
 }
 
-/// [`render`] for a terminal that is `columns` wide.
+/// Renders the suggested fixes for a terminal that is `columns` wide.
 pub fn render_within(advice: &Advice, style: &Style, columns: usize) -> String {
     let mut page = Page::with_width(clamp_width(columns), style.color);
     print_verdict(&mut page, advice);
@@ -41,9 +41,9 @@ pub fn render_within(advice: &Advice, style: &Style, columns: usize) -> String {
         }
     }
     print_remaining_problems(&mut page, advice);
-    print_application_changes(&mut page, &advice.application_changes);
+    print_graceful_shutdown_advice(&mut page, &advice.application_changes);
     print_change_effects(&mut page, &advice.changes);
-    if caveats::is_section_printed(&advice.caveats, &advice.existing_problems, advice.verdict) {
+    if caveats::is_caveats_section_printed(&advice.caveats, &advice.existing_problems, advice.verdict) {
         page.blank_line();
         caveats::print_caveats_section(&mut page, &advice.caveats, &advice.existing_problems, advice.verdict);
     }
@@ -113,7 +113,7 @@ fn print_remaining_problems(page: &mut Page, advice: &Advice) {
     }
 }
 
-fn print_application_changes(page: &mut Page, workloads: &[ObjectName]) {
+fn print_graceful_shutdown_advice(page: &mut Page, workloads: &[ObjectName]) {
     if workloads.is_empty() {
         return;
     }

@@ -16,7 +16,7 @@ pub fn page(class: &[Progress], look: impl Into<Look>) -> String {
     lab_progress_overview(&class.iter().map(StudentProgressRow::from).collect_vec(), look.into())
 }
 
-/// Renders all rows, followed by the problems that kept some of them from being graded.
+/// Renders every student's lab progress, followed by the problems that kept some labs from being graded.
 pub(crate) fn lab_progress_overview(rows: &[StudentProgressRow], look: Look) -> String {
     let mut page = Page::new(look);
     if rows.iter().any(|row| row.progress.folder.contains('/')) {
@@ -37,12 +37,12 @@ fn print_pass_counts_per_lab(rows: &[StudentProgressRow], page: &mut Page) {
     rows.dyn_sort_by_key(|row| (row.progress.lab, &row.progress.folder));
     for StudentProgressRow { progress, title, .. } in rows {
         let number = progress.lab.map(|number| number.to_string()).unwrap_or_default();
-        let (state, hints) = (state_label(progress.state), progress.hints);
+        let (state, hints) = (lab_state_label(progress.state), progress.hints);
         page.line(&format!("{number:>2}  {title:<48} {state:<7}  hints: {hints}  {}", progress.folder));
     }
 }
 
-/// A column of the table: its heading, and the built-in number and name of its lab.
+/// A column of the student progress table: its heading, and the built-in number and name of its lab.
 struct LabColumn<'a> {
     heading: String,
     lab_number: Option<usize>,
@@ -51,7 +51,7 @@ struct LabColumn<'a> {
 
 /// The columns of the progress table: the built-in labs (omitted if the class uses only custom labs), followed by the
 /// custom labs under the headings A, B and so on.
-fn table_columns(rows: &[StudentProgressRow]) -> Vec<LabColumn<'_>> {
+fn lab_table_columns(rows: &[StudentProgressRow]) -> Vec<LabColumn<'_>> {
     let custom =
         rows.iter().filter(|row| row.progress.lab.is_none()).filter_map(|row| row.name.as_deref()).collect_set();
     let shows_builtin = custom.is_empty() || rows.iter().any(|row| row.progress.lab.is_some());
@@ -67,7 +67,7 @@ fn print_progress_per_student(rows: &[StudentProgressRow], page: &mut Page) {
     for row in rows {
         students.entry(&row.progress.student).or_default().push(row);
     }
-    let labs = table_columns(rows);
+    let labs = lab_table_columns(rows);
     let headings: String = labs.iter().map(|lab| format!("{:>3}", lab.heading)).collect();
     page.styled_line(
         Tone::Heading,
@@ -83,7 +83,7 @@ fn print_progress_per_student(rows: &[StudentProgressRow], page: &mut Page) {
             attempts.map(|row| row.progress.state).min()
         };
         let states = labs.iter().map(best).collect_vec();
-        let signs: String = states.iter().map(|state| format!("{:>3}", state.map_or(" ", state_symbol))).collect();
+        let signs: String = states.iter().map(|state| format!("{:>3}", state.map_or(" ", lab_state_symbol))).collect();
         let passed = states.iter().filter(|state| **state == Some(State::Passed)).count();
         let fits = columns(student) <= STUDENT_NAME_WIDTH_COLUMNS;
         if !fits {
@@ -101,7 +101,7 @@ fn print_progress_per_student(rows: &[StudentProgressRow], page: &mut Page) {
         .for_each(|lab| page.line(&format!("{} = {}", lab.heading, lab.lab_name)));
 }
 
-pub(in crate::report) fn state_label(state: State) -> &'static str {
+pub(in crate::report) fn lab_state_label(state: State) -> &'static str {
     match state {
         State::Passed => "passed",
         State::Open => "not yet",
@@ -109,7 +109,7 @@ pub(in crate::report) fn state_label(state: State) -> &'static str {
     }
 }
 
-fn state_symbol(state: State) -> &'static str {
+fn lab_state_symbol(state: State) -> &'static str {
     match state {
         State::Passed => "✓",
         State::Open => "·",

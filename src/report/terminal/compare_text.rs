@@ -13,18 +13,18 @@ use crate::sim::outcome::Verdict;
 /// The number of spaces before a table and between its columns.
 const SPACES_BETWEEN_COLUMNS: usize = 2;
 
-/// Renders the report in lines of at most 80 columns.
+/// Renders the report of a comparison in lines of at most 80 columns.
 pub fn render(found: &Comparison, color: bool) -> String {
     within(found, DEFAULT_TERMINAL_COLUMNS, color)
 }
 
-/// Renders the report for a terminal that is `columns` wide. Pass 0 if the width is unknown.
+/// Renders the report of a comparison for a terminal that is `columns` wide. Pass 0 if the width is unknown.
 pub fn within(found: &Comparison, columns: usize, color: bool) -> String {
     let columns = if columns == 0 { DEFAULT_TERMINAL_COLUMNS } else { columns.max(clamp_width(columns)) };
     let mut page = Page::with_width(columns, color);
     print_recommendation(&mut page, found);
     let tables = [
-        content::results_table(found),
+        content::ranking_metrics_table(found),
         content::risks_table(found),
         content::costs_table(found),
         content::safety_margins_table(found),

@@ -16,19 +16,19 @@ use crate::report::safe::{columns, padded};
 const METRIC_NAME_COLUMN_WIDTH: usize = 29;
 const MEASURED_VALUES_COLUMN_WIDTH: usize = 14;
 const MEDIAN_COLUMN_WIDTH: usize = 6;
-const RANGE_COLUMN_WIDTH: usize = 15;
+const SIM_RANGE_COLUMN_WIDTH: usize = 15;
 
-/// Renders the report at the width that `look` gives. Every line ends with a newline.
+/// Renders the comparison with measured clusters at the width that `look` gives. Every line ends with a newline.
 pub fn render(fidelity: &Fidelity, look: impl Into<Look>) -> String {
     let mut page = Page::new(look);
     print_verdict(&mut page, fidelity);
     for family in &fidelity.families {
         print_experiment(&mut page, family);
     }
-    print_public_cases(&mut page, &fidelity.public_cases);
-    print_coverage(&mut page, &fidelity.coverage);
+    print_published_case_checks(&mut page, &fidelity.public_cases);
+    print_interval_coverage(&mut page, &fidelity.coverage);
     print_fit_by_cluster(&mut page, &fidelity.families);
-    print_totals(&mut page, fidelity);
+    print_fit_totals(&mut page, fidelity);
     page.finish()
 }
 
@@ -61,11 +61,11 @@ fn print_verdict(page: &mut Page, fidelity: &Fidelity) {
 fn print_experiment(page: &mut Page, family: &Family) {
     page.heading(&family.name.to_uppercase(), family.about);
     for setting in &family.settings {
-        print_table(page, setting);
+        print_metrics_table(page, setting);
     }
 }
 
-fn print_table(page: &mut Page, setting: &Setting) {
+fn print_metrics_table(page: &mut Page, setting: &Setting) {
     page.blank_line();
     page.paragraph("  ", &setting.params);
     let judged = setting.repetitions.iter().filter(|repetition| repetition.judged).count();
@@ -74,7 +74,7 @@ fn print_table(page: &mut Page, setting: &Setting) {
         if judged == setting.repetitions.len() { "" } else { "; the others were excluded because the host was busy" };
     page.styled_line(Tone::Dim, &format!("  {all}, {judged} compared{busy}"), "");
     let head = ["metric", "measured", "median", "p5 to p95", "p"];
-    print_row(page, Some(Tone::Dim), head.map(str::to_owned), "");
+    print_metric_row(page, Some(Tone::Dim), head.map(str::to_owned), "");
     for row in &setting.rows {
         let tone = match row.verdict {
             Verdict::Off | Verdict::TooWide => Some(Tone::Failure),
@@ -83,22 +83,27 @@ fn print_table(page: &mut Page, setting: &Setting) {
         let cells = [
             row.name.clone(),
             format_measured_values(row),
-            format_value(row.median, row.unit),
+            format_metric_value(row.median, row.unit),
             format_simulated_range(row),
             p_value_cell_text(row),
         ];
-        print_row(page, tone, cells, verdict_label(row.verdict));
+        print_metric_row(page, tone, cells, verdict_label(row.verdict));
     }
 }
 
 /// Prints a table row. In a narrow terminal, the metric's name gets its own line.
-fn print_row(page: &mut Page, tone: Option<Tone>, [name, measured, median, range, p]: [String; 5], verdict: &str) {
+fn print_metric_row(
+    page: &mut Page,
+    tone: Option<Tone>,
+    [name, measured, median, range, p]: [String; 5],
+    verdict: &str,
+) {
     let right = |text: &str, room: usize| format!("{}{text}", " ".repeat(room.saturating_sub(columns(text))));
     let end = if p.is_empty() { verdict.to_owned() } else { format!("{} {verdict}", right(&p, 5)) };
     let (measured, median, range) = (
         right(&measured, MEASURED_VALUES_COLUMN_WIDTH),
         right(&median, MEDIAN_COLUMN_WIDTH),
-        right(&range, RANGE_COLUMN_WIDTH),
+        right(&range, SIM_RANGE_COLUMN_WIDTH),
     );
     let cells = format!("{measured} {median} {range} {end}");
     let lines = match page.columns() < DEFAULT_TERMINAL_COLUMNS {
@@ -133,7 +138,7 @@ fn format_measured_values(row: &Figure) -> String {
     }
     // Events that never occurred sort last, as in the statistical test.
     values.dyn_sort_by(|one, other| one.unwrap_or(f64::INFINITY).total_cmp(&other.unwrap_or(f64::INFINITY)));
-    let each = values.iter().map(|value| format_value(*value, row.unit)).collect_vec();
+    let each = values.iter().map(|value| format_metric_value(*value, row.unit)).collect_vec();
     let list = each.join(" ");
     match (each.first(), each.last()) {
         (Some(_), Some(_)) if columns(&list) <= MEASURED_VALUES_COLUMN_WIDTH => list,
@@ -151,15 +156,17 @@ fn format_range(from: &str, to: &str, max_columns: usize) -> String {
 
 fn format_simulated_range(row: &Figure) -> String {
     match (row.low, row.high) {
-        (Some(low), Some(high)) => {
-            format_range(&format_value(Some(low), row.unit), &format_value(Some(high), row.unit), RANGE_COLUMN_WIDTH)
-        }
+        (Some(low), Some(high)) => format_range(
+            &format_metric_value(Some(low), row.unit),
+            &format_metric_value(Some(high), row.unit),
+            SIM_RANGE_COLUMN_WIDTH,
+        ),
         (None, _) | (_, None) => String::new(),
     }
 }
 
 /// Formats a count or a time in seconds in at most seven columns.
-fn format_value(value: Option<f64>, unit: Unit) -> String {
+fn format_metric_value(value: Option<f64>, unit: Unit) -> String {
     let Some(value) = value else { return "never".to_owned() };
     let size = value.abs();
     match unit {
@@ -188,7 +195,7 @@ fn format_p_value(p: f64) -> String {
     }
 }
 
-fn print_public_cases(page: &mut Page, cases: &[PublicCase]) {
+fn print_published_case_checks(page: &mut Page, cases: &[PublicCase]) {
     if cases.is_empty() {
         return;
     }
@@ -205,7 +212,7 @@ fn print_public_cases(page: &mut Page, cases: &[PublicCase]) {
     }
 }
 
-fn print_coverage(page: &mut Page, tests: &[Coverage]) {
+fn print_interval_coverage(page: &mut Page, tests: &[Coverage]) {
     if tests.is_empty() {
         return;
     }
@@ -265,7 +272,7 @@ fn print_fit_by_cluster(page: &mut Page, families: &[Family]) {
     }
 }
 
-fn print_totals(page: &mut Page, fidelity: &Fidelity) {
+fn print_fit_totals(page: &mut Page, fidelity: &Fidelity) {
     let rows = &fidelity.rows;
     let sum = format!(
         "{} compared: {} fit, {} differ (OFF), {} with too wide a simulated range (WIDE)",

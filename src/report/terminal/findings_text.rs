@@ -42,14 +42,13 @@ pub fn render(findings: &[Finding]) -> String {
     render_within(findings, DEFAULT_TERMINAL_COLUMNS)
 }
 
-/// [`render`] for a terminal that is `columns` wide.
+/// Renders each finding with its suggested fix, for a terminal that is `columns` wide.
 pub fn render_within(findings: &[Finding], columns: usize) -> String {
     let mut page = Page::with_width(clamp_width(columns), false);
     print_findings(&mut page, findings);
     page.finish()
 }
 
-/// Prints each finding, followed by its suggested fix.
 pub(in crate::report) fn print_findings(page: &mut Page, findings: &[Finding]) {
     /// The maximum number of other workloads that are named for one finding.
     const MAX_WORKLOADS_LISTED_PER_FINDING: usize = 6;

@@ -1,7 +1,7 @@
 //! The instructions of a lab, as the README in a student's directory.
 
 use crate::base::Collect;
-use crate::lab::{ANSWERS_FILE, EditablePart, LabDefinition, RUNBOOK_FILE, SCENARIO_FILE};
+use crate::lab::{EditablePart, LAB_ANSWERS_FILE, LabDefinition, RUNBOOK_FILE, SCENARIO_FILE};
 use crate::report::layout::look::DEFAULT_TERMINAL_COLUMNS;
 use crate::report::safe::wrapped;
 
@@ -43,7 +43,7 @@ fn editable_files_markdown(lab: &LabDefinition) -> String {
                 lines.push(format!("- In {file}, only:"));
                 lines.extend(keys.iter().map(|key| format!("  - `{key}`")));
             }
-            Some(EditablePart::Everything) | None if file == ANSWERS_FILE => {
+            Some(EditablePart::Everything) | None if file == LAB_ANSWERS_FILE => {
                 lines.push(format!("- {file}: write each answer between the quotes."));
             }
             Some(EditablePart::Everything) | None => lines.push(format!("- All of {file}.")),

@@ -5,7 +5,7 @@ use std::path::Path;
 use super::lab_readme::render_lab_readme;
 use crate::base::Collect;
 use crate::lab::{
-    Checked, Grade, Hint, Lab, LabDefinition, LabWithDefects, RUNBOOK_FILE, SCENARIO_FILE, builtin, changes,
+    Checked, Lab, LabDefinition, LabGrade, LabHint, LabWithDefects, RUNBOOK_FILE, SCENARIO_FILE, builtin, changes,
     reference_answers_file,
 };
 use crate::report::figures::timed;
@@ -16,7 +16,7 @@ use crate::report::layout::page::{Page, Tone};
 /// The maximum number of changed keys that `lab check` lists. Deleting one object changes dozens of keys.
 const MAX_LISTED_CHANGED_KEYS: usize = 10;
 
-/// Lists all labs.
+/// Lists all training labs for a terminal.
 pub fn list(look: impl Into<Look>) -> String {
     let mut page = Page::new(look);
     page.styled_line(Tone::Heading, &format!("      {:<48} {:<15} minutes", "lab", "chapter 18"), "");
@@ -49,7 +49,7 @@ pub(crate) fn render_lab_instructions(lab: &LabDefinition, look: Look) -> String
     page.finish()
 }
 
-/// A hint, with its number and the total number of hints.
+/// Renders a hint for a training lab, with its number and the total number of hints.
 pub fn hint((number, of): (usize, usize), hint: &str, look: impl Into<Look>) -> String {
     let mut page = Page::new(look);
     let mut lines = hint.lines();
@@ -59,7 +59,7 @@ pub fn hint((number, of): (usize, usize), hint: &str, look: impl Into<Look>) -> 
 }
 
 /// A hint's text, followed by its edits. The lines of a file keep their indentation, so that they can be pasted.
-pub(crate) fn hint_with_edits(hint: &Hint) -> String {
+pub(crate) fn hint_with_edits(hint: &LabHint) -> String {
     let mut parts = vec![hint.text.clone()];
     for edit in &hint.edits {
         let (file, new) = (&edit.file, edit.new_text.trim_matches('\n'));
@@ -78,26 +78,26 @@ pub fn checked((number, lab): (usize, &Lab), checked: &Checked, folder: &str, lo
 }
 
 /// The result of `lab check` for the student's directory `dir`.
-pub(crate) fn render_grade(lab: &LabDefinition, grade: &Grade, dir: &Path, look: Look) -> String {
+pub(crate) fn render_grade(lab: &LabDefinition, grade: &LabGrade, dir: &Path, look: Look) -> String {
     let mut page = Page::new(look);
     let failed = format!("✗ lab {}: ", lab.id());
     match grade {
-        Grade::Passed => print_passed_lab(lab, dir, &mut page),
-        Grade::LockedItemsChanged(keys) => {
+        LabGrade::Passed => print_passed_lab(lab, dir, &mut page),
+        LabGrade::LockedItemsChanged(keys) => {
             page.styled_line(Tone::Failure, &failed, "this lab does not allow these changes; undo them");
             keys.iter().take(MAX_LISTED_CHANGED_KEYS).for_each(|key| page.paragraph("    ", key));
             page.append_omitted_count("    ", keys.len().saturating_sub(MAX_LISTED_CHANGED_KEYS), "");
             page.line("  You may change:");
-            let answers = (!lab.questions.is_empty()).then(|| crate::lab::ANSWERS_FILE.to_owned());
+            let answers = (!lab.questions.is_empty()).then(|| crate::lab::LAB_ANSWERS_FILE.to_owned());
             lab.editable_keys_and_files().iter().chain(&answers).for_each(|key| page.paragraph("    ", key));
         }
-        Grade::Unanswered(questions) => {
+        LabGrade::Unanswered(questions) => {
             page.styled_line(Tone::Failure, &failed, "these answers are missing or incorrect");
             for question in questions {
                 page.paragraph("    ", &format!("{}: {}", question.key, question.text.replace('\n', " ")));
             }
         }
-        Grade::GoalMissed(shortfall) => {
+        LabGrade::GoalMissed(shortfall) => {
             page.styled_line(Tone::Failure, &format!("✗ lab {} still fails: ", lab.id()), "the goal is not met");
             print_indented_paragraphs(&shortfall.reason, &mut page);
             for line in shortfall.counterexample.iter().flat_map(|found| &found.chain) {
@@ -141,7 +141,7 @@ pub fn answers(tried: &[((usize, &Lab), bool)], look: impl Into<Look>) -> String
     render_solutions(&LabWithDefects::from_legacy_labs(tried), look.into())
 }
 
-/// The solutions of these labs with their explanations and defects.
+/// Renders the solutions of these training labs, with their explanations and defects.
 pub(crate) fn render_solutions(labs: &[LabWithDefects], look: Look) -> String {
     let mut page = Page::new(look);
     for (place, LabWithDefects { lab, defects }) in labs.iter().enumerate() {

@@ -12,7 +12,7 @@ use crate::report::safe::columns;
 use crate::sim::outcome::Verdict;
 
 /// The maximum number of objects or workloads that one sentence names.
-const MAX_LISTED_NAMES: usize = 4;
+const MAX_LISTED_OBJECT_NAMES: usize = 4;
 const MAX_LISTED_MANUAL_CHANGES: usize = 20;
 
 /// A manifest patch, its verdicts, and the folder it was written to. Serialized as the `patch` object of the JSON
@@ -25,7 +25,7 @@ pub struct Delivery<'p> {
     /// The patch that contains the suggested manifest changes.
     #[serde(flatten)]
     pub patch: &'p Patch,
-    /// The patch's verdicts, if it was simulated.
+    /// The verdicts from simulating the patched manifests, if they were simulated.
     #[serde(flatten)]
     pub verified: Option<&'p Verified>,
     /// The ways to apply the patch, the preferred way first.
@@ -115,7 +115,7 @@ fn print_instructions(page: &mut Page, Delivery { patch, apply, .. }: &Delivery<
     for note in &patch.notes {
         page.paragraph(
             "  - ",
-            &format!("{}: {}", abbreviated_list(&note.objects, MAX_LISTED_NAMES, "more object"), note.message),
+            &format!("{}: {}", abbreviated_list(&note.objects, MAX_LISTED_OBJECT_NAMES, "more object"), note.message),
         );
     }
     for procedure in apply {
@@ -169,7 +169,7 @@ fn print_patch_test_result(page: &mut Page, trial: &Trial, condition: &str) {
             "    ",
             &format!(
                 "still at risk of dropping requests: {}",
-                abbreviated_list(&trial.affected, MAX_LISTED_NAMES, "more workload")
+                abbreviated_list(&trial.affected, MAX_LISTED_OBJECT_NAMES, "more workload")
             ),
         );
     } else if let Some(objection) = trial.caveats.objection().filter(|_| trial.figures.failing == 0) {

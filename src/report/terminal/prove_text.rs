@@ -26,7 +26,7 @@ pub fn render(proof: &Proof, style: &Style) -> String {
     render_within(proof, style, DEFAULT_TERMINAL_COLUMNS)
 }
 
-/// [`render`] for a terminal that is `columns` wide.
+/// Renders the report of a proof (a search over seeds and faults) for a terminal that is `columns` wide.
 pub fn render_within(proof: &Proof, style: &Style, columns: usize) -> String {
     let mut page = Page::with_width(clamp_width(columns), style.color);
     print_verdict(&mut page, proof);
@@ -57,7 +57,7 @@ pub fn render_within(proof: &Proof, style: &Style, columns: usize) -> String {
     page.finish()
 }
 
-/// The next steps: the proof's own tested fixes if it has any, or else general advice for its verdict.
+/// The suggested next steps after a proof: its tested fixes if it has any, or else general advice for its verdict.
 fn next_steps(proof: &Proof) -> Vec<String> {
     if !proof.next.is_empty() {
         return proof.next.clone();
@@ -174,7 +174,7 @@ fn print_search_stages(page: &mut Page, proof: &Proof) {
     page.paragraph("  scope: ", &describe_proof_scope(proof));
     for stage in &proof.stages {
         let faults = risk_text::fault_count_label(stage.faults);
-        page.paragraph(&format!("  {faults:<9} "), &stage_summary(stage, proof));
+        page.paragraph(&format!("  {faults:<9} "), &proof_stage_summary(stage, proof));
         let tally = &stage.tally;
         for (kinds, counts) in
             tally.by_kind.iter().filter(|(_, counts)| counts.refuted > 0).take(MAX_LISTED_FAULT_KINDS)
@@ -188,7 +188,7 @@ fn print_search_stages(page: &mut Page, proof: &Proof) {
     }
 }
 
-fn stage_summary(stage: &Stage, proof: &Proof) -> String {
+fn proof_stage_summary(stage: &Stage, proof: &Proof) -> String {
     let tally = &stage.tally;
     let refuted = match tally.refuted {
         0 => "none failed".to_owned(),
@@ -201,7 +201,8 @@ fn stage_summary(stage: &Stage, proof: &Proof) -> String {
             let decided = match stage.decision {
                 Some("below") => format!("the failure rate is below {}", proof.scope.bound),
                 Some(_) => format!("the failure rate is above {}", proof.scope.bound),
-                // One failing run refutes the plan. A failure rate is estimated only with `--faults-per-hour`.
+                // One failing run is enough to refute the plan, so a failure rate is estimated only with
+                // `--faults-per-hour`.
                 None if tally.refuted > 0 => {
                     "the upgrade plan is refuted; its failure rate was not estimated".to_owned()
                 }
@@ -240,16 +241,16 @@ fn stage_summary(stage: &Stage, proof: &Proof) -> String {
             };
             format!(
                 "{moments} x {aimed} = {before} injection points{every}; {run}; {refuted}{}",
-                cross_check_summary(proof)
+                shortcut_validation_summary(proof)
             )
         }
         (Method::Enumerated, Some(firsts)) => fault_pairs_summary(stage, proof, firsts, &refuted),
     }
 }
 
-/// Describes how the random cross-check compares with the search's shortcuts: stopping at recovery and skipping
+/// Describes whether a random sample of full runs agrees with the search's shortcuts: stopping at recovery and skipping
 /// equivalent faults.
-fn cross_check_summary(proof: &Proof) -> String {
+fn shortcut_validation_summary(proof: &Proof) -> String {
     let found = Shortcuts::of(&proof.batches);
     let mut told = match (found.both_ways, found.refuted_to_the_end, found.refuted_until_over) {
         (0, ..) => String::new(),

@@ -6,12 +6,12 @@ use crate::report::layout::look::Look;
 use crate::report::layout::page::{Page, Tone};
 use crate::sim::outcome::Verdict;
 
-/// Renders an estimate without describing its method.
+/// Renders the estimated probability of a rare event, without describing the estimation method.
 pub fn render(found: &RareFound, look: impl Into<Look>) -> String {
     rare_event_estimate_report(found, "", look).finish()
 }
 
-/// Renders an estimate and describes its method.
+/// Renders the estimated probability of a rare event, and describes the estimation method.
 pub fn render_estimate(estimate: &RareEstimate, look: impl Into<Look>) -> String {
     let found = &estimate.found;
     let (levels, method) = match estimate.estimator {

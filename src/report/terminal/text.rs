@@ -27,11 +27,11 @@ pub struct Style {
 /// The number of nodes or node groups shown in the text timeline. Up to twice as many are shown if they are unfinished.
 const MAX_TIMELINE_ROWS: usize = 12;
 /// The maximum number of lines of the upgrade tool's output that are printed.
-const MAX_TOOL_OUTPUT_LINES: usize = 3;
+const MAX_UPGRADE_TOOL_OUTPUT_LINES: usize = 3;
 /// The maximum number of workloads whose minimum ready pods are printed.
 const MAX_LISTED_WORKLOADS: usize = 5;
 
-/// The destination of the report.
+/// Where a run's text report goes: a terminal or a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Read {
     /// The report is printed to a terminal with this many columns.
@@ -56,7 +56,7 @@ pub fn render_for(outcome: &Outcome, trace: Option<&Trace>, style: &Style, read:
     let mut page = Page::with_width(columns, style.color);
     print_verdict(&mut page, outcome, trace);
     print_findings(&mut page, outcome, read);
-    print_scope(&mut page, outcome);
+    print_run_caveats(&mut page, outcome);
     page.heading("NEXT", "");
     if outcome.next_command.is_empty() {
         hints::suggested_next_steps(outcome).iter().for_each(|hint| page.paragraph("  → ", hint));
@@ -117,7 +117,7 @@ fn print_findings(page: &mut Page, outcome: &Outcome, read: Read) {
     let listing = FindingListOptions { shows_lost_requests: !is_rate_assumed, lists_all: read == Read::File };
     page.blank_line();
     finding_list::print_findings_section(page, &outcome.findings.iter().collect_vec(), listing);
-    let has_scope = caveats::is_section_printed(&outcome.caveats, &outcome.existing_problems, outcome.verdict);
+    let has_scope = caveats::is_caveats_section_printed(&outcome.caveats, &outcome.existing_problems, outcome.verdict);
     if has_scope || !(outcome.presets.is_empty() && outcome.never_struck.is_empty() && outcome.faults_fired.is_empty())
     {
         page.blank_line();
@@ -125,7 +125,7 @@ fn print_findings(page: &mut Page, outcome: &Outcome, read: Read) {
 }
 
 /// Prints what the verdict depends on: defaults, injected faults, unsimulated input and assumed values.
-fn print_scope(page: &mut Page, outcome: &Outcome) {
+fn print_run_caveats(page: &mut Page, outcome: &Outcome) {
     if !outcome.presets.is_empty() {
         page.paragraph(
             "  ",
@@ -157,12 +157,12 @@ fn print_upgrade(page: &mut Page, outcome: &Outcome) {
         page.paragraph("  blocked by: ", blocker);
     }
     print_phase_bars(page, outcome);
-    for remark in upgrade.remarks.iter().take(MAX_TOOL_OUTPUT_LINES) {
+    for remark in upgrade.remarks.iter().take(MAX_UPGRADE_TOOL_OUTPUT_LINES) {
         page.paragraph(&format!("  {} tool output: ", instant(remark.at_s)), &remark.text);
     }
     page.append_omitted_count(
         "  ",
-        upgrade.remarks.len().saturating_sub(MAX_TOOL_OUTPUT_LINES),
+        upgrade.remarks.len().saturating_sub(MAX_UPGRADE_TOOL_OUTPUT_LINES),
         " lines of tool output",
     );
 }
@@ -177,7 +177,7 @@ fn print_phase_bars(page: &mut Page, outcome: &Outcome) {
     let from = units.iter().map(phase_timeline::PhaseBar::start).fold(f64::INFINITY, f64::min);
     let to = units.iter().map(phase_timeline::PhaseBar::end).fold(0.0, f64::max);
     let (left, right) = (clock(from), clock(to));
-    let bar = phase_timeline::bar_columns(page.columns());
+    let bar = phase_timeline::phase_bar_columns(page.columns());
     let room = bar.saturating_sub(left.len());
     page.styled_line(
         Tone::Dim,

@@ -12,7 +12,7 @@ use super::workload::apis;
 use super::workload::app::ParsedApp;
 use crate::base::{Collect, IntOrPercent};
 use crate::config::{Diagnostics, Place, Problem, Table, ValueKind, code};
-use crate::strategy::checks::setting_checks::{check_settings, is_zero};
+use crate::strategy::checks::setting_checks::{check_upgrade_settings, is_zero};
 use crate::strategy::{Target, cluster_api_refuses};
 use crate::world::spec::{BudgetRule, ClusterLayout, Keeper, Spec, Spread, WorkloadKind};
 
@@ -21,7 +21,7 @@ pub const MAX_NODES: u64 = 100_000;
 /// The most pods that a scenario may have: twenty times what Kubernetes supports.
 pub const MAX_PODS: u64 = 3_000_000;
 /// The most workloads that a scenario may have.
-pub const MAX_APPS: u64 = crate::world::spec::WORKLOADS_MAX as u64;
+pub const MAX_APPS: u64 = crate::world::spec::MAX_WORKLOAD_COUNT as u64;
 
 /// The parsed parts of a scenario that validation needs, with their source locations.
 pub(super) struct ValidationInput<'g, 'a> {
@@ -34,7 +34,6 @@ pub(super) struct ValidationInput<'g, 'a> {
     pub(super) control_plane_hosting: ControlPlaneHosting,
 }
 
-/// Runs all cross-table checks and reports their errors and warnings.
 pub(super) fn run_cross_table_checks(input: &ValidationInput<'_, '_>, problems: &Diagnostics) {
     check_size_limits(input, problems);
     check_etcd_member_count(input, problems);
@@ -139,7 +138,8 @@ fn check_strategy_settings(input: &ValidationInput<'_, '_>, problems: &Diagnosti
     let mut reported = BTreeSet::new();
     for (values, nodes) in std::iter::once(shared).chain(input.pools.iter().filter_map(own)) {
         // A node pool that inherits settings from `[strategy]` yields the same problems as `[strategy]` itself.
-        let found = check_settings(&values, nodes).into_iter().map(|objection| objection.into_diagnostic(&values));
+        let found =
+            check_upgrade_settings(&values, nodes).into_iter().map(|objection| objection.into_diagnostic(&values));
         found
             .filter(|problem| reported.insert((problem.place, problem.message.clone())))
             .for_each(|problem| problems.report(problem));

@@ -50,7 +50,7 @@ pub struct Grid {
     pub shared_infrastructure: Vec<String>,
 }
 
-/// One dimension of a comparison grid.
+/// One dimension that a comparison varies, such as the strategy or one scenario key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Factor {
@@ -68,7 +68,7 @@ pub struct Cell {
     pub name: String,
     /// The variant's short name, in which each key path is cut to its last key if that is unambiguous.
     pub label: String,
-    /// For each factor, the index of this variant's value.
+    /// For each varied dimension of the comparison, the index of this variant's value.
     pub levels: Vec<usize>,
     /// The variant's strategy settings and the other keys that it changes, as `PATH=VALUE`.
     pub settings: Vec<String>,
@@ -83,7 +83,7 @@ struct UnvalidatedVariant {
     description: Cell,
     root: Table,
     problems: Diagnostics,
-    /// The location of each key in `cell.ignored`.
+    /// The source location of each setting that was dropped because the variant's strategy does not have it.
     ignored_key_locations: Vec<Place>,
 }
 
@@ -192,7 +192,7 @@ fn build_unvalidated_variant(
     UnvalidatedVariant { description: cell, root, problems, ignored_key_locations: places }
 }
 
-/// Switches to the `selected_strategy` strategy, if any, and drops the settings that only other strategies have.
+/// Switches to `selected_strategy`, if any, and drops the settings that only other strategies have.
 fn apply_selected_strategy(
     base: &Scenario,
     scenario_table: &mut Table,
@@ -240,7 +240,7 @@ fn unknown_setting_error(message: String, place: Place) -> Problem {
     Problem::error(code::UNKNOWN_KEY, message, place).help("run `rollproof show STRATEGY` to list its settings")
 }
 
-/// Reports the request's settings that no variant uses.
+/// Reports the command line's settings that no variant of the comparison uses.
 fn reject_unused_settings(variants: &[UnvalidatedVariant], request_start: SourceId) {
     let used = variants.iter().flat_map(|draft| strategy_key_locations(&draft.root).into_keys()).collect_set();
     for draft in variants {

@@ -1,8 +1,8 @@
 //! Presets for how clients reach the API servers: a load balancer, DNS records or a virtual IP.
 
 use crate::config::constructors::{
-    bool_setting, count_setting, distribution_setting, duration_setting, estimate, nonzero_duration_setting, setting,
-    table_entry,
+    bool_setting, count_setting, define_scenario_table, distribution_setting, duration_setting, estimate,
+    nonzero_duration_setting, setting,
 };
 use crate::config::{Kind, Setting};
 use crate::scenario::settings::section::{PresetCatalog, TableDefinition};
@@ -196,7 +196,7 @@ const fn propagation_delay_settings(defaults: &ApiBalancerDefaults) -> [Setting;
 }
 
 static ELB_CLASSIC_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "elb-classic",
         "An AWS Classic Load Balancer (ELB), as configured by kOps up to 1.18.",
         &ELB_CLASSIC_SETTINGS,
@@ -226,7 +226,7 @@ static ELB_CLASSIC_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBala
 });
 
 static NLB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "nlb",
         "An AWS Network Load Balancer (NLB), as configured by current kOps releases.",
         &NLB_SETTINGS,
@@ -256,7 +256,7 @@ static NLB_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefa
 });
 
 static HAPROXY_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "haproxy",
         "HAProxy with a /readyz health check. It closes the sessions of an API server that is marked down.",
         &HAPROXY_SETTINGS,
@@ -292,7 +292,7 @@ static HAPROXY_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancer
 });
 
 static NO_LOAD_BALANCER_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "none",
         "No load balancer: clients find API servers through DNS and cache the records for one minute.",
         &NO_BALANCER_SETTINGS,
@@ -329,7 +329,7 @@ static NO_BALANCER_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBala
 });
 
 static KUBE_VIP_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "kube-vip",
         "A kube-vip virtual IP, served by the control-plane node that holds a Kubernetes Lease.",
         &KUBE_VIP_SETTINGS,
@@ -366,7 +366,7 @@ static KUBE_VIP_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalance
 });
 
 static KEEPALIVED_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "keepalived",
         "A keepalived virtual IP whose check script queries the local API server. The first control-plane node has \
          priority.",
@@ -399,7 +399,7 @@ static KEEPALIVED_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalan
 });
 
 static TALOS_VIP_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "talos-vip",
         "The Talos virtual IP, served by the control-plane node that wins an election in etcd.",
         &TALOS_VIP_SETTINGS,

@@ -21,7 +21,6 @@ use crate::world::spec::{
     HealthCheck, NodeGroupSpec, OnDown, Timings,
 };
 
-/// The parsed `[cluster]` table.
 pub(crate) struct ParsedCluster {
     pub(crate) control_plane: ControlPlaneSpec,
     pub(crate) timings: Timings,

@@ -2,22 +2,22 @@
 
 use crate::base::Span;
 use crate::config::constructors::{
-    MIN_UNITLESS_CAPACITY, bool_setting, count_setting, distribution_setting, duration_setting, estimate,
-    nonzero_duration_setting, resource_setting, setting, table_entry,
+    MIN_UNITLESS_NODE_CAPACITY, bool_setting, count_setting, define_scenario_table, distribution_setting,
+    duration_setting, estimate, nonzero_duration_setting, resource_setting, setting,
 };
 use crate::config::{Entry, Kind, Resource, Setting};
 use crate::scenario::settings::section::{OptionalSetting, TableDefinition};
 use crate::world::spec::CONTROLLER_LIMIT_MAX;
 
-const ELECTION_SOURCE: &str = "kubernetes component-base/config/v1alpha1/defaults.go";
+const LEADER_ELECTION_SOURCE: &str = "kubernetes component-base/config/v1alpha1/defaults.go";
 const NODE_LIFECYCLE_SOURCE: &str = "kubernetes pkg/controller/nodelifecycle/config/v1alpha1/defaults.go";
-const CLIENT_LIMITS_SOURCE: &str =
+const API_CLIENT_LIMITS_SOURCE: &str =
     "kube-controller-manager flag defaults, as listed in kops pkg/apis/kops/componentconfig.go";
-const WORKERS_SOURCE: &str = "kubernetes pkg/controller/*/config/v1alpha1/defaults.go";
-const ETCD_SOURCE: &str = "etcd embed/config.go";
+const CONTROLLER_SYNCS_SOURCE: &str = "kubernetes pkg/controller/*/config/v1alpha1/defaults.go";
+const ETCD_DEFAULTS_SOURCE: &str = "etcd embed/config.go";
 
 pub(crate) static CONTROL_PLANE_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "control-plane",
         "The control-plane nodes.",
         &CONTROL_PLANE_SETTINGS,
@@ -51,7 +51,7 @@ static CONTROL_PLANE_SETTINGS: [Setting; 7] = [
     resource_setting(
         "cpu",
         Resource::Cpu,
-        MIN_UNITLESS_CAPACITY,
+        MIN_UNITLESS_NODE_CAPACITY,
         1..=1_000_000,
         "1000",
         "Allocatable CPU of each control-plane node.",
@@ -60,7 +60,7 @@ static CONTROL_PLANE_SETTINGS: [Setting; 7] = [
     resource_setting(
         "memory",
         Resource::Memory,
-        MIN_UNITLESS_CAPACITY,
+        MIN_UNITLESS_NODE_CAPACITY,
         1..=100_000_000,
         "3700",
         "Allocatable memory of each control-plane node.",
@@ -85,7 +85,7 @@ static CONTROL_PLANE_SETTINGS: [Setting; 7] = [
 ];
 
 pub(crate) static API_SERVER_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "api-server",
         "The kube-apiserver on each control-plane node.",
         &API_SERVER_SETTINGS,
@@ -94,7 +94,7 @@ pub(crate) static API_SERVER_TABLE: TableDefinition = TableDefinition {
     optionals: &[&OPTIONAL_LIVENESS_FAILURE_THRESHOLD],
 };
 static OPTIONAL_LIVENESS_FAILURE_THRESHOLD: OptionalSetting = OptionalSetting {
-    entry: table_entry(
+    entry: define_scenario_table(
         "liveness-failures",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &LIVENESS_FAILURE_THRESHOLD_SETTING,
@@ -154,11 +154,11 @@ static API_SERVER_SETTINGS: [Setting; 6] = [
 ];
 
 pub(crate) static CONTROLLER_MANAGER_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "controllers",
         "Settings of kube-controller-manager. The leader election settings also apply to kube-scheduler.",
         &CONTROLLER_MANAGER_SETTINGS,
-        &[ELECTION_SOURCE, NODE_LIFECYCLE_SOURCE],
+        &[LEADER_ELECTION_SOURCE, NODE_LIFECYCLE_SOURCE],
     ),
     optionals: &[&OPTIONAL_NODE_MONITOR_GRACE_PERIOD, &OPTIONAL_POD_EVICTION_MODE, &OPTIONAL_CONTROLLER_RESTART_DELAY],
 };
@@ -174,19 +174,19 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
         "\"15s\"",
         "Time without renewal after which another candidate can take over the leader's Lease \
          (--leader-elect-lease-duration).",
-        ELECTION_SOURCE,
+        LEADER_ELECTION_SOURCE,
     ),
     nonzero_duration_setting(
         "renew_deadline",
         "\"10s\"",
         "Time after which a leader that cannot renew its Lease exits (--leader-elect-renew-deadline).",
-        ELECTION_SOURCE,
+        LEADER_ELECTION_SOURCE,
     ),
     nonzero_duration_setting(
         "retry_period",
         "\"2s\"",
         "Interval between attempts to acquire or renew the leader Lease (--leader-elect-retry-period).",
-        ELECTION_SOURCE,
+        LEADER_ELECTION_SOURCE,
     ),
     duration_setting(
         "toleration",
@@ -217,7 +217,7 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
         "20",
         "Sustained rate of API requests of each controller (--kube-api-qps). When many pods are evicted at once, \
          it limits how soon they leave the endpoints and are replaced.",
-        CLIENT_LIMITS_SOURCE,
+        API_CLIENT_LIMITS_SOURCE,
     ),
     count_setting(
         "kube_api_burst",
@@ -225,7 +225,7 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
         1..=CONTROLLER_LIMIT_MAX,
         "30",
         "API requests that each controller can send at once before `kube_api_qps` applies (--kube-api-burst).",
-        CLIENT_LIMITS_SOURCE,
+        API_CLIENT_LIMITS_SOURCE,
     ),
     count_setting(
         "concurrent_deployment_syncs",
@@ -233,7 +233,7 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
         1..=CONTROLLER_LIMIT_MAX,
         "5",
         "Number of Deployments that are reconciled at the same time (--concurrent-deployment-syncs).",
-        WORKERS_SOURCE,
+        CONTROLLER_SYNCS_SOURCE,
     ),
     count_setting(
         "concurrent_statefulset_syncs",
@@ -241,7 +241,7 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
         1..=CONTROLLER_LIMIT_MAX,
         "5",
         "Number of StatefulSets that are reconciled at the same time (--concurrent-statefulset-syncs).",
-        WORKERS_SOURCE,
+        CONTROLLER_SYNCS_SOURCE,
     ),
     count_setting(
         "concurrent_daemonset_syncs",
@@ -249,7 +249,7 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
         1..=CONTROLLER_LIMIT_MAX,
         "2",
         "Number of DaemonSets that are reconciled at the same time (--concurrent-daemonset-syncs).",
-        WORKERS_SOURCE,
+        CONTROLLER_SYNCS_SOURCE,
     ),
     count_setting(
         "concurrent_replicaset_syncs",
@@ -257,7 +257,7 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
         1..=CONTROLLER_LIMIT_MAX,
         "5",
         "Number of ReplicaSets that are reconciled at the same time (--concurrent-replicaset-syncs).",
-        WORKERS_SOURCE,
+        CONTROLLER_SYNCS_SOURCE,
     ),
     count_setting(
         "concurrent_job_syncs",
@@ -265,7 +265,7 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
         1..=CONTROLLER_LIMIT_MAX,
         "5",
         "Number of Jobs that are reconciled at the same time (--concurrent-job-syncs).",
-        WORKERS_SOURCE,
+        CONTROLLER_SYNCS_SOURCE,
     ),
     count_setting(
         "concurrent_service_endpoint_syncs",
@@ -274,11 +274,11 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
         "5",
         "Number of Services whose EndpointSlices are reconciled at the same time \
          (--concurrent-service-endpoint-syncs).",
-        WORKERS_SOURCE,
+        CONTROLLER_SYNCS_SOURCE,
     ),
 ];
 static OPTIONAL_NODE_MONITOR_GRACE_PERIOD: OptionalSetting = OptionalSetting {
-    entry: table_entry(
+    entry: define_scenario_table(
         "node-monitor-grace",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &NODE_MONITOR_GRACE_SETTING,
@@ -294,7 +294,7 @@ static NODE_MONITOR_GRACE_SETTING: [Setting; 1] = [nonzero_duration_setting(
     "kubernetes PR 126287: the node monitor grace period is 40 s before 1.32, and 50 s since",
 )];
 static OPTIONAL_POD_EVICTION_MODE: OptionalSetting = OptionalSetting {
-    entry: table_entry(
+    entry: define_scenario_table(
         "eviction",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &POD_EVICTION_MODE_SETTING,
@@ -312,7 +312,7 @@ static POD_EVICTION_MODE_SETTING: [Setting; 1] = [setting(
     "kubernetes pkg/features/kube_features.go: TaintBasedEvictions is enabled by default since 1.13",
 )];
 static OPTIONAL_CONTROLLER_RESTART_DELAY: OptionalSetting = OptionalSetting {
-    entry: table_entry(
+    entry: define_scenario_table(
         "restart",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &CONTROLLER_RESTART_DELAY_SETTING,
@@ -329,11 +329,11 @@ static CONTROLLER_RESTART_DELAY_SETTING: [Setting; 1] = [distribution_setting(
 )];
 
 pub(crate) static ETCD_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "etcd",
         "The etcd cluster, with one member on each control-plane node.",
         &ETCD_SETTINGS,
-        &[ETCD_SOURCE],
+        &[ETCD_DEFAULTS_SOURCE],
     ),
     optionals: &[&OPTIONAL_ETCD_PRE_VOTE, &OPTIONAL_FSYNC_LATENCY_WHEN_BUSY],
 };
@@ -345,7 +345,7 @@ static ETCD_SETTINGS: [Setting; 3] = [
         Kind::Duration { min: Span::millis(1), max: Span::secs(10) },
         "\"100ms\"",
         "Interval between the etcd leader's heartbeats (--heartbeat-interval).",
-        ETCD_SOURCE,
+        ETCD_DEFAULTS_SOURCE,
     ),
     setting(
         "election",
@@ -353,7 +353,7 @@ static ETCD_SETTINGS: [Setting; 3] = [
         "\"1s\"",
         "Time without a heartbeat after which an etcd follower starts an election (--election-timeout). Must be at \
          least five times `heartbeat`.",
-        ETCD_SOURCE,
+        ETCD_DEFAULTS_SOURCE,
     ),
     distribution_setting(
         "fsync",
@@ -363,7 +363,12 @@ static ETCD_SETTINGS: [Setting; 3] = [
     ),
 ];
 static OPTIONAL_ETCD_PRE_VOTE: OptionalSetting = OptionalSetting {
-    entry: table_entry("pre-vote", OptionalSetting::PLACEHOLDER_DESCRIPTION, &ETCD_PRE_VOTE_SETTING, &[ETCD_SOURCE]),
+    entry: define_scenario_table(
+        "pre-vote",
+        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        &ETCD_PRE_VOTE_SETTING,
+        &[ETCD_DEFAULTS_SOURCE],
+    ),
     disabling_keyword: "by-version",
     is_unset_by_default: true,
 };
@@ -375,7 +380,7 @@ static ETCD_PRE_VOTE_SETTING: [Setting; 1] = [bool_setting(
 )];
 
 static OPTIONAL_FSYNC_LATENCY_WHEN_BUSY: OptionalSetting = OptionalSetting {
-    entry: table_entry(
+    entry: define_scenario_table(
         "fsync-busy",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &FSYNC_LATENCY_WHEN_BUSY_SETTING,
@@ -398,7 +403,7 @@ pub(crate) static CLUSTER_TIMINGS_TABLE: TableDefinition = TableDefinition {
     optionals: &[&OPTIONAL_KUBE_PROXY_MIN_SYNC_PERIOD, &OPTIONAL_POD_RESOURCE_RECLAIM_DELAY],
 };
 static OPTIONAL_KUBE_PROXY_MIN_SYNC_PERIOD: OptionalSetting = OptionalSetting {
-    entry: table_entry(
+    entry: define_scenario_table(
         "proxy-min-sync",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &KUBE_PROXY_MIN_SYNC_PERIOD_SETTING,
@@ -415,7 +420,7 @@ static KUBE_PROXY_MIN_SYNC_PERIOD_SETTING: [Setting; 1] = [duration_setting(
      s (cluster/gce/gci/configure-helper.sh)",
 )];
 static OPTIONAL_POD_RESOURCE_RECLAIM_DELAY: OptionalSetting = OptionalSetting {
-    entry: table_entry(
+    entry: define_scenario_table(
         "reclaim",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &POD_RESOURCE_RECLAIM_DELAY_SETTING,
@@ -431,7 +436,7 @@ static POD_RESOURCE_RECLAIM_DELAY_SETTING: [Setting; 1] = [distribution_setting(
     "kubernetes pkg/kubelet: a pod's resources are reclaimed in 0.5 to 3 s by housekeeping; since 1.22, in up to 1.1 \
      s by the pod worker",
 )];
-static CLUSTER_TIMINGS_TABLE_ENTRY: Entry = table_entry(
+static CLUSTER_TIMINGS_TABLE_ENTRY: Entry = define_scenario_table(
     "timings",
     "Network and component latencies that depend on the environment rather than on the Kubernetes version.",
     &TIMINGS_SETTINGS,
@@ -518,6 +523,5 @@ static TIMINGS_SETTINGS: [Setting; 12] = [
     ),
 ];
 
-/// The source cited for the default etcd version.
 pub(crate) const ETCD_VERSION_SOURCE: &str =
     "kubernetes cmd/kubeadm/app/constants/constants.go: kubeadm's etcd version for this Kubernetes version";

@@ -12,7 +12,6 @@ use crate::strategy::rebalancing::ZoneRebalancer;
 use crate::world::ids::PoolId;
 use crate::world::spec::{HealthCheckKind, MachineSpec, NodeGroupSpec, PoolSpec, ScaleIn};
 
-/// A parsed `[[node_pool]]` table.
 pub(crate) struct ParsedPool {
     pub(crate) spec: PoolSpec,
     /// The location of the `count` key, or of the table if the key is not set.
@@ -23,7 +22,6 @@ pub(crate) struct ParsedPool {
     rebalance_drain_timeout: Span,
 }
 
-/// The key of a node's hourly price.
 pub(crate) const PRICE_PER_HOUR_KEY: &str = "price_per_hour";
 /// Upper limit of a price, high enough for any currency.
 pub(crate) const MAX_NODE_PRICE_PER_HOUR: f64 = 1e9;
@@ -31,7 +29,6 @@ pub(crate) const MAX_NODE_PRICE_PER_HOUR: f64 = 1e9;
 /// Names that a pool cannot have, because they refer to control-plane nodes or to the whole cluster.
 const RESERVED_NODE_POOL_NAMES: [&str; 3] = ["master", "masters", "cluster"];
 
-/// Reads all `[[node_pool]]` tables.
 pub(crate) fn read_node_pools(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec<ParsedPool> {
     let mut pools: Vec<ParsedPool> = Vec::new();
     let mut places: Vec<Place> = Vec::new();
@@ -163,7 +160,6 @@ pub(crate) fn build_machine_spec(preset: &SelectedPreset, default_shutdown_grace
     }
 }
 
-/// Converts a node group preset into its spec.
 pub(crate) fn build_node_group_spec(preset: &SelectedPreset) -> NodeGroupSpec {
     let values = &preset.fields.values;
     let capacity = preset.fields.optional_setting_values("zone_capacity");

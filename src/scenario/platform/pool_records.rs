@@ -1,8 +1,8 @@
 //! Setting definitions for `[[node_pool]]`, instances, node groups and `[cluster.cloud]`.
 
 use crate::config::constructors::{
-    MIN_UNITLESS_CAPACITY, bool_setting, count_setting, distribution_setting, duration_setting, estimate,
-    nonzero_duration_setting, resource_setting, setting, table_entry,
+    MIN_UNITLESS_NODE_CAPACITY, bool_setting, count_setting, define_scenario_table, distribution_setting,
+    duration_setting, estimate, nonzero_duration_setting, resource_setting, setting,
 };
 use crate::config::{Kind, Resource, Setting};
 use crate::scenario::settings::section::{OptionalSetting, PresetCatalog, TableDefinition};
@@ -12,7 +12,7 @@ const KOPS_DEFAULT_INSTANCE_TYPE_SOURCE: &str =
 
 /// The basic settings of `[[node_pool]]`, without its name and nested tables.
 pub(crate) static NODE_POOL_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "node-pool",
         "A pool of identical worker nodes.",
         &NODE_POOL_SETTINGS,
@@ -40,7 +40,7 @@ static NODE_POOL_SETTINGS: [Setting; 8] = [
     resource_setting(
         "cpu",
         Resource::Cpu,
-        MIN_UNITLESS_CAPACITY,
+        MIN_UNITLESS_NODE_CAPACITY,
         1..=1_000_000,
         "2000",
         "Allocatable CPU of each node in the pool.",
@@ -49,7 +49,7 @@ static NODE_POOL_SETTINGS: [Setting; 8] = [
     resource_setting(
         "memory",
         Resource::Memory,
-        MIN_UNITLESS_CAPACITY,
+        MIN_UNITLESS_NODE_CAPACITY,
         1..=100_000_000,
         "3800",
         "Allocatable memory of each node in the pool.",
@@ -152,7 +152,7 @@ const fn machine_settings(defaults: &MachineDefaults) -> [Setting; 6] {
 }
 
 static EC2_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "ec2",
         "An EC2 instance that kOps runs in an Auto Scaling group and that downloads its binaries at boot.",
         &EC2_SETTINGS,
@@ -173,7 +173,7 @@ static EC2_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
 });
 
 static EC2_PREBUILT_IMAGE_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "ec2-image",
         "An EC2 instance that boots from an image with all binaries preinstalled.",
         &EC2_PREBUILT_IMAGE_SETTINGS,
@@ -193,7 +193,12 @@ static EC2_PREBUILT_IMAGE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefa
 });
 
 static GCE_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry("gce", "A Compute Engine instance, as provisioned by GKE.", &GCE_SETTINGS, &[GCE_BOOT_SOURCE]),
+    entry: &define_scenario_table(
+        "gce",
+        "A Compute Engine instance, as provisioned by GKE.",
+        &GCE_SETTINGS,
+        &[GCE_BOOT_SOURCE],
+    ),
     optionals: &[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD],
 };
 const GCE_BOOT_SOURCE: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: on GCE, usually 3 to 4 minutes from a \
@@ -208,7 +213,7 @@ static GCE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
 });
 
 static AZURE_VM_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "azure",
         "An instance in an Azure Virtual Machine Scale Set, as provisioned by AKS.",
         &AZURE_VM_SETTINGS,
@@ -228,7 +233,7 @@ static AZURE_VM_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
 });
 
 static IN_PLACE_HOST_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "in-place",
         "A host that is not replaced: its Kubernetes processes are stopped and restarted in place.",
         &IN_PLACE_HOST_SETTINGS,
@@ -248,7 +253,7 @@ static IN_PLACE_HOST_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults 
 });
 
 static OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD: OptionalSetting = OptionalSetting {
-    entry: table_entry(
+    entry: define_scenario_table(
         "shutdown-grace",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &SHUTDOWN_GRACE_SETTING,
@@ -267,11 +272,11 @@ static SHUTDOWN_GRACE_SETTING: [Setting; 1] = [duration_setting(
 )];
 
 static OPTIONAL_POOL_MIN_SIZE: OptionalSetting = OptionalSetting {
-    entry: table_entry(
+    entry: define_scenario_table(
         "min-size",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &POOL_MIN_SIZE_SETTING,
-        &[AUTOSCALER_SOURCE],
+        &[CLUSTER_AUTOSCALER_SOURCE],
     ),
     disabling_keyword: "none",
     is_unset_by_default: true,
@@ -282,14 +287,14 @@ static POOL_MIN_SIZE_SETTING: [Setting; 1] = [count_setting(
     0..=100_000,
     "1",
     "Minimum number of nodes that the Cluster Autoscaler keeps in the pool. Requires `max_size`.",
-    AUTOSCALER_SOURCE,
+    CLUSTER_AUTOSCALER_SOURCE,
 )];
 static OPTIONAL_POOL_MAX_SIZE: OptionalSetting = OptionalSetting {
-    entry: table_entry(
+    entry: define_scenario_table(
         "max-size",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &POOL_MAX_SIZE_SETTING,
-        &[AUTOSCALER_SOURCE],
+        &[CLUSTER_AUTOSCALER_SOURCE],
     ),
     disabling_keyword: "none",
     is_unset_by_default: true,
@@ -300,9 +305,9 @@ static POOL_MAX_SIZE_SETTING: [Setting; 1] = [count_setting(
     1..=100_000,
     "10",
     "Maximum number of nodes that the Cluster Autoscaler can scale the pool to. If unset, the pool is not autoscaled.",
-    AUTOSCALER_SOURCE,
+    CLUSTER_AUTOSCALER_SOURCE,
 )];
-const AUTOSCALER_SOURCE: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: --nodes=min:max:group";
+const CLUSTER_AUTOSCALER_SOURCE: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: --nodes=min:max:group";
 
 /// The node group presets for the `group` key of the control plane and of node pools.
 pub(crate) static NODE_GROUP_PRESETS: PresetCatalog = PresetCatalog {
@@ -391,7 +396,7 @@ const HEALTH_CHECKS_OFF_SOURCE: &str = "rollproof's choice: instance health chec
                    replacement does not shorten injected faults; real Auto Scaling groups enable them";
 
 static AUTO_SCALING_GROUP_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "auto-scaling-group",
         "An AWS Auto Scaling group. It uses other zones when one has no capacity, and first terminates instances \
          with the oldest launch template.",
@@ -405,7 +410,7 @@ static AUTO_SCALING_GROUP_PRESET_TABLE: TableDefinition = TableDefinition {
 };
 static AUTO_SCALING_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&AUTO_SCALING_GROUP_DEFAULTS);
 static MANAGED_NODE_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDefaults {
-    rebalances_zones: ("true", REBALANCE_SOURCE),
+    rebalances_zones: ("true", ZONE_REBALANCE_SOURCE),
     rebalance_drain_timeout: (
         "\"15m\"",
         "EKS user guide, \"Simplify node lifecycle with managed node groups\": AZRebalance",
@@ -432,18 +437,18 @@ const NO_DRAIN_DEFAULT_AND_SOURCE: (&str, &str) =
     ("\"0s\"", "rollproof's choice: a cloud's node group does not drain nodes unless a lifecycle hook is installed");
 
 static MANAGED_NODE_GROUP_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "managed-node-group",
         "The Auto Scaling group of an EKS managed node group, in which zone rebalancing cannot be disabled.",
         &MANAGED_NODE_GROUP_SETTINGS,
-        &["Amazon EC2 Auto Scaling, Availability Zone distribution", REBALANCE_SOURCE],
+        &["Amazon EC2 Auto Scaling, Availability Zone distribution", ZONE_REBALANCE_SOURCE],
     ),
     optionals: &[&OPTIONAL_ZONE_INSTANCE_CAPACITY],
 };
-const REBALANCE_SOURCE: &str = "aws/containers-roadmap issue 1453";
+const ZONE_REBALANCE_SOURCE: &str = "aws/containers-roadmap issue 1453";
 
 static GCE_INSTANCE_GROUP_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "instance-group",
         "A Compute Engine managed instance group. GKE creates one per zone.",
         &INSTANCE_GROUP_SETTINGS,
@@ -467,7 +472,7 @@ static INSTANCE_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDef
 });
 
 static AZURE_SCALE_SET_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "scale-set",
         "An Azure Virtual Machine Scale Set that spans a fixed set of zones.",
         &SCALE_SET_SETTINGS,
@@ -486,7 +491,7 @@ static SCALE_SET_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDefaults
 });
 
 static OPTIONAL_ZONE_INSTANCE_CAPACITY: OptionalSetting = OptionalSetting {
-    entry: table_entry(
+    entry: define_scenario_table(
         "zone-capacity",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &ZONE_CAPACITY_SETTING,
@@ -504,9 +509,8 @@ static ZONE_CAPACITY_SETTING: [Setting; 1] = [count_setting(
     "rollproof's choice: a zone's capacity is unlimited unless configured, because clouds publish no figure for it",
 )];
 
-/// The settings of `[cluster.cloud]`.
 pub(crate) static CLOUD_SETTINGS_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "cloud",
         "The cloud account that the cluster's instances run in.",
         &[],
@@ -515,7 +519,7 @@ pub(crate) static CLOUD_SETTINGS_TABLE: TableDefinition = TableDefinition {
     optionals: &[&OPTIONAL_INSTANCE_QUOTA],
 };
 static OPTIONAL_INSTANCE_QUOTA: OptionalSetting = OptionalSetting {
-    entry: table_entry(
+    entry: define_scenario_table(
         "quota",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &INSTANCE_QUOTA_SETTING,

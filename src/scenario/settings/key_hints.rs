@@ -5,7 +5,6 @@ use crate::config::{Problem, code};
 /// Pairs of a familiar Kubernetes field name and the equivalent scenario syntax.
 type KubernetesKeyHints = &'static [(&'static str, &'static str)];
 
-/// Hints for unknown keys in `[cluster]`.
 const CLUSTER_KEY_HINTS: KubernetesKeyHints = &[
     ("masters", "control_plane = { replicas = 3 }"),
     ("replicas", "control_plane = { replicas = 3 }"),
@@ -13,11 +12,9 @@ const CLUSTER_KEY_HINTS: KubernetesKeyHints = &[
     ("kubernetesVersion", "version = { from = \"1.33\", to = \"1.34\" }"),
 ];
 
-/// Hints for unknown keys in `[[node_pool]]`.
 const NODE_POOL_KEY_HINTS: KubernetesKeyHints =
     &[("replicas", "count = 3"), ("size", "count = 3"), ("nodeCount", "count = 3"), ("desiredCapacity", "count = 3")];
 
-/// Hints for unknown keys in `[app.NAME]`.
 const WORKLOAD_KEY_HINTS: KubernetesKeyHints = &[
     ("terminationGracePeriodSeconds", "grace = \"30s\""),
     ("preStop", "pre_stop = \"10s\""),
@@ -44,7 +41,6 @@ const WORKLOAD_KEY_HINTS: KubernetesKeyHints = &[
     ("rps", "traffic.users = { from = \"pool:workers\", rps = 50 }"),
 ];
 
-/// Hints for unknown keys in a workload's readiness, liveness or startup probe.
 const PROBE_KEY_HINTS: KubernetesKeyHints = &[
     ("periodSeconds", "period = \"10s\""),
     ("timeoutSeconds", "timeout = \"1s\""),
@@ -65,7 +61,6 @@ fn hints_for_table(table_path: &str) -> KubernetesKeyHints {
     }
 }
 
-/// Whether two keys are equal, ignoring case, hyphens and underscores.
 fn keys_equal_ignoring_case_and_separators(one: &str, other: &str) -> bool {
     let letters = |key: &str| key.replace(['_', '-'], "").to_ascii_lowercase();
     letters(one) == letters(other)

@@ -38,7 +38,6 @@ impl ResolvedTomlWriter {
         }
     }
 
-    /// Appends a table header and its lines.
     pub(crate) fn write_table(&mut self, header: &str, lines: &[String]) {
         self.write_table_header(header);
         self.write_lines(lines);

@@ -4,7 +4,6 @@ use crate::base::Collect;
 use crate::config::{Diagnostics, Entry, Item, Place, Problem, Reader, Table, Values, code, nearest, resolved};
 use crate::scenario::cloud::PresetNameAndSource;
 
-/// The definition of a scenario table's settings.
 #[derive(Debug)]
 pub(crate) struct TableDefinition {
     /// Settings that always have a value.
@@ -29,7 +28,6 @@ impl OptionalSetting {
     pub(crate) const PLACEHOLDER_DESCRIPTION: &str =
         "A table of the scenario file that holds a single optional setting.";
 
-    /// The setting's key in the scenario table.
     pub(crate) fn key(&self) -> &'static str {
         self.entry.settings.first().map_or("", |setting| setting.key)
     }
@@ -56,7 +54,6 @@ impl OptionalSetting {
     }
 }
 
-/// The parsed value of an optional setting.
 #[derive(Clone, Debug)]
 pub(crate) struct OptionalSettingValue {
     definition: &'static OptionalSetting,
@@ -83,7 +80,6 @@ impl OptionalSettingValue {
     }
 }
 
-/// The parsed values of a table's settings.
 #[derive(Clone, Debug)]
 pub(crate) struct TableValues {
     /// The values of the settings that are not optional.
@@ -117,7 +113,6 @@ impl TableValues {
         fields
     }
 
-    /// The default value of every setting in `section`.
     pub(crate) fn defaults(section: &'static TableDefinition) -> TableValues {
         let (table, problems) = (Table::empty(Place::Nowhere), Diagnostics::new());
         let mut reader = Reader::new(&table, &problems);
@@ -147,21 +142,19 @@ impl TableValues {
     }
 }
 
-/// Named sets of defaults for the same table, such as the load balancer types.
+/// Named sets of defaults (presets) for one scenario table, such as the load balancer types.
 #[derive(Debug)]
 pub(crate) struct PresetCatalog {
     /// A description of the table, for the reference documentation.
     pub(crate) description: &'static str,
     /// The presets. The first is the default.
     pub(crate) presets: &'static [&'static TableDefinition],
-    /// The source cited for the default preset.
     pub(crate) source: &'static str,
 }
 
 /// The selected preset and its values, including any that the scenario overrides.
 #[derive(Clone, Debug)]
 pub(crate) struct SelectedPreset {
-    /// The preset's name.
     pub(crate) preset: &'static str,
     /// The preset's values, with the scenario's overrides applied.
     pub(crate) fields: TableValues,

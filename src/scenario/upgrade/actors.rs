@@ -24,7 +24,7 @@ impl Beside {
 }
 
 /// Reads all `[[actor]]` tables, which describe automation that runs during the upgrade, such as an autoscaler.
-pub(crate) fn read_actors(ctx: &mut ReadContext<'_>, item: &Item<'_>, spec: &Spec) -> Vec<Beside> {
+pub(crate) fn read_actor_tables(ctx: &mut ReadContext<'_>, item: &Item<'_>, spec: &Spec) -> Vec<Beside> {
     item.tables().into_iter().filter_map(|reader| read_background_actor(ctx, reader, spec)).collect_vec()
 }
 

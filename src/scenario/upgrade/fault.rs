@@ -11,11 +11,11 @@ use crate::scenario::context::{ReadContext, toml_string_literal};
 use crate::world::messages::fact::StepPhase;
 use crate::world::spec::{ClusterLayout, Spec};
 
-/// The value of `lasting` for a fault that never recovers.
-const NEVER_RECOVERS_KEYWORD: &str = "never";
+/// The value of a fault's `lasting` key for a fault that is never repaired.
+const PERMANENT_FAULT_KEYWORD: &str = "never";
 
-/// The value of `target` that selects every possible target.
-const EACH_TARGET_KEYWORD: &str = "each";
+/// The value of a fault's `target` that selects every possible target.
+const EACH_FAULT_TARGET_KEYWORD: &str = "each";
 
 /// The cluster whose nodes, pods and workloads a fault can name.
 #[derive(Clone, Copy)]
@@ -34,7 +34,6 @@ impl FaultTargetCluster<'_> {
     }
 }
 
-/// The faults of a scenario.
 #[derive(Default)]
 pub(crate) struct ParsedFaults {
     pub(crate) specs: Vec<FaultSpec>,
@@ -75,11 +74,10 @@ const fn placeholder_for_percent_trigger(offset: Span) -> Trigger {
 }
 
 /// Whether `trigger` is the placeholder for a fault that fires at a percentage of the upgrade.
-pub(crate) fn is_percentage_trigger(trigger: Trigger) -> bool {
+pub(crate) fn is_upgrade_percentage_trigger(trigger: Trigger) -> bool {
     matches!(trigger, Trigger::Phase { offset, .. } if trigger == placeholder_for_percent_trigger(offset))
 }
 
-/// Reads all `[[fault]]` tables.
 pub(crate) fn read_faults(ctx: &mut ReadContext<'_>, item: &Item<'_>, cluster: FaultTargetCluster<'_>) -> ParsedFaults {
     let mut faults = ParsedFaults::default();
     for (specs, share) in item.tables().into_iter().filter_map(|reader| read_fault(ctx, reader, cluster)) {
@@ -104,8 +102,8 @@ pub(crate) fn read_fault(
     };
     ctx.resolved_toml.write_table_header("[[fault]]");
     ctx.resolved_toml.write_line(&format!("kind = {}", toml_string_literal(kind.entry.name)));
-    let targets = read_targets(ctx, &mut reader, kind, cluster);
-    let trigger = read_timing(ctx, &mut reader, cluster);
+    let targets = read_fault_targets(ctx, &mut reader, kind, cluster);
+    let trigger = read_fault_timing(ctx, &mut reader, cluster);
     let lasting = match &kind.lasting {
         None => Some(None),
         Some(default) => read_fault_duration(ctx, &reader.optional("lasting"), default.default, default.source),
@@ -137,7 +135,7 @@ fn find_fault_kind_or_report(ctx: &ReadContext<'_>, item: &Item<'_>, name: &str)
     }
 }
 
-fn read_targets(
+fn read_fault_targets(
     ctx: &mut ReadContext<'_>,
     reader: &mut Reader<'_>,
     kind: &FaultEntry,
@@ -154,7 +152,7 @@ fn read_targets(
     let item = reader.required("target");
     let label = item.string()?;
     ctx.resolved_toml.write_line(&format!("target = {}", toml_string_literal(label)));
-    if label == EACH_TARGET_KEYWORD {
+    if label == EACH_FAULT_TARGET_KEYWORD {
         return Some(Target::all(kind.aim, cluster.spec));
     }
     let resolve = |label: &str| Target::resolve(label, kind.aim, cluster.spec);
@@ -171,20 +169,24 @@ fn read_targets(
 }
 
 /// Reads when a fault fires, from either `at` or `every`.
-fn read_timing(
+fn read_fault_timing(
     ctx: &mut ReadContext<'_>,
     reader: &mut Reader<'_>,
     cluster: FaultTargetCluster<'_>,
 ) -> Option<FaultTiming> {
     let every = reader.optional("every");
     match every.is_given() {
-        false => read_one_time_trigger(ctx, reader, cluster),
-        true => read_recurring_trigger(ctx, reader, &every).map(FaultTiming::from),
+        false => read_one_time_fault_trigger(ctx, reader, cluster),
+        true => read_recurring_fault_trigger(ctx, reader, &every).map(FaultTiming::from),
     }
 }
 
 /// Reads a recurring fault's mean time between failures, such as `every = "30d"`.
-fn read_recurring_trigger(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>, every: &Item<'_>) -> Option<Trigger> {
+fn read_recurring_fault_trigger(
+    ctx: &mut ReadContext<'_>,
+    reader: &mut Reader<'_>,
+    every: &Item<'_>,
+) -> Option<Trigger> {
     for other in ["at", "offset"].map(|key| reader.optional(key)) {
         if other.is_given() {
             let problem = Problem::error(
@@ -201,7 +203,7 @@ fn read_recurring_trigger(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>, ev
 }
 
 /// Reads `at = "5m"`, `at = "50%"` or `at = "master-2:transition"`, each with an optional `offset`.
-fn read_one_time_trigger(
+fn read_one_time_fault_trigger(
     ctx: &mut ReadContext<'_>,
     reader: &mut Reader<'_>,
     cluster: FaultTargetCluster<'_>,
@@ -263,8 +265,8 @@ fn read_fault_duration(
         ctx.resolved_toml.write_line(&format!("lasting = \"{default}\"  # default: {default_source}"));
         return Some(Some(default));
     }
-    if item.is_string() && item.string() == Some(NEVER_RECOVERS_KEYWORD) {
-        ctx.resolved_toml.write_line(&format!("lasting = \"{NEVER_RECOVERS_KEYWORD}\""));
+    if item.is_string() && item.string() == Some(PERMANENT_FAULT_KEYWORD) {
+        ctx.resolved_toml.write_line(&format!("lasting = \"{PERMANENT_FAULT_KEYWORD}\""));
         return Some(None);
     }
     let lasting = item.span_within(Span::millis(1)..=LONGEST)?;

@@ -23,7 +23,7 @@ enum UpgradePath {
     Listed(Vec<Version>),
 }
 
-/// Reads `hops` and `hop_nodes` from `[strategy]`.
+/// Reads the intermediate versions (`hops`) and how workers follow them (`hop_nodes`) from `[strategy]`.
 pub(in crate::scenario) fn read_intermediate_versions(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>) -> Hops {
     let hops = reader.optional("hops");
     let nodes = reader.optional("hop_nodes");

@@ -1,4 +1,4 @@
-//! The tables that describe a run: the upgrade strategy, other actors, faults, probes and the objective.
+//! The scenario tables that describe a run: the upgrade strategy, other automation, faults, probes and pass criteria.
 
 pub(super) mod actors;
 pub(super) mod fault;

@@ -2,7 +2,9 @@
 
 use super::strategy::Chosen;
 use crate::base::{Collect, DynSort, Span};
-use crate::config::constructors::{count_setting, duration_setting, nonzero_duration_setting, setting, table_entry};
+use crate::config::constructors::{
+    count_setting, define_scenario_table, duration_setting, nonzero_duration_setting, setting,
+};
 use crate::config::quantity::LONGEST;
 use crate::config::{Item, Kind, Problem, Setting, code};
 use crate::observe::laws::{self, Completion, Objective};
@@ -21,14 +23,14 @@ pub struct Limits {
 }
 
 const ZERO_DOWNTIME_DEFAULT_SOURCE: &str = "rollproof's choice: the default objective is zero downtime";
-/// The keyword that turns off one of the objective's limits.
-const NO_LIMIT_KEYWORD: &str = "any";
+/// The keyword that turns off one of the limits in `[objective]`, the upgrade's pass criteria.
+const NO_OBJECTIVE_LIMIT_KEYWORD: &str = "any";
 /// The key that limits the time at risk of dropping requests. For runs with faults, it replaces the limit derived from
 /// the same faults without an upgrade.
 pub const EXPOSED_KEY: &str = "max_exposed";
 
 pub(crate) static OBJECTIVE_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "objective",
         "The limits that an upgrade must stay within for the verdict to be HOLDS.",
         &OBJECTIVE_SETTINGS,
@@ -51,13 +53,13 @@ static OBJECTIVE_SETTINGS: [Setting; 1] = [setting(
     ZERO_DOWNTIME_DEFAULT_SOURCE,
 )];
 static OPTIONAL_MAX_LOST_REQUESTS: OptionalSetting = OptionalSetting {
-    entry: table_entry(
+    entry: define_scenario_table(
         "max-lost",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &MAX_LOST_REQUESTS_SETTING,
         &[ZERO_DOWNTIME_DEFAULT_SOURCE],
     ),
-    disabling_keyword: NO_LIMIT_KEYWORD,
+    disabling_keyword: NO_OBJECTIVE_LIMIT_KEYWORD,
     is_unset_by_default: false,
 };
 static MAX_LOST_REQUESTS_SETTING: [Setting; 1] = [count_setting(
@@ -69,13 +71,13 @@ static MAX_LOST_REQUESTS_SETTING: [Setting; 1] = [count_setting(
     ZERO_DOWNTIME_DEFAULT_SOURCE,
 )];
 static OPTIONAL_MAX_TIME_AT_RISK: OptionalSetting = OptionalSetting {
-    entry: table_entry(
+    entry: define_scenario_table(
         "max-exposed",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &MAX_TIME_AT_RISK_SETTING,
         &[ZERO_DOWNTIME_DEFAULT_SOURCE],
     ),
-    disabling_keyword: NO_LIMIT_KEYWORD,
+    disabling_keyword: NO_OBJECTIVE_LIMIT_KEYWORD,
     is_unset_by_default: false,
 };
 static MAX_TIME_AT_RISK_SETTING: [Setting; 1] = [duration_setting(
@@ -86,13 +88,13 @@ static MAX_TIME_AT_RISK_SETTING: [Setting; 1] = [duration_setting(
     ZERO_DOWNTIME_DEFAULT_SOURCE,
 )];
 static OPTIONAL_MAX_QUORUM_LOSSES: OptionalSetting = OptionalSetting {
-    entry: table_entry(
+    entry: define_scenario_table(
         "quorum-breaks",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &MAX_QUORUM_LOSSES_SETTING,
         &[ZERO_DOWNTIME_DEFAULT_SOURCE],
     ),
-    disabling_keyword: NO_LIMIT_KEYWORD,
+    disabling_keyword: NO_OBJECTIVE_LIMIT_KEYWORD,
     is_unset_by_default: false,
 };
 static MAX_QUORUM_LOSSES_SETTING: [Setting; 1] = [count_setting(
@@ -104,13 +106,13 @@ static MAX_QUORUM_LOSSES_SETTING: [Setting; 1] = [count_setting(
     ZERO_DOWNTIME_DEFAULT_SOURCE,
 )];
 static OPTIONAL_MAX_API_OUTAGE: OptionalSetting = OptionalSetting {
-    entry: table_entry(
+    entry: define_scenario_table(
         "max-api-gap",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &MAX_API_OUTAGE_SETTING,
         &[ZERO_DOWNTIME_DEFAULT_SOURCE],
     ),
-    disabling_keyword: NO_LIMIT_KEYWORD,
+    disabling_keyword: NO_OBJECTIVE_LIMIT_KEYWORD,
     is_unset_by_default: true,
 };
 static MAX_API_OUTAGE_SETTING: [Setting; 1] = [duration_setting(
@@ -120,13 +122,13 @@ static MAX_API_OUTAGE_SETTING: [Setting; 1] = [duration_setting(
     ZERO_DOWNTIME_DEFAULT_SOURCE,
 )];
 static OPTIONAL_MAX_API_DEGRADED_TIME: OptionalSetting = OptionalSetting {
-    entry: table_entry(
+    entry: define_scenario_table(
         "max-api-degraded",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &MAX_API_DEGRADED_TIME_SETTING,
         &[ZERO_DOWNTIME_DEFAULT_SOURCE],
     ),
-    disabling_keyword: NO_LIMIT_KEYWORD,
+    disabling_keyword: NO_OBJECTIVE_LIMIT_KEYWORD,
     is_unset_by_default: true,
 };
 static MAX_API_DEGRADED_TIME_SETTING: [Setting; 1] = [duration_setting(
@@ -137,20 +139,25 @@ static MAX_API_DEGRADED_TIME_SETTING: [Setting; 1] = [duration_setting(
     ZERO_DOWNTIME_DEFAULT_SOURCE,
 )];
 
-/// The keys of `[objective]` that `[objective.faults.N]` does not have.
+/// The keys of `[objective]` (the pass criteria) that apply only to runs without faults.
 pub(crate) static FAULT_FREE_OBJECTIVE_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry("duration", "The time limit for the whole upgrade.", &[], &[NO_DEADLINE_DEFAULT_SOURCE]),
+    entry: &define_scenario_table(
+        "duration",
+        "The time limit for the whole upgrade.",
+        &[],
+        &[NO_DEADLINE_DEFAULT_SOURCE],
+    ),
     optionals: &[&OPTIONAL_MAX_UPGRADE_DURATION],
 };
 const NO_DEADLINE_DEFAULT_SOURCE: &str = "rollproof's choice: an upgrade may take any time unless you set a limit";
 static OPTIONAL_MAX_UPGRADE_DURATION: OptionalSetting = OptionalSetting {
-    entry: table_entry(
+    entry: define_scenario_table(
         "max-duration",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &MAX_UPGRADE_DURATION_SETTING,
         &[NO_DEADLINE_DEFAULT_SOURCE],
     ),
-    disabling_keyword: NO_LIMIT_KEYWORD,
+    disabling_keyword: NO_OBJECTIVE_LIMIT_KEYWORD,
     is_unset_by_default: true,
 };
 static MAX_UPGRADE_DURATION_SETTING: [Setting; 1] = [nonzero_duration_setting(
@@ -165,7 +172,7 @@ static MAX_UPGRADE_DURATION_SETTING: [Setting; 1] = [nonzero_duration_setting(
 const DEFAULT_MAINTENANCE_WINDOW_COUNT: u64 = 7;
 
 pub(crate) static SIMULATION_LIMITS_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "limits",
         "Limits on the length of a simulation run.",
         &SIMULATION_LIMIT_SETTINGS,
@@ -205,18 +212,17 @@ static SIMULATION_LIMIT_SETTINGS: [Setting; 3] = [
 
 /// A scenario's objectives (pass criteria) for runs without and with injected faults.
 pub(crate) struct ObjectivesByFaultCount {
-    /// The objective for runs without faults.
     pub(crate) without_faults: Objective,
-    /// The objectives from `[objective.faults.N]`, sorted by the number of faults `N`, which is at least 1.
+    /// The pass criteria from `[objective.faults.N]`, sorted by the number of faults `N`, which is at least 1.
     pub(crate) by_fault_count: Vec<(u32, Objective)>,
-    /// The time limit for the upgrade without faults.
+    /// The longest time that an upgrade without faults may take and still pass.
     pub(crate) max_duration: Option<Span>,
 }
 
-/// The largest `N` in `[objective.faults.N]`.
+/// The largest number of faults `N` for which `[objective.faults.N]` can set pass criteria.
 pub(crate) const MAX_OBJECTIVE_FAULT_COUNT: u32 = 9;
 
-/// Reads `[objective]` and any `[objective.faults.N]`.
+/// Reads the upgrade's pass criteria: `[objective]`, and any `[objective.faults.N]` for runs with N faults.
 pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> ObjectivesByFaultCount {
     let Some(mut reader) = item.table() else {
         let plain = objective_without_faults(ctx, &TableValues::defaults(&OBJECTIVE_TABLE), None);
@@ -268,7 +274,7 @@ pub fn of_any_plan(plain: &Objective) -> Objective {
     Objective { max_lost: None, completion: Completion::MayStopSafely, ..plain.clone() }
 }
 
-/// Builds the objective of `[objective.faults.N]`, using the defaults for runs with faults for omitted keys.
+/// Builds the pass criteria for runs with N faults from `[objective.faults.N]`, with defaults for omitted keys.
 fn objective_with_faults(
     ctx: &mut ReadContext<'_>,
     fault_count: u32,
@@ -287,18 +293,19 @@ fn objective_with_faults(
         completion: if given("completion") { own.completion } else { any.completion },
         laws: if invariants.is_some() { own.laws } else { any.laws },
     };
-    // Omit a default `max_exposed`: an explicit value would replace the limit derived from the run without an upgrade.
+    // Omit a default `max_exposed` (time at risk of dropping requests): writing it would replace the limit derived from
+    // the run without an upgrade.
     let lines = objective_entries(&objective).into_iter().filter(|(key, _)| *key != EXPOSED_KEY || given(EXPOSED_KEY));
     let lines =
-        lines.map(|(key, value)| format!("{key} = {value}{}", default_source_comment(given(key)))).collect_vec();
+        lines.map(|(key, value)| format!("{key} = {value}{}", default_source_toml_comment(given(key)))).collect_vec();
     ctx.resolved_toml.write_table(&format!("[objective.faults.{fault_count}]"), &lines);
     write_resolved_invariants(ctx, &objective, invariants.is_some());
     objective
 }
 
-/// Each key of an objective with its value as TOML, except `laws` (the list of invariants).
+/// Each key of `[objective]` (the pass criteria) with its value as TOML, except `laws` (the list of invariants).
 pub fn objective_entries(objective: &Objective) -> [(&'static str, String); 6] {
-    let any = || toml_string_literal(NO_LIMIT_KEYWORD);
+    let any = || toml_string_literal(NO_OBJECTIVE_LIMIT_KEYWORD);
     let count = |most: Option<u64>| most.map_or_else(any, |most| most.to_string());
     let span = |most: Option<Span>| most.map_or_else(any, |most| toml_string_literal(&most.to_string()));
     let completion = match objective.completion {
@@ -315,10 +322,10 @@ pub fn objective_entries(objective: &Objective) -> [(&'static str, String); 6] {
     ]
 }
 
-/// Builds an objective from a table's values. `invariant_names` lists the invariants to check, and defaults to every
-/// invariant.
+/// Builds the pass criteria from an `[objective]` table. `invariant_names` defaults to every invariant.
 fn objective_from_fields(fields: &TableValues, invariant_names: Option<Vec<&'static str>>) -> Objective {
-    // Losing a request implies time at risk, so setting only `max_lost` makes `max_exposed` unlimited.
+    // A lost request implies time at risk of dropping requests, so setting only `max_lost` lifts the limit on that
+    // time.
     let only_lost = fields.location_if_set("max_lost").is_some() && fields.location_if_set(EXPOSED_KEY).is_none();
     Objective {
         max_lost: fields.optional_setting_values("max_lost").map(|values| values.count("max_lost")),
@@ -339,7 +346,7 @@ fn objective_from_fields(fields: &TableValues, invariant_names: Option<Vec<&'sta
     }
 }
 
-/// Builds the objective of `[objective]` and adds it to the resolved scenario.
+/// Builds the pass criteria of `[objective]` and writes them to the resolved scenario (the TOML with all defaults).
 fn objective_without_faults(
     ctx: &mut ReadContext<'_>,
     fields: &TableValues,
@@ -348,7 +355,9 @@ fn objective_without_faults(
     let laws_given = invariant_names.is_some();
     let objective = objective_from_fields(fields, invariant_names);
     let lines = fields.to_toml_lines().into_iter().map(|line| match line.split(' ').next() {
-        Some(EXPOSED_KEY) if objective.max_exposed.is_none() => format!("{EXPOSED_KEY} = \"{NO_LIMIT_KEYWORD}\""),
+        Some(EXPOSED_KEY) if objective.max_exposed.is_none() => {
+            format!("{EXPOSED_KEY} = \"{NO_OBJECTIVE_LIMIT_KEYWORD}\"")
+        }
         Some(_) | None => line,
     });
     ctx.resolved_toml.write_table("[objective]", &lines.collect_vec());
@@ -361,12 +370,12 @@ fn write_resolved_invariants(ctx: &mut ReadContext<'_>, objective: &Objective, i
     ctx.resolved_toml.write_line(&format!(
         "laws = [{}]{}",
         names.join(", "),
-        default_source_comment(is_set_in_scenario)
+        default_source_toml_comment(is_set_in_scenario)
     ));
 }
 
-/// The `# default:` comment for an objective key, or an empty string if the scenario sets the key.
-fn default_source_comment(is_set_in_scenario: bool) -> String {
+/// The `# default:` TOML comment for a key of `[objective]` (the pass criteria). Empty if the scenario sets the key.
+fn default_source_toml_comment(is_set_in_scenario: bool) -> String {
     if is_set_in_scenario { String::new() } else { format!("  # default: {ZERO_DOWNTIME_DEFAULT_SOURCE}") }
 }
 

@@ -118,7 +118,7 @@ fn backticked_tool_names<'t>(tools: impl Iterator<Item = &'t PerPoolUpgradeTool>
 }
 
 impl PoolStrategies {
-    /// Collects the pools' own strategies. `None` if no pool has a `strategy` table.
+    /// Collects the node pools' own upgrade strategies. `None` if no pool has a `strategy` table.
     pub(crate) fn from_pools(pools: &[ParsedPool], strategy: &Chosen) -> Option<PoolStrategies> {
         let cluster = PerPoolUpgradeTool::find(strategy.name())?;
         let own = |(index, pool): (usize, &ParsedPool)| {

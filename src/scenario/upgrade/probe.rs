@@ -2,7 +2,7 @@
 
 use crate::base::IdVec;
 use crate::config::constructors::{
-    distribution_setting, duration_setting, estimate, nonzero_duration_setting, table_entry,
+    define_scenario_table, distribution_setting, duration_setting, estimate, nonzero_duration_setting,
 };
 use crate::config::{Item, Problem, Reader, Setting, code};
 use crate::fault::{Aim, Target};
@@ -13,36 +13,36 @@ use crate::world::spec::{PlaneProbeSpec, ProbeKind, ProbeTarget, Spec};
 
 /// The settings of `[[probe]]`, except `name`, `kind` and `target`.
 pub(crate) static SYNTHETIC_PROBE_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "probe",
         "A synthetic probe: a client that sends requests to etcd or the API server and records the results. It adds \
          simulation events and control-plane load.",
         &SYNTHETIC_PROBE_SETTINGS,
-        &[ARBITRARY_DEFAULT_SOURCE],
+        &[PROBE_DEFAULTS_SOURCE],
     ),
     optionals: &[&OPTIONAL_MAX_IN_FLIGHT_REQUESTS, &OPTIONAL_PROBE_STOP_TIME],
 };
-const ARBITRARY_DEFAULT_SOURCE: &str =
+const PROBE_DEFAULTS_SOURCE: &str =
     "rollproof's choice: this default is arbitrary, because no real tool defines one for a synthetic probe";
 static SYNTHETIC_PROBE_SETTINGS: [Setting; 5] = [
     nonzero_duration_setting(
         "interval",
         "\"50ms\"",
         "How long the synthetic probe sleeps between requests.",
-        ARBITRARY_DEFAULT_SOURCE,
+        PROBE_DEFAULTS_SOURCE,
     ),
     distribution_setting(
         "overhead",
         "\"0s\"",
         "Extra time that the synthetic probe needs to start each request, in addition to `interval`, as in a shell \
          loop.",
-        ARBITRARY_DEFAULT_SOURCE,
+        PROBE_DEFAULTS_SOURCE,
     ),
     distribution_setting(
         "reaction",
         "\"0s\"",
         "Delay between a response's arrival and the moment the synthetic probe records it.",
-        ARBITRARY_DEFAULT_SOURCE,
+        PROBE_DEFAULTS_SOURCE,
     ),
     nonzero_duration_setting(
         "timeout",
@@ -54,15 +54,15 @@ static SYNTHETIC_PROBE_SETTINGS: [Setting; 5] = [
         "from",
         "\"0s\"",
         "Time at which the synthetic probe starts, from the start of the run.",
-        ARBITRARY_DEFAULT_SOURCE,
+        PROBE_DEFAULTS_SOURCE,
     ),
 ];
 static OPTIONAL_MAX_IN_FLIGHT_REQUESTS: OptionalSetting = OptionalSetting {
-    entry: table_entry(
+    entry: define_scenario_table(
         "in-flight-max",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &MAX_IN_FLIGHT_REQUESTS_SETTING,
-        &[ARBITRARY_DEFAULT_SOURCE],
+        &[PROBE_DEFAULTS_SOURCE],
     ),
     disabling_keyword: "none",
     is_unset_by_default: true,
@@ -73,34 +73,33 @@ static MAX_IN_FLIGHT_REQUESTS_SETTING: [Setting; 1] = [crate::config::constructo
     1..=1_000_000,
     "100",
     "Maximum number of in-flight requests. At this limit, the synthetic probe waits for one to finish.",
-    ARBITRARY_DEFAULT_SOURCE,
+    PROBE_DEFAULTS_SOURCE,
 )];
 static OPTIONAL_PROBE_STOP_TIME: OptionalSetting = OptionalSetting {
-    entry: table_entry(
+    entry: define_scenario_table(
         "until",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
-        &PROBE_STOP_TIME_SETTING,
-        &[ARBITRARY_DEFAULT_SOURCE],
+        &SYNTHETIC_PROBE_STOP_TIME_SETTING,
+        &[PROBE_DEFAULTS_SOURCE],
     ),
     disabling_keyword: "end",
     is_unset_by_default: true,
 };
-static PROBE_STOP_TIME_SETTING: [Setting; 1] = [duration_setting(
+static SYNTHETIC_PROBE_STOP_TIME_SETTING: [Setting; 1] = [duration_setting(
     "until",
     "\"1h\"",
     "Time at which the synthetic probe stops, from the start of the run. `end` means the end of the run.",
-    ARBITRARY_DEFAULT_SOURCE,
+    PROBE_DEFAULTS_SOURCE,
 )];
 
 /// The values of a synthetic probe's `kind`.
 pub(crate) const PROBE_KINDS_BY_NAME: [(&str, ProbeKind); 2] =
     [("etcd-put", ProbeKind::EtcdPut), ("api-write", ProbeKind::ApiWrite)];
-/// The value of `target` that probes every control-plane node.
-pub(crate) const EACH_MEMBER_TARGET_KEYWORD: &str = "each-member";
-/// The value of `target` that probes the API load balancer.
+/// The value of a synthetic probe's `target` that probes every control-plane node.
+pub(crate) const PROBE_EACH_MEMBER_KEYWORD: &str = "each-member";
+/// The value of a synthetic probe's `target` that probes the API load balancer.
 pub(crate) const LOAD_BALANCER_TARGET_KEYWORD: &str = "load-balancer";
 
-/// Reads all `[[probe]]` tables.
 pub(crate) fn read_synthetic_probes(
     ctx: &mut ReadContext<'_>,
     item: &Item<'_>,
@@ -155,13 +154,12 @@ fn read_synthetic_probe(
 
 fn read_probe_target(ctx: &ReadContext<'_>, item: &Item<'_>, kind: ProbeKind, spec: &Spec) -> Option<ProbeTarget> {
     match (item.string()?, kind) {
-        (EACH_MEMBER_TARGET_KEYWORD, _) => Some(ProbeTarget::EachMember),
+        (PROBE_EACH_MEMBER_KEYWORD, _) => Some(ProbeTarget::EachMember),
         (LOAD_BALANCER_TARGET_KEYWORD, ProbeKind::ApiWrite) => Some(ProbeTarget::LoadBalancer),
         (LOAD_BALANCER_TARGET_KEYWORD, ProbeKind::EtcdPut) => {
             let message = "an `etcd-put` probe cannot target `load-balancer`: etcd members have no load balancer";
-            let help = format!(
-                "set `target` to `{EACH_MEMBER_TARGET_KEYWORD}`, or to a control-plane node such as `master-1`"
-            );
+            let help =
+                format!("set `target` to `{PROBE_EACH_MEMBER_KEYWORD}`, or to a control-plane node such as `master-1`");
             ctx.problems.report(Problem::error(code::VALUE, message, item.place()).help(help));
             None
         }
@@ -170,7 +168,7 @@ fn read_probe_target(ctx: &ReadContext<'_>, item: &Item<'_>, kind: ProbeKind, sp
             Ok(_) | Err(_) => {
                 let message = format!("`{label}` is not a valid target for a synthetic probe");
                 let help = format!(
-                    "set `target` to `{EACH_MEMBER_TARGET_KEYWORD}`, `{LOAD_BALANCER_TARGET_KEYWORD}`, or a \
+                    "set `target` to `{PROBE_EACH_MEMBER_KEYWORD}`, `{LOAD_BALANCER_TARGET_KEYWORD}`, or a \
                      control-plane node such as `master-1`"
                 );
                 ctx.problems.report(Problem::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
@@ -187,7 +185,7 @@ mod tests {
     use crate::world::ids::{MasterId, ProbeId};
     use crate::world::spec::{ProbeKind, ProbeTarget};
 
-    fn parse_with_probes(probe: &str) -> Result<Scenario, String> {
+    fn parse_with_synthetic_probes(probe: &str) -> Result<Scenario, String> {
         let text = format!(
             "schema = 1\ncluster.version = {{ from = \"1.20.2\", to = \"1.20.15\" }}\nstrategy.name = \"kops-1.15\"\n{probe}"
         );
@@ -199,7 +197,7 @@ mod tests {
         let text = "[[probe]]\nname = \"puts\"\nkind = \"etcd-put\"\ntarget = \"each-member\"\ninterval = \"20ms\"\n\
                     [[probe]]\nname = \"writes\"\nkind = \"api-write\"\ntarget = \"master-2\"\nin_flight_max = 7\n\
                     until = \"9s\"\n";
-        let scenario = parse_with_probes(text).expect("it is sound");
+        let scenario = parse_with_synthetic_probes(text).expect("it is sound");
         let probes = &scenario.spec.probes;
         assert_eq!(probes.len(), 2);
         let (puts, writes) = (&probes[ProbeId(0)], &probes[ProbeId(1)]);
@@ -219,7 +217,7 @@ mod tests {
             ("api-write", "workers-1", "not a valid target for a synthetic probe"),
         ] {
             let text = format!("[[probe]]\nname = \"p\"\nkind = \"{kind}\"\ntarget = \"{target}\"\n");
-            let refused = parse_with_probes(&text).expect_err("it is wrong");
+            let refused = parse_with_synthetic_probes(&text).expect_err("it is wrong");
             assert!(refused.contains(says), "{refused}");
         }
     }

@@ -12,7 +12,7 @@ use crate::scenario::custom_definitions::Own;
 use crate::scenario::infrastructure::preserve_kops_and_managed_settings;
 use crate::scenario::platform::pool::ParsedPool;
 use crate::strategy::catalog::{CATALOG, StrategyEntry};
-use crate::strategy::checks::setting_checks::check_settings;
+use crate::strategy::checks::setting_checks::check_upgrade_settings;
 use crate::strategy::machinery::{Plan, Run, toml};
 use crate::strategy::runbook::{RUNBOOK_COMMANDS_SETTING_KEY, RUNBOOK_STRATEGY};
 use crate::strategy::start::START;
@@ -30,7 +30,7 @@ pub struct Chosen {
     pub plan: Option<Plan>,
     /// The intermediate versions requested for an upgrade across several minor versions.
     pub hops: Hops,
-    /// The target versions of each upgrade step. Empty if there is only one step.
+    /// The control-plane and worker versions of each step of a multi-version upgrade. Empty if there is only one step.
     pub goals: Vec<Goal>,
 }
 
@@ -46,7 +46,7 @@ impl Chosen {
         self.entry.entry.name
     }
 
-    pub(crate) fn is_runbook(&self) -> bool {
+    pub(crate) fn is_runbook_strategy(&self) -> bool {
         std::ptr::eq(self.entry, &RUNBOOK_STRATEGY)
     }
 
@@ -177,7 +177,9 @@ fn drop_settings_invalid_for(table: &mut Table, new_strategy: &'static Entry, pr
     let mut reader = Reader::new(table, &unreported);
     let values = crate::config::read(new_strategy, &mut reader);
     reader.abandon();
-    for objection in check_settings(&values, 0).into_iter().filter(|objection| objection.severity == Severity::Error) {
+    for objection in
+        check_upgrade_settings(&values, 0).into_iter().filter(|objection| objection.severity == Severity::Error)
+    {
         if let Some(place) = values.given(objection.key).filter(|place| source(*place) == own_source) {
             let message = format!("`strategy.{}` is ignored: {}", objection.key, objection.message);
             problems.report(Problem::warning(code::VALUE, message, place));

@@ -7,7 +7,7 @@ use crate::scenario::context::ReadContext;
 use crate::world::behaviour::removed_apis::{REMOVED_APIS, RemovedApi, removed_api};
 
 /// Reads `uses_apis`. An API version that Kubernetes never removed cannot affect an upgrade, so it is an error.
-pub(crate) fn read_used_apis(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec<&'static RemovedApi> {
+pub(crate) fn read_used_api_versions(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec<&'static RemovedApi> {
     let mut uses = Vec::new();
     for item in item.items() {
         let Some(name) = item.string() else { continue };

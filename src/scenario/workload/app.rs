@@ -2,8 +2,8 @@
 
 use super::apis;
 use super::app_records::{
-    ABSENT_BY_DEFAULT_SOURCE, CONTAINER_PROBE_TABLE, HPA_TABLE, INGRESS_CONTROLLER_PRESETS, RELEASE_DEFECT_TABLE,
-    SIDECAR_TABLE, VOLUME_TABLE, WORKLOAD_TABLE,
+    CONTAINER_PROBE_TABLE, FEATURE_ABSENT_BY_DEFAULT_SOURCE, HPA_TABLE, INGRESS_CONTROLLER_PRESETS,
+    RELEASE_DEFECT_TABLE, SIDECAR_TABLE, VOLUME_TABLE, WORKLOAD_TABLE,
 };
 use super::network::{CNI_PROXY_ADDON_NAME, ParsedWorkloadNetwork};
 use super::pdb::{self, ParsedPdb};
@@ -44,7 +44,6 @@ pub(crate) struct ParsedApp<'a> {
     pub(crate) role: Option<crate::scenario::WorkloadRole>,
     pub(crate) object_name: crate::scenario::ObjectName,
     pub(crate) time_at_risk_limit: Option<super::workload_limit::TimeAtRiskLimit>,
-    /// The location of the workload's name in the scenario file.
     pub(crate) place: Place,
     /// The name of the workload that serves this workload's HPA metrics, and the location of that name.
     hpa_metrics_provider: Option<(String, Place)>,
@@ -57,7 +56,6 @@ impl ParsedApp<'_> {
     }
 }
 
-/// Reads all `[app.NAME]` tables.
 pub(crate) fn read_workloads<'a>(
     ctx: &mut ReadContext<'_>,
     item: &Item<'a>,
@@ -101,7 +99,8 @@ fn read_hpa(
     cpu_request: u64,
 ) -> (Option<HpaSpec>, Option<(String, Place)>) {
     if !item.is_given() || is_none_keyword(item) {
-        let comment = if item.is_given() { String::new() } else { format!("  # default: {ABSENT_BY_DEFAULT_SOURCE}") };
+        let comment =
+            if item.is_given() { String::new() } else { format!("  # default: {FEATURE_ABSENT_BY_DEFAULT_SOURCE}") };
         ctx.resolved_toml.write_line(&format!("hpa = \"{FEATURE_DISABLED_KEYWORD}\"{comment}"));
         return (None, None);
     }
@@ -111,7 +110,7 @@ fn read_hpa(
     ctx.resolved_toml
         .write_line(&format!("# {header}.hpa: omitted keys use the defaults of kubernetes pkg/apis/autoscaling/v2"));
     let texts =
-        fields.to_toml_lines().iter().map(|line| strip_default_comment(line).trim_end().to_owned()).collect_vec();
+        fields.to_toml_lines().iter().map(|line| strip_toml_default_comment(line).trim_end().to_owned()).collect_vec();
     ctx.resolved_toml.write_line(&format!("hpa = {{ {} }}", texts.join(", ")));
     let (min, max) = (values.count("min") as u32, values.count("max") as u32);
     if min > max {
@@ -151,9 +150,9 @@ fn read_app<'a>(
     let object = super::objects::read_object_name(ctx, &mut reader);
     let limit = super::workload_limit::read_time_at_risk_limit(ctx, &mut reader);
     let mut network = ParsedWorkloadNetwork::read(ctx, &mut reader);
-    let probes =
-        ["readiness", "liveness", "startup"].map(|probe| read_probe(ctx, &header, probe, &reader.optional(probe)));
-    let uses_apis = apis::read_used_apis(ctx, &reader.optional("uses_apis"));
+    let probes = ["readiness", "liveness", "startup"]
+        .map(|probe| read_container_probe(ctx, &header, probe, &reader.optional(probe)));
+    let uses_apis = apis::read_used_api_versions(ctx, &reader.optional("uses_apis"));
     let own_pools = read_eligible_pools(ctx, &fields, &reader.optional("pool"), pools);
     let (hpa, metrics) = read_hpa(ctx, &header, &reader.optional("hpa"), fields.values.count("cpu"));
     let kind = read_workload_kind(&fields);
@@ -234,9 +233,10 @@ fn read_eligible_pools(
     found
 }
 
-fn read_probe(ctx: &mut ReadContext<'_>, header: &str, name: &str, item: &Item<'_>) -> Option<ProbeSpec> {
+fn read_container_probe(ctx: &mut ReadContext<'_>, header: &str, name: &str, item: &Item<'_>) -> Option<ProbeSpec> {
     if !item.is_given() || is_none_keyword(item) {
-        let comment = if item.is_given() { String::new() } else { format!("  # default: {ABSENT_BY_DEFAULT_SOURCE}") };
+        let comment =
+            if item.is_given() { String::new() } else { format!("  # default: {FEATURE_ABSENT_BY_DEFAULT_SOURCE}") };
         ctx.resolved_toml.write_line(&format!("{name} = \"{FEATURE_DISABLED_KEYWORD}\"{comment}"));
         return None;
     }
@@ -248,7 +248,7 @@ fn read_probe(ctx: &mut ReadContext<'_>, header: &str, name: &str, item: &Item<'
     ctx.resolved_toml.write_line(&format!(
         "# {header}.{name}: omitted keys use the defaults of kubernetes pkg/apis/core/v1/defaults.go"
     ));
-    let texts = fields.to_toml_lines().iter().map(|line| strip_default_comment(line)).collect_vec();
+    let texts = fields.to_toml_lines().iter().map(|line| strip_toml_default_comment(line)).collect_vec();
     ctx.resolved_toml.write_line(&format!("{name} = {{ {} }}", texts.join(", ")));
     Some(ProbeSpec {
         initial_delay: values.span("initial_delay"),
@@ -259,8 +259,7 @@ fn read_probe(ctx: &mut ReadContext<'_>, header: &str, name: &str, item: &Item<'
     })
 }
 
-/// Strips the trailing `# default:` comment from a line of TOML.
-fn strip_default_comment(line: &str) -> String {
+fn strip_toml_default_comment(line: &str) -> String {
     line.split("  # default: ").next().unwrap_or(line).to_owned()
 }
 
@@ -270,7 +269,8 @@ fn is_none_keyword(item: &Item<'_>) -> bool {
 
 fn read_pdb(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> Option<ParsedPdb> {
     if !item.is_given() || is_none_keyword(item) {
-        let comment = if item.is_given() { String::new() } else { format!("  # default: {ABSENT_BY_DEFAULT_SOURCE}") };
+        let comment =
+            if item.is_given() { String::new() } else { format!("  # default: {FEATURE_ABSENT_BY_DEFAULT_SOURCE}") };
         ctx.resolved_toml.write_line(&format!("pdb = \"{FEATURE_DISABLED_KEYWORD}\"{comment}"));
         return None;
     }
@@ -284,12 +284,13 @@ fn read_pdb(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> Option<
 
 fn read_volume(ctx: &mut ReadContext<'_>, header: &str, kind: WorkloadKind, item: &Item<'_>) -> Option<VolumeSpec> {
     if !item.is_given() || is_none_keyword(item) {
-        let comment = if item.is_given() { String::new() } else { format!("  # default: {ABSENT_BY_DEFAULT_SOURCE}") };
+        let comment =
+            if item.is_given() { String::new() } else { format!("  # default: {FEATURE_ABSENT_BY_DEFAULT_SOURCE}") };
         ctx.resolved_toml.write_line(&format!("volume = \"{FEATURE_DISABLED_KEYWORD}\"{comment}"));
         return None;
     }
     let fields = TableValues::read_rejecting_unknown_keys(&VOLUME_TABLE, item.table_or(FEATURE_DISABLED_KEYWORD)?);
-    let texts = fields.to_toml_lines().iter().map(|line| strip_default_comment(line)).collect_vec();
+    let texts = fields.to_toml_lines().iter().map(|line| strip_toml_default_comment(line)).collect_vec();
     ctx.resolved_toml.write_line(&format!("volume = {{ {} }}", texts.join(", ")));
     if matches!(kind, WorkloadKind::DaemonSet { .. }) {
         let message = format!(
@@ -324,7 +325,7 @@ fn read_load_balancer(
         .read_with_default(item, ctx.cloud.map(|cloud| cloud.default_balancer_preset(has_local_traffic_policy(item))));
     ctx.record_default_preset("load balancers for Services", &chosen);
     ctx.resolved_toml.write_table(&format!("[{header}.load_balancer]"), &chosen.to_toml_lines());
-    Some(build_balancer_spec(&chosen.fields.values))
+    Some(build_load_balancer_spec(&chosen.fields.values))
 }
 
 /// Reads the `load_balancer` of a Service whose address a node announces. Only its traffic policy applies.
@@ -333,10 +334,10 @@ fn read_l2_load_balancer(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_
     let chosen =
         SERVICE_LOAD_BALANCER_PRESETS.read_with_default(item, Some((GENERIC_LB_PRESET_TABLE.entry.name, source)));
     ctx.resolved_toml.write_table(&format!("[{header}.load_balancer]"), &chosen.to_toml_lines());
-    let given = build_balancer_spec(&chosen.fields.values);
+    let given = build_load_balancer_spec(&chosen.fields.values);
     let neutral = ServiceBalancerSpec {
         policy: given.policy,
-        ..build_balancer_spec(&TableValues::defaults(&GENERIC_LB_PRESET_TABLE).values)
+        ..build_load_balancer_spec(&TableValues::defaults(&GENERIC_LB_PRESET_TABLE).values)
     };
     if given != neutral {
         let message = format!("`{header}.load_balancer` describes a load balancer, but `l2_announcement` replaces it");
@@ -346,7 +347,7 @@ fn read_l2_load_balancer(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_
     ServiceBalancerSpec { to_pods: false, ..neutral }
 }
 
-fn build_balancer_spec(values: &Values) -> ServiceBalancerSpec {
+fn build_load_balancer_spec(values: &Values) -> ServiceBalancerSpec {
     ServiceBalancerSpec {
         policy: match values.choice("external_traffic_policy") {
             "Local" => ExternalPolicy::Local,
@@ -482,7 +483,7 @@ fn read_bad_release_settings(fields: &TableValues) -> FlawSpec {
     }
 }
 
-fn read_spread_mode(fields: &TableValues) -> Spread {
+fn read_topology_spread_mode(fields: &TableValues) -> Spread {
     let skew = fields.values.count("max_skew") as u32;
     match fields.values.choice("spread") {
         "none" => Spread::None,
@@ -520,7 +521,7 @@ fn build_workload_spec(name: String, fields: &TableValues) -> AppSpec {
         more_pools: Vec::new(),
         cpu: values.count("cpu") as u32,
         memory: values.count("memory") as u32,
-        spread: read_spread_mode(fields),
+        spread: read_topology_spread_mode(fields),
         spread_honours_taints: values.choice("node_taints_policy") == "Honor",
         pre_stop: values.span("pre_stop"),
         pre_stop_kind: match values.choice("pre_stop_kind") {

@@ -2,22 +2,27 @@
 
 use crate::base::Span;
 use crate::config::constructors::{
-    MIN_UNITLESS_REQUEST, bool_setting, count_setting, distribution_setting, duration_setting, estimate,
-    nonzero_duration_setting, resource_setting, setting, table_entry,
+    MIN_UNITLESS_POD_REQUEST, bool_setting, count_setting, define_scenario_table, distribution_setting,
+    duration_setting, estimate, nonzero_duration_setting, resource_setting, setting,
 };
 use crate::config::quantity::LONGEST;
 use crate::config::{Kind, Resource, Setting};
 use crate::scenario::settings::section::{OptionalSetting, PresetCatalog, TableDefinition};
 
-const APPS_SOURCE: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
-const CORE_SOURCE: &str = "kubernetes pkg/apis/core/v1/defaults.go";
+const APPS_DEFAULTS_SOURCE: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
+const CORE_DEFAULTS_SOURCE: &str = "kubernetes pkg/apis/core/v1/defaults.go";
 
 /// The top-level settings of `[app.NAME]`.
 pub(crate) static WORKLOAD_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry("app", "A workload and its Service.", &WORKLOAD_SETTINGS, &[APPS_SOURCE, CORE_SOURCE]),
+    entry: &define_scenario_table(
+        "app",
+        "A workload and its Service.",
+        &WORKLOAD_SETTINGS,
+        &[APPS_DEFAULTS_SOURCE, CORE_DEFAULTS_SOURCE],
+    ),
     optionals: &[
         &OPTIONAL_ELIGIBLE_NODE_POOLS,
-        &OPTIONAL_POD_CONCURRENCY_LIMIT,
+        &OPTIONAL_POD_REQUEST_CONCURRENCY,
         &OPTIONAL_LATENCY_WHEN_BUSY,
         &OPTIONAL_ROLLOUT_RESTART_TIME,
     ],
@@ -38,7 +43,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
         0..=u32::MAX as u64,
         "1",
         "Number of pods (spec.replicas); at most 3,000,000 across all workloads. Ignored for a DaemonSet.",
-        APPS_SOURCE,
+        APPS_DEFAULTS_SOURCE,
     ),
     setting(
         "pod_management",
@@ -46,7 +51,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
         "\"OrderedReady\"",
         "podManagementPolicy of a StatefulSet: `OrderedReady` creates each pod once the previous one is Ready; \
          `Parallel` creates all pods at once.",
-        APPS_SOURCE,
+        APPS_DEFAULTS_SOURCE,
     ),
     bool_setting(
         "tolerate_all",
@@ -81,7 +86,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
     resource_setting(
         "cpu",
         Resource::Cpu,
-        MIN_UNITLESS_REQUEST,
+        MIN_UNITLESS_POD_REQUEST,
         0..=1_000_000,
         "100",
         "CPU request of each pod (resources.requests.cpu).",
@@ -90,7 +95,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
     resource_setting(
         "memory",
         Resource::Memory,
-        MIN_UNITLESS_REQUEST,
+        MIN_UNITLESS_POD_REQUEST,
         0..=100_000_000,
         "200",
         "Memory request of each pod (resources.requests.memory).",
@@ -142,7 +147,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
         "grace",
         "\"30s\"",
         "Time that a pod has to shut down, including its preStop hook, before SIGKILL (terminationGracePeriodSeconds).",
-        CORE_SOURCE,
+        CORE_DEFAULTS_SOURCE,
     ),
     setting(
         "on_sigterm",
@@ -184,7 +189,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
         "\"ClusterIP\"",
         "Type of the workload's Service: `ClusterIP` is reachable only inside the cluster; `LoadBalancer` adds an \
          external load balancer.",
-        CORE_SOURCE,
+        CORE_DEFAULTS_SOURCE,
     ),
     setting(
         "addon",
@@ -209,7 +214,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
         "false",
         "Whether the pods use hostNetwork, which implies `host_port`. On a new node they can start before the pod \
          network is ready.",
-        CORE_SOURCE,
+        CORE_DEFAULTS_SOURCE,
     ),
     distribution_setting(
         "latency",
@@ -225,7 +230,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
     ),
 ];
 static OPTIONAL_ELIGIBLE_NODE_POOLS: OptionalSetting = OptionalSetting {
-    entry: table_entry(
+    entry: define_scenario_table(
         "pool",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &ELIGIBLE_NODE_POOLS_SETTING,
@@ -242,17 +247,17 @@ static ELIGIBLE_NODE_POOLS_SETTING: [Setting; 1] = [setting(
      true`.",
     "kubernetes: a pod without a nodeSelector can run on any node",
 )];
-static OPTIONAL_POD_CONCURRENCY_LIMIT: OptionalSetting = OptionalSetting {
-    entry: table_entry(
+static OPTIONAL_POD_REQUEST_CONCURRENCY: OptionalSetting = OptionalSetting {
+    entry: define_scenario_table(
         "concurrency",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
-        &POD_CONCURRENCY_LIMIT_SETTING,
+        &POD_REQUEST_CONCURRENCY_SETTING,
         &["rollproof"],
     ),
     disabling_keyword: "none",
     is_unset_by_default: true,
 };
-static POD_CONCURRENCY_LIMIT_SETTING: [Setting; 1] = [count_setting(
+static POD_REQUEST_CONCURRENCY_SETTING: [Setting; 1] = [count_setting(
     "concurrency",
     "requests",
     1..=1_000_000,
@@ -262,7 +267,7 @@ static POD_CONCURRENCY_LIMIT_SETTING: [Setting; 1] = [count_setting(
     "Go net/http: one goroutine per connection, with no limit",
 )];
 static OPTIONAL_LATENCY_WHEN_BUSY: OptionalSetting = OptionalSetting {
-    entry: table_entry(
+    entry: define_scenario_table(
         "latency-busy",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &LATENCY_WHEN_BUSY_SETTING,
@@ -280,7 +285,7 @@ static LATENCY_WHEN_BUSY_SETTING: [Setting; 1] = [distribution_setting(
      set",
 )];
 static OPTIONAL_ROLLOUT_RESTART_TIME: OptionalSetting = OptionalSetting {
-    entry: table_entry(
+    entry: define_scenario_table(
         "restart-at",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &ROLLOUT_RESTART_TIME_SETTING,
@@ -299,35 +304,35 @@ static ROLLOUT_RESTART_TIME_SETTING: [Setting; 1] = [duration_setting(
 
 /// The settings of a workload's `readiness`, `liveness` and `startup` probes.
 pub(crate) static CONTAINER_PROBE_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "probe",
         "A readiness, liveness or startup probe that the kubelet runs.",
-        &PROBE_SETTINGS,
-        &[CORE_SOURCE],
+        &CONTAINER_PROBE_SETTINGS,
+        &[CORE_DEFAULTS_SOURCE],
     ),
     optionals: &[],
 };
-const DURATION_OF_AT_LEAST_ONE_SECOND: Kind = Kind::Duration { min: Span::secs(1), max: LONGEST };
-static PROBE_SETTINGS: [Setting; 5] = [
+const MIN_ONE_SECOND_DURATION_KIND: Kind = Kind::Duration { min: Span::secs(1), max: LONGEST };
+static CONTAINER_PROBE_SETTINGS: [Setting; 5] = [
     duration_setting(
         "initial_delay",
         "\"0s\"",
         "Delay between the container's start and the first probe (initialDelaySeconds).",
-        CORE_SOURCE,
+        CORE_DEFAULTS_SOURCE,
     ),
     setting(
         "period",
-        DURATION_OF_AT_LEAST_ONE_SECOND,
+        MIN_ONE_SECOND_DURATION_KIND,
         "\"10s\"",
         "Interval between probes (periodSeconds).",
-        CORE_SOURCE,
+        CORE_DEFAULTS_SOURCE,
     ),
     setting(
         "timeout",
-        DURATION_OF_AT_LEAST_ONE_SECOND,
+        MIN_ONE_SECOND_DURATION_KIND,
         "\"1s\"",
         "Time after which an unanswered probe counts as failed (timeoutSeconds).",
-        CORE_SOURCE,
+        CORE_DEFAULTS_SOURCE,
     ),
     count_setting(
         "success_threshold",
@@ -335,7 +340,7 @@ static PROBE_SETTINGS: [Setting; 5] = [
         1..=1000,
         "1",
         "Consecutive successes needed for the probe to pass (successThreshold).",
-        CORE_SOURCE,
+        CORE_DEFAULTS_SOURCE,
     ),
     count_setting(
         "failure_threshold",
@@ -343,16 +348,15 @@ static PROBE_SETTINGS: [Setting; 5] = [
         1..=1000,
         "3",
         "Consecutive failures needed for the probe to fail (failureThreshold).",
-        CORE_SOURCE,
+        CORE_DEFAULTS_SOURCE,
     ),
 ];
 /// The source cited when a workload defaults to having no probe, PodDisruptionBudget, HPA or volume.
-pub(crate) const ABSENT_BY_DEFAULT_SOURCE: &str =
+pub(crate) const FEATURE_ABSENT_BY_DEFAULT_SOURCE: &str =
     "kubernetes: a workload has this feature only if its manifests define it";
 
-/// The settings of `[app.NAME.volume]`.
 pub(crate) static VOLUME_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "volume",
         "A ReadWriteOnce PersistentVolume: one per pod of a StatefulSet, or one shared by all pods of a Deployment.",
         &VOLUME_SETTINGS,
@@ -382,9 +386,8 @@ static VOLUME_SETTINGS: [Setting; 3] = [
         estimate!("cloud block volumes usually detach in a few seconds, occasionally in 30 s"),
     ),
 ];
-/// The settings of `[app.NAME.sidecar]`.
 pub(crate) static SIDECAR_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "sidecar",
         "A sidecar container that the workload's requests pass through, such as a service mesh proxy.",
         &SIDECAR_SETTINGS,
@@ -416,9 +419,8 @@ static SIDECAR_SETTINGS: [Setting; 3] = [
     ),
 ];
 
-/// The settings of `[app.NAME.hpa]`.
 pub(crate) static HPA_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "hpa",
         "A HorizontalPodAutoscaler (HPA) for the workload.",
         &HPA_SETTINGS,
@@ -459,11 +461,16 @@ static HPA_SETTINGS: [Setting; 4] = [
     ),
 ];
 static OPTIONAL_HPA_TARGET_RATE: OptionalSetting = OptionalSetting {
-    entry: table_entry("target", OptionalSetting::PLACEHOLDER_DESCRIPTION, &HPA_TARGET_SETTING, &[HPA_SOURCE]),
+    entry: define_scenario_table(
+        "target",
+        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        &HPA_TARGET_RATE_SETTING,
+        &[HPA_SOURCE],
+    ),
     disabling_keyword: "cpu",
     is_unset_by_default: true,
 };
-static HPA_TARGET_SETTING: [Setting; 1] = [setting(
+static HPA_TARGET_RATE_SETTING: [Setting; 1] = [setting(
     "target",
     Kind::Rate,
     "100",
@@ -471,7 +478,7 @@ static HPA_TARGET_SETTING: [Setting; 1] = [setting(
     "kubernetes: a per-pod request rate is a custom metric and needs a metrics adapter",
 )];
 static OPTIONAL_HPA_METRICS_SERVER: OptionalSetting = OptionalSetting {
-    entry: table_entry(
+    entry: define_scenario_table(
         "metrics",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &HPA_METRICS_SERVER_SETTING,
@@ -497,7 +504,7 @@ pub(crate) static INGRESS_CONTROLLER_PRESETS: PresetCatalog = PresetCatalog {
     source: "rollproof's choice: the default ingress controller is ingress-nginx, because it is the most common",
 };
 static INGRESS_NGINX_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "nginx",
         "The ingress-nginx controller.",
         &NGINX_SETTINGS,
@@ -506,7 +513,7 @@ static INGRESS_NGINX_PRESET_TABLE: TableDefinition = TableDefinition {
     optionals: &[],
 };
 static ENVOY_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "envoy",
         "Envoy, with endpoint updates pushed by its control plane.",
         &ENVOY_SETTINGS,
@@ -525,8 +532,8 @@ const ENDPOINT_APPLY_DELAY_HELP: &str =
     "Time from the start of an endpoint sync until the ingress controller routes to the new endpoints.";
 const UPSTREAM_RETRY_COUNT_HELP: &str = "Number of other backend pods to try when a pod is unreachable or, for \
     idempotent requests, fails mid-request (proxy_next_upstream error timeout).";
-const CONNECT_TIMEOUT_HELP: &str = "Timeout for the ingress controller's connection attempt to a backend pod.";
-const KEEP_ALIVE_HELP: &str = "Whether the ingress controller uses keep-alive connections to backend pods.";
+const INGRESS_CONNECT_TIMEOUT_HELP: &str = "Timeout for the ingress controller's connection attempt to a backend pod.";
+const INGRESS_KEEP_ALIVE_HELP: &str = "Whether the ingress controller uses keep-alive connections to backend pods.";
 static NGINX_SETTINGS: [Setting; 5] = [
     duration_setting("sync_gap", "\"3333ms\"", ENDPOINT_SYNC_INTERVAL_HELP, NGINX_FLAGS_SOURCE),
     distribution_setting(
@@ -536,42 +543,47 @@ static NGINX_SETTINGS: [Setting; 5] = [
         NGINX_LUA_BALANCER_SOURCE,
     ),
     count_setting("next_tries", "tries", 0..=100, "2", UPSTREAM_RETRY_COUNT_HELP, NGINX_CONFIGMAP_DOCS_SOURCE),
-    nonzero_duration_setting("connect_timeout", "\"5s\"", CONNECT_TIMEOUT_HELP, NGINX_CONFIGMAP_DOCS_SOURCE),
-    bool_setting("keeps", "true", KEEP_ALIVE_HELP, NGINX_CONFIGMAP_DOCS_SOURCE),
+    nonzero_duration_setting("connect_timeout", "\"5s\"", INGRESS_CONNECT_TIMEOUT_HELP, NGINX_CONFIGMAP_DOCS_SOURCE),
+    bool_setting("keeps", "true", INGRESS_KEEP_ALIVE_HELP, NGINX_CONFIGMAP_DOCS_SOURCE),
 ];
 static ENVOY_SETTINGS: [Setting; 5] = [
     duration_setting("sync_gap", "\"0s\"", ENDPOINT_SYNC_INTERVAL_HELP, ENVOY_DOCS_SOURCE),
     distribution_setting("apply", "\"100ms\"", ENDPOINT_APPLY_DELAY_HELP, "Istio: PILOT_DEBOUNCE_AFTER 100ms"),
     count_setting("next_tries", "tries", 0..=100, "0", UPSTREAM_RETRY_COUNT_HELP, ENVOY_DOCS_SOURCE),
-    nonzero_duration_setting("connect_timeout", "\"5s\"", CONNECT_TIMEOUT_HELP, "Envoy cluster.connect_timeout: 5s"),
-    bool_setting("keeps", "true", KEEP_ALIVE_HELP, ENVOY_DOCS_SOURCE),
+    nonzero_duration_setting(
+        "connect_timeout",
+        "\"5s\"",
+        INGRESS_CONNECT_TIMEOUT_HELP,
+        "Envoy cluster.connect_timeout: 5s",
+    ),
+    bool_setting("keeps", "true", INGRESS_KEEP_ALIVE_HELP, ENVOY_DOCS_SOURCE),
 ];
 
 /// The settings of `[app.NAME.flaw]`: defects of a workload's new version.
 pub(crate) static RELEASE_DEFECT_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "flaw",
         "Defects to simulate in each new version (pod template) of the workload.",
         &RELEASE_DEFECT_SETTINGS,
-        &[NO_DEFECTS_SOURCE],
+        &[NO_RELEASE_DEFECTS_SOURCE],
     ),
     optionals: &[],
 };
-const NO_DEFECTS_SOURCE: &str =
+const NO_RELEASE_DEFECTS_SOURCE: &str =
     "rollproof's choice: a workload's new version has no defects unless the scenario sets them";
 static RELEASE_DEFECT_SETTINGS: [Setting; 3] = [
     bool_setting(
         "never_ready",
         "false",
         "Whether the new version never opens its port, so that its pods never pass a readiness probe.",
-        NO_DEFECTS_SOURCE,
+        NO_RELEASE_DEFECTS_SOURCE,
     ),
     setting(
         "errors",
         Kind::Ratio,
         "0",
         "Fraction of requests that pods of the new version answer with a 5xx error.",
-        NO_DEFECTS_SOURCE,
+        NO_RELEASE_DEFECTS_SOURCE,
     ),
     count_setting(
         "slower",
@@ -579,6 +591,6 @@ static RELEASE_DEFECT_SETTINGS: [Setting; 3] = [
         1..=1000,
         "1",
         "Factor by which the new version's request latency exceeds the old version's.",
-        NO_DEFECTS_SOURCE,
+        NO_RELEASE_DEFECTS_SOURCE,
     ),
 ];

@@ -15,18 +15,17 @@ use crate::scenario::context::ReadContext;
 use crate::scenario::settings::section::{TableDefinition, TableValues, find_name_index_or_report};
 use crate::world::ids::{AppId, GroupId};
 use crate::world::spec::{
-    AddressCache, AnnouncerElection, CacheRefresh, ClientAddressing, Connections, DnsQueries, GroupSpec,
-    L2Announcement, Lameduck, NetworkSpec, Place, ServiceKind,
+    AddressCache, ClientAddressing, Connections, DnsCacheRefresh, DnsQueries, GroupSpec, L2Announcement,
+    L2AnnouncerElection, Lameduck, NetworkSpec, Place, ServiceKind,
 };
 
-/// The `addon` of a workload that serves cluster DNS.
+/// The value of a workload's `addon` key that marks it as the cluster DNS server.
 const DNS_ADDON_NAME: &str = "dns";
-/// The `addon` of a CNI plugin that also replaces kube-proxy.
+/// The value of a workload's `addon` key for a CNI plugin that also replaces kube-proxy.
 pub(super) const CNI_PROXY_ADDON_NAME: &str = "cni-proxy";
 pub(crate) const L2_ANNOUNCEMENT_KEY: &str = "l2_announcement";
 pub(crate) const L2_SPEAKER_KEY: &str = "l2_speaker";
 
-/// The networking keys of one `[app.NAME]` table.
 pub(crate) struct ParsedWorkloadNetwork<'a> {
     lameduck: Option<Lameduck>,
     announcement_item: Item<'a>,
@@ -73,9 +72,9 @@ impl<'a> ParsedWorkloadNetwork<'a> {
         self.announcement = Some(L2Announcement {
             speaker: None,
             election: if values.choice("election") == "lease" {
-                AnnouncerElection::Lease
+                L2AnnouncerElection::Lease
             } else {
-                AnnouncerElection::Hash
+                L2AnnouncerElection::Hash
             },
             failover: values.dist("failover"),
             handover: values.dist("handover"),
@@ -110,8 +109,8 @@ impl<'a> ClientAddressingItems<'a> {
         let cache =
             read_table_unless_none(ctx, &CLIENT_ADDRESS_CACHE_TABLE, &self.address_cache).map(|fields| AddressCache {
                 refresh: match fields.values.choice("refresh") {
-                    "periodic" => CacheRefresh::Periodic,
-                    _ => CacheRefresh::OnDisconnect,
+                    "periodic" => DnsCacheRefresh::Periodic,
+                    _ => DnsCacheRefresh::OnDisconnect,
                 },
                 interval: fields.values.span("interval"),
             });
@@ -210,7 +209,6 @@ fn resolve_l2_announcement(
     Some(L2Announcement { speaker: speaker.map(AppId::from_index), ..announcement })
 }
 
-/// The JSON Schema of `app.NAME.l2_speaker`.
 pub(crate) fn l2_speaker_schema() -> Json {
     json!({
         "type": "string",

@@ -1,16 +1,17 @@
 //! Setting definitions for lameduck periods, DNS queries, address caches and announced Service addresses.
 
 use crate::config::constructors::{
-    bool_setting, distribution_setting, duration_setting, estimate, nonzero_duration_setting, setting, table_entry,
+    bool_setting, define_scenario_table, distribution_setting, duration_setting, estimate, nonzero_duration_setting,
+    setting,
 };
 use crate::config::{Kind, Setting};
 use crate::scenario::settings::section::{PresetCatalog, TableDefinition};
 
 const COREDNS_HEALTH_PLUGIN_SOURCE: &str = "coredns plugin/health/README.md";
 
-/// The keys of `[app.NAME]` that delay a process's reaction to SIGTERM.
+/// The keys of `[app.NAME]` that delay a process's shutdown after SIGTERM (its lameduck period).
 pub(crate) static LAMEDUCK_PERIOD_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "lameduck",
         "A period after SIGTERM in which the process keeps serving.",
         &LAMEDUCK_SETTINGS,
@@ -36,9 +37,8 @@ static LAMEDUCK_SETTINGS: [Setting; 2] = [
 
 const CONNTRACK_CLEANUP_SOURCE: &str = "kubernetes pkg/proxy/conntrack/cleanup.go";
 
-/// The settings of a client group's `dns_queries`.
 pub(crate) static DNS_QUERIES_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "dns-queries",
         "Makes the requests DNS queries over UDP. A conntrack entry sends all queries from one source port to the same \
          pod, until that pod's endpoint is no longer serving.",
@@ -67,9 +67,8 @@ static DNS_QUERY_SETTINGS: [Setting; 2] = [
 
 const GRPC_DNS_RESOLVER_SOURCE: &str = "grpc-go internal/resolver/dns/dns_resolver.go";
 
-/// The settings of a client group's `address_cache`.
 pub(crate) static CLIENT_ADDRESS_CACHE_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "address-cache",
         "Makes the clients connect directly to the pod addresses that DNS returns for a headless Service, and keep \
          them until their next lookup.",
@@ -107,7 +106,7 @@ const METALLB_SPEAKER_SOURCE: &str = "metallb speaker/layer2_controller.go";
 const CILIUM_DOCS_SOURCE: &str = "cilium Documentation/network/l2-announcements.rst";
 
 static METALLB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry("metallb", "MetalLB in layer 2 mode.", &METALLB_SETTINGS, &[METALLB_SPEAKER_SOURCE]),
+    entry: &define_scenario_table("metallb", "MetalLB in layer 2 mode.", &METALLB_SETTINGS, &[METALLB_SPEAKER_SOURCE]),
     optionals: &[],
 };
 static METALLB_SETTINGS: [Setting; 6] = l2_announcement_settings(&L2AnnouncementDefaults {
@@ -122,7 +121,7 @@ static METALLB_SETTINGS: [Setting; 6] = l2_announcement_settings(&L2Announcement
 });
 
 static CILIUM_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry("cilium", "Cilium's L2 announcements.", &CILIUM_SETTINGS, &[CILIUM_DOCS_SOURCE]),
+    entry: &define_scenario_table("cilium", "Cilium's L2 announcements.", &CILIUM_SETTINGS, &[CILIUM_DOCS_SOURCE]),
     optionals: &[],
 };
 static CILIUM_SETTINGS: [Setting; 6] = l2_announcement_settings(&L2AnnouncementDefaults {
@@ -137,7 +136,7 @@ static CILIUM_SETTINGS: [Setting; 6] = l2_announcement_settings(&L2AnnouncementD
     honors_exclude_label: "false",
 });
 
-/// The defaults of one announcement preset, as TOML values, and their sources.
+/// The defaults of one layer 2 address announcement preset, such as MetalLB, as TOML values with their sources.
 struct L2AnnouncementDefaults {
     source: &'static str,
     election: &'static str,

@@ -59,7 +59,7 @@ impl fmt::Display for ObjectName {
     }
 }
 
-/// Reads `object` from a workload's table.
+/// Reads `app.NAME.object`, which identifies the workload's Kubernetes object.
 pub(crate) fn read_object_name(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>) -> Option<ObjectName> {
     let item = reader.optional("object");
     ctx.resolved_toml.write_key_if_set("object", &item);
@@ -71,7 +71,6 @@ pub(crate) fn read_object_name(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_
     object
 }
 
-/// The JSON Schema of `app.NAME.object`.
 pub(crate) fn object_name_json_schema() -> Json {
     json!({
         "type": "string",
@@ -97,7 +96,6 @@ impl Scenario {
             .collect_map()
     }
 
-    /// The Kubernetes object that a workload stands for.
     pub(crate) fn workload_object_name(&self, app: AppId) -> &ObjectName {
         &self.object_names[app]
     }

@@ -11,9 +11,9 @@ use crate::scenario::context::{ReadContext, toml_string_literal};
 use crate::scenario::settings::section::{TableDefinition, TableValues, find_name_index_or_report};
 use crate::world::ids::{AppId, NodeId, WebhookId};
 use crate::world::spec::{
-    self, ClusterLayout, Connections, CustomResource, EVICTION_SETTINGS_SCHEMA, EvictionAnswer, EvictionHook,
-    LastCopyPolicy, LeaderSpec, NodeStorage, OPERATOR_SETTINGS_SCHEMA, OperatorLayout, OperatorPdb,
-    REPLICATION_SETTINGS_SCHEMA, ReplicatedApp, ServiceRole, Spec, Switchover,
+    self, ClusterLayout, Connections, CustomResource, EVICTION_SETTINGS_SCHEMA, EvictionHook, EvictionHookResponse,
+    LastVolumeCopyPolicy, LeaderSpec, LeaderSwitchover, NodeReplicatedStorage, OPERATOR_SETTINGS_SCHEMA,
+    OperatorLayout, OperatorPdbPolicy, REPLICATION_SETTINGS_SCHEMA, ReplicatedApp, ServiceSelection, Spec,
 };
 
 pub(crate) static REPLICATION_TABLE: TableDefinition =
@@ -34,13 +34,13 @@ const WORKLOAD_LIST_KEYS_AND_HELP: [(&str, &str); 3] = [
 pub(crate) struct ParsedOperatorSettings<'a> {
     replication: Option<ParsedReplication<'a>>,
     resource: Option<CustomResource>,
-    pdb: OperatorPdb,
+    pdb: OperatorPdbPolicy,
     pdb_place: Place,
 }
 
 struct ParsedReplication<'a> {
     values: Values,
-    /// The values of [`WORKLOAD_LIST_KEYS_AND_HELP`], in that order.
+    /// The unresolved workload lists of the `replication` table, in the order of [`WORKLOAD_LIST_KEYS_AND_HELP`].
     workload_lists: [Item<'a>; 3],
     place: Place,
 }
@@ -62,7 +62,7 @@ pub(crate) fn read_operator_settings<'a>(
         ParsedReplication { values: fields.values, workload_lists: lists, place }
     });
     let mut keys =
-        ParsedOperatorSettings { replication, resource: None, pdb: OperatorPdb::None, pdb_place: Place::Nowhere };
+        ParsedOperatorSettings { replication, resource: None, pdb: OperatorPdbPolicy::None, pdb_place: Place::Nowhere };
     let Some(mut reader) = app.optional("operator").table() else { return keys };
     let entries = reader.optional("fields").entries();
     let entries = entries.iter().filter_map(|(key, item)| Some((key.name.clone(), item.string()?.to_owned())));
@@ -79,19 +79,18 @@ pub(crate) fn read_operator_settings<'a>(
     keys
 }
 
-fn read_operator_pdb_mode(values: &Values) -> OperatorPdb {
+fn read_operator_pdb_mode(values: &Values) -> OperatorPdbPolicy {
     match (values.choice("pdb"), values.choice("last_copy")) {
-        ("by-role", _) => OperatorPdb::ByRole,
-        ("until-in-sync", _) => OperatorPdb::UntilInSync,
-        ("per-node", "move") => OperatorPdb::PerNode(LastCopyPolicy::Move),
-        ("per-node", "move-all") => OperatorPdb::PerNode(LastCopyPolicy::MoveAll),
-        ("per-node", "allow") => OperatorPdb::PerNode(LastCopyPolicy::Allow),
-        ("per-node", _) => OperatorPdb::PerNode(LastCopyPolicy::Block),
-        _ => OperatorPdb::None,
+        ("by-role", _) => OperatorPdbPolicy::ByRole,
+        ("until-in-sync", _) => OperatorPdbPolicy::UntilInSync,
+        ("per-node", "move") => OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::Move),
+        ("per-node", "move-all") => OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::MoveAll),
+        ("per-node", "allow") => OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::Allow),
+        ("per-node", _) => OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::Block),
+        _ => OperatorPdbPolicy::None,
     }
 }
 
-/// Resolves a list of workload names.
 fn resolve_workload_names(problems: &Diagnostics, list: &Item<'_>, apps: &[ParsedApp<'_>]) -> Vec<AppId> {
     let known = apps.iter().map(|app| app.spec.name.as_str());
     let id = |item: &Item<'_>| find_name_index_or_report(problems, item, item.string()?, "workload", known.clone());
@@ -121,9 +120,9 @@ pub(crate) fn read_eviction_hook(
     let mut of = resolve_workload_names(ctx.problems, &list, apps);
     of.retain(|app| !spec.exempt.contains(app));
     let answer = match fields.values.choice("answer") {
-        "retry" => EvictionAnswer::TooManyRequests,
-        "allow" => EvictionAnswer::Allow,
-        _ => EvictionAnswer::Deny,
+        "retry" => EvictionHookResponse::TooManyRequests,
+        "allow" => EvictionHookResponse::Allow,
+        _ => EvictionHookResponse::Deny,
     };
     let moves_every = Some(fields.values.span("moves_every")).filter(|period| !period.is_zero());
     Some(EvictionHook {
@@ -148,7 +147,7 @@ pub(crate) fn add_operators_to_layout(
         let keys = &parsed.operators;
         operators.resources.extend(keys.resource.clone().map(|resource| (app, resource)));
         let Some(replication) = &keys.replication else {
-            if keys.pdb != OperatorPdb::None {
+            if keys.pdb != OperatorPdbPolicy::None {
                 let message = format!("`{}.operator.pdb` needs a `replication` table", parsed.table_header);
                 problems.report(Problem::error(code::VALUE, message, keys.pdb_place));
             }
@@ -175,7 +174,8 @@ pub(crate) fn add_operators_to_layout(
     layout.operators = operators;
 }
 
-/// Clients that fail over between members lose nothing when a connection closes, so their pools need no simulation.
+/// Gives clients that fail over between a replicated application's members a new connection per request. They lose
+/// nothing when a connection closes, so their connection pools need no simulation.
 fn use_new_connections_for_retrying_clients(operators: &OperatorLayout, spec: &mut Spec) {
     for group in spec.groups.iter_mut().filter(|group| group.via.is_none() && group.place != spec::Place::Outside) {
         let retries = operators.application_of(group.app).is_some_and(|it| it.client_retry_period > Span::ZERO);
@@ -198,8 +198,11 @@ impl ParsedReplication<'_> {
             self.workload_lists.each_ref().map(|list| resolve_workload_names(problems, list, apps));
         let members = [app].into_iter().chain(with.into_iter().filter(|other| *other != app)).collect_vec();
         let unless_zero = |key: &str| Some(values.count(key) as u32).filter(|count| *count > 0);
-        let storage =
-            NodeStorage { volumes: unless_zero("volumes"), used_by, replace_after: values.span("replace_after") };
+        let storage = NodeReplicatedStorage {
+            volumes: unless_zero("volumes"),
+            used_by,
+            replace_after: values.span("replace_after"),
+        };
         ReplicatedApp {
             app,
             voters: if voters.is_empty() && values.choice("quorum") == "majority" { members.clone() } else { voters },
@@ -216,7 +219,7 @@ impl ParsedReplication<'_> {
         }
     }
 
-    /// Resolves `leader_node` among the nodes that the scenario lists.
+    /// Resolves a replicated application's `leader_node`, where its leader starts, among the scenario's named nodes.
     fn resolve_initial_leader_node(
         &self,
         spec: &Spec,
@@ -243,16 +246,16 @@ impl ParsedReplication<'_> {
 fn build_leader_spec(values: &Values, initial_node: Option<NodeId>) -> LeaderSpec {
     LeaderSpec {
         switchover: match values.choice("switchover") {
-            "on-stop" => Switchover::OnStop,
-            "on-cordon" => Switchover::OnCordon,
-            _ => Switchover::Never,
+            "on-stop" => LeaderSwitchover::OnStop,
+            "on-cordon" => LeaderSwitchover::OnCordon,
+            _ => LeaderSwitchover::Never,
         },
         switchover_time: values.dist("switchover_time"),
         failover_time: values.dist("failover_time"),
         service: match values.choice("service") {
-            "leader" => ServiceRole::Leader,
-            "followers" => ServiceRole::Followers,
-            _ => ServiceRole::All,
+            "leader" => ServiceSelection::Leader,
+            "followers" => ServiceSelection::Followers,
+            _ => ServiceSelection::All,
         },
         initial_node,
     }
@@ -268,9 +271,12 @@ fn replication_setting_conflicts(application: &ReplicatedApp, values: &Values, s
     let has_member_keys = has_leader || !application.voters.is_empty() || application.members.len() > 1;
     let rules = [
         (is_about_leader && !has_leader, "`switchover`, `service` and `leader_node` need `leader = true`"),
-        (application.pdb == OperatorPdb::ByRole && !has_leader, "`operator.pdb = \"by-role\"` needs `leader = true`"),
         (
-            matches!(application.pdb, OperatorPdb::PerNode(_)) && !is_daemon,
+            application.pdb == OperatorPdbPolicy::ByRole && !has_leader,
+            "`operator.pdb = \"by-role\"` needs `leader = true`",
+        ),
+        (
+            matches!(application.pdb, OperatorPdbPolicy::PerNode(_)) && !is_daemon,
             "`operator.pdb = \"per-node\"` is only for a DaemonSet",
         ),
         (values.count("volumes") > 0 && !is_daemon, "`volumes` is only for a DaemonSet"),
@@ -294,14 +300,14 @@ pub(crate) fn replication_schema_properties() -> [(&'static str, Json); 3] {
     WORKLOAD_LIST_KEYS_AND_HELP.map(|(key, about)| (key, workload_list_schema(about)))
 }
 
-/// The JSON Schema of `operator.fields`.
+/// The JSON Schema of `app.NAME.operator.fields`, which maps workload settings to custom resource fields.
 pub(crate) fn operator_schema_properties() -> [(&'static str, Json); 1] {
     let about = "For each of the workload's keys that advice may change, the field of `resource` that sets it, such \
         as replicas = \"spec.instances\".";
     [("fields", json!({ "type": "object", "additionalProperties": { "type": "string" }, "description": about }))]
 }
 
-/// The JSON Schema of `evictions.of`.
-pub(crate) fn eviction_schema_properties() -> [(&'static str, Json); 1] {
+/// The JSON Schema of a webhook's `evictions.of`: the workloads whose evictions the webhook acts on.
+pub(crate) fn eviction_hook_schema_properties() -> [(&'static str, Json); 1] {
     [("of", workload_list_schema("The workloads whose evictions the webhook acts on."))]
 }

@@ -2,7 +2,7 @@
 
 use super::app::ParsedApp;
 use crate::base::{Collect, Id, IntOrPercent};
-use crate::config::constructors::{setting, table_entry};
+use crate::config::constructors::{define_scenario_table, setting};
 use crate::config::printed::printed_value;
 use crate::config::{Item, Kind, Problem, Reader, Setting, code};
 use crate::scenario::context::{ReadContext, toml_string_literal};
@@ -12,7 +12,7 @@ use crate::world::spec::{BudgetRule, BudgetSpec, UnhealthyEviction};
 
 /// The settings of a PodDisruptionBudget (`pdb` or `[[budget]]`), except `min_available` and `max_unavailable`.
 pub(crate) static PDB_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "pdb",
         "A PodDisruptionBudget (PDB). Set either `min_available` or `max_unavailable`.",
         &PDB_SETTINGS,
@@ -30,7 +30,7 @@ static PDB_SETTINGS: [Setting; 1] = [setting(
     "kubernetes KEP-3017",
 )];
 
-/// The rule and eviction policy of a PodDisruptionBudget, and its lines in the resolved scenario.
+/// A PodDisruptionBudget's replica bound, unhealthy-pod eviction policy and normalized TOML lines.
 pub(crate) struct ParsedPdb {
     pub(crate) rule: BudgetRule,
     pub(crate) unhealthy_eviction: UnhealthyEviction,

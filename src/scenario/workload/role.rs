@@ -8,21 +8,20 @@ use crate::scenario::{Scenario, WorkloadRole};
 use crate::world::ids::AppId;
 use crate::world::spec::{RolloutKind, Spec};
 
-/// Reads `role` from a workload's table.
 pub(crate) fn read_workload_role(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>) -> Option<WorkloadRole> {
     let item = reader.optional("role");
     ctx.resolved_toml.write_key_if_set("role", &item);
-    item.choice(&WorkloadRole::choices())
+    item.choice(&WorkloadRole::roles_with_names())
 }
 
 impl Scenario {
     /// The role that the scenario gives a workload, or else the one that its settings imply.
     pub(crate) fn workload_role(&self, app: AppId) -> WorkloadRole {
-        self.roles.get(app).copied().flatten().unwrap_or_else(|| infer_role(&self.spec, app))
+        self.roles.get(app).copied().flatten().unwrap_or_else(|| infer_workload_role(&self.spec, app))
     }
 }
 
-fn infer_role(spec: &Spec, id: AppId) -> WorkloadRole {
+fn infer_workload_role(spec: &Spec, id: AppId) -> WorkloadRole {
     let app = &spec.apps[id];
     if app.volume.is_some() || app.is_stateful() && app.replicas == 1 {
         WorkloadRole::DataStore
@@ -37,10 +36,9 @@ fn infer_role(spec: &Spec, id: AppId) -> WorkloadRole {
     }
 }
 
-/// The JSON Schema of `app.NAME.role`.
-pub(crate) fn role_json_schema() -> Json {
+pub(crate) fn workload_role_json_schema() -> Json {
     json!({
-        "enum": WorkloadRole::choices().map(|(name, _)| name),
+        "enum": WorkloadRole::roles_with_names().map(|(name, _)| name),
         "description": "What the workload is for. It does not affect the simulation, but advice never adds replicas to \
             a data-store, quorum-member or singleton. If omitted, a workload with a volume or a one-pod StatefulSet is \
             a data-store, one pod with the Recreate strategy is a singleton, a webhook's backend is a webhook, a \

@@ -4,10 +4,10 @@
 //! not documented, so those delays come from published measurements where available, and are estimates otherwise.
 
 use super::service_balancer_settings::{
-    BalancerDefaults, HealthCheckDefaults, PropagationDelays, TargetRemovalDefaults, balancer_settings,
+    LbHealthCheckDefaults, LbPropagationDelays, LbTargetRemovalDefaults, LoadBalancerDefaults, load_balancer_settings,
 };
 use crate::config::Setting;
-use crate::config::constructors::{estimate, table_entry};
+use crate::config::constructors::{define_scenario_table, estimate};
 use crate::scenario::platform::balancer_records::{ELB_RETRY_DEFAULTS, NLB_RETRY_DEFAULTS, RetryDefaults};
 use crate::scenario::settings::section::{PresetCatalog, TableDefinition};
 
@@ -31,10 +31,10 @@ pub(crate) static SERVICE_LOAD_BALANCER_PRESETS: PresetCatalog = PresetCatalog {
     source: "kubernetes cloud-provider aws.go: a Classic ELB unless an annotation selects another type",
 };
 
-const NO_READINESS_GATE: (&str, &str) = ("false", "kubernetes: a pod has no readiness gates by default");
+const NO_READINESS_GATE_DEFAULT: (&str, &str) = ("false", "kubernetes: a pod has no readiness gates by default");
 
 static ELB_CLASSIC_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "elb-classic",
         "An AWS Classic Load Balancer (ELB), as configured by the in-tree cloud provider.",
         &ELB_SETTINGS,
@@ -47,16 +47,16 @@ const AWS_IN_TREE_PROVIDER_SOURCE: &str =
 const ELB_CONNECTION_DRAINING_SOURCE: &str = "kubernetes legacy-cloud-providers/aws/aws.go: connection draining is off \
     unless enabled by an annotation; AWS Classic Load Balancers user guide: without it, in-flight requests are not \
     completed";
-static ELB_SETTINGS: [Setting; 17] = balancer_settings(&BalancerDefaults {
+static ELB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancerDefaults {
     source: AWS_IN_TREE_PROVIDER_SOURCE,
     traffic_policy: "\"Cluster\"",
-    health_checks: HealthCheckDefaults {
+    health_checks: LbHealthCheckDefaults {
         interval: "\"10s\"",
         timeout: "\"5s\"",
         unhealthy_threshold: "6",
         healthy_threshold: "2",
     },
-    delays: PropagationDelays {
+    delays: LbPropagationDelays {
         source: estimate!(
             "a Classic ELB applies changes within seconds; a new target must pass two health checks 10 s apart"
         ),
@@ -68,16 +68,16 @@ static ELB_SETTINGS: [Setting; 17] = balancer_settings(&BalancerDefaults {
     balances_per_request: "false",
     retry: ELB_RETRY_DEFAULTS,
     fail_open: ("false", "AWS Classic Load Balancers user guide: returns 503 when no instance is healthy"),
-    target_removal: TargetRemovalDefaults {
+    target_removal: LbTargetRemovalDefaults {
         on_deregistered: ("\"cut\"", ELB_CONNECTION_DRAINING_SOURCE),
         draining_timeout: "\"0s\"",
         on_unhealthy: ("\"cut\"", ELB_CONNECTION_DRAINING_SOURCE),
     },
-    readiness_gate: NO_READINESS_GATE,
+    readiness_gate: NO_READINESS_GATE_DEFAULT,
 });
 
 static NLB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "nlb",
         "An AWS Network Load Balancer (NLB) with nodes as targets, as configured by the in-tree cloud provider.",
         &NLB_SETTINGS,
@@ -86,7 +86,7 @@ static NLB_PRESET_TABLE: TableDefinition = TableDefinition {
     optionals: &[],
 };
 static NLB_LOCAL_POLICY_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "nlb-local",
         "An AWS Network Load Balancer (NLB) for a Service with `externalTrafficPolicy: Local`, which has more frequent \
          health checks.",
@@ -98,7 +98,7 @@ static NLB_LOCAL_POLICY_PRESET_TABLE: TableDefinition = TableDefinition {
 const NLB_LOCAL_HEALTH_CHECK_SOURCE: &str =
     "kubernetes/cloud-provider-aws pkg/providers/v1/aws.go, buildNLBHealthCheckConfiguration";
 static NLB_IP_TARGETS_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "nlb-ip",
         "An AWS Network Load Balancer (NLB) with pod IPs as targets, as configured by the AWS Load Balancer \
          Controller.",
@@ -116,14 +116,14 @@ const NLB_TARGET_REMOVAL_SOURCE: &str = "AWS Network Load Balancers user guide, 
 const fn nlb_settings(
     source: &'static str,
     traffic_policy: &'static str,
-    checks: HealthCheckDefaults,
+    checks: LbHealthCheckDefaults,
     targets_pods: &'static str,
 ) -> [Setting; 17] {
-    balancer_settings(&BalancerDefaults {
+    load_balancer_settings(&LoadBalancerDefaults {
         source,
         traffic_policy,
         health_checks: checks,
-        delays: PropagationDelays {
+        delays: LbPropagationDelays {
             source: NLB_PROPAGATION_DELAY_SOURCE,
             propagation: "{ uniform = [\"30s\", \"40s\"] }",
             deregistration: "{ uniform = [\"100s\", \"140s\"] }",
@@ -133,35 +133,35 @@ const fn nlb_settings(
         balances_per_request: "false",
         retry: NLB_RETRY_DEFAULTS,
         fail_open: ("true", "AWS Network Load Balancers user guide, health checks: an NLB fails open"),
-        target_removal: TargetRemovalDefaults {
+        target_removal: LbTargetRemovalDefaults {
             on_deregistered: ("\"keep\"", NLB_TARGET_REMOVAL_SOURCE),
             draining_timeout: "\"300s\"",
             on_unhealthy: ("\"cut\"", NLB_TARGET_REMOVAL_SOURCE),
         },
-        readiness_gate: NO_READINESS_GATE,
+        readiness_gate: NO_READINESS_GATE_DEFAULT,
     })
 }
 static NLB_SETTINGS: [Setting; 17] = nlb_settings(
     AWS_IN_TREE_PROVIDER_SOURCE,
     "\"Cluster\"",
-    HealthCheckDefaults { interval: "\"30s\"", timeout: "\"10s\"", unhealthy_threshold: "3", healthy_threshold: "3" },
+    LbHealthCheckDefaults { interval: "\"30s\"", timeout: "\"10s\"", unhealthy_threshold: "3", healthy_threshold: "3" },
     "false",
 );
 static NLB_LOCAL_POLICY_SETTINGS: [Setting; 17] = nlb_settings(
     NLB_LOCAL_HEALTH_CHECK_SOURCE,
     "\"Local\"",
-    HealthCheckDefaults { interval: "\"10s\"", timeout: "\"10s\"", unhealthy_threshold: "2", healthy_threshold: "2" },
+    LbHealthCheckDefaults { interval: "\"10s\"", timeout: "\"10s\"", unhealthy_threshold: "2", healthy_threshold: "2" },
     "false",
 );
 static NLB_IP_SETTINGS: [Setting; 17] = nlb_settings(
     AWS_LB_CONTROLLER_SERVICE_SOURCE,
     "\"Cluster\"",
-    HealthCheckDefaults { interval: "\"10s\"", timeout: "\"10s\"", unhealthy_threshold: "3", healthy_threshold: "3" },
+    LbHealthCheckDefaults { interval: "\"10s\"", timeout: "\"10s\"", unhealthy_threshold: "3", healthy_threshold: "3" },
     "true",
 );
 
 static ALB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "alb",
         "An AWS Application Load Balancer (ALB) with nodes as targets, for an Ingress of class `alb`.",
         &ALB_SETTINGS,
@@ -170,7 +170,7 @@ static ALB_PRESET_TABLE: TableDefinition = TableDefinition {
     optionals: &[],
 };
 static ALB_IP_TARGETS_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "alb-ip",
         "An AWS Application Load Balancer (ALB) with pod IPs as targets, for an Ingress of class `alb` with target \
          type `ip`.",
@@ -187,16 +187,16 @@ const ALB_PROPAGATION_DELAY_SOURCE: &str = "kubernetes-sigs/aws-load-balancer-co
 const ALB_TARGET_REMOVAL_SOURCE: &str =
     "AWS Application Load Balancers user guide, deregistration delay: in-flight requests have 300 s to complete";
 const fn alb_settings(targets_pods: &'static str) -> [Setting; 17] {
-    balancer_settings(&BalancerDefaults {
+    load_balancer_settings(&LoadBalancerDefaults {
         source: AWS_LB_CONTROLLER_INGRESS_SOURCE,
         traffic_policy: "\"Cluster\"",
-        health_checks: HealthCheckDefaults {
+        health_checks: LbHealthCheckDefaults {
             interval: "\"15s\"",
             timeout: "\"5s\"",
             unhealthy_threshold: "2",
             healthy_threshold: "2",
         },
-        delays: PropagationDelays {
+        delays: LbPropagationDelays {
             source: ALB_PROPAGATION_DELAY_SOURCE,
             propagation: "{ uniform = [\"1s\", \"5s\"] }",
             deregistration: "{ uniform = [\"12s\", \"20s\"] }",
@@ -210,7 +210,7 @@ const fn alb_settings(targets_pods: &'static str) -> [Setting; 17] {
             ..NLB_RETRY_DEFAULTS
         },
         fail_open: ("true", "AWS Application Load Balancers user guide, health checks: an ALB fails open"),
-        target_removal: TargetRemovalDefaults {
+        target_removal: LbTargetRemovalDefaults {
             on_deregistered: ("\"cut\"", ALB_TARGET_REMOVAL_SOURCE),
             draining_timeout: "\"300s\"",
             on_unhealthy: ("\"keep\"", ALB_TARGET_REMOVAL_SOURCE),
@@ -226,7 +226,7 @@ static ALB_SETTINGS: [Setting; 17] = alb_settings("false");
 static ALB_IP_SETTINGS: [Setting; 17] = alb_settings("true");
 
 static GOOGLE_L4_LB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "google",
         "A Google Cloud passthrough Network Load Balancer, as configured by GKE.",
         &GOOGLE_L4_LB_SETTINGS,
@@ -235,7 +235,7 @@ static GOOGLE_L4_LB_PRESET_TABLE: TableDefinition = TableDefinition {
     optionals: &[],
 };
 static GOOGLE_L4_LB_LOCAL_POLICY_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "google-local",
         "A Google Cloud passthrough Network Load Balancer for a Service with `externalTrafficPolicy: Local`, which \
          has more frequent health checks.",
@@ -253,11 +253,16 @@ const fn google_l4_balancer_settings(
     interval: &'static str,
     unhealthy_threshold: &'static str,
 ) -> [Setting; 17] {
-    balancer_settings(&BalancerDefaults {
+    load_balancer_settings(&LoadBalancerDefaults {
         source: GOOGLE_L4_HEALTH_CHECK_SOURCE,
         traffic_policy,
-        health_checks: HealthCheckDefaults { interval, timeout: "\"1s\"", unhealthy_threshold, healthy_threshold: "1" },
-        delays: PropagationDelays {
+        health_checks: LbHealthCheckDefaults {
+            interval,
+            timeout: "\"1s\"",
+            unhealthy_threshold,
+            healthy_threshold: "1",
+        },
+        delays: LbPropagationDelays {
             source: estimate!(
                 "the load balancer applies health check results and instance group changes within seconds"
             ),
@@ -277,7 +282,7 @@ const fn google_l4_balancer_settings(
             "Google Cloud documentation, backend selection: when all backends are unhealthy, all of them receive \
              traffic",
         ),
-        target_removal: TargetRemovalDefaults {
+        target_removal: LbTargetRemovalDefaults {
             on_deregistered: ("\"cut\"", GOOGLE_CONNECTION_DRAINING_SOURCE),
             draining_timeout: "\"30s\"",
             on_unhealthy: (
@@ -285,37 +290,37 @@ const fn google_l4_balancer_settings(
                 "Google Cloud documentation, connection tracking: TCP connections persist on unhealthy backends",
             ),
         },
-        readiness_gate: NO_READINESS_GATE,
+        readiness_gate: NO_READINESS_GATE_DEFAULT,
     })
 }
 static GOOGLE_L4_LB_SETTINGS: [Setting; 17] = google_l4_balancer_settings("\"Cluster\"", "\"8s\"", "3");
 static GOOGLE_L4_LB_LOCAL_POLICY_SETTINGS: [Setting; 17] = google_l4_balancer_settings("\"Local\"", "\"3s\"", "2");
 
 static GOOGLE_HTTP_LB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "google-http",
         "The Google Cloud Application Load Balancer that GKE creates for an Ingress, with pod IPs as targets.",
         &GOOGLE_HTTP_LB_SETTINGS,
-        &[GOOGLE_INGRESS_HEALTH_CHECK_SOURCE, GOOGLE_502_SOURCE],
+        &[GOOGLE_INGRESS_HEALTH_CHECK_SOURCE, GOOGLE_INGRESS_502_SOURCE],
     ),
     optionals: &[],
 };
 const GOOGLE_INGRESS_HEALTH_CHECK_SOURCE: &str = "kubernetes/ingress-gce pkg/translator/healthchecks.go: unhealthy \
     after two failed checks 15 s apart; healthy after one success";
-const GOOGLE_502_SOURCE: &str =
+const GOOGLE_INGRESS_502_SOURCE: &str =
     "kubernetes/ingress-gce issue 769: requests to a pod that has just terminated get a 502";
 const GOOGLE_INGRESS_NO_DRAINING_SOURCE: &str =
     "kubernetes/ingress-gce: no connection draining unless a BackendConfig enables it";
-static GOOGLE_HTTP_LB_SETTINGS: [Setting; 17] = balancer_settings(&BalancerDefaults {
+static GOOGLE_HTTP_LB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancerDefaults {
     source: GOOGLE_INGRESS_HEALTH_CHECK_SOURCE,
     traffic_policy: "\"Cluster\"",
-    health_checks: HealthCheckDefaults {
+    health_checks: LbHealthCheckDefaults {
         interval: "\"15s\"",
         timeout: "\"15s\"",
         unhealthy_threshold: "2",
         healthy_threshold: "1",
     },
-    delays: PropagationDelays {
+    delays: LbPropagationDelays {
         source: estimate!(
             "the load balancer applies health check results and network endpoint group changes within seconds"
         ),
@@ -325,9 +330,9 @@ static GOOGLE_HTTP_LB_SETTINGS: [Setting; 17] = balancer_settings(&BalancerDefau
     },
     targets_pods: "true",
     balances_per_request: "true",
-    retry: RetryDefaults { max_retries_source: GOOGLE_502_SOURCE, ..NLB_RETRY_DEFAULTS },
+    retry: RetryDefaults { max_retries_source: GOOGLE_INGRESS_502_SOURCE, ..NLB_RETRY_DEFAULTS },
     fail_open: ("false", "kubernetes/ingress-gce issue 1718: returns 502 while no endpoint is healthy"),
-    target_removal: TargetRemovalDefaults {
+    target_removal: LbTargetRemovalDefaults {
         on_deregistered: ("\"cut\"", GOOGLE_INGRESS_NO_DRAINING_SOURCE),
         draining_timeout: "\"0s\"",
         on_unhealthy: (
@@ -343,7 +348,7 @@ static GOOGLE_HTTP_LB_SETTINGS: [Setting; 17] = balancer_settings(&BalancerDefau
 });
 
 static AZURE_LB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "azure",
         "An Azure Standard Load Balancer, as configured by AKS.",
         &AZURE_LB_SETTINGS,
@@ -355,16 +360,16 @@ const AZURE_HEALTH_PROBE_SOURCE: &str =
     "cloud-provider-azure pkg/consts: HealthProbeDefaultProbeInterval 5, DefaultNumOfProbe 2";
 const AZURE_ESTABLISHED_FLOWS_SOURCE: &str =
     "Azure Load Balancer documentation, health probes: established TCP flows continue when an instance's probe fails";
-static AZURE_LB_SETTINGS: [Setting; 17] = balancer_settings(&BalancerDefaults {
+static AZURE_LB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancerDefaults {
     source: AZURE_HEALTH_PROBE_SOURCE,
     traffic_policy: "\"Cluster\"",
-    health_checks: HealthCheckDefaults {
+    health_checks: LbHealthCheckDefaults {
         interval: "\"5s\"",
         timeout: "\"5s\"",
         unhealthy_threshold: "2",
         healthy_threshold: "2",
     },
-    delays: PropagationDelays {
+    delays: LbPropagationDelays {
         source: estimate!("the load balancer applies health probe results and backend pool changes within seconds"),
         propagation: "{ uniform = [\"1s\", \"3s\"] }",
         deregistration: "{ uniform = [\"5s\", \"20s\"] }",
@@ -381,17 +386,17 @@ static AZURE_LB_SETTINGS: [Setting; 17] = balancer_settings(&BalancerDefaults {
         "false",
         "Azure Load Balancer documentation, health probes: when all probes fail, no new flows are forwarded",
     ),
-    target_removal: TargetRemovalDefaults {
+    target_removal: LbTargetRemovalDefaults {
         on_deregistered: ("\"keep\"", AZURE_ESTABLISHED_FLOWS_SOURCE),
         draining_timeout: "\"0s\"",
         on_unhealthy: ("\"keep\"", AZURE_ESTABLISHED_FLOWS_SOURCE),
     },
-    readiness_gate: NO_READINESS_GATE,
+    readiness_gate: NO_READINESS_GATE_DEFAULT,
 });
 
 /// The preset for a load balancer of unknown type, which neither causes failures nor hides those of the pods.
 pub(super) static GENERIC_LB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "generic",
         "A stand-in for a load balancer of an unknown kind. It sends requests straight to the Service's ready \
          endpoints, and neither causes failures nor hides those of the pods.",
@@ -401,16 +406,16 @@ pub(super) static GENERIC_LB_PRESET_TABLE: TableDefinition = TableDefinition {
     optionals: &[],
 };
 const GENERIC_LOAD_BALANCER_SOURCE: &str = "rollproof's choice: an unknown load balancer must not decide the verdict";
-static GENERIC_LB_SETTINGS: [Setting; 17] = balancer_settings(&BalancerDefaults {
+static GENERIC_LB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancerDefaults {
     source: GENERIC_LOAD_BALANCER_SOURCE,
     traffic_policy: "\"Cluster\"",
-    health_checks: HealthCheckDefaults {
+    health_checks: LbHealthCheckDefaults {
         interval: "\"10s\"",
         timeout: "\"5s\"",
         unhealthy_threshold: "0",
         healthy_threshold: "1",
     },
-    delays: PropagationDelays {
+    delays: LbPropagationDelays {
         source: estimate!("about as fast as kube-proxy follows an EndpointSlice"),
         propagation: "\"0s\"",
         deregistration: "\"500ms\"",
@@ -420,10 +425,10 @@ static GENERIC_LB_SETTINGS: [Setting; 17] = balancer_settings(&BalancerDefaults 
     balances_per_request: "false",
     retry: RetryDefaults { max_retries_source: GENERIC_LOAD_BALANCER_SOURCE, ..NLB_RETRY_DEFAULTS },
     fail_open: ("false", GENERIC_LOAD_BALANCER_SOURCE),
-    target_removal: TargetRemovalDefaults {
+    target_removal: LbTargetRemovalDefaults {
         on_deregistered: ("\"keep\"", GENERIC_LOAD_BALANCER_SOURCE),
         draining_timeout: "\"0s\"",
         on_unhealthy: ("\"keep\"", GENERIC_LOAD_BALANCER_SOURCE),
     },
-    readiness_gate: NO_READINESS_GATE,
+    readiness_gate: NO_READINESS_GATE_DEFAULT,
 });

@@ -7,21 +7,21 @@ use crate::config::{Kind, Setting};
 use crate::scenario::platform::balancer_records::{RetryDefaults, retry_settings};
 
 /// The defaults of one Service load balancer preset, as TOML values, and their sources.
-pub(super) struct BalancerDefaults {
+pub(super) struct LoadBalancerDefaults {
     pub(super) source: &'static str,
     pub(super) traffic_policy: &'static str,
-    pub(super) health_checks: HealthCheckDefaults,
-    pub(super) delays: PropagationDelays,
+    pub(super) health_checks: LbHealthCheckDefaults,
+    pub(super) delays: LbPropagationDelays,
     pub(super) targets_pods: &'static str,
     pub(super) balances_per_request: &'static str,
     pub(super) retry: RetryDefaults,
     pub(super) fail_open: (&'static str, &'static str),
-    pub(super) target_removal: TargetRemovalDefaults,
+    pub(super) target_removal: LbTargetRemovalDefaults,
     pub(super) readiness_gate: (&'static str, &'static str),
 }
 
 /// A load balancer's health check defaults, as TOML values.
-pub(super) struct HealthCheckDefaults {
+pub(super) struct LbHealthCheckDefaults {
     pub(super) interval: &'static str,
     pub(super) timeout: &'static str,
     pub(super) unhealthy_threshold: &'static str,
@@ -29,7 +29,7 @@ pub(super) struct HealthCheckDefaults {
 }
 
 /// How long a load balancer takes to apply health and registration changes, as TOML values.
-pub(super) struct PropagationDelays {
+pub(super) struct LbPropagationDelays {
     pub(super) source: &'static str,
     pub(super) propagation: &'static str,
     pub(super) deregistration: &'static str,
@@ -38,16 +38,16 @@ pub(super) struct PropagationDelays {
 
 /// How a load balancer treats open connections to a deregistered or unhealthy target. Pairs are a default and its
 /// source.
-pub(super) struct TargetRemovalDefaults {
+pub(super) struct LbTargetRemovalDefaults {
     pub(super) on_deregistered: (&'static str, &'static str),
     pub(super) draining_timeout: &'static str,
     pub(super) on_unhealthy: (&'static str, &'static str),
 }
 
-pub(super) const fn balancer_settings(defaults: &BalancerDefaults) -> [Setting; 17] {
-    let [interval, timeout, unhealthy, healthy] = health_check_settings(defaults.source, &defaults.health_checks);
-    let [propagation, deregistration, registration] = propagation_delay_settings(&defaults.delays);
-    let [on_deregistered, draining, on_down] = target_removal_settings(&defaults.target_removal);
+pub(super) const fn load_balancer_settings(defaults: &LoadBalancerDefaults) -> [Setting; 17] {
+    let [interval, timeout, unhealthy, healthy] = lb_health_check_settings(defaults.source, &defaults.health_checks);
+    let [propagation, deregistration, registration] = lb_propagation_delay_settings(&defaults.delays);
+    let [on_deregistered, draining, on_down] = lb_target_removal_settings(&defaults.target_removal);
     let [next_tries, connect_timeout] = retry_settings(&defaults.retry);
     [
         setting(
@@ -100,7 +100,7 @@ pub(super) const fn balancer_settings(defaults: &BalancerDefaults) -> [Setting; 
     ]
 }
 
-const fn health_check_settings(source: &'static str, defaults: &HealthCheckDefaults) -> [Setting; 4] {
+const fn lb_health_check_settings(source: &'static str, defaults: &LbHealthCheckDefaults) -> [Setting; 4] {
     [
         nonzero_duration_setting(
             "interval",
@@ -133,7 +133,7 @@ const fn health_check_settings(source: &'static str, defaults: &HealthCheckDefau
     ]
 }
 
-const fn propagation_delay_settings(defaults: &PropagationDelays) -> [Setting; 3] {
+const fn lb_propagation_delay_settings(defaults: &LbPropagationDelays) -> [Setting; 3] {
     [
         distribution_setting(
             "propagation",
@@ -157,12 +157,12 @@ const fn propagation_delay_settings(defaults: &PropagationDelays) -> [Setting; 3
     ]
 }
 
-const fn target_removal_settings(defaults: &TargetRemovalDefaults) -> [Setting; 3] {
-    const KEEP_OR_CUT_CONNECTIONS_CHOICE: Kind = Kind::Choice(&["keep", "cut"]);
+const fn lb_target_removal_settings(defaults: &LbTargetRemovalDefaults) -> [Setting; 3] {
+    const KEEP_OR_CUT_CONNECTIONS_KIND: Kind = Kind::Choice(&["keep", "cut"]);
     [
         setting(
             "on_deregistered",
-            KEEP_OR_CUT_CONNECTIONS_CHOICE,
+            KEEP_OR_CUT_CONNECTIONS_KIND,
             defaults.on_deregistered.0,
             "Handling of open connections to a deregistered target: `keep` leaves them open until either side closes \
              them; `cut` closes them after `draining`.",
@@ -177,7 +177,7 @@ const fn target_removal_settings(defaults: &TargetRemovalDefaults) -> [Setting; 
         ),
         setting(
             "on_down",
-            KEEP_OR_CUT_CONNECTIONS_CHOICE,
+            KEEP_OR_CUT_CONNECTIONS_KIND,
             defaults.on_unhealthy.0,
             "Whether the load balancer keeps (`keep`) or closes (`cut`) open connections to a target that is marked \
              unhealthy.",

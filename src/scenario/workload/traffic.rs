@@ -17,14 +17,13 @@ use crate::world::spec::{
     AppSpec, Arrivals, ClientAddressing, Connections, GroupSpec, Place, RateStep, ServiceKind, Settling, Wave,
 };
 
-/// The client groups of a scenario.
 pub(crate) struct ClientGroups {
     pub(crate) specs: Vec<GroupSpec>,
-    /// The DNS query and address cache settings of the client groups that have them.
+    /// The DNS query and address cache settings of the groups of simulated clients that have them.
     pub(crate) addressing: BTreeMap<GroupId, ClientAddressing>,
 }
 
-/// Reads the client groups of all workloads, in workload order and then in file order.
+/// Reads all groups of clients (`[app.NAME.traffic.NAME]`), in workload order and then in file order.
 pub(crate) fn read_client_groups(
     ctx: &mut ReadContext<'_>,
     apps: &[ParsedApp<'_>],
@@ -54,17 +53,15 @@ pub(crate) fn read_client_groups(
     groups
 }
 
-/// The workload that a client group sends to, and the workloads and node pools that its table may name.
+/// The workload that a group of clients sends requests to, and the workloads and node pools that its table may name.
 struct ClientGroupReadContext<'k, 'a> {
     app: AppId,
     apps: &'k [ParsedApp<'a>],
-    /// The workloads by name.
     app_ids_by_name: &'k BTreeMap<&'k str, AppId>,
     pools: &'k [ParsedPool],
 }
 
 impl ClientGroupReadContext<'_, '_> {
-    /// Resolves the name of a workload, or reports that there is none.
     fn resolve_workload_name(&self, name: &str, item: &Item<'_>, problems: &Diagnostics) -> Option<AppId> {
         let names = self.apps.iter().map(|app| app.spec.name.as_str());
         self.app_ids_by_name
@@ -99,7 +96,7 @@ fn read_client_group(
         app: scope.app,
         via,
         connections: effective_connection_mode(
-            read_connection_mode(values),
+            read_client_connection_mode(values),
             place,
             &scope.apps[via.unwrap_or(scope.app).index()].spec,
         ),
@@ -123,7 +120,7 @@ fn read_client_group(
     }
 }
 
-fn read_connection_mode(values: &Values) -> Connections {
+fn read_client_connection_mode(values: &Values) -> Connections {
     match values.choice("connections") {
         "kept-alive" if values.choice("pool") == "last-used" => Connections::LastUsed,
         "kept-alive" => Connections::KeptAlive { pool: values.count("pool_size") as u32 },

@@ -1,14 +1,14 @@
 //! Setting definitions for `[app.NAME.traffic.NAME]`, a group of clients.
 
 use crate::config::constructors::{
-    bool_setting, count_setting, duration_setting, nonzero_duration_setting, setting, table_entry,
+    bool_setting, count_setting, define_scenario_table, duration_setting, nonzero_duration_setting, setting,
 };
 use crate::config::{Kind, Setting};
 use crate::scenario::settings::section::{OptionalSetting, TableDefinition};
 
 /// The settings of `[app.NAME.traffic.NAME]`, except `from`, `via`, `steps` and `wave`.
 pub(crate) static CLIENT_GROUP_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "traffic",
         "A group of identical clients that send requests to the workload.",
         &CLIENT_GROUP_SETTINGS,
@@ -104,7 +104,7 @@ static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
     ),
 ];
 static OPTIONAL_RETRY_BUDGET: OptionalSetting = OptionalSetting {
-    entry: table_entry(
+    entry: define_scenario_table(
         "retry-budget",
         OptionalSetting::PLACEHOLDER_DESCRIPTION,
         &RETRY_BUDGET_SETTING,
@@ -123,7 +123,7 @@ static RETRY_BUDGET_SETTING: [Setting; 1] = [setting(
 
 /// The settings of a client group's `wave`: a periodic variation of its request rate.
 pub(crate) static REQUEST_RATE_WAVE_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "wave",
         "A periodic variation of the request rate, such as a daily traffic cycle.",
         &REQUEST_RATE_WAVE_SETTINGS,

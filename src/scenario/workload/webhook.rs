@@ -2,7 +2,7 @@
 
 use super::app::ParsedApp;
 use crate::base::{Collect, Id, IdVec, Span};
-use crate::config::constructors::{setting, table_entry};
+use crate::config::constructors::{define_scenario_table, setting};
 use crate::config::printed::printed_value;
 use crate::config::{Item, Kind, Problem, Reader, Setting, code};
 use crate::scenario::context::{ReadContext, toml_string_literal};
@@ -12,15 +12,15 @@ use crate::world::spec::{EvictionHook, WebhookRule, WebhookSpec};
 
 /// The settings of `[[webhook]]`, except `name`, `app`, `rules`, `exempt` and `evictions`.
 pub(crate) static WEBHOOK_TABLE: TableDefinition = TableDefinition {
-    entry: &table_entry(
+    entry: &define_scenario_table(
         "webhook",
         "An admission webhook that is served by the pods of a workload.",
         &WEBHOOK_SETTINGS,
-        &[ADMISSION_SOURCE],
+        &[WEBHOOK_DEFAULTS_SOURCE],
     ),
     optionals: &[],
 };
-const ADMISSION_SOURCE: &str = "kubernetes pkg/apis/admissionregistration/v1/defaults.go";
+const WEBHOOK_DEFAULTS_SOURCE: &str = "kubernetes pkg/apis/admissionregistration/v1/defaults.go";
 static WEBHOOK_SETTINGS: [Setting; 3] = [
     setting(
         "type",
@@ -36,18 +36,17 @@ static WEBHOOK_SETTINGS: [Setting; 3] = [
         "\"Fail\"",
         "Whether an API request is rejected (`Fail`) or admitted (`Ignore`) when the webhook does not respond \
          (failurePolicy).",
-        ADMISSION_SOURCE,
+        WEBHOOK_DEFAULTS_SOURCE,
     ),
     setting(
         "timeout",
         Kind::Duration { min: Span::secs(1), max: Span::secs(30) },
         "\"10s\"",
         "How long the API server waits for the webhook to respond (timeoutSeconds).",
-        ADMISSION_SOURCE,
+        WEBHOOK_DEFAULTS_SOURCE,
     ),
 ];
 
-/// The API operations that a webhook rule can name.
 const WEBHOOK_RULE_OPERATIONS: [&str; 4] = ["CREATE", "UPDATE", "DELETE", "*"];
 const WEBHOOK_RULE_RESOURCES: [&str; 16] = [
     "pods",
@@ -95,7 +94,7 @@ fn read_webhook(
     let (rules_item, exempt_item) = (reader.required("rules"), reader.optional("exempt"));
     let fields = TableValues::read(&WEBHOOK_TABLE, &mut reader);
     reader.finish();
-    let rules = rules_item.items().iter().filter_map(|item| parse_rule(ctx, item)).collect_vec();
+    let rules = rules_item.items().iter().filter_map(|item| parse_webhook_rule(ctx, item)).collect_vec();
     let of = |ctx: &ReadContext<'_>, item: &Item<'_>| {
         let known = apps.iter().map(|app| app.spec.name.as_str());
         find_name_index_or_report(ctx.problems, item, item.string()?, "workload", known).map(AppId::from_index)
@@ -128,7 +127,7 @@ fn read_webhook(
 }
 
 /// Parses a webhook rule of the form `OPERATION RESOURCE`, such as `CREATE pods/eviction`.
-fn parse_rule(ctx: &ReadContext<'_>, item: &Item<'_>) -> Option<WebhookRule> {
+fn parse_webhook_rule(ctx: &ReadContext<'_>, item: &Item<'_>) -> Option<WebhookRule> {
     let text = item.string()?;
     let words = text.split_once(' ').map(|(operation, resource)| (operation, resource.trim()));
     match words.filter(|(operation, resource)| {

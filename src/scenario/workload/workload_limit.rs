@@ -20,15 +20,15 @@ pub(crate) struct TimeAtRiskLimit {
     place: Place,
 }
 
-/// Reads `max_exposed` from a workload's table.
+/// Reads a workload's `max_exposed`: its limit on the time at risk of dropping requests.
 pub(crate) fn read_time_at_risk_limit(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>) -> Option<TimeAtRiskLimit> {
     let item = reader.optional(TIME_AT_RISK_LIMIT_KEY);
     ctx.resolved_toml.write_key_if_set(TIME_AT_RISK_LIMIT_KEY, &item);
     Some(TimeAtRiskLimit { max_duration: item.span()?, place: item.place() })
 }
 
-/// Collects each workload's limit on its time at risk of dropping requests. A limit below `objective_limit` is an
-/// error: a workload that exceeds its own limit is judged by the objective, so that limit could never fail the upgrade.
+/// Collects each workload's limit on its time at risk of dropping requests. A limit below the scenario-wide
+/// `objective_limit` is an error, because it could never fail the upgrade.
 pub(crate) fn collect_time_at_risk_limits(
     apps: &[ParsedApp<'_>],
     objective_limit: Option<Span>,
@@ -53,7 +53,6 @@ pub(crate) fn collect_time_at_risk_limits(
     limits
 }
 
-/// The JSON Schema of `app.NAME.max_exposed`.
 pub(crate) fn time_at_risk_json_schema() -> Json {
     json!({
         "type": "string",

@@ -43,7 +43,7 @@ fn a_low_rate_limit_delays_endpoint_removal_beyond_the_pre_stop_hook() {
 }
 
 #[test]
-fn a_worker_count_affects_only_clusters_that_use_its_controller() {
+fn a_sync_worker_count_affects_only_clusters_that_use_its_controller() {
     let default = run_with_controller_limits("").digest;
     assert_eq!(
         run_with_controller_limits("concurrent_statefulset_syncs = 1, concurrent_job_syncs = 1").digest,

@@ -15,7 +15,7 @@ const KUBE_PROXY_SCENARIOS: [&str; 6] =
     ["book-ch18", "no-prestop", "ingress-drained", "kcp-surge", "webhook-leases", "strategies/big-bang-worst"];
 
 /// Scenarios in which containers are probed, start late, crash, restart, and outlive their kubelets or nodes.
-const PROBE_SCENARIOS: [&str; 8] = [
+const CONTAINER_PROBE_SCENARIOS: [&str; 8] = [
     "book-ch18",
     "measured-cluster",
     "measured/nodekill",
@@ -60,9 +60,9 @@ at = "3m"
 name = "kubeadm"
 "#;
 
-/// The digest and event count of a run whose world is modified by `change` before it starts.
-fn digest_and_event_count(name: &str, seed: u64, change: fn(&mut World)) -> (String, u64) {
-    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("scenarios/{name}.toml"));
+/// The trace hash and event count of a run whose cluster model is modified by `change` before it starts.
+fn digest_and_event_count(scenario_name: &str, seed: u64, change: fn(&mut World)) -> (String, u64) {
+    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("scenarios/{scenario_name}.toml"));
     let outcome = run_with_modified_world(
         &scenario::load(&path, &[], None).unwrap_or_else(|refused| panic!("{refused}")),
         seed,
@@ -93,7 +93,7 @@ proptest! {
 
     #[test]
     fn compacting_idle_pod_workers_does_not_change_the_run(
-        name in prop::sample::select(&PROBE_SCENARIOS[..]), seed in 1_u64..1_000
+        name in prop::sample::select(&CONTAINER_PROBE_SCENARIOS[..]), seed in 1_u64..1_000
     ) {
         prop_assert_eq!(
             digest_and_event_count(name, seed, |_| {}),

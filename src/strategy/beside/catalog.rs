@@ -8,21 +8,21 @@ use crate::config::nearest;
 pub static CATALOG: &[&BesideEntry] = &[
     &cluster_autoscaler::CLUSTER_AUTOSCALER,
     &descheduler::DESCHEDULER,
-    &node_repair::GKE_AUTO_REPAIR,
-    &node_repair::AKS_AUTO_REPAIR,
-    &node_repair::EKS_AUTO_REPAIR,
+    &node_repair::GKE_AUTO_REPAIR_ACTOR,
+    &node_repair::AKS_AUTO_REPAIR_ACTOR,
+    &node_repair::EKS_AUTO_REPAIR_ACTOR,
     &machine_health_check::MACHINE_HEALTH_CHECK,
-    &out_of_service::OUT_OF_SERVICE,
-    &spot::EC2_SPOT,
-    &spot::GCE_SPOT,
-    &spot::AZURE_SPOT,
+    &out_of_service::OUT_OF_SERVICE_ACTOR,
+    &spot::EC2_SPOT_ACTOR,
+    &spot::GCE_SPOT_ACTOR,
+    &spot::AZURE_SPOT_ACTOR,
 ];
 
 /// The error returned when no background controller (`[[actor]]` in a scenario) has the requested name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("unknown actor `{name}`")]
 pub struct UnknownActor {
-    /// The requested name.
+    /// The background controller name that was not found.
     pub name: String,
     /// The most similar known name, if one is close.
     pub nearest: Option<&'static str>,

@@ -30,7 +30,7 @@ const NODE_DELETE_DELAY_AFTER_TAINT: Span = Span::secs(5);
 const EVICTION_RETRY_INTERVAL: Span = Span::secs(10);
 /// Extra time allowed for a pod to terminate after its grace period. Source: core/scaledown/actuation/drain.go,
 /// PodEvictionHeadroom.
-const TERMINATION_HEADROOM: Span = Span::secs(30);
+const POD_TERMINATION_HEADROOM: Span = Span::secs(30);
 /// Initial and maximum backoff of a node group after a failed scale-up. Source: --initial-node-group-backoff-duration,
 /// --max-node-group-backoff-duration.
 const SCALE_UP_INITIAL_AND_MAX_BACKOFF: (Span, Span) = (Span::mins(5), Span::mins(30));
@@ -38,17 +38,16 @@ const SCALE_UP_INITIAL_AND_MAX_BACKOFF: (Span, Span) = (Span::mins(5), Span::min
 /// --ok-total-unready-count, --max-total-unready-percentage.
 const MAX_UNREADY_NODE_COUNT_AND_PERCENT: (usize, usize) = (3, 45);
 
-/// A requested instance that is not a Ready node yet.
+/// An instance that the autoscaler has requested and that is not a Ready node yet.
 #[derive(Clone, Copy, Debug)]
 struct RequestedNode {
     pool: PoolId,
     slot: u32,
     requested_at: Time,
-    /// Number of instances launched before the request. The new instance has at least this index.
+    /// Number of instances launched before the scale-up request, and so the lowest index the new instance can have.
     min_instance_index: usize,
 }
 
-/// A node that is being scaled down.
 #[derive(Clone, Debug)]
 struct NodeRemoval {
     node: NodeId,
@@ -80,7 +79,6 @@ struct ClusterAutoscaler {
     /// Scale-down candidates, each with the time since which it has been unneeded.
     unneeded_since: Vec<(NodeId, Time)>,
     node_removals: Vec<NodeRemoval>,
-    /// Scale-down is paused until this time.
     scale_down_paused_until: Time,
     /// Node groups in backoff, each with the end of its backoff and the duration of the next one.
     backoff: Vec<(PoolId, Time, Span)>,
@@ -386,7 +384,7 @@ impl ClusterAutoscaler {
             let how = DrainSettings {
                 retry: EVICTION_RETRY_INTERVAL,
                 timeout: Some(
-                    self.max_pod_eviction_time + longest.min(self.max_graceful_termination) + TERMINATION_HEADROOM,
+                    self.max_pod_eviction_time + longest.min(self.max_graceful_termination) + POD_TERMINATION_HEADROOM,
                 ),
                 // Override the grace period only if a pod's own exceeds the maximum.
                 grace: (longest > self.max_graceful_termination).then_some(self.max_graceful_termination),
@@ -405,7 +403,6 @@ impl ClusterAutoscaler {
         }
     }
 
-    /// Advances the drains and deletions of the nodes being scaled down.
     fn advance_node_removals(&mut self, turn: &mut Turn<'_, '_>) {
         let now = turn.now();
         for mut leaving in std::mem::take(&mut self.node_removals) {
@@ -504,7 +501,6 @@ impl ClusterAutoscaler {
 }
 
 impl RequestedNode {
-    /// Returns the requested instance once it has been launched.
     fn launched_instance(&self, cluster_view: &Reported<'_>) -> Option<NodeId> {
         let takes = |node: &NodeId| {
             let machine = cluster_view.instance(*node);

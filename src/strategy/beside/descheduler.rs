@@ -190,7 +190,7 @@ fn requested_node_share_permille(pod: PodId, node: NodeId, cluster_view: &Report
 fn evictable_pods(node: NodeId, already_selected: &[PodId], cluster_view: &Reported<'_>) -> Vec<PodId> {
     let may = |pod: &PodId| {
         let object = cluster_view.pod(*pod).filter(|object| object.is_live());
-        object.is_some_and(|object| may_be_evicted(object.app, cluster_view)) && !already_selected.contains(pod)
+        object.is_some_and(|object| descheduler_may_evict(object.app, cluster_view)) && !already_selected.contains(pod)
     };
     cluster_view.pods_on(node).iter().copied().filter(may).collect_vec()
 }
@@ -198,12 +198,12 @@ fn evictable_pods(node: NodeId, already_selected: &[PodId], cluster_view: &Repor
 /// The RemoveDuplicates plugin: selects a workload's pods that exceed an even share on any one node. Source:
 /// plugins/removeduplicates.
 fn select_duplicate_pods(app: AppId, cluster_view: &Reported<'_>, victims: &mut Vec<PodId>) {
-    if !may_be_evicted(app, cluster_view) || cluster_view.store().pods_of(app).len() < 2 {
+    if !descheduler_may_evict(app, cluster_view) || cluster_view.store().pods_of(app).len() < 2 {
         return;
     }
     let snapshot = SchedulingSnapshot::capture(cluster_view);
     let stands = |room: &&super::scheduling_snapshot::NodeFreeCapacity| {
-        room.is_schedulable() && room.node.is_some_and(|node| may_run_on(app, node, cluster_view))
+        room.is_schedulable() && room.node.is_some_and(|node| workload_may_run_on(app, node, cluster_view))
     };
     let nodes = snapshot.nodes.iter().filter(stands).filter_map(|room| room.node).collect_vec();
     let on = |node: NodeId| pods_of_workload(app, &evictable_pods(node, victims, cluster_view), cluster_view);
@@ -235,13 +235,13 @@ fn select_spread_violations(app: AppId, cluster_view: &Reported<'_>, victims: &m
         Spread::Hosts(skew) => (skew as usize, false),
         Spread::Default | Spread::None | Spread::Together | Spread::OnePerHost => return,
     };
-    if !may_be_evicted(app, cluster_view) {
+    if !descheduler_may_evict(app, cluster_view) {
         return;
     }
     let snapshot = SchedulingSnapshot::capture(cluster_view);
     let mut domains: Vec<(TopologyDomain, Vec<PodId>)> = Vec::new();
     for room in snapshot.nodes.iter().filter(|room| room.is_schedulable()) {
-        let Some(node) = room.node.filter(|node| may_run_on(app, *node, cluster_view)) else { continue };
+        let Some(node) = room.node.filter(|node| workload_may_run_on(app, *node, cluster_view)) else { continue };
         let key = (cluster_view.instance(node).zone, (!by_zone).then_some(node));
         let pods = pods_of_workload(app, &evictable_pods(node, victims, cluster_view), cluster_view);
         match domains.iter_mut().find(|(other, _)| *other == key) {
@@ -271,7 +271,7 @@ fn select_spread_violations(app: AppId, cluster_view: &Reported<'_>, victims: &m
 
 /// Whether the default evictor may evict a workload's pods. It skips critical pods, DaemonSet pods, pods with local
 /// storage and pods without an owner. Source: pkg/framework/plugins/defaultevictor.
-fn may_be_evicted(app: AppId, cluster_view: &Reported<'_>) -> bool {
+fn descheduler_may_evict(app: AppId, cluster_view: &Reported<'_>) -> bool {
     let asked = &cluster_view.spec.apps[app];
     !asked.critical && !asked.is_daemon() && !asked.local_data && asked.keeper != Keeper::Nobody
 }
@@ -279,7 +279,7 @@ fn may_be_evicted(app: AppId, cluster_view: &Reported<'_>) -> bool {
 /// A topology domain: a zone, or one node in that zone.
 type TopologyDomain = (ZoneId, Option<NodeId>);
 
-fn may_run_on(app: AppId, node: NodeId, cluster_view: &Reported<'_>) -> bool {
+fn workload_may_run_on(app: AppId, node: NodeId, cluster_view: &Reported<'_>) -> bool {
     cluster_view.store().node_allows_workload(cluster_view.spec, app, node, cluster_view.instance(node).pool)
 }
 

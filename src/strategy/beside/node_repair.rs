@@ -15,12 +15,12 @@ use crate::world::messages::reported::{Reported, Sight};
 use crate::world::store::NodeReady;
 
 /// The `gke-auto-repair` actor: drains and replaces an unhealthy node.
-pub(super) static GKE_AUTO_REPAIR: BesideEntry = BesideEntry {
+pub(super) static GKE_AUTO_REPAIR_ACTOR: BesideEntry = BesideEntry {
     entry: &GKE_AUTO_REPAIR_CATALOG_ENTRY,
     build: |values| Box::new(NodeRepairController::new(values, &[RepairAction::Drain, RepairAction::Replace])),
 };
 /// The `aks-auto-repair` actor: reboots, then reimages, then replaces an unhealthy node.
-pub(super) static AKS_AUTO_REPAIR: BesideEntry = BesideEntry {
+pub(super) static AKS_AUTO_REPAIR_ACTOR: BesideEntry = BesideEntry {
     entry: &AKS_AUTO_REPAIR_CATALOG_ENTRY,
     build: |values| {
         let repair =
@@ -29,7 +29,7 @@ pub(super) static AKS_AUTO_REPAIR: BesideEntry = BesideEntry {
     },
 };
 /// The `eks-auto-repair` actor: drains and replaces an unhealthy node.
-pub(super) static EKS_AUTO_REPAIR: BesideEntry = BesideEntry {
+pub(super) static EKS_AUTO_REPAIR_ACTOR: BesideEntry = BesideEntry {
     entry: &EKS_AUTO_REPAIR_CATALOG_ENTRY,
     build: |values| Box::new(NodeRepairController::new(values, &[RepairAction::Drain, RepairAction::Replace])),
 };
@@ -74,7 +74,7 @@ const UNHEALTHY_AFTER_SETTING_HELP: &str =
     "How long a node must be NotReady or stop reporting its status before it is repaired.";
 const DRAIN_TIME_LIMIT_SETTING_HELP: &str =
     "Time limit for draining the node; after it, the instance is deleted even if pods remain.";
-const MAX_UNHEALTHY_HELP: &str = "Repairs stop while more than this fraction of a node group is unhealthy.";
+const MAX_UNHEALTHY_NODES_HELP: &str = "Repairs stop while more than this fraction of a node group is unhealthy.";
 const REPAIR_CONCURRENCY_SETTING_HELP: &str = "Maximum number of nodes repaired at the same time.";
 const REPAIR_ACTION_DELAY_SETTING_HELP: &str =
     "How long to wait for a repair action to take effect before trying the next one.";
@@ -84,7 +84,7 @@ const COUNT_SETTING_KIND: Kind = Kind::Count { min: 1, max: 100_000 };
 const AKS_MAX_REPAIR_ROUNDS: usize = 3;
 /// Polling interval for node health. Estimate: the real tools use a watch, but node conditions are only accurate to
 /// about 10 s.
-const HEALTH_POLL_INTERVAL: Span = Span::secs(10);
+const NODE_HEALTH_POLL_INTERVAL: Span = Span::secs(10);
 /// Node groups up to this size are repaired no matter how many of their nodes are unhealthy. Source: EKS user guide.
 const SMALL_NODE_GROUP_MAX_NODES: usize = 5;
 
@@ -108,7 +108,7 @@ static GKE_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
         "max_unhealthy",
         Kind::Ratio,
         "1.0",
-        MAX_UNHEALTHY_HELP,
+        MAX_UNHEALTHY_NODES_HELP,
         "GKE, Auto-repair nodes: no limit on the fraction of unhealthy nodes is documented",
     ),
     Setting {
@@ -143,7 +143,7 @@ static AKS_AUTO_REPAIR_SETTINGS: [Setting; 4] = [
         "max_unhealthy",
         Kind::Ratio,
         "1.0",
-        MAX_UNHEALTHY_HELP,
+        MAX_UNHEALTHY_NODES_HELP,
         "AKS documents no fraction of unhealthy nodes at which auto-repair stops",
     ),
     Setting {
@@ -179,7 +179,7 @@ static EKS_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
         REPAIR_ACTION_DELAY_SETTING_HELP,
         "rollproof's estimate of the wait between node repair actions: the time to launch and boot an instance",
     ),
-    setting("max_unhealthy", Kind::Ratio, "0.2", MAX_UNHEALTHY_HELP, EKS_AUTO_REPAIR_DOC_SOURCE),
+    setting("max_unhealthy", Kind::Ratio, "0.2", MAX_UNHEALTHY_NODES_HELP, EKS_AUTO_REPAIR_DOC_SOURCE),
     Setting {
         unit: "nodes",
         ..setting(
@@ -192,12 +192,10 @@ static EKS_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
     },
 ];
 
-/// A repair action for an unhealthy node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RepairAction {
     /// Cordons and drains the node.
     Drain,
-    /// Reboots the instance.
     Reboot,
     /// Wipes the instance and boots it from its image.
     Reimage,
@@ -211,7 +209,6 @@ struct NodeUnderRepair {
     /// Index of the next action in the repair sequence, such as reboot, reimage, replace.
     next_action_index: usize,
     drain: Option<Drain>,
-    /// When the most recent repair action started.
     action_started_at: Time,
 }
 
@@ -284,7 +281,7 @@ impl NodeRepairController {
     }
 
     fn poll_schedule() -> Poll {
-        Poll { phase: Time::ZERO, period: HEALTH_POLL_INTERVAL }
+        Poll { phase: Time::ZERO, period: NODE_HEALTH_POLL_INTERVAL }
     }
 
     /// Returns when an unhealthy instance becomes due for repair, or `None` if it is not considered unhealthy.

@@ -12,7 +12,7 @@ use crate::world::store::{NodeObject, NodeReady};
 
 /// The background controller that applies the out-of-service taint to dead nodes, described in
 /// [`OUT_OF_SERVICE_TAINT_CATALOG_ENTRY`].
-pub(super) static OUT_OF_SERVICE: BesideEntry = BesideEntry {
+pub(super) static OUT_OF_SERVICE_ACTOR: BesideEntry = BesideEntry {
     entry: &OUT_OF_SERVICE_TAINT_CATALOG_ENTRY,
     build: |values| Box::new(OutOfServiceTainter::new(values)),
 };
@@ -32,7 +32,7 @@ static OUT_OF_SERVICE_TAINT_CATALOG_ENTRY: Entry = Entry {
 const NON_GRACEFUL_SHUTDOWN_DOC_SOURCE: &str = "Kubernetes documentation, Non-graceful node shutdown handling";
 const DURATION_SETTING_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 /// Polling interval for node health. Estimate.
-const HEALTH_POLL_INTERVAL: Span = Span::secs(10);
+const NODE_HEALTH_POLL_INTERVAL: Span = Span::secs(10);
 
 static OUT_OF_SERVICE_TAINT_SETTINGS: [Setting; 1] = [setting(
     "unhealthy_after",
@@ -80,7 +80,7 @@ impl Actor for OutOfServiceTainter {
                 }
             }
         }
-        turn.poll(Poll { phase: Time::ZERO, period: HEALTH_POLL_INTERVAL }, Sight::Machines);
+        turn.poll(Poll { phase: Time::ZERO, period: NODE_HEALTH_POLL_INTERVAL }, Sight::Machines);
         if next != Time::NEVER {
             turn.until(next);
         }

@@ -4,7 +4,7 @@
 use crate::base::Collect;
 use crate::world::ids::{AppId, NodeId, PodId, PoolId, ZoneId};
 use crate::world::messages::reported::Reported;
-use crate::world::spec::{Capacity, ClusterView, NodeLocation, PodCount, SchedulingRuleFilter, Spec};
+use crate::world::spec::{ClusterView, NodeCapacity, NodeLocation, PodCount, SchedulingRuleFilter, Spec};
 use crate::world::store::NodeReady;
 
 /// The free capacity and the pods of one existing or upcoming node.
@@ -14,7 +14,7 @@ pub(super) struct NodeFreeCapacity {
     pub(super) node: Option<NodeId>,
     pool: Option<PoolId>,
     zone: ZoneId,
-    capacity: Capacity,
+    capacity: NodeCapacity,
     /// Unrequested CPU, in millicores.
     free_millicores: u32,
     free_memory_mib: u32,
@@ -44,8 +44,9 @@ impl NodeFreeCapacity {
         zone: ZoneId,
         cluster_view: &Reported<'_>,
     ) -> NodeFreeCapacity {
-        let capacity = cluster_view.store().layout().capacity(cluster_view.spec, NodeLocation { node, pool, zone });
-        let Capacity { cpu, memory, pods } = capacity;
+        let capacity =
+            cluster_view.store().layout().node_capacity(cluster_view.spec, NodeLocation { node, pool, zone });
+        let NodeCapacity { cpu, memory, pods } = capacity;
         NodeFreeCapacity {
             node,
             pool,
@@ -83,7 +84,7 @@ impl NodeFreeCapacity {
 
     /// Returns the node's utilization in thousandths: the larger of its requested CPU and memory fractions.
     pub(super) fn utilization_permille(&self) -> u32 {
-        let Capacity { cpu, memory, .. } = self.capacity;
+        let NodeCapacity { cpu, memory, .. } = self.capacity;
         scaled_used_fraction(self.free_millicores, cpu, 1000).max(scaled_used_fraction(
             self.free_memory_mib,
             memory,
@@ -93,7 +94,7 @@ impl NodeFreeCapacity {
 
     /// Returns the node's requested CPU, memory and pod count as percentages of its capacity.
     pub(super) fn requested_percentages(&self) -> [u32; 3] {
-        let Capacity { cpu, memory, pods } = self.capacity;
+        let NodeCapacity { cpu, memory, pods } = self.capacity;
         [
             scaled_used_fraction(self.free_millicores, cpu, 100),
             scaled_used_fraction(self.free_memory_mib, memory, 100),
@@ -123,7 +124,6 @@ impl ClusterView for &SchedulingSnapshot {
 }
 
 impl SchedulingSnapshot {
-    /// Takes a snapshot of the nodes and pods that the API server currently reports.
     pub(super) fn capture(cluster_view: &Reported<'_>) -> SchedulingSnapshot {
         let mut rooms = Vec::new();
         for (node, machine) in cluster_view.instances() {
@@ -156,7 +156,6 @@ impl SchedulingSnapshot {
         true
     }
 
-    /// Whether a pod of `app` fits on a node other than `node`.
     pub(super) fn fits_on_another_node(&self, app: AppId, node: NodeId, cluster_view: &Reported<'_>) -> bool {
         self.find_fitting_node(app, Some(node), cluster_view).is_some()
     }
@@ -179,7 +178,7 @@ impl SchedulingSnapshot {
                 && elsewhere
                 && room.schedulable
                 && layout.node_allows_workload(spec, app, room.node_pool_and_zone())
-                && others.first_conflict(*host).is_none()
+                && others.first_violated_rule(*host).is_none()
         })
     }
 

@@ -14,13 +14,13 @@ use crate::world::messages::reported::Reported;
 use crate::world::purpose::Purpose;
 
 /// The `ec2-spot` actor: Amazon EC2 Spot interruptions.
-pub(super) static EC2_SPOT: BesideEntry =
+pub(super) static EC2_SPOT_ACTOR: BesideEntry =
     BesideEntry { entry: &EC2_SPOT_CATALOG_ENTRY, build: |values| Box::new(SpotInterruptions::new(values)) };
 /// The `gce-spot` actor: Compute Engine Spot VM preemptions.
-pub(super) static GCE_SPOT: BesideEntry =
+pub(super) static GCE_SPOT_ACTOR: BesideEntry =
     BesideEntry { entry: &GCE_SPOT_CATALOG_ENTRY, build: |values| Box::new(SpotInterruptions::new(values)) };
 /// The `azure-spot` actor: Azure Spot VM evictions.
-pub(super) static AZURE_SPOT: BesideEntry =
+pub(super) static AZURE_SPOT_ACTOR: BesideEntry =
     BesideEntry { entry: &AZURE_SPOT_CATALOG_ENTRY, build: |values| Box::new(SpotInterruptions::new(values)) };
 
 const SPOT_INTERRUPTION_DESCRIPTION: &str = "Spot interruptions hit one random worker node at a time from the node \
@@ -55,21 +55,21 @@ static AZURE_SPOT_CATALOG_ENTRY: Entry = Entry {
 };
 
 static EC2_SPOT_SETTINGS: [Setting; 4] =
-    interruption_settings(("\"2m\"", "Amazon EC2 user guide, Spot Instance interruption notices"), "true");
-static GCE_SPOT_SETTINGS: [Setting; 4] = interruption_settings(
+    spot_interruption_settings(("\"2m\"", "Amazon EC2 user guide, Spot Instance interruption notices"), "true");
+static GCE_SPOT_SETTINGS: [Setting; 4] = spot_interruption_settings(
     ("\"15s\"", "GKE documentation, Spot VMs: 30 s, minus 15 s reserved for critical pods"),
     "true",
 );
 static AZURE_SPOT_SETTINGS: [Setting; 4] =
-    interruption_settings(("\"30s\"", "Azure documentation, Scheduled Events: Preempt"), "false");
+    spot_interruption_settings(("\"30s\"", "Azure documentation, Scheduled Events: Preempt"), "false");
 
-const fn interruption_settings(
+const fn spot_interruption_settings(
     notice_default_and_source: (&'static str, &'static str),
     handled_default: &'static str,
 ) -> [Setting; 4] {
     const DURATION_SETTING_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
     const INTERVAL_SETTING_KIND: Kind = Kind::Duration { min: Span::mins(1), max: Span::mins(24 * 60) };
-    const INTERRUPTION_TIMING_SOURCE: &str = "rollproof's choice: spot interruptions are timed to occur during an \
+    const SPOT_INTERRUPTION_TIMING_SOURCE: &str = "rollproof's choice: spot interruptions are timed to occur during an \
                         upgrade, because real ones are unpredictable";
     [
         setting(
@@ -77,14 +77,14 @@ const fn interruption_settings(
             DURATION_SETTING_KIND,
             "\"5m\"",
             "Time from the start of the run to the first spot interruption notice.",
-            INTERRUPTION_TIMING_SOURCE,
+            SPOT_INTERRUPTION_TIMING_SOURCE,
         ),
         setting(
             "every",
             INTERVAL_SETTING_KIND,
             "\"30m\"",
             "Time between spot interruption notices.",
-            INTERRUPTION_TIMING_SOURCE,
+            SPOT_INTERRUPTION_TIMING_SOURCE,
         ),
         setting(
             "notice",
@@ -103,7 +103,6 @@ const fn interruption_settings(
     ]
 }
 
-/// An instance that has received an interruption notice.
 #[derive(Clone, Debug)]
 struct InterruptedNode {
     node: NodeId,

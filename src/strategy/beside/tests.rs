@@ -175,7 +175,8 @@ fn each_auto_repair_applies_its_repair_action_after_its_delay() {
     assert_eq!(sick("gke-auto-repair", 699), []);
 }
 
-/// Source: AKS documentation, node-auto-repair: "retries the restart, reimage, and redeploy sequence up to three times".
+/// Source: AKS documentation, node-auto-repair: "retries the restart, reimage, and redeploy sequence up to three
+/// times".
 #[test]
 fn aks_runs_its_repair_sequence_three_times_and_then_gives_up() {
     let mut stage = Harness::new(cluster_spec(1, 3), actor_with_defaults("aks-auto-repair"));

@@ -13,15 +13,15 @@ use crate::world::spec::DoNotDisrupt;
 /// Autopilot Pods".
 const AUTOPILOT_EXTENDED_POD_RUN_TIME: Span = Span::mins(7 * 24 * 60);
 
-/// Which annotations an upgrade tool honors, and when.
+/// Which do-not-disrupt annotations on pods and nodes an upgrade tool honors, and when.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum HonoredAnnotations {
     Nothing,
-    /// Karpenter drift without terminationGracePeriod skips an annotated node, and a node with an annotated pod.
+    /// Karpenter drift without terminationGracePeriod skips a node if it or one of its pods is `do-not-disrupt`.
     KarpenterDrift,
-    /// With terminationGracePeriod, drift skips only annotated nodes. An annotated pod delays the drain.
+    /// Karpenter drift with terminationGracePeriod skips `do-not-disrupt` nodes. Such a pod only delays the drain.
     KarpenterDriftWithGrace,
-    /// Karpenter expiration skips no node. An annotated pod delays the drain.
+    /// Karpenter expiration skips no node. A pod annotated `do-not-disrupt` delays the drain.
     KarpenterExpiration,
     /// GKE Autopilot skips a node while it runs an extended-duration pod.
     GkeAutopilot,
@@ -32,11 +32,11 @@ pub(crate) enum HonoredAnnotations {
 pub(crate) struct DisruptionProtection {
     /// When the protection expires; [`Time::NEVER`] if it does not.
     pub(crate) until: Time,
-    subject: ProtectedObject,
+    subject: DisruptionProtectedObject,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum ProtectedObject {
+enum DisruptionProtectedObject {
     Node(NodeId),
     DoNotDisruptPod(PodId),
     ExtendedDurationPod(PodId),
@@ -84,21 +84,21 @@ impl HonoredAnnotations {
 }
 
 impl DisruptionProtection {
-    /// Describes the annotation as a reason for waiting, for reports.
+    /// Describes the protective annotation as the reason why the upgrade tool is waiting, for reports.
     pub(crate) fn wait_reason(self, cluster_view: &Reported<'_>) -> NotYet {
         let label = |pod: PodId| cluster_view.store().pod_label(pod, cluster_view.spec);
         NotYet::Annotation(match self.subject {
-            ProtectedObject::Node(node) => format!(
+            DisruptionProtectedObject::Node(node) => format!(
                 "Karpenter does not replace node {}, which has the annotation karpenter.sh/do-not-disrupt",
                 cluster_view.instance(node).label
             ),
-            ProtectedObject::DoNotDisruptPod(pod) => {
+            DisruptionProtectedObject::DoNotDisruptPod(pod) => {
                 format!(
                     "Karpenter does not evict pod {}, which has the annotation karpenter.sh/do-not-disrupt",
                     label(pod)
                 )
             }
-            ProtectedObject::ExtendedDurationPod(pod) => format!(
+            DisruptionProtectedObject::ExtendedDurationPod(pod) => format!(
                 "GKE Autopilot keeps pod {} for up to 7 days because of the annotation \
                  cluster-autoscaler.kubernetes.io/safe-to-evict=false",
                 label(pod)
@@ -109,7 +109,9 @@ impl DisruptionProtection {
 
 fn node_do_not_disrupt_protection(node: NodeId, cluster_view: &Reported<'_>) -> Option<DisruptionProtection> {
     let listed = cluster_view.store().layout().initial_node_by_id(cluster_view.instance(node).pool, node)?;
-    listed.do_not_disrupt.then_some(DisruptionProtection { until: Time::NEVER, subject: ProtectedObject::Node(node) })
+    listed
+        .do_not_disrupt
+        .then_some(DisruptionProtection { until: Time::NEVER, subject: DisruptionProtectedObject::Node(node) })
 }
 
 fn pod_do_not_disrupt_protection(pod: PodId, cluster_view: &Reported<'_>) -> Option<DisruptionProtection> {
@@ -119,8 +121,8 @@ fn pod_do_not_disrupt_protection(pod: PodId, cluster_view: &Reported<'_>) -> Opt
             DoNotDisrupt::For(span) => Some(span),
         };
     Some(DisruptionProtection {
-        until: protected_until(pod, lasts, cluster_view)?,
-        subject: ProtectedObject::DoNotDisruptPod(pod),
+        until: pod_protected_until(pod, lasts, cluster_view)?,
+        subject: DisruptionProtectedObject::DoNotDisruptPod(pod),
     })
 }
 
@@ -131,13 +133,13 @@ fn extended_duration_protection(pod: PodId, cluster_view: &Reported<'_>) -> Opti
     if !is_annotated || cluster_view.is_of_daemon_set(pod) {
         return None;
     }
-    let until = protected_until(pod, Some(AUTOPILOT_EXTENDED_POD_RUN_TIME), cluster_view)?;
-    Some(DisruptionProtection { until, subject: ProtectedObject::ExtendedDurationPod(pod) })
+    let until = pod_protected_until(pod, Some(AUTOPILOT_EXTENDED_POD_RUN_TIME), cluster_view)?;
+    Some(DisruptionProtection { until, subject: DisruptionProtectedObject::ExtendedDurationPod(pod) })
 }
 
 /// Returns when a pod's disruption protection expires: `duration` after its creation, or never without a duration.
 /// Returns `None` if the protection has expired or the pod is terminating.
-fn protected_until(pod: PodId, duration: Option<Span>, cluster_view: &Reported<'_>) -> Option<Time> {
+fn pod_protected_until(pod: PodId, duration: Option<Span>, cluster_view: &Reported<'_>) -> Option<Time> {
     let object = cluster_view.pod(pod).filter(|object| object.is_live() && object.deleting.is_none())?;
     Some(duration.map_or(Time::NEVER, |span| object.created + span)).filter(|until| cluster_view.now < *until)
 }

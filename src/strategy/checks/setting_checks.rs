@@ -6,27 +6,26 @@ use crate::base::{Collect, IntOrPercent, Span};
 use crate::config::{Place, Problem, Severity, Values, code};
 
 /// The most nodes that EKS updates at once. Source: EKS API reference, NodegroupUpdateConfig.
-const EKS_MAX_UNAVAILABLE: u32 = 100;
+const EKS_MAX_UNAVAILABLE_NODES: u32 = 100;
 /// The shortest maintenance window that GKE considers and AKS recommends. Sources: GKE documentation, "Configure
 /// maintenance windows and exclusions"; AKS documentation, planned-maintenance.
 const MIN_MAINTENANCE_WINDOW: Span = Span::mins(4 * 60);
 
-/// A problem with one setting of an upgrade tool.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct SettingProblem {
+pub(crate) struct ToolSettingProblem {
     pub(crate) key: &'static str,
     pub(crate) severity: Severity,
     pub(crate) message: String,
     help: &'static str,
 }
 
-impl SettingProblem {
-    fn error(key: &'static str, message: String, help: &'static str) -> SettingProblem {
-        SettingProblem { key, severity: Severity::Error, message, help }
+impl ToolSettingProblem {
+    fn error(key: &'static str, message: String, help: &'static str) -> ToolSettingProblem {
+        ToolSettingProblem { key, severity: Severity::Error, message, help }
     }
 
-    fn warning(key: &'static str, message: String, help: &'static str) -> SettingProblem {
-        SettingProblem { key, severity: Severity::Warning, message, help }
+    fn warning(key: &'static str, message: String, help: &'static str) -> ToolSettingProblem {
+        ToolSettingProblem { key, severity: Severity::Warning, message, help }
     }
 
     /// Converts the problem to a diagnostic that points at the setting's location in the scenario file.
@@ -37,7 +36,7 @@ impl SettingProblem {
 }
 
 /// Checks a built-in strategy's settings. `largest_pool_size` is the size of the largest node pool that they apply to.
-pub(crate) fn check_settings(values: &Values, largest_pool_size: u32) -> Vec<SettingProblem> {
+pub(crate) fn check_upgrade_settings(values: &Values, largest_pool_size: u32) -> Vec<ToolSettingProblem> {
     let found = match values.entry().name {
         "eks-managed" | "eks-managed-minimal" => vec![check_eks_max_unavailable(values, largest_pool_size)],
         // Source: terraform-provider-google documentation, google_container_node_pool, upgrade_settings.
@@ -70,7 +69,7 @@ pub(crate) fn check_settings(values: &Values, largest_pool_size: u32) -> Vec<Set
             let is_explicit = values.given("max_unavailable").is_some();
             vec![check_surge_or_unavailable_nonzero(values, "kOps").filter(|_| is_explicit).map(downgrade_to_warning)]
         }
-        "karpenter-drift" => vec![check_schedule_duration(values)],
+        "karpenter-drift" => vec![check_scheduled_budget_duration(values)],
         "karpenter-expiration" => vec![check_setting_is_nonzero(values, "of_one_age")],
         "canary-pool" => vec![check_setting_is_nonzero(values, "canary")],
         _ => Vec::new(),
@@ -78,39 +77,41 @@ pub(crate) fn check_settings(values: &Values, largest_pool_size: u32) -> Vec<Set
     found.into_iter().flatten().collect_vec()
 }
 
-fn check_setting_is_nonzero(values: &Values, key: &'static str) -> Option<SettingProblem> {
+fn check_setting_is_nonzero(values: &Values, key: &'static str) -> Option<ToolSettingProblem> {
     let message = || format!("`{key}` cannot be 0 with strategy `{}`", values.entry().name);
-    is_zero(values.int_or_percent(key)).then(|| SettingProblem::error(key, message(), "set it to at least 1 or \"1%\""))
+    is_zero(values.int_or_percent(key))
+        .then(|| ToolSettingProblem::error(key, message(), "set it to at least 1 or \"1%\""))
 }
 
 /// Reports a problem if the surge and the number of unavailable nodes are both zero, so that no node could be upgraded.
-fn check_surge_or_unavailable_nonzero(values: &Values, tool: &str) -> Option<SettingProblem> {
+fn check_surge_or_unavailable_nonzero(values: &Values, tool: &str) -> Option<ToolSettingProblem> {
     let is_stuck = is_zero(values.int_or_percent("max_surge")) && is_zero(values.int_or_percent("max_unavailable"));
     let message = format!("{tool} does not allow both `max_surge` and `max_unavailable` to be 0");
-    is_stuck.then(|| SettingProblem::error("max_surge", message, "set one of them to at least 1"))
+    is_stuck.then(|| ToolSettingProblem::error("max_surge", message, "set one of them to at least 1"))
 }
 
 /// Turns an error from [`check_surge_or_unavailable_nonzero`] into a warning that `max_unavailable` is simulated as 1.
-fn downgrade_to_warning(problem: SettingProblem) -> SettingProblem {
+fn downgrade_to_warning(problem: ToolSettingProblem) -> ToolSettingProblem {
     let message = format!("{}; `max_unavailable` is simulated as 1", problem.message);
-    SettingProblem { severity: Severity::Warning, message, ..problem }
+    ToolSettingProblem { severity: Severity::Warning, message, ..problem }
 }
 
-fn check_eks_max_unavailable(values: &Values, pool_size: u32) -> Option<SettingProblem> {
+fn check_eks_max_unavailable(values: &Values, pool_size: u32) -> Option<ToolSettingProblem> {
     const MAX_UNAVAILABLE_SETTING_KEY: &str = "max_unavailable";
     let amount = values.int_or_percent(MAX_UNAVAILABLE_SETTING_KEY);
     let count = amount.of_rounding_up(pool_size);
     match amount {
-        IntOrPercent::Int(_) if count > EKS_MAX_UNAVAILABLE => {
-            let message = format!("EKS does not allow `{MAX_UNAVAILABLE_SETTING_KEY}` above {EKS_MAX_UNAVAILABLE}");
-            Some(SettingProblem::error(MAX_UNAVAILABLE_SETTING_KEY, message, "set it to at most 100"))
+        IntOrPercent::Int(_) if count > EKS_MAX_UNAVAILABLE_NODES => {
+            let message =
+                format!("EKS does not allow `{MAX_UNAVAILABLE_SETTING_KEY}` above {EKS_MAX_UNAVAILABLE_NODES}");
+            Some(ToolSettingProblem::error(MAX_UNAVAILABLE_SETTING_KEY, message, "set it to at most 100"))
         }
-        IntOrPercent::Percent(_) if count > EKS_MAX_UNAVAILABLE => {
+        IntOrPercent::Percent(_) if count > EKS_MAX_UNAVAILABLE_NODES => {
             let message = format!(
                 "`{MAX_UNAVAILABLE_SETTING_KEY}` is simulated as {count} nodes, but EKS updates at most \
-                 {EKS_MAX_UNAVAILABLE}"
+                 {EKS_MAX_UNAVAILABLE_NODES}"
             );
-            Some(SettingProblem::warning(MAX_UNAVAILABLE_SETTING_KEY, message, "set it to 100 for this node pool"))
+            Some(ToolSettingProblem::warning(MAX_UNAVAILABLE_SETTING_KEY, message, "set it to 100 for this node pool"))
         }
         IntOrPercent::Int(_) | IntOrPercent::Percent(_) => {
             check_setting_is_nonzero(values, MAX_UNAVAILABLE_SETTING_KEY)
@@ -119,11 +120,11 @@ fn check_eks_max_unavailable(values: &Values, pool_size: u32) -> Option<SettingP
 }
 
 /// Source: AKS documentation, upgrade-aks-node-pools-rolling and upgrade-options.
-fn check_aks_settings(values: &Values) -> Vec<Option<SettingProblem>> {
+fn check_aks_settings(values: &Values) -> Vec<Option<ToolSettingProblem>> {
     let is_set = |key: &str| !is_zero(values.int_or_percent(key));
     let fallback = (is_set("max_surge") && is_set("max_unavailable")).then(|| {
         let message = "`max_unavailable` has no effect: AKS's fallback from surge nodes to it is not simulated";
-        SettingProblem::warning(
+        ToolSettingProblem::warning(
             "max_unavailable",
             message.to_owned(),
             "set `max_surge = 0` to upgrade without surge nodes",
@@ -131,28 +132,32 @@ fn check_aks_settings(values: &Values) -> Vec<Option<SettingProblem>> {
     });
     let blocked = (is_set("max_blocked_nodes") && values.choice("undrainable_node_behavior") != "Cordon").then(|| {
         let message = "`max_blocked_nodes` has no effect: the first undrainable node stops the upgrade";
-        SettingProblem::warning("max_blocked_nodes", message.to_owned(), "set `undrainable_node_behavior = \"Cordon\"`")
+        ToolSettingProblem::warning(
+            "max_blocked_nodes",
+            message.to_owned(),
+            "set `undrainable_node_behavior = \"Cordon\"`",
+        )
     });
     vec![check_surge_or_unavailable_nonzero(values, "AKS"), fallback, blocked]
 }
 
 /// Warns about a maintenance window that is too short. This is not an error, because the simulation still shows how
 /// many hours the upgrade needs.
-fn check_maintenance_window_length(values: &Values, key: &'static str) -> Option<SettingProblem> {
+fn check_maintenance_window_length(values: &Values, key: &'static str) -> Option<ToolSettingProblem> {
     let lasts = values.span(key);
     let message = format!(
         "the provider expects a maintenance window of at least {MIN_MAINTENANCE_WINDOW}, but `{key}` is {lasts}"
     );
     let help = "the shorter window is simulated, but you may not be able to configure it";
-    (!lasts.is_zero() && lasts < MIN_MAINTENANCE_WINDOW).then(|| SettingProblem::warning(key, message, help))
+    (!lasts.is_zero() && lasts < MIN_MAINTENANCE_WINDOW).then(|| ToolSettingProblem::warning(key, message, help))
 }
 
-fn check_schedule_duration(values: &Values) -> Option<SettingProblem> {
+fn check_scheduled_budget_duration(values: &Values) -> Option<ToolSettingProblem> {
     let by_time = (!values.span("schedule").is_zero()).then_some("schedule");
     let by_amount = (!is_zero(values.int_or_percent("scheduled_budget"))).then_some("scheduled_budget");
     let key = by_time.or(by_amount).filter(|_| values.span("duration").is_zero())?;
     let help = "set `duration` to how long the scheduled budget is active each day";
-    Some(SettingProblem::warning(key, format!("`{key}` has no effect without a `duration`"), help))
+    Some(ToolSettingProblem::warning(key, format!("`{key}` has no effect without a `duration`"), help))
 }
 
 /// Whether `amount` is 0 or 0%.

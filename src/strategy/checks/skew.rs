@@ -36,7 +36,6 @@ impl SkewPolicy {
         }
     }
 
-    /// The policy's name in messages.
     pub(crate) const fn name(self) -> &'static str {
         match self {
             SkewPolicy::Kubernetes => "the version skew policy",

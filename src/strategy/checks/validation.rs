@@ -3,22 +3,18 @@
 //! Source: kops `pkg/validation/validate_cluster.go`. Like kOps, it ignores etcd members, user workloads and
 //! PodDisruptionBudgets.
 
-use crate::base::Collect;
 use crate::world::ids::{MasterId, NodeId, PodId, PoolId};
 use crate::world::messages::reported::{Instance, Reported};
 use crate::world::store::{NodeReady, Phase};
 
-/// Identifies a kOps instance group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum InstanceGroupKey {
     /// A control-plane node; each has its own instance group.
     ControlPlane(MasterId),
-    /// A worker node pool.
     Pool(PoolId),
 }
 
 impl InstanceGroupKey {
-    /// Returns the instance group of `instance`, if it has one.
     pub(crate) fn for_instance(instance: &Instance) -> Option<InstanceGroupKey> {
         instance.master.map(InstanceGroupKey::ControlPlane).or(instance.pool.map(InstanceGroupKey::Pool))
     }
@@ -31,61 +27,60 @@ impl InstanceGroupKey {
     }
 }
 
-/// Which instance groups' failures fail the validation.
+/// The instance groups whose failures count in kOps cluster validation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum RelevantInstanceGroups {
-    /// Failures in any instance group (up to kOps 1.17).
+pub(crate) enum ValidatedInstanceGroups {
+    /// Failures in any instance group fail the cluster validation (up to kOps 1.17).
     All,
     /// Failures in the control plane, in this group, or not tied to any group (kops `hasFailureRelevantToGroup`).
     RelevantTo(InstanceGroupKey),
 }
 
-impl RelevantInstanceGroups {
+impl ValidatedInstanceGroups {
     fn includes_pool(self, pool: PoolId) -> bool {
         match self {
-            RelevantInstanceGroups::All => true,
-            RelevantInstanceGroups::RelevantTo(InstanceGroupKey::ControlPlane(_)) => false,
-            RelevantInstanceGroups::RelevantTo(InstanceGroupKey::Pool(own)) => own == pool,
+            ValidatedInstanceGroups::All => true,
+            ValidatedInstanceGroups::RelevantTo(InstanceGroupKey::ControlPlane(_)) => false,
+            ValidatedInstanceGroups::RelevantTo(InstanceGroupKey::Pool(own)) => own == pool,
         }
     }
 }
 
-/// Why cluster validation fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ValidationFailure {
-    /// The API server is not responding.
+pub(crate) enum KopsValidationFailure {
     ApiUnreachable,
     /// An instance group has fewer running instances than its target size.
-    TooFewInstances { group: InstanceGroupKey, running: u32, target: u32 },
+    TooFewInstances {
+        group: InstanceGroupKey,
+        running: u32,
+        target: u32,
+    },
     /// An instance has no Node object.
     NotJoined(NodeId),
-    /// A node is not Ready.
     NotReady(NodeId),
     /// The API server, controller manager or scheduler pod on a control-plane node is not Ready.
     StaticPodNotReady(MasterId),
-    /// A system-critical pod is not running and Ready.
     CriticalPodNotReady(PodId),
 }
 
-impl ValidationFailure {
-    /// Formats the failure for messages.
+impl KopsValidationFailure {
     pub(crate) fn message(self, cluster_view: &Reported<'_>) -> String {
         let label = |node| &cluster_view.instance(node).label;
         match self {
-            ValidationFailure::ApiUnreachable => "the API server is not responding".to_owned(),
-            ValidationFailure::TooFewInstances { group, running, target } => {
+            KopsValidationFailure::ApiUnreachable => "the API server is not responding".to_owned(),
+            KopsValidationFailure::TooFewInstances { group, running, target } => {
                 let name = match group {
                     InstanceGroupKey::ControlPlane(master) => format!("of control-plane node {}", master.0 + 1),
                     InstanceGroupKey::Pool(pool) => format!("`{}`", cluster_view.spec.pools[pool].name),
                 };
                 format!("node group {name} has {running} of {target} instances running")
             }
-            ValidationFailure::NotJoined(node) => format!("instance {} has not joined the cluster", label(node)),
-            ValidationFailure::NotReady(node) => format!("node {} is not ready", label(node)),
-            ValidationFailure::StaticPodNotReady(master) => {
+            KopsValidationFailure::NotJoined(node) => format!("instance {} has not joined the cluster", label(node)),
+            KopsValidationFailure::NotReady(node) => format!("node {} is not ready", label(node)),
+            KopsValidationFailure::StaticPodNotReady(master) => {
                 format!("the static pods of control-plane node {} are not ready", master.0 + 1)
             }
-            ValidationFailure::CriticalPodNotReady(pod) => match cluster_view.pod(pod) {
+            KopsValidationFailure::CriticalPodNotReady(pod) => match cluster_view.pod(pod) {
                 Some(_) => format!(
                     "system-critical pod {} is not ready",
                     cluster_view.store().pod_label(pod, cluster_view.spec)
@@ -96,34 +91,35 @@ impl ValidationFailure {
     }
 }
 
-/// Cached result of validating the instances, which stays valid until one of them changes.
+/// Cached result of kOps validation of the cloud instances, which stays valid until one of them changes.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct ValidationCache {
-    cached_result: Option<(u64, Option<ValidationFailure>)>,
+pub(crate) struct KopsValidationCache {
+    cached_result: Option<(u64, Option<KopsValidationFailure>)>,
     /// The change counter of the cloud instances (`Reported::fleet`) when the result was cached.
     instance_change_count: Option<u64>,
 }
 
-impl ValidationCache {
-    /// Returns a relevant validation failure, preferring the cached one while it persists, which avoids a full check.
+impl KopsValidationCache {
+    /// Returns a kOps validation failure in `scope`, preferring the cached one while it persists, to avoid a full
+    /// check.
     pub(crate) fn recheck_or_find_failure(
         &mut self,
         cluster_view: &Reported<'_>,
-        scope: RelevantInstanceGroups,
-    ) -> Option<ValidationFailure> {
+        scope: ValidatedInstanceGroups,
+    ) -> Option<KopsValidationFailure> {
         let last = self
             .cached_result
             .and_then(|(_, found)| found)
             .filter(|_| cluster_view.api.is_ok() && !cluster_view.flattered);
         let node = match last {
-            Some(ValidationFailure::TooFewInstances { group, target, .. })
+            Some(KopsValidationFailure::TooFewInstances { group, target, .. })
                 if self.instance_change_count.is_some()
                     && self.instance_change_count == cluster_view.fleet
                     && target == group.target_size(cluster_view) =>
             {
                 return last;
             }
-            Some(ValidationFailure::NotJoined(node) | ValidationFailure::NotReady(node)) => Some(node),
+            Some(KopsValidationFailure::NotJoined(node) | KopsValidationFailure::NotReady(node)) => Some(node),
             _ => None,
         };
         let in_group = |node: &NodeId| cluster_view.instance(*node).running && !cluster_view.instance(*node).detached;
@@ -131,12 +127,12 @@ impl ValidationCache {
         unfit.or_else(|| self.first_failure_memoized(cluster_view, scope))
     }
 
-    /// Like [`first_validation_failure`], but caches the result of the instance checks between calls.
+    /// Returns the first kOps validation failure, like [`first_validation_failure`], but caches the instance checks.
     pub(crate) fn first_failure_memoized(
         &mut self,
         cluster_view: &Reported<'_>,
-        scope: RelevantInstanceGroups,
-    ) -> Option<ValidationFailure> {
+        scope: ValidatedInstanceGroups,
+    ) -> Option<KopsValidationFailure> {
         if cluster_view.api.is_err() || cluster_view.flattered {
             return first_validation_failure(cluster_view, scope);
         }
@@ -153,13 +149,13 @@ impl ValidationCache {
     }
 }
 
-/// Returns the first relevant validation failure, or `None` if the cluster is valid.
+/// Returns the first kOps cluster validation failure in `scope`, or `None` if the cluster is valid.
 pub(crate) fn first_validation_failure(
     cluster_view: &Reported<'_>,
-    scope: RelevantInstanceGroups,
-) -> Option<ValidationFailure> {
+    scope: ValidatedInstanceGroups,
+) -> Option<KopsValidationFailure> {
     if cluster_view.api.is_err() {
-        return Some(ValidationFailure::ApiUnreachable);
+        return Some(KopsValidationFailure::ApiUnreachable);
     }
     if cluster_view.flattered {
         return None;
@@ -167,12 +163,11 @@ pub(crate) fn first_validation_failure(
     first_instance_group_failure(cluster_view, scope).or_else(|| critical_pod_failure(cluster_view))
 }
 
-/// Returns the first validation failure among the instance groups.
 fn first_instance_group_failure(
     cluster_view: &Reported<'_>,
-    scope: RelevantInstanceGroups,
-) -> Option<ValidationFailure> {
-    let masters = cluster_view.instance_index.members(None).collect_vec();
+    scope: ValidatedInstanceGroups,
+) -> Option<KopsValidationFailure> {
+    let masters = cluster_view.instance_index.running_instances(None).collect::<Vec<_>>();
     let of_master = |master: MasterId| {
         let members = masters.iter().copied().filter(|node| cluster_view.instance(*node).master == Some(master));
         instance_group_failure(
@@ -186,25 +181,25 @@ fn first_instance_group_failure(
         instance_group_failure(
             cluster_view,
             InstanceGroupKey::Pool(pool),
-            cluster_view.instance_index.group_size(Some(pool)),
-            cluster_view.instance_index.members(Some(pool)),
+            cluster_view.instance_index.node_group_size(Some(pool)),
+            cluster_view.instance_index.running_instances(Some(pool)),
         )
     };
     let found = (0..cluster_view.spec.control_plane.replicas).map(MasterId).find_map(of_master);
     found.or_else(|| cluster_view.spec.pools.ids().filter(|pool| scope.includes_pool(*pool)).find_map(of_pool))
 }
 
-fn node_validation_failure(cluster_view: &Reported<'_>, node: NodeId) -> Option<ValidationFailure> {
+fn node_validation_failure(cluster_view: &Reported<'_>, node: NodeId) -> Option<KopsValidationFailure> {
     match cluster_view.node(node) {
-        None => Some(ValidationFailure::NotJoined(node)),
-        Some(object) if object.ready != NodeReady::True => Some(ValidationFailure::NotReady(node)),
+        None => Some(KopsValidationFailure::NotJoined(node)),
+        Some(object) if object.ready != NodeReady::True => Some(KopsValidationFailure::NotReady(node)),
         Some(_) => None,
     }
 }
 
-fn critical_pod_failure(cluster_view: &Reported<'_>) -> Option<ValidationFailure> {
+fn critical_pod_failure(cluster_view: &Reported<'_>) -> Option<KopsValidationFailure> {
     let failed = |pod: &PodId| !cluster_view.pod(*pod).is_none_or(is_critical_pod_healthy);
-    cluster_view.critical_pods().find(failed).map(ValidationFailure::CriticalPodNotReady)
+    cluster_view.critical_pods().find(failed).map(KopsValidationFailure::CriticalPodNotReady)
 }
 
 /// Validates an instance group with `running_count` instances. Its nodes are checked only if no instance is missing,
@@ -214,14 +209,14 @@ fn instance_group_failure(
     group: InstanceGroupKey,
     running_count: u32,
     mut members: impl Iterator<Item = NodeId>,
-) -> Option<ValidationFailure> {
+) -> Option<KopsValidationFailure> {
     let target = group.target_size(cluster_view);
     if running_count < target {
-        return Some(ValidationFailure::TooFewInstances { group, running: running_count, target });
+        return Some(KopsValidationFailure::TooFewInstances { group, running: running_count, target });
     }
     members.find_map(|node| node_validation_failure(cluster_view, node)).or(match group {
         InstanceGroupKey::ControlPlane(master) if !cluster_view.static_pods_ready(master) => {
-            Some(ValidationFailure::StaticPodNotReady(master))
+            Some(KopsValidationFailure::StaticPodNotReady(master))
         }
         InstanceGroupKey::ControlPlane(_) | InstanceGroupKey::Pool(_) => None,
     })

@@ -11,25 +11,25 @@ use crate::strategy::turn::Turn;
 use crate::world::ids::{AppId, SetId};
 use crate::world::purpose::Purpose;
 
-/// The thresholds that a measurement must meet.
+/// The error rate and latency thresholds that each measurement of a rollout analysis must meet.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Bounds {
-    /// Maximum error rate, as a fraction of requests.
+    /// Maximum error rate of the new version's pods, as a fraction of their requests.
     pub errors: f64,
-    /// Maximum p99 latency. Zero disables the check.
+    /// Maximum p99 latency of the new version's pods. Zero disables the check.
     pub p99: Span,
-    /// The time range that each metric query covers.
+    /// The time range that each metric query of a rollout analysis covers.
     pub window: Span,
 }
 
-/// The result of one measurement.
+/// The result of one metric measurement in a rollout analysis.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Finding {
-    /// All thresholds were met.
+    /// The measurement met the rollout analysis's error rate and latency thresholds.
     Passed,
-    /// A threshold was exceeded.
+    /// The measurement exceeded the rollout analysis's error rate or latency threshold.
     Failed,
-    /// The pods served no requests.
+    /// The new version's pods served no requests, so there was nothing to measure.
     NoData,
 }
 
@@ -65,7 +65,7 @@ pub const MAX_P99: Setting = Setting {
 };
 
 impl Bounds {
-    /// Reads the thresholds from the `max_errors`, `max_p99` and `window` settings.
+    /// Reads a rollout analysis's thresholds from the `max_errors`, `max_p99` and `window` settings.
     pub fn of(values: &Values) -> Bounds {
         Bounds {
             errors: values.ratio("max_errors").as_f64(),
@@ -93,11 +93,11 @@ impl Bounds {
 /// `assessMetricStatus`.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Series {
-    /// The thresholds that each measurement must meet.
+    /// The error rate and latency thresholds that each measurement must meet.
     pub bounds: Bounds,
-    /// Number of measurements. Only one is taken if `interval` is zero.
+    /// Number of metric measurements in a rollout analysis. Only one is taken if `interval` is zero.
     pub count: u32,
-    /// Interval between measurements.
+    /// Interval between two metric measurements of a rollout analysis.
     pub interval: Span,
     /// The analysis fails when more than this many measurements have failed.
     pub failure_limit: u32,
@@ -112,14 +112,14 @@ pub struct Series {
 /// `ValidateMetric`: more than one measurement needs an interval.
 pub fn series_check(values: &Values) -> Result<(), String> {
     let interval = values.span("interval");
-    if !interval.is_zero() && interval < MIN_MEASUREMENT_INTERVAL {
+    if !interval.is_zero() && interval < MIN_ANALYSIS_INTERVAL {
         return Err("`interval` must be at least 1s, or 0s for a single measurement".to_owned());
     }
     Ok(())
 }
 
 /// Minimum interval between measurements. Our choice, because query windows are whole seconds.
-const MIN_MEASUREMENT_INTERVAL: Span = Span::secs(1);
+const MIN_ANALYSIS_INTERVAL: Span = Span::secs(1);
 /// Delay before a measurement that returned no data is retried. Source: argo-rollouts `analysis.go`,
 /// `DefaultErrorRetryInterval`.
 const MEASUREMENT_ERROR_RETRY_DELAY: Span = Span::secs(10);
@@ -136,16 +136,16 @@ pub struct Running {
 /// The status of a rollout's metric analysis.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// Still running; the next measurement is due at this time.
+    /// The metric analysis is still running; its next measurement is due at this time.
     Open(Time),
-    /// The analysis succeeded.
+    /// The rollout's metric analysis succeeded.
     Passed,
-    /// Too many measurements failed or returned no data.
+    /// Too many of the rollout's metric measurements failed or returned no data.
     Failed,
 }
 
 impl Running {
-    /// Starts an analysis whose first measurement is due at `now`.
+    /// Starts a rollout's metric analysis, whose first measurement is due at `now`.
     pub fn new(now: Time) -> Running {
         Running { next_measurement_at: now, measurement_count: 0, failed_measurements: 0, consecutive_errors: 0 }
     }

@@ -5,9 +5,9 @@
 
 use super::analysis::{MAX_ERRORS, MAX_P99, Running, Series, Verdict, WINDOW, series_check};
 use super::argo_settings::{
-    ABORT_SCALE_DOWN_DELAY, ANALYSIS_FAILURE_LIMIT_SETTING, CONSECUTIVE_ERROR_LIMIT_SETTING, MEASUREMENT_COUNT_SETTING,
-    MEASUREMENT_INTERVAL_SETTING, PROGRESS_DEADLINE, PROGRESS_DEADLINE_ABORT, SCALE_DOWN_DELAY,
-    read_metric_analysis_config,
+    ABORT_SCALE_DOWN_DELAY_SETTING, ANALYSIS_ERROR_LIMIT_SETTING, ANALYSIS_FAILURE_LIMIT_SETTING,
+    ANALYSIS_INTERVAL_SETTING, MEASUREMENT_COUNT_SETTING, PROGRESS_DEADLINE_ABORT_SETTING, PROGRESS_DEADLINE_SETTING,
+    SCALE_DOWN_DELAY_SETTING, read_metric_analysis_config,
 };
 use super::counts::{Count, count};
 use super::hand::Hand;
@@ -79,17 +79,17 @@ static ARGO_BLUE_GREEN_SETTINGS: [Setting; 14] = [
     AUTO_PROMOTION_SETTING,
     AUTO_PROMOTION_DELAY_SETTING,
     POST_PROMOTION_ANALYSIS_SETTING,
-    MEASUREMENT_INTERVAL_SETTING,
+    ANALYSIS_INTERVAL_SETTING,
     MEASUREMENT_COUNT_SETTING,
     ANALYSIS_FAILURE_LIMIT_SETTING,
-    CONSECUTIVE_ERROR_LIMIT_SETTING,
+    ANALYSIS_ERROR_LIMIT_SETTING,
     WINDOW,
     MAX_ERRORS,
     MAX_P99,
-    SCALE_DOWN_DELAY,
-    ABORT_SCALE_DOWN_DELAY,
-    PROGRESS_DEADLINE,
-    PROGRESS_DEADLINE_ABORT,
+    SCALE_DOWN_DELAY_SETTING,
+    ABORT_SCALE_DOWN_DELAY_SETTING,
+    PROGRESS_DEADLINE_SETTING,
+    PROGRESS_DEADLINE_ABORT_SETTING,
 ];
 
 #[derive(Clone, Debug)]
@@ -172,7 +172,7 @@ impl BlueGreenController {
         count(self.request.app, self.green, Span::ZERO, turn.seen).0
     }
 
-    /// Runs one reconcile step. Returns whether another should follow immediately.
+    /// Runs one reconcile step of the blue-green rollout. Returns whether another should follow immediately.
     fn reconcile(&mut self, turn: &mut Turn<'_, '_>) -> bool {
         match self.state {
             RolloutState::Idle => self.begin_rollout_if_due(turn),

@@ -19,12 +19,12 @@ use crate::world::store::Delivery;
 /// The `argo-canary` rollout tool.
 pub static ARGO_CANARY: DeliveryEntry = DeliveryEntry {
     entry: &ARGO_CANARY_CATALOG_ENTRY,
-    check: validate_settings,
+    check: validate_canary_settings,
     build: |asked, values| Box::new(CanaryController::new(asked, values)),
     owns_sets: true,
 };
 
-fn validate_settings(values: &Values) -> Result<(), String> {
+fn validate_canary_settings(values: &Values) -> Result<(), String> {
     steps(values.text("steps"))?;
     if values.flag("background") && values.span("interval").is_zero() {
         return Err(
@@ -53,9 +53,7 @@ struct CanarySettings {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum CanaryState {
-    /// The rollout has not started yet.
     Idle,
-    /// The canary ReplicaSet is being created.
     Creating,
     /// Running the step with this index, since the given time.
     RunningStep(usize, Time),
@@ -63,9 +61,7 @@ enum CanaryState {
     Promoting,
     /// The router stopped sending traffic to the old ReplicaSet at this time.
     TrafficSwitched(Time),
-    /// The rollout was aborted at this time.
     Aborted(Time),
-    /// The rollout has finished.
     Done,
 }
 
@@ -101,11 +97,8 @@ struct LastRolloutProgress {
     stable_pods: u32,
 }
 
-/// What to do after one reconcile step.
 enum ReconcileResult {
-    /// Reconcile again immediately.
     RequeueNow,
-    /// Wait for the registered wake-up conditions.
     Wait,
 }
 
@@ -167,8 +160,7 @@ impl CanaryController {
         if limits == (0, 0) { (0, 1) } else { limits }
     }
 
-    /// Returns the desired canary and stable replica counts for the current weight.
-    fn desired_canary_and_stable(&self, replicas: u32) -> (u32, u32) {
+    fn desired_canary_and_stable_counts(&self, replicas: u32) -> (u32, u32) {
         let share = |percent: u32| (u64::from(replicas) * u64::from(percent)).div_ceil(100) as u32;
         match self.settings.has_traffic_router {
             true => {
@@ -193,7 +185,8 @@ impl CanaryController {
         }
         (self.progress.available_canary_pods, self.progress.stable_pods) = (canary.available, stable.spec);
         let limits = match self.settings.has_traffic_router {
-            // With a traffic router, the ReplicaSets scale independently, so use limits that never bind.
+            // With a traffic router, the ReplicaSets scale independently, so use surge and unavailability limits that
+            // never apply.
             true => (target_counts.0 + replicas, replicas),
             false => self.max_surge_and_unavailable(replicas),
         };
@@ -257,7 +250,7 @@ impl CanaryController {
             Step::Scale(pods) if self.settings.has_traffic_router => self.canary_replica_override = Some(pods),
             Step::Scale(_) | Step::Pause(_) | Step::Analysis => {}
         }
-        let wanted = self.desired_canary_and_stable(self.deployment_replica_count(turn));
+        let wanted = self.desired_canary_and_stable_counts(self.deployment_replica_count(turn));
         if !self.scale_replica_sets_towards(wanted, turn) {
             return self.wait_for_pods(turn);
         }
@@ -342,7 +335,7 @@ impl CanaryController {
         self.desired_and_applied_weight.0 = 100;
         let replicas = self.deployment_replica_count(turn);
         let wanted = if self.settings.has_traffic_router {
-            (replicas, self.desired_canary_and_stable(replicas).1)
+            (replicas, self.desired_canary_and_stable_counts(replicas).1)
         } else {
             (replicas, 0)
         };

@@ -29,7 +29,7 @@ pub(super) static ARGO_CANARY_CATALOG_ENTRY: Entry = Entry {
     ],
 };
 
-pub(super) const MEASUREMENT_INTERVAL_SETTING: Setting = duration_setting(
+pub(super) const ANALYSIS_INTERVAL_SETTING: Setting = duration_setting(
     "interval",
     "\"0s\"",
     "Time between analysis measurements; 0s means a single measurement.",
@@ -51,7 +51,7 @@ pub(super) const ANALYSIS_FAILURE_LIMIT_SETTING: Setting = Setting {
     unit: "measurements",
     source: ARGO_ANALYSIS_DOC_SOURCE,
 };
-pub(super) const CONSECUTIVE_ERROR_LIMIT_SETTING: Setting = Setting {
+pub(super) const ANALYSIS_ERROR_LIMIT_SETTING: Setting = Setting {
     key: "error_limit",
     about: "The analysis fails when more than this many consecutive measurements return no data \
             (consecutiveErrorLimit).",
@@ -60,25 +60,25 @@ pub(super) const CONSECUTIVE_ERROR_LIMIT_SETTING: Setting = Setting {
     unit: "measurements",
     source: ARGO_ANALYSIS_DOC_SOURCE,
 };
-pub(super) const SCALE_DOWN_DELAY: Setting = duration_setting(
+pub(super) const SCALE_DOWN_DELAY_SETTING: Setting = duration_setting(
     "scale_down_delay",
     "\"30s\"",
     "How long the old ReplicaSet keeps running after traffic has moved to the new one (scaleDownDelaySeconds).",
     ARGO_ROLLOUT_SPEC_DOC_SOURCE,
 );
-pub(super) const ABORT_SCALE_DOWN_DELAY: Setting = duration_setting(
+pub(super) const ABORT_SCALE_DOWN_DELAY_SETTING: Setting = duration_setting(
     "abort_scale_down_delay",
     "\"30s\"",
     "How long the new ReplicaSet keeps running after an abort (abortScaleDownDelaySeconds); 0s keeps it indefinitely.",
     ARGO_ROLLOUT_SPEC_DOC_SOURCE,
 );
-pub(super) const PROGRESS_DEADLINE: Setting = duration_setting(
+pub(super) const PROGRESS_DEADLINE_SETTING: Setting = duration_setting(
     "progress_deadline",
     "\"10m\"",
     "The rollout becomes Degraded after this long without progress (progressDeadlineSeconds).",
     ARGO_ROLLOUT_SPEC_DOC_SOURCE,
 );
-pub(super) const PROGRESS_DEADLINE_ABORT: Setting = bool_setting(
+pub(super) const PROGRESS_DEADLINE_ABORT_SETTING: Setting = bool_setting(
     "progress_deadline_abort",
     "false",
     "Whether to abort the rollout when it exceeds the progress deadline (progressDeadlineAbort).",
@@ -135,17 +135,17 @@ static ARGO_CANARY_SETTINGS: [Setting; 18] = [
         "Whether the analysis also runs in the background during all steps, once the canary receives traffic.",
         ARGO_ANALYSIS_DOC_SOURCE,
     ),
-    MEASUREMENT_INTERVAL_SETTING,
+    ANALYSIS_INTERVAL_SETTING,
     MEASUREMENT_COUNT_SETTING,
     ANALYSIS_FAILURE_LIMIT_SETTING,
-    CONSECUTIVE_ERROR_LIMIT_SETTING,
+    ANALYSIS_ERROR_LIMIT_SETTING,
     WINDOW,
     MAX_ERRORS,
     MAX_P99,
-    SCALE_DOWN_DELAY,
-    ABORT_SCALE_DOWN_DELAY,
-    PROGRESS_DEADLINE,
-    PROGRESS_DEADLINE_ABORT,
+    SCALE_DOWN_DELAY_SETTING,
+    ABORT_SCALE_DOWN_DELAY_SETTING,
+    PROGRESS_DEADLINE_SETTING,
+    PROGRESS_DEADLINE_ABORT_SETTING,
     duration_setting(
         "min_ready",
         "\"0s\"",
@@ -154,7 +154,6 @@ static ARGO_CANARY_SETTINGS: [Setting; 18] = [
     ),
 ];
 
-/// Reads the configuration of an Argo Rollouts metric analysis from the settings.
 pub(super) fn read_metric_analysis_config(values: &Values) -> Series {
     Series {
         bounds: Bounds::of(values),

@@ -75,7 +75,7 @@ pub fn split(replicas: u32, weight: u32, surges: bool) -> (u32, u32) {
     let totals = [(replicas, true), (replicas + 1, surges)].into_iter().filter(|(_, allowed)| *allowed);
     let options = totals.flat_map(|(total, _)| [(most, total), (least, total)]);
     let keeps_both = |(canary, total): &(u32, u32)| may_be_none || (*canary > 0 && canary < total);
-    // Distance between a candidate's share of pods and the weight, in percentage points.
+    // Distance between a candidate's share of canary pods and the canary weight, in percentage points.
     let off = |(canary, total): &(u32, u32)| f64::from((canary * 100).abs_diff(weight * total)) / f64::from(*total);
     let nearest = options.filter(keeps_both).reduce(|best, next| if off(&next) < off(&best) { next } else { best });
     nearest.map_or((0, replicas), |(canary, total)| (canary, total - canary))
@@ -87,7 +87,7 @@ mod tests {
 
     /// Source: argo-rollouts `utils/replicaset/canary.go`, `approximateWeightedCanaryStableReplicaCounts`.
     #[test]
-    fn replica_counts_approximate_the_weight_and_keep_a_stable_pod_until_the_end() {
+    fn replica_counts_approximate_the_canary_weight_and_keep_a_stable_pod_until_the_end() {
         assert_eq!(split(10, 10, true), (1, 9));
         assert_eq!(split(10, 5, true), (1, 10), "one of eleven is nearer to 5 % than one of ten");
         assert_eq!(split(2, 60, true), (2, 1), "two thirds are nearer than a half");
@@ -105,7 +105,7 @@ mod tests {
 
     /// Scales to completion with pods that are available immediately. Returns the final counts, the minimum number of
     /// available pods and the maximum total.
-    fn scale_to_completion(
+    fn scale_canary_to_completion(
         target_counts: (u32, u32),
         replicas: u32,
         surge_and_unavailable: (u32, u32),
@@ -127,9 +127,9 @@ mod tests {
 
     #[test]
     fn without_a_router_scaling_respects_max_surge_and_max_unavailable() {
-        assert_eq!(scale_to_completion((2, 8), 10, (3, 2)), ((2, 8), 10, 12));
-        assert_eq!(scale_to_completion((10, 0), 10, (3, 2)).0, (10, 0));
-        let (end, fewest, most) = scale_to_completion((10, 0), 10, (0, 1));
+        assert_eq!(scale_canary_to_completion((2, 8), 10, (3, 2)), ((2, 8), 10, 12));
+        assert_eq!(scale_canary_to_completion((10, 0), 10, (3, 2)).0, (10, 0));
+        let (end, fewest, most) = scale_canary_to_completion((10, 0), 10, (0, 1));
         assert_eq!((end, fewest, most), ((10, 0), 9, 10));
     }
 

@@ -132,9 +132,7 @@ struct FlaggerSettings {
 /// The state of a rollout, modeled on `status.phase` of Flagger's Canary resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum CanaryPhase {
-    /// The rollout has not started yet.
     Initialized,
-    /// The canary's ReplicaSet is being created.
     Creating,
     /// The canary's traffic weight is being raised step by step.
     Progressing,
@@ -143,7 +141,6 @@ enum CanaryPhase {
     /// All traffic is back on the primary, and the canary is scaled down next. True after a promotion, false after a
     /// rollback.
     Finalising(bool),
-    /// The rollout has finished.
     Done,
 }
 
@@ -159,7 +156,6 @@ struct Flagger {
     weight: u32,
     failed_checks: u32,
     measurement_count: u64,
-    /// The time since which the canary has not been Ready.
     unready_since: Option<Time>,
     last_reconciled_at: Option<Time>,
 }
@@ -299,7 +295,7 @@ impl Flagger {
         }
     }
 
-    /// Whether all of the primary's replicas are available.
+    /// Whether all replicas of Flagger's primary Deployment are available.
     fn is_primary_available(&self, turn: &Turn<'_, '_>) -> bool {
         let deployment = turn.seen.store().deployments().now(self.request.app);
         let own = deployment.sets.iter().filter(|set| **set != self.canary);

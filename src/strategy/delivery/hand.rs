@@ -21,22 +21,23 @@ pub struct Hand {
     queued_writes: VecDeque<Command>,
     in_flight_command_id: Option<u32>,
     retry_at: Time,
-    /// The rollout's result, reported only once the queue is empty because a finished controller is not called again.
+    /// The rollout's result, reported only after all queued API writes, because a finished controller is not called
+    /// again.
     rollout_result: Option<Result<(), String>>,
 }
 
 impl Hand {
-    /// Appends a write to the queue.
+    /// Queues an API write, to be sent after the earlier ones.
     pub fn write(&mut self, command: Command) {
         self.queued_writes.push_back(command);
     }
 
-    /// Ends the rollout with the result `how` once all queued writes are done.
+    /// Ends the rollout with the result `how` once all queued API writes are done.
     pub fn end(&mut self, how: Result<(), String>) {
         self.rollout_result = Some(how);
     }
 
-    /// Handles the response to the current write and sends the next one. Returns true if the queue is empty.
+    /// Handles the response to the current API write and sends the next one. Returns true if none is left.
     pub fn is_free(&mut self, turn: &mut Turn<'_, '_>) -> bool {
         if let Some(order) = self.in_flight_command_id {
             let Some(answer) = turn.answer(order) else { return false };
@@ -62,7 +63,7 @@ impl Hand {
         false
     }
 
-    /// Wakes the rollout controller shortly after any change in the cluster, like a watch.
+    /// Wakes the rollout controller shortly after any change in the cluster, like a Kubernetes watch.
     pub fn watch(turn: &mut Turn<'_, '_>) {
         turn.wait.polls.push((Poll { phase: turn.now(), period: CONTROLLER_REACTION_DELAY }, Sight::Anything));
     }

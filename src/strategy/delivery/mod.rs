@@ -47,7 +47,7 @@ pub struct Asked {
 /// A workload rollout configured in a scenario.
 #[derive(Clone, Debug)]
 pub struct Rollout {
-    /// The workload and the start time.
+    /// The workload to update and the rollout's start time.
     pub asked: Asked,
     /// The tool that performs the rollout.
     pub entry: &'static DeliveryEntry,

@@ -6,7 +6,7 @@
 //! the last two filters.
 
 use super::{DrainError, DrainSettings};
-use crate::base::{Collect, DynSort};
+use crate::base::DynSort;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::reported::Reported;
 use crate::world::spec::Keeper;
@@ -23,10 +23,10 @@ pub(super) fn pods_to_evict(
 ) -> Result<Vec<PodId>, Vec<DrainError>> {
     let on_node = cluster_view.pods_on(node);
     let mut refused =
-        on_node.iter().filter_map(|pod| drain_filter_rejection(*pod, settings, cluster_view)).collect_vec();
+        on_node.iter().filter_map(|pod| drain_filter_rejection(*pod, settings, cluster_view)).collect::<Vec<_>>();
     refused.dyn_sort_by_key(|error| error.filter_rejection_text_and_pod().map(|(why, _)| why));
     if refused.is_empty() {
-        Ok(on_node.iter().copied().filter(|pod| !cluster_view.is_of_daemon_set(*pod)).collect_vec())
+        Ok(on_node.iter().copied().filter(|pod| !cluster_view.is_of_daemon_set(*pod)).collect::<Vec<_>>())
     } else {
         Err(refused)
     }

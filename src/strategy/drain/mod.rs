@@ -24,12 +24,12 @@ use super::actor::{NotYet, Part, Poll};
 use super::checks::annotations::HonoredAnnotations;
 use super::turn::Turn;
 use super::wait::WakeupSet;
-use crate::base::{Collect, Time};
+use crate::base::Time;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::command::Command;
 use crate::world::messages::reported::Reported;
 use crate::world::store::{ApiError, Revision};
-use task::{CachedPollTimes, EvictionState, EvictionTask, evict_or_delete_pod};
+use task::{CachedEvictionPollTimes, EvictionState, EvictionTask, evict_or_delete_pod};
 
 /// Why a drain failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -152,7 +152,6 @@ pub struct Drain {
     settings: Box<DrainSettings>,
     honored_annotations: HonoredAnnotations,
     stage: DrainState,
-    /// Cached wake-up conditions, computed when the drain last checked its pods.
     cached_wakeups: Option<Box<CachedWakeupConditions>>,
 }
 
@@ -165,7 +164,7 @@ struct CachedWakeupConditions {
     recheck_at: Time,
     /// Inclusive range of the IDs of commands that still await a response.
     pending_command_ids: Option<(u32, u32)>,
-    /// Retry schedules of blocked evictions. A retry is only needed if the store has changed since revision `known`.
+    /// Retry schedules of blocked evictions. A retry is only needed if an API object changed after `seen_revision`.
     retry_schedules: Vec<Poll>,
     seen_revision: Revision,
     /// Number of pods on the node, and the most recently bound one. New pods are appended, so the pair detects any
@@ -181,7 +180,6 @@ enum DrainState {
         deadline: Time,
         /// Time at which to raise the slow-drain alert; `Time::NEVER` once it has been raised.
         slow_drain_alert_at: Time,
-        /// Earliest time at which the drain may finish.
         earliest_finish: Time,
         tasks: Vec<EvictionTask>,
     },
@@ -424,10 +422,10 @@ impl Drain {
                 bypass_pdb_at: bypass,
                 state,
                 is_pod_gone: false,
-                poll_times: CachedPollTimes::default(),
+                poll_times: CachedEvictionPollTimes::default(),
             }
         };
-        let tasks = pods.iter().map(&mut task).collect_vec();
+        let tasks = pods.iter().map(&mut task).collect::<Vec<_>>();
         let alert = self.settings.alert.map_or(Time::NEVER, |alert| now + alert);
         self.stage = DrainState::RemovingPods {
             deadline,

@@ -75,21 +75,21 @@ pub struct SkipWait {
 /// unless the cluster has changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Attempts {
-    /// Duration of one attempt.
+    /// Duration of one drain attempt.
     pub length: Span,
-    /// Pause between attempts until `slow_after` has passed.
+    /// Pause between drain attempts until `slow_after` has passed.
     pub pause: Span,
-    /// Time from the start of the first attempt until `slow_pause` replaces `pause`.
+    /// Time from the start of the first drain attempt until the pause between attempts changes to `slow_pause`.
     pub slow_after: Span,
-    /// Pause between attempts once `slow_after` has passed.
+    /// Pause between drain attempts once `slow_after` has passed.
     pub slow_pause: Span,
 }
 
 impl Attempts {
-    /// Returns the earliest time at or after `at` that falls within an attempt. The first attempt started at `first`.
+    /// Returns the earliest time at or after `at` within a drain attempt. The first attempt started at `first`.
     pub fn open_from(self, first: Time, at: Time) -> Time {
         let (quick, slow) = (self.length + self.pause, self.length + self.slow_pause);
-        // The slow schedule starts with the first attempt at or after `slow_after`.
+        // The long pauses start with the first drain attempt at or after `slow_after`.
         let slow_from = (first + self.slow_after).next_tick(first, quick);
         let (phase, period) = if at < slow_from { (first, quick) } else { (slow_from, slow) };
         match at.last_tick(phase, period) {

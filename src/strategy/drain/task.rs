@@ -23,18 +23,17 @@ pub(super) struct EvictionTask {
     /// Time at which the pod is deleted directly if its eviction is still blocked.
     pub(super) bypass_pdb_at: Time,
     pub(super) state: EvictionState,
-    /// Whether the pod is no longer on the node.
     pub(super) is_pod_gone: bool,
-    pub(super) poll_times: CachedPollTimes,
+    pub(super) poll_times: CachedEvictionPollTimes,
 }
 
 /// Cached poll times of one pod's eviction task. A drain wakes up for each of its pods, and the cache saves the other
 /// pods' tasks from recomputing theirs.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct CachedPollTimes {
+pub(super) struct CachedEvictionPollTimes {
     /// First poll time since the pod's eviction task last ran.
     next_poll: Time,
-    /// First poll time at or after the drain's deadline.
+    /// Time of the eviction task's first poll at or after the drain's deadline.
     deadline_poll: Time,
 }
 
@@ -44,15 +43,25 @@ pub(super) enum EvictionState {
     AwaitingNonCriticalPods,
     /// An annotation delays the pod's eviction until the annotation expires or the pod is deleted directly.
     ProtectedByAnnotation(DisruptionProtection),
-    /// The eviction command has started and sends its request at `at`.
-    StartingCommand { send_at: Time },
-    /// An eviction request is in flight. `known` is the store's revision when it was sent.
-    RequestInFlight { command_id: u32, sent_at: Time, seen_revision: Revision },
-    /// A PodDisruptionBudget blocked the eviction.
-    BlockedByPdb { sent_at: Time, seen_revision: Revision },
+    /// The shell command that evicts the pod has started, and sends its request at `send_at`.
+    StartingCommand {
+        send_at: Time,
+    },
+    /// An eviction request is in flight. `seen_revision` is the API store's revision when it was sent.
+    RequestInFlight {
+        command_id: u32,
+        sent_at: Time,
+        seen_revision: Revision,
+    },
+    BlockedByPdb {
+        sent_at: Time,
+        seen_revision: Revision,
+    },
     /// The eviction was accepted at `since`; the task polls until the pod is gone.
-    Terminating { since: Time },
-    /// The task has finished, with its error if it failed.
+    Terminating {
+        since: Time,
+    },
+    /// The pod's eviction has finished, with its error if it failed.
     Finished(Option<DrainError>),
 }
 
@@ -71,7 +80,6 @@ impl EvictionTask {
         settings.attempts.map_or(from, |attempts| attempts.open_from(self.first_attempt_at, from))
     }
 
-    /// Whether the pod's eviction task has work to do now.
     #[inline]
     pub(super) fn has_work_due(&self, turn: &Turn<'_, '_>) -> bool {
         match self.state {
@@ -103,7 +111,8 @@ impl EvictionTask {
             | EvictionState::RequestInFlight { .. }
             | EvictionState::Finished(_) => return,
         };
-        self.poll_times = CachedPollTimes { next_poll: poll.from(turn.now()), deadline_poll: poll.from(deadline) };
+        self.poll_times =
+            CachedEvictionPollTimes { next_poll: poll.from(turn.now()), deadline_poll: poll.from(deadline) };
     }
 
     fn advance_eviction(&mut self, node: NodeId, settings: &DrainSettings, deadline: Time, turn: &mut Turn<'_, '_>) {

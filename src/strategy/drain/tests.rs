@@ -7,7 +7,6 @@ use crate::strategy::tests::harness::{Harness, cluster_spec, time_at_secs};
 use crate::strategy::turn::OrderNumbers;
 use crate::world::messages::command::Answer;
 
-/// An actor that only drains one node.
 #[derive(Clone, Debug)]
 struct SingleNodeDrainActor {
     drain: Drain,
@@ -104,7 +103,7 @@ fn a_blocked_drain_is_not_woken_while_nothing_changes() {
 }
 
 #[test]
-fn a_change_between_two_polls_is_handled_at_the_next_poll() {
+fn a_drain_handles_a_change_between_two_polls_at_the_next_poll() {
     let mut stage = harness_with_pods(2, None);
     stage.set_pdb_disruptions_allowed(1);
     // web-0 disappears at 12 s. Its poll wakes the actor between web-1's retries, just after the PDB allows another
@@ -176,7 +175,7 @@ fn an_api_outage_fails_the_wait_for_a_terminating_pod() {
 }
 
 #[test]
-fn an_api_outage_between_two_polls_goes_unnoticed() {
+fn a_drain_misses_an_api_outage_between_two_polls() {
     let mut stage = harness_with_pods(1, None);
     stage.set_pdb_disruptions_allowed(1);
     stage.schedule_action(Time::ZERO + Span::millis(3_200), |stage| stage.set_api_availability(Err(ApiError::Timeout)));

@@ -125,7 +125,7 @@ pub enum Machine {
 /// An instance's progress from launch to Ready.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Standing {
-    /// Not launched yet.
+    /// The instance has not been launched yet.
     Awaited,
     /// Launched or restarting; its kubelet has not registered yet.
     Booting,

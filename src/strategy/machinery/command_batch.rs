@@ -8,8 +8,8 @@ use crate::world::messages::command::Command;
 use crate::world::messages::reported::Sight;
 use crate::world::store::ApiError;
 
-/// Delay before a failed command is retried, if the tool retries.
-const RETRY_DELAY: Span = Span::secs(1);
+/// Delay before a failed node command, such as a cordon, is retried, if the upgrade tool retries.
+const COMMAND_RETRY_DELAY: Span = Span::secs(1);
 
 /// Node commands, such as cordons, that are sent together and tracked until all succeed or the batch fails.
 #[derive(Clone, Debug)]
@@ -17,7 +17,7 @@ pub(super) struct CommandBatch {
     unsent: Vec<Command>,
     in_flight: Vec<(u32, Command)>,
     last_error: Option<ApiError>,
-    /// When commands were last sent. Retries are aligned to this time.
+    /// When the batch's commands were last sent. Retries follow at multiples of the retry delay from then.
     last_sent_at: crate::base::Time,
     started: bool,
 }
@@ -32,7 +32,6 @@ impl CommandBatch {
             started: false,
         }
     }
-    /// Creates a batch with one command for each node.
     pub(super) fn for_nodes(
         nodes: &[NodeId],
         make_command: impl Fn(NodeId) -> Command,
@@ -75,7 +74,7 @@ impl CommandBatch {
     }
 
     fn retry_schedule(&self) -> Poll {
-        Poll { phase: self.last_sent_at, period: RETRY_DELAY }
+        Poll { phase: self.last_sent_at, period: COMMAND_RETRY_DELAY }
     }
 
     /// Registers the next wake-up conditions on `turn` and reports what blocks progress.

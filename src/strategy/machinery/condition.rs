@@ -3,7 +3,7 @@
 use super::arrival::{Group, Machine, Standing, instances_awaiting_replacement};
 use crate::base::{Collect, Id};
 use crate::strategy::checks::pdb_checks::unsatisfiable_pdb_error;
-use crate::strategy::checks::validation::{RelevantInstanceGroups, first_validation_failure};
+use crate::strategy::checks::validation::{ValidatedInstanceGroups, first_validation_failure};
 use crate::world::ids::{MasterId, NodeId};
 use crate::world::messages::disturbance::MasterProcess;
 use crate::world::messages::membership::Membership;
@@ -103,13 +103,11 @@ impl Condition {
     }
 }
 
-/// The nodes that a health check applies to.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct HealthCheckScope<'a> {
     pub(super) group: Group,
     /// The instance being upgraded, or `None` for a check of the whole group.
     pub(super) instance: Option<Machine>,
-    /// The group's surge nodes.
     pub(super) surge_nodes: &'a [Machine],
 }
 
@@ -124,7 +122,7 @@ pub(super) fn unmet_condition_reason(
     }
     match condition {
         Condition::Api => None,
-        Condition::NodeReady => scope.instance.and_then(|machine| not_ready_reason(machine, cluster_view)),
+        Condition::NodeReady => scope.instance.and_then(|machine| instance_not_ready_reason(machine, cluster_view)),
         Condition::StaticPods => {
             let node = scope.instance.and_then(|machine| machine.node(cluster_view))?;
             cluster_view.instance(node).master.and_then(|master| static_pod_unready_reason(master, false, cluster_view))
@@ -146,23 +144,25 @@ pub(super) fn unmet_condition_reason(
             let node = scope.instance.and_then(|machine| machine.node(cluster_view))?;
             cluster_view.instance(node).master.and_then(|master| etcd_removal_unsafe_reason(master, cluster_view))
         }
-        Condition::ExtrasReady => scope.surge_nodes.iter().find_map(|machine| not_ready_reason(*machine, cluster_view)),
+        Condition::ExtrasReady => {
+            scope.surge_nodes.iter().find_map(|machine| instance_not_ready_reason(*machine, cluster_view))
+        }
         Condition::ExtrasInEachZone => zone_without_ready_new_node(scope, cluster_view),
         Condition::GroupReady => node_group_unready_reason(scope.group, cluster_view),
         Condition::Apps => workload_unready_reason(cluster_view),
-        Condition::Validation => first_validation_failure(cluster_view, RelevantInstanceGroups::All)
+        Condition::Validation => first_validation_failure(cluster_view, ValidatedInstanceGroups::All)
             .map(|failure| failure.message(cluster_view)),
         Condition::BudgetsPermit => unsatisfiable_pdb_error(cluster_view.spec),
     }
 }
 
-fn not_ready_reason(machine: Machine, cluster_view: &Reported<'_>) -> Option<String> {
+fn instance_not_ready_reason(machine: Machine, cluster_view: &Reported<'_>) -> Option<String> {
     let standing = machine.standing(cluster_view);
-    let Some(node) = machine.node(cluster_view) else { return not_launched_reason(machine, cluster_view) };
+    let Some(node) = machine.node(cluster_view) else { return instance_not_launched_reason(machine, cluster_view) };
     let label = &cluster_view.instance(node).label;
     match standing {
         Standing::Ready => None,
-        Standing::Awaited => not_launched_reason(machine, cluster_view),
+        Standing::Awaited => instance_not_launched_reason(machine, cluster_view),
         Standing::Booting => Some(format!("instance {label} has not joined the cluster")),
         Standing::Joining => Some(format!("node {label} is not ready")),
     }
@@ -170,7 +170,7 @@ fn not_ready_reason(machine: Machine, cluster_view: &Reported<'_>) -> Option<Str
 
 /// Describes an instance that has not been launched yet, including the cloud provider's reason if it refused the
 /// launch.
-pub(super) fn not_launched_reason(machine: Machine, cluster_view: &Reported<'_>) -> Option<String> {
+pub(super) fn instance_not_launched_reason(machine: Machine, cluster_view: &Reported<'_>) -> Option<String> {
     let Machine::Coming(..) = machine else { return None };
     Some(match machine.refused(cluster_view) {
         Some(refused) => {
@@ -257,12 +257,13 @@ fn zone_without_ready_new_node(scope: HealthCheckScope<'_>, cluster_view: &Repor
     let wanted = scope.group.machines(cluster_view).map(|(_, machine)| machine.zone);
     for zone in wanted {
         if !nodes.iter().any(|node| zone_of(*node) == zone && ready(node)) {
-            let refused = scope.surge_nodes.iter().find_map(|machine| not_launched_reason(*machine, cluster_view));
+            let refused =
+                scope.surge_nodes.iter().find_map(|machine| instance_not_launched_reason(*machine, cluster_view));
             let why = refused.map_or(String::new(), |why| format!(": {why}"));
             return Some(format!("no new node is ready in zone {}{why}", zone.0 + 1));
         }
     }
-    scope.surge_nodes.iter().find_map(|machine| not_ready_reason(*machine, cluster_view))
+    scope.surge_nodes.iter().find_map(|machine| instance_not_ready_reason(*machine, cluster_view))
 }
 
 fn workload_unready_reason(cluster_view: &Reported<'_>) -> Option<String> {

@@ -31,12 +31,11 @@ pub(super) struct DrainInProgress {
     uncordon_after_failure: Option<(u32, DrainFailure)>,
 }
 
-/// Why a drain failed.
 #[derive(Clone, Debug)]
 pub(super) struct DrainFailure {
     /// The error message, worded as the upgrade tool would print it.
     pub(super) message: String,
-    /// Whether a retry is pointless until the cluster changes.
+    /// Whether retrying the drain is pointless until the cluster changes.
     pub(super) retry_is_futile: bool,
 }
 
@@ -112,7 +111,6 @@ fn build_drain_failure(text: String, drained: &Drained) -> DrainFailure {
     DrainFailure { message: text, retry_is_futile: drained.errors.iter().all(settled) }
 }
 
-/// Whether the drain failed only because it timed out.
 fn failed_only_by_timeout(drained: &Drained) -> bool {
     let late = |error: &DrainError| matches!(error, DrainError::Refused(_) | DrainError::Terminating(_));
     !drained.errors.is_empty() && drained.errors.iter().all(late)

@@ -11,7 +11,7 @@ use super::arrival::{Group, Machine};
 use super::command_batch::CommandBatch;
 use super::condition::HealthCheckScope;
 use super::draining::ExtraDrainOptions;
-use super::health_check::HealthCheckInProgress;
+use super::health_check::RunningHealthCheck;
 use super::node_upgrade::{GroupUpgradeContext, NodeUpgrade, NodeUpgradeFailure};
 use super::plan::*;
 use super::rollback_steps;
@@ -23,31 +23,25 @@ use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
 use crate::world::messages::fact::StepPhase;
 
-/// Why a node group's upgrade was aborted.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct GroupAbortReason {
+pub(super) struct GroupUpgradeAbortReason {
     pub(super) message: String,
-    /// Whether the error also stops the whole plan.
+    /// Whether the node group's error also stops the whole upgrade plan.
     pub(super) stops_plan: bool,
 }
 
-/// The state machine of one node group's upgrade.
 #[derive(Clone, Debug)]
 pub(super) struct GroupUpgrade {
     group: Group,
     drain_options: ExtraDrainOptions,
-    /// All nodes selected for upgrade.
     selected: Vec<NodeId>,
-    /// Size of the group when its upgrade started.
     initial_size: usize,
     pending: VecDeque<NodeId>,
-    /// The reason for the rollback. Empty unless the group is rolling back.
     rollback_reason: String,
-    /// Nodes that an interrupted run already upgraded or removed from etcd, each with the index of the step to resume
-    /// at.
+    /// Nodes that the tool upgraded or removed from etcd before it was interrupted, each with the step to resume at.
     partly_upgraded: Vec<(NodeId, usize)>,
     running: Vec<NodeUpgrade>,
-    /// When the first node's upgrade started.
+    /// When the upgrade of this group's first node started.
     start_time: Option<Time>,
     /// When the upgrade plan's first stage began.
     waiting_since: Time,
@@ -55,9 +49,9 @@ pub(super) struct GroupUpgrade {
     /// Whether the cloud provider lacked capacity for the full surge, so that nodes are upgraded one at a time with a
     /// single surge node.
     lacks_surge_capacity: bool,
-    /// Surge nodes that an interrupted run launched but did not use.
+    /// Surge nodes that the upgrade tool launched but did not use before it was interrupted.
     leftover_surge_nodes: Vec<NodeId>,
-    /// Number of instances above the group's size that an interrupted run added.
+    /// Number of instances above the node group's size that the upgrade tool added before it was interrupted.
     surplus_instances: usize,
     claimed_slots: Vec<u32>,
     quarantined_nodes: usize,
@@ -69,8 +63,8 @@ pub(super) struct GroupUpgrade {
 #[derive(Clone, Debug)]
 enum GroupState {
     Begin,
-    PreUpgradeCheck(HealthCheckInProgress),
-    AwaitingSurgeNodes(HealthCheckInProgress),
+    PreUpgradeCheck(RunningHealthCheck),
+    AwaitingSurgeNodes(RunningHealthCheck),
     MarkingOldNodes(CommandBatch),
     Rolling,
     /// Waiting between two batches of node upgrades until this time.
@@ -82,16 +76,16 @@ enum GroupState {
         until: Time,
         rolls_back: bool,
     },
-    PostUpgradeCheck(usize, HealthCheckInProgress),
-    /// Removing the surge nodes, as the finishing step with this index. `running` holds the removal in progress.
+    PostUpgradeCheck(usize, RunningHealthCheck),
+    /// Removing the surge nodes, as the step with this index in `Stage::finish`.
     RemovingSurgeNodes(usize),
     /// Aborting: node upgrades in progress finish, but no new ones start.
-    Abort(GroupAbortReason),
+    Abort(GroupUpgradeAbortReason),
     /// Rolling back: returning the old nodes to service.
     RollbackUncordon(CommandBatch),
     /// Rolling back: draining and removing the new nodes.
     RollbackRemoveNewNodes,
-    Finished(Result<(), GroupAbortReason>),
+    Finished(Result<(), GroupUpgradeAbortReason>),
 }
 
 impl GroupState {
@@ -135,7 +129,7 @@ impl GroupUpgrade {
             leftover_surge_nodes.iter().partition(|node| launches && group.has(seen.instance(**node), seen));
         *leftover_surge_nodes = others;
         let surplus = if own.is_empty() { 0 } else { surplus_instance_count(group, seen) };
-        // An interrupted run may have upgraded every node but not yet removed the surge nodes.
+        // A crashed upgrade tool may have upgraded every node but not yet removed the surge nodes.
         let shrinks = |last: &Finish| matches!(last, Finish::RemoveExtras(_) | Finish::ShrinkGroup(_));
         let unfinished = !own.is_empty() && stage.finish.iter().any(shrinks);
         (!nodes.is_empty() || unfinished).then(|| GroupUpgrade {
@@ -161,20 +155,19 @@ impl GroupUpgrade {
     }
 
     /// Sets the time from which the group counts as waiting for its upgrade to start.
-    pub(super) fn with_wait_start_time(self, since: Time) -> GroupUpgrade {
+    pub(super) fn with_upgrade_wait_start_time(self, since: Time) -> GroupUpgrade {
         GroupUpgrade { waiting_since: since, ..self }
     }
 
-    pub(super) fn with_drain_rules(self, rules: ExtraDrainOptions) -> GroupUpgrade {
-        GroupUpgrade { drain_options: rules, ..self }
+    pub(super) fn with_drain_options(self, options: ExtraDrainOptions) -> GroupUpgrade {
+        GroupUpgrade { drain_options: options, ..self }
     }
 
     pub(super) fn group(&self) -> Group {
         self.group
     }
 
-    /// Returns the result once the group's upgrade has finished.
-    pub(super) fn result(&self) -> Option<&Result<(), GroupAbortReason>> {
+    pub(super) fn result(&self) -> Option<&Result<(), GroupUpgradeAbortReason>> {
         if let GroupState::Finished(result) = &self.state { Some(result) } else { None }
     }
 
@@ -306,7 +299,7 @@ impl GroupUpgrade {
 
     fn run_pre_upgrade_check(
         &mut self,
-        mut run: HealthCheckInProgress,
+        mut run: RunningHealthCheck,
         stage: &Stage,
         turn: &mut Turn<'_, '_>,
     ) -> Option<GroupState> {
@@ -322,7 +315,7 @@ impl GroupUpgrade {
     fn run_post_upgrade_check(
         &mut self,
         step_index: usize,
-        mut run: HealthCheckInProgress,
+        mut run: RunningHealthCheck,
         stage: &Stage,
         turn: &mut Turn<'_, '_>,
     ) -> Option<GroupState> {
@@ -372,7 +365,7 @@ impl GroupUpgrade {
             turn.give(Command::SeparateGroup(pool));
         }
         match &stage.before {
-            Some(gate) => GroupState::PreUpgradeCheck(HealthCheckInProgress::begin(gate, turn.now())),
+            Some(gate) => GroupState::PreUpgradeCheck(RunningHealthCheck::begin(gate, turn.now())),
             None => self.start_group_preparation(stage, turn),
         }
     }
@@ -456,11 +449,11 @@ impl GroupUpgrade {
             }
             // Delay the first check by one interval so that it sees the effect of the commands just sent.
             Some(Finish::Gate(gate)) => {
-                GroupState::PostUpgradeCheck(step_index, HealthCheckInProgress::begin(gate, turn.now() + gate.every))
+                GroupState::PostUpgradeCheck(step_index, RunningHealthCheck::begin(gate, turn.now() + gate.every))
             }
             Some(Finish::RemoveExtras(_)) => {
                 let nodes = self.surge_nodes.iter().filter_map(|machine| machine.node(turn.seen)).collect_vec();
-                // Keep one surge node for each quarantined node.
+                // Keep one surge node for each node that was skipped (quarantined) after its upgrade failed.
                 let stay = self.quarantined_nodes.min(nodes.len());
                 self.pending = nodes[..nodes.len() - stay].iter().copied().collect();
                 GroupState::RemovingSurgeNodes(step_index)
@@ -507,7 +500,7 @@ impl GroupUpgrade {
             Action::RollBack if !self.old_nodes_deleted => self.start_rollback(&text, turn),
             action => {
                 self.pending.clear();
-                GroupState::Abort(GroupAbortReason { message: text, stops_plan: action != Action::StopGroup })
+                GroupState::Abort(GroupUpgradeAbortReason { message: text, stops_plan: action != Action::StopGroup })
             }
         }
     }

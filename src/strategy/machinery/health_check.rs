@@ -8,25 +8,24 @@ use crate::strategy::actor::{NotYet, Poll};
 use crate::strategy::turn::Turn;
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct HealthCheckInProgress {
+pub(super) struct RunningHealthCheck {
     consecutive_successes: u32,
     deadline: Time,
-    next_poll: NextPoll,
+    next_poll: NextHealthPoll,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum NextPoll {
-    /// The next check is at this time.
+enum NextHealthPoll {
     At(Time),
     /// A check failed at this time; retries follow at multiples of the polling interval from then.
     RetryAfterFailureAt(Time),
 }
 
-impl HealthCheckInProgress {
+impl RunningHealthCheck {
     /// Starts the health check. The first poll is at `now`.
-    pub(super) fn begin(check: &Gate, now: Time) -> HealthCheckInProgress {
+    pub(super) fn begin(check: &Gate, now: Time) -> RunningHealthCheck {
         let deadline = check.deadline.map_or(Time::NEVER, |deadline| now + deadline);
-        HealthCheckInProgress { consecutive_successes: 0, deadline, next_poll: NextPoll::At(now) }
+        RunningHealthCheck { consecutive_successes: 0, deadline, next_poll: NextHealthPoll::At(now) }
     }
 
     /// Evaluates the conditions if a poll is due. Returns the result once the health check has passed or timed out.
@@ -38,22 +37,24 @@ impl HealthCheckInProgress {
     ) -> Option<Result<(), String>> {
         let now = turn.now();
         let due = match self.next_poll {
-            NextPoll::At(at) => now >= at,
-            NextPoll::RetryAfterFailureAt(since) => now > since && poll_schedule(check, since).ticks_at(now),
+            NextHealthPoll::At(at) => now >= at,
+            NextHealthPoll::RetryAfterFailureAt(since) => {
+                now > since && health_poll_schedule(check, since).ticks_at(now)
+            }
         };
         if !due {
             return None;
         }
         let Some(why) = first_unmet_condition(check, scope, turn) else {
             self.consecutive_successes += 1;
-            self.next_poll = NextPoll::At(now + check.again);
+            self.next_poll = NextHealthPoll::At(now + check.again);
             return (self.consecutive_successes >= check.times).then_some(Ok(()));
         };
         self.consecutive_successes = 0;
         self.next_poll = match self.next_poll {
-            // Keep retries aligned to the first failure.
-            NextPoll::RetryAfterFailureAt(since) => NextPoll::RetryAfterFailureAt(since),
-            NextPoll::At(_) => NextPoll::RetryAfterFailureAt(now),
+            // Keep the health check's retries at multiples of the polling interval from its first failure.
+            NextHealthPoll::RetryAfterFailureAt(since) => NextHealthPoll::RetryAfterFailureAt(since),
+            NextHealthPoll::At(_) => NextHealthPoll::RetryAfterFailureAt(now),
         };
         (now >= self.deadline).then_some(Err(why))
     }
@@ -62,12 +63,12 @@ impl HealthCheckInProgress {
     pub(super) fn register_wakeups(&self, check: &Gate, scope: HealthCheckScope<'_>, turn: &mut Turn<'_, '_>) {
         let now = turn.now();
         match self.next_poll {
-            NextPoll::At(at) => {
+            NextHealthPoll::At(at) => {
                 turn.until(at);
                 turn.blocked(NotYet::Pause);
             }
-            NextPoll::RetryAfterFailureAt(since) => {
-                let tick = poll_schedule(check, since);
+            NextHealthPoll::RetryAfterFailureAt(since) => {
+                let tick = health_poll_schedule(check, since);
                 for condition in &check.conditions {
                     turn.poll(tick, condition.relevant_change_kind());
                 }
@@ -82,7 +83,7 @@ impl HealthCheckInProgress {
     }
 }
 
-fn poll_schedule(check: &Gate, since: Time) -> Poll {
+fn health_poll_schedule(check: &Gate, since: Time) -> Poll {
     Poll { phase: since, period: check.every }
 }
 

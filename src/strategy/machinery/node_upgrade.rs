@@ -5,7 +5,7 @@ mod wakeups;
 use super::arrival::{Group, Machine, Place, Standing};
 use super::condition::{HealthCheckScope, free_slot_in_same_zone, launched_instance_count};
 use super::draining::DrainInProgress;
-use super::health_check::HealthCheckInProgress;
+use super::health_check::RunningHealthCheck;
 use super::plan::{Action, Class, Drain, Gate, OnError, Stage, Step, Transition};
 use super::select::has_left_etcd;
 use super::single_node::restart_node_processes;
@@ -23,7 +23,6 @@ use crate::world::messages::membership::Membership;
 use crate::world::purpose::Purpose;
 use crate::world::store::ApiError;
 
-/// Why a node's upgrade failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct NodeUpgradeFailure {
     pub(super) error_class: Class,
@@ -40,55 +39,51 @@ pub(super) struct GroupUpgradeContext<'a> {
     pub(super) on_error: &'a OnError,
     /// Positions in the node group for which instances have already been requested.
     pub(super) claimed_slots: &'a mut Vec<u32>,
-    /// The group's surge nodes.
     pub(super) surge_nodes: &'a [Machine],
     /// Number of node upgrades that have a surge replacement.
     pub(super) surge_replacement_count: usize,
     /// Size of the group when its upgrade started.
     pub(super) group_size: usize,
-    /// Whether an unfinished node upgrade has passed [`Step::QuorumGuard`].
+    /// Whether a control-plane node is being upgraded, so that others must wait at [`Step::QuorumGuard`].
     pub(super) is_quorum_guard_held: bool,
-    /// Surge nodes that an interrupted run launched but did not use.
+    /// Surge nodes that the upgrade tool launched but did not use before it was interrupted.
     pub(super) leftover_surge_nodes: &'a mut Vec<NodeId>,
     /// In lockstep mode, the index of the slowest node's step. No node may start a later step.
     pub(super) lockstep_step_index: Option<usize>,
 }
 
-/// The state machine of one node's upgrade.
 #[derive(Clone, Debug)]
 pub(super) struct NodeUpgrade {
     node: NodeId,
     /// The instance that the steps currently apply to: the original or its replacement.
     instance: Machine,
-    /// The surge instance launched to replace this node.
     replacement: Option<Machine>,
-    /// Whether this node has passed [`Step::QuorumGuard`].
+    /// Whether this node has passed the step that lets only one control-plane node be down ([`Step::QuorumGuard`]).
     holds_quorum_guard: bool,
     /// Whether the instance is known to be deleted, either by this upgrade or by an external deletion that was already
     /// reported.
     is_instance_deleted: bool,
-    /// When this node's upgrade started.
     start_time: Time,
-    /// Index of the current step.
     current_step: usize,
-    step_state: StepState,
+    step_state: NodeStepState,
     phase: Option<StepPhase>,
     result: Option<Result<(), NodeUpgradeFailure>>,
 }
 
 #[derive(Clone, Debug)]
-enum StepState {
+enum NodeStepState {
     Begin,
     AwaitingResponse(u32),
     Drain(DrainInProgress),
     UpgradingStaticPods(StaticPodUpgrade),
-    HealthCheck(HealthCheckInProgress),
+    HealthCheck(RunningHealthCheck),
     WaitingUntil(Time),
-    /// Waiting at the quorum guard for another control-plane node to finish.
+    /// Waiting for another control-plane node to finish its upgrade, so that etcd keeps its quorum.
     WaitingAtQuorumGuard,
-    /// Failed with this message and left as it is indefinitely (`Action::Hold`).
+    /// The step failed with this message, and the node is left as it is indefinitely (`Action::Hold`).
     HeldAfterFailure(String),
-    /// The step failed at `since` and is retried at interval `every`. If `settled`, a retry waits for a cluster change.
+    /// The step failed at `failed_at` and is retried every `interval`; with `awaits_cluster_change`, only after a
+    /// change.
     Retrying {
         failed_at: Time,
         interval: Span,
@@ -105,7 +100,7 @@ impl NodeUpgrade {
     /// Starts a node's upgrade at step `step_index`, to resume an interrupted run.
     pub(super) fn resume_at_step(node: NodeId, step_index: usize, started_at: Time) -> NodeUpgrade {
         let machine = Machine::Here(node);
-        let (successor, alone, gone, doing, phase, result) = (None, false, false, StepState::Begin, None, None);
+        let (successor, alone, gone, doing, phase, result) = (None, false, false, NodeStepState::Begin, None, None);
         NodeUpgrade {
             node,
             instance: machine,
@@ -125,16 +120,15 @@ impl NodeUpgrade {
     pub(super) fn step_index(&self) -> usize {
         self.current_step
     }
-    /// Whether this node has passed [`Step::QuorumGuard`].
+    /// Whether this node has passed the step that lets only one control-plane node be down ([`Step::QuorumGuard`]).
     pub(super) fn passed_etcd_quorum_check(&self) -> bool {
         self.holds_quorum_guard
     }
-    /// Returns the original node, even if it has since been replaced.
     pub(super) fn original_node(&self) -> NodeId {
         self.node
     }
     /// Returns the original node and its replacement, if one has been launched. May contain duplicates.
-    pub(super) fn original_and_replacement(&self, turn: &Turn<'_, '_>) -> impl Iterator<Item = NodeId> {
+    pub(super) fn original_and_replacement_nodes(&self, turn: &Turn<'_, '_>) -> impl Iterator<Item = NodeId> {
         let own = [Some(self.instance), self.replacement].into_iter().flatten();
         let own = own.filter_map(|machine| machine.node(turn.seen)).collect_vec();
         std::iter::once(self.node).chain(own)
@@ -142,7 +136,6 @@ impl NodeUpgrade {
     pub(super) fn has_surge_node(&self) -> bool {
         self.replacement.is_some()
     }
-    /// Returns the result once the node's upgrade has finished.
     pub(super) fn result(&self) -> Option<&Result<(), NodeUpgradeFailure>> {
         self.result.as_ref()
     }
@@ -168,7 +161,7 @@ impl NodeUpgrade {
             }
             match self.advance_current_step(step, ctx, turn) {
                 None => return,
-                Some(Ok(())) => (self.current_step, self.step_state) = (self.current_step + 1, StepState::Begin),
+                Some(Ok(())) => (self.current_step, self.step_state) = (self.current_step + 1, NodeStepState::Begin),
                 Some(Err((failure, settled))) => self.handle_step_failure(failure, settled, ctx, turn),
             }
         }
@@ -183,7 +176,7 @@ impl NodeUpgrade {
         turn: &mut Turn<'_, '_>,
     ) -> Option<Result<(), (NodeUpgradeFailure, bool)>> {
         let now = turn.now();
-        if let StepState::Begin = self.step_state {
+        if let NodeStepState::Begin = self.step_state {
             if self.current_step == 0 && self.remaining_node_upgrade_time(ctx, now) == Some(Span::ZERO) {
                 let text =
                     format!("node {} timed out waiting for its upgrade to start", turn.seen.instance(self.node).label);
@@ -196,8 +189,8 @@ impl NodeUpgrade {
         }
         let node = self.node;
         match &mut self.step_state {
-            StepState::Begin => None,
-            StepState::AwaitingResponse(order) => match turn.answer(*order)? {
+            NodeStepState::Begin => None,
+            NodeStepState::AwaitingResponse(order) => match turn.answer(*order)? {
                 // A request for a node that no longer exists counts as a success.
                 Ok(()) | Err(ApiError::NotFound) => Some(Ok(())),
                 Err(error) => {
@@ -206,39 +199,39 @@ impl NodeUpgrade {
                     Some(Err((NodeUpgradeFailure { error_class: class, message: text }, false)))
                 }
             },
-            StepState::Drain(run) => {
+            NodeStepState::Drain(run) => {
                 let Step::Drain(plan) = step else { return Some(Ok(())) };
                 let result = run.advance_to_result(node, *plan, turn)?;
                 Some(result.map_err(|why| {
                     (NodeUpgradeFailure { error_class: Class::Drain, message: why.message }, why.retry_is_futile)
                 }))
             }
-            StepState::UpgradingStaticPods(run) => {
+            NodeStepState::UpgradingStaticPods(run) => {
                 let Step::Swap(plan) = step else { return Some(Ok(())) };
                 let result = run.advance_to_result(plan, turn)?;
                 Some(result.map_err(|text| (NodeUpgradeFailure { error_class: Class::Swap, message: text }, false)))
             }
-            StepState::HealthCheck(run) => {
+            NodeStepState::HealthCheck(run) => {
                 let mut run = *run;
                 let (Step::Gate(gate) | Step::Surge { until: gate, .. }) = step else { return Some(Ok(())) };
                 let result = run.evaluate_if_due(gate, self.health_check_scope(step, ctx), turn);
-                self.step_state = StepState::HealthCheck(run);
+                self.step_state = NodeStepState::HealthCheck(run);
                 self.report_health_check_phase(step, gate, turn);
                 result.map(|result| {
                     result.map_err(|text| (NodeUpgradeFailure { error_class: gate.class, message: text }, false))
                 })
             }
-            StepState::WaitingUntil(until) => (now >= *until).then_some(Ok(())),
-            StepState::WaitingAtQuorumGuard => {
+            NodeStepState::WaitingUntil(until) => (now >= *until).then_some(Ok(())),
+            NodeStepState::WaitingAtQuorumGuard => {
                 self.holds_quorum_guard = !ctx.is_quorum_guard_held;
                 self.holds_quorum_guard.then_some(Ok(()))
             }
-            StepState::HeldAfterFailure(_) => None,
-            StepState::Retrying { failed_at: since, interval: every, .. } => {
+            NodeStepState::HeldAfterFailure(_) => None,
+            NodeStepState::Retrying { failed_at: since, interval: every, .. } => {
                 // Do not retry while the API server is unreachable.
                 let due = now > *since && Poll { phase: *since, period: *every }.ticks_at(now) && turn.seen.api.is_ok();
                 if due {
-                    self.step_state = StepState::Begin;
+                    self.step_state = NodeStepState::Begin;
                     return self.advance_current_step(step, ctx, turn);
                 }
                 None
@@ -246,13 +239,13 @@ impl NodeUpgrade {
         }
     }
 
-    /// Starts a step. Returns `None` if it completes immediately.
+    /// Starts a step of the node's upgrade. Returns `None` if it completes immediately.
     fn begin_step(
         &mut self,
         step: &Step,
         ctx: &mut GroupUpgradeContext<'_>,
         turn: &mut Turn<'_, '_>,
-    ) -> Option<StepState> {
+    ) -> Option<NodeStepState> {
         let now = turn.now();
         let current = self.instance.node(turn.seen).unwrap_or(self.node);
         match step {
@@ -262,16 +255,16 @@ impl NodeUpgrade {
                 }
                 self.enter_phase(Some(StepPhase::SurgeWait), turn);
                 self.launch_replacement(ctx, turn);
-                Some(StepState::HealthCheck(HealthCheckInProgress::begin(until, now)))
+                Some(NodeStepState::HealthCheck(RunningHealthCheck::begin(until, now)))
             }
             Step::Taint => Some(self.send_in_phase(StepPhase::Premarked, Command::TaintForUpdate(current), turn)),
-            Step::Untaint => Some(StepState::AwaitingResponse(turn.give(Command::UntaintForUpdate(current)))),
+            Step::Untaint => Some(NodeStepState::AwaitingResponse(turn.give(Command::UntaintForUpdate(current)))),
             Step::Cordon => Some(self.send_in_phase(StepPhase::Cordoned, Command::Cordon(current), turn)),
-            Step::Uncordon => Some(StepState::AwaitingResponse(turn.give(Command::Uncordon(current)))),
+            Step::Uncordon => Some(NodeStepState::AwaitingResponse(turn.give(Command::Uncordon(current)))),
             Step::Exclude => {
                 Some(self.send_in_phase(StepPhase::Detaching, Command::ExcludeFromBalancers(current), turn))
             }
-            Step::Include => Some(StepState::AwaitingResponse(turn.give(Command::IncludeInBalancers(current)))),
+            Step::Include => Some(NodeStepState::AwaitingResponse(turn.give(Command::IncludeInBalancers(current)))),
             Step::Deregister => {
                 self.deregister_from_load_balancer(current, turn);
                 None
@@ -282,7 +275,7 @@ impl NodeUpgrade {
                 }
                 None
             }
-            Step::QuorumGuard => turn.seen.instance(current).master.map(|_| StepState::WaitingAtQuorumGuard),
+            Step::QuorumGuard => turn.seen.instance(current).master.map(|_| NodeStepState::WaitingAtQuorumGuard),
             Step::RemoveMember => self.remove_etcd_member(current, turn),
             Step::Snapshot => Some(self.send_in_phase(StepPhase::Premarked, Command::Snapshot, turn)),
             Step::Restore => Some(self.send_in_phase(StepPhase::Transition, Command::Restore, turn)),
@@ -290,20 +283,20 @@ impl NodeUpgrade {
                 turn.seen.node(current)?;
                 self.enter_phase(Some(StepPhase::Draining), turn);
                 let plan = self.cap_drain_timeout(*plan, ctx, now);
-                Some(StepState::Drain(DrainInProgress::begin(current, plan, ctx.honored_annotations)))
+                Some(NodeStepState::Drain(DrainInProgress::begin(current, plan, ctx.honored_annotations)))
             }
             Step::Wait(phase, span) => {
                 self.enter_phase(Some(*phase), turn);
-                Some(StepState::WaitingUntil(now + *span))
+                Some(NodeStepState::WaitingUntil(now + *span))
             }
             Step::Delay(phase, least, most) => {
                 self.enter_phase(Some(*phase), turn);
-                Some(StepState::WaitingUntil(now + self.sample_delay(*least, *most, turn)))
+                Some(NodeStepState::WaitingUntil(now + self.sample_delay(*least, *most, turn)))
             }
             Step::Swap(plan) => {
                 let master = turn.seen.instance(current).master?;
                 self.enter_phase(Some(StepPhase::Transition), turn);
-                Some(StepState::UpgradingStaticPods(StaticPodUpgrade::begin(plan, master, turn)))
+                Some(NodeStepState::UpgradingStaticPods(StaticPodUpgrade::begin(plan, master, turn)))
             }
             Step::Transition(how) => {
                 self.begin_node_replace_or_restart(*how, current, ctx, turn);
@@ -312,27 +305,27 @@ impl NodeUpgrade {
             Step::Gate(gate) => {
                 self.report_health_check_phase(step, gate, turn);
                 let deadline = gate.deadline.into_iter().chain(self.remaining_node_upgrade_time(ctx, now)).min();
-                Some(StepState::HealthCheck(HealthCheckInProgress::begin(&Gate { deadline, ..gate.clone() }, now)))
+                Some(NodeStepState::HealthCheck(RunningHealthCheck::begin(&Gate { deadline, ..gate.clone() }, now)))
             }
         }
     }
 
     /// Removes a node's etcd member or, if it is the leader, first asks for the leadership to be moved.
-    fn remove_etcd_member(&mut self, node: NodeId, turn: &mut Turn<'_, '_>) -> Option<StepState> {
+    fn remove_etcd_member(&mut self, node: NodeId, turn: &mut Turn<'_, '_>) -> Option<NodeStepState> {
         let master = turn.seen.instance(node).master?;
         turn.seen.members.standing(master)?;
         self.enter_phase(Some(StepPhase::Detaching), turn);
         if turn.seen.members.leader == Some(master) {
             turn.give(Command::MoveLeader { from: master, to: pick_next_etcd_leader(master, turn) });
             let (since, every) = (turn.now(), ETCD_LEADER_TRANSFER_POLL_INTERVAL);
-            return Some(StepState::Retrying {
+            return Some(NodeStepState::Retrying {
                 failed_at: since,
                 interval: every,
                 awaits_cluster_change: false,
                 reason: String::new(),
             });
         }
-        Some(StepState::AwaitingResponse(turn.give(Command::RemoveMember(master))))
+        Some(NodeStepState::AwaitingResponse(turn.give(Command::RemoveMember(master))))
     }
 
     /// Caps the drain's timeout at the time left in the time limit of the node's whole upgrade.
@@ -355,9 +348,9 @@ impl NodeUpgrade {
         min + draw.span_below(max.saturating_sub(min))
     }
 
-    fn send_in_phase(&mut self, phase: StepPhase, command: Command, turn: &mut Turn<'_, '_>) -> StepState {
+    fn send_in_phase(&mut self, phase: StepPhase, command: Command, turn: &mut Turn<'_, '_>) -> NodeStepState {
         self.enter_phase(Some(phase), turn);
-        StepState::AwaitingResponse(turn.give(command))
+        NodeStepState::AwaitingResponse(turn.give(command))
     }
 
     /// Launches this node's replacement, or reuses a leftover surge node. Does nothing if the node already has a
@@ -408,7 +401,7 @@ impl NodeUpgrade {
         turn: &mut Turn<'_, '_>,
     ) {
         if transition == Transition::Replace && self.replacement.is_none() && has_left_etcd(node, turn.seen) {
-            // An interrupted run already launched the replacement.
+            // The upgrade tool launched the replacement before it was interrupted, so reuse that surge node.
             self.replacement = ctx.leftover_surge_nodes.pop().map(Machine::Here);
         }
         let (now, seen) = (turn.now(), turn.seen);
@@ -483,7 +476,7 @@ impl NodeUpgrade {
         match ctx.on_error.of(failure.error_class) {
             Action::Retry(every) => {
                 if failure.error_class != Class::Api {
-                    // The retry gets a fresh time limit.
+                    // The retry restarts the time limit of the node's upgrade.
                     self.start_time = turn.now() + every;
                 }
                 let late = self.replacement.filter(|_| failure.error_class == Class::Provision);
@@ -494,7 +487,7 @@ impl NodeUpgrade {
                     });
                 }
                 turn.remark(format!("will retry: {}", failure.message));
-                self.step_state = StepState::Retrying {
+                self.step_state = NodeStepState::Retrying {
                     failed_at: turn.now(),
                     interval: every,
                     awaits_cluster_change: retry_is_futile,
@@ -504,11 +497,11 @@ impl NodeUpgrade {
             Action::Hold => {
                 turn.remark(failure.message.clone());
                 self.enter_phase(None, turn);
-                self.step_state = StepState::HeldAfterFailure(failure.message);
+                self.step_state = NodeStepState::HeldAfterFailure(failure.message);
             }
             Action::Ignore => {
                 turn.remark(format!("ignoring error: {}", failure.message));
-                (self.current_step, self.step_state) = (self.current_step + 1, StepState::Begin);
+                (self.current_step, self.step_state) = (self.current_step + 1, NodeStepState::Begin);
             }
             Action::RollBack => {
                 self.abandon_upgrade(ctx.group, turn);

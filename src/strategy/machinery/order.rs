@@ -16,7 +16,6 @@ pub(super) fn node_agent_poll_schedule(node: NodeId, stage: &Stage, turn: &Turn<
     Some(Poll { phase: Time::ZERO + turn.seen.draw(Purpose::Operator, name, 0).span_below(period), period })
 }
 
-/// Sorts `nodes` into upgrade order.
 pub(super) fn sort_for_upgrade(nodes: &mut [NodeId], order: Order, cluster_view: &Reported<'_>) {
     let label = |node: &NodeId| Name::new(&cluster_view.instance(*node).label);
     match order {

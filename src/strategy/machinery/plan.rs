@@ -18,7 +18,7 @@ use crate::world::messages::fact::StepPhase;
 pub struct Plan {
     /// When the upgrade starts, measured from the start of the simulation.
     pub start: Span,
-    /// QPS and burst of the tool's API client.
+    /// QPS and burst of the upgrade tool's Kubernetes API client.
     pub api_rate: (u32, u32),
     /// The stages, which run sequentially.
     pub stages: Vec<Stage>,
@@ -57,7 +57,7 @@ pub struct Stage {
     pub order: Order,
     /// How many nodes are upgraded concurrently.
     pub pace: Pace,
-    /// Which pending nodes are eligible to start their upgrade.
+    /// Which of the nodes that await their upgrade are eligible to start it.
     pub admits: Admits,
     /// The steps applied to each node, in order.
     pub steps: Vec<Step>,
@@ -83,19 +83,19 @@ pub struct Stage {
 /// What to do if the cloud provider lacks capacity for all surge nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scarce {
-    /// Keeps waiting for the surge nodes.
+    /// Keeps waiting until the cloud provider has capacity for the surge nodes.
     Waits,
-    /// Fails immediately with a `Class::Provision` error.
+    /// Fails immediately with a `Class::Provision` error if there is no capacity for the surge nodes.
     Fails,
-    /// Fails if any selected node is older than this version. Otherwise upgrades one node at a time with a single surge
-    /// node, provided that one could be launched.
+    /// Without capacity for the full surge, fails if any selected node is older than this version. Otherwise upgrades
+    /// one node at a time with a single surge node, if one could be launched.
     OneFrom(Version),
 }
 
-/// Which pending nodes are eligible to start their upgrade.
+/// Which of the nodes that await their upgrade are eligible to start it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Admits {
-    /// Every pending node is eligible.
+    /// Every node that awaits its upgrade may start it.
     Any,
     /// Only nodes whose pods can all be evicted under their PodDisruptionBudgets, checked at this interval.
     Evictable(Span),
@@ -104,7 +104,7 @@ pub enum Admits {
 /// Time limit for one node's whole upgrade, like a Job's `activeDeadlineSeconds`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limit {
-    /// Length of the time limit.
+    /// The longest time that one node's upgrade may take.
     pub span: Span,
     /// Whether the time limit for a group's first nodes runs from the start of the plan, so that waiting for earlier
     /// stages counts against it.
@@ -126,7 +126,7 @@ pub struct Rollback {
 /// followed by `kubectl rollout status`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rollout {
-    /// The workload's name.
+    /// Name of the workload to restart.
     pub app: String,
     /// Timeout for the rollout. `None` means waiting indefinitely.
     pub deadline: Option<Span>,
@@ -150,7 +150,7 @@ pub enum Groups {
 }
 
 impl Groups {
-    /// Whether the groups contain only workers.
+    /// Whether the selected node groups contain only worker nodes.
     pub fn are_workers(&self) -> bool {
         matches!(self, Groups::Workers | Groups::WorkersAsOne | Groups::Named(_))
     }
@@ -213,11 +213,12 @@ pub struct Surge {
 /// How many surge nodes to launch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SurgeBy {
-    /// A count, or a percentage of the group's size.
+    /// A number of surge nodes, as a count or a percentage of the node group's size.
     Amount(Amount),
-    /// A count or a percentage of the group's size, capped at the number of nodes to replace.
+    /// A number of surge nodes, as a count or a percentage of the group's size, capped at the number of nodes to
+    /// replace.
     UpTo(Amount),
-    /// The larger of `each` nodes per zone and `least` (EKS).
+    /// The larger of `each` surge nodes per zone and `least` surge nodes in total (EKS).
     PerZone {
         /// Surge nodes per zone.
         each: u32,
@@ -229,7 +230,7 @@ pub enum SurgeBy {
 /// How all selected nodes are tainted or cordoned before the first one is upgraded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Premark {
-    /// Leaves the nodes unchanged.
+    /// Neither taints nor cordons the nodes before their upgrade.
     None,
     /// Adds a soft taint, so that the scheduler prefers other nodes.
     SoftTaint,
@@ -252,7 +253,7 @@ pub enum Order {
     Hash,
     /// Zone by zone, oldest node first within each zone.
     Zones,
-    /// Nodes with no pods to evict first, then list order.
+    /// Nodes with no pods to evict first, then in the order in which the cloud provider lists the instances.
     EmptyFirst,
 }
 
@@ -276,9 +277,9 @@ pub enum Pace {
     },
     /// Up to `surge` plus `unavailable` nodes at a time, like a Deployment's `maxSurge` and `maxUnavailable`.
     Surge {
-        /// Number of nodes whose replacement is launched first.
+        /// Number of concurrent node upgrades that launch the replacement node first (`maxSurge`).
         surge: Amount,
-        /// Number of nodes that proceed without a replacement. Treated as one if both amounts are zero.
+        /// Number of concurrent node upgrades without a surge node (`maxUnavailable`). One if both amounts are zero.
         unavailable: Amount,
     },
     /// Upgrades nodes in batches. The next batch starts after the whole previous batch has finished and `soak` has
@@ -286,17 +287,17 @@ pub enum Pace {
     Batches {
         /// Nodes per batch. Zero is treated as one.
         size: Amount,
-        /// Delay between batches.
+        /// Delay between two batches of node upgrades.
         soak: Span,
     },
     /// An agent on each node polls every `period`, from a random offset, and starts the node's upgrade if it can take a
     /// lock.
     Lock {
-        /// Number of nodes that can hold the lock at once.
+        /// Number of nodes that can hold the cluster-wide reboot lock at once.
         capacity: u32,
-        /// Polling interval of each agent.
+        /// Interval at which each node's agent tries to take the reboot lock.
         period: Span,
-        /// Time after which a held lock expires, even if the node's upgrade has not finished. `None` means never.
+        /// Time after which a node's reboot lock expires, even if its upgrade has not finished. `None` means never.
         ttl: Option<Span>,
     },
 }
@@ -365,12 +366,12 @@ pub struct Drain {
 /// What to do if a drain times out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OnDeadline {
-    /// Fails with a `Class::Drain` error.
+    /// Fails the timed-out drain with a `Class::Drain` error.
     Fail,
     /// Deletes the remaining pods, bypassing PodDisruptionBudgets, and continues after waiting at most this long for
     /// them.
     Force(Span),
-    /// Continues as if the drain had succeeded.
+    /// Continues the node's upgrade as if the timed-out drain had succeeded.
     GoOn,
     /// Uncordons the node and fails with a `Class::Drain` error. Applies to any drain failure, not only a timeout.
     Uncordon,
@@ -379,15 +380,15 @@ pub enum OnDeadline {
 /// An upgrade of control-plane static pods by replacing their manifests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Swap {
-    /// The components to upgrade, in order. Those already at the target version are skipped.
+    /// The control-plane components to upgrade, in order. Those already at the target version are skipped.
     pub processes: Vec<MasterProcess>,
-    /// Whether all manifests are replaced at once rather than one at a time.
+    /// Whether all static pod manifests are replaced at once rather than one at a time.
     pub together: bool,
-    /// Whether the components run in one process, so that upgrading any of them restarts all.
+    /// Whether the control-plane components run in one process, so that upgrading any of them restarts all.
     pub one_process: bool,
-    /// Polling interval while waiting for the new pod to be Ready.
+    /// Polling interval while waiting for the upgraded static pod to be Ready.
     pub every: Span,
-    /// Timeout for the new pod to become Ready. `None` means no limit.
+    /// Timeout for the upgraded static pod to become Ready. `None` means no limit.
     pub deadline: Option<Span>,
     /// Whether a failure restores the manifests replaced so far. The etcd manifest is restored only if etcd itself
     /// failed.
@@ -418,15 +419,15 @@ pub enum Transition {
 /// A health check that must pass before the upgrade continues.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Gate {
-    /// The conditions, all of which must be met.
+    /// The health check's conditions, all of which must be met.
     pub conditions: Vec<Condition>,
-    /// Polling interval while the check fails.
+    /// Polling interval while the health check fails.
     pub every: Span,
-    /// Number of consecutive successes required; at least one.
+    /// Number of consecutive successful polls that the health check needs to pass; at least one.
     pub times: u32,
-    /// Interval between consecutive successful checks.
+    /// Interval between consecutive successful polls of the health check.
     pub again: Span,
-    /// Timeout: the first unsuccessful poll after it fails the check. `None` means waiting indefinitely.
+    /// The health check fails at the first unsuccessful poll after this timeout. `None` means waiting indefinitely.
     pub deadline: Option<Span>,
     /// The error class reported if the check times out.
     pub class: Class,
@@ -437,7 +438,7 @@ impl Gate {
     pub fn of(conditions: Vec<Condition>, every: Span) -> Gate {
         Gate { conditions, every, times: 1, again: Span::ZERO, deadline: None, class: Class::Gate }
     }
-    /// Sets the timeout. Zero means no timeout.
+    /// Sets the health check's timeout. Zero means no timeout.
     pub fn within(self, deadline: Span) -> Gate {
         Gate { deadline: Some(deadline).filter(|deadline| !deadline.is_zero()), ..self }
     }
@@ -498,11 +499,11 @@ pub enum Action {
     Quarantine(Amount),
     /// Retries the step after this delay. A surge node that did not come up is terminated and another one launched.
     Retry(Span),
-    /// Uncordons the node and moves it to the back of the queue.
+    /// Uncordons the failed node and moves it to the back of the queue of nodes to upgrade.
     PutBack,
     /// Leaves the node as it is, still counting against the concurrency limit. The plan never finishes.
     Hold,
-    /// Continues with the next step.
+    /// Ignores the error and continues with the node's next upgrade step.
     Ignore,
     /// Rolls the group back to its old nodes and fails the plan.
     RollBack,
@@ -511,17 +512,17 @@ pub enum Action {
 /// The action to take for each class of error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OnError {
-    /// Action for [`Class::Drain`] errors.
+    /// What the upgrade tool does after a failed drain ([`Class::Drain`]).
     pub drain: Action,
-    /// Action for [`Class::Provision`] errors.
+    /// What the upgrade tool does if an instance does not come up or is deleted unexpectedly ([`Class::Provision`]).
     pub provision: Action,
-    /// Action for [`Class::Gate`] errors.
+    /// What the upgrade tool does if a health check times out ([`Class::Gate`]).
     pub gate: Action,
-    /// Action for [`Class::Swap`] errors.
+    /// What the upgrade tool does if an upgraded static pod does not become Ready ([`Class::Swap`]).
     pub swap: Action,
-    /// Action for [`Class::Api`] errors.
+    /// What the upgrade tool does after a failed API request ([`Class::Api`]).
     pub api: Action,
-    /// Action for [`Class::Quorum`] errors.
+    /// What the upgrade tool does if it cannot remove an etcd member ([`Class::Quorum`]).
     pub quorum: Action,
 }
 

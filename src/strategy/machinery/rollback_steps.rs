@@ -13,7 +13,7 @@ use crate::world::messages::fact::StepPhase;
 
 /// Time for the load balancer to deregister a control-plane node during a rollback. Estimate: longer than a typical
 /// deregistration.
-const DEREGISTRATION_DELAY: Span = Span::secs(30);
+const API_LB_DEREGISTRATION_DELAY: Span = Span::secs(30);
 
 /// Returns the error policy during a rollback: errors are ignored for workers and retried for control-plane nodes.
 pub(super) fn rollback_error_policy(group: Group) -> OnError {
@@ -58,7 +58,7 @@ pub(super) fn new_node_removal_steps(group: Group, stage: &Stage) -> Vec<Step> {
         Group::Masters => vec![
             Step::Gate(Gate::of(vec![Condition::OtherMasters], SCRIPT_LOOKS)),
             Step::Deregister,
-            Step::Wait(StepPhase::Detaching, DEREGISTRATION_DELAY),
+            Step::Wait(StepPhase::Detaching, API_LB_DEREGISTRATION_DELAY),
             Step::Transition(Transition::Terminate),
             Step::Gate(Gate::of(vec![Condition::NodeReady, Condition::StaticPods], SCRIPT_LOOKS)),
         ],

@@ -15,7 +15,7 @@ use crate::world::messages::reported::{Reported, Sight};
 use crate::world::spec::{Keeper, RolloutKind};
 
 /// Delay before a failed restart request is retried, as if the operator reran the command. Estimate.
-const RETRY_DELAY: Span = Span::secs(5);
+const RESTART_RETRY_DELAY: Span = Span::secs(5);
 
 #[derive(Clone, Debug)]
 pub(super) struct RolloutInProgress {
@@ -55,7 +55,7 @@ impl RolloutInProgress {
             RolloutState::AwaitingResponse(order) => {
                 match turn.answer(order)? {
                     Ok(()) => self.state = RolloutState::AwaitingCompletion { since: now },
-                    Err(_) => self.state = RolloutState::SendRestartAt(now + RETRY_DELAY),
+                    Err(_) => self.state = RolloutState::SendRestartAt(now + RESTART_RETRY_DELAY),
                 }
                 None
             }
@@ -100,7 +100,6 @@ pub(in crate::strategy) enum RolloutStatus {
     InProgress(RolloutWait),
 }
 
-/// What an unfinished rollout is waiting for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::strategy) enum RolloutWait {
     Updating { updated: u32, desired: u32 },
@@ -109,7 +108,6 @@ pub(in crate::strategy) enum RolloutWait {
 }
 
 impl RolloutWait {
-    /// Describes what the rollout of the workload `name` is waiting for.
     pub(in crate::strategy) fn describe(self, name: &str) -> String {
         match self {
             RolloutWait::Updating { updated, desired: wanted } => {
@@ -123,13 +121,13 @@ impl RolloutWait {
     }
 }
 
-/// A workload's pods that are not terminating, counted as in its status.
+/// Counts of a workload's non-terminating pods, as in the status of its Deployment, StatefulSet or DaemonSet.
 pub(in crate::strategy) struct RolloutCounts {
-    /// The pods of the newest template.
+    /// Number of pods created from the workload's newest pod template.
     pub(in crate::strategy) updated: u32,
     old: u32,
     pub(in crate::strategy) ready: u32,
-    /// The pods that have been Ready for `minReadySeconds`.
+    /// Number of pods that have been Ready for `minReadySeconds`.
     pub(in crate::strategy) available: u32,
     updated_available: u32,
     /// When the next Ready pod reaches `minReadySeconds`. This needs a timer, because no watch event signals it.

@@ -1,4 +1,4 @@
-//! Runs a whole plan: sequences its stages and node groups, collects errors and applies the maintenance window.
+//! Runs a whole upgrade plan: sequences its stages and node groups, collects errors and applies the maintenance window.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,13 +30,13 @@ pub struct Run {
     /// The node groups in the upgrade plan's current stage that have not started yet, in order.
     pending_groups: Vec<Group>,
     running_groups: Vec<GroupUpgrade>,
-    /// Surge nodes from an interrupted run that no group has claimed yet.
+    /// Surge nodes that an interrupted run of this upgrade launched and that no node group has reused yet.
     leftover_surge_nodes: Vec<NodeId>,
-    /// When the first group's upgrade started.
+    /// When the first node group's upgrade started.
     started_at: Option<Time>,
     /// The workload rollout that the current stage is waiting for.
     rollout: Option<RolloutInProgress>,
-    /// Error messages of the groups whose upgrade failed.
+    /// Error messages of the node groups whose upgrade failed.
     errors: Vec<String>,
     state: PlanState,
 }
@@ -47,13 +47,14 @@ pub struct Run {
 struct PlanRunConfig {
     plan: Plan,
     drain_options: ExtraDrainOptions,
-    /// Per-pool overrides of the plan's last stage.
+    /// For each node pool with its own upgrade settings, the stage and drain options that replace the plan's last
+    /// stage.
     pool_overrides: BTreeMap<PoolId, (Stage, ExtraDrainOptions)>,
 }
 
 impl PlanRunConfig {
-    /// Returns the stage and drain rules for `group`, after per-pool overrides. `stage` must be a reference
-    /// into the plan.
+    /// Returns the upgrade stage and drain options for a node group, after per-pool overrides. `stage` must point into
+    /// the plan.
     fn stage_and_drain_rules_for<'p>(&'p self, stage: &'p Stage, group: Group) -> (&'p Stage, ExtraDrainOptions) {
         let Group::Workers(pool) = group else { return (stage, ExtraDrainOptions::DEFAULT) };
         let is_last = self.plan.stages.last().is_some_and(|last| std::ptr::eq(last, stage));
@@ -176,7 +177,8 @@ impl Run {
         }
     }
 
-    /// Advances the current stage. Returns true if a group or a stage started, so that another call may make progress.
+    /// Advances the upgrade plan's current stage. Returns true if a node group or stage started, so another call may
+    /// progress.
     fn advance_current_stage(&mut self, config: &PlanRunConfig, window_open: bool, turn: &mut Turn<'_, '_>) -> bool {
         let plan = &config.plan;
         let Some(stage) = plan.stages.get(self.stage) else {
@@ -222,7 +224,8 @@ impl Run {
             let since = *self.started_at.get_or_insert(turn.now());
             let (own, rules) = config.stage_and_drain_rules_for(stage, group);
             let group = GroupUpgrade::new(group, own, start, &mut self.leftover_surge_nodes, turn);
-            self.running_groups.extend(group.map(|group| group.with_wait_start_time(since).with_drain_rules(rules)));
+            self.running_groups
+                .extend(group.map(|group| group.with_upgrade_wait_start_time(since).with_drain_options(rules)));
             began = true;
         }
         if self.running_groups.is_empty() && self.pending_groups.is_empty() {
@@ -236,7 +239,7 @@ impl Run {
         began
     }
 
-    /// Fails the plan, but only after the groups that are rolling back have finished. If one group has `rolled_back`,
+    /// Fails the upgrade, but only after the node groups that are rolling back have finished. If one has `rolled_back`,
     /// the others that still can do so follow. Returns whether any group is left.
     fn fail_once_rollbacks_finish(&mut self, rolled_back: bool, turn: &mut Turn<'_, '_>) -> bool {
         self.pending_groups.clear();

@@ -10,8 +10,8 @@ use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
 use crate::world::messages::reported::{Instance, Reported};
 
-/// The nodes to upgrade, in order. `half_way` lists those that an interrupted run already upgraded or removed from
-/// etcd, each with the index of the step to resume at.
+/// The nodes to upgrade, in order. `partly_upgraded` lists those that an interrupted run already upgraded or removed
+/// from etcd, each with the index of the step to resume at.
 pub(super) struct SelectedNodes {
     pub(super) nodes: Vec<NodeId>,
     pub(super) partly_upgraded: Vec<(NodeId, usize)>,
@@ -29,7 +29,7 @@ pub(super) fn select_nodes_to_upgrade(
     let (seen, leaving) = (turn.seen, just_terminated_instances(turn));
     let machines = group.machines(seen).filter(|(node, _)| leaving.binary_search(node).is_err()).collect_vec();
     let done = |node: NodeId, machine: &Instance| match stage.select {
-        // A node that has booted since the plan started needs no further reboot.
+        // A node that has booted since the upgrade started needs no further reboot.
         Select::All => seen.node(node).is_some_and(|object| object.registered > plan_start),
         Select::Outdated | Select::First(_) => machine.version == seen.target(machine.pool),
         Select::OlderMinor => is_at_target_minor_version(machine, seen),

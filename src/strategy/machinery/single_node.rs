@@ -1,4 +1,4 @@
-//! Applies a list of steps to one node, outside a plan.
+//! Applies a list of upgrade steps to one node, outside an upgrade plan.
 
 use std::sync::Arc;
 
@@ -26,7 +26,7 @@ impl SingleNodeStepRunner {
         }
     }
 
-    /// Advances the steps. Returns their result, or registers the wake-up conditions and returns `None`.
+    /// Advances the node's upgrade steps. Returns their result, or registers the wake-up conditions and returns `None`.
     pub(in crate::strategy) fn advance_to_result(&mut self, turn: &mut Turn<'_, '_>) -> Option<Result<(), String>> {
         let stage = &*self.stage;
         let mut context = GroupUpgradeContext {

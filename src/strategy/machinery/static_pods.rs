@@ -30,15 +30,13 @@ impl Swap {
     }
 }
 
-/// A static pod upgrade in progress on one control-plane node.
 #[derive(Clone, Debug)]
 pub(super) struct StaticPodUpgrade {
     control_plane_id: MasterId,
-    /// Components not yet upgraded, in reverse order.
+    /// Control-plane components whose static pods are not upgraded yet, in reverse upgrade order.
     pending_components: Vec<MasterProcess>,
     /// Components whose manifests have been replaced, each with its previous version.
     replaced_components: Vec<(MasterProcess, Version)>,
-    /// When the most recent manifest was written.
     manifest_written_at: Time,
 }
 
@@ -46,8 +44,8 @@ impl StaticPodUpgrade {
     /// Starts upgrading the components that are not at the target version.
     pub(super) fn begin(upgrade_config: &Swap, master: MasterId, turn: &Turn<'_, '_>) -> StaticPodUpgrade {
         let any = upgrade_config.one_process
-            && upgrade_config.processes.iter().any(|process| needs_upgrade(master, *process, turn));
-        let old = |process: &MasterProcess| any || needs_upgrade(master, *process, turn);
+            && upgrade_config.processes.iter().any(|process| needs_static_pod_update(master, *process, turn));
+        let old = |process: &MasterProcess| any || needs_static_pod_update(master, *process, turn);
         let ahead = upgrade_config.processes.iter().rev().copied().filter(old).collect_vec();
         StaticPodUpgrade {
             control_plane_id: master,
@@ -107,7 +105,7 @@ impl StaticPodUpgrade {
         }
         swapped.find(|process| {
             let pod = turn.seen.static_pod(self.control_plane_id, *process);
-            needs_upgrade(self.control_plane_id, *process, turn) || !pod.ready
+            needs_static_pod_update(self.control_plane_id, *process, turn) || !pod.ready
         })
     }
 
@@ -131,7 +129,6 @@ impl StaticPodUpgrade {
         )
     }
 
-    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn register_wakeups(&self, upgrade_config: &Swap, turn: &mut Turn<'_, '_>) {
         let (now, tick) = (turn.now(), self.poll_schedule(upgrade_config));
         turn.poll(tick, Sight::ControlPlane);
@@ -152,7 +149,7 @@ impl StaticPodUpgrade {
 }
 
 /// Whether a static pod needs upgrading. etcd does not if both Kubernetes versions ship the same etcd version.
-fn needs_upgrade(master: MasterId, process: MasterProcess, turn: &Turn<'_, '_>) -> bool {
+fn needs_static_pod_update(master: MasterId, process: MasterProcess, turn: &Turn<'_, '_>) -> bool {
     let (plane, target) = (&turn.seen.spec.control_plane, turn.seen.goal.plane);
     let version = turn.seen.static_pod(master, process).version;
     let same_etcd = process == MasterProcess::Etcd && plane.etcd_of(version) == plane.etcd_of(target);

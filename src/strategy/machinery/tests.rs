@@ -33,14 +33,14 @@ fn first_logged_at(harness: &Harness, line_prefix: &str) -> Option<Time> {
     harness.log.iter().find(|(_, line)| line.starts_with(line_prefix)).map(|(at, _)| *at)
 }
 
-fn hours(hours: u64) -> Time {
+fn time_at_hour(hours: u64) -> Time {
     time_at_secs(hours * 3600)
 }
 
 #[test]
 fn a_surge_upgrade_removes_the_old_node_only_when_the_new_one_is_ready() {
     let mut stage = harness_for_strategy("gke-surge");
-    stage.run_until(hours(1));
+    stage.run_until(time_at_hour(1));
     let grown = stage.logged_at("order grow workers by place 3").expect("a machine more");
     let cordoned =
         stage.logged_at("order cordon workers-1").or(stage.logged_at("order cordon workers-2")).expect("an old one");
@@ -54,7 +54,7 @@ fn a_static_pod_that_stays_unready_restores_the_old_manifests() {
     let mut stage = harness_for_strategy("kubeadm");
     // No upgraded static pod ever becomes Ready.
     stage.broken_image = true;
-    stage.run_until(hours(1));
+    stage.run_until(time_at_hour(1));
     let (at, result) = stage.outcome.clone().expect("the command fails");
     assert!(result.expect_err("it fails").contains("to become ready at the new version"));
     let swaps: Vec<(Time, String)> =
@@ -70,10 +70,10 @@ fn a_node_that_never_joins_stalls_gke_and_fails_eks_at_its_timeout() {
         let mut stage = harness_for_strategy(name);
         stage.run_until(time_at_secs(200));
         stage.broken_image = true;
-        stage.run_until(hours(10));
+        stage.run_until(time_at_hour(10));
         let calls = stage.actor_calls;
         assert_eq!(stage.outcome.is_some(), ends, "{name}: {}", stage.transcript());
-        stage.run_until(hours(100));
+        stage.run_until(time_at_hour(100));
         assert_eq!(stage.actor_calls, calls, "{name} is not called while nothing changes");
     }
 }
@@ -83,11 +83,11 @@ fn an_agent_holding_the_reboot_lock_blocks_the_others_without_busy_polling() {
     let mut stage = harness_for_strategy("kured");
     stage.add_ready_pod_on_node("workers-1");
     stage.add_ready_pod_on_node("workers-2");
-    stage.run_until(hours(3));
+    stage.run_until(time_at_hour(3));
     let (calls, cordons) =
         (stage.actor_calls, stage.log.iter().filter(|(_, line)| line.starts_with("order cordon")).count());
     assert!(cordons <= 2, "{}", stage.transcript());
-    stage.run_until(hours(300));
+    stage.run_until(time_at_hour(300));
     assert_eq!(stage.actor_calls, calls, "{}", stage.transcript());
 }
 
@@ -108,20 +108,20 @@ fn node_upgrades_start_only_within_the_daily_maintenance_window() {
     );
     plan.window = Some(window);
     let mut stage = Harness::new(cluster_spec(1, 2), Box::new(super::Run::new(plan)));
-    stage.run_until(hours(100));
+    stage.run_until(time_at_hour(100));
     assert_eq!(stage.logged_at("order reboot workers-1"), Some(Time::ZERO + opens), "{}", stage.transcript());
-    assert_eq!(stage.logged_at("order reboot workers-2"), Some(hours(25)), "{}", stage.transcript());
+    assert_eq!(stage.logged_at("order reboot workers-2"), Some(time_at_hour(25)), "{}", stage.transcript());
 }
 
 #[test]
 fn a_cloned_plan_continues_exactly_like_the_original() {
     for name in ["cluster-api", "aks-rolling", "canary-pool", "openshift-mco"] {
         let mut whole = harness_for_strategy(name);
-        whole.run_until(hours(3));
+        whole.run_until(time_at_hour(3));
         let mut forked = harness_for_strategy(name);
         forked.run_until(time_at_secs(300));
         forked.actor = forked.actor.clone();
-        forked.run_until(hours(3));
+        forked.run_until(time_at_hour(3));
         assert_eq!(whole.transcript(), forked.transcript(), "{name}");
     }
 }
@@ -130,32 +130,32 @@ fn a_cloned_plan_continues_exactly_like_the_original() {
 fn a_closed_maintenance_window_launches_nothing_but_started_blue_green_continues() {
     let window = "maintenance_window_start = \"2h\"\nmaintenance_window_duration = \"4m\"";
     let mut surge = harness_with_settings("gke-surge", window, 1, 2);
-    surge.run_until(hours(80));
+    surge.run_until(time_at_hour(80));
     let orders = |stage: &Harness, what: &str| -> Vec<u64> {
         let of = |(at, line): &(Time, String)| line.starts_with(what).then(|| at.since(Time::ZERO).as_nanos());
         stage.log.iter().filter_map(of).map(|nanos| nanos / (3600 * 1_000_000_000)).collect()
     };
     assert_eq!(orders(&surge, "order grow"), [2, 26], "a node a day: {}", surge.transcript());
     let mut blue = harness_with_settings("gke-blue-green", window, 1, 2);
-    blue.run_until(hours(80));
+    blue.run_until(time_at_hour(80));
     assert_eq!(orders(&blue, "order retire"), [3, 3], "one day, soak and all: {}", blue.transcript());
 }
 
 #[test]
-fn an_expired_lock_lets_the_next_node_reboot_while_the_first_is_still_down() {
+fn an_expired_kured_lock_lets_the_next_node_reboot_while_the_first_is_down() {
     for (settings, reboots) in [("", 1), ("lock_ttl = \"30m\"", 3)] {
         let mut stage = harness_with_settings("kured", settings, 1, 2);
         stage.broken_image = true;
-        stage.run_until(hours(30));
+        stage.run_until(time_at_hour(30));
         let found = stage.log.iter().filter(|(_, line)| line.starts_with("order reboot")).count();
         assert_eq!(found, reboots, "{settings}: {}", stage.transcript());
     }
 }
 
 #[test]
-fn agents_reboot_nodes_only_within_the_daily_window() {
+fn kured_reboots_nodes_only_within_the_daily_window() {
     let mut stage = harness_with_settings("kured", "start_time = \"22h\"\nend_time = \"2h\"", 1, 2);
-    stage.run_until(hours(72));
+    stage.run_until(time_at_hour(72));
     let at: Vec<u64> = stage
         .log
         .iter()
@@ -169,7 +169,7 @@ fn agents_reboot_nodes_only_within_the_daily_window() {
 #[test]
 fn quorum_guard_allows_one_control_plane_node_down_despite_max_unavailable() {
     let mut stage = harness_with_settings("openshift-mco", "max_unavailable = 3", 3, 3);
-    stage.run_until(hours(5));
+    stage.run_until(time_at_hour(5));
     assert_eq!(stage.outcome.clone().map(|(_, result)| result), Some(Ok(())), "{}", stage.transcript());
     let reboots = |of: &str| -> Vec<Time> {
         let of = format!("order reboot {of}");
@@ -185,7 +185,7 @@ fn quorum_guard_allows_one_control_plane_node_down_despite_max_unavailable() {
 fn openshift_alerts_after_an_hour_of_draining_and_keeps_trying() {
     let mut stage = harness_for_strategy("openshift-mco");
     stage.add_ready_pod_on_node("workers-1");
-    stage.run_until(hours(5));
+    stage.run_until(time_at_hour(5));
     let drains = stage.logged_at("begin draining workers-1").expect("it drains");
     assert_eq!(
         stage.logged_at("remark: alert: drain of node workers-1 has not finished yet"),
@@ -197,18 +197,22 @@ fn openshift_alerts_after_an_hour_of_draining_and_keeps_trying() {
 #[test]
 fn a_zero_node_budget_blocks_disruption_and_a_scheduled_one_only_while_active() {
     let mut never = harness_with_settings("karpenter-drift", "budget = 0", 1, 2);
-    never.run_until(hours(200));
+    never.run_until(time_at_hour(200));
     assert_eq!(first_logged_at(&never, "order cordon"), None, "{}", never.transcript());
     let mut office = harness_with_settings("karpenter-drift", "schedule = \"0s\"\nduration = \"8h\"", 1, 2);
-    office.run_until(hours(12));
-    assert!(first_logged_at(&office, "order cordon").is_some_and(|at| at == hours(8)), "{}", office.transcript());
+    office.run_until(time_at_hour(12));
+    assert!(
+        first_logged_at(&office, "order cordon").is_some_and(|at| at == time_at_hour(8)),
+        "{}",
+        office.transcript()
+    );
 }
 
 #[test]
 fn a_pod_is_deleted_its_own_grace_period_before_the_node_termination_deadline() {
     let mut stage = harness_with_settings("karpenter-drift", "termination_grace_period = \"30m\"", 1, 1);
     stage.add_ready_pod_on_node("workers-1");
-    stage.run_until(hours(3));
+    stage.run_until(time_at_hour(3));
     let drains = stage.logged_at("begin draining workers-1").expect("it drains");
     let grace = stage.spec.apps.iter().next().expect("web").grace;
     assert_eq!(stage.logged_at("order delete web-0"), Some(drains + Span::mins(30) - grace), "{}", stage.transcript());
@@ -218,7 +222,7 @@ fn a_pod_is_deleted_its_own_grace_period_before_the_node_termination_deadline() 
 fn gardener_deletes_a_pod_after_its_eviction_retries_not_at_the_drain_timeout() {
     let mut stage = harness_with_settings("gardener-mcm", "max_evict_retries = 30", 1, 1);
     stage.add_ready_pod_on_node("workers-1");
-    stage.run_until(hours(3));
+    stage.run_until(time_at_hour(3));
     let tried = stage.logged_at("order evict web-0").expect("it is evicted first");
     assert_eq!(stage.logged_at("order delete web-0"), Some(tried + Span::mins(10)), "{}", stage.transcript());
 }
@@ -234,7 +238,7 @@ fn cluster_api_does_not_wait_for_pods_on_an_unreachable_node() {
         stage.schedule_action(time_at_secs(400), move |stage| {
             stage.set_node_ready(stage.node_id_by_name("workers-1"), ready)
         });
-        stage.run_until(hours(3));
+        stage.run_until(time_at_hour(3));
         assert_eq!(first_logged_at(&stage, "order retire workers-1").is_some(), ends, "{}", stage.transcript());
     }
 }
@@ -245,7 +249,7 @@ fn canceling_during_a_drain_restores_the_old_nodes() {
         let mut stage = harness_with_settings(name, "cancel_after = \"3m\"", 1, 2);
         stage.add_ready_pod_on_node("workers-1");
         stage.add_ready_pod_on_node("workers-2");
-        stage.run_until(hours(3));
+        stage.run_until(time_at_hour(3));
         let (_, result) = stage.outcome.clone().unwrap_or_else(|| panic!("{name}: {}", stage.transcript()));
         assert!(result.expect_err("it goes back").contains("rolled back"), "{name}");
         let back = stage.logged_at("order uncordon workers-1").expect("blue is uncordoned");
@@ -265,7 +269,7 @@ fn kubespray_uncordons_a_node_after_a_failed_drain_unless_disabled() {
     for (settings, uncordoned, ends) in [("", true, Err(())), (uncordons, false, Err(())), (goes_on, true, Ok(()))] {
         let mut stage = harness_with_settings("kubespray", settings, 1, 1);
         stage.add_ready_pod_on_node("workers-1");
-        stage.run_until(hours(3));
+        stage.run_until(time_at_hour(3));
         let drained = stage.logged_at("end   draining workers-1").expect("the drain ends");
         let (at, result) = stage.outcome.clone().expect("the playbook ends");
         assert_eq!(result.map_err(drop), ends, "{settings}: {}", stage.transcript());
@@ -280,7 +284,7 @@ fn an_eks_control_plane_rolls_back_if_it_is_not_healthy_in_time() {
     let mut stage = harness_with_settings("eks-managed", "", 3, 2);
     stage.schedule_action(time_at_secs(200), |stage| stage.broken_image = true);
     stage.schedule_action(time_at_secs(1300), |stage| stage.broken_image = false);
-    stage.run_until(hours(3));
+    stage.run_until(time_at_hour(3));
     let (_, result) = stage.outcome.clone().expect("the update ends");
     assert!(result.expect_err("it failed").contains("masters was rolled back"), "{}", stage.transcript());
     assert_eq!(
@@ -297,10 +301,10 @@ fn a_blocked_drain_fails_the_job_at_its_deadline_and_no_other_node_starts() {
     let mut stage = harness_with_settings("system-upgrade-controller", "agent_concurrency = 1", 1, 2);
     stage.add_ready_pod_on_node("workers-1");
     stage.add_ready_pod_on_node("workers-2");
-    stage.run_until(hours(30));
+    stage.run_until(time_at_hour(30));
     let cordons = stage.log.iter().filter(|(_, line)| line.starts_with("order cordon workers")).count();
     assert_eq!((cordons, stage.outcome.is_none()), (1, true), "{}", stage.transcript());
-    // The Job's deadline counts from the start of the plan, including its wait for the control-plane nodes.
+    // The upgrade Job's deadline counts from the start of the upgrade, including its wait for the control-plane nodes.
     let took = first_logged_at(&stage, "remark: failed to drain").expect("the Job fails").since(time_at_secs(60));
     assert!((Span::mins(15)..Span::mins(15) + Span::secs(6)).contains(&took), "{took}");
 }
@@ -331,7 +335,7 @@ fn a_tool_restarted_after_a_crash_at_any_time_ends_with_the_same_node_count() {
             let finished = stage.outcome.is_some();
             let strategy = find(name).expect("it is listed");
             stage.restart_tool((strategy.build)(&strategy.entry.defaults()), time_at_secs(died + 60));
-            stage.run_until(hours(40));
+            stage.run_until(time_at_hour(40));
             let told = |stage: &Harness| format!("{name} at {died}: {}", stage.transcript());
             assert_eq!(stage.outcome.clone().map(|(_, result)| result), Some(Ok(())), "{}", told(&stage));
             stage.run_remaining_events();
@@ -357,13 +361,13 @@ fn with_two_pdbs_on_a_pod_every_tool_ends_or_reports_why_it_waits() {
         for worker in ["workers-1", "workers-2"] {
             stage.add_ready_pod_on_node(worker);
         }
-        stage.run_until(hours(9));
+        stage.run_until(time_at_hour(9));
         assert!(stage.outcome.is_some() || !stage.actor_output.blocked.is_empty(), "{name}: {}", stage.transcript());
     }
 }
 
 #[test]
-fn a_window_that_opened_before_midnight_stays_open_until_its_end() {
+fn a_maintenance_window_opened_before_midnight_stays_open_until_its_end() {
     let night = super::Window {
         opens: Span::secs(22 * 3600),
         lasts: Span::secs(6 * 3600),
@@ -371,12 +375,18 @@ fn a_window_that_opened_before_midnight_stays_open_until_its_end() {
         finishes: false,
     };
     let closed_until = |at| night.next_opening_if_closed(at);
-    assert_eq!((closed_until(hours(0)), closed_until(time_at_secs(4 * 3600 - 1))), (None, None));
-    assert_eq!((closed_until(hours(4)), closed_until(hours(21))), (Some(hours(22)), Some(hours(22))));
-    assert_eq!((closed_until(hours(22)), closed_until(hours(27))), (None, None));
-    assert_eq!((closed_until(hours(28)), night.closing_time_if_open(hours(1))), (Some(hours(46)), Some(hours(4))));
+    assert_eq!((closed_until(time_at_hour(0)), closed_until(time_at_secs(4 * 3600 - 1))), (None, None));
+    assert_eq!(
+        (closed_until(time_at_hour(4)), closed_until(time_at_hour(21))),
+        (Some(time_at_hour(22)), Some(time_at_hour(22)))
+    );
+    assert_eq!((closed_until(time_at_hour(22)), closed_until(time_at_hour(27))), (None, None));
+    assert_eq!(
+        (closed_until(time_at_hour(28)), night.closing_time_if_open(time_at_hour(1))),
+        (Some(time_at_hour(46)), Some(time_at_hour(4)))
+    );
     let evening = super::Window { lasts: Span::secs(3600), ..night };
-    assert_eq!(evening.next_opening_if_closed(hours(0)), Some(hours(22)));
+    assert_eq!(evening.next_opening_if_closed(time_at_hour(0)), Some(time_at_hour(22)));
 }
 
 /// An external event during a test. The first field is its time in milliseconds.

@@ -10,10 +10,10 @@ use crate::strategy::drain::{Attempts, Bypass, DrainSettings, SkipWait};
 use crate::world::messages::disturbance::MasterProcess;
 use crate::world::messages::fact::StepPhase;
 
-/// Upper limit on counts in a plan, such as surge nodes per zone or consecutive successes.
-const MAX_PLAN_COUNT_VALUE: u32 = 1_000_000;
+/// Upper limit on counts in a custom upgrade plan, such as surge nodes per zone or consecutive health check successes.
+const MAX_COUNT_IN_UPGRADE_PLAN: u32 = 1_000_000;
 /// Retry interval when `on_error` is "retry".
-const RETRY_DELAY: Span = Span::secs(10);
+const ON_ERROR_RETRY_DELAY: Span = Span::secs(10);
 
 /// Builds a plan from the `[[strategy.stage]]` tables and the strategy's settings. `pools` lists the names of the
 /// scenario's node pools.
@@ -69,7 +69,7 @@ fn parse_stage(index: usize, mut reader: Reader<'_>, pools: &[&str]) -> Stage {
     stage.before = before.table().map(|reader| parse_health_check(reader, &before));
     let surge = reader.optional("surge");
     if surge.is_given() && !stage.groups.are_workers() {
-        surge.error(code::VALUE, WORKERS_ONLY_ERROR);
+        surge.error(code::VALUE, WORKERS_ONLY_STEP_ERROR);
     }
     stage.surge = parse_surge(&surge);
     let finish_item = reader.optional("finish");
@@ -100,11 +100,11 @@ fn parse_stage(index: usize, mut reader: Reader<'_>, pools: &[&str]) -> Stage {
 }
 
 /// Error message for a step or setting that applies only to workers.
-const WORKERS_ONLY_ERROR: &str = "only worker node groups can be surged, shrunk or reimaged: to replace a \
+const WORKERS_ONLY_STEP_ERROR: &str = "only worker node groups can be surged, shrunk or reimaged: to replace a \
                              control-plane node, use the `terminate` step, preceded by `remove-member` to also remove \
                              its etcd member";
 
-/// Whether a finishing step requires surge nodes.
+/// Whether a step that runs at the end of a node group's upgrade requires surge nodes.
 fn needs_surge_nodes(finish_step: &Finish) -> bool {
     match finish_step {
         Finish::RemoveExtras(_) | Finish::ShrinkGroup(_) | Finish::RetireOld => true,
@@ -120,7 +120,7 @@ fn parse_surge(item: &Item<'_>) -> Option<Surge> {
         return item.int_or_percent().map(|by| Surge { by: SurgeBy::Amount(Amount::up(by)), until });
     }
     let mut reader = item.table()?;
-    let each = reader.required("per_zone").u32(0..=MAX_PLAN_COUNT_VALUE);
+    let each = reader.required("per_zone").u32(0..=MAX_COUNT_IN_UPGRADE_PLAN);
     let least = reader.optional("least").int_or_percent().unwrap_or(IntOrPercent::Int(0));
     reader.finish();
     let until = Gate::of(vec![Condition::ExtrasInEachZone], WATCHES).provisions();
@@ -132,7 +132,7 @@ fn parse_step_for_groups(item: &Item<'_>, groups: &Groups) -> Option<Step> {
     let step = parse_step(item)?;
     let wrong = match &step {
         Step::Surge { .. } | Step::Transition(Transition::Replace | Transition::Retire | Transition::Reimage) => {
-            (!groups.are_workers()).then_some(WORKERS_ONLY_ERROR)
+            (!groups.are_workers()).then_some(WORKERS_ONLY_STEP_ERROR)
         }
         Step::Swap(_) | Step::MoveLeader | Step::QuorumGuard | Step::RemoveMember => groups.are_workers().then_some(
             "this upgrade step applies only to control-plane nodes: workers have no control-plane static pods or \
@@ -314,7 +314,7 @@ fn parse_health_check(mut reader: Reader<'_>, item: &Item<'_>) -> Gate {
     let gate = Gate {
         conditions,
         every: reader.optional("every").span_within(period).unwrap_or(SCRIPT_LOOKS),
-        times: reader.optional("times").u32(1..=MAX_PLAN_COUNT_VALUE).unwrap_or(1),
+        times: reader.optional("times").u32(1..=MAX_COUNT_IN_UPGRADE_PLAN).unwrap_or(1),
         again: reader.optional("again").span().unwrap_or(SCRIPT_LOOKS),
         deadline: reader.optional("deadline").span().filter(|deadline| !deadline.is_zero()),
         class: Class::Gate,
@@ -349,7 +349,7 @@ fn parse_error_policy(mut reader: Reader<'_>) -> OnError {
         ("stop-run", Action::StopRun),
         ("stop-group", Action::StopGroup),
         ("quarantine", Action::Quarantine(Amount::count(u32::MAX))),
-        ("retry", Action::Retry(RETRY_DELAY)),
+        ("retry", Action::Retry(ON_ERROR_RETRY_DELAY)),
         ("put-back", Action::PutBack),
         ("hold", Action::Hold),
         ("ignore", Action::Ignore),

@@ -7,34 +7,35 @@ use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, Target};
 use crate::strategy::machinery::parts::{SCRIPT_LOOKS, drain_within, node_ready, replaced, replaced_masters};
 use crate::strategy::machinery::*;
-use crate::strategy::shell::{DELETE_EMPTYDIR_DATA, DRAIN_FORCE_SETTING, typed_drain};
+use crate::strategy::shell::{DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING, typed_drain};
 use crate::strategy::start::START;
 use crate::world::messages::disturbance::MasterProcess;
 
 /// The `in-place-no-drain` strategy: upgrades every node in place without draining it.
-pub static IN_PLACE_NO_DRAIN: StrategyEntry =
-    baseline_strategy_entry(&IN_PLACE_NO_DRAIN_CATALOG_ENTRY, |values| Box::new(Run::new(in_place_plan(values))));
+pub static IN_PLACE_NO_DRAIN: StrategyEntry = unsafe_strategy_entry(&IN_PLACE_NO_DRAIN_CATALOG_ENTRY, |values| {
+    Box::new(Run::new(in_place_no_drain_plan(values)))
+});
 /// The `big-bang` strategy: terminates all nodes of a group at once.
-pub static BIG_BANG: StrategyEntry = baseline_strategy_entry(&ALL_NODES_AT_ONCE_CATALOG_ENTRY, |values| {
+pub static BIG_BANG: StrategyEntry = unsafe_strategy_entry(&ALL_NODES_AT_ONCE_CATALOG_ENTRY, |values| {
     Box::new(Run::new(all_nodes_at_once_plan(values)))
 });
 /// The `masters-parallel` strategy: replaces several control-plane nodes at a time.
-pub static MASTERS_PARALLEL: StrategyEntry = baseline_strategy_entry(&PARALLEL_CONTROL_PLANE_CATALOG_ENTRY, |values| {
+pub static MASTERS_PARALLEL: StrategyEntry = unsafe_strategy_entry(&PARALLEL_CONTROL_PLANE_CATALOG_ENTRY, |values| {
     Box::new(Run::new(parallel_control_plane_plan(values)))
 });
 /// The `delete-drain` strategy: drains nodes by deleting pods instead of evicting them.
-pub static DELETE_DRAIN: StrategyEntry = baseline_strategy_entry(&DRAIN_BY_DELETION_CATALOG_ENTRY, |values| {
+pub static DELETE_DRAIN: StrategyEntry = unsafe_strategy_entry(&DRAIN_BY_DELETION_CATALOG_ENTRY, |values| {
     Box::new(Run::new(drain_by_pod_deletion_plan(values)))
 });
 
-const fn baseline_strategy_entry(
+const fn unsafe_strategy_entry(
     entry: &'static Entry,
     build: fn(&Values) -> Box<dyn crate::strategy::Actor>,
 ) -> StrategyEntry {
     StrategyEntry { entry, build, target: Target::Needed, hides_etcd: false }
 }
 
-const UNSAFE_EXAMPLE_DEFAULTS_SOURCE: &str =
+const UNSAFE_STRATEGY_DEFAULTS_SOURCE: &str =
     "rollproof's choice: this strategy is a deliberately unsafe example, not a real tool";
 const SKEW_POLICY_SOURCE: &str =
     "Kubernetes documentation, \"Version Skew Policy\": drain a node before a minor version upgrade of its kubelet";
@@ -59,7 +60,7 @@ static IN_PLACE_NO_DRAIN_SETTINGS: [Setting; 3] = [
         Kind::Choice(&["reboot", "kubelet"]),
         "\"reboot\"",
         "How each node is upgraded: by rebooting it, or by restarting only the kubelet and static pods.",
-        UNSAFE_EXAMPLE_DEFAULTS_SOURCE,
+        UNSAFE_STRATEGY_DEFAULTS_SOURCE,
     ),
     count(
         "at_once",
@@ -67,7 +68,7 @@ static IN_PLACE_NO_DRAIN_SETTINGS: [Setting; 3] = [
         "1",
         "nodes",
         "Number of worker nodes upgraded at a time.",
-        UNSAFE_EXAMPLE_DEFAULTS_SOURCE,
+        UNSAFE_STRATEGY_DEFAULTS_SOURCE,
     ),
 ];
 
@@ -88,7 +89,7 @@ static ALL_NODES_AT_ONCE_SETTINGS: [Setting; 2] = [
         Kind::Bool,
         "true",
         "Whether the control-plane nodes are replaced too. If false, only workers are replaced.",
-        UNSAFE_EXAMPLE_DEFAULTS_SOURCE,
+        UNSAFE_STRATEGY_DEFAULTS_SOURCE,
     ),
 ];
 
@@ -110,7 +111,7 @@ static PARALLEL_CONTROL_PLANE_SETTINGS: [Setting; 2] = [
         "2",
         "nodes",
         "Number of control-plane nodes replaced at a time.",
-        UNSAFE_EXAMPLE_DEFAULTS_SOURCE,
+        UNSAFE_STRATEGY_DEFAULTS_SOURCE,
     ),
 ];
 
@@ -127,17 +128,17 @@ static DRAIN_BY_DELETION_CATALOG_ENTRY: Entry = Entry {
 static DRAIN_BY_DELETION_SETTINGS: [Setting; 4] = [
     START,
     DRAIN_FORCE_SETTING,
-    DELETE_EMPTYDIR_DATA,
+    DELETE_EMPTYDIR_DATA_SETTING,
     setting(
         "post_drain_delay",
         SPAN,
         "\"5s\"",
         "Time to wait after draining a node before terminating it, like --post-drain-delay in kOps.",
-        UNSAFE_EXAMPLE_DEFAULTS_SOURCE,
+        UNSAFE_STRATEGY_DEFAULTS_SOURCE,
     ),
 ];
 
-fn in_place_plan(values: &Values) -> Plan {
+fn in_place_no_drain_plan(values: &Values) -> Plan {
     let ready = Gate::of(vec![Condition::NodeReady, Condition::StaticPods], SCRIPT_LOOKS);
     let (masters, workers) = match values.choice("how") {
         "kubelet" => {

@@ -10,8 +10,8 @@ use crate::strategy::actor::{Actor, NotYet, Orders, Wait};
 use crate::strategy::drain::{Drain, DrainSettings, Drained, GONE_POLL};
 use crate::strategy::entry::{StrategyEntry, Target};
 use crate::strategy::shell::{
-    COMMAND_STARTUP_TIME_SETTING, CommandStartupDelay, DELETE_EMPTYDIR_DATA, DRAIN_FORCE_SETTING, DRAIN_METHOD_SETTING,
-    EVICTION_RETRY_OVERHEAD_SETTING, delay_if_drain_is_scripted, typed_drain,
+    COMMAND_STARTUP_TIME_SETTING, CommandStartupDelay, DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING,
+    DRAIN_METHOD_SETTING, EVICTION_RETRY_OVERHEAD_SETTING, delay_if_drain_is_scripted, typed_drain,
 };
 use crate::strategy::start::{START, waits_for};
 use crate::strategy::turn::{OrderNumbers, Turn};
@@ -72,7 +72,7 @@ static KUBECTL_DRAIN_CATALOG_ENTRY: Entry = Entry {
             source: "kubectl pkg/cmd/drain/drain.go, --ignore-daemonsets",
         },
         DRAIN_FORCE_SETTING,
-        DELETE_EMPTYDIR_DATA,
+        DELETE_EMPTYDIR_DATA_SETTING,
     ],
     sources: &["kubectl pkg/cmd/drain/drain.go", "kubectl pkg/drain/drain.go"],
 };
@@ -85,14 +85,14 @@ struct KubectlDrainActor {
     nodes: Vec<String>,
     drain_settings: DrainSettings,
     command_ids: OrderNumbers,
-    state: CommandState,
+    state: DrainCommandState,
 }
 
 #[derive(Clone, Debug)]
-enum CommandState {
+enum DrainCommandState {
     /// The command has not sent its first request yet.
     Starting(CommandStartupDelay),
-    /// Cordoning the first node in `left`; the others follow.
+    /// `kubectl drain` is cordoning the first node in `remaining`; the others follow.
     Cordoning {
         command_id: u32,
         cordoned: Vec<NodeId>,
@@ -110,7 +110,7 @@ impl Actor for KubectlDrainActor {
     fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
         let mut numbers = self.command_ids;
         let mut turn = Turn::new(seen, answers, orders, &mut numbers);
-        if let CommandState::Starting(launch) = &mut self.state
+        if let DrainCommandState::Starting(launch) = &mut self.state
             && !waits_for(self.start_delay, &mut turn)
             && launch.has_elapsed(self.command_startup_delay, &mut turn)
         {
@@ -149,7 +149,7 @@ impl KubectlDrainActor {
                 ..typed_drain(values).unwrap_or_default()
             },
             command_ids: OrderNumbers::default(),
-            state: CommandState::Starting(CommandStartupDelay::default()),
+            state: DrainCommandState::Starting(CommandStartupDelay::default()),
         }
     }
 
@@ -173,7 +173,7 @@ impl KubectlDrainActor {
             Some(node) => {
                 turn.begin(Unit::Node(*node), StepPhase::Cordoned);
                 let order = turn.give(Command::Cordon(*node));
-                self.state = CommandState::Cordoning { command_id: order, cordoned, remaining };
+                self.state = DrainCommandState::Cordoning { command_id: order, cordoned, remaining };
             }
             None => {
                 cordoned.reverse();
@@ -182,23 +182,24 @@ impl KubectlDrainActor {
         }
     }
 
-    /// Starts draining the last of `nodes`, or finishes if none is left.
+    /// Starts draining the last of `nodes`, or ends the `kubectl drain` command if none is left.
     fn drain_next_node(&mut self, nodes: Vec<NodeId>, turn: &mut Turn<'_, '_>) {
         match nodes.last() {
             Some(node) => {
                 turn.end(Unit::Node(*node), StepPhase::Cordoned);
                 turn.begin(Unit::Node(*node), StepPhase::Draining);
-                self.state = CommandState::Draining { drain: Drain::of_cordoned(*node, self.drain_settings), nodes };
+                self.state =
+                    DrainCommandState::Draining { drain: Drain::of_cordoned(*node, self.drain_settings), nodes };
             }
             None => self.finish(Ok(()), turn),
         }
     }
 
-    /// Advances the state machine by one step. Returns whether it made progress.
+    /// Advances the `kubectl drain` command by one state. Returns whether it made progress.
     fn advance_one_step(&mut self, turn: &mut Turn<'_, '_>) -> bool {
         match &mut self.state {
-            CommandState::Starting(_) | CommandState::Finished => false,
-            CommandState::Cordoning { command_id: order, cordoned, remaining: left } => {
+            DrainCommandState::Starting(_) | DrainCommandState::Finished => false,
+            DrainCommandState::Cordoning { command_id: order, cordoned, remaining: left } => {
                 let Some(result) = turn.answer(*order) else { return false };
                 let (mut cordoned, mut left) = (std::mem::take(cordoned), std::mem::take(left));
                 let node = left.remove(0);
@@ -209,7 +210,7 @@ impl KubectlDrainActor {
                 }
                 true
             }
-            CommandState::Draining { drain, nodes } => {
+            DrainCommandState::Draining { drain, nodes } => {
                 let Some(drained) = drain.step(turn) else { return false };
                 let mut nodes = std::mem::take(nodes);
                 if let Some(node) = nodes.pop() {
@@ -236,18 +237,18 @@ impl KubectlDrainActor {
     }
 
     fn finish(&mut self, result: Result<(), String>, turn: &mut Turn<'_, '_>) {
-        self.state = CommandState::Finished;
+        self.state = DrainCommandState::Finished;
         turn.orders.ended = Some(result);
     }
 
     fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
         match &self.state {
-            CommandState::Draining { drain, .. } => drain.arm(turn),
-            CommandState::Cordoning { .. } if turn.seen.api.is_err() => turn.blocked(NotYet::ApiSilent),
-            CommandState::Starting(launch) => {
+            DrainCommandState::Draining { drain, .. } => drain.arm(turn),
+            DrainCommandState::Cordoning { .. } if turn.seen.api.is_err() => turn.blocked(NotYet::ApiSilent),
+            DrainCommandState::Starting(launch) => {
                 launch.register_wakeup(turn);
             }
-            CommandState::Cordoning { .. } | CommandState::Finished => {}
+            DrainCommandState::Cordoning { .. } | DrainCommandState::Finished => {}
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Procedures that an operator runs by hand, custom plans, and baselines for comparison.
+//! Upgrade procedures that an operator runs by hand, custom plans, and deliberately unsafe strategies for comparison.
 
 pub mod baselines;
 pub mod by_hand;

@@ -58,7 +58,7 @@ mod tests {
     use crate::strategy::tests::harness::{Harness, cluster_spec, time_at_secs};
 
     #[test]
-    fn issues_no_commands_and_ends_one_tail_period_before_the_time_limit() {
+    fn no_upgrade_strategy_issues_no_commands_and_ends_before_the_time_limit() {
         let mut spec = cluster_spec(1, 1);
         (spec.horizon, spec.tail) = (Span::secs(100), Span::secs(30));
         let mut stage = Harness::new(spec, Box::new(IdleActor));

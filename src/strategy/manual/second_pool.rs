@@ -7,13 +7,13 @@ use crate::strategy::machinery::parts::{
     SCRIPT_LOOKS, blue_green, kubectl_drain_step, node_ready, replaced_masters, surge_first,
 };
 use crate::strategy::machinery::*;
-use crate::strategy::shell::{DELETE_EMPTYDIR_DATA, DRAIN_FORCE_SETTING};
+use crate::strategy::shell::{DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING};
 use crate::strategy::start::START;
 
 /// The `blue-green-manual` strategy: moves pods to a complete second node pool.
 pub static BLUE_GREEN_MANUAL: StrategyEntry = StrategyEntry {
     entry: &MANUAL_BLUE_GREEN_CATALOG_ENTRY,
-    build: |values| Box::new(Run::new(manual_second_pool_plan(values))),
+    build: |values| Box::new(Run::new(manual_blue_green_plan(values))),
     target: Target::Needed,
     hides_etcd: false,
 };
@@ -68,7 +68,7 @@ static MANUAL_BLUE_GREEN_SETTINGS: [Setting; 8] = [
         KUBECTL_DRAIN_SOURCE,
     ),
     DRAIN_FORCE_SETTING,
-    DELETE_EMPTYDIR_DATA,
+    DELETE_EMPTYDIR_DATA_SETTING,
     setting(
         "soak",
         SPAN,
@@ -140,14 +140,14 @@ static CANARY_POOL_SETTINGS: [Setting; 8] = [
         MANUAL_STEP_DEFAULTS_SOURCE,
     ),
     DRAIN_FORCE_SETTING,
-    DELETE_EMPTYDIR_DATA,
+    DELETE_EMPTYDIR_DATA_SETTING,
 ];
 
 fn workloads_ready_check(values: &Values) -> Finish {
     Finish::Gate(Gate::of(vec![Condition::Apps], SCRIPT_LOOKS).within(values.span("apps_timeout")))
 }
 
-fn manual_second_pool_plan(values: &Values) -> Plan {
+fn manual_blue_green_plan(values: &Values) -> Plan {
     let ready = Gate::of(vec![Condition::ExtrasReady], SCRIPT_LOOKS).provisions();
     let drain = kubectl_drain_step(values);
     let soak = Finish::Soak { span: values.span("soak"), rollback_after: unless_zero(values, "rollback_after") };

@@ -55,26 +55,26 @@ static AKS_BLUE_GREEN_CATALOG_ENTRY: Entry = Entry {
               drains. A rollback uncordons the blue nodes, then cordons, drains and deletes the green nodes. \
               rollproof simulates green nodes as new members of the same node pool.",
     settings: &AKS_BLUE_GREEN_SETTINGS,
-    sources: &[AKS_BLUE_GREEN_DOC_SOURCE, PDB_CHECK_SOURCE],
+    sources: &[AKS_BLUE_GREEN_DOC_SOURCE, AKS_PDB_PRECHECK_SOURCE],
 };
 
 const AKS_ROLLING_UPGRADE_SOURCES: &[&str] = &[
     AKS_ROLLING_UPGRADE_DOC_SOURCE,
     "AKS documentation, upgrade-conceptual, upgrade-options",
     "Azure/AKS issues 4818 (no capacity for surge nodes), 5340 (cluster autoscaler during an upgrade)",
-    PDB_CHECK_SOURCE,
+    AKS_PDB_PRECHECK_SOURCE,
 ];
 /// Citation for the PodDisruptionBudget check that rejects an upgrade before it starts.
-const PDB_CHECK_SOURCE: &str = "AKS troubleshooting, \"UnsatisfiablePDB\"";
+const AKS_PDB_PRECHECK_SOURCE: &str = "AKS troubleshooting, \"UnsatisfiablePDB\"";
 /// From this version on, AKS falls back to a single buffer node if it lacks capacity for more. Source: AKS
 /// documentation, upgrade-aks-node-pools-rolling, "Customize node surge".
-const SURGE_FALLBACK_MIN_VERSION: Version = Version::new(1, 35, 0);
+const AKS_SURGE_FALLBACK_MIN_VERSION: Version = Version::new(1, 35, 0);
 const AKS_ROLLING_UPGRADE_DOC_SOURCE: &str = "AKS documentation, upgrade-aks-node-pools-rolling";
 const AKS_BLUE_GREEN_DOC_SOURCE: &str = "AKS documentation, blue-green-node-pool-upgrade";
 
-static AKS_ROLLING_SETTINGS: [Setting; 9] = SHARED_ROLLING_SETTINGS;
-/// Settings of a rolling upgrade, shared with `aks-auto-upgrade`.
-pub(in crate::strategy) const SHARED_ROLLING_SETTINGS: [Setting; 9] = [
+static AKS_ROLLING_SETTINGS: [Setting; 9] = AKS_SHARED_ROLLING_SETTINGS;
+/// Settings of an AKS rolling upgrade, shared with `aks-auto-upgrade`.
+pub(in crate::strategy) const AKS_SHARED_ROLLING_SETTINGS: [Setting; 9] = [
     START,
     setting(
         "max_surge",
@@ -186,7 +186,7 @@ static AKS_BLUE_GREEN_SETTINGS: [Setting; 7] = [
     ),
 ];
 
-/// Builds the plan for a rolling upgrade. Its last stage upgrades the node pools.
+/// Builds the plan for an AKS rolling upgrade. Its last stage upgrades the node pools.
 pub(in crate::strategy) fn rolling_upgrade_plan(values: &Values) -> Plan {
     let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
     let buffers = !is_zero(surge);
@@ -213,7 +213,7 @@ pub(in crate::strategy) fn rolling_upgrade_plan(values: &Values) -> Plan {
     let leaves = vec![Step::Cordon, drain, Step::Transition(Transition::Retire)];
     let pools = Stage {
         surge: buffers.then_some(Surge { by: SurgeBy::UpTo(most), until }),
-        scarce: Scarce::OneFrom(SURGE_FALLBACK_MIN_VERSION),
+        scarce: Scarce::OneFrom(AKS_SURGE_FALLBACK_MIN_VERSION),
         together: true,
         skips_gone: true,
         finish: if buffers { vec![Finish::RemoveExtras(leaves)] } else { Vec::new() },
@@ -221,12 +221,12 @@ pub(in crate::strategy) fn rolling_upgrade_plan(values: &Values) -> Plan {
         ..Stage::of("node pools", Groups::Workers, steps)
     };
     let checks_pdbs = !values.flag("force_upgrade");
-    Plan::of(values.span("start"), upgrade_stages(checks_pdbs, pools.at_once(most)))
+    Plan::of(values.span("start"), aks_upgrade_stages(checks_pdbs, pools.at_once(most)))
 }
 
 /// Returns the stages of an AKS upgrade: the PodDisruptionBudget check (if `checks_pdbs`), the control plane, then
 /// `node_pool_stage`.
-fn upgrade_stages(checks_pdbs: bool, node_pool_stage: Stage) -> Vec<Stage> {
+fn aks_upgrade_stages(checks_pdbs: bool, node_pool_stage: Stage) -> Vec<Stage> {
     let check = Gate::of(vec![Condition::BudgetsPermit], WATCHES);
     let validation = Stage {
         select: Select::All,
@@ -259,5 +259,5 @@ pub(in crate::strategy) fn blue_green_plan(values: &Values) -> Plan {
         skips_gone: true,
         ..blue_green("node pools", IntOrPercent::Percent(100), ready, drain)
     };
-    Plan::of(values.span("start"), upgrade_stages(true, pools))
+    Plan::of(values.span("start"), aks_upgrade_stages(true, pools))
 }

@@ -1,6 +1,6 @@
 //! Azure Kubernetes Service upgrades triggered by an auto-upgrade channel during planned maintenance.
 
-use super::aks::{SHARED_ROLLING_SETTINGS, rolling_upgrade_plan};
+use super::aks::{AKS_SHARED_ROLLING_SETTINGS, rolling_upgrade_plan};
 use crate::base::{Collect, Span};
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::entry::{StrategyEntry, Target};
@@ -34,10 +34,10 @@ const AKS_UPGRADE_CHANNELS_DOC_SOURCE: &str = "AKS documentation, auto-upgrade-c
 const AKS_PLANNED_MAINTENANCE_DOC_SOURCE: &str =
     "AKS documentation, planned-maintenance: aksManagedAutoUpgradeSchedule, best effort only";
 
-static AKS_AUTO_UPGRADE_SETTINGS: [Setting; 12] = setting_definitions();
+static AKS_AUTO_UPGRADE_SETTINGS: [Setting; 12] = auto_upgrade_settings();
 
-const fn setting_definitions() -> [Setting; 12] {
-    let [start, surge, unavailable, drain, soak, undrainable, blocked, force, node] = SHARED_ROLLING_SETTINGS;
+const fn auto_upgrade_settings() -> [Setting; 12] {
+    let [start, surge, unavailable, drain, soak, undrainable, blocked, force, node] = AKS_SHARED_ROLLING_SETTINGS;
     const TIME_OF_DAY_SETTING_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
     [
         start,

@@ -27,7 +27,7 @@ pub static EKS_MANAGED_MINIMAL: StrategyEntry = StrategyEntry {
 
 /// Delay between the end of the control-plane update and the start of the node update, which must be requested
 /// separately. Estimate.
-pub(in crate::strategy) const NODE_UPDATE_DELAY: Span = Span::mins(1);
+pub(in crate::strategy) const NODE_UPDATE_START_DELAY: Span = Span::mins(1);
 
 static EKS_MANAGED_CATALOG_ENTRY: Entry = Entry {
     name: "eks-managed",
@@ -74,17 +74,17 @@ const EKS_MANAGED_UPDATE_SOURCES: &[&str] = &[
     "EKS user guide, \"Update existing cluster to new Kubernetes version\"",
     "focaaby/ironman-eks-example, docs/example/ch11: audit log showing that a node is labelled before its node group \
      terminates it",
-    OBSERVED_UPDATE_ORDER_SOURCE,
-    OBSERVED_UPDATE_DURATION_SOURCE,
+    EKS_OBSERVED_UPDATE_ORDER_SOURCE,
+    EKS_OBSERVED_UPDATE_DURATION_SOURCE,
 ];
-const OBSERVED_UPDATE_ORDER_SOURCE: &str =
+const EKS_OBSERVED_UPDATE_ORDER_SOURCE: &str =
     "aws/containers-roadmap issue 2748 (order of operations observed in an update to 1.32)";
-const OBSERVED_UPDATE_DURATION_SOURCE: &str =
+const EKS_OBSERVED_UPDATE_DURATION_SOURCE: &str =
     "aws/containers-roadmap issues 1560 and 1619 (duration of an update and of its scale-in)";
 const EKS_API_REFERENCE_SOURCE: &str = "EKS API reference, NodegroupUpdateConfig";
 const EKS_USER_GUIDE_SOURCE: &str = "EKS user guide, \"Understand each phase of node updates\"";
 
-pub(in crate::strategy) const CONTROL_PLANE_TIMEOUT: Setting = setting(
+pub(in crate::strategy) const CONTROL_PLANE_TIMEOUT_SETTING: Setting = setting(
     "control_plane_timeout",
     SPAN,
     "\"20m\"",
@@ -111,7 +111,7 @@ static EKS_MANAGED_SETTINGS: [Setting; 9] = [
          update (--force).",
         EKS_USER_GUIDE_SOURCE,
     ),
-    CONTROL_PLANE_TIMEOUT,
+    CONTROL_PLANE_TIMEOUT_SETTING,
     setting(
         "eviction_limit",
         SPAN,
@@ -132,7 +132,7 @@ static EKS_MANAGED_SETTINGS: [Setting; 9] = [
         "\"after-drain\"",
         "When an old node gets the label that excludes it from load balancers: after its own drain, as observed, or \
          when it is cordoned, as the user guide says. Not configurable in EKS.",
-        OBSERVED_UPDATE_ORDER_SOURCE,
+        EKS_OBSERVED_UPDATE_ORDER_SOURCE,
     ),
     setting(
         "scale_in_delay",
@@ -168,7 +168,7 @@ pub(in crate::strategy) fn build_upgrade_plan(values: &Values, adds_surge_nodes:
     };
     steps.extend([settle.clone(), Step::Transition(Transition::Terminate)]);
     let group = Stage {
-        delay: NODE_UPDATE_DELAY,
+        delay: NODE_UPDATE_START_DELAY,
         order: Order::Random,
         skips_gone: true,
         ..Stage::of("node groups", Groups::Workers, steps)

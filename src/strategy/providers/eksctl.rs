@@ -1,6 +1,6 @@
 //! eksctl upgrades: create a new node group for each old one, then drain and delete the old one.
 
-use super::eks_managed::CONTROL_PLANE_TIMEOUT;
+use super::eks_managed::CONTROL_PLANE_TIMEOUT_SETTING;
 use crate::base::{IntOrPercent, Span};
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::drain::DrainSettings;
@@ -12,7 +12,7 @@ use crate::strategy::start::START;
 /// The `eksctl` strategy.
 pub static EKSCTL: StrategyEntry = StrategyEntry {
     entry: &EKSCTL_CATALOG_ENTRY,
-    build: |values| Box::new(build_actor(values)),
+    build: |values| Box::new(build_eksctl_run(values)),
     target: Target::Needed,
     hides_etcd: true,
 };
@@ -38,7 +38,7 @@ const EVICTION_RETRY_INTERVAL: Span = Span::secs(10);
 
 static EKSCTL_SETTINGS: [Setting; 6] = [
     START,
-    CONTROL_PLANE_TIMEOUT,
+    CONTROL_PLANE_TIMEOUT_SETTING,
     count("parallel", (1, 25), "1", "nodes", "Number of nodes drained at a time (--parallel).", EKSCTL_FLAGS_SOURCE),
     setting(
         "drain_timeout",
@@ -63,7 +63,7 @@ static EKSCTL_SETTINGS: [Setting; 6] = [
     ),
 ];
 
-pub(in crate::strategy) fn build_actor(values: &Values) -> Run {
+pub(in crate::strategy) fn build_eksctl_run(values: &Values) -> Run {
     Run::new(build_upgrade_plan(values)).with_group_wide_drain_timeout()
 }
 

@@ -22,7 +22,7 @@ const EVICTION_RETRY_INTERVAL: Span = Span::secs(20);
 const FORCED_DRAIN_TIMEOUT: Span = Span::mins(1);
 /// Delay before a failed reconcile is retried. Source: machine-controller-manager pkg/util/provider/machineutils,
 /// ShortRetry.
-const RECONCILE_RETRY_DELAY: Span = Span::secs(5);
+const MACHINE_RECONCILE_RETRY_DELAY: Span = Span::secs(5);
 
 /// Maximum delay before a node's agent applies a new configuration; each node has a different delay. Source:
 /// gardener/gardener pkg/apis/config/resourcemanager/v1alpha1/defaults.go, NodeAgentReconciliationDelay: MaxDelay.
@@ -121,7 +121,7 @@ pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
         skips_gone: true,
         premark: Premark::SoftTaint,
         pace: surge_and(surge, unavailable),
-        on_error: OnError::retries(RECONCILE_RETRY_DELAY),
+        on_error: OnError::retries(MACHINE_RECONCILE_RETRY_DELAY),
         ..Stage::of("worker pools", Groups::Workers, steps)
     };
     let agents = vec![Step::Transition(Transition::Kubelet), Step::Gate(node_ready(WATCHES))];
@@ -129,7 +129,7 @@ pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
         select: Select::OlderPatch,
         skips_gone: true,
         pace: Pace::Lock { capacity: u32::MAX, period: MAX_NODE_AGENT_RECONCILE_DELAY, ttl: None },
-        on_error: OnError::retries(RECONCILE_RETRY_DELAY),
+        on_error: OnError::retries(MACHINE_RECONCILE_RETRY_DELAY),
         ..Stage::of("kubelets", Groups::WorkersAsOne, agents)
     };
     Plan::of(values.span("start"), vec![managed_control_plane(), patches, pools])

@@ -1,7 +1,7 @@
 //! Google Kubernetes Engine in Autopilot mode: surge upgrades whose settings GKE chooses.
 
 use super::gke_surge::{
-    DRAIN_TIME_LIMIT_SETTING, GKE_MAINTENANCE_WINDOW_DOC_SOURCE, LB_EXCLUSION_SOURCE, gke_error_policy,
+    DRAIN_TIME_LIMIT_SETTING, GKE_LB_EXCLUSION_LABEL_SOURCE, GKE_MAINTENANCE_WINDOW_DOC_SOURCE, gke_error_policy,
 };
 use crate::base::{IntOrPercent, Span};
 use crate::config::{Entry, Kind, Setting, Values};
@@ -15,7 +15,7 @@ use crate::strategy::start::START;
 /// The `gke-autopilot` strategy.
 pub static GKE_AUTOPILOT: StrategyEntry = StrategyEntry {
     entry: &GKE_AUTOPILOT_CATALOG_ENTRY,
-    build: |values| Box::new(build_actor(values)),
+    build: |values| Box::new(build_autopilot_run(values)),
     target: Target::Needed,
     hides_etcd: true,
 };
@@ -31,12 +31,12 @@ static GKE_AUTOPILOT_CATALOG_ENTRY: Entry = Entry {
               Spot nodes. Pods that a PodDisruptionBudget still protects after one hour are deleted. GKE decides how \
               many nodes to upgrade at a time, up to 20; rollproof uses `nodes_at_once`. Nothing is rolled back.",
     settings: &GKE_AUTOPILOT_SETTINGS,
-    sources: &[AUTOPILOT_UPGRADES_DOC_SOURCE, LB_EXCLUSION_SOURCE],
+    sources: &[AUTOPILOT_UPGRADES_DOC_SOURCE, GKE_LB_EXCLUSION_LABEL_SOURCE],
 };
 
 const AUTOPILOT_UPGRADES_DOC_SOURCE: &str = "GKE documentation, \"Autopilot cluster upgrades\"";
 /// Maximum termination grace period during an upgrade. Source: GKE documentation, "Autopilot cluster upgrades".
-const MAX_GRACE_PERIOD: Span = Span::mins(10);
+const MAX_POD_GRACE_PERIOD: Span = Span::mins(10);
 /// Maximum termination grace period on a Spot node. Source: GKE documentation, "Autopilot cluster upgrades".
 const MAX_SPOT_GRACE_PERIOD: Span = Span::secs(25);
 
@@ -62,12 +62,12 @@ static GKE_AUTOPILOT_SETTINGS: [Setting; 6] = [
     window_lasts("maintenance_window_duration", GKE_MAINTENANCE_WINDOW_DOC_SOURCE),
 ];
 
-pub(in crate::strategy) fn build_actor(values: &Values) -> Run {
+pub(in crate::strategy) fn build_autopilot_run(values: &Values) -> Run {
     let at_once = IntOrPercent::Int(u32::try_from(values.count("nodes_at_once")).unwrap_or(u32::MAX));
     let ready = node_ready(WATCHES).provisions();
     let how = DrainSettings {
         timeout: Some(values.span("drain_limit")),
-        grace_max: Some(if values.flag("spot") { MAX_SPOT_GRACE_PERIOD } else { MAX_GRACE_PERIOD }),
+        grace_max: Some(if values.flag("spot") { MAX_SPOT_GRACE_PERIOD } else { MAX_POD_GRACE_PERIOD }),
         ..DrainSettings::new()
     };
     let steps = vec![

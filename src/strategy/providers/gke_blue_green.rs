@@ -1,7 +1,7 @@
 //! Google Kubernetes Engine: blue-green upgrades of node pools.
 
 use super::gke_surge::{
-    DRAIN_TIME_LIMIT_SETTING, GKE_MAINTENANCE_WINDOW_DOC_SOURCE, LB_EXCLUSION_SOURCE, gke_error_policy,
+    DRAIN_TIME_LIMIT_SETTING, GKE_LB_EXCLUSION_LABEL_SOURCE, GKE_MAINTENANCE_WINDOW_DOC_SOURCE, gke_error_policy,
 };
 use crate::base::IntOrPercent;
 use crate::config::{Entry, Kind, Setting, Values};
@@ -36,7 +36,7 @@ static GKE_BLUE_GREEN_CATALOG_ENTRY: Entry = Entry {
     sources: &[
         "GKE documentation, \"Node upgrade strategies\", blue-green upgrades",
         "GKE REST reference, BlueGreenSettings",
-        LB_EXCLUSION_SOURCE,
+        GKE_LB_EXCLUSION_LABEL_SOURCE,
     ],
 };
 

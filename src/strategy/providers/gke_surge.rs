@@ -33,7 +33,7 @@ static GKE_SURGE_CATALOG_ENTRY: Entry = Entry {
         "GKE documentation, \"Node upgrade strategies\"",
         "GKE documentation, \"Standard cluster upgrades\"",
         "GKE REST reference, UpgradeSettings",
-        LB_EXCLUSION_SOURCE,
+        GKE_LB_EXCLUSION_LABEL_SOURCE,
     ],
 };
 
@@ -41,15 +41,15 @@ const GKE_UPGRADE_SETTINGS_DOC_SOURCE: &str = "GKE REST reference, UpgradeSettin
 
 /// Citation for the label that removes a draining node from load balancers backed by network endpoint groups. Older
 /// load balancers, backed by instance groups, keep the node.
-pub(in crate::strategy) const LB_EXCLUSION_SOURCE: &str =
+pub(in crate::strategy) const GKE_LB_EXCLUSION_LABEL_SOURCE: &str =
     "kubernetes/ingress-gce pull 1615: load balancers exclude nodes labelled operation.gke.io/type=drain";
 
 /// Citation for GKE maintenance windows.
 pub(in crate::strategy) const GKE_MAINTENANCE_WINDOW_DOC_SOURCE: &str =
     "GKE documentation, \"Maintenance windows and exclusions\"";
 
-/// Delay before a failed operation is retried. Estimate: GKE does not document it.
-const RETRY_DELAY: Span = Span::secs(10);
+/// Delay before a failed drain or API request is retried. Estimate: GKE does not document it.
+const GKE_ERROR_RETRY_DELAY: Span = Span::secs(10);
 
 /// The `drain_limit` setting, shared by all GKE strategies.
 pub(in crate::strategy) const DRAIN_TIME_LIMIT_SETTING: Setting = setting(
@@ -92,7 +92,7 @@ static GKE_SURGE_SETTINGS: [Setting; 7] = [
 
 /// Returns GKE's error policy: retry failed drains and API requests, and stop on any other error.
 pub(in crate::strategy) fn gke_error_policy() -> OnError {
-    let again = Action::Retry(RETRY_DELAY);
+    let again = Action::Retry(GKE_ERROR_RETRY_DELAY);
     OnError { api: again, drain: again, ..OnError::all(Action::StopRun) }
 }
 

@@ -12,7 +12,7 @@ use crate::strategy::start::START;
 /// The `karpenter-drift` strategy.
 pub static KARPENTER_DRIFT: StrategyEntry = StrategyEntry {
     entry: &KARPENTER_DRIFT_CATALOG_ENTRY,
-    build: |values| Box::new(build_actor(values)),
+    build: |values| Box::new(build_node_drift_run(values)),
     target: Target::Needed,
     hides_etcd: true,
 };
@@ -24,7 +24,7 @@ const EVICTION_RETRY_INTERVAL: Span = Span::secs(10);
 const MIN_DRAIN_TIME: Span = Span::secs(5);
 /// Interval between checks for drifted nodes. Source: karpenter pkg/controllers/disruption/controller.go,
 /// pollingPeriod.
-pub(in crate::strategy) const DRIFT_POLL_INTERVAL: Span = Span::secs(10);
+pub(in crate::strategy) const NODE_DRIFT_POLL_INTERVAL: Span = Span::secs(10);
 
 static KARPENTER_DRIFT_CATALOG_ENTRY: Entry = Entry {
     name: "karpenter-drift",
@@ -61,7 +61,7 @@ pub(in crate::strategy) const NODE_DISRUPTION_BUDGET_SETTING: Setting = setting(
      Percentages round up. 0 blocks all node replacements.",
     NODE_DISRUPTION_BUDGET_SOURCE,
 );
-pub(in crate::strategy) const REPLACEMENT_TIMEOUT_SETTING: Setting = setting(
+pub(in crate::strategy) const NODE_REPLACEMENT_TIMEOUT_SETTING: Setting = setting(
     "command_timeout",
     SPAN,
     "\"10m\"",
@@ -103,11 +103,10 @@ static KARPENTER_DRIFT_SETTINGS: [Setting; 7] = [
          terminationGracePeriod). 0s means unset: the drain waits indefinitely.",
         "karpenter pkg/apis/v1/nodepool.go, TerminationGracePeriod",
     ),
-    REPLACEMENT_TIMEOUT_SETTING,
+    NODE_REPLACEMENT_TIMEOUT_SETTING,
 ];
 
-/// Settings for replacing drifted nodes.
-pub(in crate::strategy) struct DriftSettings {
+pub(in crate::strategy) struct KarpenterDriftSettings {
     /// How many nodes of a NodePool may be disrupted at a time.
     pub(in crate::strategy) concurrency: Pace,
     /// The NodePool's `terminationGracePeriod`, if set.
@@ -116,7 +115,7 @@ pub(in crate::strategy) struct DriftSettings {
     pub(in crate::strategy) replacement_timeout: Span,
 }
 
-impl DriftSettings {
+impl KarpenterDriftSettings {
     pub(in crate::strategy) fn honored_annotations(&self) -> HonoredAnnotations {
         if self.termination_grace_period.is_some() {
             HonoredAnnotations::KarpenterDriftWithGrace
@@ -142,7 +141,7 @@ pub(in crate::strategy) fn termination_drain_step(grace_period: Option<Span>) ->
 }
 
 /// Returns the stage that replaces drifted nodes in all NodePools in parallel, each within its own disruption budget.
-pub(in crate::strategy) fn drift_replacement_stage(drift: &DriftSettings) -> Stage {
+pub(in crate::strategy) fn drift_replacement_stage(drift: &KarpenterDriftSettings) -> Stage {
     let ready = node_ready(WATCHES).within(drift.replacement_timeout).provisions();
     let steps = vec![
         Step::Cordon,
@@ -159,19 +158,19 @@ pub(in crate::strategy) fn drift_replacement_stage(drift: &DriftSettings) -> Sta
         admits: if drift.termination_grace_period.is_some() {
             Admits::Any
         } else {
-            Admits::Evictable(DRIFT_POLL_INTERVAL)
+            Admits::Evictable(NODE_DRIFT_POLL_INTERVAL)
         },
         order: Order::EmptyFirst,
         pace: drift.concurrency,
-        on_error: OnError { provision: Action::PutBack, ..OnError::retries(DRIFT_POLL_INTERVAL) },
+        on_error: OnError { provision: Action::PutBack, ..OnError::retries(NODE_DRIFT_POLL_INTERVAL) },
         ..Stage::of("node pools", Groups::Workers, steps)
     }
 }
 
-pub(in crate::strategy) fn build_actor(values: &Values) -> Run {
+pub(in crate::strategy) fn build_node_drift_run(values: &Values) -> Run {
     let scheduled = Amount::up(values.int_or_percent("scheduled_budget"));
     let during = daily_window(values, "schedule", "duration", false).map(|window| (window, scheduled));
-    let drift = DriftSettings {
+    let drift = KarpenterDriftSettings {
         concurrency: Pace::Budget { most: Amount::up(values.int_or_percent("budget")), during },
         termination_grace_period: unless_zero(values, "termination_grace_period"),
         replacement_timeout: values.span("command_timeout"),

@@ -1,6 +1,6 @@
 //! Karpenter expiration: deletes nodes that have reached their maximum age, ignoring NodePool disruption budgets.
 
-use super::karpenter_drift::{DRIFT_POLL_INTERVAL, termination_drain_step};
+use super::karpenter_drift::{NODE_DRIFT_POLL_INTERVAL, termination_drain_step};
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::checks::annotations::HonoredAnnotations;
 use crate::strategy::entry::{StrategyEntry, Target};
@@ -11,7 +11,7 @@ use crate::strategy::start::START;
 /// The `karpenter-expiration` strategy.
 pub static KARPENTER_EXPIRATION: StrategyEntry = StrategyEntry {
     entry: &KARPENTER_EXPIRATION_CATALOG_ENTRY,
-    build: |values| Box::new(build_actor(values)),
+    build: |values| Box::new(build_expiration_run(values)),
     target: Target::Needed,
     hides_etcd: true,
 };
@@ -51,7 +51,7 @@ static KARPENTER_EXPIRATION_SETTINGS: [Setting; 3] = [
     ),
 ];
 
-pub(in crate::strategy) fn build_actor(values: &Values) -> Run {
+pub(in crate::strategy) fn build_expiration_run(values: &Values) -> Run {
     let launched = Gate::of(Vec::new(), WATCHES);
     let steps = vec![
         Step::Cordon,
@@ -65,7 +65,7 @@ pub(in crate::strategy) fn build_actor(values: &Values) -> Run {
     let pools = Stage {
         together: true,
         skips_gone: true,
-        on_error: OnError::retries(DRIFT_POLL_INTERVAL),
+        on_error: OnError::retries(NODE_DRIFT_POLL_INTERVAL),
         ..Stage::of("node pools", Groups::Workers, steps)
     };
     let pools = pools.at_once(Amount::up(values.int_or_percent("of_one_age")));

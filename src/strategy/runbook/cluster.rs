@@ -22,12 +22,11 @@ pub(crate) struct WorkloadName {
 #[derive(Clone, Debug, Default)]
 pub(super) struct NodeNameIndex {
     by_name: BTreeMap<String, NodeId>,
-    /// The number of instances that are in the index.
     indexed_count: usize,
 }
 
 impl NodeNameIndex {
-    /// Whether instances were launched since the last update.
+    /// Whether instances were launched since this index of node names was last updated.
     pub(super) fn is_stale(&self, cluster_view: &Reported<'_>) -> bool {
         self.indexed_count < cluster_view.machines()
     }
@@ -35,7 +34,7 @@ impl NodeNameIndex {
     pub(super) fn update(&mut self, cluster_view: &Reported<'_>) {
         for node in (self.indexed_count..cluster_view.machines())
             .map(NodeId::from_index)
-            .filter(|node| is_visible_to_operator(*node, cluster_view))
+            .filter(|node| is_listed_by_kubectl(*node, cluster_view))
         {
             self.by_name.entry(cluster_view.instance(node).label.clone()).or_insert(node);
             self.by_name.insert(node_name(node, cluster_view).to_owned(), node);
@@ -49,33 +48,32 @@ impl NodeNameIndex {
 }
 
 /// Whether an operator sees this node. A managed control plane and the pools that only host clients are hidden.
-pub(super) fn is_visible_to_operator(node: NodeId, cluster_view: &Reported<'_>) -> bool {
+pub(super) fn is_listed_by_kubectl(node: NodeId, cluster_view: &Reported<'_>) -> bool {
     match cluster_view.instance(node).pool {
         Some(pool) => cluster_view.store().layout().is_visible_to_scheduler(cluster_view.spec, Some(pool)),
         None => !cluster_view.spec.control_plane.managed,
     }
 }
 
-/// The name of a node's Node object.
 pub(super) fn node_name<'r>(node: NodeId, cluster_view: &Reported<'r>) -> &'r str {
     let instance = cluster_view.instance(node);
     cluster_view.store().layout().initial_node_by_id(instance.pool, node).map_or(&instance.label, |listed| &listed.name)
 }
 
 /// The nodes that `kubectl get nodes` lists.
-pub(super) fn visible_nodes<'s>(cluster_view: &'s Reported<'_>) -> impl Iterator<Item = NodeId> + 's {
+pub(super) fn kubectl_visible_nodes<'s>(cluster_view: &'s Reported<'_>) -> impl Iterator<Item = NodeId> + 's {
     (0..cluster_view.machines())
         .map(NodeId::from_index)
-        .filter(|node| cluster_view.node(*node).is_some() && is_visible_to_operator(*node, cluster_view))
+        .filter(|node| cluster_view.node(*node).is_some() && is_listed_by_kubectl(*node, cluster_view))
 }
 
 /// The running control-plane instances.
 pub(super) fn control_plane_nodes<'s>(cluster_view: &'s Reported<'_>) -> impl Iterator<Item = (NodeId, MasterId)> + 's {
-    let running = cluster_view.instance_index.members(None).filter(|node| cluster_view.instance(*node).running);
+    let running =
+        cluster_view.instance_index.running_instances(None).filter(|node| cluster_view.instance(*node).running);
     running.filter_map(|node| Some((node, cluster_view.instance(node).master?)))
 }
 
-/// The version of the oldest API server.
 pub(super) fn oldest_api_server_version(cluster_view: &Reported<'_>) -> Version {
     let versions = control_plane_nodes(cluster_view)
         .map(|(_, master)| cluster_view.static_pod(master, MasterProcess::ApiServer).version);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::cluster::{DEFAULT_NAMESPACE, NodeNameIndex, WorkloadName, node_name};
 use super::syntax::Runbook;
-use super::tools::{KopsState, NodePackages, SavedSnapshot};
+use super::tools::{KopsState, NodePackages, SavedEtcdSnapshot};
 use crate::base::{Collect, Id, IntOrPercent, Span, Time};
 use crate::engine::Dist;
 use crate::strategy::actor::{NotYet, Poll};
@@ -18,12 +18,11 @@ use crate::world::messages::reported::Sight;
 use crate::world::spec::Keeper;
 use crate::world::store::ApiError;
 
-/// The most output that is kept of one command, in bytes. That is about a thousand lines.
-const MAX_OUTPUT_BYTES: usize = 64 << 10;
+/// The most output that is kept of one runbook command, in bytes: about a thousand lines.
+const MAX_COMMAND_OUTPUT_BYTES: usize = 64 << 10;
 /// The spaces between the columns of a table, as kubectl prints them.
-const COLUMN_GAP_SPACES: usize = 3;
+const TABLE_COLUMN_GAP_SPACES: usize = 3;
 
-/// The runbook and the settings of its strategy.
 #[derive(Debug)]
 pub(super) struct RunbookConfig {
     pub(super) runbook: Arc<Runbook>,
@@ -52,10 +51,9 @@ pub(super) struct CommandSideEffects {
     pub(super) kubelets_awaiting_restart: BTreeMap<NodeId, usize>,
     /// The first command that started a kubelet of a new minor version on a node that was not drained, and that node.
     pub(super) undrained_upgrade: Option<(usize, NodeId)>,
-    /// When each node was last told to reboot.
     pub(super) reboot_requested_at: BTreeMap<NodeId, Time>,
     pub(super) packages: BTreeMap<NodeId, NodePackages>,
-    pub(super) snapshots: Vec<SavedSnapshot>,
+    pub(super) snapshots: Vec<SavedEtcdSnapshot>,
     pub(super) kops: Option<KopsState>,
     /// The upgrade phase that the current command has reported.
     pub(super) phase: Option<(Unit, StepPhase)>,
@@ -65,9 +63,9 @@ pub(super) struct CommandSideEffects {
 #[derive(Clone, Debug)]
 pub(crate) struct CommandError {
     pub(super) exit_code: u8,
-    /// What the program prints. May have several lines.
+    /// The error text that the failed command prints. May have several lines.
     pub(super) message: String,
-    /// The error in one line for reports, if that is not `message`.
+    /// A one-line version of the command's error for reports, if it differs from `message`.
     pub(super) summary: Option<String>,
     /// Suggested change to the runbook, if one follows from the error.
     pub(crate) fix: Option<String>,
@@ -163,19 +161,17 @@ pub(super) struct CommandContext<'c, 'a, 'r> {
 }
 
 impl CommandContext<'_, '_, '_> {
-    /// Appends a line to the runbook command's output.
     pub(super) fn print(&mut self, line: impl AsRef<str>) {
-        if self.output.len() <= MAX_OUTPUT_BYTES {
+        if self.output.len() <= MAX_COMMAND_OUTPUT_BYTES {
             let output = Arc::make_mut(self.output);
             output.extend([line.as_ref(), "\n"]);
-            output.push_str(if output.len() > MAX_OUTPUT_BYTES { "(rollproof omits the rest)\n" } else { "" });
+            output.push_str(if output.len() > MAX_COMMAND_OUTPUT_BYTES { "(rollproof omits the rest)\n" } else { "" });
         }
     }
 
-    /// Prints rows in aligned columns.
     pub(super) fn print_table(&mut self, rows: &[Vec<String>]) {
         let width = |column: usize| rows.iter().filter_map(|row| row.get(column)).map(String::len).max();
-        let widths = (0..).map_while(width).map(|width| width + COLUMN_GAP_SPACES).collect_vec();
+        let widths = (0..).map_while(width).map(|width| width + TABLE_COLUMN_GAP_SPACES).collect_vec();
         for row in rows {
             let cells: String = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}")).collect();
             self.print(cells.trim_end());

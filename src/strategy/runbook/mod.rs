@@ -15,7 +15,7 @@ pub(crate) use cluster::WorkloadName;
 pub use run::RunbookRun;
 #[cfg(feature = "cli")]
 pub(crate) use syntax::MAX_RUNBOOK_BYTES;
-pub(crate) use syntax::{FaultCommand, Runbook, Step, statement_ranges};
+pub(crate) use syntax::{FaultCommand, Runbook, RunbookStep, statement_ranges};
 
 use super::entry::{StrategyEntry, Target};
 use super::machinery::setting;
@@ -62,7 +62,7 @@ static RUNBOOK_CATALOG_ENTRY: Entry = Entry {
     ],
 };
 
-const KOPS_SPEC_SOURCE: &str =
+const KOPS_ROLLING_SPEC_SOURCE: &str =
     "kops pkg/instancegroups/settings.go; if it is not set, the kOps release's default applies";
 
 static RUNBOOK_SETTINGS: [Setting; 9] = [
@@ -97,13 +97,13 @@ static RUNBOOK_SETTINGS: [Setting; 9] = [
         Kind::IntOrPercent,
         "1",
         "rollingUpdate.maxSurge in the kOps cluster spec.",
-        KOPS_SPEC_SOURCE,
+        KOPS_ROLLING_SPEC_SOURCE,
     ),
     setting(
         KOPS_SPEC_SETTING_KEYS[1],
         Kind::IntOrPercent,
         "0",
         "rollingUpdate.maxUnavailable in the kOps cluster spec.",
-        KOPS_SPEC_SOURCE,
+        KOPS_ROLLING_SPEC_SOURCE,
     ),
 ];

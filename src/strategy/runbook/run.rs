@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::cluster::{control_plane_nodes, node_name};
 use super::context::{CommandContext, CommandError, CommandSideEffects, ExitResult, RunbookConfig, RunningCommand};
-use super::syntax::{Runbook, Step};
+use super::syntax::{Runbook, RunbookStep};
 use super::{KOPS_RELEASE_SETTING_KEY, KOPS_SPEC_SETTING_KEYS, RUNBOOK_FILE_SETTING_KEY, WorkloadName, tools};
 use crate::base::Time;
 use crate::config::Values;
@@ -24,7 +24,7 @@ use crate::world::messages::reported::Reported;
 pub struct RunbookRun {
     config: Arc<RunbookConfig>,
     command_ids: OrderNumbers,
-    /// The index of the current step.
+    /// The index of the runbook's current step.
     step: usize,
     step_progress: StepProgress,
     state: CommandSideEffects,
@@ -32,7 +32,6 @@ pub struct RunbookRun {
     failure: Option<RunbookFailure>,
 }
 
-/// The execution state of the runbook's current command.
 #[derive(Clone, Debug)]
 enum StepProgress {
     NotStarted,
@@ -42,7 +41,6 @@ enum StepProgress {
     Running(Box<dyn RunningCommand>),
 }
 
-/// One command that the runbook has started.
 #[derive(Clone, Debug)]
 pub(crate) struct CommandLogEntry {
     /// The index of the command's step in the runbook.
@@ -51,11 +49,9 @@ pub(crate) struct CommandLogEntry {
     /// When the command returned, and its exit code.
     pub(crate) exit_time_and_code: Option<(Time, u8)>,
     pub(crate) output: Arc<String>,
-    /// Whether the command failed because its effect cannot be simulated.
     pub(crate) is_unsimulated: bool,
 }
 
-/// Why a runbook failed.
 #[derive(Clone, Debug)]
 pub(crate) struct RunbookFailure {
     /// Index in the runbook's log of the command that caused the failure.
@@ -124,21 +120,20 @@ impl RunbookRun {
     }
 
     /// The commands that have started, in order.
-    pub(crate) fn log(&self) -> &[CommandLogEntry] {
+    pub(crate) fn command_log(&self) -> &[CommandLogEntry] {
         &self.log
     }
 
-    /// Why the runbook failed, if it has.
     pub(crate) fn failure(&self) -> Option<&RunbookFailure> {
         self.failure.as_ref()
     }
 
-    pub(crate) fn step_of(&self, entry: &CommandLogEntry) -> &Step {
+    pub(crate) fn step_of(&self, entry: &CommandLogEntry) -> &RunbookStep {
         &self.config.runbook.steps[entry.step]
     }
 
     /// A command's `FILE:LINE`.
-    pub(crate) fn file_and_line(&self, entry: &CommandLogEntry) -> String {
+    pub(crate) fn command_location(&self, entry: &CommandLogEntry) -> String {
         format!("{}:{}", self.config.file, self.step_of(entry).line)
     }
 
@@ -148,7 +143,7 @@ impl RunbookRun {
     }
 
     fn describe_command(&self, entry: &CommandLogEntry) -> String {
-        format!("{}: `{}`", self.file_and_line(entry), self.step_of(entry).text)
+        format!("{}: `{}`", self.command_location(entry), self.step_of(entry).text)
     }
 
     /// Runs commands until one has to wait. Returns the upgrade's result once the runbook has ended.
@@ -187,7 +182,7 @@ impl RunbookRun {
     }
 
     /// Advances the current command, and logs its exit once it has returned.
-    fn run_step(&mut self, step: &Step, config: &RunbookConfig, turn: &mut Turn<'_, '_>) -> Option<ExitResult> {
+    fn run_step(&mut self, step: &RunbookStep, config: &RunbookConfig, turn: &mut Turn<'_, '_>) -> Option<ExitResult> {
         if let StepProgress::NotStarted = self.step_progress {
             self.log.push(CommandLogEntry {
                 step: self.step,
@@ -262,7 +257,7 @@ impl RunbookRun {
 
 impl StepProgress {
     /// Starts or continues the command of `step`. Returns the exit result once the command has finished.
-    fn advance(&mut self, step: &Step, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
+    fn advance(&mut self, step: &RunbookStep, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
         loop {
             let started = match self {
                 StepProgress::NotStarted => return None,

@@ -26,7 +26,7 @@ const UNREACHABLE_POD_WAIT: Span = Span::secs(1);
 const PREFLIGHT_CHECK_INTERVAL: Span = Span::secs(15);
 /// Delay before a failed reconcile is retried. Estimate: roughly the middle of controller-runtime's exponential
 /// backoff.
-const RECONCILE_RETRY_DELAY: Span = Span::secs(10);
+const CAPI_RECONCILE_RETRY_DELAY: Span = Span::secs(10);
 
 /// Retry interval while removing an etcd member is unsafe. Source: cluster-api controlplane/kubeadm,
 /// deleteRequeueAfter.
@@ -59,7 +59,7 @@ static CLUSTER_API_CATALOG_ENTRY: Entry = Entry {
 
 const MACHINE_DEPLOYMENT_ROLLOUT_SOURCE: &str =
     "cluster-api core/reconcilers/machinedeployment/machinedeployment_rollout_rollingupdate.go";
-const MACHINE_CONTROLLER_SOURCE: &str = "cluster-api core/reconcilers/machine/machine_controller.go";
+const CAPI_MACHINE_CONTROLLER_SOURCE: &str = "cluster-api core/reconcilers/machine/machine_controller.go";
 
 static CLUSTER_API_SETTINGS: [Setting; 6] = [
     START,
@@ -100,7 +100,7 @@ static CLUSTER_API_SETTINGS: [Setting; 6] = [
         "\"0s\"",
         "Maximum time to drain a node before its Machine is deleted with the remaining pods (nodeDrainTimeout). 0s \
          waits indefinitely.",
-        MACHINE_CONTROLLER_SOURCE,
+        CAPI_MACHINE_CONTROLLER_SOURCE,
     ),
 ];
 
@@ -131,14 +131,14 @@ pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
     ];
     let on_error = OnError {
         quorum: Action::Retry(ETCD_MEMBER_REMOVAL_RETRY_INTERVAL),
-        ..OnError::retries(RECONCILE_RETRY_DELAY)
+        ..OnError::retries(CAPI_RECONCILE_RETRY_DELAY)
     };
     let masters = Stage { on_error, ..Stage::of("control plane", Groups::Masters, masters) };
     let workers = Stage {
         skips_gone: true,
         before: Some(preflight),
         pace: surge_and(surge, unavailable),
-        on_error: OnError::retries(RECONCILE_RETRY_DELAY),
+        on_error: OnError::retries(CAPI_RECONCILE_RETRY_DELAY),
         ..Stage::of("machine deployments", Groups::Workers, workers)
     };
     Plan::of(values.span("start"), vec![masters, workers])

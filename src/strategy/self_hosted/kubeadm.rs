@@ -5,7 +5,7 @@ use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::entry::{StrategyEntry, Target};
 use crate::strategy::machinery::parts::{SCRIPT_LOOKS, kubectl_drain_step, node_ready};
 use crate::strategy::machinery::*;
-use crate::strategy::shell::{DELETE_EMPTYDIR_DATA, DRAIN_FORCE_SETTING};
+use crate::strategy::shell::{DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING};
 use crate::strategy::start::START;
 use crate::world::messages::disturbance::MasterProcess;
 use crate::world::messages::fact::StepPhase;
@@ -98,7 +98,7 @@ static KUBEADM_SETTINGS: [Setting; 11] = [
         "kubectl pkg/cmd/drain/drain.go",
     ),
     DRAIN_FORCE_SETTING,
-    DELETE_EMPTYDIR_DATA,
+    DELETE_EMPTYDIR_DATA_SETTING,
     PACKAGE_INSTALL_TIME_SETTING,
     setting(
         "kubelet_health_check",
@@ -126,8 +126,8 @@ pub(in crate::strategy) fn control_plane_steps(
     deadline: Option<Span>,
 ) -> Vec<Step> {
     let mut steps = vec![
-        // The preflight check covers the API server and the control-plane nodes, but not their pods. Source: kubeadm
-        // `phases/upgrade/health.go`.
+        // kubeadm's preflight check covers the API server and the control-plane nodes, but not their pods. Source:
+        // kubeadm `phases/upgrade/health.go`.
         Step::Gate(Gate {
             deadline: Some(Span::ZERO),
             ..Gate::of(vec![Condition::Api, Condition::GroupReady], STATIC_POD_POLL_INTERVAL)

@@ -34,16 +34,16 @@ static KUBEONE_STRATEGY_INFO: Entry = Entry {
     sources: &[
         "kubermatic/kubeone pkg/tasks/{upgrade_leader,upgrade_follower,machine_deployments}.go, pkg/nodeutils/drain.go",
         "kubermatic/kubeone pkg/tasks/tasks.go: updateAllKubelets (a separate pass since PR 3583, March 2025)",
-        MACHINE_CONTROLLER_SOURCE,
+        KUBEONE_MACHINE_CONTROLLER_SOURCE,
     ],
 };
 
-const MACHINE_CONTROLLER_SOURCE: &str =
+const KUBEONE_MACHINE_CONTROLLER_SOURCE: &str =
     "kubermatic/machine-controller cmd/machine-controller/main.go, -skip-eviction-after";
 const MACHINE_DEPLOYMENT_STRATEGY_SOURCE: &str =
     "MachineDeployment strategy.rollingUpdate, which is derived from Cluster API and has the same defaults";
-/// Delay after each control-plane node. Source: kubermatic/kubeone pkg/tasks, timeoutNodeUpgrade.
-const CONTROL_PLANE_NODE_DELAY: Span = Span::secs(30);
+/// Pause after upgrading each control-plane node. Source: kubermatic/kubeone pkg/tasks, timeoutNodeUpgrade.
+const PAUSE_AFTER_CONTROL_PLANE_NODE: Span = Span::secs(30);
 
 static KUBEONE_SETTINGS: [Setting; 5] = [
     START,
@@ -74,7 +74,7 @@ static KUBEONE_SETTINGS: [Setting; 5] = [
         SPAN,
         "\"2h\"",
         "Maximum time to drain a node before its Machine is deleted with the remaining pods (-skip-eviction-after).",
-        MACHINE_CONTROLLER_SOURCE,
+        KUBEONE_MACHINE_CONTROLLER_SOURCE,
     ),
 ];
 
@@ -82,12 +82,12 @@ pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
     let mut master =
         vec![Step::Cordon, Step::Drain(evicts()), Step::Wait(StepPhase::Premarked, values.span("install"))];
     master.extend(static_pod_upgrade_steps());
-    master.extend([Step::Uncordon, Step::Wait(StepPhase::Soak, CONTROL_PLANE_NODE_DELAY)]);
+    master.extend([Step::Uncordon, Step::Wait(StepPhase::Soak, PAUSE_AFTER_CONTROL_PLANE_NODE)]);
     let kubelet = vec![
         Step::Wait(StepPhase::Premarked, values.span("install")),
         Step::Transition(Transition::Kubelet),
         Step::Gate(node_ready(SCRIPT_LOOKS)),
-        Step::Wait(StepPhase::Soak, CONTROL_PLANE_NODE_DELAY),
+        Step::Wait(StepPhase::Soak, PAUSE_AFTER_CONTROL_PLANE_NODE),
     ];
     let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
     let how = DrainSettings { timeout: Some(values.span("skip_eviction_after")), ..DrainSettings::new() };

@@ -47,7 +47,7 @@ static KUBESPRAY_STRATEGY_INFO: Entry = Entry {
     ],
 };
 
-const PRE_UPGRADE_DEFAULTS_SOURCE: &str = "kubespray roles/upgrade/pre-upgrade/defaults/main.yml";
+const KUBESPRAY_PRE_UPGRADE_VARS_SOURCE: &str = "kubespray roles/upgrade/pre-upgrade/defaults/main.yml";
 
 static KUBESPRAY_SETTINGS: [Setting; 13] = [
     START,
@@ -64,21 +64,21 @@ static KUBESPRAY_SETTINGS: [Setting; 13] = [
         Kind::Bool,
         "true",
         "Whether nodes are drained before they are upgraded. If false, they are only cordoned.",
-        PRE_UPGRADE_DEFAULTS_SOURCE,
+        KUBESPRAY_PRE_UPGRADE_VARS_SOURCE,
     ),
     setting(
         "drain_grace_period",
         SPAN,
         "\"300s\"",
         "Termination grace period given to evicted pods, overriding their own.",
-        PRE_UPGRADE_DEFAULTS_SOURCE,
+        KUBESPRAY_PRE_UPGRADE_VARS_SOURCE,
     ),
     setting(
         "drain_timeout",
         SPAN,
         "\"360s\"",
         "Maximum duration of one attempt to drain a node.",
-        PRE_UPGRADE_DEFAULTS_SOURCE,
+        KUBESPRAY_PRE_UPGRADE_VARS_SOURCE,
     ),
     count(
         "drain_retries",
@@ -86,28 +86,28 @@ static KUBESPRAY_SETTINGS: [Setting; 13] = [
         "3",
         "attempts",
         "Number of times a failed drain is retried.",
-        PRE_UPGRADE_DEFAULTS_SOURCE,
+        KUBESPRAY_PRE_UPGRADE_VARS_SOURCE,
     ),
     setting(
         "drain_retry_delay",
         SPAN,
         "\"10s\"",
         "Time to wait between attempts to drain a node (drain_retry_delay_seconds).",
-        PRE_UPGRADE_DEFAULTS_SOURCE,
+        KUBESPRAY_PRE_UPGRADE_VARS_SOURCE,
     ),
     setting(
         "drain_fallback_enabled",
         Kind::Bool,
         "false",
         "Whether pods that remain after the last drain attempt are deleted, bypassing PodDisruptionBudgets.",
-        PRE_UPGRADE_DEFAULTS_SOURCE,
+        KUBESPRAY_PRE_UPGRADE_VARS_SOURCE,
     ),
     setting(
         "upgrade_node_uncordon_after_drain_failure",
         Kind::Bool,
         "true",
         "Whether a node is uncordoned after its last drain attempt fails.",
-        PRE_UPGRADE_DEFAULTS_SOURCE,
+        KUBESPRAY_PRE_UPGRADE_VARS_SOURCE,
     ),
     setting(
         "upgrade_node_fail_if_drain_fails",
@@ -115,14 +115,14 @@ static KUBESPRAY_SETTINGS: [Setting; 13] = [
         "true",
         "Whether the playbook stops when a node cannot be drained. If false, the node is upgraded with its pods \
          still running.",
-        PRE_UPGRADE_DEFAULTS_SOURCE,
+        KUBESPRAY_PRE_UPGRADE_VARS_SOURCE,
     ),
     setting(
         "upgrade_node_pause",
         SPAN,
         "\"0s\"",
         "Time to wait before upgrading each node (upgrade_node_pause_seconds).",
-        PRE_UPGRADE_DEFAULTS_SOURCE,
+        KUBESPRAY_PRE_UPGRADE_VARS_SOURCE,
     ),
     setting(
         "install",
@@ -148,7 +148,8 @@ fn build_upgrade_plan(values: &Values) -> Plan {
     master.push(Step::Uncordon);
     let mut worker = node_upgrade_steps(values);
     worker.push(Step::Uncordon);
-    // Source: ansible lib/ansible/executor/playbook_executor.py, _get_serialized_batches.
+    // As in Ansible, `serial` 0 means all nodes. Source: ansible lib/ansible/executor/playbook_executor.py,
+    // _get_serialized_batches.
     let serial = values.int_or_percent("serial");
     let serial = if serial == IntOrPercent::Int(0) { IntOrPercent::Percent(100) } else { serial };
     let batch = Pace::Batches { size: Amount::down(serial), soak: Span::ZERO };

@@ -17,9 +17,9 @@ pub static KURED: StrategyEntry = StrategyEntry {
     hides_etcd: false,
 };
 
-/// Minimum and maximum delay before a restarted agent checks whether it holds the lock. Source: kured
+/// Minimum and maximum delay before a restarted kured checks whether it holds the reboot lock. Source: kured
 /// `cmd/kured/main.go`, `rebootAsRequired`: delaytick of a minute.
-const LOCK_CHECK_DELAY_RANGE: (Span, Span) = (Span::secs(30), Span::secs(90));
+const REBOOT_LOCK_CHECK_DELAY_RANGE: (Span, Span) = (Span::secs(30), Span::secs(90));
 
 static KURED_STRATEGY_INFO: Entry = Entry {
     name: "kured",
@@ -146,9 +146,9 @@ fn build_reboot_plan(values: &Values) -> Plan {
         Step::Drain(Drain { how, on_deadline: OnDeadline::Fail }),
         Step::Wait(StepPhase::Detaching, values.span("reboot_delay")),
         Step::Transition(Transition::Reboot),
-        // After the reboot, the node's agent restarts and finds that it still holds the lock.
+        // After the reboot, kured restarts on the node and finds that it still holds the reboot lock.
         Step::Gate(node_ready(WATCHES)),
-        Step::Delay(StepPhase::Gate, LOCK_CHECK_DELAY_RANGE.0, LOCK_CHECK_DELAY_RANGE.1),
+        Step::Delay(StepPhase::Gate, REBOOT_LOCK_CHECK_DELAY_RANGE.0, REBOOT_LOCK_CHECK_DELAY_RANGE.1),
         Step::Uncordon,
         Step::Wait(StepPhase::Soak, values.span("lock_release_delay")),
     ];

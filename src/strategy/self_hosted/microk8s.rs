@@ -4,7 +4,7 @@ use crate::config::{Entry, Setting, Values};
 use crate::strategy::entry::{StrategyEntry, Target};
 use crate::strategy::machinery::parts::{SCRIPT_LOOKS, kubectl_drain_step, node_ready, swap_as_one};
 use crate::strategy::machinery::*;
-use crate::strategy::shell::{DELETE_EMPTYDIR_DATA, DRAIN_FORCE_SETTING};
+use crate::strategy::shell::{DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING};
 use crate::strategy::start::START;
 use crate::world::messages::fact::StepPhase;
 
@@ -40,7 +40,7 @@ static MICROK8S_SETTINGS: [Setting; 5] = [
         "kubectl pkg/cmd/drain/drain.go",
     ),
     DRAIN_FORCE_SETTING,
-    DELETE_EMPTYDIR_DATA,
+    DELETE_EMPTYDIR_DATA_SETTING,
     setting(
         "refresh",
         SPAN,

@@ -37,7 +37,7 @@ static RANCHER_STRATEGY_INFO: Entry = Entry {
 };
 
 const RANCHER_UPGRADE_STRATEGY_SOURCE: &str = "rancher/rancher pkg/apis/rke.cattle.io/v1, ClusterUpgradeStrategy";
-const DASHBOARD_DRAIN_OPTIONS_SOURCE: &str =
+const RANCHER_UI_DRAIN_OPTIONS_SOURCE: &str =
     "rancher/dashboard shell/edit/provisioning.cattle.io.cluster/tabs/upgrade/DrainOptions.vue";
 const RANCHER_DRAIN_CODE_SOURCE: &str = "rancher/rancher pkg/controllers/capr/machinedrain/machinedrain.go: getHelper";
 
@@ -70,7 +70,7 @@ static RANCHER_SETTINGS: [Setting; 9] = [
         SPAN,
         "\"2m\"",
         "Maximum duration of one attempt to drain a node (drainOptions.timeout). 0s means 10 minutes.",
-        DASHBOARD_DRAIN_OPTIONS_SOURCE,
+        RANCHER_UI_DRAIN_OPTIONS_SOURCE,
     ),
     setting(
         "own_grace",
@@ -79,7 +79,7 @@ static RANCHER_SETTINGS: [Setting; 9] = [
         "Whether drained pods get their own termination grace period (gracePeriod: -1). If false, the grace period \
          is 0, as when the Cluster object omits the field: the drain does not wait for preStop hooks, and up to \
          Kubernetes 1.21 they do not run.",
-        DASHBOARD_DRAIN_OPTIONS_SOURCE,
+        RANCHER_UI_DRAIN_OPTIONS_SOURCE,
     ),
     setting(
         "force",
@@ -87,14 +87,14 @@ static RANCHER_SETTINGS: [Setting; 9] = [
         "false",
         "Whether the drain may remove pods that have no controller (drainOptions.force). If false, a node with such \
          pods cannot be drained.",
-        DASHBOARD_DRAIN_OPTIONS_SOURCE,
+        RANCHER_UI_DRAIN_OPTIONS_SOURCE,
     ),
     setting(
         "delete_emptydir_data",
         Kind::Bool,
         "true",
         "Whether the drain may evict pods that use emptyDir volumes (drainOptions.deleteEmptyDirData).",
-        DASHBOARD_DRAIN_OPTIONS_SOURCE,
+        RANCHER_UI_DRAIN_OPTIONS_SOURCE,
     ),
     setting(
         "install",

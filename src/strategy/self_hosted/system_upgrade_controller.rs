@@ -46,9 +46,10 @@ static UPGRADE_CONTROLLER_STRATEGY_INFO: Entry = Entry {
 };
 
 const K3S_EXAMPLE_PLAN_SOURCE: &str = "rancher/system-upgrade-controller examples/k3s-upgrade.yaml";
-const TIME_WINDOW_SPEC_SOURCE: &str =
+const UPGRADE_PLAN_WINDOW_SPEC_SOURCE: &str =
     "rancher/system-upgrade-controller pkg/apis/upgrade.cattle.io/v1/types.go, TimeWindowSpec";
-const CONTROLLER_MANIFEST_SOURCE: &str = "rancher/system-upgrade-controller manifests/system-upgrade-controller.yaml";
+const UPGRADE_CONTROLLER_MANIFEST_SOURCE: &str =
+    "rancher/system-upgrade-controller manifests/system-upgrade-controller.yaml";
 
 static UPGRADE_CONTROLLER_SETTINGS: [Setting; 13] = [
     START,
@@ -104,10 +105,10 @@ static UPGRADE_CONTROLLER_SETTINGS: [Setting; 13] = [
         "\"15m\"",
         "Maximum duration of a node's upgrade Job, regardless of its backoff limit (activeDeadlineSeconds). 0s means \
          no deadline.",
-        CONTROLLER_MANIFEST_SOURCE,
+        UPGRADE_CONTROLLER_MANIFEST_SOURCE,
     ),
-    window_opens("window_start", TIME_WINDOW_SPEC_SOURCE),
-    window_lasts("window_duration", TIME_WINDOW_SPEC_SOURCE),
+    window_opens("window_start", UPGRADE_PLAN_WINDOW_SPEC_SOURCE),
+    window_lasts("window_duration", UPGRADE_PLAN_WINDOW_SPEC_SOURCE),
     setting(
         "install",
         SPAN,
@@ -128,7 +129,7 @@ static UPGRADE_CONTROLLER_SETTINGS: [Setting; 13] = [
         SPAN,
         "\"15m\"",
         "Time after which a finished upgrade Job is deleted (ttlSecondsAfterFinished).",
-        CONTROLLER_MANIFEST_SOURCE,
+        UPGRADE_CONTROLLER_MANIFEST_SOURCE,
     ),
 ];
 

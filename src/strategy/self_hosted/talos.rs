@@ -21,7 +21,7 @@ pub static TALOS_K8S: StrategyEntry = StrategyEntry {
 /// The `talos-os` strategy: `talosctl upgrade`.
 pub static TALOS_OS: StrategyEntry = StrategyEntry {
     entry: &TALOS_OS_STRATEGY_INFO,
-    build: |values| Box::new(Run::new(os_upgrade_plan(values))),
+    build: |values| Box::new(Run::new(talos_os_upgrade_plan(values))),
     target: Target::Ignored,
     hides_etcd: false,
 };
@@ -29,7 +29,7 @@ pub static TALOS_OS: StrategyEntry = StrategyEntry {
 /// The `talos-os-1.12` strategy: `talosctl upgrade` in Talos 1.12 and earlier.
 pub static TALOS_OS_1_12: StrategyEntry = StrategyEntry {
     entry: &TALOS_OS_1_12_STRATEGY_INFO,
-    build: |values| Box::new(Run::new(os_upgrade_plan(values))),
+    build: |values| Box::new(Run::new(talos_os_upgrade_plan(values))),
     target: Target::Ignored,
     hides_etcd: false,
 };
@@ -193,7 +193,7 @@ fn kubernetes_upgrade_plan(values: &Values) -> Plan {
     Plan::of(values.span("start"), stages)
 }
 
-fn os_upgrade_plan(values: &Values) -> Plan {
+fn talos_os_upgrade_plan(values: &Values) -> Plan {
     let legacy = values.flag("legacy");
     let timeout = unless_zero(values, "drain_timeout");
     let grace = legacy.then_some(Span::secs(60));

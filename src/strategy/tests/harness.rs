@@ -19,13 +19,13 @@ const API_LATENCY: Span = Span::millis(10);
 /// Time from an instance's termination until its replacement is launched.
 const REPLACEMENT_LAUNCH_DELAY: Span = Span::secs(40);
 /// Time from an instance's launch until its node registers.
-const BOOT_TIME: Span = Span::secs(60);
+const INSTANCE_BOOT_TIME: Span = Span::secs(60);
 /// Time from a node's registration until it is Ready.
 const NODE_READY_DELAY: Span = Span::secs(10);
 /// Time from a control-plane node becoming Ready until its static pods are Ready.
 const STATIC_POD_READY_DELAY: Span = Span::secs(5);
 /// Limit on calls to the tool under test, to catch infinite loops. No test needs this many.
-const MAX_ACTOR_CALLS: u64 = 20_000;
+const MAX_UPGRADE_TOOL_CALLS: u64 = 20_000;
 
 type ScheduledAction = Box<dyn FnOnce(&mut Harness)>;
 
@@ -55,7 +55,6 @@ pub(crate) struct Harness {
     /// Number of times the tool has been restarted. Responses to earlier processes are dropped.
     tool_restart_count: u32,
     pub(crate) wake_conditions: Wait,
-    /// Number of calls to the tool under test so far.
     pub(crate) actor_calls: u64,
     pub(crate) log: Vec<(Time, String)>,
     pub(crate) outcome: Option<(Time, Result<(), String>)>,
@@ -182,14 +181,12 @@ impl Harness {
         self.api_availability = api;
         self.cluster_changed = true;
     }
-    /// Sets the readiness of all static pods on a control-plane node.
     pub(crate) fn set_static_pods_ready(&mut self, replica: MasterId, ready: bool) {
         for pod in &mut self.static_pods[replica.index()] {
             pod.ready = ready;
         }
         self.cluster_changed = true;
     }
-    /// Schedules `action` to run at time `at`.
     pub(crate) fn schedule_action(&mut self, at: Time, action: impl FnOnce(&mut Harness) + 'static) {
         self.event_sequence += 1;
         self.events.push((at, self.event_sequence, Box::new(action)));
@@ -245,7 +242,7 @@ impl Harness {
 
     fn call_actor_and_run_commands(&mut self) {
         self.actor_calls += 1;
-        assert!(self.actor_calls < MAX_ACTOR_CALLS, "the actor is called without end:\n{}", self.transcript());
+        assert!(self.actor_calls < MAX_UPGRADE_TOOL_CALLS, "the actor is called without end:\n{}", self.transcript());
         self.cluster_changed = false;
         let answers = std::mem::take(&mut self.command_results);
         let mut census = InstanceIndex::default();
@@ -422,9 +419,9 @@ impl Harness {
 
     fn reboot(&mut self, node: NodeId) {
         self.set_node_ready(node, NodeReady::False);
-        self.schedule_action(self.now + BOOT_TIME, move |stage| stage.register_node(node));
+        self.schedule_action(self.now + INSTANCE_BOOT_TIME, move |stage| stage.register_node(node));
         if !self.broken_image {
-            self.schedule_action(self.now + BOOT_TIME + NODE_READY_DELAY, move |stage| {
+            self.schedule_action(self.now + INSTANCE_BOOT_TIME + NODE_READY_DELAY, move |stage| {
                 stage.set_node_ready(node, NodeReady::True)
             });
         }
@@ -475,20 +472,23 @@ impl Harness {
         if self.broken_boot {
             return;
         }
-        self.schedule_action(self.now + BOOT_TIME, move |stage| stage.register_node(node));
+        self.schedule_action(self.now + INSTANCE_BOOT_TIME, move |stage| stage.register_node(node));
         if self.broken_image {
             return;
         }
-        self.schedule_action(self.now + BOOT_TIME + NODE_READY_DELAY, move |stage| {
+        self.schedule_action(self.now + INSTANCE_BOOT_TIME + NODE_READY_DELAY, move |stage| {
             stage.set_node_ready(node, NodeReady::True)
         });
         if let Some(replica) = replica {
-            self.schedule_action(self.now + BOOT_TIME + NODE_READY_DELAY + STATIC_POD_READY_DELAY, move |stage| {
-                stage.static_pods[replica.index()] =
-                    [StaticPod { version: stage.template_version, ready: true, runs: true }; 4];
-                stage.etcd_members.voters |= 1 << replica.0;
-                stage.cluster_changed = true;
-            });
+            self.schedule_action(
+                self.now + INSTANCE_BOOT_TIME + NODE_READY_DELAY + STATIC_POD_READY_DELAY,
+                move |stage| {
+                    stage.static_pods[replica.index()] =
+                        [StaticPod { version: stage.template_version, ready: true, runs: true }; 4];
+                    stage.etcd_members.voters |= 1 << replica.0;
+                    stage.cluster_changed = true;
+                },
+            );
         }
     }
 

@@ -155,7 +155,7 @@ impl Behaviour {
     #[inline(always)]
     pub fn of(version: Version) -> Behaviour {
         let since = |minor| version.at_least(1, minor);
-        // Detects a patch release of an older minor version that contains a backported fix.
+        // Whether `version` is release 1.`minor` at `patch` or later, which is how backported fixes are detected.
         let patched = |minor, patch| (Version::new(1, minor, patch)..Version::new(1, minor + 1, 0)).contains(&version);
         Behaviour {
             node_monitor_grace: Span::secs(if since(32) { 50 } else { 40 }),

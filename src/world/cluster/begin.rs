@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::base::{CopyOnWrite, Name, Time, Version};
 use crate::engine::Draws;
-use crate::world::cluster::etcd_members::PendingMemberChanges;
+use crate::world::cluster::etcd_members::PendingEtcdMemberChanges;
 use crate::world::cluster::restore::EtcdBackups;
 use crate::world::cluster::{ControlPlaneReplica, World, ctx};
 use crate::world::components::api::{Api, Route};
@@ -49,18 +49,18 @@ pub struct NeverHealthy {
     pub why: String,
 }
 
-/// The [`NeverHealthy`] reason for pods that need the same ReadWriteOnce volume on different nodes.
-pub(super) const SHARED_VOLUME_REASON: &str =
+/// The error reason ([`NeverHealthy`]) for initial pods that need the same ReadWriteOnce volume on different nodes.
+pub(super) const RWO_VOLUME_CONFLICT_MESSAGE: &str =
     "the pods share one ReadWriteOnce volume, which is attached to another node";
 
 impl NeverHealthy {
-    /// Suggests a fix for this error, given a message that contains it. Takes text because a failed verification keeps
-    /// only the message.
+    /// Suggests a fix for the unschedulable initial pods that `message` reports. Takes text because a failed
+    /// verification keeps only the error's message.
     pub fn fix_for(message: &str) -> &'static str {
         if message.contains(Filter::Spread.describe_rejected_nodes()) {
             "tainted control-plane nodes count as topology domains too: raise `max_skew`, or set \
              `node_taints_policy = \"Honor\"` (nodeTaintsPolicy in topologySpreadConstraints)"
-        } else if message.contains(SHARED_VOLUME_REASON) {
+        } else if message.contains(RWO_VOLUME_CONFLICT_MESSAGE) {
             "run one replica, or use a StatefulSet so that each pod has its own volume"
         } else {
             "add node capacity, or lower the pods' resource requests"
@@ -79,7 +79,7 @@ impl World {
 
     /// Creates a cluster in steady state at time zero, with the nodes and pods that `layout` describes.
     pub(crate) fn with_layout(spec: Arc<Spec>, layout: Arc<ClusterLayout>, seed: u64) -> Result<World, NeverHealthy> {
-        let mut world = World::without_nodes(spec, layout, seed);
+        let mut world = World::new_without_nodes(spec, layout, seed);
         world.add_control_plane_nodes();
         world.add_node_pools();
         world.register_nodes();
@@ -90,12 +90,12 @@ impl World {
         world.add_ingress_controllers();
         world.connect_clients();
         world.start_components();
-        world.start_operators();
+        world.start_app_operators();
         Ok(world)
     }
 
     /// Creates the shared tables and components, without nodes or pods.
-    fn without_nodes(spec: Arc<Spec>, layout: Arc<ClusterLayout>, seed: u64) -> World {
+    fn new_without_nodes(spec: Arc<Spec>, layout: Arc<ClusterLayout>, seed: u64) -> World {
         let draws = Draws::new(seed, Purpose::COUNT);
         let store = Store::with_layout(&spec, layout);
         let (watches, net, serving) = (Watches::default(), Network::default(), ServingTable::default());
@@ -153,7 +153,7 @@ impl World {
             cloud,
             static_pods,
             control_plane_joins: Joins::default(),
-            etcd_member_changes: PendingMemberChanges::default(),
+            etcd_member_changes: PendingEtcdMemberChanges::default(),
             backups: EtcdBackups::default(),
             traffic,
             probes: Probes::default(),
@@ -161,7 +161,7 @@ impl World {
         }
     }
 
-    pub(super) fn add_client(&mut self, kind: ClientKind, name: Name, route: Route, version: Version) -> ClientId {
+    pub(super) fn add_api_client(&mut self, kind: ClientKind, name: Name, route: Route, version: Version) -> ClientId {
         self.client_kinds.push(kind);
         self.watches.add(self.store.revision());
         let client = self.api.add_client(kind, name, route, version);
@@ -197,7 +197,7 @@ impl World {
     pub(super) fn add_leader_election_clients(&mut self, replica: MasterId, version: Version) -> [ClientId; 2] {
         [Component::ControllerManager, Component::Scheduler].map(|component| {
             let name = Name::new("elected").part(component as u64).part(u64::from(replica.0));
-            self.add_client(ClientKind::Elected(component, replica), name, Route::Local(replica), version)
+            self.add_api_client(ClientKind::Elected(component, replica), name, Route::Local(replica), version)
         })
     }
 
@@ -209,7 +209,7 @@ impl World {
         }
     }
 
-    /// The instance at this position of a group before the upgrade.
+    /// Describes the initial instance at position `slot` of a node pool, or of the control plane if `pool` is `None`.
     fn initial_instance(&self, pool: Option<PoolId>, slot: u32) -> Instance {
         let layout = self.store.layout();
         let listed = layout.initial_node_at(pool, slot);
@@ -241,12 +241,12 @@ impl World {
         self.store.set_zone(added, self.cloud.instances()[added].zone);
         let beside = master.filter(|_| !self.spec.control_plane.kubelets_balanced);
         let route = beside.map_or(Route::Balanced, Route::Local);
-        let client = self.add_client(ClientKind::Kubelet(node), name.part(1), route, version);
+        let client = self.add_api_client(ClientKind::Kubelet(node), name.part(1), route, version);
         self.kubelet_clients.push(client);
         self.kubelets.add(node, name, client, pool, &mut ctx!(self));
         let proxy = self
             .pool_carries_traffic(pool)
-            .then(|| self.add_client(ClientKind::Proxy(node), name.part(2), route, version));
+            .then(|| self.add_api_client(ClientKind::Proxy(node), name.part(2), route, version));
         self.proxies.add(name, proxy);
         self.balancers.add(node, name, pool);
         let ZoneId(zone) = self.cloud.instances()[node].zone;
@@ -376,7 +376,8 @@ impl World {
         for app in self.spec.apps.ids() {
             self.balancers.publish_targets(app, self.balancer_targets.of_mut(app));
         }
-        // Discard the traffic-at-risk trace events emitted during setup, when the cluster had no pods or targets yet.
+        // Discard the trace events about traffic at risk that setup emitted while the cluster had no pods or targets
+        // yet.
         self.effects.facts.retain(|fact| !matches!(fact, Fact::ExposureBegan { .. }));
         self.traffic = Traffic::begin(&mut ctx!(self));
         for node in self.cloud.instances().ids() {
@@ -385,7 +386,7 @@ impl World {
         }
         self.probes = Probes::begin(&mut ctx!(self));
         self.effects.notices.retain(|notice| !is_redundant_startup_notice(notice));
-        self.flush_effects();
+        self.flush_pending_effects();
         // Start-up emits one notification per pod. No later step needs that much buffer capacity.
         self.effects.notices.shrink_to_fit();
     }

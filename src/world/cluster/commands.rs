@@ -1,7 +1,7 @@
 //! Executes the commands of upgrade tools and other operators on the cluster. Fault injection is in `faults`.
 
 use crate::base::{Id, Version};
-use crate::world::cluster::etcd_members::MemberChangeRequester;
+use crate::world::cluster::etcd_members::EtcdMemberChangeRequester;
 use crate::world::cluster::{World, ctx};
 use crate::world::components::api::Route;
 use crate::world::ids::{ActorId, ClientId, MasterId, NodeId};
@@ -14,8 +14,8 @@ use crate::world::messages::reported::{Goal, Reported, StaticPod};
 use crate::world::store::{ApiError, Change, Component};
 use crate::world::tables::watch::ClientKind;
 
-/// How a command proceeds after it is dispatched.
-enum DispatchOutcome {
+/// Whether an upgrade tool's command became an API write, has finished or is still in progress.
+enum CommandOutcome {
     /// The command is an API write, and the API will respond.
     Write(Change),
     /// The command succeeded or failed immediately.
@@ -29,7 +29,7 @@ impl World {
     pub fn add_operator(&mut self, actor: ActorId, rate: (u32, u32)) -> ClientId {
         let version = self.spec.control_plane.to;
         let name = crate::base::Name::new("operator").part(actor.index() as u64);
-        let client = self.add_client(ClientKind::Operator(actor), name, Route::Balanced, version);
+        let client = self.add_api_client(ClientKind::Operator(actor), name, Route::Balanced, version);
         self.api.set_rate(client, rate);
         self.api.client_began(client, &mut ctx!(self));
         client
@@ -90,62 +90,54 @@ impl World {
     pub fn order(&mut self, actor: ActorId, client: ClientId, order: u32, command: Command) {
         let to = ReplyTo::Actor { actor, order };
         match self.dispatch_command(command, to) {
-            DispatchOutcome::Write(change) => {
+            CommandOutcome::Write(change) => {
                 self.effects.requests.push(Request { client, change, reply: Reply::Always(to) })
             }
-            DispatchOutcome::Finished(result) => {
+            CommandOutcome::Finished(result) => {
                 self.effects.queue.push(self.now, Event::Answer { to, result });
             }
-            DispatchOutcome::InProgress => {}
+            CommandOutcome::InProgress => {}
         }
-        self.flush_effects();
+        self.flush_pending_effects();
     }
 
-    fn dispatch_command(&mut self, command: Command, reply_to: ReplyTo) -> DispatchOutcome {
+    fn dispatch_command(&mut self, command: Command, reply_to: ReplyTo) -> CommandOutcome {
+        use CommandOutcome::{Finished, InProgress, Write};
         match command {
-            Command::Cordon(node) => return DispatchOutcome::Write(Change::Cordon { node, unschedulable: true }),
-            Command::Uncordon(node) => return DispatchOutcome::Write(Change::Cordon { node, unschedulable: false }),
-            Command::TaintForUpdate(node) => {
-                return DispatchOutcome::Write(Change::PreferNoSchedule { node, tainted: true });
-            }
-            Command::UntaintForUpdate(node) => {
-                return DispatchOutcome::Write(Change::PreferNoSchedule { node, tainted: false });
-            }
-            Command::TaintOutOfService(node) => {
-                return DispatchOutcome::Write(Change::OutOfService { node, tainted: true });
-            }
-            Command::UntaintOutOfService(node) => {
-                return DispatchOutcome::Write(Change::OutOfService { node, tainted: false });
-            }
-            Command::ExcludeFromBalancers(node) => {
-                return DispatchOutcome::Write(Change::ExcludeFromBalancers { node, excluded: true });
-            }
-            Command::IncludeInBalancers(node) => {
-                return DispatchOutcome::Write(Change::ExcludeFromBalancers { node, excluded: false });
-            }
-            Command::Evict { pod, grace } => return DispatchOutcome::Write(Change::Evict { pod, grace }),
-            Command::Delete { pod, grace } => return DispatchOutcome::Write(Change::DeletePod { pod, grace }),
-            Command::DeleteNode(node) => return DispatchOutcome::Write(Change::DeleteNode { node }),
-            Command::RestartRollout(app) => return DispatchOutcome::Write(Change::NewTemplate { app }),
-            Command::Deliver(app, delivery) => return DispatchOutcome::Write(Change::Deliver { app, delivery }),
+            Command::Cordon(node) => return Write(Change::Cordon { node, unschedulable: true }),
+            Command::Uncordon(node) => return Write(Change::Cordon { node, unschedulable: false }),
+            Command::TaintForUpdate(node) => return Write(Change::PreferNoSchedule { node, tainted: true }),
+            Command::UntaintForUpdate(node) => return Write(Change::PreferNoSchedule { node, tainted: false }),
+            Command::TaintOutOfService(node) => return Write(Change::OutOfService { node, tainted: true }),
+            Command::UntaintOutOfService(node) => return Write(Change::OutOfService { node, tainted: false }),
+            Command::ExcludeFromBalancers(node) => return Write(Change::ExcludeFromBalancers { node, excluded: true }),
+            Command::IncludeInBalancers(node) => return Write(Change::ExcludeFromBalancers { node, excluded: false }),
+            Command::Evict { pod, grace } => return Write(Change::Evict { pod, grace }),
+            Command::Delete { pod, grace } => return Write(Change::DeletePod { pod, grace }),
+            Command::DeleteNode(node) => return Write(Change::DeleteNode { node }),
+            Command::RestartRollout(app) => return Write(Change::NewTemplate { app }),
+            Command::Deliver(app, delivery) => return Write(Change::Deliver { app, delivery }),
             Command::Connect(node) | Command::InstallKubelet { node, .. } if !self.net.reaches(node) => {
-                return DispatchOutcome::Finished(Err(ApiError::Timeout));
+                return Finished(Err(ApiError::Timeout));
             }
-            Command::Connect(_) => return DispatchOutcome::Finished(Ok(())),
+            Command::Connect(_) => return Finished(Ok(())),
             Command::InstallKubelet { node, version } => self.install_kubelet(node, version),
             Command::InjectFault(fault) => _ = self.effects.queue.push(self.now, Event::Fault(fault)),
-            Command::Snapshot => return DispatchOutcome::Finished(self.take_etcd_snapshot()),
+            Command::Snapshot => return Finished(self.take_etcd_snapshot()),
             Command::Restore => {
                 return self
                     .start_etcd_restore(Some(reply_to))
-                    .map_or_else(|error| DispatchOutcome::Finished(Err(error)), |()| DispatchOutcome::InProgress);
+                    .map_or_else(|error| Finished(Err(error)), |()| InProgress);
             }
             Command::RemoveMember(master) => {
                 self.api.retire_managed_replica(master, &mut ctx!(self));
-                self.submit_member_change(MemberChange::Remove(master), MemberChangeRequester::Operator(reply_to));
-                return DispatchOutcome::InProgress;
+                self.submit_etcd_member_change(
+                    MemberChange::Remove(master),
+                    EtcdMemberChangeRequester::Operator(reply_to),
+                );
+                return InProgress;
             }
-            Command::MoveLeader { from, to: reply_to } => self.etcd.move_leader(from, reply_to, &mut ctx!(self)),
+            Command::MoveLeader { from, to } => self.etcd.move_leader(from, to, &mut ctx!(self)),
             Command::DeregisterServer(master) => self.api.deregister(master, &mut ctx!(self)),
             Command::DeregisterNode(node) => self.balancers.deregister(node, &mut ctx!(self)),
             Command::Terminate(node) => self.cloud.terminate(node, &mut ctx!(self)),
@@ -160,8 +152,10 @@ impl World {
             Command::Install { node, version } => self.cloud.install(node, version),
             Command::Reboot(node) => self.cloud.restart(node, false, &mut ctx!(self)),
             Command::Reimage(node) => self.cloud.restart(node, true, &mut ctx!(self)),
-            Command::StopMasterProcess { master, process, signal } => self.stop_process(master, process, signal),
-            Command::StartMasterProcess { master, process } => self.start_process(master, process),
+            Command::StopMasterProcess { master, process, signal } => {
+                self.stop_replica_process(master, process, signal)
+            }
+            Command::StartMasterProcess { master, process } => self.start_replica_process(master, process),
             Command::StopNodeProcess { node, process } => self.stop_node_process(node, process),
             Command::StartNodeProcess { node, process } => self.start_node_process(node, process),
             Command::SwapStaticPod { master, process, version } => {
@@ -169,7 +163,7 @@ impl World {
             }
         }
         self.changes.all();
-        DispatchOutcome::Finished(Ok(()))
+        Finished(Ok(()))
     }
 
     fn install_kubelet(&mut self, node: NodeId, version: Version) {
@@ -189,11 +183,10 @@ impl World {
             self.api.client_stops(client, &mut ctx!(self));
             self.api.client_starts(client, version, &mut ctx!(self));
         }
-        self.start_process(replica, process);
+        self.start_replica_process(replica, process);
         self.changes.all();
     }
 
-    /// Whether a control-plane process is running.
     pub(super) fn is_process_running(&self, replica: MasterId, process: MasterProcess) -> bool {
         match process {
             MasterProcess::Etcd => self.etcd.is_running(replica),
@@ -203,19 +196,19 @@ impl World {
         }
     }
 
-    pub(super) fn stop_process(&mut self, replica: MasterId, process: MasterProcess, signal: Signal) {
+    pub(super) fn stop_replica_process(&mut self, replica: MasterId, process: MasterProcess, signal: Signal) {
         match process {
             MasterProcess::Etcd => self.etcd.signal(replica, signal, &mut ctx!(self)),
             MasterProcess::ApiServer => self.api.signal(replica, signal, &mut ctx!(self)),
             MasterProcess::ControllerManager => {
-                self.stop_elected_component(replica, Component::ControllerManager, signal)
+                self.stop_leader_elected_component(replica, Component::ControllerManager, signal)
             }
-            MasterProcess::Scheduler => self.stop_elected_component(replica, Component::Scheduler, signal),
+            MasterProcess::Scheduler => self.stop_leader_elected_component(replica, Component::Scheduler, signal),
         }
     }
 
     /// Signals a controller manager or scheduler, and closes its connection to the local API server.
-    pub(super) fn stop_elected_component(&mut self, replica: MasterId, component: Component, signal: Signal) {
+    pub(super) fn stop_leader_elected_component(&mut self, replica: MasterId, component: Component, signal: Signal) {
         match component {
             Component::ControllerManager => self.controllers.signal(replica, signal, &mut ctx!(self)),
             Component::Scheduler => self.schedulers.signal(replica, signal, &mut ctx!(self)),
@@ -224,7 +217,7 @@ impl World {
         self.api.process_is(client, false, &mut ctx!(self));
     }
 
-    pub(super) fn start_process(&mut self, replica: MasterId, process: MasterProcess) {
+    pub(super) fn start_replica_process(&mut self, replica: MasterId, process: MasterProcess) {
         let node = self.control_plane[replica].node;
         let in_the_way = match process {
             MasterProcess::ApiServer => self.api.holds_port(replica),
@@ -243,13 +236,13 @@ impl World {
             }
             MasterProcess::ApiServer => self.api.start(replica, node, version, &mut ctx!(self)),
             MasterProcess::ControllerManager => {
-                self.start_elected_component(replica, Component::ControllerManager, version)
+                self.start_leader_elected_component(replica, Component::ControllerManager, version)
             }
-            MasterProcess::Scheduler => self.start_elected_component(replica, Component::Scheduler, version),
+            MasterProcess::Scheduler => self.start_leader_elected_component(replica, Component::Scheduler, version),
         }
     }
 
-    fn start_elected_component(&mut self, replica: MasterId, component: Component, version: Version) {
+    fn start_leader_elected_component(&mut self, replica: MasterId, component: Component, version: Version) {
         let client = self.control_plane[replica].leader_election_clients[component as usize];
         self.api.process_is(client, true, &mut ctx!(self));
         match component {
@@ -263,12 +256,12 @@ impl World {
             NodeProcess::Kubelet => {
                 self.kubelets.stops(node, &mut ctx!(self));
                 // Record the kubelet's last heartbeat while its API client is still connected.
-                self.flush_effects();
+                self.flush_pending_effects();
                 self.api.client_stops(self.kubelet_clients[node], &mut ctx!(self));
             }
             NodeProcess::Proxy => {
                 self.proxies.stops(node);
-                self.on_proxy_idle(node);
+                self.on_kube_proxy_idle(node);
                 if let Some(client) = self.proxies.client(node) {
                     self.api.client_stops(client, &mut ctx!(self));
                 }

@@ -12,10 +12,10 @@ impl World {
     /// Handles etcd's result for a request: applies a committed write to the store, or passes the result to its sender.
     pub(super) fn on_etcd_result(&mut self, request: RequestId, result: Outcome) {
         if self.probes.owns(request) {
-            return self.on_probe_etcd_result(request, result);
+            return self.on_synthetic_probe_etcd_result(request, result);
         }
         if self.etcd_member_changes.is_member_change(request) {
-            return self.on_member_change_result(request, result);
+            return self.on_etcd_member_change_result(request, result);
         }
         let Some((server, change)) = self.api.stored(request, result, &mut ctx!(self)) else { return };
         if let Change::Evict { .. } = change {
@@ -40,7 +40,8 @@ impl World {
             _ => return,
         };
         let Some(kubelet) = node.map(|node| self.kubelet_clients[node]) else { return };
-        // If a webhook intercepts leases, the kubelet already receives every update of its pods.
+        // If a webhook intercepts Leases, the kubelet already receives every update of its pods and needs no
+        // notification.
         let hears_anyway = pod.is_some() && self.spec.asks_about_leases();
         if !hears_anyway && self.api.client_of_request(request) != Some(kubelet) {
             pod.into_iter().for_each(|pod| self.kubelets.stop_awaiting_status_of(pod));
@@ -57,7 +58,7 @@ impl World {
         let before = self.store.revision();
         match self.store.apply(change, self.now) {
             Ok(_) => {
-                self.trace_commit(change, before);
+                self.trace_store_commit(change, before);
                 self.record_status_heartbeat(change);
                 self.publish_latest_write();
                 if self.operators.is_some() {
@@ -134,7 +135,7 @@ impl World {
     }
 
     /// Emits the trace events for a committed change.
-    fn trace_commit(&mut self, change: &Change, before: Revision) {
+    fn trace_store_commit(&mut self, change: &Change, before: Revision) {
         let (store, facts) = (&self.store, &mut self.effects.facts);
         let pod_before = |pod: PodId| store.pods().at(pod, before);
         let leaves = |pod: PodId| match store.pods().now(pod).gone {

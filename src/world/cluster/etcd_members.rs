@@ -10,28 +10,25 @@ use crate::world::store::ApiError;
 
 /// First request id for etcd membership changes. Synthetic probes use the next higher bit, and API clients count up
 /// from zero.
-const FIRST_MEMBER_CHANGE_REQUEST_ID: u32 = 1 << 30;
+const FIRST_ETCD_MEMBER_CHANGE_REQUEST_ID: u32 = 1 << 30;
 
-/// The requester of an etcd membership change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum MemberChangeRequester {
+pub(super) enum EtcdMemberChangeRequester {
     /// An upgrade tool or another agent outside the cluster.
     Operator(ReplyTo),
     /// A new control-plane node that is adding its own etcd member.
     Join(MasterId),
 }
 
-/// etcd membership changes that are waiting for a result.
 #[derive(Clone, Debug, Default)]
-pub(super) struct PendingMemberChanges {
+pub(super) struct PendingEtcdMemberChanges {
     next_request_number: u32,
-    waiting: Vec<(RequestId, MemberChangeRequester)>,
+    waiting: Vec<(RequestId, EtcdMemberChangeRequester)>,
 }
 
-impl PendingMemberChanges {
-    /// Whether `request` is an etcd membership change.
+impl PendingEtcdMemberChanges {
     pub(super) fn is_member_change(&self, request: RequestId) -> bool {
-        request.0 & FIRST_MEMBER_CHANGE_REQUEST_ID != 0
+        request.0 & FIRST_ETCD_MEMBER_CHANGE_REQUEST_ID != 0
     }
 }
 
@@ -61,12 +58,11 @@ impl World {
         self.cloud.launched(node, &mut ctx!(self));
     }
 
-    /// Submits a membership change to etcd on behalf of `requester`.
-    pub(super) fn submit_member_change(&mut self, change: MemberChange, requester: MemberChangeRequester) {
-        let request = RequestId(FIRST_MEMBER_CHANGE_REQUEST_ID | self.etcd_member_changes.next_request_number);
+    pub(super) fn submit_etcd_member_change(&mut self, change: MemberChange, requester: EtcdMemberChangeRequester) {
+        let request = RequestId(FIRST_ETCD_MEMBER_CHANGE_REQUEST_ID | self.etcd_member_changes.next_request_number);
         self.etcd_member_changes.next_request_number =
-            (self.etcd_member_changes.next_request_number + 1) & (FIRST_MEMBER_CHANGE_REQUEST_ID - 1);
-        // Register the request first, because its result may arrive during the call below.
+            (self.etcd_member_changes.next_request_number + 1) & (FIRST_ETCD_MEMBER_CHANGE_REQUEST_ID - 1);
+        // Record the etcd membership request first, because its result may arrive while it is being submitted to etcd.
         self.etcd_member_changes.waiting.push((request, requester));
         if let Err(refusal) = self.etcd.reconfigure(change, request, &mut ctx!(self)) {
             // kubeadm treats "member already exists" as success.
@@ -76,20 +72,19 @@ impl World {
                 MemberRefusal::NotFound => ApiError::NotFound,
                 _ => ApiError::Members,
             };
-            self.on_member_change_result(request, if there { Ok(()) } else { Err(error) });
+            self.on_etcd_member_change_result(request, if there { Ok(()) } else { Err(error) });
         }
     }
 
-    /// Delivers the result of an etcd membership change to its requester.
-    pub(super) fn on_member_change_result(&mut self, request: RequestId, result: Outcome) {
+    pub(super) fn on_etcd_member_change_result(&mut self, request: RequestId, result: Outcome) {
         self.changes.all();
         let waiting = &mut self.etcd_member_changes.waiting;
         let Some(place) = waiting.iter().position(|(id, _)| *id == request) else { return };
         match waiting.swap_remove(place).1 {
-            MemberChangeRequester::Operator(to) => {
+            EtcdMemberChangeRequester::Operator(to) => {
                 self.effects.queue.push(self.now, Event::Answer { to, result });
             }
-            MemberChangeRequester::Join(master) => {
+            EtcdMemberChangeRequester::Join(master) => {
                 self.control_plane_joins.answered(master, result.is_ok(), &mut ctx!(self))
             }
         }

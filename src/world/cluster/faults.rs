@@ -38,8 +38,8 @@ impl World {
             Disturbance::CloudTrouble(trouble) => self.cloud.trouble_begins(trouble),
             Disturbance::CloudMends(trouble) => self.cloud.trouble_ends(trouble, &mut ctx!(self)),
             Disturbance::FlawedImage { pool, flaw, is } => self.cloud.image_is_flawed(pool, flaw, is),
-            Disturbance::StopProcess { master, process, signal } => self.stop_process(master, process, signal),
-            Disturbance::StartProcess { master, process } => self.start_process(master, process),
+            Disturbance::StopProcess { master, process, signal } => self.stop_replica_process(master, process, signal),
+            Disturbance::StartProcess { master, process } => self.start_replica_process(master, process),
             Disturbance::ClockPace { master, pace } => self.set_clock_speed(master, pace),
             Disturbance::VolumesHang { node, hang } => self.controllers.volumes_hang(node, hang, &mut ctx!(self)),
             Disturbance::CutApi { from_etcd } => self.set_api_partition(from_etcd, true),
@@ -56,14 +56,14 @@ impl World {
             Disturbance::CorruptMember { master, corrupt: true } => self.etcd.corrupt(master),
             Disturbance::CorruptMember { master, corrupt: false } => self.etcd.mend_data(master, &mut ctx!(self)),
             Disturbance::LoseEtcd => self.destroy_etcd_data(),
-            // The restore fails harmlessly if there is no snapshot.
+            // The etcd restore fails harmlessly if there is no snapshot, so its result is ignored.
             Disturbance::RestoreEtcd => {
                 let _ = self.start_etcd_restore(None);
             }
             Disturbance::RestartKubelet(node) => self.kubelets.restart(node, &mut ctx!(self)),
             Disturbance::FailKubelet(node) => self.set_kubelet_failed(node, true),
             Disturbance::MendKubelet(node) => self.set_kubelet_failed(node, false),
-            Disturbance::RestartProxy(node) => self.restart_proxy(node),
+            Disturbance::RestartProxy(node) => self.restart_kube_proxy(node),
             Disturbance::RegistryIs(registry) => self.kubelets.set_registry(registry),
             Disturbance::ImageMissing { app, missing } => self.kubelets.set_image_missing(app, missing),
             Disturbance::SlowNode { node, factor } => self.set_node_slowdown(node, factor),
@@ -78,13 +78,13 @@ impl World {
             Disturbance::Dns { answers } => self.traffic.set_dns(answers, &mut ctx!(self)),
         }
         self.changes.all();
-        self.flush_effects();
+        self.flush_pending_effects();
     }
 
     /// Connects all load-balanced API clients to one API server.
     pub(crate) fn pin_clients_to_api_server(&mut self, server_id: MasterId) {
         self.api.pin_clients_to(server_id, &mut ctx!(self));
-        self.flush_effects();
+        self.flush_pending_effects();
     }
 
     fn set_clock_speed(&mut self, replica: MasterId, speed_percent: u32) {
@@ -123,7 +123,7 @@ impl World {
         }
     }
 
-    fn restart_proxy(&mut self, node: NodeId) {
+    fn restart_kube_proxy(&mut self, node: NodeId) {
         let version = self.cloud.instances()[node].version;
         self.proxies.stops(node);
         self.proxies.starts(node, version, &mut ctx!(self));

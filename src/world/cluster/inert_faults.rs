@@ -1,4 +1,4 @@
-//! Detects injected faults that can no longer affect a run. Either their target is gone, or they are still latent (a
+//! Detects injected faults that can no longer affect a run. Either their target is gone, or they are still dormant (a
 //! boot that would hang, corrupt data not yet read, a skewed clock not yet used for a lease) and the rest of the
 //! upgrade will not trigger them.
 
@@ -10,8 +10,7 @@ use crate::world::components::kubelet::{Doomed, KubeletDisturbance};
 use crate::world::messages::disturbance::Disturbance;
 use crate::world::store::{Component, LeaseObject, Revision};
 
-/// The latest event that could have triggered a latent fault. If this value is unchanged, there has been no new
-/// trigger.
+/// The latest event that could have activated a dormant fault. If this value is unchanged, nothing has activated it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum LatentFaultTrigger {
     /// An instance's stable name and boot count. The name is used because ids can differ between runs.
@@ -23,8 +22,8 @@ enum LatentFaultTrigger {
 }
 
 impl World {
-    /// Whether the fault repaired by `repair` can have no further effect, given that the run would reach `final_world`
-    /// without more faults. That is so if its target is gone, or if it is latent and nothing will trigger it.
+    /// Whether the fault that `repair` undoes can have no further effect, given that the run would reach `final_world`
+    /// without more faults. That is so if its target is gone, or if it is dormant and nothing will activate it.
     pub(crate) fn fault_has_no_further_effect(&self, repair: Disturbance, final_world: &World) -> bool {
         let last = self.last_fault_trigger(repair);
         self.is_fault_target_gone(repair) || last.is_some() && last == final_world.last_fault_trigger(repair)
@@ -61,8 +60,8 @@ impl World {
         }
     }
 
-    /// The latest event that could have triggered the fault repaired by `repair`. `None` if the fault has already taken
-    /// effect or needs no trigger.
+    /// The latest event that could have activated the dormant fault that `repair` undoes, such as a boot for a
+    /// hanging-boot fault. `None` if the fault has already taken effect or needs no trigger.
     fn last_fault_trigger(&self, repair: Disturbance) -> Option<LatentFaultTrigger> {
         match repair {
             Disturbance::Cloud(CloudDisturbance::MendBoot(node)) | Disturbance::MendBoot(node) => {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::base::Id;
-use crate::world::cluster::begin::{NeverHealthy, SHARED_VOLUME_REASON};
+use crate::world::cluster::begin::{NeverHealthy, RWO_VOLUME_CONFLICT_MESSAGE};
 use crate::world::cluster::{World, ctx};
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::spec::{InitialPod, PodHealth, WorkloadKind};
@@ -102,7 +102,7 @@ impl World {
     fn schedule_initial_pod(&mut self, pod: PodId) -> Result<(), String> {
         let node = self.schedulers.place(pod, &mut ctx!(self)).map_err(|why| why.to_string())?;
         if self.is_volume_on_other_node(pod, node) && !self.store.layout().allows_pending {
-            return Err(SHARED_VOLUME_REASON.to_owned());
+            return Err(RWO_VOLUME_CONFLICT_MESSAGE.to_owned());
         }
         self.bind_and_start_pod(pod, node);
         Ok(())

@@ -39,8 +39,8 @@ impl World {
     fn on_instance_shutdown(&mut self, node: NodeId) {
         self.kubelets.machine_stops(node, &mut ctx!(self));
         if let Some(master) = self.control_plane_replica_on(node) {
-            self.stop_elected_component(master, Component::ControllerManager, Signal::Term);
-            self.stop_elected_component(master, Component::Scheduler, Signal::Term);
+            self.stop_leader_elected_component(master, Component::ControllerManager, Signal::Term);
+            self.stop_leader_elected_component(master, Component::Scheduler, Signal::Term);
             self.api.resigns(master, &mut ctx!(self));
             self.api.signal(master, Signal::Term, &mut ctx!(self));
             self.etcd.signal(master, Signal::Term, &mut ctx!(self));
@@ -79,7 +79,7 @@ impl World {
         self.kubelets.machine_off(node, &mut ctx!(self));
         self.api.client_stops(self.kubelet_clients[node], &mut ctx!(self));
         self.proxies.stops(node);
-        self.on_proxy_idle(node);
+        self.on_kube_proxy_idle(node);
         if let Some(client) = self.proxies.client(node) {
             self.api.client_stops(client, &mut ctx!(self));
         }
@@ -96,7 +96,6 @@ impl World {
         self.cloud.launched(successor, &mut ctx!(self));
     }
 
-    /// Launches an additional instance in a node pool.
     fn launch_additional_node(&mut self, pool: PoolId, slot: u32, zone: ZoneId) {
         let (mut instance, incarnation) = self.cloud.grown(pool, slot, &self.spec.pools[pool].name);
         instance.zone = zone;

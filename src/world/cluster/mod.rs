@@ -19,7 +19,7 @@ use std::sync::Arc;
 use crate::base::{CopyOnWrite, IdVec, Time};
 use crate::engine::Draws;
 use crate::engine::queue::Popped;
-use crate::world::cluster::etcd_members::PendingMemberChanges;
+use crate::world::cluster::etcd_members::PendingEtcdMemberChanges;
 use crate::world::cluster::restore::EtcdBackups;
 use crate::world::components::api::{Api, ApiEvent};
 use crate::world::components::balancer::Balancers;
@@ -84,11 +84,11 @@ pub struct World {
     cloud: CopyOnWrite<Cloud>,
     static_pods: CopyOnWrite<StaticPods>,
     control_plane_joins: Joins,
-    etcd_member_changes: PendingMemberChanges,
+    etcd_member_changes: PendingEtcdMemberChanges,
     backups: EtcdBackups,
     traffic: Traffic,
     probes: Probes,
-    /// `None` if the cluster has no replicated application and no webhook that acts on evictions.
+    /// State of the in-cluster operators. `None` without a replicated application or a webhook that acts on evictions.
     operators: Option<Box<Operators>>,
     control_plane: CopyOnWrite<IdVec<MasterId, ControlPlaneReplica>>,
     kubelet_clients: CopyOnWrite<IdVec<NodeId, ClientId>>,
@@ -108,7 +108,7 @@ pub enum Outside {
     Alarm {
         /// The upgrade tool, rollout or autoscaler to wake.
         actor: ActorId,
-        /// Sequence number of the timer.
+        /// Sequence number of the upgrade tool's, rollout's or autoscaler's timer.
         alarm: u32,
     },
     /// A command from an upgrade tool, rollout or autoscaler has completed or failed.
@@ -163,7 +163,7 @@ impl World {
             Event::Controllers(event) => self.controllers.step(event, &mut ctx!(self)),
             Event::Scheduler(event) => self.schedulers.step(event, &mut ctx!(self)),
             Event::Kubelet(event) => self.kubelets.step(event, &mut ctx!(self)),
-            Event::Proxy(event) => self.on_proxy_event(event),
+            Event::Proxy(event) => self.on_kube_proxy_event(event),
             Event::Router(event) => self.ingress_controllers.step(event, &mut ctx!(self)),
             Event::Balancer(event) => self.balancers.step(event, &mut ctx!(self)),
             Event::Cloud(event) => {
@@ -171,7 +171,7 @@ impl World {
                 self.cloud.step(event, &mut ctx!(self));
             }
             Event::Traffic(event) => self.traffic.step(event, &mut ctx!(self)),
-            Event::Actor { actor: OPERATOR_TIMER_ACTOR_ID, alarm } => self.on_operator_timer(alarm as usize),
+            Event::Actor { actor: OPERATOR_TIMER_ACTOR_ID, alarm } => self.on_app_operator_timer(alarm as usize),
             Event::Actor { actor, alarm } => return Some(Outside::Alarm { actor, alarm }),
             Event::Answer { to, result } => {
                 if let ReplyTo::Actor { actor, order } = to {
@@ -185,19 +185,19 @@ impl World {
                 let runs = self.is_process_running(event.master, event.process);
                 self.static_pods.step(event, runs, &mut ctx!(self));
             }
-            Event::Probe(event) => self.on_probe_event(event),
+            Event::Probe(event) => self.on_synthetic_probe_event(event),
             Event::Restored => self.finish_etcd_restore(),
             Event::Joining(event) => self.control_plane_joins.step(event, &mut ctx!(self)),
         }
         if !self.effects.notices.is_empty() || !self.effects.requests.is_empty() {
-            self.flush_effects();
+            self.flush_pending_effects();
         }
         None
     }
 
     /// Delivers pending notifications between components and submits pending API requests, including those that they
     /// trigger, until none is left.
-    fn flush_effects(&mut self) {
+    fn flush_pending_effects(&mut self) {
         loop {
             let mut next = 0;
             while let Some(notice) = self.effects.notices.get(next).copied() {
@@ -208,20 +208,19 @@ impl World {
             if self.effects.requests.is_empty() {
                 return;
             }
-            self.submit_requests();
+            self.submit_api_requests();
         }
     }
 
     #[inline(never)]
-    fn submit_requests(&mut self) {
-        // Submitting a request never creates another, so the list does not grow during this loop.
+    fn submit_api_requests(&mut self) {
+        // Submitting an API request never creates another, so the pending requests do not grow during this loop.
         self.effects.requests.reverse();
         while let Some(request) = self.effects.requests.pop() {
             self.api.submit(request, &mut ctx!(self));
         }
     }
 
-    /// Delivers an API response to the component that sent the request.
     fn deliver_response(&mut self, to: ReplyTo, result: Outcome) {
         let mut ctx = ctx!(self);
         match to {
@@ -240,7 +239,7 @@ impl World {
 
     /// Advances a kube-proxy's watch cursor past the updates that arrived while it was busy, then handles its event.
     #[inline(never)]
-    fn on_proxy_event(&mut self, event: ProxyEvent) {
+    fn on_kube_proxy_event(&mut self, event: ProxyEvent) {
         let node = event.node();
         if let Some(client) = self.proxies.client(node)
             && let Some(revision) = self.api.looks_up(client, self.now)
@@ -249,11 +248,11 @@ impl World {
             cursor.revision = cursor.revision.max(revision);
         }
         self.proxies.step(event, &mut ctx!(self));
-        self.on_proxy_idle(node);
+        self.on_kube_proxy_idle(node);
     }
 
     /// Switches an idle or stopped kube-proxy back to receiving each watch update as an event.
-    fn on_proxy_idle(&mut self, node: NodeId) {
+    fn on_kube_proxy_idle(&mut self, node: NodeId) {
         if let Some(client) = self.proxies.client(node)
             && !self.proxies.is_busy(node)
         {
@@ -298,7 +297,6 @@ impl World {
     pub fn machine_of(&self, master: MasterId) -> NodeId {
         self.control_plane[master].node
     }
-    /// Whether an instance is powered on.
     pub(crate) fn is_powered(&self, node: NodeId) -> bool {
         self.net.host(node).powered
     }
@@ -306,7 +304,7 @@ impl World {
     pub(crate) fn control_plane_replicas(&self) -> impl Iterator<Item = MasterId> {
         self.control_plane.ids()
     }
-    /// The simulated time of the last step.
+    /// The simulated time of the last processed event.
     pub fn now(&self) -> Time {
         self.now
     }
@@ -372,7 +370,7 @@ impl World {
     pub fn lists_crowds(&mut self) {
         self.traffic.lists_crowds(&mut ctx!(self));
     }
-    /// Whether [`World::take_changes`] would report a change.
+    /// Whether the cluster has changed in a way that upgrade tools can see since the last [`World::take_changes`].
     pub(crate) fn has_unreported_changes(&self) -> bool {
         self.changes.any || self.changes.are_of_machines()
     }
@@ -393,7 +391,7 @@ impl World {
     pub fn finish(&mut self, at: Time) {
         self.now = self.now.max(at);
         self.traffic.finish(&mut ctx!(self));
-        self.flush_effects();
+        self.flush_pending_effects();
     }
     /// Returns the shared state and output buffers that a component needs to handle an event, for code that extends the
     /// simulation.

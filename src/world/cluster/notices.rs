@@ -1,6 +1,6 @@
 //! Dispatches each notification between components (`Notice`) to the components that it affects.
 
-use crate::world::cluster::etcd_members::MemberChangeRequester;
+use crate::world::cluster::etcd_members::EtcdMemberChangeRequester;
 use crate::world::cluster::{World, ctx};
 use crate::world::components::api::ApiNotice;
 use crate::world::components::etcd::EtcdNotice;
@@ -27,7 +27,7 @@ impl World {
             Notice::Cloud(notice) => self.on_cloud_notice(notice),
             Notice::ContainerExited(pod) => self.on_container_exited(pod),
             Notice::Serves(pod, serving) => self.set_pod_serving(pod, serving),
-            Notice::Rules(node, from, to) => self.on_proxy_rules_changed(node, from, to),
+            Notice::Rules(node, from, to) => self.on_kube_proxy_rules_changed(node, from, to),
             Notice::Routes(pod, from, to) => self.on_ingress_routes_changed(pod, from, to),
             Notice::TargetsChanged(app) => {
                 let splice = self.balancers.publish_targets(app, self.balancer_targets.of_mut(app));
@@ -36,13 +36,17 @@ impl World {
             Notice::Severed(app, target) => self.traffic.severed(app, target, &mut ctx!(self)),
             Notice::Leads(component, master, leads) => self.on_leadership_changed(component, master, leads),
             Notice::HostChanged(node) => self.on_host_changed(node),
-            Notice::StaticPod(StaticPodNotice::Stops(master, pod)) => self.stop_process(master, pod, Signal::Term),
-            Notice::StaticPod(StaticPodNotice::Killed(master, pod)) => self.stop_process(master, pod, Signal::Kill),
+            Notice::StaticPod(StaticPodNotice::Stops(master, pod)) => {
+                self.stop_replica_process(master, pod, Signal::Term)
+            }
+            Notice::StaticPod(StaticPodNotice::Killed(master, pod)) => {
+                self.stop_replica_process(master, pod, Signal::Kill)
+            }
             Notice::StaticPod(StaticPodNotice::Starts(master, pod)) => self.start_static_pod(master, pod),
             Notice::Joining(JoinNotice::Reconfigure(change, master)) => {
-                self.submit_member_change(change, MemberChangeRequester::Join(master));
+                self.submit_etcd_member_change(change, EtcdMemberChangeRequester::Join(master));
             }
-            Notice::Joining(JoinNotice::StartMember(master)) => self.start_process(master, MasterProcess::Etcd),
+            Notice::Joining(JoinNotice::StartMember(master)) => self.start_replica_process(master, MasterProcess::Etcd),
         }
     }
 
@@ -51,8 +55,8 @@ impl World {
         match notice {
             KubeletNotice::SandboxReady(pod) => self.traffic.sandbox(pod, true, &mut ctx!(self)),
             KubeletNotice::ContainerStarted(pod) => self.on_container_started(pod),
-            KubeletNotice::Sigterm(pod) => self.on_sigterm(pod),
-            KubeletNotice::Sigkill(pod) => self.on_sigkill(pod),
+            KubeletNotice::Sigterm(pod) => self.on_pod_sigterm(pod),
+            KubeletNotice::Sigkill(pod) => self.on_pod_sigkill(pod),
             KubeletNotice::SandboxRemoved(pod) => self.on_sandbox_removed(pod),
             KubeletNotice::Pulse(node, beating) => self.set_node_heartbeat(node, beating),
             KubeletNotice::Emptied(node) => self.cloud.stops(node, &mut ctx!(self)),
@@ -107,7 +111,7 @@ impl World {
                 self.changes.all();
             }
             ApiNotice::ClientServed(client, served) => self.on_api_access_changed(client, served),
-            ApiNotice::BalancerCuts(master) => self.reset_load_balanced_probes(master),
+            ApiNotice::BalancerCuts(master) => self.reset_synthetic_probes_via_lb(master),
         }
     }
 
@@ -131,7 +135,7 @@ impl World {
         self.hang_pod_if_it_uses_removed_api(pod);
     }
 
-    fn on_sigterm(&mut self, pod: PodId) {
+    fn on_pod_sigterm(&mut self, pod: PodId) {
         // A proxy pod with a lameduck period (a delay after SIGTERM) keeps applying endpoint changes until it exits.
         if self.store.layout().network.lameduck_duration(self.store.pods().app(pod)).is_zero() {
             self.stop_ingress_controller(pod);
@@ -139,7 +143,7 @@ impl World {
         self.terminate_pod_process(pod);
     }
 
-    fn on_sigkill(&mut self, pod: PodId) {
+    fn on_pod_sigkill(&mut self, pod: PodId) {
         self.stop_ingress_controller(pod);
         self.traffic.sigkill(pod, &mut ctx!(self));
         self.set_kube_proxy_pod_running(pod, false);
@@ -240,8 +244,8 @@ impl World {
         let client = self.control_plane[replica].leader_election_clients[component as usize];
         self.api.leads(component, client, is_leader);
         if is_leader {
-            // A new leader starts at the latest revision: a controller manager fills its caches now, and a scheduler
-            // kept them warm.
+            // A new leader starts at the latest store revision: a controller manager fills its caches now, and a
+            // scheduler kept them up to date as a standby.
             let revision = self.store.revision();
             self.watches.cursor_mut(client).revision = revision;
             if component == Component::Scheduler {

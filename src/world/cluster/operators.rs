@@ -1,9 +1,8 @@
-//! Connects replicated applications and their operators to the rest of the cluster. The hooks do nothing in a cluster
-//! without them.
+//! Connects replicated applications and their Kubernetes operators to the rest of the cluster, if it has any.
 
 use crate::world::cluster::{World, ctx};
 use crate::world::components::api::ApiEvent;
-use crate::world::components::operators::{Operators, initial_leader};
+use crate::world::components::operators::{Operators, initial_leader_pod};
 use crate::world::ids::{AppId, PodId, RequestId, WebhookId};
 use crate::world::messages::fact::Fact;
 use crate::world::store::{ApplicationStatus, Change, Endpoint, Touched};
@@ -13,7 +12,7 @@ impl World {
     pub(super) fn label_initial_leader_pods(&mut self) {
         for index in 0..self.store.layout().operators.applications.len() {
             let application = &self.store.layout().operators.applications[index];
-            let (members, leader) = (application.members.clone(), initial_leader(application, &ctx!(self)));
+            let (members, leader) = (application.members.clone(), initial_leader_pod(application, &ctx!(self)));
             self.store.set_application_status(index, ApplicationStatus { leader, pdb_decisions: Vec::new() });
             for app in members {
                 let others = self.store.pods_of(app).iter().filter(|pod| !self.store.matches_service_role(app, **pod));
@@ -24,11 +23,11 @@ impl World {
     }
 
     /// Starts the Kubernetes operators of replicated applications. Called once the initial pods are serving.
-    pub(super) fn start_operators(&mut self) {
+    pub(super) fn start_app_operators(&mut self) {
         if !self.store.layout().operators.is_empty() {
             self.operators = Some(Box::new(Operators::new(&mut ctx!(self))));
             self.reconcile_all_replicated_apps();
-            self.flush_effects();
+            self.flush_pending_effects();
         }
     }
 
@@ -99,7 +98,7 @@ impl World {
             self.traffic.set_client_access(app, state.app_availability(application, app, ctx.now), &mut ctx);
         }
         let status = state.status(application, &ctx);
-        operators.schedule_update(replicated_app_index, &mut ctx);
+        operators.schedule_app_update(replicated_app_index, &mut ctx);
         if has_api && self.store.application_status(application.app) != Some(&status) {
             self.changes.any = true;
             if self.store.set_application_status(replicated_app_index, status) {
@@ -108,16 +107,15 @@ impl World {
         }
     }
 
-    /// Whether some API server can commit a write.
     fn can_commit_writes(&self) -> bool {
         self.control_plane
             .ids()
             .any(|master| self.api.is_ready(master) && self.etcd.serves(self.etcd_member_for(master)))
     }
 
-    /// Handles the timer of an application, or of an operator that moves pods.
+    /// Handles the timer of a replicated application's operator, or of an operator that moves pods.
     #[inline(never)]
-    pub(super) fn on_operator_timer(&mut self, timer: usize) {
+    pub(super) fn on_app_operator_timer(&mut self, timer: usize) {
         let has_api = self.can_commit_writes();
         let Some(operators) = &mut self.operators else { return };
         let Some(hook) = timer.checked_sub(operators.applications.len()) else {

@@ -28,14 +28,12 @@ use crate::world::store::{ApiError, Change, NodeReady, Store};
 /// running `etcdutl snapshot restore` and moving manifests back. Estimate for a practised operator with a script.
 const ETCD_RESTORE_DURATION: Span = Span::mins(2);
 
-/// An etcd snapshot: a copy of the store and the time at which it was taken.
 #[derive(Clone, Debug)]
 pub(super) struct EtcdSnapshot {
     store: Store,
     at: Time,
 }
 
-/// The latest etcd snapshot and any restore in progress.
 #[derive(Clone, Debug, Default)]
 pub(super) struct EtcdBackups {
     newest: Option<Box<EtcdSnapshot>>,
@@ -84,7 +82,7 @@ impl World {
         self.backups.newest = Some(saved);
         for master in self.control_plane.ids() {
             for process in [MasterProcess::Etcd, MasterProcess::ApiServer] {
-                self.start_process(master, process);
+                self.start_replica_process(master, process);
             }
         }
         for node in vanished {

@@ -10,7 +10,7 @@ use crate::world::tables::watch::ClientKind;
 
 impl World {
     #[inline(never)]
-    pub(super) fn on_proxy_rules_changed(&mut self, node: NodeId, from: Revision, to: Revision) {
+    pub(super) fn on_kube_proxy_rules_changed(&mut self, node: NodeId, from: Revision, to: Revision) {
         let from = if self.store.reaches_back(from) { from } else { Revision(0) };
         self.proxy_rules.set(node, to);
         if from > Revision(0) {
@@ -42,7 +42,7 @@ impl World {
         self.traffic.routes_changed(pod, to, &mut ctx!(self));
     }
 
-    /// Whether any client group reaches `app` through this pod's workload.
+    /// Whether any group of simulated clients reaches `app` through this pod's workload, such as an ingress controller.
     fn forwards_traffic_to(&self, pod: PodId, app: AppId) -> bool {
         let front = self.store.pods().app(pod);
         self.spec.groups.iter().any(|group| group.via == Some(front) && group.app == app)
@@ -69,7 +69,7 @@ impl World {
     pub(super) fn add_ingress_controller(&mut self, pod: PodId, node: NodeId, name: Name, app: AppId) -> ClientId {
         let version = self.spec.control_plane.from;
         let route = Route::Balanced;
-        let client = self.add_client(ClientKind::Router(pod, node), name.part(1), route, version);
+        let client = self.add_api_client(ClientKind::Router(pod, node), name.part(1), route, version);
         self.ingress_controllers.add(pod, name, app, client);
         client
     }

@@ -1,4 +1,4 @@
-//! Routes a synthetic probe's requests to etcd, directly or through an API server, and routes the responses back.
+//! Routes the test requests of synthetic probes to etcd, directly or through an API server, and the responses back.
 
 use crate::base::Span;
 use crate::world::cluster::{World, ctx};
@@ -10,29 +10,29 @@ use crate::world::spec::ProbeKind;
 use crate::world::store::ApiError;
 
 impl World {
-    pub(super) fn on_probe_event(&mut self, event: ProbeEvent) {
+    pub(super) fn on_synthetic_probe_event(&mut self, event: ProbeEvent) {
         match event {
             ProbeEvent::Sends(probe) => {
                 for request in self.probes.sends(probe, &mut ctx!(self)) {
-                    self.send_probe_request(request);
+                    self.send_synthetic_probe(request);
                 }
             }
-            ProbeEvent::Arrives(request) => self.on_probe_request_arrived(request),
-            ProbeEvent::Fails { request, error } => self.finish_probe_request(request, Err(error), Span::ZERO),
+            ProbeEvent::Arrives(request) => self.on_synthetic_probe_arrived(request),
+            ProbeEvent::Fails { request, error } => self.finish_synthetic_probe(request, Err(error), Span::ZERO),
             ProbeEvent::TimesOut(probe) => {
                 for request in self.probes.overdue(probe, &mut ctx!(self)) {
-                    self.finish_probe_request(request, Err(ApiError::Timeout), Span::ZERO);
+                    self.finish_synthetic_probe(request, Err(ApiError::Timeout), Span::ZERO);
                 }
             }
         }
     }
 
-    fn probe_kind(&self, probe_request: &Flight) -> ProbeKind {
+    fn synthetic_probe_kind(&self, probe_request: &Flight) -> ProbeKind {
         self.spec.probes[probe_request.probe].kind
     }
 
-    /// Sends a probe request. If the target does not respond, the request stays in flight until it times out.
-    fn send_probe_request(&mut self, request: RequestId) {
+    /// Sends a synthetic probe's test request. If the target does not respond, it stays in flight until it times out.
+    fn send_synthetic_probe(&mut self, request: RequestId) {
         let Some(flight) = self.probes.flight(request) else { return };
         let mut ctx = ctx!(self);
         let there = Probes::wire(&flight, 0, &ctx);
@@ -52,15 +52,15 @@ impl World {
         }
     }
 
-    fn on_probe_request_arrived(&mut self, request: RequestId) {
+    fn on_synthetic_probe_arrived(&mut self, request: RequestId) {
         let Some(flight) = self.probes.flight(request) else { return };
         let Some(server) = flight.server.filter(|server| self.is_server_reachable(*server)) else { return };
-        match self.probe_kind(&flight) {
+        match self.synthetic_probe_kind(&flight) {
             ProbeKind::EtcdPut => self.etcd.propose(server, request, &mut ctx!(self)),
             ProbeKind::ApiWrite => {
                 if let Err(error) = self.api.takes_probe(server) {
                     let back = Probes::wire(&flight, 1, &ctx!(self));
-                    return self.finish_probe_request(request, Err(error), back);
+                    return self.finish_synthetic_probe(request, Err(error), back);
                 }
                 self.probes.goes_to(request, server, true);
                 // An API server that is partitioned from etcd holds the request until the client times out.
@@ -71,28 +71,27 @@ impl World {
         }
     }
 
-    /// Whether a control-plane node is reachable over the network.
     fn is_server_reachable(&self, server: MasterId) -> bool {
         self.net.reaches(self.control_plane[server].node)
     }
 
-    /// Handles etcd's result for a probe request.
-    pub(super) fn on_probe_etcd_result(&mut self, request: RequestId, result: Outcome) {
+    /// Handles etcd's result for a synthetic probe's test request.
+    pub(super) fn on_synthetic_probe_etcd_result(&mut self, request: RequestId, result: Outcome) {
         let Some(flight) = self.probes.flight(request) else { return };
         if !flight.server.is_some_and(|server| self.is_server_reachable(server)) {
             return;
         }
-        match (self.probe_kind(&flight), result) {
+        match (self.synthetic_probe_kind(&flight), result) {
             // The API server's etcd client waits for an available member (WaitForReady), as it does for any write.
             (ProbeKind::ApiWrite, Err(ApiError::Refused)) => {}
             (ProbeKind::ApiWrite | ProbeKind::EtcdPut, _) => {
                 let back = Probes::wire(&flight, 1, &ctx!(self));
-                self.finish_probe_request(request, result, back);
+                self.finish_synthetic_probe(request, result, back);
             }
         }
     }
 
-    fn finish_probe_request(&mut self, request: RequestId, result: Outcome, response_delay: Span) {
+    fn finish_synthetic_probe(&mut self, request: RequestId, result: Outcome, response_delay: Span) {
         let Some(flight) = self.probes.ends(request, result, response_delay, &mut ctx!(self)) else { return };
         if let Some(server) = flight.server.filter(|_| flight.taken) {
             self.api.lets_probe_go(server, &mut ctx!(self));
@@ -105,17 +104,16 @@ impl World {
         let runs = self.api.is_running(server);
         self.etcd.watched(server, runs, &mut ctx!(self));
         if !runs && self.is_server_reachable(server) {
-            self.reset_probe_requests(server, |_| true);
+            self.reset_synthetic_probe_requests(server, |_| true);
         }
     }
 
-    /// Resets the probe requests that went through the load balancer to `server`, after the load balancer closed those
-    /// connections.
-    pub(super) fn reset_load_balanced_probes(&mut self, server: MasterId) {
-        self.reset_probe_requests(server, |flight| flight.target.is_none());
+    /// Resets the synthetic probes' test requests to `server` after the load balancer closed their connections.
+    pub(super) fn reset_synthetic_probes_via_lb(&mut self, server: MasterId) {
+        self.reset_synthetic_probe_requests(server, |flight| flight.target.is_none());
     }
 
-    fn reset_probe_requests(&mut self, server: MasterId, should_reset: impl Fn(&Flight) -> bool) {
+    fn reset_synthetic_probe_requests(&mut self, server: MasterId, should_reset: impl Fn(&Flight) -> bool) {
         let spec = &self.spec;
         let at = |flight: &Flight| {
             flight.server == Some(server)
@@ -123,7 +121,7 @@ impl World {
                 && should_reset(flight)
         };
         for request in self.probes.matching(at) {
-            self.finish_probe_request(request, Err(ApiError::Reset), Span::ZERO);
+            self.finish_synthetic_probe(request, Err(ApiError::Reset), Span::ZERO);
         }
     }
 }

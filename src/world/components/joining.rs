@@ -16,7 +16,7 @@ use crate::world::messages::membership::MemberChange;
 use crate::world::purpose::Purpose;
 
 /// Time from kubelet start until the first etcd call: preflight checks, certificates and TLS bootstrap. Estimate.
-const JOIN_PREPARATION_TIME: Span = Span::secs(10);
+const KUBEADM_JOIN_PREPARATION_TIME: Span = Span::secs(10);
 /// Interval between retries of an etcd call. Source: kubeadm `constants.go`, EtcdAPICallRetryInterval.
 const ETCD_CALL_RETRY_INTERVAL: Span = Span::millis(500);
 /// How long kubeadm retries an etcd call before it fails. Source: kubeadm `timeouts.etcdAPICall`.
@@ -42,42 +42,45 @@ pub enum JoinEvent {
 
 /// The etcd membership change that a joining node requests next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum JoinStage {
+enum EtcdJoinStage {
     Add { learner: bool },
     Promote,
 }
 
-/// A `kubeadm join` in progress.
 #[derive(Clone, Copy, Debug)]
 struct KubeadmJoin {
     replica: MasterId,
-    stage: JoinStage,
+    stage: EtcdJoinStage,
     /// When the node first attempted its current etcd membership change (add or promote).
     stage_started_at: Time,
 }
 
-/// All control-plane joins in progress.
+/// All `kubeadm join --control-plane` operations in progress.
 #[derive(Clone, Debug, Default)]
 pub struct Joins {
     joins: Vec<KubeadmJoin>,
 }
 
 impl Joins {
-    /// Starts the join of a new control-plane node whose kubelet has just started at `version`.
+    /// Starts `kubeadm join` on a new control-plane node whose kubelet has just started at `version`.
     pub fn begins(&mut self, master: MasterId, version: crate::base::Version, ctx: &mut Ctx<'_>) {
         let learner = Behaviour::of(version).join_as_learner;
-        let since = ctx.now + JOIN_PREPARATION_TIME;
+        let since = ctx.now + KUBEADM_JOIN_PREPARATION_TIME;
         self.joins.retain(|join| join.replica != master);
-        self.joins.push(KubeadmJoin { replica: master, stage: JoinStage::Add { learner }, stage_started_at: since });
+        self.joins.push(KubeadmJoin {
+            replica: master,
+            stage: EtcdJoinStage::Add { learner },
+            stage_started_at: since,
+        });
         ctx.at(since, Event::Joining(JoinEvent::Asks(master)));
     }
 
-    /// Aborts a node's join because the node powered off.
+    /// Aborts a node's `kubeadm join` because the node powered off.
     pub fn ends(&mut self, master: MasterId) {
         self.joins.retain(|join| join.replica != master);
     }
 
-    /// Handles a join event.
+    /// Handles a scheduled step of `kubeadm join --control-plane`.
     pub fn step(&mut self, event: JoinEvent, ctx: &mut Ctx<'_>) {
         match event {
             JoinEvent::Asks(master) => {
@@ -101,7 +104,7 @@ impl Joins {
             (false, _) if ctx.now.since(join.stage_started_at) < ETCD_CALL_RETRY_TIMEOUT => {
                 ctx.after(ETCD_CALL_RETRY_INTERVAL, Event::Joining(JoinEvent::Asks(master)));
             }
-            (true, JoinStage::Add { learner }) => {
+            (true, EtcdJoinStage::Add { learner }) => {
                 let name = Name::new("join").part(u64::from(master.0));
                 let mut draw = ctx.draw(Purpose::ContainerStart, name, 0);
                 let timings = &ctx.spec.timings;
@@ -109,12 +112,12 @@ impl Joins {
                 ctx.after(starts, Event::Joining(JoinEvent::Starts(master)));
                 if learner {
                     (join.stage, join.stage_started_at) =
-                        (JoinStage::Promote, ctx.now + starts + ETCD_CALL_RETRY_INTERVAL);
+                        (EtcdJoinStage::Promote, ctx.now + starts + ETCD_CALL_RETRY_INTERVAL);
                     ctx.at(join.stage_started_at, Event::Joining(JoinEvent::Asks(master)));
                 }
             }
             // The join has succeeded, or kubeadm has given up retrying.
-            (true, JoinStage::Promote) | (false, _) => {
+            (true, EtcdJoinStage::Promote) | (false, _) => {
                 self.joins.swap_remove(index);
             }
         }
@@ -124,9 +127,9 @@ impl Joins {
 impl KubeadmJoin {
     fn next_member_change(&self) -> MemberChange {
         match self.stage {
-            JoinStage::Add { learner: true } => MemberChange::AddLearner(self.replica),
-            JoinStage::Add { learner: false } => MemberChange::AddVoter(self.replica),
-            JoinStage::Promote => MemberChange::Promote(self.replica),
+            EtcdJoinStage::Add { learner: true } => MemberChange::AddLearner(self.replica),
+            EtcdJoinStage::Add { learner: false } => MemberChange::AddVoter(self.replica),
+            EtcdJoinStage::Promote => MemberChange::Promote(self.replica),
         }
     }
 }

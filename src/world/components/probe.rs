@@ -17,27 +17,27 @@ use crate::world::purpose::Purpose;
 use crate::world::store::ApiError;
 
 /// First request id for synthetic probes. Regular API clients count up from zero.
-const FIRST_REQUEST_ID: u32 = 1 << 31;
+const FIRST_PROBE_REQUEST_ID: u32 = 1 << 31;
 
 /// An event of a synthetic probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProbeEvent {
-    /// A probe's next request is due.
+    /// A synthetic probe's next request is due.
     Sends(ProbeId),
-    /// A request reaches its etcd member or API server.
+    /// A synthetic probe's request reaches its etcd member or API server.
     Arrives(RequestId),
-    /// A request fails before it reaches a server.
+    /// A synthetic probe's request fails before it reaches a server.
     Fails {
-        /// The failed request.
+        /// The synthetic probe's request that failed.
         request: RequestId,
-        /// The error that the probe receives.
+        /// The error with which the synthetic probe's request fails.
         error: ApiError,
     },
-    /// The timeout of a probe's oldest request may have expired.
+    /// The timeout of a synthetic probe's oldest request may have expired.
     TimesOut(ProbeId),
 }
 
-/// An in-flight probe request.
+/// An in-flight request of a synthetic probe (a scenario-defined client of etcd or the API server).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Flight {
     /// The probe that sent the request.
@@ -46,7 +46,7 @@ pub struct Flight {
     pub target: Option<MasterId>,
     /// The control-plane node that the request is connected to, once known.
     pub server: Option<MasterId>,
-    /// When the request was sent.
+    /// When the synthetic probe sent the request.
     pub sent: Time,
     /// Whether an API server counts the request as in flight.
     pub taken: bool,
@@ -96,7 +96,7 @@ impl Probes {
 
     /// Whether `request` was sent by a synthetic probe.
     pub fn owns(&self, request: RequestId) -> bool {
-        request.0 >= FIRST_REQUEST_ID
+        request.0 >= FIRST_PROBE_REQUEST_ID
     }
 
     /// Looks up an in-flight request. Returns `None` if it has finished.
@@ -104,7 +104,7 @@ impl Probes {
         self.in_flight_requests.get(&request.0).copied()
     }
 
-    /// Records that a request is connected to `server`. `taken` says whether the API server is processing it.
+    /// Records that a synthetic probe's request reached `server`. `taken` says whether the API server is processing it.
     pub fn goes_to(&mut self, request: RequestId, server: MasterId, taken: bool) {
         if let Some(flight) = self.in_flight_requests.get_mut(&request.0) {
             flight.server = Some(server);
@@ -117,7 +117,7 @@ impl Probes {
         self.in_flight_requests.iter().filter(|(_, flight)| wanted(flight)).map(|(id, _)| RequestId(*id)).collect()
     }
 
-    /// The number of a probe's in-flight requests to `target`.
+    /// The number of a synthetic probe's in-flight requests to `target` (`None` is the API load balancer).
     pub fn in_flight(&self, probe: ProbeId, target: Option<MasterId>) -> u64 {
         self.in_flight_requests.values().filter(|flight| flight.probe == probe && flight.target == target).count()
             as u64
@@ -157,8 +157,8 @@ impl Probes {
         let key = (client.name, client.requests_sent);
         client.requests_sent += 1;
         client.in_flight += 1;
-        let id = FIRST_REQUEST_ID | self.next_request_id;
-        self.next_request_id = (self.next_request_id + 1) & !FIRST_REQUEST_ID;
+        let id = FIRST_PROBE_REQUEST_ID | self.next_request_id;
+        self.next_request_id = (self.next_request_id + 1) & !FIRST_PROBE_REQUEST_ID;
         self.in_flight_requests.insert(id, Flight { probe, target, server: None, sent: ctx.now, taken: false, key });
         RequestId(id)
     }
@@ -249,7 +249,7 @@ mod tests {
                 ProbeEvent::Sends(probe) => {
                     for request in probes.sends(probe, &mut ctx) {
                         assert!(probes.owns(request) && probes.flight(request).is_some());
-                        if gets_response(u64::from(request.0 - FIRST_REQUEST_ID)) {
+                        if gets_response(u64::from(request.0 - FIRST_PROBE_REQUEST_ID)) {
                             probes.ends(request, Ok(()), Span::millis(1), &mut ctx);
                         }
                     }
@@ -266,8 +266,8 @@ mod tests {
         std::mem::take(&mut fake.effects.facts)
     }
 
-    fn send_times(facts: &[Fact]) -> Vec<Time> {
-        let mut sent: Vec<Time> = facts
+    fn probe_send_times(trace_events: &[Fact]) -> Vec<Time> {
+        let mut sent: Vec<Time> = trace_events
             .iter()
             .map(|fact| match *fact {
                 Fact::Probed { sent, .. } => sent,
@@ -281,7 +281,7 @@ mod tests {
     #[test]
     fn a_probe_keeps_its_rate_regardless_of_results_and_each_request_ends_once() {
         let facts = run_probe(&mut cluster_with_probe(|_| ()), |request| request % 3 != 0);
-        let sent = send_times(&facts);
+        let sent = probe_send_times(&facts);
         assert_eq!(sent.len(), 10);
         assert!(sent.windows(2).all(|pair| pair[1].since(pair[0]) == Span::millis(20)), "{sent:?}");
         for fact in facts {
@@ -293,7 +293,7 @@ mod tests {
     #[test]
     fn per_request_overhead_lowers_the_probe_rate() {
         let facts = run_probe(&mut cluster_with_probe(|probe| probe.overhead = Dist::Fixed(Span::millis(5))), |_| true);
-        let sent = send_times(&facts);
+        let sent = probe_send_times(&facts);
         assert_eq!(sent.len(), 8);
         assert!(sent.windows(2).all(|pair| pair[1].since(pair[0]) == Span::millis(25)), "{sent:?}");
     }
@@ -301,7 +301,7 @@ mod tests {
     #[test]
     fn a_probe_at_its_in_flight_limit_sends_when_a_request_ends() {
         let facts = run_probe(&mut cluster_with_probe(|probe| probe.in_flight_max = Some(1)), |_| false);
-        let sent = send_times(&facts);
+        let sent = probe_send_times(&facts);
         assert!(sent.windows(2).all(|pair| pair[1].since(pair[0]) == Span::millis(50)), "{sent:?}");
         assert_eq!(sent.len(), 4);
     }
@@ -309,7 +309,7 @@ mod tests {
     #[test]
     fn all_etcd_members_are_probed_at_the_same_time() {
         let facts = run_probe(&mut cluster_with_probe(|probe| probe.target = ProbeTarget::EachMember), |_| true);
-        let sent = send_times(&facts);
+        let sent = probe_send_times(&facts);
         assert_eq!(sent.len(), 30);
         assert!(sent.chunks(3).all(|turn| turn[0] == turn[2]), "{sent:?}");
     }

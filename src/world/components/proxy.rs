@@ -12,21 +12,21 @@ use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
 use crate::world::store::Revision;
 
-/// A kube-proxy event.
+/// A scheduled step of a kube-proxy's rule sync.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProxyEvent {
-    /// The rate limiter allows the next sync to start.
+    /// The rate limiter allows kube-proxy's next rule sync to start.
     Syncs {
         /// The node that runs this kube-proxy.
         node: NodeId,
-        /// The process generation. Events from before a restart are ignored.
+        /// The kube-proxy's process generation. Events from before a restart are ignored.
         generation: u32,
     },
     /// A sync finishes. The kernel rules now reflect the EndpointSlices as of the start of the sync.
     Synced {
         /// The node that runs this kube-proxy.
         node: NodeId,
-        /// The process generation. Events from before a restart are ignored.
+        /// The kube-proxy's process generation. Events from before a restart are ignored.
         generation: u32,
         /// The EndpointSlice revision that was programmed.
         revision: Revision,
@@ -47,12 +47,12 @@ struct KubeProxy {
     name: Name,
     client: ClientId,
     running: bool,
-    /// Whether a sync is running or waiting for the rate limiter.
+    /// Whether a sync of the node's kernel rules is running or waiting for the rate limiter.
     sync_pending: bool,
     generation: u32,
     sync_count: u32,
     rate_limiter: Bucket,
-    /// Minimum time from the end of one sync to the start of the next.
+    /// Minimum time from the end of one kube-proxy rule sync to the start of the next.
     min_sync_pause: Span,
     next_sync_allowed_at: Time,
 }
@@ -90,8 +90,7 @@ impl Proxies {
         self.nodes[node].as_ref().is_some_and(|proxy| proxy.running)
     }
 
-    /// Whether a sync is running or waiting for the rate limiter. If so, new watch updates are read only when that sync
-    /// starts or ends.
+    /// Whether a kube-proxy rule sync is running or rate-limited. If so, watch updates wait until it starts or ends.
     pub fn is_busy(&self, node: NodeId) -> bool {
         self.nodes[node].as_ref().is_some_and(|proxy| proxy.running && proxy.sync_pending)
     }
@@ -100,7 +99,7 @@ impl Proxies {
     pub fn begin(&mut self, node: NodeId, version: Version, ctx: &mut Ctx<'_>) {
         if let Some(proxy) = &mut self.nodes[node] {
             proxy.running = true;
-            (proxy.rate_limiter, proxy.min_sync_pause) = sync_rate_limit(version, ctx);
+            (proxy.rate_limiter, proxy.min_sync_pause) = proxy_sync_rate_limit(version, ctx);
             ctx.notify(Notice::Rules(node, Revision(0), ctx.store.revision()));
         }
     }
@@ -135,7 +134,7 @@ impl Proxies {
         }
     }
 
-    /// Starts a sync as soon as the rate limiter allows.
+    /// Starts a sync of the node's kube-proxy rules as soon as its rate limiter allows.
     #[inline]
     fn request_sync(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let Some(proxy) = &mut self.nodes[node] else { return };
@@ -174,7 +173,7 @@ impl Proxies {
         proxy.sync_pending = true;
         proxy.generation += 1;
         proxy.sync_count += 1;
-        (proxy.rate_limiter, proxy.min_sync_pause) = sync_rate_limit(version, ctx);
+        (proxy.rate_limiter, proxy.min_sync_pause) = proxy_sync_rate_limit(version, ctx);
         let mut draw = ctx.draw(Purpose::ProxySync, proxy.name, u64::from(proxy.sync_count));
         // A CNI plugin that replaces kube-proxy has loaded the Services by the time that it gives pods a network.
         let wait = match ctx.store.layout().network.has_ebpf_proxy {
@@ -198,7 +197,7 @@ impl Proxies {
 /// Returns a version's sync rate limiter and its minimum pause after a sync. Source: kube-proxy
 /// `BoundedFrequencyRunner` (`minSyncPeriod`, burst); from 1.34 `pkg/proxy/runner`, which measures the interval from
 /// the end of a sync.
-fn sync_rate_limit(version: Version, ctx: &Ctx<'_>) -> (Bucket, Span) {
+fn proxy_sync_rate_limit(version: Version, ctx: &Ctx<'_>) -> (Bucket, Span) {
     // An eBPF proxy updates the entries of one Service at a time, so it needs no rate limit.
     if ctx.store.layout().network.has_ebpf_proxy {
         return (Bucket::new(0, 0), Span::ZERO);
@@ -232,7 +231,7 @@ mod tests {
     }
 
     /// Runs kube-proxy's events until none is left, and returns when each sync finished.
-    fn run_syncs(fake: &mut FakeCluster, proxies: &mut Proxies) -> Vec<Time> {
+    fn run_proxy_syncs(fake: &mut FakeCluster, proxies: &mut Proxies) -> Vec<Time> {
         let mut done = Vec::new();
         while let Some(popped) = fake.effects.queue.pop() {
             fake.now = popped.at;
@@ -258,7 +257,7 @@ mod tests {
         let mut done = Vec::new();
         for _ in 0..4 {
             proxies.heard(node, &mut fake.ctx());
-            done.extend(run_syncs(&mut fake, &mut proxies));
+            done.extend(run_proxy_syncs(&mut fake, &mut proxies));
         }
         let after: Vec<u64> =
             done.iter().map(|at| at.since(Time::ZERO + Span::secs(100)).as_nanos() / 1_000_000).collect();
@@ -274,6 +273,6 @@ mod tests {
         for _ in 0..5 {
             proxies.heard(node, &mut fake.ctx());
         }
-        assert_eq!(run_syncs(&mut fake, &mut proxies), [Time::ZERO + Span::millis(50)]);
+        assert_eq!(run_proxy_syncs(&mut fake, &mut proxies), [Time::ZERO + Span::millis(50)]);
     }
 }

@@ -14,21 +14,21 @@ use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
 use crate::world::store::Revision;
 
-/// An ingress controller event.
+/// A scheduled step of an ingress controller's route sync.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RouterEvent {
-    /// The rate limiter allows the next sync to start.
+    /// The rate limiter allows the ingress controller's next route sync to start.
     Syncs {
         /// The ingress controller's pod.
         pod: PodId,
-        /// The process generation. Events from before a restart are ignored.
+        /// The ingress controller's process generation. Events from before a restart are ignored.
         generation: u32,
     },
-    /// A sync finishes. The data plane now uses the EndpointSlices as of the start of the sync.
+    /// The ingress controller finishes a sync. Its routes now reflect the EndpointSlices as of the start of the sync.
     Synced {
         /// The ingress controller's pod.
         pod: PodId,
-        /// The process generation. Events from before a restart are ignored.
+        /// The ingress controller's process generation. Events from before a restart are ignored.
         generation: u32,
     },
 }
@@ -39,14 +39,14 @@ struct IngressController {
     app: AppId,
     client: ClientId,
     running: bool,
-    /// Whether a sync is running or waiting for the rate limiter.
+    /// Whether a sync of the ingress controller's routes is running or waiting for the rate limiter.
     sync_pending: bool,
     generation: u32,
     sync_count: u32,
     rate_limiter: Bucket,
     /// The EndpointSlice revision that the controller's routes reflect. 0 before the first sync.
     applied_revision: Revision,
-    /// The revision that the running sync will apply.
+    /// The EndpointSlice revision that the route sync in progress will apply.
     pending_revision: Revision,
 }
 
@@ -83,7 +83,7 @@ impl Routers {
     pub fn begin(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(router) = self.pods.get_mut(&pod) else { return };
         router.running = true;
-        router.rate_limiter = sync_rate_limiter(router.app, ctx);
+        router.rate_limiter = ingress_sync_rate_limiter(router.app, ctx);
         router.applied_revision = ctx.store.revision();
     }
 
@@ -93,7 +93,7 @@ impl Routers {
         router.running = true;
         router.sync_pending = false;
         router.generation += 1;
-        router.rate_limiter = sync_rate_limiter(router.app, ctx);
+        router.rate_limiter = ingress_sync_rate_limiter(router.app, ctx);
         let before = std::mem::replace(&mut router.applied_revision, Revision(0));
         if before != Revision(0) {
             ctx.notify(Notice::Routes(pod, before, Revision(0)));
@@ -166,6 +166,6 @@ impl Routers {
     }
 }
 
-fn sync_rate_limiter(app: AppId, ctx: &Ctx<'_>) -> Bucket {
+fn ingress_sync_rate_limiter(app: AppId, ctx: &Ctx<'_>) -> Bucket {
     ctx.spec.apps[app].router.as_ref().map_or(Bucket::new(0, 0), |spec| Bucket::every(spec.sync_gap, 1))
 }

@@ -16,29 +16,29 @@ use crate::world::purpose::Purpose;
 /// Period of the PLEG's relist. Source: `pkg/kubelet/kubelet.go` plegRelistPeriod.
 const PLEG_RELIST_PERIOD: Span = Span::secs(1);
 /// Grace period of a static pod whose manifest sets none. Source: API default `terminationGracePeriodSeconds`.
-const DEFAULT_GRACE_PERIOD: Span = Span::secs(30);
+const STATIC_POD_GRACE_PERIOD: Span = Span::secs(30);
 
 /// A kubelet action on a control-plane static pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StaticPodNotice {
-    /// The pod gets SIGTERM.
+    /// The old static pod gets SIGTERM.
     Stops(MasterId, MasterProcess),
-    /// The pod did not stop within its grace period and gets SIGKILL.
+    /// The static pod did not stop within its grace period and gets SIGKILL.
     Killed(MasterId, MasterProcess),
-    /// The pod starts from the manifest on the node's disk.
+    /// The static pod starts from the manifest on the node's disk.
     Starts(MasterId, MasterProcess),
 }
 
 /// A scheduled step in replacing a static pod. It is ignored if a newer replacement of the same pod has started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StaticPodEvent {
-    /// The control-plane node.
+    /// The control-plane node that runs the static pod.
     pub master: MasterId,
     /// The static pod being replaced.
     pub process: MasterProcess,
-    /// The kubelet's next step.
+    /// The kubelet's next step in replacing the static pod.
     pub turn: SwapTurn,
-    /// Sequence number of the replacement, used to detect stale events.
+    /// Sequence number of the static pod replacement, used to detect stale events.
     pub swap: u32,
 }
 
@@ -47,18 +47,16 @@ pub struct StaticPodEvent {
 pub enum SwapTurn {
     /// The kubelet acts on the new manifest and sends the old pod SIGTERM.
     Stops,
-    /// The n-th PLEG relist since SIGTERM checks whether the old pod has exited.
+    /// The n-th PLEG relist since SIGTERM checks whether the old static pod has exited.
     Looks(u8),
-    /// The new pod's process starts.
+    /// The replacement static pod's process starts.
     Starts,
 }
 
-/// The static pod manifest of one process on one control-plane node.
 #[derive(Clone, Copy, Debug)]
 struct StaticPodManifest {
     /// The version of the manifest on disk. `None` means the version that the instance came with.
     manifest_version: Option<Version>,
-    /// The version that the process was last started with.
     started_version: Version,
     replacement_count: u32,
 }
@@ -146,7 +144,7 @@ impl StaticPods {
                 ctx.after(PLEG_RELIST_PERIOD, Event::StaticPod(StaticPodEvent { turn: SwapTurn::Looks(1), ..event }));
             }
             SwapTurn::Looks(relists) if runs => {
-                if PLEG_RELIST_PERIOD * u64::from(relists) >= DEFAULT_GRACE_PERIOD {
+                if PLEG_RELIST_PERIOD * u64::from(relists) >= STATIC_POD_GRACE_PERIOD {
                     ctx.notify(Notice::StaticPod(StaticPodNotice::Killed(master, process)));
                 }
                 let turn = SwapTurn::Looks(relists.saturating_add(1));

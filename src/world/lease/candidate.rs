@@ -1,6 +1,6 @@
 //! The state of one process that takes part in a leader election.
 
-use super::polls::{PollCursor, PollSchedule};
+use super::polls::{LeasePollCursor, LeasePollSchedule};
 use crate::base::{Name, Span, Time, Version};
 use crate::world::messages::effects::Ctx;
 use crate::world::store::{Component, Revision};
@@ -52,11 +52,10 @@ pub(super) struct LeaseCandidate {
     /// Number of consecutive exits caused by a missed renew deadline. Determines the restart back-off.
     pub(super) consecutive_exits: u32,
     pub(super) last_exit: Time,
-    /// The speed of the process's clock, as a percentage of real time.
     pub(super) clock_speed_percent: u32,
     /// The most recently computed time at which this process polls the Lease, cached to speed up the search for later
     /// polls.
-    pub(super) cached_poll: Option<PollCursor>,
+    pub(super) cached_poll: Option<LeasePollCursor>,
 }
 
 impl LeaseCandidate {
@@ -95,13 +94,9 @@ impl LeaseCandidate {
 }
 
 impl LeaseCandidate {
-    /// Returns this candidate's first poll of the Lease at or after `from`.
     #[inline]
-    pub(super) fn next_poll(&self, from: Time, ctx: &Ctx<'_>) -> PollCursor {
-        PollSchedule { jitter_key: self.name.part(u64::from(self.incarnation)), first_poll: self.started }.next_poll(
-            from,
-            self.cached_poll,
-            ctx,
-        )
+    pub(super) fn next_lease_poll(&self, from: Time, ctx: &Ctx<'_>) -> LeasePollCursor {
+        LeasePollSchedule { jitter_key: self.name.part(u64::from(self.incarnation)), first_poll: self.started }
+            .next_poll(from, self.cached_poll, ctx)
     }
 }

@@ -62,14 +62,12 @@ pub enum LeaseEvent {
 /// A change of leadership that the elected component must act on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LeadershipChange {
-    /// The process on this control-plane node has become the leader.
     StartedLeading(MasterId),
     /// The leader process on this control-plane node has exited.
     StoppedLeading(MasterId),
 }
 
-/// The election's view of the Lease: the revision at which it was acquired (`since`), the leader that is renewing it,
-/// and the last renew time (`renewed`) if none is.
+/// The election's view of the Lease: its revision when acquired, the leader renewing it, or else its last renewal.
 #[derive(Clone, Copy, Debug)]
 struct LeaseRecord {
     acquired_revision: Revision,
@@ -142,18 +140,15 @@ impl Election {
         self.candidates[replica].clock_speed_percent = speed_percent.max(1);
     }
 
-    /// Returns the control-plane node whose process is acting as leader, if any.
     pub(crate) fn leader(&self) -> Option<MasterId> {
         self.record
             .renewing_leader
             .or_else(|| self.candidates.ids().find(|master| self.candidates[*master].renewal_schedule.is_some()))
     }
-    /// Returns whether the process on this control-plane node is acting as leader.
     #[cfg(test)]
     pub(crate) fn is_leader(&self, replica: MasterId) -> bool {
         self.candidates[replica].renewal_schedule.is_some()
     }
-    /// Returns whether the process on this control-plane node is running.
     pub(crate) fn is_running(&self, replica: MasterId) -> bool {
         self.candidates[replica].running
     }
@@ -182,7 +177,7 @@ impl Election {
         candidate.version = version;
         candidate.started = Some(ctx.now);
         candidate.last_observation = None;
-        self.schedule_poll(replica, ctx.now, ctx);
+        self.schedule_lease_poll(replica, ctx.now, ctx);
     }
 
     /// Stops the process with a signal; it stays down until [`Election::start_candidate`]. On SIGTERM, a leading
@@ -217,7 +212,7 @@ impl Election {
             return;
         }
         if !has_access {
-            self.record_observation(replica, ctx);
+            self.record_lease_observation(replica, ctx);
         }
         self.candidates[replica].has_api_access = has_access;
         if has_access {
@@ -226,11 +221,10 @@ impl Election {
         match (self.candidates[replica].renewal_schedule, has_access) {
             (Some(_), false) => self.stop_renewals(replica, ctx),
             (Some(term), true) => self.resume_renewals(replica, term, ctx),
-            (None, _) => self.schedule_poll(replica, ctx.now, ctx),
+            (None, _) => self.schedule_lease_poll(replica, ctx.now, ctx),
         }
     }
 
-    /// Handles one election event and returns the resulting change of leadership, if any.
     pub(crate) fn handle_event(&mut self, event: LeaseEvent, ctx: &mut Ctx<'_>) -> Option<LeadershipChange> {
         match event {
             LeaseEvent::Poll { master, alarm } if self.candidates[master].timer_generation == alarm => {
@@ -264,7 +258,7 @@ impl Election {
         if result.is_ok() {
             return self.become_leader(replica, ctx);
         }
-        self.schedule_poll(replica, ctx.now + Span::nanos(1), ctx);
+        self.schedule_lease_poll(replica, ctx.now + Span::nanos(1), ctx);
         None
     }
 
@@ -274,12 +268,12 @@ impl Election {
         if lease.holder == Some((replica, self.candidates[replica].incarnation)) {
             return self.become_leader(replica, ctx);
         }
-        self.record_observation(replica, ctx);
+        self.record_lease_observation(replica, ctx);
         let duration =
             self.candidates[replica].local_to_real_duration(ctx.spec.control_plane.controllers.lease_duration);
         let stale =
             self.candidates[replica].last_observation.is_some_and(|seen| ctx.now >= seen.observed_at + duration);
-        if stale || self.is_released(lease, since) {
+        if stale || self.is_lease_released(lease, since) {
             let candidate = &mut self.candidates[replica];
             candidate.acquiring = true;
             let holder = Some((replica, candidate.incarnation));
@@ -287,14 +281,14 @@ impl Election {
             let to = lease_reply_to(self.component, replica, candidate.incarnation);
             ctx.write(self.clients[replica.index()], change, Reply::Always(to));
         } else {
-            self.schedule_poll(replica, later, ctx);
+            self.schedule_lease_poll(replica, later, ctx);
         }
         None
     }
 
     /// Returns whether the Lease has been released. A Lease that has had no holder since the start of the run does not
     /// count as released.
-    fn is_released(&self, lease: LeaseObject, lease_revision: Revision) -> bool {
+    fn is_lease_released(&self, lease: LeaseObject, lease_revision: Revision) -> bool {
         lease.holder.is_none() && lease_revision != self.record.acquired_revision
     }
 
@@ -393,7 +387,7 @@ impl Election {
         if candidate.consecutive_exits > 0 && ctx.now.since(candidate.last_exit) > CRASH_BACKOFF_RESET_AFTER {
             candidate.consecutive_exits = 0;
         }
-        let backoff = crash_backoff(candidate.consecutive_exits);
+        let backoff = crash_loop_backoff(candidate.consecutive_exits);
         candidate.consecutive_exits += 1;
         candidate.last_exit = ctx.now;
         let wait = backoff + restart.sample(&mut ctx.draw(Purpose::ProcessStart, name, 0));
@@ -405,14 +399,14 @@ impl Election {
         for master in self.candidates.ids() {
             let candidate = &self.candidates[master];
             if candidate.running && candidate.renewal_schedule.is_none() {
-                self.schedule_poll(master, ctx.now, ctx);
+                self.schedule_lease_poll(master, ctx.now, ctx);
             }
         }
     }
 
     /// Schedules the first poll at or after `from` at which a standby could acquire the Lease. No poll is needed for a
     /// leader, for a candidate that is already acquiring the Lease, or while the leader keeps renewing.
-    fn schedule_poll(&mut self, replica: MasterId, from: Time, ctx: &mut Ctx<'_>) {
+    fn schedule_lease_poll(&mut self, replica: MasterId, from: Time, ctx: &mut Ctx<'_>) {
         let candidate = &mut self.candidates[replica];
         if candidate.renewal_schedule.is_some() || candidate.acquiring {
             return;
@@ -429,14 +423,14 @@ impl Election {
         let (lease, since) = ctx.store.lease(self.component);
         let candidate = self.candidates[replica];
         let own = lease.holder == Some((replica, candidate.incarnation));
-        let at = if self.schedules_every_poll || self.record.releasing || own || self.is_released(lease, since) {
-            candidate.next_poll(from, ctx).at
+        let at = if self.schedules_every_poll || self.record.releasing || own || self.is_lease_released(lease, since) {
+            candidate.next_lease_poll(from, ctx).at
         } else if self.record.renewing_leader.is_some() {
             return;
         } else {
-            let observed = self.current_observation(replica, ctx).observed_at;
+            let observed = self.current_lease_observation(replica, ctx).observed_at;
             let duration = candidate.local_to_real_duration(ctx.spec.control_plane.controllers.lease_duration);
-            self.candidates[replica].next_poll(from.max(observed + duration), ctx).at
+            self.candidates[replica].next_lease_poll(from.max(observed + duration), ctx).at
         };
         ctx.at(
             at,
@@ -448,7 +442,7 @@ impl Election {
     }
 
     /// Returns the Lease's current state and when this standby first saw it, or will see it if the API stays available.
-    fn current_observation(&mut self, replica: MasterId, ctx: &Ctx<'_>) -> LeaseObservation {
+    fn current_lease_observation(&mut self, replica: MasterId, ctx: &Ctx<'_>) -> LeaseObservation {
         let retry = ctx.spec.control_plane.controllers.retry_period;
         let candidate = &self.candidates[replica];
         let record = ctx.store.lease(self.component).1;
@@ -457,7 +451,7 @@ impl Election {
                 let term = self.candidates[leader].renewal_schedule;
                 term.map_or(self.record.last_renew_time, |term| term.last_renewal(ctx.now, retry))
             }
-            // The Lease was written by a process whose acquisition this election has not handled yet.
+            // Another process has just acquired the Lease, and `self.record` does not reflect that yet.
             Some(_) | None if record != self.record.acquired_revision => ctx.now,
             Some(_) | None => self.record.last_renew_time,
         };
@@ -469,7 +463,7 @@ impl Election {
                 seen
             }
             Some(_) | None => {
-                let found = candidate.next_poll(renewal.max(candidate.api_access_since), ctx);
+                let found = candidate.next_lease_poll(renewal.max(candidate.api_access_since), ctx);
                 self.candidates[replica].cached_poll = Some(found);
                 LeaseObservation { revision: record, renew_time: renewal, observed_at: found.at }
             }
@@ -477,10 +471,10 @@ impl Election {
     }
 
     /// Records the Lease state that a running standby with API access has observed by now.
-    fn record_observation(&mut self, replica: MasterId, ctx: &Ctx<'_>) {
+    fn record_lease_observation(&mut self, replica: MasterId, ctx: &Ctx<'_>) {
         let candidate = &self.candidates[replica];
         if candidate.running && candidate.has_api_access && candidate.renewal_schedule.is_none() {
-            let seen = self.current_observation(replica, ctx);
+            let seen = self.current_lease_observation(replica, ctx);
             if seen.observed_at <= ctx.now {
                 self.candidates[replica].last_observation = Some(seen);
             }
@@ -490,7 +484,7 @@ impl Election {
 
 /// Returns the CrashLoopBackOff delay for restarting a process that had previously exited `previous_exits` times in a
 /// row.
-fn crash_backoff(previous_exits: u32) -> Span {
+fn crash_loop_backoff(previous_exits: u32) -> Span {
     match previous_exits {
         0 => Span::ZERO,
         n => (CRASH_BACKOFF_INITIAL * (1 << (n - 1).min(5))).min(CRASH_BACKOFF_MAX),
@@ -504,25 +498,28 @@ fn event_for_component(component: Component, event: LeaseEvent) -> Event {
     }
 }
 
-/// Bit offset of the request kind in a reply token. The lower bits hold the process incarnation and the object index.
-const TOKEN_KIND_SHIFT: u32 = 28;
-const TOKEN_INCARNATION_SHIFT: u32 = 23;
-const TOKEN_INCARNATION_MASK: u32 = 31;
+/// Bit offset of the request kind in the token that matches an API reply to its request.
+const REPLY_TOKEN_KIND_SHIFT: u32 = 28;
+const REPLY_TOKEN_INCARNATION_SHIFT: u32 = 23;
+const REPLY_TOKEN_INCARNATION_MASK: u32 = 31;
 
 /// Packs the reply token that matches an API response to a write by a leader-elected process. It holds `kind` (below
 /// 16; 0 is the election's own Lease write), the incarnation modulo 32, and an object index below 8 million.
 pub(crate) fn pack_reply_token(kind: u32, incarnation: u32, index: usize) -> u32 {
     debug_assert!(
-        index < 1 << TOKEN_INCARNATION_SHIFT,
+        index < 1 << REPLY_TOKEN_INCARNATION_SHIFT,
         "too many Lease objects: the index does not fit in its bit field"
     );
-    kind << TOKEN_KIND_SHIFT | (incarnation & TOKEN_INCARNATION_MASK) << TOKEN_INCARNATION_SHIFT | index as u32
+    kind << REPLY_TOKEN_KIND_SHIFT
+        | (incarnation & REPLY_TOKEN_INCARNATION_MASK) << REPLY_TOKEN_INCARNATION_SHIFT
+        | index as u32
 }
 
-/// Unpacks a reply token into the request kind, whether the request came from `incarnation`, and the object index.
+/// Unpacks an API reply's token into the request kind, whether process `incarnation` sent it, and the object index.
 pub(crate) fn unpack_reply_token(token: u32, incarnation: u32) -> (u32, bool, usize) {
-    let same = token >> TOKEN_INCARNATION_SHIFT & TOKEN_INCARNATION_MASK == incarnation & TOKEN_INCARNATION_MASK;
-    (token >> TOKEN_KIND_SHIFT, same, (token & ((1 << TOKEN_INCARNATION_SHIFT) - 1)) as usize)
+    let same = token >> REPLY_TOKEN_INCARNATION_SHIFT & REPLY_TOKEN_INCARNATION_MASK
+        == incarnation & REPLY_TOKEN_INCARNATION_MASK;
+    (token >> REPLY_TOKEN_KIND_SHIFT, same, (token & ((1 << REPLY_TOKEN_INCARNATION_SHIFT) - 1)) as usize)
 }
 
 fn lease_reply_to(component: Component, replica: MasterId, incarnation: u32) -> ReplyTo {

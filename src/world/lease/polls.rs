@@ -5,45 +5,44 @@ use crate::engine::Draw;
 use crate::world::messages::effects::Ctx;
 use crate::world::purpose::Purpose;
 
-/// The poll sequence restarts from a keyed random offset at every multiple of this interval, so finding a poll replays
-/// at most one interval. The value is our choice: a longer interval replays more polls.
-const POLL_JITTER_RESEED_INTERVAL: Span = Span::mins(10);
+/// The Lease poll sequence restarts from a keyed random offset at every multiple of this interval, so finding a poll
+/// replays at most one interval. The value is our choice: a longer interval replays more polls.
+const LEASE_POLL_RESEED_INTERVAL: Span = Span::mins(10);
 
 /// Maximum jitter added to the poll interval, in tenths of the retry period (`JitterFactor` 1.2). Source: client-go
 /// `tools/leaderelection/leaderelection.go`.
-const MAX_POLL_JITTER_TENTHS: u64 = 12;
+const MAX_LEASE_POLL_JITTER_TENTHS: u64 = 12;
 
-/// The Lease polling schedule of one process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct PollSchedule {
-    /// The stable name that keys the process's random jitter. It differs for each restart.
+pub(super) struct LeasePollSchedule {
+    /// The stable name that keys the random jitter of the process's Lease polls. It differs for each restart.
     pub(super) jitter_key: Name,
-    /// The time of the first poll, or `None` if the process started before the run.
+    /// The time of the first Lease poll, or `None` if the process started before the run.
     pub(super) first_poll: Option<Time>,
 }
 
 /// A computed poll time, with the state needed to continue the search for later polls from there.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct PollCursor {
+pub(super) struct LeasePollCursor {
     pub(super) at: Time,
-    schedule: PollSchedule,
-    /// The start time of the search. `at` is the first poll at or after this time.
+    schedule: LeasePollSchedule,
+    /// The time from which the next Lease poll was searched. `at` is the first poll at or after this time.
     search_start: Time,
-    /// The random stream for the intervals between the following polls.
+    /// The random stream for the intervals between the following Lease polls.
     interval_stream: Draw,
 }
 
-impl PollSchedule {
+impl LeasePollSchedule {
     /// Returns the process's first poll of the Lease at or after `from`, continuing from the result `earlier` if
     /// possible.
-    pub(super) fn next_poll(self, from: Time, earlier: Option<PollCursor>, ctx: &Ctx<'_>) -> PollCursor {
+    pub(super) fn next_poll(self, from: Time, earlier: Option<LeasePollCursor>, ctx: &Ctx<'_>) -> LeasePollCursor {
         let retry = ctx.spec.control_plane.controllers.retry_period;
-        let jitter = retry * MAX_POLL_JITTER_TENTHS / 10;
+        let jitter = retry * MAX_LEASE_POLL_JITTER_TENTHS / 10;
         let from = self.first_poll.map_or(from, |first| from.max(first));
-        let mut mark = from.nanos() / POLL_JITTER_RESEED_INTERVAL.as_nanos();
+        let mut mark = from.nanos() / LEASE_POLL_RESEED_INTERVAL.as_nanos();
         loop {
-            let begin = Time::ZERO + POLL_JITTER_RESEED_INTERVAL * mark;
-            let end = begin + POLL_JITTER_RESEED_INTERVAL;
+            let begin = Time::ZERO + LEASE_POLL_RESEED_INTERVAL * mark;
+            let end = begin + LEASE_POLL_RESEED_INTERVAL;
             let known = earlier.filter(|found| {
                 found.schedule == self && found.search_start <= from && (begin..end).contains(&found.at)
             });
@@ -58,7 +57,7 @@ impl PollSchedule {
                 poll += (retry + draw.span_below(jitter)).max(Span::nanos(1));
             }
             if poll < end {
-                return PollCursor { at: poll, schedule: self, search_start: from, interval_stream: draw };
+                return LeasePollCursor { at: poll, schedule: self, search_start: from, interval_stream: draw };
             }
             mark += 1;
         }

@@ -32,7 +32,7 @@ impl Harness {
     }
     fn signal(&mut self, replica: MasterId, signal: Signal) {
         self.election.signal_candidate(replica, signal, &mut self.fake.ctx());
-        self.answer_requests();
+        self.answer_api_requests();
     }
     /// Processes events until a candidate becomes leader, and returns it and the time. Returns `None` if none does by
     /// `end`.
@@ -46,7 +46,7 @@ impl Harness {
                 continue;
             };
             let turn = self.election.handle_event(event, &mut self.fake.ctx());
-            let turn = self.answer_requests().or(turn);
+            let turn = self.answer_api_requests().or(turn);
             if let Some(LeadershipChange::StartedLeading(master)) = turn {
                 return Some((master, popped.at));
             }
@@ -54,7 +54,7 @@ impl Harness {
         self.fake.now = end;
         None
     }
-    fn answer_requests(&mut self) -> Option<LeadershipChange> {
+    fn answer_api_requests(&mut self) -> Option<LeadershipChange> {
         let mut turn = None;
         for request in std::mem::take(&mut self.fake.effects.requests) {
             let result = self.fake.store.apply(&request.change, self.fake.now).map(|_| ());
@@ -68,9 +68,9 @@ impl Harness {
     }
 }
 
-const FAULT_TIME: Time = Time::from_nanos(1_000_000_000_000);
-const V1_20: Version = Version::new(1, 20, 2);
-const V1_22: Version = Version::new(1, 22, 0);
+const FAULT_START_TIME: Time = Time::from_nanos(1_000_000_000_000);
+const KUBE_V1_20: Version = Version::new(1, 20, 2);
+const KUBE_V1_22: Version = Version::new(1, 22, 0);
 const SEED_COUNT: u64 = 4000;
 
 /// Returns the sorted failover times, in seconds, from signalling the leader until a standby takes over, for `runs`
@@ -86,11 +86,11 @@ fn failover_times(
     let mut all: Vec<f64> = (0..runs)
         .map(|seed| {
             let mut play = Harness::new(component, standbys + 1, version, eager, seed);
-            assert_eq!(play.run_until_elected(FAULT_TIME), None);
+            assert_eq!(play.run_until_elected(FAULT_START_TIME), None);
             let leader = play.leader();
             play.signal(leader, signal);
-            let (_, at) = play.run_until_elected(FAULT_TIME + Span::secs(60)).expect("a standby takes over");
-            at.since(FAULT_TIME).as_secs_f64()
+            let (_, at) = play.run_until_elected(FAULT_START_TIME + Span::secs(60)).expect("a standby takes over");
+            at.since(FAULT_START_TIME).as_secs_f64()
         })
         .collect();
     all.sort_by(f64::total_cmp);
@@ -102,7 +102,7 @@ fn assert_mean_and_quantiles(samples: &[f64], expected: [f64; 4]) {
     let mean = samples.iter().sum::<f64>() / samples.len() as f64;
     let got = [mean, quantile(50), quantile(90), quantile(99)];
     for (got, expected) in got.iter().zip(expected) {
-        // The tolerance allows for the expected values being rounded to 0.1 s.
+        // The tolerance allows for the expected failover times being rounded to 0.1 s.
         assert!((got - expected).abs() <= 0.05 * expected + 0.05, "{got:.2} against {expected}");
     }
 }
@@ -110,25 +110,25 @@ fn assert_mean_and_quantiles(samples: &[f64], expected: [f64; 4]) {
 /// The expected mean, median, p90 and p99 come from a Monte Carlo simulation of client-go `leaderelection.go`.
 #[test]
 fn failover_times_after_a_leader_crash_match_client_go() {
-    let one = failover_times(Component::ControllerManager, 1, V1_20, false, Signal::Kill, SEED_COUNT);
+    let one = failover_times(Component::ControllerManager, 1, KUBE_V1_20, false, Signal::Kill, SEED_COUNT);
     assert_mean_and_quantiles(&one, [17.4, 17.3, 19.5, 21.1]);
     assert!(one[0] >= 13.0 && one[one.len() - 1] <= 23.8, "{} to {}", one[0], one[one.len() - 1]);
-    let two = failover_times(Component::ControllerManager, 2, V1_20, false, Signal::Kill, SEED_COUNT);
+    let two = failover_times(Component::ControllerManager, 2, KUBE_V1_20, false, Signal::Kill, SEED_COUNT);
     assert_mean_and_quantiles(&two, [16.5, 16.5, 18.2, 19.6]);
 }
 
 #[test]
 fn a_released_lease_is_taken_at_the_next_poll() {
-    let one = failover_times(Component::Scheduler, 1, V1_22, false, Signal::Term, SEED_COUNT);
+    let one = failover_times(Component::Scheduler, 1, KUBE_V1_22, false, Signal::Term, SEED_COUNT);
     assert_mean_and_quantiles(&one, [1.7, 1.6, 3.2, 4.0]);
-    let two = failover_times(Component::Scheduler, 2, V1_22, false, Signal::Term, SEED_COUNT);
+    let two = failover_times(Component::Scheduler, 2, KUBE_V1_22, false, Signal::Term, SEED_COUNT);
     assert_mean_and_quantiles(&two, [1.1, 0.9, 2.2, 3.2]);
 }
 
 /// Only kube-scheduler 1.22 and later releases its Lease on SIGTERM (kubernetes PR 100305).
 #[test]
 fn only_the_scheduler_from_1_22_releases_its_lease_on_sigterm() {
-    for (component, version) in [(Component::Scheduler, V1_20), (Component::ControllerManager, V1_22)] {
+    for (component, version) in [(Component::Scheduler, KUBE_V1_20), (Component::ControllerManager, KUBE_V1_22)] {
         let all = failover_times(component, 1, version, false, Signal::Term, 100);
         assert!(all[0] >= 13.0, "{component:?} {version}: {}", all[0]);
     }
@@ -138,7 +138,7 @@ fn only_the_scheduler_from_1_22_releases_its_lease_on_sigterm() {
 /// three control-plane nodes.
 #[test]
 fn measured_failovers_lie_inside_the_simulated_range() {
-    let two = failover_times(Component::ControllerManager, 2, V1_20, false, Signal::Kill, SEED_COUNT);
+    let two = failover_times(Component::ControllerManager, 2, KUBE_V1_20, false, Signal::Kill, SEED_COUNT);
     for measured in [15.383, 17.437, 15.488, 17.408, 14.504] {
         assert!(two[0] < measured && measured < two[two.len() - 1], "{measured}");
     }
@@ -147,9 +147,9 @@ fn measured_failovers_lie_inside_the_simulated_range() {
 #[test]
 fn simulating_every_poll_gives_the_same_failover_times() {
     for (component, version, signal) in [
-        (Component::ControllerManager, V1_20, Signal::Kill),
-        (Component::Scheduler, V1_22, Signal::Term),
-        (Component::Scheduler, V1_20, Signal::Term),
+        (Component::ControllerManager, KUBE_V1_20, Signal::Kill),
+        (Component::Scheduler, KUBE_V1_22, Signal::Term),
+        (Component::Scheduler, KUBE_V1_20, Signal::Term),
     ] {
         for standbys in [1, 2, 4] {
             let lazy = failover_times(component, standbys, version, false, signal, 60);
@@ -163,15 +163,15 @@ fn simulating_every_poll_gives_the_same_failover_times() {
 fn simulating_every_poll_gives_the_same_failover_after_standby_outages() {
     for seed in 0..200 {
         let run = |eager: bool| {
-            let mut play = Harness::new(Component::ControllerManager, 3, V1_20, eager, seed);
-            play.run_until_elected(FAULT_TIME);
+            let mut play = Harness::new(Component::ControllerManager, 3, KUBE_V1_20, eager, seed);
+            play.run_until_elected(FAULT_START_TIME);
             play.set_api_access(MasterId(0), false);
-            play.run_until_elected(FAULT_TIME + Span::secs(3));
+            play.run_until_elected(FAULT_START_TIME + Span::secs(3));
             play.signal(MasterId(2), Signal::Kill);
-            play.run_until_elected(FAULT_TIME + Span::millis(3000 + 50 * seed));
+            play.run_until_elected(FAULT_START_TIME + Span::millis(3000 + 50 * seed));
             play.set_api_access(MasterId(0), true);
             play.set_api_access(MasterId(1), false);
-            play.run_until_elected(FAULT_TIME + Span::secs(60))
+            play.run_until_elected(FAULT_START_TIME + Span::secs(60))
         };
         let lazy = run(false);
         assert!(lazy.is_some());
@@ -181,14 +181,14 @@ fn simulating_every_poll_gives_the_same_failover_after_standby_outages() {
 
 #[test]
 fn no_event_is_scheduled_while_the_leader_renews() {
-    let mut play = Harness::new(Component::ControllerManager, 3, V1_20, false, 7);
+    let mut play = Harness::new(Component::ControllerManager, 3, KUBE_V1_20, false, 7);
     assert!(play.fake.effects.queue.is_empty());
-    play.run_until_elected(FAULT_TIME);
+    play.run_until_elected(FAULT_START_TIME);
     play.set_api_access(MasterId(2), false);
-    play.fake.now = FAULT_TIME + Span::secs(5);
+    play.fake.now = FAULT_START_TIME + Span::secs(5);
     play.set_api_access(MasterId(2), true);
     assert_eq!(
-        play.run_until_elected(FAULT_TIME + Span::secs(100)),
+        play.run_until_elected(FAULT_START_TIME + Span::secs(100)),
         None,
         "an outage shorter than the deadline changes nothing"
     );
@@ -200,12 +200,12 @@ fn no_event_is_scheduled_while_the_leader_renews() {
 #[test]
 fn a_leader_that_cannot_renew_exits_before_a_standby_can_take_over() {
     for seed in 0..300 {
-        let mut play = Harness::new(Component::ControllerManager, 3, V1_20, false, seed);
-        play.run_until_elected(FAULT_TIME);
+        let mut play = Harness::new(Component::ControllerManager, 3, KUBE_V1_20, false, seed);
+        play.run_until_elected(FAULT_START_TIME);
         play.set_api_access(MasterId(2), false);
-        let (master, at) = play.run_until_elected(FAULT_TIME + Span::secs(60)).expect("a standby takes over");
+        let (master, at) = play.run_until_elected(FAULT_START_TIME + Span::secs(60)).expect("a standby takes over");
         assert_ne!(master, MasterId(2));
-        assert!(at >= FAULT_TIME + Span::secs(13), "{at}");
+        assert!(at >= FAULT_START_TIME + Span::secs(13), "{at}");
         let leaders = play.election.candidates.ids().filter(|master| play.election.is_leader(*master)).count();
         assert_eq!(leaders, 1);
     }
@@ -217,17 +217,17 @@ fn a_leader_that_cannot_renew_exits_before_a_standby_can_take_over() {
 fn after_an_api_outage_a_standby_takes_over_at_once_or_one_lease_duration_later() {
     let (mut soon, mut late) = (0, 0);
     for seed in 0..300 {
-        let mut play = Harness::new(Component::ControllerManager, 3, V1_20, false, seed);
-        play.run_until_elected(FAULT_TIME);
+        let mut play = Harness::new(Component::ControllerManager, 3, KUBE_V1_20, false, seed);
+        play.run_until_elected(FAULT_START_TIME);
         for master in 0..3 {
             play.set_api_access(MasterId(master), false);
         }
-        assert_eq!(play.run_until_elected(FAULT_TIME + Span::secs(120)), None);
+        assert_eq!(play.run_until_elected(FAULT_START_TIME + Span::secs(120)), None);
         for master in 0..3 {
             play.set_api_access(MasterId(master), true);
         }
-        let (_, at) = play.run_until_elected(FAULT_TIME + Span::secs(180)).expect("somebody takes over");
-        let waited = at.since(FAULT_TIME + Span::secs(120)).as_secs_f64();
+        let (_, at) = play.run_until_elected(FAULT_START_TIME + Span::secs(180)).expect("somebody takes over");
+        let waited = at.since(FAULT_START_TIME + Span::secs(120)).as_secs_f64();
         assert!(waited <= 4.4 || (15.0..=23.8).contains(&waited), "{waited}");
         if waited <= 4.4 { soon += 1 } else { late += 1 }
     }
@@ -237,18 +237,18 @@ fn after_an_api_outage_a_standby_takes_over_at_once_or_one_lease_duration_later(
 /// The holder identity is the host name plus a new UUID, so a restarted leader must wait for its old Lease to expire.
 #[test]
 fn a_restarted_leader_waits_for_its_own_old_lease_to_expire() {
-    let mut play = Harness::new(Component::ControllerManager, 1, V1_20, false, 3);
-    play.run_until_elected(FAULT_TIME);
+    let mut play = Harness::new(Component::ControllerManager, 1, KUBE_V1_20, false, 3);
+    play.run_until_elected(FAULT_START_TIME);
     play.signal(MasterId(0), Signal::Kill);
-    play.election.start_candidate(MasterId(0), V1_20, &mut play.fake.ctx());
-    let (_, at) = play.run_until_elected(FAULT_TIME + Span::secs(60)).expect("it leads again");
-    assert!(at >= FAULT_TIME + Span::secs(15), "{at}");
+    play.election.start_candidate(MasterId(0), KUBE_V1_20, &mut play.fake.ctx());
+    let (_, at) = play.run_until_elected(FAULT_START_TIME + Span::secs(60)).expect("it leads again");
+    assert!(at >= FAULT_START_TIME + Span::secs(15), "{at}");
 }
 
 /// The kubelet restarts a container immediately the first time, then backs off for 10 s, doubling up to 300 s.
 #[test]
 fn a_process_that_keeps_exiting_is_restarted_with_growing_backoff() {
-    let waits: Vec<u64> = (0..8).map(|n| crash_backoff(n).as_nanos() / 1_000_000_000).collect();
+    let waits: Vec<u64> = (0..8).map(|n| crash_loop_backoff(n).as_nanos() / 1_000_000_000).collect();
     assert_eq!(waits, [0, 10, 20, 40, 80, 160, 300, 300]);
 }
 

@@ -104,7 +104,7 @@ pub enum Command {
     Install {
         /// The node to install the packages on.
         node: NodeId,
-        /// Version of processes started from now on.
+        /// Kubernetes version of the node's processes that start from now on.
         version: Version,
     },
     /// Shell: reboots a node. Its processes get SIGTERM, and its disk is preserved.
@@ -129,7 +129,7 @@ pub enum Command {
     Forgo {
         /// The node pool whose pending launch is cancelled.
         pool: PoolId,
-        /// The position that the cancelled `Grow` requested.
+        /// The position in the node pool that the cancelled launch (`Grow`) was to fill.
         slot: u32,
     },
     /// Cloud: terminates an instance without replacement, shrinking its node group by one.
@@ -138,9 +138,9 @@ pub enum Command {
     Reimage(NodeId),
     /// etcd: transfers leadership. Has no effect unless `from` is the leader.
     MoveLeader {
-        /// The member that gives up leadership.
+        /// The etcd member that gives up leadership.
         from: MasterId,
-        /// The new leader. `None` picks the follower that has been connected to the leader the longest.
+        /// The new etcd leader. `None` picks the follower that has been connected to the leader the longest.
         to: Option<MasterId>,
     },
     /// Cloud: launches an additional control-plane node from the control plane's template. It joins automatically, as
@@ -151,7 +151,7 @@ pub enum Command {
     },
     /// Cloud: cancels a `GrowMasters` that has not been fulfilled yet.
     ForgoMaster {
-        /// The position that the cancelled `GrowMasters` requested.
+        /// The position in the control plane's node group that the cancelled launch (`GrowMasters`) was to fill.
         slot: u32,
     },
     /// etcd: removes a control-plane node's member from the etcd cluster. Completes when etcd has done so.
@@ -169,8 +169,8 @@ pub enum Command {
     SeparateGroup(PoolId),
     /// Shell: connects to a node. Fails with a timeout if the node is powered off or cut off from the network.
     Connect(NodeId),
-    /// Shell: installs a kubelet package, and fails like `Connect`. Unlike after `Install`, the node's static pods keep
-    /// their version even if it reboots.
+    /// Shell: installs a kubelet package, failing if the node is unreachable. Unlike after `Install`, the node's static
+    /// pods keep their version even if it reboots.
     InstallKubelet {
         /// The node to install the package on.
         node: NodeId,

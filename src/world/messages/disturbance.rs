@@ -111,9 +111,9 @@ pub enum Disturbance {
     LoseEtcd,
     /// Restores etcd from its latest snapshot. Does nothing if there is no snapshot.
     RestoreEtcd,
-    /// Makes cluster validation pass regardless of the cluster's health, or makes it accurate again.
+    /// Makes the upgrade tool's cluster health check always pass, or makes it accurate again.
     Flatter {
-        /// Whether validation falsely reports a healthy cluster.
+        /// Whether the upgrade tool's cluster health check falsely reports a healthy cluster.
         false_health: bool,
     },
     /// Restarts kube-proxy on a node. Its kernel rules remain.
@@ -126,21 +126,21 @@ pub enum Disturbance {
     EtcdPeers {
         /// The control-plane node that runs the member.
         master: MasterId,
-        /// Whether the member and its peers can reach each other.
+        /// Whether the etcd member and its peers can reach each other.
         linked: bool,
     },
     /// Takes the network links of all nodes in a zone down, or restores them.
     ZoneLinked {
         /// The zone whose network links are affected.
         zone: ZoneId,
-        /// Whether the links are up.
+        /// Whether the network links of the zone's nodes are up.
         linked: bool,
     },
     /// Makes the cloud hang when detaching a node's volumes, or ends that fault.
     VolumesHang {
         /// The node whose volumes are affected.
         node: NodeId,
-        /// Whether detaching hangs.
+        /// Whether detaching the node's volumes hangs.
         hang: bool,
     },
     /// Makes a control-plane node's clock run fast or slow.
@@ -163,7 +163,7 @@ pub enum Disturbance {
     SlowNode {
         /// The node to slow down.
         node: NodeId,
-        /// Slowdown factor. 1 repairs the fault.
+        /// How many times slower the node's kubelet and container runtime become. 1 repairs the fault.
         factor: u32,
     },
     /// Removes a workload's image from the registry, or puts it back. Nodes that have the image keep it.

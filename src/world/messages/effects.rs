@@ -49,7 +49,7 @@ pub struct Ctx<'a> {
     pub out: &'a mut Effects,
 }
 
-/// The outputs of simulation steps.
+/// The outputs of simulation steps: scheduled events, API writes, notifications and trace events.
 #[derive(Clone, Debug, Default)]
 pub struct Effects {
     /// Scheduled future events.
@@ -69,14 +69,14 @@ pub struct Request {
     pub client: ClientId,
     /// The requested write.
     pub change: Change,
-    /// Whether to deliver the result, and to which component.
+    /// Whether to deliver the API write's result, and to which component.
     pub reply: Reply,
 }
 
 /// When the sender of an API request wants to receive its result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reply {
-    /// No reply. The sender sees success through its watch, and failures are detected elsewhere.
+    /// No reply. The sender sees a successful write through its watch, and failures are detected elsewhere.
     Never,
     /// Reply only if the request fails.
     OnFailure(ReplyTo),
@@ -112,7 +112,7 @@ pub enum ReplyTo {
     Actor {
         /// The upgrade tool, rollout or autoscaler that issued the command.
         actor: crate::world::ids::ActorId,
-        /// The command's sequence number.
+        /// The sequence number that the issuing tool or controller assigned to the command.
         order: u32,
     },
 }

@@ -35,14 +35,14 @@ pub enum Event {
     Actor {
         /// The upgrade tool, rollout or autoscaler to wake.
         actor: ActorId,
-        /// Sequence number of the timer. The event is ignored if its owner has set another timer since.
+        /// Sequence number of the timer. The event is ignored if the tool or controller has set another timer since.
         alarm: u32,
     },
     /// An API response reaches the sender of the request.
     Answer {
         /// The sender of the request.
         to: crate::world::messages::effects::ReplyTo,
-        /// The result of the request.
+        /// The result of the API request.
         result: crate::world::messages::effects::Outcome,
     },
     /// A fault is injected.

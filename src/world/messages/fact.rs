@@ -45,7 +45,7 @@ impl Loss {
         Loss::Dns,
     ];
 
-    /// The name shown in reports.
+    /// The name of this cause of request loss, as shown in reports.
     pub const fn name(self) -> &'static str {
         match self {
             Loss::Refused => "refused",
@@ -89,7 +89,7 @@ pub enum Refusal {
 }
 
 impl Refusal {
-    /// The description shown in reports.
+    /// The description of this launch failure, as shown in reports.
     pub const fn name(self) -> &'static str {
         match self {
             Refusal::Quota => "the cloud account's instance quota is exhausted",
@@ -130,7 +130,7 @@ pub enum StepPhase {
 }
 
 impl StepPhase {
-    /// The name shown in reports.
+    /// The name of this upgrade phase, as shown in reports.
     pub const fn name(self) -> &'static str {
         match self {
             StepPhase::Premarked => "premarked",
@@ -176,11 +176,12 @@ pub enum RolloutStage {
     Promoted,
     /// All requests go back to the stable version.
     Aborted,
-    /// Only the new version is left.
+    /// The rollout is complete: only pods of the new version are left.
     Completed,
 }
 
-/// A trace event. Trace events are hashed into the run's digest in the order in which they are emitted.
+/// A trace event. Trace events are hashed into the run's digest (a fingerprint of the run) in the order in which they
+/// are emitted.
 #[derive(Clone, Copy, Debug, PartialEq)]
 #[expect(missing_docs, reason = "each field is named after the id that it holds, so it needs no documentation")]
 #[non_exhaustive]
@@ -282,7 +283,7 @@ pub enum Fact {
     ClientServed { client: ClientKind, served: bool },
     /// A client's request to the API failed.
     ApiFailed { error: ApiError },
-    /// A connection broke the version skew policy.
+    /// A client's connection to an API server violated the Kubernetes version skew policy.
     SkewBroken { master: MasterId, server: Version, client: Version },
     /// A control-plane component acquired its leader-election lease.
     LeaseTaken { component: Component, master: MasterId },
@@ -296,12 +297,12 @@ pub enum Fact {
     PlanEnded { actor: ActorId, completed: bool },
     /// Requests were lost. `since` is when the first of them was sent.
     RequestsLost { group: GroupId, pod: Option<PodId>, loss: Loss, count: u64, since: Time },
-    /// For the duration `lasting` up to now, this client group was at risk of dropping requests at `pod`, regardless of
-    /// its request rate.
+    /// For the duration `lasting` up to now, requests of these clients to `pod` could have been dropped, regardless of
+    /// their request rate.
     Exposed { group: GroupId, pod: Option<PodId>, loss: Loss, lasting: Span },
-    /// A client group is now at risk of dropping requests.
+    /// A client group (identical clients of one workload) is now at risk of dropping requests.
     ExposureBegan { group: GroupId, pod: Option<PodId>, loss: Loss },
-    /// The risk of dropping requests that `ExposureBegan` reported has ended.
+    /// A client group's risk of dropping requests, which `ExposureBegan` reported, has ended.
     ExposureEnded { group: GroupId, pod: Option<PodId>, loss: Loss },
     /// A fault was injected.
     FaultStruck { fault: FaultId },

@@ -9,7 +9,7 @@ pub enum Membership {
     Voter,
     /// A non-voting member that only replicates the log.
     Learner,
-    /// A former member.
+    /// A former member of the etcd cluster.
     Removed,
 }
 
@@ -27,9 +27,9 @@ impl Membership {
 /// A change to etcd's membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MemberChange {
-    /// Adds a member that votes immediately.
+    /// Adds an etcd member that votes immediately.
     AddVoter(MasterId),
-    /// Adds a member that does not vote until it is promoted.
+    /// Adds an etcd member that does not vote until it is promoted.
     AddLearner(MasterId),
     /// Promotes a learner to a voting member.
     Promote(MasterId),
@@ -38,7 +38,7 @@ pub enum MemberChange {
 }
 
 impl MemberChange {
-    /// The member that the change applies to.
+    /// The etcd member that the change applies to.
     pub fn member(self) -> MasterId {
         match self {
             MemberChange::AddVoter(member)
@@ -47,7 +47,7 @@ impl MemberChange {
             | MemberChange::Remove(member) => member,
         }
     }
-    /// The member's status after the change.
+    /// The etcd member's status after the membership change.
     pub fn standing(self) -> Membership {
         match self {
             MemberChange::AddVoter(_) | MemberChange::Promote(_) => Membership::Voter,
@@ -63,10 +63,10 @@ pub enum MemberRefusal {
     /// The etcd cluster has no leader, so no member serves requests.
     #[error("etcdserver: no leader")]
     NoLeader,
-    /// Too few members have started to form a quorum after the change.
+    /// Too few etcd members have started to form a quorum after the membership change.
     #[error("etcdserver: re-configuration failed due to not enough started members")]
     NotEnoughStarted,
-    /// Too few members are connected, or a member has not been connected for long enough.
+    /// Too few etcd members are connected, or a member has not been connected for long enough.
     #[error("etcdserver: unhealthy cluster")]
     Unhealthy,
     /// The etcd cluster already has a learner.
@@ -75,16 +75,16 @@ pub enum MemberRefusal {
     /// The learner has not caught up with the leader.
     #[error("etcdserver: can only promote a learner member which is in sync with leader")]
     NotInSync,
-    /// Some members run an etcd version that does not support learners.
+    /// Some etcd members run a version that does not support learners.
     #[error("etcdserver: the cluster version has no learners")]
     NoLearners,
-    /// The member does not exist, or the member to promote is not a learner.
+    /// The etcd member does not exist, or the member to promote is not a learner.
     #[error("etcdserver: member not found")]
     NotFound,
     /// The member already exists, or the etcd cluster has its maximum number of members.
     #[error("etcdserver: member already exists")]
     Exists,
-    /// Another membership change is not committed yet.
+    /// Another etcd membership change is not committed yet.
     #[error("etcdserver: another change is pending")]
     Pending,
 }

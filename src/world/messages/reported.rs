@@ -43,7 +43,7 @@ pub struct RefusedLaunch {
     pub slot: u32,
     /// The zone in which the launch was requested.
     pub zone: ZoneId,
-    /// The reason for the failure.
+    /// The reason why the instance launch failed.
     pub why: Refusal,
 }
 
@@ -61,7 +61,7 @@ pub struct StaticPod {
 /// etcd's members, as `etcdctl member list` and `endpoint status` show them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct MemberList {
-    /// The current leader, if any.
+    /// The current etcd leader, if any.
     pub leader: Option<MasterId>,
     /// Bitmask of voting members, indexed by `MasterId`.
     pub voters: u64,
@@ -70,7 +70,7 @@ pub struct MemberList {
 }
 
 impl MemberList {
-    /// Creates a list of `voters` voting members, with the first as leader.
+    /// Creates a list of `voters` voting etcd members, with the first as leader.
     pub fn of(voters: u32) -> MemberList {
         let all = (0..voters).fold(0, |set, member| set | 1 << member);
         MemberList { leader: (voters > 0).then_some(MasterId(0)), voters: all, learners: 0 }
@@ -84,7 +84,7 @@ impl MemberList {
             (false, false) => None,
         }
     }
-    /// All members, both voters and learners.
+    /// All etcd members, both voters and learners.
     pub fn members(self) -> impl Iterator<Item = MasterId> {
         let all = self.voters | self.learners;
         (0..u64::BITS).filter(move |member| all & (1 << member) != 0).map(MasterId)
@@ -103,7 +103,7 @@ pub struct Goal {
 }
 
 impl Goal {
-    /// The goal of upgrading both control plane and workers to the final version in one step.
+    /// The target versions for upgrading both control plane and workers to the final version in one step.
     pub fn of(plane: &ControlPlaneSpec) -> Goal {
         Goal { plane: plane.to, nodes: plane.to, before: plane.from }
     }
@@ -131,14 +131,14 @@ pub struct Changes {
     pub machines: bool,
     /// API availability has changed, which affects every view of the API.
     pub api: bool,
-    /// Pods whose objects were removed.
+    /// Pods whose objects were removed from the API.
     pub ended: Vec<PodId>,
     /// Control-plane static pods, or the health of etcd members, have changed.
     pub control_plane: bool,
 }
 
 impl Changes {
-    /// Marks everything as possibly changed.
+    /// Marks every kind of cluster state as possibly changed.
     pub fn all(&mut self) {
         (self.any, self.machines, self.api, self.control_plane) = (true, true, true, true);
     }
@@ -174,7 +174,7 @@ pub struct Reported<'a> {
     pub spec: &'a Spec,
     /// The target versions of the upgrade.
     pub goal: Goal,
-    /// Whether an injected fault makes cluster validation pass regardless of the cluster's health.
+    /// Whether an injected fault makes the upgrade tool's cluster health check pass regardless of the real health.
     pub flattered: bool,
     /// etcd's members.
     pub members: MemberList,
@@ -265,7 +265,7 @@ impl<'a> Reported<'a> {
         };
         self.instances().filter(suits).count() as u32
     }
-    /// Returns a position in the node's group at which a new node launches in the zone that `node` was meant for.
+    /// Returns a position in the node group at which a new node launches in the zone that `node` was meant for.
     pub(crate) fn group_slot_in_same_zone(&self, node: NodeId) -> u32 {
         let (instance, layout) = (self.instance(node), self.store.layout());
         let is_listed = layout.initial_node_at(instance.pool, 0).is_some();

@@ -83,9 +83,9 @@ pub enum BudgetRule {
 /// A PodDisruptionBudget.
 #[derive(Clone, Debug, PartialEq)]
 pub struct BudgetSpec {
-    /// Unique name.
+    /// The PodDisruptionBudget's unique name.
     pub name: String,
-    /// The workloads whose pods the budget selects.
+    /// The workloads whose pods the PodDisruptionBudget selects.
     pub apps: Vec<AppId>,
     /// `minAvailable` or `maxUnavailable`.
     pub rule: BudgetRule,
@@ -237,16 +237,16 @@ pub struct RolloutSpec {
     pub progress_deadline: Span,
     /// A StatefulSet's `partition`. Pods with a lower ordinal keep the old template.
     pub partition: u32,
-    /// How the pods of the first new template behave.
+    /// How the pods of the first new pod template behave.
     pub image: NewImage,
 }
 
 /// How an ingress controller syncs EndpointSlices and retries requests to failing pods.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RouterSpec {
-    /// Minimum time between two syncs. Zero means no limit.
+    /// Minimum time between two of the ingress controller's EndpointSlice syncs. Zero means no limit.
     pub sync_gap: Span,
-    /// Delay from the start of a sync until requests use the new endpoints.
+    /// Delay from the start of the ingress controller's sync until requests use the new endpoints.
     pub apply: Dist,
     /// How many other pods are tried when a pod is unreachable or, for idempotent requests, fails mid-request.
     pub next_tries: u32,
@@ -256,14 +256,14 @@ pub struct RouterSpec {
     pub keeps: bool,
 }
 
-/// Defects of every pod template of a workload except the initial one.
+/// Simulated defects of a workload's new pod templates. The initial template has none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FlawSpec {
     /// The process never listens on its port, so pods with a readiness probe never become Ready.
     pub never_ready: bool,
     /// The fraction of requests that get a 5xx response.
     pub errors: Ratio,
-    /// Multiplier for the time that a request takes.
+    /// Multiplier for the time that a pod of the defective template takes to serve a request.
     pub slower: u32,
 }
 
@@ -319,7 +319,7 @@ pub struct VolumeSpec {
 /// A workload and its Service.
 #[derive(Clone, Debug, PartialEq)]
 pub struct AppSpec {
-    /// Unique name.
+    /// The workload's unique name.
     pub name: String,
     /// The kind of controller that manages the pods.
     pub kind: WorkloadKind,
@@ -381,7 +381,7 @@ pub struct AppSpec {
     pub volume: Option<VolumeSpec>,
     /// Whether the pods keep data in an emptyDir, which is lost when a pod is deleted.
     pub local_data: bool,
-    /// How a new template rolls out.
+    /// How the pods are replaced when the pod template changes.
     pub rollout: RolloutSpec,
     /// The type of the workload's Service.
     pub service: ServiceKind,
@@ -401,7 +401,7 @@ pub struct AppSpec {
     pub router: Option<RouterSpec>,
     /// Whether a progressive delivery controller, rather than a Deployment, owns the ReplicaSets.
     pub delivered: bool,
-    /// Defects of the workload's new pod templates.
+    /// Simulated defects of the workload's new pod templates, such as errors or slow responses.
     pub flaw: FlawSpec,
     /// The workload's HorizontalPodAutoscaler, if any.
     pub hpa: Option<HpaSpec>,

@@ -9,9 +9,9 @@ pub const MASTER_MAX_PODS: u32 = 110;
 /// The control plane. Each of its nodes runs an etcd member, an API server, a controller manager and a scheduler.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ControlPlaneSpec {
-    /// Version before the upgrade.
+    /// The control plane's Kubernetes version before the upgrade.
     pub from: Version,
-    /// Version after the upgrade.
+    /// The control plane's Kubernetes version after the upgrade.
     pub to: Version,
     /// Intermediate (Kubernetes, etcd) version pairs of the upgrade, excluding the final version.
     pub hops: Vec<(Version, Version)>,
@@ -57,9 +57,9 @@ impl ControlPlaneSpec {
 /// Settings of etcd, which has one member on each control-plane node.
 #[derive(Clone, Debug, PartialEq)]
 pub struct EtcdSpec {
-    /// Version before the upgrade.
+    /// The etcd version before the upgrade.
     pub from: Version,
-    /// Version after the upgrade.
+    /// The etcd version after the upgrade.
     pub to: Version,
     /// `--heartbeat-interval`, which is also the length of a Raft tick.
     pub heartbeat: Span,
@@ -67,7 +67,7 @@ pub struct EtcdSpec {
     pub election: Span,
     /// `--pre-vote`. `None` uses the version's default: off up to 3.4, on from 3.5.
     pub pre_vote: Option<bool>,
-    /// Time to make an entry durable.
+    /// Time for etcd to make a Raft log entry durable.
     pub fsync: Dist,
     /// fsync time while any node's container runtime is busy, for clusters in which etcd shares a disk with the
     /// runtimes. An fsync then waits for the file system's running transaction, which includes the runtimes' writes
@@ -109,9 +109,9 @@ pub enum HealthCheck {
 /// What happens to a target's existing connections when a load balancer marks it unhealthy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OnDown {
-    /// Connections stay open until either end closes them.
+    /// Connections to the unhealthy target stay open until either end closes them.
     Keep,
-    /// The load balancer closes the connections.
+    /// The load balancer closes its existing connections to the unhealthy target.
     Cut,
 }
 
@@ -135,7 +135,7 @@ pub enum Balance {
 pub struct ApiBalancerSpec {
     /// How the target for a new connection is picked.
     pub balance: Balance,
-    /// The kind of health check.
+    /// The kind of health check that the load balancer runs on the API servers.
     pub check: HealthCheck,
     /// Time between health checks of one target.
     pub interval: Span,
@@ -148,7 +148,7 @@ pub struct ApiBalancerSpec {
     /// How long a refused connection to a target is retried before the client gets the error (HAProxy: three retries,
     /// one second apart). Zero for pass-through load balancers.
     pub connect_retry: Span,
-    /// How many other targets are tried when a connection is refused or times out.
+    /// How many other API servers are tried when a connection is refused or times out.
     pub next_tries: u32,
     /// Timeout of a connection attempt to a target. Applies only if `next_tries` is not zero.
     pub connect_timeout: Span,
@@ -221,7 +221,7 @@ pub struct MachineSpec {
 /// A node pool: a group of identical worker nodes.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PoolSpec {
-    /// Unique name.
+    /// The node pool's unique name.
     pub name: String,
     /// Initial number of nodes.
     pub count: u32,
@@ -233,7 +233,7 @@ pub struct PoolSpec {
     pub memory: u32,
     /// Maximum number of pods per node.
     pub max_pods: u32,
-    /// Whether the pool is upgraded. A pool that only hosts clients is not.
+    /// Whether the node pool is upgraded. A pool that only hosts traffic-generating clients is not.
     pub upgrade: bool,
     /// Whether workloads that select no pool may run here.
     pub runs_apps: bool,
@@ -250,7 +250,7 @@ pub struct PoolSpec {
 /// The health check that a node group runs on its instances.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HealthCheckKind {
-    /// No health check.
+    /// The node group runs no health check on its instances.
     None,
     /// Replaces an instance that is not up one grace period after a launch, restart or power loss. The check does not
     /// detect a failed kubelet.
@@ -260,7 +260,7 @@ pub enum HealthCheckKind {
 /// Which instance a node group terminates when it scales in. Every policy picks from the zone with the most instances.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ScaleIn {
-    /// The instance with the oldest template; among those, the oldest instance.
+    /// The instance with the oldest launch template; among those, the oldest instance.
     OldestTemplate,
     /// The oldest instance.
     Oldest,
@@ -279,7 +279,7 @@ pub struct NodeGroupSpec {
     pub retry: (Span, Span),
     /// The health check run on the group's instances.
     pub health_check: HealthCheckKind,
-    /// Delay from a launch, restart or power loss until the health check.
+    /// Delay from an instance's launch, restart or power loss until the node group checks its health.
     pub health_grace: Span,
     /// Which instance is terminated when the group scales in.
     pub scale_in: ScaleIn,
@@ -306,7 +306,8 @@ pub struct Timings {
     pub container_start: Dist,
     /// Time from the exit of a pod's last container until its sandbox network is removed.
     pub sandbox_removal: Dist,
-    /// Time from sandbox removal until the pod's resources are reclaimed. `None` uses the version's default.
+    /// Time from sandbox removal until the kubelet has reclaimed the pod's resources. `None` uses the version's
+    /// default.
     pub reclaim: Option<Dist>,
     /// Whether the initial kubelets were started at the same time, so that their periodic status batches and garbage
     /// collections are in phase.

@@ -4,7 +4,7 @@
 //! layout describes a healthy cluster whose nodes differ only by node pool and zone. Labels, selectors and taints are
 //! resolved when the scenario is read, so the simulation compares no strings.
 
-use super::{AppSpec, ControllerLimits, MASTER_MAX_PODS, NetworkSpec, PodRules, Spec, WorkloadKind};
+use super::{AppSpec, ControllerLimits, MASTER_MAX_PODS, NetworkSpec, PodSchedulingRules, Spec, WorkloadKind};
 use crate::base::{Id, Span, Version};
 use crate::world::ids::{AppId, NodeId, PoolId, ZoneId};
 
@@ -16,7 +16,7 @@ pub(crate) struct ClusterLayout {
     pub(crate) pools: Vec<NodeGroupLayout>,
     /// Each workload's scheduling constraints and initial pods, indexed by workload. Empty in the default layout.
     pub(crate) apps: Vec<WorkloadLayout>,
-    pub(crate) quotas: Vec<Quota>,
+    pub(crate) quotas: Vec<QuotaLimit>,
     pub(crate) subnets: Vec<super::Subnet>,
     /// Whether a pod that fits on no node at the start stays Pending. Otherwise the scenario is rejected.
     pub(crate) allows_pending: bool,
@@ -28,13 +28,13 @@ pub(crate) struct ClusterLayout {
 /// The nodes of one node pool, or of the control plane.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct NodeGroupLayout {
-    /// The id of the group's first node. The other initial nodes follow it.
+    /// The id of the node group's first node. The other initial nodes have consecutive ids.
     pub(crate) first_node: u32,
-    /// The initial nodes that the scenario lists. There may be fewer than the group's count.
+    /// The nodes that the scenario file declares individually. The node group may start with more.
     pub(crate) nodes: Vec<InitialNode>,
-    /// The group's zones, each with the capacity, labels and taints of a new node in that zone.
-    pub(crate) zones: Vec<(ZoneId, NodeProfile)>,
-    /// Whether the group has no Node objects in the real cluster, so that the scheduler must ignore it.
+    /// The node group's zones, each with the capacity, labels and taints of a new node in that zone.
+    pub(crate) zones: Vec<(ZoneId, NodeSchedulingProfile)>,
+    /// Whether the node group has no Node objects in the real cluster, so that the scheduler must ignore it.
     pub(crate) hidden_from_scheduler: bool,
 }
 
@@ -48,22 +48,21 @@ pub(crate) struct InitialNode {
     pub(crate) cordoned: bool,
     /// The node has the annotation `karpenter.sh/do-not-disrupt`.
     pub(crate) do_not_disrupt: bool,
-    pub(crate) profile: NodeProfile,
+    pub(crate) profile: NodeSchedulingProfile,
 }
 
 /// A node's capacity and topology domains, and whether its labels and taints allow each class of workloads.
 #[derive(Clone, Debug)]
-pub(crate) struct NodeProfile {
-    pub(crate) capacity: Capacity,
+pub(crate) struct NodeSchedulingProfile {
+    pub(crate) capacity: NodeCapacity,
     /// The node's topology domain for each [`TopologyKey::Label`](super::TopologyKey::Label), if it has that label.
     pub(crate) topology_domains: Vec<Option<u32>>,
     /// Whether each class of workloads may run on the node, indexed by [`WorkloadLayout::eligibility_class`].
     pub(crate) eligibility_by_class: Vec<NodeEligibility>,
 }
 
-/// A node's allocatable resources.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Capacity {
+pub(crate) struct NodeCapacity {
     /// Allocatable CPU, in millicores.
     pub(crate) cpu: u32,
     /// Allocatable memory, in MiB.
@@ -71,7 +70,6 @@ pub(crate) struct Capacity {
     pub(crate) pods: u32,
 }
 
-/// Whether a workload's pods may run on a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct NodeEligibility {
     /// The node matches the pods' node selector and required node affinity.
@@ -93,7 +91,7 @@ pub(crate) struct NodeLocation {
 /// A workload's scheduling constraints and initial pods.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct WorkloadLayout {
-    /// Workloads with the same node selector and tolerations share a class.
+    /// Index into each node's eligibility list, shared by workloads with the same node selector and tolerations.
     pub(crate) eligibility_class: usize,
     /// The pods tolerate `node.kubernetes.io/unschedulable`, so they can be scheduled on a cordoned node.
     pub(crate) tolerates_cordon: bool,
@@ -106,7 +104,7 @@ pub(crate) struct WorkloadLayout {
     pub(crate) do_not_disrupt: Option<DoNotDisrupt>,
     /// The annotation `cluster-autoscaler.kubernetes.io/safe-to-evict`.
     pub(crate) safe_to_evict: Option<bool>,
-    pub(crate) rules: PodRules,
+    pub(crate) rules: PodSchedulingRules,
     /// Some workload's affinity or topology spread counts these pods, so binding one may unblock a Pending pod.
     pub(crate) may_unblock_pending_pods: bool,
     /// The pods that exist at the start: by ordinal for a StatefulSet, otherwise the unhealthy ones first.
@@ -141,9 +139,8 @@ pub(crate) enum PodHealth {
     NotStarting,
 }
 
-/// One hard limit of a ResourceQuota.
 #[derive(Clone, Debug)]
-pub(crate) struct Quota {
+pub(crate) struct QuotaLimit {
     /// The kind of Kubernetes object that sets this quota limit, as shown in messages.
     pub(crate) kind: &'static str,
     pub(crate) name: String,
@@ -160,7 +157,7 @@ static UNCONSTRAINED_WORKLOAD: WorkloadLayout = WorkloadLayout {
     never_preempts: false,
     do_not_disrupt: None,
     safe_to_evict: None,
-    rules: PodRules::NONE,
+    rules: PodSchedulingRules::NONE,
     may_unblock_pending_pods: false,
     pods: Vec::new(),
 };
@@ -174,18 +171,18 @@ impl ClusterLayout {
         pool.map_or(Some(&self.control_plane), |pool| self.pools.get(pool.index()))
     }
 
-    /// The initial node that the scenario lists at this position of a node group.
+    /// The node that the scenario file declares at this position of a node group, as it is before the upgrade.
     pub(crate) fn initial_node_at(&self, pool: Option<PoolId>, slot: u32) -> Option<&InitialNode> {
         self.node_group(pool)?.nodes.get(slot as usize)
     }
 
-    /// The initial node with this id, if the scenario lists it. A replacement node is never listed.
+    /// The node with this id, if the scenario file declares it individually. A replacement node is never declared.
     #[inline]
     pub(crate) fn initial_node_by_id(&self, pool: Option<PoolId>, node: NodeId) -> Option<&InitialNode> {
         self.initial_node_at(pool, node.0.checked_sub(self.node_group(pool)?.first_node)?)
     }
 
-    /// The zones in which a group launches nodes. There is at least one.
+    /// The zones in which a node group launches nodes. There is at least one.
     pub(crate) fn launch_zones(
         &self,
         spec: &Spec,
@@ -207,19 +204,20 @@ impl ClusterLayout {
     }
 
     #[inline]
-    pub(super) fn node_profile(&self, location: NodeLocation) -> Option<&NodeProfile> {
+    pub(super) fn node_profile(&self, location: NodeLocation) -> Option<&NodeSchedulingProfile> {
         let group = self.node_group(location.pool)?;
         let listed = location.node.and_then(|node| self.initial_node_by_id(location.pool, node));
         let launched = || group.zones.iter().find(|(zone, _)| *zone == location.zone).map(|(_, profile)| profile);
         listed.map(|node| &node.profile).or_else(launched)
     }
 
-    pub(crate) fn capacity(&self, spec: &Spec, location: NodeLocation) -> Capacity {
+    pub(crate) fn node_capacity(&self, spec: &Spec, location: NodeLocation) -> NodeCapacity {
         self.node_profile(location)
-            .map_or_else(|| Capacity::of_node_group(spec, location.pool), |profile| profile.capacity)
+            .map_or_else(|| NodeCapacity::of_node_group(spec, location.pool), |profile| profile.capacity)
     }
 
-    /// Whether the scheduler sees a group. It does not see a managed control plane or a pool that only hosts clients.
+    /// Whether the scheduler sees a node group. It does not see a managed control plane or a pool that only hosts
+    /// clients.
     pub(crate) fn is_visible_to_scheduler(&self, spec: &Spec, pool: Option<PoolId>) -> bool {
         match pool {
             Some(pool) => spec.pools[pool].runs_apps || spec.pools[pool].upgrade,
@@ -252,12 +250,11 @@ impl ClusterLayout {
         }
     }
 
-    /// Whether a node's labels and taints allow a workload's pods.
     pub(crate) fn node_allows_workload(&self, spec: &Spec, app: AppId, location: NodeLocation) -> bool {
         self.node_eligibility(spec, app, location) == NodeEligibility { selected: true, tolerated: true }
     }
 
-    /// Every node of a group at the start of a run.
+    /// Every node of a node group at the start of a run.
     pub(crate) fn initial_node_locations(
         &self,
         spec: &Spec,
@@ -271,7 +268,7 @@ impl ClusterLayout {
         })
     }
 
-    /// Whether any present or future node of a group allows a workload's pods.
+    /// Whether any present or future node of a node group allows a workload's pods.
     pub(crate) fn node_group_allows_workload(&self, spec: &Spec, app: AppId, pool: Option<PoolId>) -> bool {
         let listed = self.node_group(pool).map_or(0, |group| group.nodes.len());
         let launched = self.launch_zones(spec, pool).map(|zone| NodeLocation { node: None, pool, zone });
@@ -281,12 +278,14 @@ impl ClusterLayout {
     }
 }
 
-impl Capacity {
-    /// The capacity that the scenario gives for every node of a group.
-    pub(crate) fn of_node_group(spec: &Spec, pool: Option<PoolId>) -> Capacity {
+impl NodeCapacity {
+    /// The allocatable resources that the scenario sets for every node of a node group.
+    pub(crate) fn of_node_group(spec: &Spec, pool: Option<PoolId>) -> NodeCapacity {
         match pool.map(|pool| &spec.pools[pool]) {
-            Some(pool) => Capacity { cpu: pool.cpu, memory: pool.memory, pods: pool.max_pods },
-            None => Capacity { cpu: spec.control_plane.cpu, memory: spec.control_plane.memory, pods: MASTER_MAX_PODS },
+            Some(pool) => NodeCapacity { cpu: pool.cpu, memory: pool.memory, pods: pool.max_pods },
+            None => {
+                NodeCapacity { cpu: spec.control_plane.cpu, memory: spec.control_plane.memory, pods: MASTER_MAX_PODS }
+            }
         }
     }
 }

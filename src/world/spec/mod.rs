@@ -31,8 +31,7 @@ pub use webhook::*;
 use crate::base::{IdVec, IntOrPercent, Span};
 use crate::world::ids::{AppId, GroupId, PoolId, ProbeId, WebhookId};
 
-/// The most workloads that a scenario or an import may have.
-pub(crate) const WORKLOADS_MAX: usize = 25_000;
+pub(crate) const MAX_WORKLOAD_COUNT: usize = 25_000;
 
 /// The configuration of a cluster, its workloads and their clients at the start of a run.
 #[derive(Clone, Debug, PartialEq)]
@@ -45,7 +44,7 @@ pub struct Spec {
     pub apps: IdVec<AppId, AppSpec>,
     /// PodDisruptionBudgets, each selecting one or more workloads.
     pub budgets: Vec<BudgetSpec>,
-    /// The client groups of all workloads.
+    /// The client groups (sets of identical clients) of all workloads.
     pub groups: IdVec<GroupId, GroupSpec>,
     /// Synthetic probes of the control plane. Empty by default.
     pub probes: IdVec<ProbeId, PlaneProbeSpec>,
@@ -55,7 +54,7 @@ pub struct Spec {
     pub quota: Option<u32>,
     /// Timings of networks, disks and processes that do not depend on the Kubernetes version.
     pub timings: Timings,
-    /// Simulated time limit. A run that exceeds it is UNDECIDED.
+    /// Simulated time limit. A run that exceeds it gets the verdict UNDECIDED (neither pass nor fail).
     pub horizon: Span,
     /// How long traffic continues after the upgrade ends.
     pub tail: Span,

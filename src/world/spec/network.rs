@@ -33,7 +33,7 @@ impl NetworkSpec {
         self.lameducks.get(&app).is_some_and(|lameduck| lameduck.fails_readiness)
     }
 
-    /// The address cache of a client group, if its clients connect to pods directly.
+    /// The DNS address cache settings of a group of clients, if they connect to pods directly.
     pub(crate) fn address_cache(&self, group: GroupId) -> Option<AddressCache> {
         match self.addressing.get(&group)? {
             ClientAddressing::Cached(cache) => Some(*cache),
@@ -60,7 +60,7 @@ pub(crate) enum ClientAddressing {
 /// DNS queries over UDP. A conntrack entry sends all queries from one source port to the same pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct DnsQueries {
-    /// Whether clients keep their sockets. Otherwise each query has a random source port.
+    /// Whether clients keep their UDP sockets. Otherwise each DNS query has a random source port.
     pub(crate) reuses_ports: bool,
     /// Whether a query that a stale conntrack entry misroutes is only delayed, because the resolver sends it again.
     pub(crate) tolerates_stale_entries: bool,
@@ -69,14 +69,14 @@ pub(crate) struct DnsQueries {
 /// The pod addresses that each client of a headless Service keeps between DNS lookups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct AddressCache {
-    pub(crate) refresh: CacheRefresh,
-    /// The time between two lookups: the minimum for [`CacheRefresh::OnDisconnect`], otherwise the period.
+    pub(crate) refresh: DnsCacheRefresh,
+    /// The time between two DNS lookups: the minimum for [`DnsCacheRefresh::OnDisconnect`], otherwise the period.
     pub(crate) interval: Span,
 }
 
 /// When a client looks up the pod addresses of a headless Service again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum CacheRefresh {
+pub(crate) enum DnsCacheRefresh {
     /// The client repeats the DNS lookup after a connection has ended. Until then, requests use the remaining
     /// connections.
     OnDisconnect,
@@ -91,8 +91,8 @@ pub(crate) struct L2Announcement {
     /// The DaemonSet whose pods announce the Service's address. If `None`, any node that has Service rules can announce
     /// it.
     pub(crate) speaker: Option<AppId>,
-    pub(crate) election: AnnouncerElection,
-    /// Time from the loss of the announcing node until another node announces the address.
+    pub(crate) election: L2AnnouncerElection,
+    /// Time from the loss of the node that announces the Service's address until another node announces it.
     pub(crate) failover: Dist,
     /// Time to move the Service's address away from an announcing node that is still reachable.
     pub(crate) handover: Dist,
@@ -105,9 +105,8 @@ pub(crate) struct L2Announcement {
     pub(crate) honors_exclude_label: bool,
 }
 
-/// How the node that announces a Service's address is chosen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum AnnouncerElection {
+pub(crate) enum L2AnnouncerElection {
     /// The first eligible node in a fixed order announces the address, so the address returns to a node that has
     /// restarted.
     Hash,

@@ -5,10 +5,9 @@ use crate::base::Span;
 use crate::config::quantity::LONGEST;
 use crate::config::{Entry, Kind, Setting};
 
-/// The most copies or volumes that a replicated application may have.
-pub(crate) const MAX_COPIES_OR_VOLUMES: u64 = 1000;
+pub(crate) const MAX_DATA_COPIES_OR_VOLUMES: u64 = 1000;
 
-const COUNT_SETTING_KIND: Kind = Kind::Count { min: 0, max: MAX_COPIES_OR_VOLUMES };
+const COPY_COUNT_SETTING_KIND: Kind = Kind::Count { min: 0, max: MAX_DATA_COPIES_OR_VOLUMES };
 const DURATION_SETTING_KIND: Kind = Kind::Duration { min: Span::ZERO, max: LONGEST };
 const OFF_BY_DEFAULT_SOURCE: &str = "rollproof's choice: a mechanism is simulated only if the scenario asks for it";
 const LONGHORN_SETTINGS_SOURCE: &str = "longhorn-manager types/setting.go";
@@ -18,7 +17,7 @@ const fn off_by_default_setting(key: &'static str, kind: Kind, default: &'static
     Setting { key, about, kind, default, unit: "", source: OFF_BY_DEFAULT_SOURCE }
 }
 
-/// The settings of `[app.NAME.replication]`, except those that name workloads.
+/// The schema of the scenario table `[app.NAME.replication]`, except for the keys that name workloads.
 pub(crate) static REPLICATION_SETTINGS_SCHEMA: Entry = Entry {
     name: "replication",
     about: "Makes the workload a replicated application: its pods are members that hold copies of the same data.",
@@ -34,7 +33,7 @@ pub(crate) static REPLICATION_SETTINGS_SCHEMA: Entry = Entry {
             unit: "members",
             ..off_by_default_setting(
                 "copies",
-                COUNT_SETTING_KIND,
+                COPY_COUNT_SETTING_KIND,
                 "0",
                 "How many members hold each piece of data; 0 means all of them.",
             )
@@ -43,7 +42,7 @@ pub(crate) static REPLICATION_SETTINGS_SCHEMA: Entry = Entry {
             unit: "copies",
             ..off_by_default_setting(
                 "min_in_sync",
-                COUNT_SETTING_KIND,
+                COPY_COUNT_SETTING_KIND,
                 "0",
                 "How many copies must be in sync to accept a write; 0 means no limit.",
             )
@@ -120,7 +119,7 @@ pub(crate) static REPLICATION_SETTINGS_SCHEMA: Entry = Entry {
             unit: "volumes",
             ..off_by_default_setting(
                 "volumes",
-                COUNT_SETTING_KIND,
+                COPY_COUNT_SETTING_KIND,
                 "0",
                 "For a DaemonSet, how many volumes its nodes store; 0 means one per node.",
             )
@@ -138,7 +137,7 @@ pub(crate) static REPLICATION_SETTINGS_SCHEMA: Entry = Entry {
     sources: &["etcd documentation, FAQ: \"What is failure tolerance?\"", LONGHORN_SETTINGS_SOURCE],
 };
 
-/// The settings of `[app.NAME.operator]`, except `fields`.
+/// The schema of the scenario table `[app.NAME.operator]`, except for the key `fields`.
 pub(crate) static OPERATOR_SETTINGS_SCHEMA: Entry = Entry {
     name: "operator",
     about: "The operator that manages the workload's pods and their PodDisruptionBudgets.",
@@ -173,7 +172,7 @@ pub(crate) static OPERATOR_SETTINGS_SCHEMA: Entry = Entry {
     sources: &["cloudnative-pg pkg/specs/poddisruptionbudget.go", LONGHORN_SETTINGS_SOURCE],
 };
 
-/// The settings of a webhook's `evictions` table, except `of`.
+/// The schema of the scenario's `evictions` table for an admission webhook, except for the key `of`.
 pub(crate) static EVICTION_SETTINGS_SCHEMA: Entry = Entry {
     name: "evictions",
     about: "Makes the webhook act on evictions, so that an operator can move the pods itself.",

@@ -8,7 +8,7 @@ use crate::engine::Dist;
 use crate::world::ids::{AppId, NodeId, WebhookId};
 
 /// The quantile used in place of the maximum of an unbounded distribution.
-const WORST_CASE_QUANTILE: Ratio = Ratio::from_ppm(999_999);
+const WORST_CASE_TIME_QUANTILE: Ratio = Ratio::from_ppm(999_999);
 
 /// The replicated applications and operators of a cluster. Empty by default.
 #[derive(Clone, Debug, Default)]
@@ -16,7 +16,6 @@ pub(crate) struct OperatorLayout {
     pub(crate) applications: Vec<ReplicatedApp>,
     /// For each workload that belongs to a replicated application, its index in `applications`.
     pub(crate) application_index: BTreeMap<AppId, usize>,
-    /// The custom resource of each workload that an operator manages.
     pub(crate) resources: BTreeMap<AppId, CustomResource>,
     pub(crate) eviction_hooks: Vec<EvictionHook>,
 }
@@ -24,47 +23,44 @@ pub(crate) struct OperatorLayout {
 /// An application whose pods, called members, hold copies of the same data.
 #[derive(Clone, Debug)]
 pub(crate) struct ReplicatedApp {
-    /// The workload that represents the application in reports.
+    /// The workload that represents the replicated application in reports.
     pub(crate) app: AppId,
     /// The workloads whose pods hold data, starting with `app`.
     pub(crate) members: Vec<AppId>,
-    /// The workloads whose pods vote, so a majority of those pods must be up. Empty if the application needs no
-    /// majority.
+    /// The workloads whose pods form the application's quorum, so a majority must be up. Empty if it needs no quorum.
     pub(crate) voters: Vec<AppId>,
-    /// The number of members that hold each piece of data. `None` means all of them.
+    /// The number of pods (members) that hold each piece of data. `None` means all of them.
     pub(crate) replication_factor: Option<u32>,
-    /// The number of copies that must be in sync to accept a write. Zero means that there is no such limit.
+    /// The number of data copies that must be in sync to accept a write. Zero means that there is no such limit.
     pub(crate) min_in_sync: u32,
     /// Whether the copies of a piece of data are always on different nodes.
     pub(crate) spreads_over_nodes: bool,
     /// The time from when a member's process listens until its data is in sync.
     pub(crate) catch_up_time: Dist,
     pub(crate) leader: Option<LeaderSpec>,
-    /// How long clients keep retrying on other members. Zero for clients that simply use the Service.
+    /// How long clients keep retrying on the application's other pods. Zero for clients that use the Service.
     pub(crate) client_retry_period: Span,
-    /// Whether a terminating member keeps running until the application can tolerate losing it.
+    /// Whether a terminating pod keeps running until the replicated application can tolerate losing it.
     pub(crate) delays_shutdown_until_safe: bool,
     /// Set for a storage DaemonSet, whose data stays on its nodes instead of moving with its pods.
-    pub(crate) node_storage: Option<NodeStorage>,
-    pub(crate) pdb: OperatorPdb,
+    pub(crate) node_storage: Option<NodeReplicatedStorage>,
+    pub(crate) pdb: OperatorPdbPolicy,
 }
 
-/// How an application with a single leader replaces that leader.
 #[derive(Clone, Debug)]
 pub(crate) struct LeaderSpec {
-    pub(crate) switchover: Switchover,
+    pub(crate) switchover: LeaderSwitchover,
     /// How long the application has no leader during a planned switchover.
     pub(crate) switchover_time: Dist,
     /// How long the application has no leader after losing one, counted from when another member could take over.
     pub(crate) failover_time: Dist,
-    pub(crate) service: ServiceRole,
+    pub(crate) service: ServiceSelection,
     /// The node that runs the initial leader. `None` picks the leader at random.
     pub(crate) initial_node: Option<NodeId>,
 }
 
-/// When a leader hands over to another member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Switchover {
+pub(crate) enum LeaderSwitchover {
     Never,
     /// The leader hands over leadership when its process gets SIGTERM.
     OnStop,
@@ -72,9 +68,8 @@ pub(crate) enum Switchover {
     OnCordon,
 }
 
-/// The members that a replicated application's Service selects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ServiceRole {
+pub(crate) enum ServiceSelection {
     All,
     Leader,
     Followers,
@@ -82,35 +77,34 @@ pub(crate) enum ServiceRole {
 
 /// Replicated volumes that a DaemonSet stores on its nodes' disks.
 #[derive(Clone, Debug)]
-pub(crate) struct NodeStorage {
-    /// The number of volumes. `None` means one for each node, so that every node holds data.
+pub(crate) struct NodeReplicatedStorage {
+    /// The number of replicated volumes. `None` means one for each node, so that every node holds data.
     pub(crate) volumes: Option<u32>,
-    /// The workloads that mount the volumes.
+    /// The workloads that mount the replicated volumes.
     pub(crate) used_by: Vec<AppId>,
     /// How long to wait for a failed volume copy to return before rebuilding it on another node.
     pub(crate) replace_after: Span,
 }
 
-/// How an operator manages the PodDisruptionBudgets of an application's pods.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum OperatorPdb {
+pub(crate) enum OperatorPdbPolicy {
     None,
-    /// One PDB protects the leader. With three or more members, another lets one follower be evicted at a time.
+    /// One PDB protects the leader pod. With three or more members, another lets one follower be evicted at a time.
     ByRole,
     /// Each node's pod has a PDB, which is removed once the node is cordoned and its data is safe.
-    PerNode(LastCopyPolicy),
+    PerNode(LastVolumeCopyPolicy),
     /// The PDB allows an eviction only while all other members are in sync.
     UntilInSync,
 }
 
 /// What happens to a volume whose only healthy copy is on a cordoned node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LastCopyPolicy {
+pub(crate) enum LastVolumeCopyPolicy {
     /// The cordoned node's PDB stays until the volume has a healthy copy on another node.
     Block,
     /// The volume's last healthy copy is moved to another node before the cordoned node's PDB is removed.
     Move,
-    /// Every copy on a cordoned node is moved first, not only the last one.
+    /// Every volume copy on a cordoned node is moved before its PDB is removed, not only a volume's last copy.
     MoveAll,
     /// The cordoned node's PDB is removed even if the node holds a volume's last healthy copy.
     Allow,
@@ -130,18 +124,16 @@ pub(crate) struct CustomResource {
 #[derive(Clone, Debug)]
 pub(crate) struct EvictionHook {
     pub(crate) webhook: WebhookId,
-    /// The workloads whose evictions the webhook acts on.
     pub(crate) workloads: Vec<AppId>,
-    pub(crate) response: EvictionAnswer,
+    pub(crate) response: EvictionHookResponse,
     /// How often the operator looks for pods to move. `None` if it never moves them.
     pub(crate) reconcile_period: Option<Span>,
     /// The name of the setting that makes the webhook admit evictions, used in suggested fixes. May be empty.
     pub(crate) admit_setting: String,
 }
 
-/// How a webhook answers an eviction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum EvictionAnswer {
+pub(crate) enum EvictionHookResponse {
     /// The webhook denies the eviction with status 500, which many drain tools do not retry.
     Deny,
     /// The webhook denies the eviction with status 429, as a PodDisruptionBudget does.
@@ -151,7 +143,7 @@ pub(crate) enum EvictionAnswer {
 
 /// The maximum of a distribution of durations, or a very high quantile if it is unbounded.
 pub(crate) fn worst_case_time(dist: &Dist) -> Span {
-    dist.max().unwrap_or_else(|| dist.quantile(WORST_CASE_QUANTILE))
+    dist.max().unwrap_or_else(|| dist.quantile(WORST_CASE_TIME_QUANTILE))
 }
 
 impl OperatorLayout {
@@ -160,22 +152,19 @@ impl OperatorLayout {
         self.applications.is_empty() && self.eviction_hooks.is_empty()
     }
 
-    /// The replicated application that a workload belongs to.
     pub(crate) fn application_of(&self, app: AppId) -> Option<&ReplicatedApp> {
         self.application_index.get(&app).map(|index| &self.applications[*index])
     }
 
-    /// How an operator manages the PodDisruptionBudgets of a workload.
-    pub(crate) fn pdb_of(&self, app: AppId) -> OperatorPdb {
-        self.application_of(app).map_or(OperatorPdb::None, |application| application.pdb)
+    pub(crate) fn pdb_of(&self, app: AppId) -> OperatorPdbPolicy {
+        self.application_of(app).map_or(OperatorPdbPolicy::None, |application| application.pdb)
     }
 
-    /// Whether an operator deletes the workload's pods when a drain tries to evict them.
     pub(crate) fn deletes_pods_on_eviction(&self, app: AppId) -> bool {
         self.eviction_hooks.iter().any(|hook| hook.reconcile_period.is_some() && hook.workloads.contains(&app))
     }
 
-    /// An upper bound on how long a drain waits for an operator that is making progress.
+    /// An upper bound on how long a node drain waits for an operator that is making progress.
     pub(crate) fn longest_drain_wait(&self) -> Span {
         let recovery = |application: &ReplicatedApp| {
             let election = application
@@ -204,13 +193,12 @@ impl ReplicatedApp {
         self.members.iter().chain(self.voters.iter().filter(|app| !self.members.contains(app))).copied()
     }
 
-    /// The members that the application's Service selects.
-    pub(crate) fn service_role(&self) -> ServiceRole {
-        self.leader.as_ref().map_or(ServiceRole::All, |leader| leader.service)
+    pub(crate) fn service_role(&self) -> ServiceSelection {
+        self.leader.as_ref().map_or(ServiceSelection::All, |leader| leader.service)
     }
 
     /// The number of members that hold each piece of data.
-    pub(crate) fn copy_count(&self, spec: &Spec) -> u32 {
+    pub(crate) fn data_copy_count(&self, spec: &Spec) -> u32 {
         let members = self.members.iter().map(|app| spec.apps[*app].replicas).sum();
         self.replication_factor.map_or(members, |copies| copies.min(members))
     }
@@ -221,13 +209,13 @@ impl ReplicatedApp {
         voters.checked_sub(voters / 2 + 1)
     }
 
-    /// How many copies may be out of sync without blocking writes. `None` if there is no limit.
+    /// How many data copies may be out of sync without blocking writes. `None` if there is no limit.
     pub(crate) fn tolerated_copy_failures(&self, spec: &Spec) -> Option<u32> {
-        (self.min_in_sync > 0).then(|| self.copy_count(spec).saturating_sub(self.min_in_sync))
+        (self.min_in_sync > 0).then(|| self.data_copy_count(spec).saturating_sub(self.min_in_sync))
     }
 
-    /// How many members may be down without losing the quorum. `None` if the application has no quorum.
-    pub(crate) fn tolerated_failures(&self, spec: &Spec) -> Option<u32> {
+    /// How many pods (members) may be down without losing the quorum. `None` if the application has no quorum.
+    pub(crate) fn tolerated_member_failures(&self, spec: &Spec) -> Option<u32> {
         self.tolerated_voter_failures(spec).into_iter().chain(self.tolerated_copy_failures(spec)).min()
     }
 }

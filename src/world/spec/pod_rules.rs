@@ -14,11 +14,11 @@ use crate::world::ids::AppId;
 /// A `topologyKey`: the node property that divides nodes into topology domains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum TopologyKey {
-    /// Each node is a domain.
     Host,
-    /// The simulated failure domain, which every node has.
+    /// Each availability zone is a topology domain. Every node has a zone.
     Zone,
-    /// A node label, as an index into [`NodeProfile::topology_domains`](super::NodeProfile::domains).
+    /// A node label, as an index into
+    /// [`NodeSchedulingProfile::topology_domains`](super::NodeSchedulingProfile::topology_domains).
     Label(usize),
 }
 
@@ -32,7 +32,6 @@ pub(crate) struct AffinityTerm {
 /// A topology spread constraint with `whenUnsatisfiable: DoNotSchedule`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct SpreadConstraint {
-    /// The workloads whose pods the constraint counts.
     pub(crate) apps: Vec<AppId>,
     pub(crate) key: TopologyKey,
     /// `maxSkew`. At least 1.
@@ -47,7 +46,7 @@ pub(crate) struct SpreadConstraint {
 
 /// One workload's host port, topology spread, affinity and anti-affinity rules.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct PodRules {
+pub(crate) struct PodSchedulingRules {
     /// The workloads that use one of this workload's host ports.
     pub(crate) port_conflicts: Vec<AppId>,
     pub(crate) spreads: Vec<SpreadConstraint>,
@@ -58,14 +57,18 @@ pub(crate) struct PodRules {
     pub(crate) affinity: Vec<AffinityTerm>,
 }
 
-impl PodRules {
-    pub(super) const NONE: PodRules =
-        PodRules { port_conflicts: Vec::new(), spreads: Vec::new(), anti_affinity: Vec::new(), affinity: Vec::new() };
+impl PodSchedulingRules {
+    pub(super) const NONE: PodSchedulingRules = PodSchedulingRules {
+        port_conflicts: Vec::new(),
+        spreads: Vec::new(),
+        anti_affinity: Vec::new(),
+        affinity: Vec::new(),
+    };
 }
 
 impl ClusterLayout {
-    /// A workload's rules, including those that its `spread` and `host_port` shorthands stand for.
-    pub(crate) fn pod_rules(&self, spec: &Spec, app: AppId) -> Cow<'_, PodRules> {
+    /// A workload's scheduling rules, including those implied by its `spread` and `host_port` settings.
+    pub(crate) fn pod_rules(&self, spec: &Spec, app: AppId) -> Cow<'_, PodSchedulingRules> {
         let (workload, mut rules) = (&spec.apps[app], Cow::Borrowed(&self.workload_layout(app).rules));
         let same_host = || AffinityTerm { apps: vec![app], key: TopologyKey::Host };
         let spread = |key, max_skew| SpreadConstraint {
@@ -102,7 +105,6 @@ impl ClusterLayout {
     }
 }
 
-/// The number of a workload's pods on one node.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PodCount {
     pub(crate) total: u32,
@@ -112,16 +114,15 @@ pub(crate) struct PodCount {
 
 /// A view of the nodes and the pods on them.
 pub(crate) trait ClusterView {
-    /// How this view refers to a node.
+    /// The type that identifies a node in this view of the cluster.
     type Host: Copy;
     fn hosts(&self) -> impl Iterator<Item = Self::Host>;
     fn node_location(&self, host: Self::Host) -> NodeLocation;
     fn pod_count(&self, app: AppId, host: Self::Host) -> PodCount;
 }
 
-/// The kind of rule that rejects a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum RuleConflict {
+pub(crate) enum SchedulingConflict {
     HostPort,
     Spread,
     AntiAffinity,
@@ -130,10 +131,11 @@ pub(crate) enum RuleConflict {
 
 /// One scheduling rule, reduced to the number of matching pods that a node's topology domain may have.
 struct DomainPodLimit<'r> {
-    conflict: RuleConflict,
+    conflict: SchedulingConflict,
     apps: &'r [AppId],
     key: TopologyKey,
-    /// Matching pods by domain. `None` marks a domain without eligible nodes. Unused for [`TopologyKey::Host`].
+    /// Matching pods by topology domain. `None` marks a domain without eligible nodes. Unused for
+    /// [`TopologyKey::Host`].
     counts: Vec<Option<u32>>,
     allowed: RangeInclusive<u32>,
 }
@@ -151,13 +153,13 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
         spec: &Spec,
         layout: &'r ClusterLayout,
         app: AppId,
-        rules: &'r PodRules,
+        rules: &'r PodSchedulingRules,
         cluster_view: C,
     ) -> Self {
         let mut filter = SchedulingRuleFilter { layout, cluster_view, checks: Vec::new() };
         if !rules.port_conflicts.is_empty() {
             filter.checks.push(filter.build_zero_pod_limit(
-                RuleConflict::HostPort,
+                SchedulingConflict::HostPort,
                 &rules.port_conflicts,
                 TopologyKey::Host,
                 |_| true,
@@ -167,45 +169,50 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
             filter.checks.push(filter.build_spread_limit(spec, app, constraint, &rules.spreads));
         }
         for term in &rules.anti_affinity {
-            filter.checks.push(filter.build_zero_pod_limit(RuleConflict::AntiAffinity, &term.apps, term.key, |_| true));
+            filter.checks.push(filter.build_zero_pod_limit(
+                SchedulingConflict::AntiAffinity,
+                &term.apps,
+                term.key,
+                |_| true,
+            ));
         }
         for term in &rules.affinity {
-            let check = filter.build_zero_pod_limit(RuleConflict::Affinity, &term.apps, term.key, |_| true);
+            let check = filter.build_zero_pod_limit(SchedulingConflict::Affinity, &term.apps, term.key, |_| true);
             // If no matching pod exists yet, a pod that matches its own affinity term may be scheduled in any topology
             // domain.
             let is_first = term.apps.contains(&app)
-                && filter.cluster_view.hosts().all(|host| filter.count_on_node(&check, host) == 0);
+                && filter.cluster_view.hosts().all(|host| filter.matching_pods_on_node(&check, host) == 0);
             filter.checks.push(DomainPodLimit { allowed: u32::from(!is_first)..=u32::MAX, ..check });
         }
         filter
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    pub(crate) fn has_no_rules(&self) -> bool {
         self.checks.is_empty()
     }
 
-    /// The first rule that rejects this node.
-    pub(crate) fn first_conflict(&self, host: C::Host) -> Option<RuleConflict> {
-        let rejects = |check: &&DomainPodLimit<'_>| match self.count_in_domain(check, host) {
+    pub(crate) fn first_violated_rule(&self, host: C::Host) -> Option<SchedulingConflict> {
+        let rejects = |check: &&DomainPodLimit<'_>| match self.matching_pods_in_domain(check, host) {
             Some(count) => !check.allowed.contains(&count),
             // A node without the topology label satisfies anti-affinity, but neither affinity nor topology spread.
-            None => check.conflict != RuleConflict::AntiAffinity,
+            None => check.conflict != SchedulingConflict::AntiAffinity,
         };
         self.checks.iter().find(rejects).map(|check| check.conflict)
     }
 
-    fn count_in_domain(&self, check: &DomainPodLimit<'_>, host: C::Host) -> Option<u32> {
+    fn matching_pods_in_domain(&self, check: &DomainPodLimit<'_>, host: C::Host) -> Option<u32> {
         if check.key == TopologyKey::Host {
-            return Some(self.count_on_node(check, host));
+            return Some(self.matching_pods_on_node(check, host));
         }
         let domain = self.layout.topology_domain(check.key, self.cluster_view.node_location(host))?;
         Some(check.counts.get(domain).copied().flatten().unwrap_or(0))
     }
 
     /// The number of pods on one node that match a scheduling rule. Topology spread excludes terminating pods.
-    fn count_on_node(&self, check: &DomainPodLimit<'_>, host: C::Host) -> u32 {
-        let counted =
-            |pods: PodCount| if check.conflict == RuleConflict::Spread { pods.non_terminating } else { pods.total };
+    fn matching_pods_on_node(&self, check: &DomainPodLimit<'_>, host: C::Host) -> u32 {
+        let counted = |pods: PodCount| {
+            if check.conflict == SchedulingConflict::Spread { pods.non_terminating } else { pods.total }
+        };
         check.apps.iter().map(|app| counted(self.cluster_view.pod_count(*app, host))).sum()
     }
 
@@ -213,7 +220,7 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
     /// eligible nodes.
     fn build_zero_pod_limit(
         &self,
-        conflict: RuleConflict,
+        conflict: SchedulingConflict,
         apps: &'r [AppId],
         key: TopologyKey,
         is_eligible: impl Fn(NodeLocation) -> bool,
@@ -225,7 +232,7 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
         for host in self.cluster_view.hosts() {
             let site = self.cluster_view.node_location(host);
             if let Some(domain) = self.layout.topology_domain(key, site).filter(|_| is_eligible(site)) {
-                let pods = self.count_on_node(&check, host);
+                let pods = self.matching_pods_on_node(&check, host);
                 check.counts.resize(check.counts.len().max(domain + 1), None);
                 *check.counts[domain].get_or_insert(0) += pods;
             }
@@ -253,11 +260,12 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
                 && (access.tolerated || !constraint.honors_taints)
                 && all_constraints.iter().all(has_label)
         };
-        let check = self.build_zero_pod_limit(RuleConflict::Spread, &constraint.apps, constraint.key, is_eligible);
+        let check =
+            self.build_zero_pod_limit(SchedulingConflict::Spread, &constraint.apps, constraint.key, is_eligible);
         let smallest = |(domains, least): (u32, u32), pods: u32| (domains + 1, least.min(pods));
         let (domains, least) = if constraint.key == TopologyKey::Host {
             let hosts = self.cluster_view.hosts().filter(|host| is_eligible(self.cluster_view.node_location(*host)));
-            hosts.map(|host| self.count_on_node(&check, host)).fold((0, u32::MAX), smallest)
+            hosts.map(|host| self.matching_pods_on_node(&check, host)).fold((0, u32::MAX), smallest)
         } else {
             check.counts.iter().flatten().copied().fold((0, u32::MAX), smallest)
         };

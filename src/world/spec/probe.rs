@@ -16,7 +16,7 @@ pub enum ProbeKind {
 /// Where a synthetic probe sends its requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProbeTarget {
-    /// Every control-plane node at the same time.
+    /// The probe sends to every control-plane node at the same time.
     EachMember,
     /// One control-plane node.
     Master(MasterId),
@@ -27,19 +27,19 @@ pub enum ProbeTarget {
 /// A synthetic probe of the control plane. It is open-loop: it sends on schedule without waiting for earlier requests.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PlaneProbeSpec {
-    /// Unique name.
+    /// The synthetic probe's unique name.
     pub name: String,
-    /// The request to send.
+    /// The kind of request that the synthetic probe sends.
     pub kind: ProbeKind,
-    /// Where to send the requests.
+    /// Where the synthetic probe sends its requests.
     pub target: ProbeTarget,
     /// How long the probe sleeps between requests.
     pub interval: Span,
-    /// Time to start a request, in addition to `interval`.
+    /// Time that the synthetic probe takes to start a request, in addition to `interval`.
     pub overhead: Dist,
     /// Delay from a response's arrival until the probe records the time.
     pub reaction: Dist,
-    /// Request timeout.
+    /// Timeout of each of the synthetic probe's requests.
     pub timeout: Span,
     /// Maximum number of in-flight requests. At the limit, the probe waits for one to finish. `None` means no limit.
     pub in_flight_max: Option<u32>,

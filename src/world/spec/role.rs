@@ -39,8 +39,7 @@ impl WorkloadRole {
         }
     }
 
-    /// Every role with its name.
-    pub(crate) fn choices() -> [(&'static str, WorkloadRole); 6] {
+    pub(crate) fn roles_with_names() -> [(&'static str, WorkloadRole); 6] {
         WorkloadRole::ALL.map(|role| (role.name(), role))
     }
 }

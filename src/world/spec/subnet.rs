@@ -12,29 +12,25 @@ use crate::world::messages::reported::{Instance, RefusedLaunch};
 #[derive(Clone, Debug)]
 pub(crate) struct Subnet {
     pub(crate) name: String,
-    /// The number of addresses that nodes can use.
+    /// The number of IP addresses that nodes can use.
     pub(crate) addresses: u64,
     /// The number of IP addresses that one node of each pool takes from the subnet.
     pub(crate) per_node: Vec<(PoolId, u64)>,
 }
 
 impl Subnet {
-    /// The number of IP addresses in use if each pool has `node_count(pool)` nodes.
-    fn used_addresses(&self, node_count: impl Fn(PoolId) -> u64) -> u64 {
+    fn used_ip_addresses(&self, node_count: impl Fn(PoolId) -> u64) -> u64 {
         self.per_node.iter().fold(0, |sum, (pool, each)| sum.saturating_add(each.saturating_mul(node_count(*pool))))
     }
 
-    /// The addresses that are in use before the upgrade.
     pub(crate) fn addresses_used_at_start(&self, spec: &Spec) -> u64 {
-        self.used_addresses(|pool| spec.pools[pool].count.into())
+        self.used_ip_addresses(|pool| spec.pools[pool].count.into())
     }
 
-    /// The largest number of IP addresses that a node of any pool takes from the subnet.
     pub(crate) fn max_addresses_per_node(&self) -> u64 {
         self.per_node.iter().map(|(_, each)| *each).max().unwrap_or(0)
     }
 
-    /// The error message for an instance launch that fails because this subnet has too few free IP addresses.
     fn shortage_message(&self) -> String {
         format!("subnet {} has too few free IP addresses", self.name)
     }
@@ -46,7 +42,7 @@ impl ClusterLayout {
     pub(crate) fn first_full_subnet(&self, pool: Option<PoolId>, nodes: impl Fn(PoolId) -> u64) -> Option<&Subnet> {
         self.subnets.iter().find(|subnet| {
             let own = subnet.per_node.iter().find(|(user, _)| Some(*user) == pool);
-            own.is_some_and(|(_, each)| subnet.used_addresses(&nodes).saturating_add(*each) > subnet.addresses)
+            own.is_some_and(|(_, each)| subnet.used_ip_addresses(&nodes).saturating_add(*each) > subnet.addresses)
         })
     }
 

@@ -10,7 +10,7 @@ pub enum Connections {
     New,
     /// A fixed-size pool of keep-alive connections per client. A request may use any of them.
     KeptAlive {
-        /// Idle connections kept per client; connections per client in steady state.
+        /// Idle connections kept per client, which is also its number of connections in steady state.
         pool: u32,
     },
     /// An unbounded pool of keep-alive connections per client. A request takes the most recently used idle connection,
@@ -23,10 +23,10 @@ pub enum Connections {
     },
 }
 
-/// Where a group's clients run.
+/// Where a group of identical clients runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Place {
-    /// One client on each node of a pool.
+    /// One client on each node of a node pool.
     Pool(PoolId),
     /// One client in each ready pod of a workload.
     App(AppId),
@@ -37,7 +37,7 @@ pub enum Place {
 /// The arrival process of requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Arrivals {
-    /// Evenly spaced, open loop.
+    /// Requests are evenly spaced and do not wait for earlier responses (open loop).
     Constant,
     /// A Poisson process: requests arrive independently of each other.
     Poisson,
@@ -48,16 +48,16 @@ pub enum Arrivals {
 pub struct RateStep {
     /// When the new rate takes effect, measured from the start of the run.
     pub at: Span,
-    /// The new request rate of the whole group.
+    /// The new total request rate of all clients in the group.
     pub rate: Rate,
 }
 
 /// A sinusoidal variation of the request rate, such as a daily cycle, approximated by 16 steps per period.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Wave {
-    /// Length of one wave.
+    /// Duration of one full cycle of the request rate.
     pub period: Span,
-    /// Peak deviation from the base rate, as a fraction of it.
+    /// Peak deviation from the base request rate, as a fraction of it.
     pub amplitude: Ratio,
 }
 
@@ -70,21 +70,21 @@ pub enum Settling {
     PerRequest,
 }
 
-/// A group of identical clients of one workload.
+/// A client group: identical clients that send requests to one workload.
 #[derive(Clone, Debug, PartialEq)]
 pub struct GroupSpec {
-    /// Name, unique within the workload.
+    /// The client group's name, unique within the workload that it calls.
     pub name: String,
     /// The workload that receives the requests.
     pub app: AppId,
     /// An intermediate workload, such as an ingress controller, that the clients connect to and that forwards their
     /// requests.
     pub via: Option<AppId>,
-    /// How the clients use connections.
+    /// How the clients use connections: a new one per request, keep-alive pools or streams.
     pub connections: Connections,
     /// Where the clients run.
     pub place: Place,
-    /// Initial request rate of the whole group.
+    /// Initial total request rate of all clients in the group.
     pub rate: Rate,
     /// Scheduled changes of the request rate.
     pub steps: Vec<RateStep>,
@@ -96,7 +96,7 @@ pub struct GroupSpec {
     pub timeout: Span,
     /// Maximum number of retries of a failed request.
     pub retries: u32,
-    /// Wait before a retry.
+    /// How long a client waits before it retries a failed request.
     pub retry_backoff: Span,
     /// Retries allowed as a share of requests (a retry budget); `None`: no limit.
     pub retry_budget: Option<Ratio>,
@@ -107,14 +107,14 @@ pub struct GroupSpec {
 }
 
 /// Number of constant-rate steps that approximate one period of a `Wave`.
-const STEPS_PER_RATE_WAVE: u64 = 16;
+const STEPS_PER_RATE_WAVE_PERIOD: u64 = 16;
 
 impl GroupSpec {
     /// The next time after `now` at which the request rate changes.
     pub fn next_change(&self, now: Time) -> Option<Time> {
         let step = self.steps.iter().map(|step| Time::ZERO + step.at).filter(|at| *at > now).min();
-        let wave = self.wave.filter(|wave| !(wave.period / STEPS_PER_RATE_WAVE).is_zero()).map(|wave| {
-            let length = wave.period / STEPS_PER_RATE_WAVE;
+        let wave = self.wave.filter(|wave| !(wave.period / STEPS_PER_RATE_WAVE_PERIOD).is_zero()).map(|wave| {
+            let length = wave.period / STEPS_PER_RATE_WAVE_PERIOD;
             (now + Span::nanos(1)).next_tick(Time::ZERO, length)
         });
         step.into_iter().chain(wave).min()
@@ -132,9 +132,9 @@ impl GroupSpec {
         let passed = self.steps.iter().filter(|step| Time::ZERO + step.at <= now);
         let base = passed.max_by_key(|step| step.at).map_or(self.rate, |step| step.rate);
         let Some(wave) = self.wave else { return base };
-        let length = (wave.period / STEPS_PER_RATE_WAVE).as_nanos();
-        let step = now.nanos().checked_div(length).unwrap_or(0) % STEPS_PER_RATE_WAVE;
-        let angle = (step as f64 + 0.5) * std::f64::consts::TAU / STEPS_PER_RATE_WAVE as f64;
+        let length = (wave.period / STEPS_PER_RATE_WAVE_PERIOD).as_nanos();
+        let step = now.nanos().checked_div(length).unwrap_or(0) % STEPS_PER_RATE_WAVE_PERIOD;
+        let angle = (step as f64 + 0.5) * std::f64::consts::TAU / STEPS_PER_RATE_WAVE_PERIOD as f64;
         let factor = 1.0 + wave.amplitude.as_f64() * libm::sin(angle);
         Rate::from_micros((base.micros() as f64 * factor) as u64)
     }

@@ -30,7 +30,7 @@ impl WebhookRule {
 /// An admission webhook.
 #[derive(Clone, Debug, PartialEq)]
 pub struct WebhookSpec {
-    /// Unique name.
+    /// The admission webhook's unique name.
     pub name: String,
     /// Whether the webhook is mutating. Mutating webhooks are called in sequence, validating ones in parallel.
     pub mutating: bool,

@@ -238,7 +238,7 @@ impl Store {
             }
             Delivery::Weigh { set, percent } => {
                 self.routes.change(app, at, |route| route.weight = Some((set, percent)));
-                // Touch the endpoints so that their watchers also pick up the new traffic weights.
+                // Mark the endpoints as changed, so that their watchers also pick up the new traffic weights.
                 for pod in self.pods_by_app[app].clone() {
                     self.record_change(Touched::Endpoint(pod));
                 }

@@ -15,7 +15,7 @@ pub enum Change {
     },
     /// StatefulSet or DaemonSet controller: creates the pod for an ordinal or a node.
     CreatePodAt {
-        /// The pod template revision.
+        /// The ControllerRevision (pod template revision) from which the pod is created.
         set: SetId,
         /// The StatefulSet ordinal, or the id of the DaemonSet pod's node.
         index: u32,
@@ -48,7 +48,7 @@ pub enum Change {
     RolloutStalls {
         /// The workload whose Progressing condition changes.
         app: AppId,
-        /// Whether the progress deadline is exceeded.
+        /// Whether the Deployment's `progressDeadlineSeconds` is exceeded.
         stalls: bool,
     },
     /// Scheduler: binds a pod to a node.
@@ -97,17 +97,17 @@ pub enum Change {
     BudgetStatus {
         /// The PodDisruptionBudget whose status is updated.
         budget: BudgetId,
-        /// `disruptionsAllowed`.
+        /// The PodDisruptionBudget's new `status.disruptionsAllowed`.
         allowed: u32,
-        /// `currentHealthy`.
+        /// The PodDisruptionBudget's new `status.currentHealthy`.
         healthy: u32,
-        /// `desiredHealthy`.
+        /// The PodDisruptionBudget's new `status.desiredHealthy`.
         desired: u32,
-        /// `expectedPods`.
+        /// The PodDisruptionBudget's new `status.expectedPods`.
         expected: u32,
         /// Pods that stay in `disruptedPods`.
         disrupted: Vec<super::Disrupted>,
-        /// The revision of the budget that the controller read. The write conflicts if the budget has changed since.
+        /// The store revision of the PDB that the controller read. The write conflicts if the PDB has changed since.
         known: Revision,
     },
     /// Deployment controller: creates the ReplicaSet for a pod template, with zero replicas.
@@ -121,14 +121,14 @@ pub enum Change {
     ScaleSet {
         /// The ReplicaSet to scale.
         set: SetId,
-        /// `spec.replicas`.
+        /// The new value of `spec.replicas`.
         replicas: u32,
     },
     /// Autoscaler: sets a Deployment's `spec.replicas`.
     Scale {
         /// The workload to scale.
         app: AppId,
-        /// `spec.replicas`.
+        /// The new value of `spec.replicas`.
         replicas: u32,
     },
     /// `kubectl rollout restart`: creates a new pod template revision.
@@ -140,7 +140,7 @@ pub enum Change {
     Deliver {
         /// The workload that is being rolled out.
         app: AppId,
-        /// The requested change.
+        /// The change to the workload's ReplicaSets, Service or routes.
         delivery: Delivery,
     },
     /// Kubelet: creates (or takes over) its Node object.
@@ -210,7 +210,7 @@ pub enum Change {
         component: Component,
         /// The new holder's control-plane node and process incarnation. `None` releases the lease.
         holder: Option<(MasterId, u32)>,
-        /// The revision of the lease that the client read. The write conflicts if the lease has changed since.
+        /// The store revision of the Lease that the client read. The write conflicts if the Lease has changed since.
         known: Revision,
     },
 }
@@ -228,7 +228,7 @@ pub enum Delivery {
     Scale {
         /// The ReplicaSet to scale.
         set: SetId,
-        /// `spec.replicas`.
+        /// The ReplicaSet's new `spec.replicas`.
         replicas: u32,
     },
     /// Points the Service's selector at one ReplicaSet's pods, or at all of the workload's pods if `None`.
@@ -270,7 +270,7 @@ pub enum ApiError {
 }
 
 impl ApiError {
-    /// The description shown in reports.
+    /// The description of this API error, as shown in reports.
     pub const fn name(self) -> &'static str {
         match self {
             ApiError::Refused => "connection refused",

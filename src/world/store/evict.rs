@@ -12,7 +12,7 @@ use crate::world::ids::PodId;
 use crate::world::spec::UnhealthyEviction;
 
 /// All evictions are refused while `disruptedPods` has more entries than this (`MaxDisruptedPodSize`).
-const MAX_DISRUPTED_PODS: usize = 2000;
+const MAX_PDB_DISRUPTED_PODS: usize = 2000;
 
 /// Which evictions bypass PodDisruptionBudgets. This depends on the API server's version.
 #[derive(Clone, Copy, Debug, Default)]
@@ -32,7 +32,6 @@ impl PdbBypassRules {
         }
     }
 
-    /// Whether a pod can be evicted without checking PodDisruptionBudgets.
     fn bypasses_pdbs(self, pod: &PodObject) -> bool {
         let by_phase = match pod.phase {
             Phase::Succeeded | Phase::Failed => true,
@@ -69,7 +68,7 @@ impl Store {
                 return self.delete_pod(pod, grace, now);
             }
         }
-        if status.disrupted.len() > MAX_DISRUPTED_PODS {
+        if status.disrupted.len() > MAX_PDB_DISRUPTED_PODS {
             return Err(ApiError::Forbidden);
         }
         if status.allowed == 0 {

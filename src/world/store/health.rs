@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::Store;
 use crate::base::Id;
 use crate::world::ids::{AppId, PodId};
-use crate::world::spec::{PodHealth, Quota};
+use crate::world::spec::{PodHealth, QuotaLimit};
 
 /// A pod that is one of the scenario's unhealthy pods, or the replacement of one.
 #[derive(Clone, Copy, Debug)]
@@ -16,7 +16,6 @@ pub(super) struct UnhealthyPod {
 }
 
 impl Store {
-    /// Whether this pod becomes Ready, stays unready or never starts once it is scheduled.
     pub(crate) fn pod_health(&self, pod: PodId) -> PodHealth {
         match self.unhealthy_pods.binary_search_by_key(&pod, |unhealthy| unhealthy.pod) {
             Ok(at) => {
@@ -46,7 +45,7 @@ impl Store {
         }
     }
 
-    /// Makes an initial pod, and its replacements, never start.
+    /// Makes a pod that exists at the start of the run, and its replacements, stay Pending.
     pub(crate) fn mark_never_starting(&mut self, pod: PodId, initial_pod_index: usize) {
         let app = self.pods.app(pod);
         Arc::make_mut(&mut self.layout).apps[app.index()].pods[initial_pod_index].health = PodHealth::NotStarting;
@@ -58,7 +57,7 @@ impl Store {
 
     /// The quota that one more pod of this workload would exceed. Terminating pods still count, and the pods that the
     /// scenario lists were admitted earlier. Source: kubernetes `pkg/quota/v1/evaluator/core/pods.go`, `QuotaV1Pod`.
-    pub(crate) fn exceeded_quota(&self, app: AppId) -> Option<&Quota> {
+    pub(crate) fn exceeded_quota(&self, app: AppId) -> Option<&QuotaLimit> {
         if (self.workload_infos[app].pods_created as usize) < self.layout.workload_layout(app).pods.len() {
             return None;
         }

@@ -9,13 +9,12 @@ use crate::base::{Id, IdVec};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Revision(pub u64);
 
-/// Narrows a revision to 32 bits. This is safe because `limits.events` caps a run's events, and therefore its writes.
+/// Narrows a store revision to 32 bits. This is safe because `limits.events` caps a run's events, and so its writes.
 pub(super) fn revision_as_u32(revision: Revision) -> u32 {
     u32::try_from(revision.0).unwrap_or(u32::MAX)
 }
 
-/// Sentinel for "no older version".
-pub(super) const NO_OLDER_VERSION: u32 = u32::MAX;
+pub(super) const NO_OLDER_OBJECT_VERSION: u32 = u32::MAX;
 
 /// All objects of one kind, with the recent versions that a lagging watcher may still read.
 ///
@@ -23,22 +22,21 @@ pub(super) const NO_OLDER_VERSION: u32 = u32::MAX;
 /// revision takes a step or two through that log. A read of the current value is a plain vector access.
 #[derive(Clone, Debug)]
 pub struct Versions<I, T> {
-    current: IdVec<I, CurrentVersion<T>>,
-    undo_log: VecDeque<OldVersion<T>>,
-    /// Number of entries dropped from the front of the undo log `old`.
+    current: IdVec<I, CurrentObjectVersion<T>>,
+    undo_log: VecDeque<OldObjectVersion<T>>,
+    /// Number of entries dropped from the front of `undo_log`.
     dropped_undo_entries: u32,
 }
 
 #[derive(Clone, Debug)]
-struct CurrentVersion<T> {
+struct CurrentObjectVersion<T> {
     value: T,
-    /// The revision that wrote this value.
     written_revision: u32,
     previous_index: u32,
 }
 
 #[derive(Clone, Debug)]
-struct OldVersion<T> {
+struct OldObjectVersion<T> {
     value: T,
     written_revision: u32,
     previous_index: u32,
@@ -55,10 +53,10 @@ impl<I: Id, T: Clone> Versions<I, T> {
     }
     /// Adds an object that exists from revision `at`.
     pub fn create(&mut self, value: T, at: Revision) -> I {
-        self.current.push(CurrentVersion {
+        self.current.push(CurrentObjectVersion {
             value,
             written_revision: revision_as_u32(at),
-            previous_index: NO_OLDER_VERSION,
+            previous_index: NO_OLDER_OBJECT_VERSION,
         })
     }
     /// Changes an object at revision `at`. Its old value stays readable at earlier revisions.
@@ -73,7 +71,7 @@ impl<I: Id, T: Clone> Versions<I, T> {
             push_to_bounded_queue(
                 &mut self.undo_log,
                 MAX_RETAINED_OLD_VERSIONS,
-                OldVersion {
+                OldObjectVersion {
                     value: slot.value.clone(),
                     written_revision: slot.written_revision,
                     previous_index: slot.previous_index,
@@ -99,7 +97,7 @@ impl<I: Id, T: Clone> Versions<I, T> {
             return Some(&slot.value);
         }
         let mut position = slot.previous_index;
-        while position != NO_OLDER_VERSION && position >= self.dropped_undo_entries {
+        while position != NO_OLDER_OBJECT_VERSION && position >= self.dropped_undo_entries {
             let old = &self.undo_log[(position - self.dropped_undo_entries) as usize];
             if old.written_revision <= revision_as_u32(cursor) {
                 return Some(&old.value);
@@ -108,7 +106,7 @@ impl<I: Id, T: Clone> Versions<I, T> {
         }
         None
     }
-    /// Number of objects ever created.
+    /// Number of API objects of this kind that were ever created.
     pub fn len(&self) -> usize {
         self.current.len()
     }

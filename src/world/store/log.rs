@@ -8,21 +8,22 @@ use crate::base::IdVec;
 use crate::base::vec_growth::push_to_bounded_queue;
 use crate::world::ids::{NodeId, PodId};
 
-/// Number of log entries kept. It must not exceed the number of old object versions kept, so that a watcher that can
-/// resume can also read every version it missed.
+/// Number of change log entries kept. It must not exceed the number of old object versions kept, so that a watcher that
+/// can resume can also read every version it missed.
 const MAX_CHANGE_LOG_ENTRIES: usize = super::history::MAX_RETAINED_OLD_VERSIONS;
 
 /// A bounded log of the objects that each store revision modified, oldest first.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ChangeLog {
     entries: VecDeque<LogEntry>,
-    /// Number of entries dropped from the front.
+    /// Number of entries dropped from the front of the change log.
     dropped_entries: u32,
-    /// The newest revision that has had entries dropped.
+    /// The newest store revision for which change log entries were dropped.
     last_dropped_revision: Revision,
-    /// The revision of the last compaction. Watchers at an earlier revision must relist.
+    /// The revision at which the change log was last compacted. Watchers at an earlier revision must relist.
     compacted_revision: Revision,
-    /// The newest entry for each node or its pods. Entries are chained per node because a kubelet watches only these.
+    /// The newest change log entry for each node or its pods. Entries are chained per node because a kubelet watches
+    /// only these.
     newest_by_node: IdVec<NodeId, LogEntryRef>,
     /// A separate (revision, pod) log of endpoint changes, which are all that kube-proxy watches.
     endpoint_changes: VecDeque<(u32, PodId)>,
@@ -32,11 +33,11 @@ pub(super) struct ChangeLog {
 struct LogEntry {
     revision: u32,
     modified_object: Touched,
-    /// The previous entry for the same node.
+    /// The previous change log entry for the same node.
     previous_for_node: LogEntryRef,
 }
 
-/// A reference to a log entry, used to chain the entries of one node.
+/// A reference to a change log entry, used to chain the entries of one node.
 #[derive(Clone, Copy, Debug)]
 struct LogEntryRef {
     position: u32,
@@ -44,17 +45,14 @@ struct LogEntryRef {
 }
 
 impl LogEntryRef {
-    /// Sentinel for "no entry".
     const NONE: LogEntryRef = LogEntryRef { position: u32::MAX, revision: 0 };
 }
 
 impl ChangeLog {
-    /// Creates an empty log that starts at revision `begin`.
     pub(super) fn new(begin: Revision) -> ChangeLog {
         ChangeLog { last_dropped_revision: begin, ..ChangeLog::default() }
     }
 
-    /// Starts an empty list of log entries for a new node.
     pub(super) fn add_node(&mut self) {
         self.newest_by_node.push(LogEntryRef::NONE);
     }
@@ -84,7 +82,7 @@ impl ChangeLog {
         );
     }
 
-    /// Drops all entries up to `revision`, so that no watch can resume from an earlier one.
+    /// Drops all change log entries up to `revision`, so that no watch can resume from an earlier one.
     pub(super) fn compact(&mut self, revision: Revision) {
         self.dropped_entries += self.entries.len() as u32;
         (self.last_dropped_revision, self.compacted_revision) = (revision, revision);
@@ -92,7 +90,7 @@ impl ChangeLog {
         self.endpoint_changes.clear();
     }
 
-    /// Whether a watcher at `from` can resume.
+    /// Whether a watch can resume from store revision `from` without relisting.
     pub(super) fn can_resume_from(&self, from: Revision) -> bool {
         from >= self.last_dropped_revision
     }

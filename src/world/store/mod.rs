@@ -50,19 +50,15 @@ pub enum Touched {
     Volume(VolumeId),
 }
 
-/// Per-workload data needed to admit writes.
 #[derive(Clone, Debug)]
 struct WorkloadInfo {
     stateful: bool,
     /// The id of the workload's first volume. The others have consecutive ids.
     first_volume: Option<VolumeId>,
-    /// The PodDisruptionBudgets that select the workload's pods.
     pdbs: Arc<[BudgetId]>,
-    /// Number of pods ever created for the workload.
     pods_created: u32,
 }
 
-/// Immutable PodDisruptionBudget settings needed to admit evictions.
 #[derive(Clone, Copy, Debug)]
 struct PdbSettings {
     unhealthy_eviction_policy: crate::world::spec::UnhealthyEviction,
@@ -73,7 +69,6 @@ struct PdbSettings {
 pub struct Store {
     revision: Revision,
     log: ChangeLog,
-    /// Pods and their EndpointSlice entries.
     pods: Pods,
     /// Node objects, indexed by instance.
     nodes: CopyOnWrite<Versions<NodeId, NodeObject>>,
@@ -89,13 +84,10 @@ pub struct Store {
     volumes: IdVec<VolumeId, VolumeObject>,
     /// Local volumes, by workload.
     local_volumes: IdVec<AppId, Vec<Option<LocalVolume>>>,
-    /// Each node's zone.
     zones: CopyOnWrite<IdVec<NodeId, ZoneId>>,
     /// The ordinal of each StatefulSet pod and the node id of each DaemonSet pod, in order of creation.
     pod_ordinals_or_nodes: Vec<(PodId, u32)>,
-    /// Existing pods by workload, in order of creation.
     pods_by_app: IdVec<AppId, Vec<PodId>>,
-    /// Existing pods by node.
     pods_by_node: IdVec<NodeId, Vec<PodId>>,
     workload_infos: IdVec<AppId, WorkloadInfo>,
     pdb_settings: IdVec<BudgetId, PdbSettings>,
@@ -170,7 +162,6 @@ impl Store {
     pub(crate) fn layout(&self) -> &ClusterLayout {
         &self.layout
     }
-    /// Whether the labels and taints of a node in this pool allow a workload's pods.
     pub(crate) fn node_allows_workload(&self, spec: &Spec, app: AppId, node: NodeId, pool: Option<PoolId>) -> bool {
         self.layout.node_allows_workload(spec, app, NodeLocation { node: Some(node), pool, zone: self.zones[node] })
     }

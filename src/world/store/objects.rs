@@ -12,7 +12,7 @@ pub enum Phase {
     Running,
     /// Running with all containers ready, but a readiness gate keeps the pod from being Ready.
     Gated,
-    /// Terminated successfully.
+    /// All of the pod's containers terminated successfully.
     Succeeded,
     /// Terminated with an error, or evicted by its node.
     Failed,
@@ -82,7 +82,7 @@ pub enum NodeReady {
 /// A Node object. It has the same id as its instance.
 #[derive(Clone, Debug, PartialEq)]
 pub struct NodeObject {
-    /// Whether the object exists.
+    /// Whether the Node object exists in the API.
     pub exists: bool,
     /// The Ready condition.
     pub ready: NodeReady,
@@ -119,15 +119,15 @@ pub struct Disrupted {
 /// A PodDisruptionBudget's status.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct BudgetObject {
-    /// `disruptionsAllowed`.
+    /// The PodDisruptionBudget's `status.disruptionsAllowed`.
     pub allowed: u32,
-    /// `currentHealthy`.
+    /// The PodDisruptionBudget's `status.currentHealthy`.
     pub healthy: u32,
-    /// `desiredHealthy`.
+    /// The PodDisruptionBudget's `status.desiredHealthy`.
     pub desired: u32,
-    /// `expectedPods`.
+    /// The PodDisruptionBudget's `status.expectedPods`.
     pub expected: u32,
-    /// `disruptedPods`.
+    /// `status.disruptedPods`: evicted pods whose deletion the disruption controller has not observed yet.
     pub disrupted: Vec<Disrupted>,
 }
 

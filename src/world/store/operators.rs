@@ -2,7 +2,7 @@
 
 use super::{ApiError, Store, Touched};
 use crate::world::ids::{AppId, PodId};
-use crate::world::spec::{OperatorPdb, ServiceRole};
+use crate::world::spec::{OperatorPdbPolicy, ServiceSelection};
 
 /// The state that an operator publishes in the API for a replicated application: its leader label and PDB decisions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -27,14 +27,14 @@ impl Store {
         self.applications.get(*self.layout.operators.application_index.get(&app)?)
     }
 
-    /// Replaces the published state of the application at `index`. This is a new revision, so that drains retry
-    /// their evictions. Returns whether the leader label moved, which the EndpointSlice controller must see.
-    pub(crate) fn set_application_status(&mut self, index: usize, status: ApplicationStatus) -> bool {
-        let is_relabelled = self.applications[index].leader != status.leader;
-        self.applications[index] = status;
+    /// Replaces the published state of the application at `application_index`. This is a new revision, so that drains
+    /// retry their evictions. Returns whether the leader label moved, which the EndpointSlice controller must see.
+    pub(crate) fn set_application_status(&mut self, application_index: usize, status: ApplicationStatus) -> bool {
+        let is_relabelled = self.applications[application_index].leader != status.leader;
+        self.applications[application_index] = status;
         self.revision.0 += 1;
         if is_relabelled {
-            for app in self.layout.operators.applications[index].members.clone() {
+            for app in self.layout.operators.applications[application_index].members.clone() {
                 self.record_change(Touched::Deployment(app));
             }
         }
@@ -44,12 +44,11 @@ impl Store {
     /// Whether drains evict the pods of `app` although it is simulated as a DaemonSet, because an operator creates the
     /// real pods.
     pub(crate) fn drains_evict_daemon_set(&self, app: AppId) -> bool {
-        self.layout.operators.pdb_of(app) != OperatorPdb::None
+        self.layout.operators.pdb_of(app) != OperatorPdbPolicy::None
     }
 
-    /// Whether the Service of a workload selects pods by their role.
     pub(crate) fn service_selects_by_role(&self, app: AppId) -> bool {
-        self.layout.operators.application_of(app).is_some_and(|it| it.service_role() != ServiceRole::All)
+        self.layout.operators.application_of(app).is_some_and(|it| it.service_role() != ServiceSelection::All)
     }
 
     /// Whether the pod has the role that the Service of its workload `app` selects.
@@ -58,9 +57,9 @@ impl Store {
         let Some(application) = self.layout.operators.application_of(app) else { return true };
         let is_leader = self.application_status(app).is_some_and(|status| status.leader == Some(pod));
         match application.service_role() {
-            ServiceRole::All => true,
-            ServiceRole::Leader => is_leader,
-            ServiceRole::Followers => !is_leader,
+            ServiceSelection::All => true,
+            ServiceSelection::Leader => is_leader,
+            ServiceSelection::Followers => !is_leader,
         }
     }
 

@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 
-use super::history::{MAX_RETAINED_OLD_VERSIONS, NO_OLDER_VERSION, Revision, revision_as_u32};
+use super::history::{MAX_RETAINED_OLD_VERSIONS, NO_OLDER_OBJECT_VERSION, Revision, revision_as_u32};
 use super::objects::{Endpoint, Phase, PodObject};
 use crate::base::vec_growth::push_to_bounded_queue;
 use crate::base::{IdSet, IdVec, Name, Pool, Span, Time};
@@ -18,9 +18,8 @@ pub struct Pods {
     slots: Pool<PodSlot>,
     /// Undo log of earlier pod states, oldest first.
     undo_log: VecDeque<UndoEntry>,
-    /// Number of entries dropped from the front of `old`.
+    /// Number of entries dropped from the front of `undo_log`.
     dropped_undo_entries: u32,
-    /// The workload of each ReplicaSet.
     app_by_set: IdVec<SetId, AppId>,
     apps: IdVec<AppId, WorkloadInfo>,
     /// Deletion requests, each kept until the storage for its pod's full state is freed.
@@ -29,12 +28,10 @@ pub struct Pods {
     healthy_pods: IdSet<PodId>,
 }
 
-/// Data shared by all pods of a workload.
 #[derive(Clone, Copy, Debug)]
 struct WorkloadInfo {
     /// The stable name from which the keys of the pods' random samples are derived.
     name: Name,
-    /// The workload's `terminationGracePeriodSeconds`.
     grace_period: Span,
 }
 
@@ -51,19 +48,19 @@ struct DeletionRequest {
 struct PodIdentity {
     set: SetId,
     ordinal: u32,
-    slot_or_node: SlotIndexOrNode,
+    slot_or_node: PodSlotIndexOrNodeId,
 }
 
 /// The index at which a pod's full state (`PodSlot`) is stored or, once that state is freed, the pod's node id with
 /// `POD_SLOT_FREED_BIT` set.
 #[derive(Clone, Copy, Debug)]
-struct SlotIndexOrNode(u32);
+struct PodSlotIndexOrNodeId(u32);
 
-/// Flag bit in `SlotIndexOrNode`: the pod was removed, and the storage for its full state was freed.
+/// Flag bit in `PodSlotIndexOrNodeId`: the pod was removed, and the storage for its full state was freed.
 const POD_SLOT_FREED_BIT: u32 = 1 << 31;
 
 /// Sentinel node id for an unbound pod.
-const NO_NODE: u32 = POD_SLOT_FREED_BIT - 1;
+const UNBOUND_NODE_ID: u32 = POD_SLOT_FREED_BIT - 1;
 
 /// A pod's API state, except for its deletion request, and the revision that wrote it. 32 bytes.
 #[derive(Clone, Copy, Debug)]
@@ -82,11 +79,8 @@ struct PodSlot {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum DeletionState {
-    /// No deletion was requested.
     NotRequested,
-    /// Graceful deletion was requested.
     Requested,
-    /// The object was removed after a graceful deletion.
     RemovedGracefully,
     /// The object was removed without a graceful deletion.
     RemovedAbruptly,
@@ -120,12 +114,10 @@ struct UndoEntry {
 }
 
 impl Pods {
-    /// Registers a workload with its stable name and termination grace period.
     pub(super) fn add_workload(&mut self, name: Name, grace: Span) -> AppId {
         self.apps.push(WorkloadInfo { name, grace_period: grace })
     }
 
-    /// Registers a ReplicaSet of a workload.
     pub(super) fn add_replica_set(&mut self, app: AppId) -> SetId {
         self.app_by_set.push(app)
     }
@@ -135,9 +127,9 @@ impl Pods {
         let slot = PodSlot {
             created: now,
             ready_since: now,
-            node_or_deletion_index: NO_NODE,
+            node_or_deletion_index: UNBOUND_NODE_ID,
             written_revision: revision_as_u32(revision),
-            previous_index: NO_OLDER_VERSION,
+            previous_index: NO_OLDER_OBJECT_VERSION,
             phase: Phase::Pending,
             endpoint: Endpoint::Absent,
             ready: false,
@@ -145,7 +137,7 @@ impl Pods {
         };
         let place = self.slots.put(slot);
         debug_assert!(place < POD_SLOT_FREED_BIT, "too many pods: the simulator supports fewer than 2^31 at a time");
-        self.identities.push(PodIdentity { set, ordinal, slot_or_node: SlotIndexOrNode(place) })
+        self.identities.push(PodIdentity { set, ordinal, slot_or_node: PodSlotIndexOrNodeId(place) })
     }
 
     /// Changes a pod at revision `revision`. Its old state stays readable at earlier revisions. The workload,
@@ -154,7 +146,7 @@ impl Pods {
         let Some(place) = self.save_undo_entry(pod, revision) else { return };
         let mut object = self.build_pod_object(pod, &self.slots[place], self.deletion_request(place));
         change(&mut object);
-        let node = object.node.map_or(NO_NODE, |node| node.0);
+        let node = object.node.map_or(UNBOUND_NODE_ID, |node| node.0);
         let slot = &mut self.slots[place];
         let leaving =
             object.deleting.map(|since| DeletionRequest { requested_at: since, grace_period: object.grace, node });
@@ -181,7 +173,6 @@ impl Pods {
         }
     }
 
-    /// Sets a pod's EndpointSlice state at revision `revision`.
     pub(super) fn set_endpoint(&mut self, pod: PodId, revision: Revision, endpoint: Endpoint) {
         if let Some(place) = self.save_undo_entry(pod, revision) {
             self.slots[place].endpoint = endpoint;
@@ -227,7 +218,7 @@ impl Pods {
                 self.deletion_requests.free(slot.node_or_deletion_index);
             }
             let node = leaving.map_or(slot.node_or_deletion_index, |leaving| leaving.node);
-            self.identities[pod].slot_or_node = SlotIndexOrNode(POD_SLOT_FREED_BIT | node);
+            self.identities[pod].slot_or_node = PodSlotIndexOrNodeId(POD_SLOT_FREED_BIT | node);
             self.slots.free(place);
         }
     }
@@ -301,7 +292,7 @@ impl Pods {
 
     #[inline(always)]
     fn slot_index(&self, pod: PodId) -> Option<u32> {
-        let SlotIndexOrNode(place) = self.identities[pod].slot_or_node;
+        let PodSlotIndexOrNodeId(place) = self.identities[pod].slot_or_node;
         (place & POD_SLOT_FREED_BIT == 0).then_some(place)
     }
 
@@ -309,7 +300,7 @@ impl Pods {
     /// `slot_index`.
     fn undo_entry_at(&self, slot_index: u32, revision: Revision) -> Option<&UndoEntry> {
         let mut older = self.slots[slot_index].previous_index;
-        while older != NO_OLDER_VERSION && older >= self.dropped_undo_entries {
+        while older != NO_OLDER_OBJECT_VERSION && older >= self.dropped_undo_entries {
             let old = &self.undo_log[(older - self.dropped_undo_entries) as usize];
             if old.slot.written_revision <= revision_as_u32(revision) {
                 return Some(old);
@@ -319,7 +310,6 @@ impl Pods {
         None
     }
 
-    /// The deletion request, if any, of the pod whose state is stored at index `slot_index`.
     #[inline(always)]
     fn deletion_request(&self, slot_index: u32) -> Option<DeletionRequest> {
         let slot = &self.slots[slot_index];
@@ -335,7 +325,7 @@ impl Pods {
             app,
             set: kin.set,
             ordinal: kin.ordinal,
-            node: (node != NO_NODE).then_some(NodeId(node)),
+            node: (node != UNBOUND_NODE_ID).then_some(NodeId(node)),
             phase: slot.phase,
             ready: slot.ready,
             ready_since: slot.ready_since,
@@ -349,13 +339,13 @@ impl Pods {
     /// Reconstructs a removed pod whose full state is no longer stored. Its timestamps are unknown and set to zero.
     #[cold]
     fn freed_pod_object(&self, pod: PodId) -> PodObject {
-        let PodIdentity { set, ordinal, slot_or_node: SlotIndexOrNode(place) } = self.identities[pod];
+        let PodIdentity { set, ordinal, slot_or_node: PodSlotIndexOrNodeId(place) } = self.identities[pod];
         let node = place & !POD_SLOT_FREED_BIT;
         PodObject {
             app: self.app_by_set[set],
             set,
             ordinal,
-            node: (node != NO_NODE).then_some(NodeId(node)),
+            node: (node != UNBOUND_NODE_ID).then_some(NodeId(node)),
             phase: Phase::Running,
             ready: false,
             ready_since: Time::ZERO,
@@ -371,8 +361,7 @@ impl Pods {
 mod tests {
     use super::*;
 
-    /// Creates empty pod storage with one workload and one ReplicaSet.
-    fn empty_pods() -> Pods {
+    fn empty_pod_storage() -> Pods {
         let mut pods = Pods::default();
         let app = pods.add_workload(Name::new("web"), Span::secs(30));
         pods.add_replica_set(app);
@@ -386,7 +375,7 @@ mod tests {
 
     #[test]
     fn a_watcher_reads_the_pod_state_at_its_own_revision() {
-        let mut pods = empty_pods();
+        let mut pods = empty_pod_storage();
         let pod = pods.create_pod(SetId(0), 0, Time::ZERO, Revision(2));
         pods.update_pod(pod, Revision(4), |pod| pod.node = Some(NodeId(7)));
         pods.set_endpoint(pod, Revision(7), Endpoint::Ready);
@@ -399,7 +388,7 @@ mod tests {
 
     #[test]
     fn a_pod_has_its_workloads_grace_period_unless_a_deletion_overrides_it() {
-        let mut pods = empty_pods();
+        let mut pods = empty_pod_storage();
         let pod = pods.create_pod(SetId(0), 0, Time::ZERO, Revision(2));
         assert_eq!((pods.now(pod).grace, pods.now(pod).deleting), (Span::secs(30), None));
         let asked = Time::ZERO + Span::secs(5);
@@ -413,7 +402,7 @@ mod tests {
 
     #[test]
     fn a_removed_pods_slot_is_reused_once_no_watcher_can_read_it() {
-        let mut pods = empty_pods();
+        let mut pods = empty_pod_storage();
         let create = |pods: &mut Pods, at| pods.create_pod(SetId(0), at as u32, Time::ZERO, Revision(at));
         let (gone, listed, there) = (create(&mut pods, 1), create(&mut pods, 2), create(&mut pods, 3));
         pods.set_endpoint(listed, Revision(4), Endpoint::Ready);
@@ -473,7 +462,7 @@ mod tests {
 
         #[test]
         fn watchers_read_past_pod_states_and_see_freed_pods_as_removed(seed: u64) {
-            let (mut pods, mut told) = (empty_pods(), Vec::new());
+            let (mut pods, mut told) = (empty_pod_storage(), Vec::new());
             let last = 2 * MAX_RETAINED_OLD_VERSIONS as u64;
             for at in 1..=last {
                 apply_random_write(&mut pods, &mut told, at, crate::base::name::mix(seed ^ at));

@@ -10,7 +10,7 @@ pub(crate) struct AppAvailability {
     /// The leader, if it is the only pod that serves requests. Requests to followers then fail, because they are not
     /// forwarded.
     pub(crate) only_serving_pod: Option<PodId>,
-    /// The members among which clients in the cluster fail over by themselves. Empty if they use the Service.
+    /// The pods among which clients in the cluster fail over by themselves. Empty if they use the Service.
     pub(crate) failover_pods: Vec<PodId>,
 }
 

@@ -17,28 +17,28 @@ pub(crate) struct InstanceIndex {
 }
 
 impl InstanceIndex {
-    /// Records the next instance. A `pool` of `None` means the control plane.
+    /// Records a newly launched instance. A `pool` of `None` means the control plane.
     pub(crate) fn add(&mut self, pool: Option<PoolId>, slot: u32, is_member: bool) {
         let slot = slot as usize;
         self.newest_by_slot.resize(self.newest_by_slot.len().max(slot + 1), None);
         let node = self.previous_in_slot.push(self.newest_by_slot[slot]);
         self.newest_by_slot[slot] = Some(node);
-        self.group_mut(pool).set_membership(node, is_member);
+        self.node_group_mut(pool).set_membership(node, is_member);
     }
 
     /// Removes an instance from its node group because it was detached or is terminating.
-    pub(crate) fn remove_from_group(&mut self, pool: Option<PoolId>, node: NodeId) {
-        self.group_mut(pool).set_membership(node, false);
+    pub(crate) fn remove_from_node_group(&mut self, pool: Option<PoolId>, node: NodeId) {
+        self.node_group_mut(pool).set_membership(node, false);
     }
 
     /// Returns the node group's running, non-detached instances in ID order.
-    pub(crate) fn members(&self, pool: Option<PoolId>) -> impl Iterator<Item = NodeId> {
-        self.group(pool).into_iter().flat_map(IdSet::iter)
+    pub(crate) fn running_instances(&self, pool: Option<PoolId>) -> impl Iterator<Item = NodeId> {
+        self.node_group_ids(pool).into_iter().flat_map(IdSet::iter)
     }
 
     /// Returns the number of running, non-detached instances in the node group.
-    pub(crate) fn group_size(&self, pool: Option<PoolId>) -> u32 {
-        self.group(pool).map_or(0, IdSet::count)
+    pub(crate) fn node_group_size(&self, pool: Option<PoolId>) -> u32 {
+        self.node_group_ids(pool).map_or(0, IdSet::count)
     }
 
     /// Returns all instances that were ever at position `slot` of any node group, newest first.
@@ -48,11 +48,11 @@ impl InstanceIndex {
         })
     }
 
-    fn group(&self, pool: Option<PoolId>) -> Option<&IdSet<NodeId>> {
+    fn node_group_ids(&self, pool: Option<PoolId>) -> Option<&IdSet<NodeId>> {
         pool.map_or(Some(&self.control_plane), |pool| self.workers.get(pool))
     }
 
-    fn group_mut(&mut self, pool: Option<PoolId>) -> &mut IdSet<NodeId> {
+    fn node_group_mut(&mut self, pool: Option<PoolId>) -> &mut IdSet<NodeId> {
         pool.map_or(&mut self.control_plane, |pool| self.workers.entry(pool, IdSet::default()))
     }
 }

@@ -10,15 +10,16 @@ pub const LEASE_RENEW: Span = Span::secs(10);
 /// The renewal schedule of one node's lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Pulse {
-    /// Renewals happen at `phase + k * LEASE_RENEW`.
+    /// The offset of the node's Lease renewals, which happen at `phase + k * LEASE_RENEW`.
     pub phase: Time,
     /// Whether the kubelet is currently renewing the lease.
     pub beating: bool,
-    /// While `beating`, a lower bound on the last renewal time. Otherwise, the time of the last renewal.
+    /// The time of the node's last Lease renewal, or a lower bound on it while the kubelet is still renewing
+    /// (`beating`).
     pub mark: Time,
 }
 
-/// The lease renewal schedules of all nodes.
+/// The Lease renewal (heartbeat) schedules of all nodes.
 #[derive(Clone, Debug, Default)]
 pub struct Pulses {
     nodes: IdVec<NodeId, Pulse>,
@@ -47,7 +48,6 @@ impl Pulses {
     pub fn is_beating(&self, node: NodeId) -> bool {
         self.nodes[node].beating
     }
-    /// Returns the nodes that are currently renewing their leases.
     pub(crate) fn renewing_nodes(&self) -> &IdSet<NodeId> {
         &self.renewing_nodes
     }

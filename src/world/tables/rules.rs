@@ -11,11 +11,11 @@ pub struct Rules {
 }
 
 impl Rules {
-    /// Adds a node that has no rules yet, and returns its ID.
+    /// Adds a node that has no kube-proxy rules yet, and returns its ID.
     pub fn add(&mut self) -> NodeId {
         self.revision_by_node.push(Revision(0))
     }
-    /// Returns the EndpointSlice revision that the node's rules reflect, or 0 if it has no rules.
+    /// Returns the EndpointSlice revision that the node's kube-proxy rules reflect, or 0 if it has no rules.
     #[inline]
     pub fn revision(&self, node: NodeId) -> Revision {
         self.revision_by_node[node]

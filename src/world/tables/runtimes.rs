@@ -13,7 +13,7 @@ use crate::world::ids::NodeId;
 #[derive(Clone, Debug, Default)]
 pub struct Runtimes {
     busy_until: IdVec<NodeId, Time>,
-    /// Upper bound on all `until` times, which avoids a scan when every runtime is idle.
+    /// Upper bound on every node's busy-until time, which avoids a scan when all container runtimes are idle.
     max_busy_until: Time,
 }
 

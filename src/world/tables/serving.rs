@@ -18,14 +18,14 @@ pub enum Serving {
     Closing,
 }
 
-/// The serving state of every pod.
+/// How each pod's IP address responds to connections.
 #[derive(Clone, Debug, Default)]
 pub struct ServingTable {
     pods: IdVec<PodId, Serving>,
 }
 
 impl ServingTable {
-    /// Returns the pod's serving state, which is `Silent` if it never started.
+    /// Returns how the pod's IP address responds to connections: `Silent` if the pod never started.
     pub fn of(&self, pod: PodId) -> Serving {
         self.pods.get(pod).copied().unwrap_or(Serving::Silent)
     }

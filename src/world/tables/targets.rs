@@ -14,7 +14,7 @@ pub enum Target {
     Pod(PodId),
 }
 
-/// A change to a list of targets: the entries at `removed` were replaced by `added` others.
+/// A change to a load balancer's target list: the entries at `removed` were replaced by `added_count` others.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TargetListChange {
     pub(crate) removed: Range<usize>,
@@ -22,7 +22,6 @@ pub(crate) struct TargetListChange {
 }
 
 impl TargetListChange {
-    /// Returns the new entries, given the list after the change.
     pub(crate) fn added_targets<'t>(&self, targets: &'t [Target]) -> &'t [Target] {
         &targets[self.removed.start..][..self.added_count]
     }
@@ -35,15 +34,15 @@ pub struct Targets {
 }
 
 impl Targets {
-    /// Creates empty target lists for `apps` workloads.
+    /// Creates empty load balancer target lists for `apps` workloads.
     pub fn new(apps: usize) -> Targets {
         Targets { apps: (0..apps).map(|_| Vec::new()).collect() }
     }
-    /// Returns the workload's active targets, which share new connections equally.
+    /// Returns the active targets of the workload's load balancer, which share new connections equally.
     pub fn of(&self, app: AppId) -> &[Target] {
         &self.apps[app]
     }
-    /// Returns the workload's targets for modification. Only the load balancer model should change them.
+    /// Returns the workload's load balancer targets for modification. Only the load balancer model should change them.
     pub fn of_mut(&mut self, app: AppId) -> &mut Vec<Target> {
         &mut self.apps[app]
     }

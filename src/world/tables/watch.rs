@@ -22,7 +22,7 @@ pub enum ClientKind {
 /// An API client's watch position in the store's change log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Cursor {
-    /// The client has observed all changes up to this revision.
+    /// The API client's watch has observed all changes up to this store revision.
     pub revision: Revision,
     /// Whether the client's watch is connected.
     pub connected: bool,
@@ -47,7 +47,7 @@ impl Watches {
     pub fn is_connected(&self, client: ClientId) -> bool {
         self.cursors[client].connected
     }
-    /// Returns the client's cursor for modification. Only the API server model should advance it.
+    /// Returns the API client's watch cursor for modification. Only the API server model should advance it.
     pub fn cursor_mut(&mut self, client: ClientId) -> &mut Cursor {
         &mut self.cursors[client]
     }

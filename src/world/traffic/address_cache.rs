@@ -13,15 +13,15 @@ use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::fact::Loss;
 use crate::world::purpose::Purpose;
-use crate::world::spec::{AddressCache, CacheRefresh};
+use crate::world::spec::{AddressCache, DnsCacheRefresh};
 use crate::world::store::Endpoint;
 
 /// Backoff after the first failed DNS lookup. Source, also for the multiplier and the maximum: gRPC
 /// `doc/connection-backoff.md`.
-const INITIAL_BACKOFF: Span = Span::secs(1);
+const INITIAL_DNS_BACKOFF: Span = Span::secs(1);
 /// Multiplier applied to the backoff after each failed DNS lookup, in tenths (16 means 1.6).
-const BACKOFF_MULTIPLIER_TENTHS: u64 = 16;
-const MAX_BACKOFF: Span = Span::secs(120);
+const DNS_BACKOFF_MULTIPLIER_TENTHS: u64 = 16;
+const MAX_DNS_BACKOFF: Span = Span::secs(120);
 
 #[derive(Clone, Debug)]
 pub(super) struct AddressCaches {
@@ -36,24 +36,23 @@ pub(super) struct AddressCaches {
 struct CachedAddresses {
     /// Each cached pod, and whether the client believes that it has a connection to that pod.
     connected_by_pod: BTreeMap<PodId, bool>,
-    /// The earliest time of the next lookup. Periodic lookups are whole intervals after it.
+    /// The earliest time of the next DNS lookup. Periodic lookups are whole intervals after it.
     earliest_lookup_at: Time,
     /// When the next DNS lookup happens. `None` while a lookup would change nothing.
     next_lookup_at: Option<Time>,
-    /// The backoff to apply after the next failed DNS lookup.
     backoff: Span,
 }
 
-/// A client's view of the workload that it calls.
+/// A client's view of the workload to which it sends requests.
 #[derive(Clone, Copy)]
-struct CalledWorkload<'t, 'c> {
+struct CalledWorkloadView<'t, 'c> {
     app: AppId,
     node: NodeId,
     backends: &'t Backends,
     ctx: &'t Ctx<'c>,
 }
 
-impl CalledWorkload<'_, '_> {
+impl CalledWorkloadView<'_, '_> {
     /// The pods that DNS lists for the headless Service, in order of creation.
     fn ready_pods(&self) -> impl Iterator<Item = PodId> {
         let store = self.ctx.store;
@@ -75,7 +74,7 @@ impl AddressCaches {
         AddressCaches { spec, clients: BTreeMap::new(), timer: None }
     }
 
-    /// Performs the client's lookup if one is due, and recomputes its outcomes. The client runs on `node`.
+    /// Performs the client's DNS lookup if one is due, and recomputes its connection outcomes. It runs on `node`.
     pub(super) fn refresh_client_addresses(
         &mut self,
         client: &mut Client,
@@ -84,20 +83,20 @@ impl AddressCaches {
         backends: &Backends,
         ctx: &Ctx<'_>,
     ) {
-        let (spec, target) = (self.spec, CalledWorkload { app, node, backends, ctx });
+        let (spec, target) = (self.spec, CalledWorkloadView { app, node, backends, ctx });
         let cache = self.clients.entry(client.location).or_insert_with(|| {
             let mut cache = CachedAddresses {
                 connected_by_pod: BTreeMap::new(),
                 earliest_lookup_at: ctx.now,
                 next_lookup_at: None,
-                backoff: INITIAL_BACKOFF,
+                backoff: INITIAL_DNS_BACKOFF,
             };
-            cache.look_up(spec, target);
+            cache.look_up_in_dns(spec, target);
             // A client that exists at the start of the run made its last lookup at an unknown earlier time.
             if ctx.now == Time::ZERO {
                 cache.earliest_lookup_at = match spec.refresh {
-                    CacheRefresh::OnDisconnect => Time::ZERO,
-                    CacheRefresh::Periodic => {
+                    DnsCacheRefresh::OnDisconnect => Time::ZERO,
+                    DnsCacheRefresh::Periodic => {
                         Time::ZERO + ctx.draw(Purpose::Phase, client.name, u64::from(app.0)).span_below(spec.interval)
                     }
                 };
@@ -110,7 +109,7 @@ impl AddressCaches {
             .for_each(|(pod, is_connected)| *is_connected = target.is_connected(*pod, *is_connected));
         cache.schedule_lookup_if_needed(spec, target);
         if cache.next_lookup_at.is_some_and(|due| due <= ctx.now) {
-            cache.look_up(spec, target);
+            cache.look_up_in_dns(spec, target);
             cache.schedule_lookup_if_needed(spec, target);
         }
         client.connect_outcomes = cache.connect_outcomes(spec, target);
@@ -126,34 +125,35 @@ impl AddressCaches {
 }
 
 impl CachedAddresses {
-    /// Sets the time of the next lookup if the cached addresses call for one.
-    fn schedule_lookup_if_needed(&mut self, spec: AddressCache, target: CalledWorkload<'_, '_>) {
+    /// Sets the time of the next DNS lookup if the cached pod addresses call for one.
+    fn schedule_lookup_if_needed(&mut self, spec: AddressCache, target: CalledWorkloadView<'_, '_>) {
         let now = target.ctx.now;
         let is_lost = |(pod, is_connected): (&PodId, &bool)| !is_connected || !target.is_connected(*pod, false);
         self.next_lookup_at = self.next_lookup_at.or_else(|| match spec.refresh {
-            CacheRefresh::OnDisconnect => {
+            DnsCacheRefresh::OnDisconnect => {
                 self.connected_by_pod.iter().any(is_lost).then(|| self.earliest_lookup_at.max(now))
             }
-            CacheRefresh::Periodic => (!target.ready_pods().eq(self.connected_by_pod.keys().copied()))
+            DnsCacheRefresh::Periodic => (!target.ready_pods().eq(self.connected_by_pod.keys().copied()))
                 .then(|| now.max(self.earliest_lookup_at).next_tick(self.earliest_lookup_at, spec.interval)),
         });
     }
 
-    /// Replaces the cached addresses. A lookup that fails or finds no pod keeps them, and is repeated after a back-off.
-    fn look_up(&mut self, spec: AddressCache, target: CalledWorkload<'_, '_>) {
+    /// Replaces the cached pod addresses. A DNS lookup that fails or finds no pod keeps them, and is repeated after a
+    /// back-off.
+    fn look_up_in_dns(&mut self, spec: AddressCache, target: CalledWorkloadView<'_, '_>) {
         let now = target.ctx.now;
         if target.backends.is_name_unresolvable(target.app) || target.ready_pods().next().is_none() {
             self.next_lookup_at = Some(now + self.backoff);
-            self.backoff = (self.backoff * BACKOFF_MULTIPLIER_TENTHS / 10).min(MAX_BACKOFF);
+            self.backoff = (self.backoff * DNS_BACKOFF_MULTIPLIER_TENTHS / 10).min(MAX_DNS_BACKOFF);
             return;
         }
         let connection = |pod: PodId| (pod, target.is_connected(pod, self.connected_by_pod.get(&pod) == Some(&true)));
         self.connected_by_pod = target.ready_pods().map(connection).collect();
-        (self.earliest_lookup_at, self.next_lookup_at, self.backoff) = (now + spec.interval, None, INITIAL_BACKOFF);
+        (self.earliest_lookup_at, self.next_lookup_at, self.backoff) = (now + spec.interval, None, INITIAL_DNS_BACKOFF);
     }
 
-    fn connect_outcomes(&self, spec: AddressCache, target: CalledWorkload<'_, '_>) -> ConnectOutcomes {
-        let is_used = |(_, is_connected): &(&PodId, &bool)| spec.refresh == CacheRefresh::Periodic || **is_connected;
+    fn connect_outcomes(&self, spec: AddressCache, target: CalledWorkloadView<'_, '_>) -> ConnectOutcomes {
+        let is_used = |(_, is_connected): &(&PodId, &bool)| spec.refresh == DnsCacheRefresh::Periodic || **is_connected;
         let count = self.connected_by_pod.iter().filter(is_used).count();
         if count == 0 {
             let loss = if target.backends.is_name_unresolvable(target.app) { Loss::Dns } else { Loss::NoEndpoint };

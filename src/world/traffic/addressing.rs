@@ -10,32 +10,32 @@ use crate::world::ids::NodeId;
 use crate::world::messages::effects::Ctx;
 use crate::world::spec::ClientAddressing;
 
-/// The run-time state for a client group's [`ClientAddressing`].
+/// Run-time state of clients that send DNS queries or cache pod addresses, as set by [`ClientAddressing`].
 #[derive(Clone, Debug)]
-pub(super) enum AddressingState {
+pub(super) enum ClientAddressingState {
     DnsQueries(DnsQueryState),
     Cached(AddressCaches),
 }
 
-impl AddressingState {
-    pub(super) fn new(spec: ClientAddressing) -> AddressingState {
+impl ClientAddressingState {
+    pub(super) fn new(spec: ClientAddressing) -> ClientAddressingState {
         match spec {
-            ClientAddressing::DnsQueries(queries) => AddressingState::DnsQueries(DnsQueryState::new(queries)),
-            ClientAddressing::Cached(cache) => AddressingState::Cached(AddressCaches::new(cache)),
+            ClientAddressing::DnsQueries(queries) => ClientAddressingState::DnsQueries(DnsQueryState::new(queries)),
+            ClientAddressing::Cached(cache) => ClientAddressingState::Cached(AddressCaches::new(cache)),
         }
     }
 
     pub(super) fn dns_query_state(&self) -> Option<&DnsQueryState> {
         match self {
-            AddressingState::DnsQueries(flows) => Some(flows),
-            AddressingState::Cached(_) => None,
+            ClientAddressingState::DnsQueries(flows) => Some(flows),
+            ClientAddressingState::Cached(_) => None,
         }
     }
 }
 
 impl ClientGroup {
-    /// Recomputes the outcomes of the client at index `client_index`, which runs on `node`, from the group's
-    /// addressing.
+    /// Recomputes the connection outcomes of a client on `node` that sends DNS queries or caches pod addresses from
+    /// DNS.
     #[inline(never)]
     pub(super) fn recompute_dns_based_outcomes(
         &mut self,
@@ -48,29 +48,28 @@ impl ClientGroup {
         let rate = ctx.spec.groups[self.id].highest_rate().as_f64() / self.clients.len() as f64;
         let client = &mut self.clients[client_index];
         match self.addressing.as_deref_mut() {
-            Some(AddressingState::DnsQueries(flows)) => {
+            Some(ClientAddressingState::DnsQueries(flows)) => {
                 client.connect_outcomes.recompute_from_node(node, self.app, views, backends);
-                if let Some(rules) = views.node_view(node, self.app) {
+                if let Some(rules) = views.node_endpoint_view(node, self.app) {
                     flows.apply_stale_conntrack(client, rules, rate, backends, ctx);
                 }
             }
-            Some(AddressingState::Cached(caches)) => {
+            Some(ClientAddressingState::Cached(caches)) => {
                 caches.refresh_client_addresses(client, node, self.app, backends, ctx)
             }
             None => {}
         }
     }
 
-    /// Completes an update of the group's DNS clients. Returns the time of the next DNS lookup if a new timer is
-    /// needed.
+    /// Completes an update of clients that depend on DNS. Returns the time of the next lookup if a new timer is needed.
     #[inline(never)]
     pub(super) fn finish_dns_client_refresh(&mut self, now: Time) -> Option<Time> {
         match self.addressing.as_deref_mut()? {
-            AddressingState::DnsQueries(flows) => {
+            ClientAddressingState::DnsQueries(flows) => {
                 flows.update_delayed_clients(&self.clients, now);
                 None
             }
-            AddressingState::Cached(caches) => caches.prune_and_get_next_lookup_time(&self.clients),
+            ClientAddressingState::Cached(caches) => caches.prune_and_get_next_lookup_time(&self.clients),
         }
     }
 }

@@ -4,8 +4,8 @@ use super::backends::Backends;
 use super::even_shares::{EndpointPeriods, TrafficSplit};
 use super::groups::ClientGroup;
 use super::interval_outcomes::InFlightInterval;
-use super::mode::SimulationMode;
-use super::target_classes::EntryTarget;
+use super::mode::RequestSimulationMode;
+use super::target_classes::LbEntryTarget;
 use crate::base::{IdSet, Time};
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
@@ -15,15 +15,16 @@ impl ClientGroup {
     /// Whether the group has recently sent requests to the pod or can send some now.
     pub(super) fn is_affected_by_pod(&self, pod: PodId) -> bool {
         let periods = self.endpoint_periods_of(pod);
-        self.in_flight_intervals.iter().any(|past| self.interval_used_pod(past, pod, &periods))
-            || self.can_reach(pod)
+        self.in_flight_intervals.iter().any(|past| self.interval_has_requests_to(past, pod, &periods))
+            || self.can_reach_pod(pod)
             || self.addressing.is_some()
     }
-    /// Whether the group's outcomes depend only on the endpoints in its clients' node rules, and not on earlier
+    /// Whether the group's outcomes depend only on the endpoints in its clients' kube-proxy rules, and not on earlier
     /// requests. If so, a refresh can be skipped while those endpoints are unchanged.
     pub(super) fn depends_only_on_endpoints(&self, ctx: &Ctx<'_>) -> bool {
-        let is_plain =
-            self.proxy_tier.is_none() && self.mode == SimulationMode::Aggregated && self.endpoint_sets.is_empty();
+        let is_plain = self.proxy_tier.is_none()
+            && self.mode == RequestSimulationMode::Aggregated
+            && self.endpoint_sets.is_empty();
         let on_nodes = matches!(ctx.spec.groups[self.id].place, Place::Pool(_));
         is_plain
             && on_nodes
@@ -38,35 +39,34 @@ impl ClientGroup {
     pub(super) fn depends_only_on_lb_forwarding(&self, ctx: &Ctx<'_>) -> bool {
         let spec = &ctx.spec.groups[self.id];
         let is_plain = self.proxy_tier.is_none()
-            && self.mode == SimulationMode::Aggregated
+            && self.mode == RequestSimulationMode::Aggregated
             && spec.connections == Connections::New;
         is_plain
             && spec.place == Place::Outside
             && self.clients.iter().all(|client| !client.connect_outcomes.retries_hide_failures)
     }
-    /// Whether a request sent now can reach the pod.
-    pub(super) fn can_reach(&self, pod: PodId) -> bool {
+    pub(super) fn can_reach_pod(&self, pod: PodId) -> bool {
         if !self.endpoint_sets.is_empty() {
-            return self.current_fraction_at(pod) > 0.0;
+            return self.request_fraction_at_pod(pod) > 0.0;
         }
         self.clients.iter().any(|client| {
             client.connect_outcomes.can_route_to(pod)
                 || client.pool.open.iter().any(|open| open.path.pod == pod)
-                || client.stale_conntrack.points_to(pod)
-        }) || self.proxy_tier.as_ref().is_some_and(|tier| tier.routes_to(pod))
+                || client.stale_conntrack.has_entry_for_pod(pod)
+        }) || self.proxy_tier.as_ref().is_some_and(|tier| tier.routes_to_backend(pod))
             || self.single_requests.any_in_flight_at_pod(pod)
     }
-    /// Whether any request sent in `past` went to or through the pod. Its request fractions are sorted by pod unless
-    /// they pass through a proxying pod or a load balancer target.
-    fn interval_used_pod(&self, past: &InFlightInterval, pod: PodId, periods: &EndpointPeriods) -> bool {
-        match &past.shares {
+    /// Whether any request of the time interval went to or through the pod. The interval's request fractions are sorted
+    /// by pod unless they pass through a proxying pod or a load balancer target.
+    fn interval_has_requests_to(&self, interval: &InFlightInterval, pod: PodId, periods: &EndpointPeriods) -> bool {
+        match &interval.shares {
             TrafficSplit::PerPod(shares) => {
-                match self.proxy_tier.is_none() && shares.last().is_some_and(|it| it.via == EntryTarget::Direct) {
+                match self.proxy_tier.is_none() && shares.last().is_some_and(|it| it.via == LbEntryTarget::Direct) {
                     true => shares.binary_search_by_key(&pod, |share| share.pod).is_ok(),
-                    false => shares.iter().any(|share| share.goes_through(pod)),
+                    false => shares.iter().any(|share| share.goes_to_or_via_pod(pod)),
                 }
             }
-            TrafficSplit::Even(_) => past.fraction_at_pod(pod, periods) > 0.0,
+            TrafficSplit::Even(_) => interval.request_fraction_at_pod(pod, periods) > 0.0,
         }
     }
     /// Whether a power or network change on a node that runs `pods`, of the workloads `hosted_workloads`, can affect
@@ -87,11 +87,11 @@ impl ClientGroup {
         let runs_there = matches!(ctx.spec.groups[self.id].place, Place::App(app) if hosted_workloads.contains(app));
         place
             || self.proxy_tier.is_some()
-            || self.mode == SimulationMode::Streams
+            || self.mode == RequestSimulationMode::Streams
             || runs_there && self.clients.iter().any(|client| client.location.node() == Some(node))
             || hosted_workloads.contains(self.app)
                 && pods
                     .iter()
-                    .any(|pod| self.uses_workload(backends.workload_of(*pod)) && self.is_affected_by_pod(*pod))
+                    .any(|pod| self.sends_requests_to(backends.workload_of(*pod)) && self.is_affected_by_pod(*pod))
     }
 }

@@ -5,16 +5,14 @@ use crate::engine::{Draw, Draws};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{Arrivals, GroupSpec};
 
-/// Generates a client group's request arrivals.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ArrivalProcess {
-    /// The current request rate.
     pub(super) rate: Rate,
     /// When the current rate took effect. Evenly spaced arrivals are counted from this time.
     rate_since: Time,
-    /// Offset of the first evenly spaced arrival from `since`.
+    /// Offset of the first evenly spaced request from `rate_since`.
     first_arrival_offset: Span,
-    /// Number of rate changes so far. Keys the random sample for `phase`.
+    /// Number of request rate changes so far. Keys the random sample for `first_arrival_offset`.
     rate_changes: u64,
 }
 
@@ -25,7 +23,6 @@ impl ArrivalProcess {
         clock.update_rate(spec, name, draws, now);
         clock
     }
-    /// Switches to the request rate that applies from `now` on.
     pub(super) fn update_rate(&mut self, spec: &GroupSpec, name: Name, draws: &Draws, now: Time) {
         self.rate = spec.rate_at(now);
         self.rate_since = now;
@@ -37,19 +34,16 @@ impl ArrivalProcess {
         };
         self.rate_changes += 1;
     }
-    /// Whether the request rate changed exactly at `now`.
     pub(super) fn rate_changed_at(&self, now: Time) -> bool {
         self.rate_since == now
     }
-    /// Samples the number of requests sent between `from` and `to` at the current rate.
-    pub(super) fn sample_count(&self, arrivals: Arrivals, from: Time, to: Time, draw: &mut Draw) -> u64 {
+    pub(super) fn sample_request_count(&self, arrivals: Arrivals, from: Time, to: Time, draw: &mut Draw) -> u64 {
         match arrivals {
-            Arrivals::Constant => self.arrivals_before(to).saturating_sub(self.arrivals_before(from)),
-            Arrivals::Poisson => draw.poisson(self.expected_count(from, to)),
+            Arrivals::Constant => self.arrival_count_before(to).saturating_sub(self.arrival_count_before(from)),
+            Arrivals::Poisson => draw.poisson(self.expected_request_count(from, to)),
         }
     }
-    /// Returns the expected number of requests sent between `from` and `to`.
-    pub(super) fn expected_count(&self, from: Time, to: Time) -> f64 {
+    pub(super) fn expected_request_count(&self, from: Time, to: Time) -> f64 {
         self.rate.as_f64() * to.since(from).as_secs_f64()
     }
     /// Returns the send time of the next request at or after `now`, or `None` if the rate is zero. `requests_sent` is
@@ -80,7 +74,7 @@ impl ArrivalProcess {
             }
         }
     }
-    fn arrivals_before(&self, at: Time) -> u64 {
+    fn arrival_count_before(&self, at: Time) -> u64 {
         let first = self.rate_since + self.first_arrival_offset;
         if at <= first { 0 } else { self.rate.events_before(Time::ZERO + at.since(first)) }
     }
@@ -104,7 +98,7 @@ mod tests {
         let mut draw = draws.at(0, Name(0), 0);
         let mut count = |from: u64, to: u64| {
             let [from, to] = [from, to].map(|at| Time::ZERO + Span::micros(at));
-            clock.sample_count(Arrivals::Constant, from, to, &mut draw)
+            clock.sample_request_count(Arrivals::Constant, from, to, &mut draw)
         };
         let whole = count(0, 10_000_000);
         assert_eq!(whole, 1_000);

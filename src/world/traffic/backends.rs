@@ -17,7 +17,6 @@ pub(super) struct Backends {
     serving_profiles: IdVec<SetId, ServingProfile>,
     nodes: IdVec<NodeId, NodeState>,
     nodes_by_pool: IdVec<PoolId, IdSet<NodeId>>,
-    /// Nodes that have both power and a network link.
     connected_nodes: IdSet<NodeId>,
     /// Each workload's pods in state `Serving::Open`, in the order they opened. Tracked only for workloads whose pods
     /// act as clients.
@@ -26,7 +25,6 @@ pub(super) struct Backends {
     balancers: IdVec<AppId, Option<CopyOnWrite<BalancerTargets>>>,
     /// Whether the CPUs shared by all hosts are contended.
     pub(super) cpus_contended: bool,
-    /// Whether cluster DNS is down.
     pub(super) dns_down: bool,
     /// The workloads of cluster DNS while none of their pods answers. Otherwise empty.
     pub(super) stopped_dns: Vec<AppId>,
@@ -54,25 +52,22 @@ pub(super) struct PodProcess {
     pub(super) stage: ProcessStage,
 }
 
-const NODE_ID_BITS: u32 = 30;
+const PACKED_NODE_ID_BITS: u32 = 30;
 /// Sentinel node ID for an unbound pod. No run has this many nodes.
-const NO_NODE: u32 = (1 << NODE_ID_BITS) - 1;
+const UNBOUND_NODE_ID: u32 = (1 << PACKED_NODE_ID_BITS) - 1;
 
-/// How fast a process serves requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ServingSpeed {
     /// Still in its warm-up period, so requests take twice as long.
     WarmingUp = 0,
     /// On a CPU-starved node, so requests take twice as long.
     CpuStarved = 1,
-    /// Serving at full speed.
     Full = 2,
 }
 
 impl PodProcess {
-    /// Returns the state of a pod whose process has not started.
     fn not_started(set: SetId) -> PodProcess {
-        let pace_and_node = (ServingSpeed::Full as u32) << NODE_ID_BITS | NO_NODE;
+        let pace_and_node = (ServingSpeed::Full as u32) << PACKED_NODE_ID_BITS | UNBOUND_NODE_ID;
         PodProcess {
             set,
             speed_and_node: pace_and_node,
@@ -81,24 +76,23 @@ impl PodProcess {
             stage: ProcessStage::None,
         }
     }
-    /// Returns the node that the pod is bound to.
     pub(super) fn node(self) -> Option<NodeId> {
-        let node = self.speed_and_node & NO_NODE;
-        (node != NO_NODE).then_some(NodeId(node))
+        let node = self.speed_and_node & UNBOUND_NODE_ID;
+        (node != UNBOUND_NODE_ID).then_some(NodeId(node))
     }
     fn bind(&mut self, node: Option<NodeId>) {
-        let node = node.map_or(NO_NODE, |node| node.0.min(NO_NODE));
-        self.speed_and_node = self.speed_and_node & !NO_NODE | node;
+        let node = node.map_or(UNBOUND_NODE_ID, |node| node.0.min(UNBOUND_NODE_ID));
+        self.speed_and_node = self.speed_and_node & !UNBOUND_NODE_ID | node;
     }
     pub(super) fn speed(self) -> ServingSpeed {
-        match self.speed_and_node >> NODE_ID_BITS {
+        match self.speed_and_node >> PACKED_NODE_ID_BITS {
             0 => ServingSpeed::WarmingUp,
             1 => ServingSpeed::CpuStarved,
             _ => ServingSpeed::Full,
         }
     }
     pub(super) fn set_speed(&mut self, speed: ServingSpeed) {
-        self.speed_and_node = self.speed_and_node & NO_NODE | (speed as u32) << NODE_ID_BITS;
+        self.speed_and_node = self.speed_and_node & UNBOUND_NODE_ID | (speed as u32) << PACKED_NODE_ID_BITS;
     }
     pub(super) fn is_at_full_speed(self) -> bool {
         self.speed() == ServingSpeed::Full
@@ -114,11 +108,9 @@ impl PodProcess {
     }
 }
 
-/// Serving properties shared by all pods of a ReplicaSet.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ServingProfile {
     pub(super) app: AppId,
-    /// The fraction of requests that the pods answer with an error.
     pub(super) error_fraction: f64,
     /// Multiplier on the workload's service time; 1 is normal.
     pub(super) slowdown_factor: u32,
@@ -140,14 +132,11 @@ impl ServingProfile {
     }
 }
 
-/// The lifecycle stage of a pod's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ProcessStage {
-    /// No process is running.
     None,
     /// The process is running but not yet listening.
     Starting,
-    /// The process is listening for connections.
     Running,
     /// The process is draining: the next response on each connection announces that the connection will close.
     Draining,
@@ -174,7 +163,6 @@ impl NodeState {
     }
 }
 
-/// How a pod responds to a new connection: it accepts, refuses or drops the packets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ConnectResponse {
     Accept,
@@ -216,7 +204,7 @@ impl Backends {
     /// Adds an entry for the pod if needed, and records the node that it is bound to.
     pub(super) fn track_pod(&mut self, pod: PodId, ctx: &Ctx<'_>) {
         self.add_new_nodes(ctx);
-        // A pod whose IP address responds is already recorded, and so is its node.
+        // A pod whose IP address responds is already recorded with its node, so there is nothing to add.
         if self.pods.get(pod).is_some_and(|known| known.serving != Serving::Silent && known.node().is_some()) {
             return;
         }
@@ -243,7 +231,6 @@ impl Backends {
         self.may_return_errors |= self.serving_profiles[set].error_fraction > 0.0;
         self.has_slow_replica_set |= self.serving_profiles[set].slowdown_factor > 1;
     }
-    /// Returns the serving properties of the pod's ReplicaSet.
     pub(super) fn serving_profile(&self, pod: PodId) -> ServingProfile {
         self.serving_profiles[self.pods[pod].set]
     }
@@ -280,7 +267,6 @@ impl Backends {
         self.balancer_targets(app)?;
         self.balancers[app].as_deref_mut()
     }
-    /// Returns the workloads whose load balancer has clients.
     pub(super) fn load_balanced_workloads(&self) -> Vec<AppId> {
         self.balancers.ids().filter(|app| self.balancers[*app].is_some()).collect()
     }
@@ -295,7 +281,6 @@ impl Backends {
         self.nodes[node].host = host;
         self.connected_nodes.set_membership(node, host.powered && host.linked);
     }
-    /// Returns the node pool's powered-on nodes.
     pub(super) fn powered_on_nodes(&self, pool: PoolId) -> impl Iterator<Item = NodeId> + '_ {
         self.nodes_by_pool
             .get(pool)
@@ -306,7 +291,6 @@ impl Backends {
     pub(super) fn is_in_pool(&self, node: NodeId, pool: PoolId) -> bool {
         self.nodes[node].pool == Some(pool)
     }
-    /// Whether the node belongs to the node pool and is powered on.
     pub(super) fn is_powered_in_pool(&self, node: NodeId, pool: PoolId) -> bool {
         let machine = &self.nodes[node];
         machine.pool == Some(pool) && machine.host.powered
@@ -337,7 +321,6 @@ impl Backends {
     pub(super) fn is_name_unresolvable(&self, app: AppId) -> bool {
         self.dns_down || !self.stopped_dns.is_empty() && !self.stopped_dns.contains(&app)
     }
-    /// Whether the node is reachable from outside the cluster.
     pub(super) fn is_externally_reachable(&self, node: NodeId) -> bool {
         self.is_node_reachable(node)
     }

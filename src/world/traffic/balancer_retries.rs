@@ -31,8 +31,8 @@ impl ConnectFailureProbabilities {
     }
 }
 
-/// Failure probabilities of load balancer retries. `failing[n * columns + k]` is the probability that the first n
-/// attempts all fail, k of them by timeout, averaged over all choices of n distinct targets.
+/// Failure probabilities of load balancer retries. `failure_probabilities[n * columns + k]` is the probability that the
+/// first n attempts all fail, k of them by timeout, averaged over all choices of n distinct targets.
 struct BalancerRetryProbabilities {
     failure_probabilities: Vec<f64>,
     columns: usize,
@@ -40,18 +40,19 @@ struct BalancerRetryProbabilities {
 }
 
 impl BalancerRetryProbabilities {
-    /// Adds `count` targets with the same failure probabilities. Their number among n chosen targets is hypergeometric.
+    /// Adds `count` load balancer targets that fail alike. Their number among n targets tried is hypergeometric.
     fn add_targets(&mut self, failure_odds: ConnectFailureProbabilities, count: usize) {
         let (columns, before, all) = (self.columns, self.target_count, self.target_count + count);
         let rows = (self.failure_probabilities.len() / columns).min(all + 1);
-        // In each round of the loop below, `new` of the chosen targets are newly added ones. `given` holds the failure
-        // probabilities under that condition, and `chance` the probability of the condition for each number of chosen
-        // targets.
+        // In each round below, `new` of the load balancer targets tried are newly added ones. `given` holds the failure
+        // probabilities under that condition, and `chance` the condition's probability for each number of targets
+        // tried.
         let mut given = self.failure_probabilities.clone();
         let mut chance = vec![0.0; rows];
         self.failure_probabilities.fill(0.0);
         for new in 0..rows.min(count + 1) {
-            // The values of `chance[chosen - 1]` for `new - 1` and for `new`.
+            // The probabilities that `new - 1` and that `new` of the first `chosen - 1` targets tried are newly added
+            // ones.
             let (mut with_fewer, mut with_same) = (0.0, 0.0);
             for (chosen, chance) in chance.iter_mut().enumerate() {
                 let next_is_old = with_same * (before + new + 1).saturating_sub(chosen) as f64;
@@ -89,8 +90,8 @@ fn loss_probabilities(targets: &[(ConnectFailureProbabilities, usize)], tries: u
     attempts.failure_probabilities[0] = 1.0;
     targets.iter().for_each(|(fails, count)| attempts.add_targets(*fails, *count));
     let failing: Vec<&[f64]> = attempts.failure_probabilities.chunks(columns).collect();
-    // Any attempt is equally likely to be the last. `patience` is the number of connect timeouts that the client can
-    // wait through; it gives up during the next one.
+    // Any connection attempt is equally likely to be the last. `patience` is the number of connect timeouts that the
+    // client can wait through; it gives up during the next one.
     let given_up = |tried: usize| failing[tried][patience + 1] * (patience + 1) as f64 / tried as f64;
     let in_silence = |silent: usize| failing[tries][silent] * silent as f64 / tries as f64;
     let silenced = (1..=tries).map(given_up).sum::<f64>() + (0..=patience).map(in_silence).sum::<f64>();
@@ -163,12 +164,12 @@ mod tests {
     }
 
     /// Enumerates every order in which the load balancer can try the targets.
-    fn losses_by_enumeration(targets: &[ConnectFailureProbabilities], tries: u32, max_timeouts: u64) -> (f64, f64) {
+    fn enumerated_loss_chances(targets: &[ConnectFailureProbabilities], tries: u32, max_timeouts: u64) -> (f64, f64) {
         let (mut refused, mut silenced) = (0.0, 0.0);
         for (index, target) in targets.iter().enumerate() {
             let rest = [&targets[..index], &targets[index + 1..]].concat();
             let retry = |max_timeouts| {
-                (tries > 1 && !rest.is_empty()).then(|| losses_by_enumeration(&rest, tries - 1, max_timeouts))
+                (tries > 1 && !rest.is_empty()).then(|| enumerated_loss_chances(&rest, tries - 1, max_timeouts))
             };
             let after_refusal = retry(max_timeouts).unwrap_or((1.0, 0.0));
             let after_timeout = max_timeouts.checked_sub(1).and_then(retry).unwrap_or((0.0, 1.0));
@@ -188,12 +189,17 @@ mod tests {
             let mixed = ConnectFailureProbabilities { refused: 0.25, timed_out: 0.5 };
             let all = [HEALTHY_TARGET, REFUSING_TARGET, UNRESPONSIVE_TARGET, mixed];
             let targets: Vec<ConnectFailureProbabilities> = kinds.into_iter().map(|kind| all[kind]).collect();
-            assert_lost(&targets, tries, max_timeouts, losses_by_enumeration(&targets, tries, max_timeouts));
+            assert_loss_chances(&targets, tries, max_timeouts, enumerated_loss_chances(&targets, tries, max_timeouts));
         }
     }
 
     #[track_caller]
-    fn assert_lost(targets: &[ConnectFailureProbabilities], tries: u32, max_timeouts: u64, expected: (f64, f64)) {
+    fn assert_loss_chances(
+        targets: &[ConnectFailureProbabilities],
+        tries: u32,
+        max_timeouts: u64,
+        expected: (f64, f64),
+    ) {
         let (refused, silenced) = expected;
         let (was_refused, was_silenced) = loss_probabilities(targets, tries, max_timeouts);
         let near = |one: f64, other: f64| (one - other).abs() < 1e-12;
@@ -204,35 +210,40 @@ mod tests {
     fn one_bad_target_loses_nothing_if_the_load_balancer_retries() {
         assert_eq!(loss_probabilities(&[HEALTHY_TARGET, REFUSING_TARGET, HEALTHY_TARGET], 2, 0), (0.0, 0.0));
         assert_eq!(loss_probabilities(&[HEALTHY_TARGET, UNRESPONSIVE_TARGET, HEALTHY_TARGET], 2, 1), (0.0, 0.0));
-        assert_lost(&[HEALTHY_TARGET, REFUSING_TARGET, HEALTHY_TARGET], 1, 0, (1.0 / 3.0, 0.0));
+        assert_loss_chances(&[HEALTHY_TARGET, REFUSING_TARGET, HEALTHY_TARGET], 1, 0, (1.0 / 3.0, 0.0));
     }
 
     #[test]
     fn unresponsive_targets_lose_requests_when_the_client_times_out_first() {
-        assert_lost(&[HEALTHY_TARGET, UNRESPONSIVE_TARGET, HEALTHY_TARGET], 3, 0, (0.0, 1.0 / 3.0));
+        assert_loss_chances(&[HEALTHY_TARGET, UNRESPONSIVE_TARGET, HEALTHY_TARGET], 3, 0, (0.0, 1.0 / 3.0));
         // The two unresponsive targets come first in one of six cases, and the client cannot wait through a second
         // timeout.
-        assert_lost(
+        assert_loss_chances(
             &[HEALTHY_TARGET, UNRESPONSIVE_TARGET, HEALTHY_TARGET, UNRESPONSIVE_TARGET],
             3,
             1,
             (0.0, 1.0 / 6.0),
         );
-        assert_lost(&[HEALTHY_TARGET, UNRESPONSIVE_TARGET, HEALTHY_TARGET, UNRESPONSIVE_TARGET], 3, 2, (0.0, 0.0));
+        assert_loss_chances(
+            &[HEALTHY_TARGET, UNRESPONSIVE_TARGET, HEALTHY_TARGET, UNRESPONSIVE_TARGET],
+            3,
+            2,
+            (0.0, 0.0),
+        );
     }
 
     #[test]
     fn the_last_attempt_determines_the_loss_cause_when_all_attempts_fail() {
-        assert_lost(&[REFUSING_TARGET, REFUSING_TARGET], 3, 0, (1.0, 0.0));
-        assert_lost(&[UNRESPONSIVE_TARGET, UNRESPONSIVE_TARGET], 3, 5, (0.0, 1.0));
-        // The two attempts are either a refusal followed by a timeout, or a timeout followed by a refusal.
-        assert_lost(&[REFUSING_TARGET, UNRESPONSIVE_TARGET], 2, 1, (0.5, 0.5));
+        assert_loss_chances(&[REFUSING_TARGET, REFUSING_TARGET], 3, 0, (1.0, 0.0));
+        assert_loss_chances(&[UNRESPONSIVE_TARGET, UNRESPONSIVE_TARGET], 3, 5, (0.0, 1.0));
+        // The load balancer's two attempts are either a refusal followed by a timeout, or the reverse.
+        assert_loss_chances(&[REFUSING_TARGET, UNRESPONSIVE_TARGET], 2, 1, (0.5, 0.5));
     }
 
     /// Every node can forward to the same bad pod, so each attempt fails independently.
     #[test]
     fn attempts_on_partly_failing_targets_fail_independently() {
         let third = ConnectFailureProbabilities { refused: 1.0 / 3.0, timed_out: 0.0 };
-        assert_lost(&[third; 5], 3, 1, (1.0 / 27.0, 0.0));
+        assert_loss_chances(&[third; 5], 3, 1, (1.0 / 27.0, 0.0));
     }
 }

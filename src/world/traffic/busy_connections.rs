@@ -11,23 +11,22 @@ use crate::world::spec::Arrivals;
 /// An idle connection is closed after this long: Go net/http, `DefaultTransport`, `IdleConnTimeout`.
 const CONNECTION_IDLE_TIMEOUT: Span = Span::secs(90);
 /// At or above this mean number of busy connections, a normal approximation replaces the table of exact probabilities.
-const MIN_MEAN_FOR_NORMAL_APPROX: f64 = 64.0;
+const MIN_BUSY_MEAN_FOR_NORMAL_APPROX: f64 = 64.0;
 /// Maximum number of earlier requests modeled as Bernoulli trials. Beyond it, the Poisson distribution is used.
 const MAX_BERNOULLI_TRIALS: usize = 4096;
-/// Probabilities below this are treated as zero.
 const NEGLIGIBLE_PROBABILITY: f64 = 1e-12;
 
 /// The distribution of the number of busy connections that a new request finds, excluding its own.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct BusyConnectionDistribution {
-    tail_probabilities: TailProbabilities,
+    tail_probabilities: BusyTailProbabilities,
     /// Expected number of requests that one client sends within `CONNECTION_IDLE_TIMEOUT`.
     requests_per_idle_timeout: f64,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-enum TailProbabilities {
-    /// `tails[c]` is the probability of at least `c` busy connections; `sums[c]` is the sum of `tails[..c]`.
+enum BusyTailProbabilities {
+    /// `tails[c]` is the probability of at least `c` busy connections; `prefix_sums[c]` is the sum of `tails[..c]`.
     Table {
         tails: Vec<f64>,
         prefix_sums: Vec<f64>,
@@ -57,23 +56,25 @@ impl BusyConnectionDistribution {
             Arrivals::Poisson => None,
         };
         let tails = match trials {
-            Some(trials) if mean < MIN_MEAN_FOR_NORMAL_APPROX => {
+            Some(trials) if mean < MIN_BUSY_MEAN_FOR_NORMAL_APPROX => {
                 tail_probabilities_from_pmf(&poisson_binomial_pmf(&trials))
             }
             Some(trials) => {
                 let variance: f64 = trials.iter().map(|p| p * (1.0 - p)).sum();
-                TailProbabilities::Normal { mean: trials.iter().sum(), std_dev: libm::sqrt(variance) }
+                BusyTailProbabilities::Normal { mean: trials.iter().sum(), std_dev: libm::sqrt(variance) }
             }
-            None if mean < MIN_MEAN_FOR_NORMAL_APPROX => tail_probabilities_from_pmf(&poisson_pmf(mean)),
-            None => TailProbabilities::Normal { mean, std_dev: libm::sqrt(mean) },
+            None if mean < MIN_BUSY_MEAN_FOR_NORMAL_APPROX => tail_probabilities_from_pmf(&poisson_pmf(mean)),
+            None => BusyTailProbabilities::Normal { mean, std_dev: libm::sqrt(mean) },
         };
         BusyConnectionDistribution { tail_probabilities: tails, requests_per_idle_timeout: within_idle }
     }
     /// Returns the fraction of requests that must open a new connection because all `open_connections` ones are busy.
     pub(super) fn new_connection_fraction(&self, open_connections: u64) -> f64 {
         let share = match &self.tail_probabilities {
-            TailProbabilities::Table { tails, .. } => tails.get(open_connections as usize).copied().unwrap_or_default(),
-            TailProbabilities::Normal { mean, std_dev: deviation } => {
+            BusyTailProbabilities::Table { tails, .. } => {
+                tails.get(open_connections as usize).copied().unwrap_or_default()
+            }
+            BusyTailProbabilities::Normal { mean, std_dev: deviation } => {
                 normal_tail(open_connections as f64 - 0.5, *mean, *deviation)
             }
         };
@@ -87,11 +88,11 @@ impl BusyConnectionDistribution {
     /// ordered search: with one busy connection on average, 0.50, 0.32, 0.13, 0.04 against 0.50, 0.30, 0.14, 0.05.
     pub(super) fn request_share_of_recent_connections(&self, connection_count: u64) -> f64 {
         match &self.tail_probabilities {
-            TailProbabilities::Table { prefix_sums: sums, .. } => {
+            BusyTailProbabilities::Table { prefix_sums: sums, .. } => {
                 let all = sums.last().copied().unwrap_or(1.0);
                 sums.get(connection_count as usize).copied().unwrap_or(all) / all
             }
-            TailProbabilities::Normal { mean, std_dev: deviation } => {
+            BusyTailProbabilities::Normal { mean, std_dev: deviation } => {
                 let (top, connection_count) = (mean + 1.0, connection_count as f64);
                 let z = if *deviation > 0.0 { (connection_count - top) / deviation } else { 0.0 };
                 let density = libm::exp(-z * z / 2.0) / libm::sqrt(std::f64::consts::TAU);
@@ -101,8 +102,8 @@ impl BusyConnectionDistribution {
             }
         }
     }
-    /// Samples the steady-state pool size, which is the peak number of busy connections within the idle timeout.
-    /// `uniform` is a uniform sample in [0, 1).
+    /// Samples the steady-state connection pool size, which is the peak number of busy connections within the idle
+    /// timeout. `uniform` is a uniform sample in [0, 1).
     pub(super) fn sample_pool_size(&self, uniform: f64) -> u64 {
         let (mut low, mut high) = (1, self.upper_bound());
         while low < high {
@@ -121,8 +122,8 @@ impl BusyConnectionDistribution {
     }
     fn upper_bound(&self) -> u64 {
         match &self.tail_probabilities {
-            TailProbabilities::Table { tails, .. } => tails.len().max(1) as u64,
-            TailProbabilities::Normal { mean, std_dev: deviation } => (mean + 8.0 * deviation) as u64 + 2,
+            BusyTailProbabilities::Table { tails, .. } => tails.len().max(1) as u64,
+            BusyTailProbabilities::Normal { mean, std_dev: deviation } => (mean + 8.0 * deviation) as u64 + 2,
         }
     }
 }
@@ -174,7 +175,7 @@ fn poisson_pmf(mean: f64) -> Vec<f64> {
     }
 }
 
-fn tail_probabilities_from_pmf(masses: &[f64]) -> TailProbabilities {
+fn tail_probabilities_from_pmf(masses: &[f64]) -> BusyTailProbabilities {
     let mut tails: Vec<f64> = masses
         .iter()
         .rev()
@@ -188,10 +189,9 @@ fn tail_probabilities_from_pmf(masses: &[f64]) -> TailProbabilities {
     for tail in &tails {
         sums.push(sums.last().copied().unwrap_or_default() + tail);
     }
-    TailProbabilities::Table { tails, prefix_sums: sums }
+    BusyTailProbabilities::Table { tails, prefix_sums: sums }
 }
 
-/// Returns P(X > x) for a normal distribution.
 fn normal_tail(x: f64, mean: f64, deviation: f64) -> f64 {
     if deviation <= 0.0 {
         return f64::from(u8::from(mean > x));
@@ -250,7 +250,8 @@ mod tests {
             Dist::Exponential { base: Span::ZERO, mean: Span::micros(900) },
         );
         assert!((law.new_connection_fraction(1) - (1.0 - libm::exp(-1.0))).abs() < 1e-9);
-        // Erlang's loss formula at a load of 1 erlang gives 1, 1/2, 1/5, 1/16.
+        // By Erlang's loss formula at a load of 1 erlang, 1/2, 1/5 and 1/16 of requests overflow 1, 2 and 3
+        // connections.
         for (first, overflow) in [(1, 0.5), (2, 0.2), (3, 0.0625)] {
             assert!(
                 (1.0 - law.request_share_of_recent_connections(first) - overflow).abs() < 0.025,
@@ -286,7 +287,7 @@ mod tests {
             (
                 table,
                 BusyConnectionDistribution {
-                    tail_probabilities: TailProbabilities::Normal { mean, std_dev: libm::sqrt(mean) },
+                    tail_probabilities: BusyTailProbabilities::Normal { mean, std_dev: libm::sqrt(mean) },
                     requests_per_idle_timeout: 1e4,
                 },
             )

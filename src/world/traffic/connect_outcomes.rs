@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::backends::{Backends, ConnectResponse};
 use super::routing_tables::RoutingTables;
-use super::target_classes::{EntryTarget, ForwardingClassSnapshot, NodeForwarding};
+use super::target_classes::{ForwardingClassSnapshot, LbEntryTarget, LbNodeForwarding};
 use super::time_at_risk::{LossRisk, risk_sort_key};
 use crate::base::Span;
 use crate::world::ids::{AppId, NodeId, PodId, SetId};
@@ -22,8 +22,7 @@ pub(super) struct ConnectionPath {
 }
 
 impl ConnectionPath {
-    /// Whether the path goes through this load balancer target.
-    pub(super) fn goes_through(&self, target: Target) -> bool {
+    pub(super) fn goes_through_lb_target(&self, target: Target) -> bool {
         match target {
             Target::Node(node) => self.via == Some(node),
             Target::Pod(pod) => self.via.is_none() && self.pod == pod,
@@ -31,12 +30,9 @@ impl ConnectionPath {
     }
 }
 
-/// The probabilities with which a load balancer target fails a new connection.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct ConnectFailureProbabilities {
-    /// Probability that the connection is refused.
     pub(super) refused: f64,
-    /// Probability that the connection times out.
     pub(super) timed_out: f64,
 }
 
@@ -56,7 +52,6 @@ pub(super) struct ConnectOutcomes {
 }
 
 impl ConnectOutcomes {
-    /// Returns the outcome probabilities for a client whose every connection fails with `risk`.
     pub(super) fn always_failing(risk: LossRisk) -> ConnectOutcomes {
         ConnectOutcomes { failures: vec![(risk, 1.0)], ..ConnectOutcomes::default() }
     }
@@ -78,7 +73,7 @@ impl ConnectOutcomes {
         if backends.is_name_unresolvable(app) {
             return self.failures.push(((None, Loss::Dns), 1.0));
         }
-        if let Some(members) = backends.client_failover_members(app) {
+        if let Some(members) = backends.client_failover_pods(app) {
             return self.add_direct_members(node, members, backends);
         }
         let add = |pod, part| self.add_outcome_for_pod(ConnectionPath { via: Some(node), pod }, part, backends);
@@ -112,14 +107,14 @@ impl ConnectOutcomes {
             }
         }
         let mut classes = Vec::new();
-        for (id, class) in balancer.classes() {
+        for (id, class) in balancer.target_classes() {
             let (first_path, before, share) =
                 (picks.successes.len(), picks.failures.len(), f64::from(class.node_count) / targets);
             match &class.forwarding {
-                NodeForwarding::Fails(loss) => picks.failures.push(((None, *loss), share)),
+                LbNodeForwarding::Fails(loss) => picks.failures.push(((None, *loss), share)),
                 // External traffic reaches a pod equally well through any reachable node, so the path need not name the
                 // node.
-                NodeForwarding::ToPods(pods) => {
+                LbNodeForwarding::ToPods(pods) => {
                     pods.iter().for_each(|&(pod, part)| {
                         picks.add_outcome_for_pod(ConnectionPath { via: None, pod }, share * part, backends)
                     });
@@ -148,11 +143,12 @@ impl ConnectOutcomes {
     }
     /// Splits the successful connection paths by the class of equivalent load balancer node targets that they go
     /// through.
-    pub(super) fn successes_by_entry_target(&self) -> impl Iterator<Item = (EntryTarget, &[(ConnectionPath, f64)])> {
+    pub(super) fn successes_by_entry_target(&self) -> impl Iterator<Item = (LbEntryTarget, &[(ConnectionPath, f64)])> {
         let classes = self.target_classes.as_ref().map_or(&[][..], |(_, classes)| classes);
         let direct = &self.successes[..classes.first().map_or(self.successes.len(), |class| class.paths.start)];
-        let classed = classes.iter().map(|class| (EntryTarget::Class(class.id), &self.successes[class.paths.clone()]));
-        std::iter::once((EntryTarget::Direct, direct)).chain(classed)
+        let classed =
+            classes.iter().map(|class| (LbEntryTarget::Class(class.id), &self.successes[class.paths.clone()]));
+        std::iter::once((LbEntryTarget::Direct, direct)).chain(classed)
     }
     /// Returns the same probabilities with a separate path for each node target, from which a connection can be
     /// sampled.
@@ -162,7 +158,9 @@ impl ConnectOutcomes {
         let mut good = self.successes[..classes[0].paths.start].to_vec();
         for target in balancer.targets() {
             let Target::Node(node) = *target else { continue };
-            let Some(class) = classes.iter().find(|class| Some(class.id) == balancer.class_of(node)) else { continue };
+            let Some(class) = classes.iter().find(|class| Some(class.id) == balancer.target_class_of(node)) else {
+                continue;
+            };
             let via_node = |(path, part): &(ConnectionPath, f64)| {
                 (ConnectionPath { via: Some(node), pod: path.pod }, part / f64::from(class.node_count))
             };
@@ -225,12 +223,11 @@ impl ConnectOutcomes {
             |((pod, loss), part): &(LossRisk, f64)| pod.filter(|_| *loss == Loss::BlackHole).map(|pod| (pod, *part));
         self.failures.iter().filter_map(hole).collect()
     }
-    /// Returns the probability that a new connection succeeds.
     pub(super) fn success_probability(&self) -> f64 {
         if self.failures.is_empty() { 1.0 } else { self.successes.iter().map(|(_, share)| share).sum() }
     }
     /// Returns the probability that a new connection succeeds and stays open, because its pod is not draining.
-    pub(super) fn keep_alive_probability(&self, backends: &Backends) -> f64 {
+    pub(super) fn connection_stays_open_chance(&self, backends: &Backends) -> f64 {
         if self.failures.is_empty() && self.successes.iter().all(|(path, _)| !backends.is_announcing_shutdown(path.pod))
         {
             return if self.successes.is_empty() { 0.0 } else { 1.0 };
@@ -241,7 +238,7 @@ impl ConnectOutcomes {
             .map(|(_, share)| share)
             .sum()
     }
-    /// Returns the outcome selected by `uniform`, a uniform sample in [0, 1).
+    /// Returns the connection path or failure that `uniform`, a uniform sample in [0, 1), selects.
     pub(super) fn sample_outcome(&self, uniform: f64) -> Result<ConnectionPath, LossRisk> {
         let mut left = uniform;
         for (path, share) in &self.successes {
@@ -256,7 +253,7 @@ impl ConnectOutcomes {
             }
             left -= share;
         }
-        // Rounding left the probabilities summing to slightly less than 1.
+        // Rounding left the probabilities summing to slightly less than 1, so fall back to the last outcome.
         match (self.successes.last(), self.failures.last()) {
             (Some((path, _)), _) => Ok(*path),
             (None, Some((risk, _))) => Err(*risk),
@@ -277,14 +274,14 @@ pub(super) fn node_forwarding(
     policy: ExternalPolicy,
     views: &RoutingTables,
     backends: &Backends,
-) -> NodeForwarding {
+) -> LbNodeForwarding {
     if !backends.is_externally_reachable(node) {
-        return NodeForwarding::Fails(Loss::BlackHole);
+        return LbNodeForwarding::Fails(Loss::BlackHole);
     }
     let mut pods = Vec::new();
     match for_each_forwarded_pod(node, app, policy, views, backends, |pod, part| pods.push((pod, part))) {
-        Ok(()) => NodeForwarding::ToPods(pods),
-        Err(loss) => NodeForwarding::Fails(loss),
+        Ok(()) => LbNodeForwarding::ToPods(pods),
+        Err(loss) => LbNodeForwarding::Fails(loss),
     }
 }
 
@@ -298,9 +295,9 @@ fn for_each_forwarded_pod(
     backends: &Backends,
     mut add: impl FnMut(PodId, f64),
 ) -> Result<(), Loss> {
-    // Without a matching rule, the packet is sent to the unassigned Service IP and dropped.
+    // Without a matching kube-proxy rule, the packet is sent to the unassigned Service IP and dropped.
     let view = views
-        .node_view(node, app)
+        .node_endpoint_view(node, app)
         .filter(|view| view.is_synced() && !view.awaits_nat_commit())
         .ok_or(Loss::BlackHole)?;
     let set = |pod| backends.pods.get(pod).map_or(SetId(0), |process| process.set);

@@ -19,14 +19,14 @@ pub(super) struct ConnectionPool {
     /// Number of connections that the pool has when it is full.
     pub(super) size: u64,
     /// Open connections, grouped by their route to a pod and by whether the server process has died unnoticed.
-    pub(super) open: Vec<OpenConnections>,
+    pub(super) open: Vec<OpenConnectionGroup>,
     /// For an unbounded pool, the distribution of busy connections. `open` is then ordered most recently used first.
     pub(super) busy_distribution: Option<Arc<BusyConnectionDistribution>>,
 }
 
 /// A number of open connections that share one path to a pod.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct OpenConnections {
+pub(super) struct OpenConnectionGroup {
     pub(super) path: ConnectionPath,
     pub(super) count: u64,
     /// Whether the server process has died without the client being notified.
@@ -36,7 +36,6 @@ pub(super) struct OpenConnections {
 /// The outcome of the next request on an open connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ConnectionHealth {
-    /// The request gets a response.
     Live,
     /// The request gets a response that announces that the connection will close.
     CloseAnnounced,
@@ -46,31 +45,26 @@ pub(super) enum ConnectionHealth {
     Reset,
 }
 
-/// The number of requests that one client sends in a time interval.
 #[derive(Clone, Copy)]
 pub(super) struct RequestCount {
     pub(super) sent: u64,
-    /// The expected value of `sent`.
     pub(super) expected: f64,
 }
 
 /// The result of asking the connection pool for a connection, for an individually simulated request.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum CheckoutResult {
-    /// The request gets a connection on this path.
     Acquired(ConnectionPath),
-    /// The request fails for this reason.
     Failed(LossRisk),
     /// The new connection is black-holed, so the request waits for another connection to become idle.
     WaitsForIdle(LossRisk),
 }
 
-/// The outcome of requests that found their pooled connection missing or unhealthy.
+/// The losses among requests that found their pooled connection missing or unhealthy.
 #[derive(Clone, Debug, Default)]
-pub(super) struct PoolLosses {
+pub(super) struct ConnectionPoolLosses {
     /// Lost requests as `(cause, count, expected count)`.
     pub(super) lost: Vec<(LossRisk, u64, f64)>,
-    /// Expected number of connection attempts.
     pub(super) expected_attempts: f64,
 }
 
@@ -82,7 +76,7 @@ pub(super) struct ConnectAttempts {
     pub(super) expected_total: f64,
 }
 
-impl OpenConnections {
+impl OpenConnectionGroup {
     pub(super) fn health(&self, backends: &Backends) -> ConnectionHealth {
         match (backends.connect_response(self.path.via, self.path.pod), self.is_half_open) {
             (ConnectResponse::DropPackets, _) => ConnectionHealth::Unresponsive,
@@ -100,11 +94,9 @@ impl ConnectionPool {
     pub(super) fn new(size: u64) -> ConnectionPool {
         ConnectionPool { size, open: Vec::new(), busy_distribution: None }
     }
-    /// Returns the number of connections that are missing from a full pool.
     pub(super) fn empty_slots(&self) -> u64 {
         self.size.saturating_sub(self.open.iter().map(|open| open.count).sum())
     }
-    /// Returns the fraction of requests that open a new connection.
     pub(super) fn new_connection_fraction(&self) -> f64 {
         match &self.busy_distribution {
             Some(busy) => 1.0 - busy.request_share_of_recent_connections(self.open.iter().map(|open| open.count).sum()),
@@ -113,24 +105,23 @@ impl ConnectionPool {
         }
     }
     /// Returns each group of open connections with the fraction of requests that it carries.
-    pub(super) fn request_fractions(&self) -> impl Iterator<Item = (&OpenConnections, f64)> {
+    pub(super) fn request_fractions(&self) -> impl Iterator<Item = (&OpenConnectionGroup, f64)> {
         let in_slots = if self.busy_distribution.is_none() { &self.open[..] } else { &[] };
         let in_slots = in_slots.iter().map(|open| (open, open.count as f64 / self.size as f64));
         in_slots.chain(self.busy_distribution.iter().flat_map(|busy| self.request_fractions_by_recency(busy)))
     }
     /// Returns the connections to the pod's current process as `(count, fraction of requests per connection)`.
-    pub(super) fn connections_to(&self, pod: PodId) -> impl Iterator<Item = (u64, f64)> {
+    pub(super) fn connection_loads_to(&self, pod: PodId) -> impl Iterator<Item = (u64, f64)> {
         let parts = self.request_fractions().filter(move |(open, _)| open.path.pod == pod && !open.is_half_open);
         parts.map(|(open, part)| (open.count, part / open.count as f64))
     }
-    /// Adds `count` open connections on `path`.
     pub(super) fn add_connections(&mut self, path: ConnectionPath, count: u64) {
         if count == 0 {
             return;
         }
         match self.open.iter_mut().find(|open| open.path == path && !open.is_half_open) {
             Some(open) => open.count += count,
-            None => self.open.push(OpenConnections { path, count, is_half_open: false }),
+            None => self.open.push(OpenConnectionGroup { path, count, is_half_open: false }),
         }
     }
     /// Returns the number of connections to the pod, excluding those whose server process has died unnoticed.
@@ -154,7 +145,6 @@ impl ConnectionPool {
         };
         complete && self.open.iter().all(|open| open.health(backends) == ConnectionHealth::Live)
     }
-    /// Whether any connection will fail its next request.
     pub(super) fn has_broken_connection(&self, backends: &Backends) -> bool {
         self.open
             .iter()
@@ -166,7 +156,7 @@ impl ConnectionPool {
             .iter()
             .any(|open| matches!(open.health(backends), ConnectionHealth::Live | ConnectionHealth::CloseAnnounced))
     }
-    /// Opens all missing connections at once, as for connections that existed before the run.
+    /// Opens all of the pool's missing connections at once, to model connections that existed before the run.
     pub(super) fn open_initial_connections(
         &mut self,
         connect_odds: &ConnectOutcomes,
@@ -183,7 +173,6 @@ impl ConnectionPool {
         }
     }
 
-    /// Sends `requests` through the pool, updates its connections and returns the losses.
     pub(super) fn send_requests(
         &mut self,
         requests: RequestCount,
@@ -191,16 +180,16 @@ impl ConnectionPool {
         backends: &Backends,
         idempotent: bool,
         draw: &mut Draw,
-    ) -> PoolLosses {
+    ) -> ConnectionPoolLosses {
         if let Some(busy) = self.busy_distribution.clone() {
             return self.send_requests_unbounded(requests, connect_odds, backends, idempotent, &busy, draw);
         }
         let RequestCount { sent, expected: mean } = requests;
-        let mut used = PoolLosses::default();
+        let mut used = ConnectionPoolLosses::default();
         let mut tries = ConnectAttempts::default();
         let (mut left, mut slots) = (sent, self.size);
         let per_slot = if self.size == 0 { 0.0 } else { mean / self.size as f64 };
-        let fills = connect_odds.keep_alive_probability(backends);
+        let fills = connect_odds.connection_stays_open_chance(backends);
         let empty = self.empty_slots();
         let kinds: Vec<(Option<usize>, u64)> = (0..self.open.len())
             .filter(|i| self.open[*i].health(backends) != ConnectionHealth::Live)
@@ -224,7 +213,7 @@ impl ConnectionPool {
             add_expected_losses(slot, count as f64, per_slot, fills, idempotent, &mut tries, &mut used);
         }
         self.open.retain(|open| open.count > 0);
-        attribute_failed_attempts(&tries, connect_odds, 1.0 - fills, draw, &mut used);
+        assign_failure_causes(&tries, connect_odds, 1.0 - fills, draw, &mut used);
         self.open_connections(tries.added_to_pool, connect_odds, backends, draw);
         used.expected_attempts = tries.expected_total;
         used
@@ -257,7 +246,7 @@ impl ConnectionPool {
         if self.size == 0 {
             return (connect_odds.sample_outcome(draw.unit()), fails);
         }
-        let chance = self.loss_probability(fails, backends, idempotent);
+        let chance = self.request_loss_probability(fails, backends, idempotent);
         let mut slot = draw.below(self.size);
         for place in 0..self.open.len() {
             let open = self.open[place];
@@ -287,8 +276,8 @@ impl ConnectionPool {
         }
         (met, chance)
     }
-    fn loss_probability(&self, connect_failure_chance: f64, backends: &Backends, idempotent: bool) -> f64 {
-        let of = |open: &OpenConnections| {
+    fn request_loss_probability(&self, connect_failure_chance: f64, backends: &Backends, idempotent: bool) -> f64 {
+        let of = |open: &OpenConnectionGroup| {
             let share = open.count as f64 / self.size as f64;
             match open.health(backends) {
                 ConnectionHealth::Live | ConnectionHealth::CloseAnnounced => 0.0,
@@ -307,7 +296,7 @@ impl ConnectionPool {
         requests: u64,
         idempotent: bool,
         backends: &Backends,
-        outcome: &mut PoolLosses,
+        outcome: &mut ConnectionPoolLosses,
     ) -> u64 {
         if requests == 0 {
             return 0;
@@ -329,20 +318,21 @@ impl ConnectionPool {
         }
     }
 
-    /// Opens `filled` new connections, distributed randomly over pods according to the probabilities in `connect_odds`.
+    /// Opens `new_connections` new connections, distributed randomly over pods according to the probabilities in
+    /// `connect_odds`.
     pub(super) fn open_connections(
         &mut self,
-        filled: u64,
+        new_connections: u64,
         connect_odds: &ConnectOutcomes,
         backends: &Backends,
         draw: &mut Draw,
     ) {
-        if filled == 0 {
+        if new_connections == 0 {
             return;
         }
         let connect_odds = connect_odds.with_path_per_lb_target(backends);
-        let mut left = filled;
-        let mut share = connect_odds.keep_alive_probability(backends);
+        let mut left = new_connections;
+        let mut share = connect_odds.connection_stays_open_chance(backends);
         for (path, part) in connect_odds.successes.iter().filter(|(path, _)| !backends.is_announcing_shutdown(path.pod))
         {
             let count = if share <= *part { left } else { draw.binomial(left, part / share) };
@@ -350,7 +340,7 @@ impl ConnectionPool {
             left -= count;
             self.add_connections(*path, count);
         }
-        // Assign any remainder from rounding to the last path.
+        // Assign any connections left over from rounding to the last path whose pod is not shutting down.
         if let Some((path, _)) =
             connect_odds.successes.iter().rev().find(|(path, _)| !backends.is_announcing_shutdown(path.pod))
         {
@@ -387,7 +377,7 @@ fn add_expected_losses(
     success_probability: f64,
     idempotent: bool,
     attempts: &mut ConnectAttempts,
-    outcome: &mut PoolLosses,
+    outcome: &mut ConnectionPoolLosses,
 ) {
     let first = -libm::expm1(-requests_per_slot);
     let from_start = if success_probability > 0.0 {
@@ -419,12 +409,12 @@ fn add_expected_losses(
 
 /// Distributes the attempts that left no open connection over the failure causes. The remainder were answered by a
 /// draining pod.
-pub(super) fn attribute_failed_attempts(
+pub(super) fn assign_failure_causes(
     attempts: &ConnectAttempts,
     connect_odds: &ConnectOutcomes,
     share: f64,
     draw: &mut Draw,
-    outcome: &mut PoolLosses,
+    outcome: &mut ConnectionPoolLosses,
 ) {
     let (mut left, mut share) = (attempts.not_added_to_pool, share);
     for (risk, part) in &connect_odds.failures {

@@ -18,9 +18,10 @@ const TCP_SOURCE_PORT_COUNT: f64 = 14_116.0;
 /// Mean step through the usable source ports. The kernel starts each search 2 to 16 port numbers further on, which is 1
 /// to 8 usable ports. Source: `net/ipv4/inet_hashtables.c`, `__inet_hash_connect`, Linux 5.18.
 const MEAN_SOURCE_PORT_INCREMENT: f64 = 4.5;
-/// Source port cycles shorter than this many seconds are treated as continuous: the same hits are spread over an
-/// entry's lifetime. Each distinct cycle adds two intervals, so a black hole adds at most 32 at any request rate.
-const MIN_PORT_CYCLE_SECS: f64 = 7.5;
+/// Source port cycles shorter than this many seconds are treated as continuous: the same hits are spread over a
+/// conntrack entry's lifetime. Each distinct cycle adds two intervals, so a black hole adds at most 32 at any request
+/// rate.
+const MIN_SOURCE_PORT_CYCLE_SECS: f64 = 7.5;
 
 /// Limits on the number of recorded time ranges of conntrack entries, and of pods listed in them. Above either limit,
 /// the ranges closest in time are merged, which bounds the cost of a long black hole.
@@ -31,16 +32,15 @@ const MAX_PODS_IN_CONNTRACK_BATCHES: usize = 8_192;
 #[derive(Clone, Debug, Default)]
 pub(super) struct StaleConntrack {
     batches: Vec<ConntrackEntryBatch>,
-    /// The pods that the entries point to, sorted.
+    /// The pods that the stale conntrack entries point to, sorted.
     pods: Vec<PodId>,
-    /// Incremented whenever `pods` may have changed.
+    /// Incremented whenever the set of pods with stale conntrack entries may have changed.
     version: u64,
 }
 
 /// The conntrack entries of one time range, during which attempts went to the same pods in the same proportions.
 #[derive(Clone, Debug)]
 struct ConntrackEntryBatch {
-    /// Start of the time range in which the attempts were made.
     from: Time,
     to: Time,
     /// The client's total connection attempts per second.
@@ -119,7 +119,7 @@ impl StaleConntrack {
         let second = self.batches.remove(place + 1);
         self.batches[place] = self.batches[place].merged_with(&second);
     }
-    /// Removes expired entries and returns when the last remaining one expires.
+    /// Removes expired conntrack entries and returns when the last remaining one expires.
     pub(super) fn expire(&mut self, now: Time) -> Option<Time> {
         let before = self.batches.len();
         self.batches.retain(|batch| batch.to + SYN_SENT_TIMEOUT > now);
@@ -131,29 +131,26 @@ impl StaleConntrack {
         }
         self.batches.iter().map(|batch| batch.to + SYN_SENT_TIMEOUT).max()
     }
-    /// Returns the next time at which connection attempts start or stop hitting stale conntrack entries.
     pub(super) fn next_misrouting_change_at(&self, now: Time) -> Option<Time> {
         self.batches.iter().filter_map(|batch| batch.next_misrouting_change_at(now)).min()
     }
-    /// Returns the pods to which a stale entry could misroute a connection opened at `now`. May repeat pods.
+    /// Returns the pods to which a stale conntrack entry could misroute a connection opened at `now`. May repeat pods.
     pub(super) fn misroute_targets(&self, now: Time) -> impl Iterator<Item = PodId> + '_ {
         let met = self.batches.iter().filter(move |batch| batch.can_be_hit(now));
         met.flat_map(|batch| batch.pod_fractions.iter().map(|(pod, _)| *pod))
     }
-    /// Returns a counter that changes whenever the set of pods with stale entries may have changed.
+    /// Returns a counter that changes whenever the set of pods with stale conntrack entries may have changed.
     pub(super) const fn change_counter(&self) -> u64 {
         self.version
     }
-    /// Whether the client has no stale conntrack entries.
     pub(super) fn is_empty(&self) -> bool {
         self.batches.is_empty()
     }
-    /// Whether any stale entry points to the pod.
-    pub(super) fn points_to(&self, pod: PodId) -> bool {
+    pub(super) fn has_entry_for_pod(&self, pod: PodId) -> bool {
         self.pods.binary_search(&pod).is_ok()
     }
-    /// Returns, per pod, the fraction of connection attempts between `from` and `to` that hit a stale entry. This is
-    /// the mean number of live entries divided by the number of ports. The fractions sum to at most 1.
+    /// Returns, per pod, the fraction of connection attempts between `from` and `to` that hit a stale conntrack entry.
+    /// This is the mean number of live entries divided by the number of ports. The fractions sum to at most 1.
     pub(super) fn hit_fractions(&self, from: Time, to: Time) -> Vec<(PodId, f64)> {
         let mut shares: Vec<(PodId, f64)> = Vec::new();
         for batch in &self.batches {
@@ -162,7 +159,7 @@ impl StaleConntrack {
                 shares.extend(batch.pod_fractions.iter().map(|(pod, part)| (*pod, met * part)));
             }
         }
-        sum_by_pod(&mut shares);
+        sum_shares_by_pod(&mut shares);
         let all: f64 = shares.iter().map(|(_, share)| share).sum();
         if all > 1.0 {
             shares.iter_mut().for_each(|(_, share)| *share /= all);
@@ -172,7 +169,7 @@ impl StaleConntrack {
 }
 
 /// Sorts `shares` by pod and sums the values of duplicate pods.
-fn sum_by_pod(shares: &mut Vec<(PodId, f64)>) {
+fn sum_shares_by_pod(shares: &mut Vec<(PodId, f64)>) {
     shares.sort_by_key(|(pod, _)| *pod);
     shares.dedup_by(|later, first| {
         let same = later.0 == first.0;
@@ -182,7 +179,7 @@ fn sum_by_pod(shares: &mut Vec<(PodId, f64)>) {
 }
 
 /// Returns the seconds needed to cycle through all source ports at `attempts_per_sec` attempts per second. If that
-/// exceeds an entry's lifetime, no entry is ever hit.
+/// exceeds a conntrack entry's lifetime, no entry is ever hit.
 fn source_port_cycle_secs(attempts_per_sec: f64) -> f64 {
     (TCP_SOURCE_PORT_COUNT / MEAN_SOURCE_PORT_INCREMENT / attempts_per_sec).min(2.0 * SYN_SENT_TIMEOUT.as_secs_f64())
 }
@@ -198,7 +195,7 @@ impl ConntrackEntryBatch {
         let all = mine + others;
         let mut parts: Vec<(PodId, f64)> = weighed(self, mine / all);
         parts.extend::<Vec<_>>(weighed(other, others / all));
-        sum_by_pod(&mut parts);
+        sum_shares_by_pod(&mut parts);
         let rate = all / to.since(from).as_secs_f64();
         ConntrackEntryBatch {
             from,
@@ -208,14 +205,13 @@ impl ConntrackEntryBatch {
             port_cycle_secs: self.port_cycle_secs.max(other.port_cycle_secs),
         }
     }
-    /// Returns the total number of connection attempts that left these conntrack entries.
     fn total_attempts(&self) -> f64 {
         self.attempts_per_sec * self.to.since(self.from).as_secs_f64()
     }
     /// Returns the delays, in seconds, after which a new connection reuses a stale conntrack entry's source port: one
-    /// per cycle through all ports. Empty for cycles below `MIN_PORT_CYCLE_SECS`.
+    /// per cycle through all ports. Empty for cycles below `MIN_SOURCE_PORT_CYCLE_SECS`.
     fn port_reuse_delays_secs(&self) -> impl Iterator<Item = f64> + '_ {
-        let told = if self.port_cycle_secs < MIN_PORT_CYCLE_SECS {
+        let told = if self.port_cycle_secs < MIN_SOURCE_PORT_CYCLE_SECS {
             0
         } else {
             (SYN_SENT_TIMEOUT.as_secs_f64() / self.port_cycle_secs) as u32
@@ -224,11 +220,11 @@ impl ConntrackEntryBatch {
     }
     /// Whether a connection attempt at `now` can hit one of these stale conntrack entries.
     fn can_be_hit(&self, now: Time) -> bool {
-        if self.port_cycle_secs < MIN_PORT_CYCLE_SECS {
+        if self.port_cycle_secs < MIN_SOURCE_PORT_CYCLE_SECS {
             return self.from <= now && now < self.to + SYN_SENT_TIMEOUT;
         }
         let passed = |since: Time| now.secs_f64() - since.secs_f64();
-        // The timer for a transition is truncated to whole nanoseconds, so allow 1 ns of slack.
+        // The timer for when hits start or stop is truncated to whole nanoseconds, so allow 1 ns of slack.
         self.port_reuse_delays_secs().any(|by| passed(self.from) + 1e-9 >= by && passed(self.to) + 1e-9 < by)
     }
     fn next_misrouting_change_at(&self, now: Time) -> Option<Time> {
@@ -239,7 +235,7 @@ impl ConntrackEntryBatch {
     /// Returns how often connection attempts hit these conntrack entries between `from` and `to`, as the equivalent
     /// number of entries spread over all source ports.
     fn mean_hit_entries(&self, from: Time, to: Time) -> f64 {
-        if self.port_cycle_secs < MIN_PORT_CYCLE_SECS {
+        if self.port_cycle_secs < MIN_SOURCE_PORT_CYCLE_SECS {
             return self.mean_live_entries(from, to);
         }
         let (begin, end) = (from.secs_f64(), to.secs_f64());
@@ -251,7 +247,6 @@ impl ConntrackEntryBatch {
                 / (end - begin)
         }
     }
-    /// Returns the mean number of live entries between `from` and `to`.
     fn mean_live_entries(&self, from: Time, to: Time) -> f64 {
         let seconds = |at: Time, zero: Time| at.secs_f64() - zero.secs_f64();
         let ramp = |at: Time, zero: Time| {
@@ -286,7 +281,7 @@ mod tests {
         let mut stale = StaleConntrack::default();
         stale.record_attempts(at_secs(0), at_secs(38), 10_000.0, &shared_pod_fractions(&[(PodId(3), 1.0 / 300.0)]));
         let share = |from, to| stale.hit_fractions(at_secs(from), at_secs(to)).first().map_or(0.0, |(_, share)| *share);
-        // All 1267 entries remain until the first is two minutes old.
+        // All 1267 conntrack entries remain until the first is two minutes old.
         assert!((share(40, 70) - 1_266.67 / 14_116.0).abs() < 1e-4, "{}", share(40, 70));
         assert!((share(120, 158) - 633.3 / 14_116.0).abs() < 1e-4);
         assert!(share(158, 200) < 1e-9);
@@ -298,8 +293,8 @@ mod tests {
     #[test]
     fn a_stale_entry_is_hit_only_after_the_client_cycles_through_its_source_ports() {
         let mut stale = StaleConntrack::default();
-        // A port cycle takes 3137 connections, or 31.4 s at 100 per second. A third of them leave an entry, on every
-        // 4.5th port.
+        // Cycling through all source ports takes 3137 connections, or 31.4 s at 100 per second. A third of them leave a
+        // conntrack entry, on every 4.5th port.
         stale.record_attempts(at_secs(0), at_secs(10), 100.0, &shared_pod_fractions(&[(PodId(3), 1.0 / 3.0)]));
         let share = |from, to| stale.hit_fractions(at_secs(from), at_secs(to)).first().map_or(0.0, |(_, share)| *share);
         assert_eq!((share(10, 31), share(42, 62)), (0.0, 0.0));
@@ -308,7 +303,7 @@ mod tests {
         assert_eq!(stale.next_misrouting_change_at(at_secs(35)).map(|at| at.secs_f64().round()), Some(41.0));
         let mut seldom = StaleConntrack::default();
         seldom.record_attempts(at_secs(0), at_secs(10), 20.0, &shared_pod_fractions(&[(PodId(3), 0.5)]));
-        // One port cycle takes 157 s, longer than an entry's lifetime.
+        // Cycling through all source ports takes 157 s, longer than a conntrack entry lives, so no entry is hit.
         assert!(
             seldom.hit_fractions(at_secs(10), at_secs(130)).is_empty()
                 && seldom.next_misrouting_change_at(at_secs(10)).is_none()

@@ -19,7 +19,6 @@ use crate::world::store::Endpoint;
 /// Number of source ports from which a UDP socket gets a random one: `ip_local_port_range` 32768 to 60999, Linux.
 const UDP_SOURCE_PORT_COUNT: f64 = 28_232.0;
 
-/// The periods in which a condition held.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TimeIntervals {
     open_since: Option<Time>,
@@ -116,7 +115,8 @@ impl DnsQueryState {
 }
 
 impl ClientGroup {
-    /// Whether a new connection needs cluster DNS: the client's, or that of a front end without its own endpoint watch.
+    /// Whether a new connection needs cluster DNS: for an in-cluster client, or for a frontend that watches no
+    /// endpoints.
     fn resolves_service_names(&self, spec: &Spec) -> bool {
         let clients = &spec.groups[self.id];
         clients.place != Place::Outside || clients.via.is_some_and(|front| spec.apps[front].router.is_none())
@@ -156,7 +156,7 @@ impl Traffic {
         self.count_requests_until_now(&groups, ctx);
         self.backends.stopped_dns = if is_down { servers.clone() } else { Vec::new() };
         self.dns_outages.record_condition(is_down, ctx.now);
-        self.recompute_outcomes(&groups, ctx);
+        self.recompute_connect_outcomes(&groups, ctx);
     }
 
     /// Returns the duration of each cluster DNS outage that affected the client group up to `now`.

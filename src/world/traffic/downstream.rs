@@ -1,12 +1,13 @@
-//! Failures after a request has reached the pod that the client connected to: a front tier fails to forward it, or a
-//! pod with a faulty template returns an error. With Poisson arrivals, splitting the count by probability is exact.
+//! Failures after a request has reached the pod that the client connected to: an ingress controller or frontend fails
+//! to forward it, or a pod with a faulty template returns an error. With Poisson arrivals, splitting the count by
+//! probability is exact.
 
 use std::sync::Arc;
 
 use super::backends::Backends;
 use super::even_shares::TrafficSplit;
 use super::groups::ClientGroup;
-use super::mode::SimulationMode;
+use super::mode::RequestSimulationMode;
 use super::request_shares::RequestShare;
 use super::service_time::ServiceTimes;
 use super::time_at_risk::LossRisk;
@@ -24,7 +25,7 @@ fn add_server_errors(
     backends: &Backends,
 ) -> Arc<[(LossRisk, f64)]> {
     let of = |share: &RequestShare| {
-        let errors = backends.error_fraction(share.pod);
+        let errors = backends.error_response_fraction(share.pod);
         (errors > 0.0).then_some(((Some(share.pod), Loss::ServerError), share.fraction * errors))
     };
     loss_fractions.extend(shares.iter().filter_map(of));
@@ -42,7 +43,7 @@ fn add_server_errors(
 /// Request metrics for a set of pods.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Served {
-    /// Requests per second.
+    /// Requests per second that the pods receive.
     pub rate: f64,
     /// The fraction of requests answered with an error.
     pub errors: f64,
@@ -58,8 +59,8 @@ pub(super) fn replica_set_metrics<'g>(
     spec: &Spec,
 ) -> Option<Served> {
     let (mut rate, mut errors, mut p99) = (0.0, 0.0, Span::ZERO);
-    for group in groups.filter(|group| group.mode != SimulationMode::Streams) {
-        for share in group.current_shares().iter().filter(|share| backends.pods[share.pod].set == set) {
+    for group in groups.filter(|group| group.mode != RequestSimulationMode::Streams) {
+        for share in group.current_request_shares().iter().filter(|share| backends.pods[share.pod].set == set) {
             let (of, sort) =
                 (share.fraction * group.arrival_process.rate.as_f64(), backends.serving_profile(share.pod));
             let warm = backends.pods[share.pod].is_at_full_speed();
@@ -100,18 +101,22 @@ impl ClientGroup {
     }
 
     /// Whether every request that connects still fails afterwards, allowing for rounding error.
-    pub(super) fn all_fail_downstream(&self) -> bool {
-        self.downstream_loss_fraction() > 1.0 - 1e-9
+    pub(super) fn all_fail_after_connecting(&self) -> bool {
+        self.post_connect_loss_fraction() > 1.0 - 1e-9
     }
 
-    /// Returns the fraction of requests that connect successfully but still fail.
-    pub(super) fn downstream_loss_fraction(&self) -> f64 {
+    pub(super) fn post_connect_loss_fraction(&self) -> f64 {
         self.downstream_losses.iter().map(|(_, share)| share).sum::<f64>().min(1.0)
     }
 
     /// Samples how many successfully connected requests fail for each cause. Returns `(cause, count, expected count)`.
     #[inline]
-    pub(super) fn sample_downstream_losses(&self, count: u64, mean: f64, draw: &mut Draw) -> Vec<(LossRisk, u64, f64)> {
+    pub(super) fn sample_post_connect_losses(
+        &self,
+        count: u64,
+        mean: f64,
+        draw: &mut Draw,
+    ) -> Vec<(LossRisk, u64, f64)> {
         if self.downstream_losses.is_empty() {
             return Vec::new();
         }
@@ -143,9 +148,8 @@ impl ClientGroup {
         ClientGroup::sample_server_error(pod, backends, draw).map_or(Ok(pod), Err)
     }
 
-    /// Samples whether the pod answers one request with a server error.
     fn sample_server_error(pod: PodId, backends: &Backends, draw: &mut Draw) -> Option<LossRisk> {
-        let errors = backends.error_fraction(pod);
+        let errors = backends.error_response_fraction(pod);
         (errors > 0.0 && draw.unit() < errors).then_some((Some(pod), Loss::ServerError))
     }
 }

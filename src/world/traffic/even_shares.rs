@@ -10,18 +10,18 @@ use std::sync::Arc;
 use super::backends::{Backends, ConnectResponse};
 use super::groups::{Client, ClientGroup, ClientLocation};
 use super::interval_outcomes::InFlightInterval;
-use super::mode::SimulationMode;
+use super::mode::RequestSimulationMode;
 use super::request_shares::RequestShare;
 use super::routing_tables::{EndpointView, RoutingTables};
-use super::target_classes::EntryTarget;
+use super::target_classes::LbEntryTarget;
 use crate::base::Time;
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::spec::Connections;
 use crate::world::store::Revision;
 
-/// Minimum number of endpoints for the `EndpointSet` optimization. Below it, an explicit list is cheaper, mainly in
-/// memory.
+/// Minimum number of endpoints for storing one even request share instead of one per pod. Below it, a per-pod list is
+/// cheaper, mainly in memory.
 const MIN_ENDPOINTS_FOR_EVEN_SPLIT: usize = 1000;
 
 /// How a client group's answered requests are distributed over pods.
@@ -39,7 +39,6 @@ pub(super) struct EndpointSet {
     /// Maps a pod and the time it became an endpoint to the time it was removed, or [`Time::NEVER`] if it is still
     /// present.
     periods: BTreeMap<(PodId, Time), Time>,
-    /// Number of current endpoints.
     count: usize,
 }
 
@@ -82,7 +81,6 @@ impl EndpointSet {
             .range((pod, Time::ZERO)..=(pod, Time::NEVER))
             .map(|((_, from), until)| EndpointPeriod { from: *from, until: *until })
     }
-    /// Whether the pod is currently an endpoint.
     fn contains(&self, pod: PodId) -> bool {
         self.periods_of(pod).next_back().is_some_and(EndpointPeriod::is_ongoing)
     }
@@ -120,10 +118,10 @@ impl EndpointSet {
 
 impl InFlightInterval {
     /// Returns the fraction of this interval's requests that went to or through the pod.
-    pub(super) fn fraction_at_pod(&self, pod: PodId, periods: &EndpointPeriods) -> f64 {
+    pub(super) fn request_fraction_at_pod(&self, pod: PodId, periods: &EndpointPeriods) -> f64 {
         match &self.shares {
             TrafficSplit::PerPod(shares) => {
-                shares.iter().filter(|share| share.goes_through(pod)).map(|share| share.fraction).sum::<f64>()
+                shares.iter().filter(|share| share.goes_to_or_via_pod(pod)).map(|share| share.fraction).sum::<f64>()
             }
             TrafficSplit::Even(parts) => {
                 let there =
@@ -140,7 +138,7 @@ fn has_many_equal_endpoints(client: &Client, app: AppId, views: &RoutingTables) 
     client.connect_outcomes.successes.len() >= MIN_ENDPOINTS_FOR_EVEN_SPLIT
         && client.connect_outcomes.failures.is_empty()
         && client.stale_conntrack.is_empty()
-        && views.node_view(node, app).is_some_and(EndpointView::is_evenly_weighted)
+        && views.node_endpoint_view(node, app).is_some_and(EndpointView::is_evenly_weighted)
 }
 
 /// Expands each client's equal per-endpoint fraction of requests into an explicit per-pod list. `includes_period`
@@ -165,7 +163,7 @@ fn expand_even_shares(
         same
     });
     all.into_iter()
-        .map(|(pod, part)| RequestShare { via: EntryTarget::Direct, proxy_pod: None, pod, fraction: part })
+        .map(|(pod, part)| RequestShare { via: LbEntryTarget::Direct, proxy_pod: None, pod, fraction: part })
         .collect()
 }
 
@@ -179,7 +177,7 @@ impl ClientGroup {
             && are_crowds(&self.clients)
             && self.proxy_tier.is_none()
             && self.addressing.is_none()
-            && self.mode == SimulationMode::Aggregated
+            && self.mode == RequestSimulationMode::Aggregated
             && ctx.spec.groups[self.id].connections == Connections::New
             && !backends.dns_down
             && !backends.may_return_errors
@@ -189,11 +187,11 @@ impl ClientGroup {
                 EndpointSet::from_pods(client.connect_outcomes.successes.iter().map(|(path, _)| path.pod), ctx.now)
             };
             self.endpoint_sets = self.clients.iter().map(pods).collect();
-            self.recompute_even_shares();
+            self.recompute_even_traffic_split();
         }
     }
 
-    fn recompute_even_shares(&mut self) {
+    fn recompute_even_traffic_split(&mut self) {
         let clients = self.endpoint_sets.len() as f64;
         self.shares = TrafficSplit::Even(
             self.endpoint_sets.iter().map(|endpoint_set| 1.0 / endpoint_set.count as f64 / clients).collect(),
@@ -202,7 +200,7 @@ impl ClientGroup {
 
     /// Applies a node's kube-proxy sync to a group whose clients spread requests evenly over all endpoints. Returns
     /// `false` if the group is not tracked that way or no longer can be, in which case the caller must refresh it.
-    pub(super) fn apply_sync_to_even_shares(
+    pub(super) fn apply_proxy_sync_to_even_split(
         &mut self,
         node: NodeId,
         from: Revision,
@@ -216,7 +214,9 @@ impl ClientGroup {
         }
         let (Ok(place), app) = (self.find_client(ClientLocation::Node(node)), self.app) else { return false };
         let Some(endpoint_set) = self.endpoint_sets.get_mut(place) else { return false };
-        let Some(view) = views.node_view(node, app).filter(|view| view.is_evenly_weighted()) else { return false };
+        let Some(view) = views.node_endpoint_view(node, app).filter(|view| view.is_evenly_weighted()) else {
+            return false;
+        };
         for pod in ctx.store.endpoints_touched(from, to).filter(|pod| ctx.store.pods().app(*pod) == app) {
             if !view.has_ready_endpoint(pod) {
                 endpoint_set.remove(pod, ctx.now);
@@ -228,14 +228,14 @@ impl ClientGroup {
         }
         let goes_on = endpoint_set.count >= MIN_ENDPOINTS_FOR_EVEN_SPLIT;
         if goes_on {
-            self.recompute_even_shares();
+            self.recompute_even_traffic_split();
         }
         goes_on
     }
 
     /// Whether the group is tracked as spreading requests evenly over all endpoints, and still can be after this pod's
     /// change.
-    pub(super) fn even_shares_stay_valid(&self, pod: PodId, backends: &Backends) -> bool {
+    pub(super) fn even_split_stays_valid(&self, pod: PodId, backends: &Backends) -> bool {
         let serves = |(client, endpoint_set): (&Client, &EndpointSet)| {
             !endpoint_set.contains(pod)
                 || backends.connect_response(client.location.node(), pod) == ConnectResponse::Accept
@@ -249,7 +249,7 @@ impl ClientGroup {
         if self.endpoint_sets.is_empty() {
             return false;
         }
-        self.shares = TrafficSplit::PerPod(self.current_shares().into());
+        self.shares = TrafficSplit::PerPod(self.current_request_shares().into());
         let endpoint_sets = std::mem::take(&mut self.endpoint_sets);
         for past in &mut self.in_flight_intervals {
             if let TrafficSplit::Even(parts) = &past.shares {
@@ -263,14 +263,13 @@ impl ClientGroup {
     }
 
     /// Returns the current distribution of answered requests as an explicit per-pod list.
-    pub(super) fn current_shares(&self) -> Vec<RequestShare> {
+    pub(super) fn current_request_shares(&self) -> Vec<RequestShare> {
         match &self.shares {
             TrafficSplit::PerPod(shares) => shares.to_vec(),
             TrafficSplit::Even(parts) => expand_even_shares(parts, &self.endpoint_sets, EndpointPeriod::is_ongoing),
         }
     }
 
-    /// Returns the first pod that currently answers the group's requests.
     pub(super) fn first_serving_pod(&self) -> Option<PodId> {
         let there = |endpoint_set: &EndpointSet| {
             let first = endpoint_set
@@ -286,10 +285,10 @@ impl ClientGroup {
     }
 
     /// Returns the fraction of answered requests that currently goes to or through the pod.
-    pub(super) fn current_fraction_at(&self, pod: PodId) -> f64 {
+    pub(super) fn request_fraction_at_pod(&self, pod: PodId) -> f64 {
         match &self.shares {
             TrafficSplit::PerPod(shares) => {
-                shares.iter().filter(|share| share.goes_through(pod)).map(|share| share.fraction).sum::<f64>()
+                shares.iter().filter(|share| share.goes_to_or_via_pod(pod)).map(|share| share.fraction).sum::<f64>()
             }
             TrafficSplit::Even(parts) => parts
                 .iter()
@@ -312,7 +311,7 @@ impl ClientGroup {
 
     /// Returns the pods that may have in-flight requests, for a group that is tracked as spreading requests evenly over
     /// all endpoints.
-    pub(super) fn even_share_pods(&self) -> impl Iterator<Item = PodId> + '_ {
+    pub(super) fn pods_in_even_split(&self) -> impl Iterator<Item = PodId> + '_ {
         let asked =
             |period: EndpointPeriod| self.in_flight_intervals.iter().any(|past| period.contains(past.requests.from));
         let of = move |endpoint_set: &'_ EndpointSet| {
@@ -326,13 +325,13 @@ impl ClientGroup {
     }
 
     /// Removes the pod from the record of recently sent requests, because none of its requests is still in flight.
-    pub(super) fn remove_pod_from_history(&mut self, pod: PodId, now: Time) {
+    pub(super) fn remove_pod_from_request_history(&mut self, pod: PodId, now: Time) {
         self.endpoint_sets.iter_mut().for_each(|endpoint_set| endpoint_set.clear_history_of(pod, now));
         for past in &mut self.in_flight_intervals {
             if let TrafficSplit::PerPod(shares) = &mut past.shares
-                && shares.iter().any(|share| share.goes_through(pod))
+                && shares.iter().any(|share| share.goes_to_or_via_pod(pod))
             {
-                *shares = shares.iter().filter(|share| !share.goes_through(pod)).copied().collect();
+                *shares = shares.iter().filter(|share| !share.goes_to_or_via_pod(pod)).copied().collect();
             }
         }
     }

@@ -9,9 +9,9 @@ use crate::world::messages::effects::Ctx;
 pub enum TrafficDisturbance {
     /// Starts or ends a fault in which a workload's newly started processes do not listen.
     Deaf {
-        /// The affected workload.
+        /// The workload whose new processes fail to listen.
         app: AppId,
-        /// `true` starts the fault and `false` ends it.
+        /// `true` makes new processes fail to listen, and `false` ends that fault.
         is: bool,
     },
     /// Starts or ends a cluster DNS outage.
@@ -22,7 +22,7 @@ pub enum TrafficDisturbance {
 }
 
 impl Traffic {
-    /// Injects a traffic fault or recovers from it.
+    /// Injects a fault into workload processes or their clients, or ends it.
     pub fn befalls(&mut self, what: TrafficDisturbance, ctx: &mut Ctx<'_>) {
         match what {
             TrafficDisturbance::Deaf { app, is } => self.set_deaf(app, is, ctx),

@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::TrafficEvent;
-use super::addressing::AddressingState;
+use super::addressing::ClientAddressingState;
 use super::arrivals::ArrivalProcess;
 use super::backends::{Backends, ProcessStage};
 use super::busy_connections::BusyConnectionDistribution;
@@ -16,8 +16,8 @@ use super::conntrack::StaleConntrack;
 use super::even_shares::{EndpointSet, TrafficSplit};
 use super::interval_outcomes::{InFlightInterval, RequestBatch};
 use super::ledger::Ledger;
-use super::mode::{SimulationMode, simulation_mode};
-use super::outcome_totals::{ClientOutcomes, OutcomeTotals};
+use super::mode::{RequestSimulationMode, request_simulation_mode};
+use super::outcome_totals::{ClientOutcomeTotals, ClientRequestOutcomes};
 use super::proxy_tier::ProxyTier;
 use super::routing_tables::RoutingTables;
 use super::service_time::ServiceTimes;
@@ -32,7 +32,6 @@ use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
 use crate::world::spec::{Connections, Place};
 
-/// The runtime state of a client group.
 #[derive(Clone, Debug)]
 pub(super) struct ClientGroup {
     pub(super) id: GroupId,
@@ -40,9 +39,9 @@ pub(super) struct ClientGroup {
     /// The workload that the clients connect to: an ingress controller or frontend if there is one, otherwise the
     /// backend itself.
     pub(super) app: AppId,
-    /// The front tier (such as an ingress controller) that requests pass through, if any.
+    /// The proxying workload (such as an ingress controller) that requests pass through, if any.
     pub(super) proxy_tier: Option<Box<ProxyTier>>,
-    pub(super) mode: SimulationMode,
+    pub(super) mode: RequestSimulationMode,
     /// The clients, sorted by location. Each sends an equal share of the group's requests.
     pub(super) clients: Vec<Client>,
     pub(super) arrival_process: ArrivalProcess,
@@ -51,21 +50,21 @@ pub(super) struct ClientGroup {
     /// Number of time intervals whose requests have been assigned outcomes. Used as the key of each interval's random
     /// samples.
     pub(super) interval_count: u64,
-    /// Number of times that in-flight requests were sampled. Keys those random samples.
+    /// Number of times that in-flight requests were sampled for an interruption. Part of the key of those random
+    /// samples.
     pub(super) interruption_count: u64,
     /// The current distribution of answered requests over pods.
     pub(super) shares: TrafficSplit,
     /// The classes of equivalent load balancer targets that `shares` refers to.
     pub(super) target_classes: Option<Arc<[ForwardingClassSnapshot]>>,
-    /// Each client's endpoints while the optimization for large, healthy workloads is in use. Otherwise empty.
+    /// Each client's endpoints while requests are tracked as spread evenly over many healthy pods. Otherwise empty.
     pub(super) endpoint_sets: Vec<EndpointSet>,
     /// Causes of failure after connecting, each with its fraction of the requests that reach a pod.
     pub(super) downstream_losses: Arc<[(LossRisk, f64)]>,
     /// The probabilities that connections succeed or fail, summed over all clients.
-    pub(super) outcome_totals: OutcomeTotals,
+    pub(super) outcome_totals: ClientOutcomeTotals,
     /// Whether any client's contribution to the outcome totals was recomputed since the group was last refreshed.
     pub(super) outcome_totals_changed: bool,
-    /// Whether the connections that existed before the run have been opened.
     initial_connections_opened: bool,
     /// Cached distribution of busy connections for unbounded pools, keyed by request rate, client count and CPU
     /// contention.
@@ -78,7 +77,6 @@ pub(super) struct ClientGroup {
     pub(super) is_in_flight_unsorted: bool,
     /// Failed attempts that are waiting for their retry.
     pub(super) retries: Vec<RequestBatch>,
-    /// The longest possible time from sending a request to its response.
     pub(super) max_time_in_flight: Span,
     /// The fraction of requests that exceed the client timeout, indexed by `[CPUs contended][pod at full speed]`.
     pub(super) timeout_fractions: [[f64; 2]; 2],
@@ -88,7 +86,7 @@ pub(super) struct ClientGroup {
     pub(super) single_requests: SingleRequests,
     /// State for clients that send DNS queries or cache pod addresses. `None` if they open TCP connections to a Service
     /// address.
-    pub(super) addressing: Option<Box<AddressingState>>,
+    pub(super) addressing: Option<Box<ClientAddressingState>>,
     dns_or_conntrack_timer: Timer,
 }
 
@@ -113,10 +111,8 @@ pub(super) struct Client {
     /// The version of the client's stale conntrack entries when its contribution to the group's totals was last
     /// computed.
     counted_conntrack_version: u64,
-    /// The client's contribution to the group's `OutcomeTotals`.
-    contribution: ClientOutcomes,
-    /// The group's total of sent requests when this client's pool was last updated. Used while the pool is
-    /// reconnecting.
+    contribution: ClientRequestOutcomes,
+    /// Requests sent by all clients when this client's connection pool was last updated. Used while it is reconnecting.
     sent_at_last_pool_update: (u64, f64),
 }
 
@@ -134,7 +130,7 @@ impl ClientLocation {
 }
 
 impl Client {
-    /// Whether the client's pool is reopening connections with no risk of losing a request.
+    /// Whether the client's connection pool is reopening connections with no risk of losing a request.
     pub(super) fn is_refilling_pool(&self) -> bool {
         self.contribution.is_refilling_pool
     }
@@ -175,7 +171,7 @@ impl ClientGroup {
             name,
             app: spec.via.unwrap_or(spec.app),
             proxy_tier: tier,
-            mode: simulation_mode(spec, ctx.spec),
+            mode: request_simulation_mode(spec, ctx.spec),
             clients: Vec::new(),
             arrival_process: ArrivalProcess::new(spec, name, ctx.draws, ctx.now),
             counted_until: ctx.now,
@@ -185,7 +181,7 @@ impl ClientGroup {
             target_classes: None,
             endpoint_sets: Vec::new(),
             downstream_losses: Arc::new([]),
-            outcome_totals: OutcomeTotals::default(),
+            outcome_totals: ClientOutcomeTotals::default(),
             outcome_totals_changed: false,
             initial_connections_opened: false,
             cached_busy_distribution: None,
@@ -199,7 +195,13 @@ impl ClientGroup {
             time_at_risk: TimeAtRisk::default(),
             outage_start: None,
             single_requests: SingleRequests::default(),
-            addressing: ctx.store.layout().network.addressing.get(&id).map(|it| Box::new(AddressingState::new(*it))),
+            addressing: ctx
+                .store
+                .layout()
+                .network
+                .addressing
+                .get(&id)
+                .map(|it| Box::new(ClientAddressingState::new(*it))),
             dns_or_conntrack_timer: Timer::default(),
         };
         if let Some(at) = spec.next_change(ctx.now) {
@@ -208,15 +210,12 @@ impl ClientGroup {
         group
     }
 
-    /// Whether the group's requests go to or through this workload.
-    pub(super) fn uses_workload(&self, app: AppId) -> bool {
+    pub(super) fn sends_requests_to(&self, app: AppId) -> bool {
         self.app == app || self.backend_workload() == app
     }
-    /// Returns the backend workload that finally answers the requests.
     pub(super) fn backend_workload(&self) -> AppId {
         self.proxy_tier.as_ref().map_or(self.app, |tier| tier.backend_app)
     }
-    /// Returns the latency that the front tier adds to a request, or zero without one.
     pub(super) fn front_tier_latency(&self, ctx: &Ctx<'_>) -> Span {
         self.proxy_tier.as_ref().map_or(Span::ZERO, |tier| tier.added_latency(ClientGroup::network_delay(ctx)))
     }
@@ -231,12 +230,12 @@ impl ClientGroup {
         ledger: &mut Ledger,
         ctx: &mut Ctx<'_>,
     ) {
-        // Per-pod lists are not maintained while requests are tracked as evenly spread over all endpoints, so refresh
-        // every client.
+        // Per-pod request fractions are not kept while requests are spread evenly over all endpoints, so refresh every
+        // client.
         let changed_node = if self.use_per_pod_traffic_split() { None } else { changed_node };
         match changed_node {
             Some(node) => self.sync_client_on(node, backends, views, ledger, ctx),
-            None => self.sync_clients(backends, views, ledger, ctx),
+            None => self.add_and_remove_clients(backends, views, ledger, ctx),
         }
         let affects_all_clients = self.initial_connections_opened && self.update_busy_distribution(backends, ctx);
         let changed_node = if affects_all_clients { None } else { changed_node };
@@ -266,32 +265,32 @@ impl ClientGroup {
             {
                 client.black_holed_pods = client.connect_outcomes.black_holed_pods();
             }
-            if ctx.now == Time::ZERO && self.mode != SimulationMode::Streams {
+            if ctx.now == Time::ZERO && self.mode != RequestSimulationMode::Streams {
                 let mut draw = ctx.draws.at(Purpose::Placement as u16, self.name.with(client.name), 0);
                 client.pool.open_initial_connections(&client.connect_outcomes, backends, &mut draw);
             }
         }
-        if self.mode == SimulationMode::Streams {
+        if self.mode == RequestSimulationMode::Streams {
             self.reopen_streams(backends, ledger, ctx);
         }
         for place in places {
             if self.clients[place].location.is_affected_by(changed_node) {
-                self.update_client_outcome_odds(place, backends, ctx);
+                self.update_client_loss_chances(place, backends, ctx);
             }
         }
         self.schedule_dns_or_conntrack_timer(ctx);
-        self.update_changed_client_odds(backends, ctx);
+        self.refresh_changed_client_outcomes(backends, ctx);
         if let Some(tier) = &mut self.proxy_tier {
             tier.refresh_connect_outcomes(&self.clients, self.id, backends, views, ctx);
         }
         self.update_traffic_split(backends);
-        self.time_at_risk.set_risks(self.id, self.loss_risks(), ctx.now, &mut ctx.out.facts);
+        self.time_at_risk.set_loss_risks(self.id, self.loss_risks(), ctx.now, &mut ctx.out.facts);
         self.track_longest_outage(ledger, ctx.now);
-        self.start_arrivals(ctx);
+        self.start_request_arrivals(ctx);
         self.try_use_even_traffic_split(views, backends, ctx);
         self.outcome_totals_changed = false;
     }
-    /// Updates the distribution of busy connections for unbounded pools. Returns whether it changed.
+    /// Updates the distribution of busy connections for unbounded connection pools. Returns whether it changed.
     fn update_busy_distribution(&mut self, backends: &Backends, ctx: &Ctx<'_>) -> bool {
         let spec = &ctx.spec.groups[self.id];
         if spec.connections != Connections::LastUsed {
@@ -310,7 +309,7 @@ impl ClientGroup {
         self.cached_busy_distribution = Some((of, busy));
         true
     }
-    /// Opens the initial connections of unbounded pools. Runs once, after all clients are known.
+    /// Opens the initial connections of unbounded connection pools. Runs once, after all clients are known.
     pub(super) fn open_initial_connections(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
         if std::mem::replace(&mut self.initial_connections_opened, true)
             || !self.update_busy_distribution(backends, ctx)
@@ -322,15 +321,15 @@ impl ClientGroup {
             client.pool.open_initial_connections(&client.connect_outcomes, backends, &mut draw);
         }
         for place in 0..self.clients.len() {
-            self.update_client_outcome_odds(place, backends, ctx);
+            self.update_client_loss_chances(place, backends, ctx);
         }
         self.update_traffic_split(backends);
     }
-    /// Updates unbounded pools after the request rate or the service time has changed.
+    /// Updates unbounded connection pools after the request rate or the service time has changed.
     pub(super) fn update_unbounded_connection_pools(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
         if self.initial_connections_opened && self.update_busy_distribution(backends, ctx) {
             for place in 0..self.clients.len() {
-                self.update_client_outcome_odds(place, backends, ctx);
+                self.update_client_loss_chances(place, backends, ctx);
             }
             self.update_traffic_split(backends);
         }
@@ -350,10 +349,15 @@ impl ClientGroup {
         self.clients.binary_search_by_key(&location, |client| client.location)
     }
     /// Recomputes what the client at index `client_index` contributes to the group's summed outcome probabilities.
-    pub(super) fn update_client_outcome_odds(&mut self, client_index: usize, backends: &Backends, ctx: &Ctx<'_>) {
+    pub(super) fn update_client_loss_chances(&mut self, client_index: usize, backends: &Backends, ctx: &Ctx<'_>) {
         let client = &mut self.clients[client_index];
-        let part =
-            ClientOutcomes::from_client(client, self.mode, ctx.spec.groups[self.id].idempotent, ctx.now, backends);
+        let part = ClientRequestOutcomes::from_client(
+            client,
+            self.mode,
+            ctx.spec.groups[self.id].idempotent,
+            ctx.now,
+            backends,
+        );
         self.outcome_totals.replace(client.location, &client.contribution, &part);
         if part.is_refilling_pool && !client.contribution.is_refilling_pool {
             client.sent_at_last_pool_update = self.keep_alive_sent;
@@ -365,20 +369,25 @@ impl ClientGroup {
     /// Recomputes the outcome probabilities of clients whose stale conntrack entries have changed. With individually
     /// simulated requests, it does so for every client whose state can change by sending requests, because nothing else
     /// records changes to their connection pools.
-    fn update_changed_client_odds(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
-        for location in self.outcome_totals.clients_with_changing_odds() {
+    fn refresh_changed_client_outcomes(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
+        for location in self.outcome_totals.clients_with_varying_outcomes() {
             let Ok(place) = self.find_client(location) else { continue };
             let client = &self.clients[place];
-            if self.mode == SimulationMode::PerRequest
+            if self.mode == RequestSimulationMode::PerRequest
                 || client.counted_conntrack_version != client.stale_conntrack.change_counter()
             {
-                self.update_client_outcome_odds(place, backends, ctx);
+                self.update_client_loss_chances(place, backends, ctx);
             }
         }
     }
 
-    /// Adds and removes clients to match the cluster state.
-    fn sync_clients(&mut self, backends: &Backends, views: &mut RoutingTables, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
+    fn add_and_remove_clients(
+        &mut self,
+        backends: &Backends,
+        views: &mut RoutingTables,
+        ledger: &mut Ledger,
+        ctx: &mut Ctx<'_>,
+    ) {
         let mut locations = self.client_locations(backends, views, ctx);
         locations.sort_unstable();
         let here = self.clients.iter().map(|client| client.location);
@@ -393,7 +402,6 @@ impl ClientGroup {
             self.add_client(location, backends, ctx);
         }
     }
-    /// Adds or removes the client on one node to match the node's state.
     fn sync_client_on(
         &mut self,
         node: NodeId,
@@ -429,7 +437,7 @@ impl ClientGroup {
             ConnectOutcomes::default(),
             ConnectionPool::new(size),
             StaleConntrack::default(),
-            ClientOutcomes::default(),
+            ClientRequestOutcomes::default(),
         );
         let holes = Arc::new([]);
         pool.busy_distribution = self.cached_busy_distribution.as_ref().map(|(_, busy)| busy.clone());
@@ -448,9 +456,9 @@ impl ClientGroup {
             },
         );
     }
-    /// Whether kube-proxy has programmed the node. Also subscribes the group to the node's rules for its workload.
+    /// Whether kube-proxy has programmed the node. Also subscribes the client group to changes in those rules.
     fn has_proxy_rules(&self, node: NodeId, views: &mut RoutingTables, ctx: &Ctx<'_>) -> bool {
-        views.track_rules(node, self.app, self.id, ctx).is_synced()
+        views.track_proxy_rules(node, self.app, self.id, ctx).is_synced()
     }
     fn client_locations(&self, backends: &Backends, views: &mut RoutingTables, ctx: &Ctx<'_>) -> Vec<ClientLocation> {
         match ctx.spec.groups[self.id].place {
@@ -485,7 +493,7 @@ impl ClientGroup {
         }
         let client = self.clients.remove(place);
         self.outcome_totals.remove(location, &client.contribution);
-        if self.mode == SimulationMode::Streams {
+        if self.mode == RequestSimulationMode::Streams {
             let streams: u64 = client.pool.open.iter().map(|open| open.count).sum();
             ledger.in_flight -= streams;
             if finishes { ledger.ok += streams } else { ledger.abandoned += streams }
@@ -501,7 +509,7 @@ impl ClientGroup {
             .clients
             .iter()
             .enumerate()
-            .map(|(i, c)| (i, c.connect_outcomes.keep_alive_probability(backends)))
+            .map(|(i, c)| (i, c.connect_outcomes.connection_stays_open_chance(backends)))
             .collect();
         let mut willing = places.iter().filter(|(_, keeps)| *keeps > 0.0).count() as u64;
         if missing == 0 || willing == 0 {
@@ -526,7 +534,7 @@ impl ClientGroup {
         if let Some(since) = self.outage_start {
             ledger.longest_outage = ledger.longest_outage.max(now.since(since));
         }
-        let all_fail = self.outcome_totals.all_fail(self.clients.len()) || self.all_fail_downstream();
+        let all_fail = self.outcome_totals.all_clients_fail(self.clients.len()) || self.all_fail_after_connecting();
         self.outage_start = if all_fail { self.outage_start.or(Some(now)) } else { None };
     }
 
@@ -544,7 +552,7 @@ impl ClientGroup {
     }
     /// Drops expired conntrack entries. Returns when requests next start or stop hitting the remaining ones.
     fn expire_conntrack_entries(&mut self, now: Time) -> Option<Time> {
-        let restless = self.outcome_totals.clients_with_changing_odds();
+        let restless = self.outcome_totals.clients_with_varying_outcomes();
         if restless.is_empty() {
             return None;
         }
@@ -558,28 +566,26 @@ impl ClientGroup {
         self.dns_or_conntrack_timer.is_current(generation)
     }
 
-    /// Returns the requests per second that go to or through the pod.
     pub(super) fn request_rate_to(&self, pod: PodId) -> f64 {
-        if self.mode == SimulationMode::Streams {
+        if self.mode == RequestSimulationMode::Streams {
             return 0.0;
         }
-        self.current_fraction_at(pod) * self.arrival_process.rate.as_f64()
+        self.request_fraction_at_pod(pod) * self.arrival_process.rate.as_f64()
     }
     /// Returns the keep-alive connections to the pod as `(count, requests per second on each)`.
-    pub(super) fn connections_to(&self, pod: PodId) -> impl Iterator<Item = (u64, f64)> + '_ {
+    pub(super) fn connection_loads_to(&self, pod: PodId) -> impl Iterator<Item = (u64, f64)> + '_ {
         let rate = self.arrival_process.rate.as_f64() / self.clients.len().max(1) as f64;
-        let kept = self.clients.iter().filter(|_| self.mode != SimulationMode::Streams);
-        kept.flat_map(move |client| client.pool.connections_to(pod)).map(move |(count, share)| (count, share * rate))
+        let kept = self.clients.iter().filter(|_| self.mode != RequestSimulationMode::Streams);
+        kept.flat_map(move |client| client.pool.connection_loads_to(pod))
+            .map(move |(count, share)| (count, share * rate))
     }
-    /// Returns the number of open streams to the pod.
     pub(super) fn streams_to(&self, pod: PodId) -> u64 {
-        if self.mode != SimulationMode::Streams {
+        if self.mode != RequestSimulationMode::Streams {
             0
         } else {
             self.clients.iter().map(|client| client.pool.connection_count_to(pod)).sum()
         }
     }
-    /// Returns the one-way network delay between a client and a pod.
     pub(super) fn network_delay(ctx: &Ctx<'_>) -> Span {
         ctx.spec.timings.network.median()
     }

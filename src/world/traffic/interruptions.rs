@@ -8,8 +8,8 @@ use super::even_shares::TrafficSplit;
 use super::groups::{ClientGroup, ClientLocation};
 use super::interval_outcomes::{InFlightInterval, RequestBatch};
 use super::ledger::{Latency, Ledger};
-use super::load_balancers::ViaTargetFilter;
-use super::mode::SimulationMode;
+use super::load_balancers::LbTargetRequestFilter;
+use super::mode::RequestSimulationMode;
 use super::service_time::{ServiceTime, ServiceTimes};
 use super::time_at_risk::LossRisk;
 use crate::base::{Span, Time};
@@ -23,7 +23,7 @@ use crate::world::tables::targets::Target;
 
 /// What a pod's shutdown step or failure does to its connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Interruption {
+pub(super) enum ConnectionInterruption {
     /// The process has exited, so all connections are reset.
     ResetConnections,
     /// The process keeps serving but tells clients to reconnect elsewhere: streams immediately, others in their next
@@ -37,12 +37,10 @@ pub(super) enum Interruption {
     BlackHole,
 }
 
-/// The stage that an in-flight request has reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RequestStage {
     /// The request is in transit to the pod: it was sent less than one network delay ago.
     InTransit,
-    /// The request is being processed by the pod.
     Processing,
     /// The request is in the listen backlog: it arrived less than this long ago and is not yet accepted, because the
     /// shared CPUs are contended.
@@ -57,7 +55,6 @@ struct RequestProgress {
     network_delay: Span,
 }
 
-/// The outcome for in-flight requests when their pod shuts down or fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum InFlightOutcome {
     Unaffected,
@@ -70,7 +67,7 @@ pub(super) enum InFlightOutcome {
 /// request in transit is the idle-close race, after which only idempotent requests are resent (Go `net/http` Transport
 /// `shouldRetryRequest`, RFC 9110 section 9.2.2).
 pub(super) fn in_flight_outcome(
-    interruption: Interruption,
+    interruption: ConnectionInterruption,
     stage: RequestStage,
     connections: Connections,
     idempotent: bool,
@@ -81,35 +78,42 @@ pub(super) fn in_flight_outcome(
     };
     match (interruption, stage) {
         (
-            Interruption::BlackHole,
+            ConnectionInterruption::BlackHole,
             RequestStage::InTransit | RequestStage::Processing | RequestStage::ListenBacklog(_),
         ) => InFlightOutcome::Lost(Loss::BlackHole),
-        (Interruption::ResetConnections, RequestStage::Processing | RequestStage::ListenBacklog(_)) => {
+        (ConnectionInterruption::ResetConnections, RequestStage::Processing | RequestStage::ListenBacklog(_)) => {
             InFlightOutcome::Lost(Loss::Reset)
         }
         (
-            Interruption::AnnounceClose,
+            ConnectionInterruption::AnnounceClose,
             RequestStage::InTransit | RequestStage::Processing | RequestStage::ListenBacklog(_),
         ) => InFlightOutcome::Unaffected,
         // Closing a listening socket resets connections that it has not yet accepted: tcp(7), listen(2).
-        (Interruption::CloseListener | Interruption::CloseAfterAnnounce, RequestStage::ListenBacklog(_)) if !kept => {
-            InFlightOutcome::Lost(Loss::Reset)
-        }
-        (Interruption::CloseListener | Interruption::CloseAfterAnnounce, RequestStage::ListenBacklog(_)) => {
-            InFlightOutcome::Unaffected
-        }
-        (Interruption::CloseListener | Interruption::CloseAfterAnnounce, RequestStage::Processing) => {
-            InFlightOutcome::Unaffected
-        }
         (
-            Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAfterAnnounce,
+            ConnectionInterruption::CloseListener | ConnectionInterruption::CloseAfterAnnounce,
+            RequestStage::ListenBacklog(_),
+        ) if !kept => InFlightOutcome::Lost(Loss::Reset),
+        (
+            ConnectionInterruption::CloseListener | ConnectionInterruption::CloseAfterAnnounce,
+            RequestStage::ListenBacklog(_),
+        ) => InFlightOutcome::Unaffected,
+        (
+            ConnectionInterruption::CloseListener | ConnectionInterruption::CloseAfterAnnounce,
+            RequestStage::Processing,
+        ) => InFlightOutcome::Unaffected,
+        (
+            ConnectionInterruption::ResetConnections
+            | ConnectionInterruption::CloseListener
+            | ConnectionInterruption::CloseAfterAnnounce,
             RequestStage::InTransit,
         ) if !kept => InFlightOutcome::Lost(Loss::Refused),
-        (Interruption::CloseAfterAnnounce, RequestStage::InTransit) => InFlightOutcome::Unaffected,
-        (Interruption::ResetConnections | Interruption::CloseListener, RequestStage::InTransit) if idempotent => {
+        (ConnectionInterruption::CloseAfterAnnounce, RequestStage::InTransit) => InFlightOutcome::Unaffected,
+        (ConnectionInterruption::ResetConnections | ConnectionInterruption::CloseListener, RequestStage::InTransit)
+            if idempotent =>
+        {
             InFlightOutcome::Resent
         }
-        (Interruption::ResetConnections | Interruption::CloseListener, RequestStage::InTransit) => {
+        (ConnectionInterruption::ResetConnections | ConnectionInterruption::CloseListener, RequestStage::InTransit) => {
             InFlightOutcome::Lost(Loss::Reset)
         }
     }
@@ -121,12 +125,12 @@ impl ClientGroup {
     pub(super) fn interrupt_pod_requests(
         &mut self,
         pod: PodId,
-        interruption: Interruption,
+        interruption: ConnectionInterruption,
         backends: &Backends,
         ledger: &mut Ledger,
         ctx: &mut Ctx<'_>,
     ) {
-        if self.mode == SimulationMode::Streams {
+        if self.mode == RequestSimulationMode::Streams {
             return self.interrupt_streams(pod, interruption, ledger, ctx);
         }
         if self.resends_to_another_member(backends, ctx) {
@@ -135,8 +139,9 @@ impl ClientGroup {
         let at_end = self.proxy_tier.is_some() && backends.workload_of(pod) == self.backend_workload();
         let (time, delay) = self.service_times_and_delay(pod, backends, ctx);
         let periods = self.endpoint_periods_of(pod);
-        let part = move |past: &InFlightInterval| past.fraction_at_pod(pod, &periods);
-        let closes = matches!(interruption, Interruption::CloseListener | Interruption::CloseAfterAnnounce);
+        let part = move |past: &InFlightInterval| past.request_fraction_at_pod(pod, &periods);
+        let closes =
+            matches!(interruption, ConnectionInterruption::CloseListener | ConnectionInterruption::CloseAfterAnnounce);
         let backlog = RequestStage::ListenBacklog(self.accept_backlog_delay(ctx));
         for stage in [RequestStage::InTransit, RequestStage::Processing].into_iter().chain(closes.then_some(backlog)) {
             let spec = &ctx.spec.groups[self.id];
@@ -160,11 +165,12 @@ impl ClientGroup {
             );
         }
         self.interrupt_single_requests_to(pod, interruption, ledger, ctx);
-        if matches!(interruption, Interruption::ResetConnections | Interruption::BlackHole) {
+        if matches!(interruption, ConnectionInterruption::ResetConnections | ConnectionInterruption::BlackHole) {
             // The pod has no in-flight requests left, so a later failure must not count them again.
-            self.remove_pod_from_history(pod, ctx.now);
+            self.remove_pod_from_request_history(pod, ctx.now);
         }
-        if !at_end && !matches!(interruption, Interruption::BlackHole | Interruption::AnnounceClose) {
+        if !at_end && !matches!(interruption, ConnectionInterruption::BlackHole | ConnectionInterruption::AnnounceClose)
+        {
             self.clients.iter_mut().for_each(|client| client.pool.close_connections_to(pod, backends));
         }
     }
@@ -180,9 +186,10 @@ impl ClientGroup {
     fn service_times_and_delay(&self, pod: PodId, backends: &Backends, ctx: &Ctx<'_>) -> (ServiceTimes, Span) {
         let delay = ClientGroup::network_delay(ctx);
         match &self.proxy_tier {
-            Some(tier) if backends.workload_of(pod) == tier.backend_app => {
-                (self.service_times(pod, backends, ctx).after_waiting(tier.added_latency(delay)), tier.delay_to_backend)
-            }
+            Some(tier) if backends.workload_of(pod) == tier.backend_app => (
+                self.service_times(pod, backends, ctx).with_timeout_reduced_by(tier.added_latency(delay)),
+                tier.delay_to_backend,
+            ),
             Some(_) => {
                 let passes = self.shares.explicit_shares().iter().find(|share| share.proxy_pod == Some(pod));
                 let behind = passes.map_or(pod, |share| share.pod);
@@ -197,7 +204,7 @@ impl ClientGroup {
     pub(super) fn interrupt_target_requests(
         &mut self,
         target: Target,
-        interruption: Interruption,
+        interruption: ConnectionInterruption,
         backends: &Backends,
         ledger: &mut Ledger,
         ctx: &mut Ctx<'_>,
@@ -206,9 +213,8 @@ impl ClientGroup {
         if matches!(target, Target::Node(_)) && ctx.spec.groups[self.id].place != Place::Outside {
             return;
         }
-        let through = ViaTargetFilter::new(target, self.app, backends, ctx.now);
-        // Equal shares (`TrafficSplit::Even`) are never used behind a load balancer, so the explicit lists are
-        // complete.
+        let through = LbTargetRequestFilter::new(target, self.app, backends, ctx.now);
+        // Requests behind a load balancer never use `TrafficSplit::Even`, so the per-pod lists cover all of them.
         let before = self
             .in_flight_intervals
             .iter()
@@ -248,7 +254,7 @@ impl ClientGroup {
         ctx: &mut Ctx<'_>,
     ) {
         let on_node = self.clients.iter().filter(|client| client.location.node() == Some(node)).count();
-        if on_node == 0 || self.mode == SimulationMode::Streams {
+        if on_node == 0 || self.mode == RequestSimulationMode::Streams {
             return;
         }
         let Some(time) = self.first_serving_pod().map(|pod| self.end_to_end_times(pod, backends, ctx)) else { return };
@@ -279,7 +285,8 @@ impl ClientGroup {
         let part = |past: &InFlightInterval| (1.0 / past.client_count as f64).min(1.0);
         for stage in [RequestStage::InTransit, RequestStage::Processing] {
             let progress = RequestProgress { stage, network_delay: ClientGroup::network_delay(ctx) };
-            let gone: u64 = self.take_in_flight(progress, time, &part, ctx).iter().map(|flow| flow.count).sum();
+            let gone: u64 =
+                self.take_in_flight_requests(progress, time, &part, ctx).iter().map(|flow| flow.count).sum();
             ledger.ok -= gone;
             ledger.abandoned += gone;
         }
@@ -294,7 +301,7 @@ impl ClientGroup {
             .in_flight_intervals
             .iter()
             .flat_map(|past| past.shares.explicit_shares().iter().map(|share| share.pod));
-        let mut pods: Vec<PodId> = listed.chain(self.even_share_pods()).collect();
+        let mut pods: Vec<PodId> = listed.chain(self.pods_in_even_split()).collect();
         pods.sort_unstable();
         pods.dedup();
         for pod in pods {
@@ -304,11 +311,12 @@ impl ClientGroup {
                 TrafficSplit::PerPod(shares) => {
                     shares.iter().filter(|share| share.pod == pod).map(|share| share.fraction).sum::<f64>()
                 }
-                TrafficSplit::Even(_) => past.fraction_at_pod(pod, &periods),
+                TrafficSplit::Even(_) => past.request_fraction_at_pod(pod, &periods),
             };
             for stage in [RequestStage::InTransit, RequestStage::Processing] {
                 let progress = RequestProgress { stage, network_delay: ClientGroup::network_delay(ctx) };
-                let open: u64 = self.take_in_flight(progress, time, &part, ctx).iter().map(|flow| flow.count).sum();
+                let open: u64 =
+                    self.take_in_flight_requests(progress, time, &part, ctx).iter().map(|flow| flow.count).sum();
                 ledger.ok -= open;
                 ledger.in_flight += open;
             }
@@ -316,18 +324,17 @@ impl ClientGroup {
         self.in_flight_intervals.clear();
     }
 
-    /// Records the longest outage and the total time at risk at the end of the run.
-    pub(super) fn finalize_ledger(&mut self, ledger: &mut Ledger, ctx: &Ctx<'_>) {
+    /// Records the longest outage and the total time at risk of dropping requests, at the end of the run.
+    pub(super) fn finalize_request_totals(&mut self, ledger: &mut Ledger, ctx: &Ctx<'_>) {
         self.track_longest_outage(ledger, ctx.now);
-        ledger.exposed = self.time_at_risk.total(ctx.now);
+        ledger.exposed = self.time_at_risk.total_duration(ctx.now);
     }
 
-    /// Computes the ledger's latency percentiles from the service time distribution.
     pub(super) fn compute_latency_percentiles(&self, ledger: &mut Ledger, ctx: &Ctx<'_>) {
         let time =
             ServiceTime::new(ctx.spec.apps[self.backend_workload()].latency, true, ctx.spec.groups[self.id].timeout);
         let time = time.with_added_delay(self.front_tier_latency(ctx));
-        if self.mode != SimulationMode::Streams && ledger.ok > 0 {
+        if self.mode != RequestSimulationMode::Streams && ledger.ok > 0 {
             let max = time.quantile(1.0 - 1.0 / ledger.ok as f64);
             ledger.latency = Latency { p50: time.quantile(0.5), p99: time.quantile(0.99), max };
         }
@@ -350,7 +357,7 @@ impl ClientGroup {
             return;
         }
         let RequestProgress { stage, network_delay: delay } = position;
-        let flows = self.take_in_flight(position, service_times, affected_fraction, ctx);
+        let flows = self.take_in_flight_requests(position, service_times, affected_fraction, ctx);
         let began = flows.iter().map(|flow| flow.from).min();
         let busy = flows.iter().any(|flow| flow.is_cpu_contended);
         for flow in flows {
@@ -370,7 +377,7 @@ impl ClientGroup {
                         }
                     };
                     let from = flow.from.max(ctx.now - since);
-                    self.retry_or_lose(
+                    self.retry_or_count_as_lost(
                         (pod, loss),
                         RequestBatch { from, ..flow }.retimed_if_retryable(ctx.now),
                         ledger,
@@ -401,7 +408,7 @@ impl ClientGroup {
         };
         let from = earliest_send_time.max(ctx.now - reach);
         if from < ctx.now {
-            self.time_at_risk.add_period(from, ctx.now);
+            self.time_at_risk.add_period_at_risk(from, ctx.now);
             let (pod, loss) = risk;
             ctx.note(Fact::Exposed { group: self.id, pod, loss, lasting: ctx.now.since(from) });
         }
@@ -409,7 +416,7 @@ impl ClientGroup {
 
     /// Removes and returns the recently sent requests that are now at `position`. `affected_fraction` gives the
     /// affected fraction of the requests sent in each past time interval.
-    fn take_in_flight(
+    fn take_in_flight_requests(
         &mut self,
         position: RequestProgress,
         service_times: ServiceTimes,
@@ -422,7 +429,7 @@ impl ClientGroup {
         let mut taken = Vec::new();
         for past in self.in_flight_intervals.iter_mut().rev() {
             let share = affected_fraction(past)
-                * fraction_at_stage(
+                * request_fraction_at_stage(
                     stage,
                     past.requests,
                     ctx.now,
@@ -444,12 +451,18 @@ impl ClientGroup {
         taken
     }
 
-    fn interrupt_streams(&mut self, pod: PodId, interruption: Interruption, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
+    fn interrupt_streams(
+        &mut self,
+        pod: PodId,
+        interruption: ConnectionInterruption,
+        ledger: &mut Ledger,
+        ctx: &mut Ctx<'_>,
+    ) {
         let streams = self.streams_to(pod);
         let lost = match interruption {
-            Interruption::CloseListener => return,
-            Interruption::ResetConnections | Interruption::BlackHole => streams,
-            Interruption::AnnounceClose | Interruption::CloseAfterAnnounce => 0,
+            ConnectionInterruption::CloseListener => return,
+            ConnectionInterruption::ResetConnections | ConnectionInterruption::BlackHole => streams,
+            ConnectionInterruption::AnnounceClose | ConnectionInterruption::CloseAfterAnnounce => 0,
         };
         for client in &mut self.clients {
             client.pool.open.retain(|open| open.path.pod != pod);
@@ -457,7 +470,6 @@ impl ClientGroup {
         self.end_streams(Some(pod), streams, lost, ledger, ctx);
     }
 
-    /// Records that `streams` streams have ended, of which `lost` were dropped.
     pub(super) fn end_streams(
         &mut self,
         pod: Option<PodId>,
@@ -478,9 +490,9 @@ impl ClientGroup {
                 is_resend: false,
                 is_cpu_contended: false,
             };
-            self.retry_or_lose((pod, Loss::StreamDropped), flow, ledger, ctx);
+            self.retry_or_count_as_lost((pod, Loss::StreamDropped), flow, ledger, ctx);
             let lasting = ClientGroup::network_delay(ctx).max(Span::nanos(1));
-            self.time_at_risk.add_period(ctx.now - lasting, ctx.now);
+            self.time_at_risk.add_period_at_risk(ctx.now - lasting, ctx.now);
             ctx.note(Fact::Exposed { group: self.id, pod, loss: Loss::StreamDropped, lasting });
         }
     }
@@ -495,7 +507,7 @@ impl RequestBatch {
 
 /// Returns the fraction of the requests in `batch` that are at `stage` (in transit, in the listen backlog or being
 /// processed) at `now`.
-fn fraction_at_stage(
+fn request_fraction_at_stage(
     stage: RequestStage,
     batch: RequestBatch,
     now: Time,

@@ -11,7 +11,7 @@ use super::connections::RequestCount;
 use super::even_shares::TrafficSplit;
 use super::groups::{Client, ClientGroup};
 use super::ledger::Ledger;
-use super::mode::SimulationMode;
+use super::mode::RequestSimulationMode;
 use super::request_shares::RequestShare;
 use super::service_time::ServiceTimes;
 use super::target_classes::ForwardingClassSnapshot;
@@ -30,7 +30,6 @@ pub(super) struct RequestBatch {
     pub(super) from: Time,
     pub(super) to: Time,
     pub(super) count: u64,
-    /// The expected value of `count`.
     pub(super) expected_count: f64,
     /// Retries left after this attempt.
     pub(super) retries_left: u32,
@@ -44,7 +43,7 @@ pub(super) struct RequestBatch {
 #[derive(Clone, Debug)]
 pub(super) struct InFlightInterval {
     pub(super) requests: RequestBatch,
-    /// How the requests were distributed over pods.
+    /// How the requests of this time interval were distributed over pods.
     pub(super) shares: TrafficSplit,
     /// The classes of equivalent load balancer targets that `shares` refers to.
     pub(super) target_classes: Option<Arc<[ForwardingClassSnapshot]>>,
@@ -58,7 +57,7 @@ pub(super) struct InFlightInterval {
 struct RequestOutcomeRngs {
     outcomes: Draw,
     connections: Draw,
-    /// If set, the upcoming change affects only the clients on this node.
+    /// If set, the cluster change that ends the interval affects only the clients on this node.
     changed_node: Option<NodeId>,
 }
 
@@ -78,8 +77,8 @@ impl ClientGroup {
         }
         self.open_initial_connections(backends, ctx);
         self.counted_until = to;
-        self.prune_past_intervals(to);
-        if self.clients.is_empty() || self.mode == SimulationMode::Streams {
+        self.prune_in_flight_intervals(to);
+        if self.clients.is_empty() || self.mode == RequestSimulationMode::Streams {
             return;
         }
         let tries = ctx.spec.groups[self.id].retries;
@@ -92,10 +91,10 @@ impl ClientGroup {
             is_resend: false,
             is_cpu_contended: backends.cpus_contended,
         };
-        if self.mode == SimulationMode::PerRequest {
+        if self.mode == RequestSimulationMode::PerRequest {
             // Individually simulated requests get their outcomes from events, so only record their distribution over
             // pods.
-            return self.record_answered(fresh);
+            return self.record_answered_batch(fresh);
         }
         self.interval_count += 1;
         let mut rngs = RequestOutcomeRngs {
@@ -104,8 +103,9 @@ impl ClientGroup {
             changed_node,
         };
         let mut arrivals = ctx.draw(Purpose::Arrivals, self.name, self.interval_count);
-        fresh.count = self.arrival_process.sample_count(ctx.spec.groups[self.id].arrivals, from, to, &mut arrivals);
-        fresh.expected_count = self.arrival_process.expected_count(from, to);
+        fresh.count =
+            self.arrival_process.sample_request_count(ctx.spec.groups[self.id].arrivals, from, to, &mut arrivals);
+        fresh.expected_count = self.arrival_process.expected_request_count(from, to);
         ledger.sent += fresh.count;
         ledger.attempts += fresh.count;
         self.count_batch_outcomes(fresh, &mut rngs, backends, ledger, ctx);
@@ -142,7 +142,7 @@ impl ClientGroup {
         ctx: &mut Ctx<'_>,
     ) {
         let lost = match ctx.spec.groups[self.id].connections {
-            Connections::New if self.outcome_totals.never_fails() => Vec::new(),
+            Connections::New if self.outcome_totals.no_connect_can_fail() => Vec::new(),
             Connections::New => self.new_connection_losses(&batch, rngs, backends),
             Connections::KeptAlive { .. } | Connections::LastUsed => {
                 self.keep_alive_losses(&batch, rngs, backends, ctx)
@@ -153,14 +153,15 @@ impl ClientGroup {
         for (risk, count, mean) in lost {
             rest.count -= count;
             rest.expected_count -= mean;
-            self.retry_or_lose(risk, RequestBatch { count, expected_count: mean, ..batch }, ledger, ctx);
+            self.retry_or_count_as_lost(risk, RequestBatch { count, expected_count: mean, ..batch }, ledger, ctx);
         }
-        for (risk, count, mean) in self.sample_downstream_losses(rest.count, rest.expected_count, &mut rngs.outcomes) {
+        for (risk, count, mean) in self.sample_post_connect_losses(rest.count, rest.expected_count, &mut rngs.outcomes)
+        {
             rest.count -= count;
             rest.expected_count -= mean;
-            self.retry_or_lose(risk, RequestBatch { count, expected_count: mean, ..batch }, ledger, ctx);
+            self.retry_or_count_as_lost(risk, RequestBatch { count, expected_count: mean, ..batch }, ledger, ctx);
         }
-        let too_long = self.timeout_fraction(backends, ctx);
+        let too_long = self.request_timeout_fraction(backends, ctx);
         if too_long > 0.0 {
             let given_up = rngs.outcomes.binomial(rest.count, too_long);
             ledger.abandoned += given_up;
@@ -168,7 +169,7 @@ impl ClientGroup {
             rest.expected_count *= 1.0 - too_long;
         }
         ledger.ok += rest.count;
-        self.record_answered(rest);
+        self.record_answered_batch(rest);
     }
 
     #[inline(never)]
@@ -181,11 +182,12 @@ impl ClientGroup {
         let weight = 1.0 / self.clients.len() as f64;
         let seconds = batch.to.since(batch.from).as_secs_f64();
         let mut classes: Vec<(LossRisk, f64)> =
-            self.outcome_totals.failure_probabilities().map(|(risk, part)| (risk, part * weight)).collect();
-        for location in self.outcome_totals.clients_with_changing_odds() {
+            self.outcome_totals.connect_failure_probabilities().map(|(risk, part)| (risk, part * weight)).collect();
+        for location in self.outcome_totals.clients_with_varying_outcomes() {
             let Ok(place) = self.find_client(location) else { continue };
             let client = &mut self.clients[place];
-            // Conntrack entries created during this interval already affect it.
+            // Record stale conntrack entries first: those created in this time interval already affect its own
+            // requests.
             client.record_stale_conntrack(batch, batch.expected_count * weight, seconds);
             let picks = client.connect_outcomes_between(batch.from, batch.to, backends);
             classes.extend(picks.failures.iter().map(|(risk, part)| (*risk, part * weight)));
@@ -201,7 +203,7 @@ impl ClientGroup {
             }
             same
         });
-        let good = self.outcome_totals.any_can_connect();
+        let good = self.outcome_totals.any_client_can_connect();
         let (mut left, mut share) = (batch.count, 1.0);
         let last = classes.len();
         let split = classes.into_iter().enumerate().map(|(place, (risk, part))| {
@@ -230,7 +232,7 @@ impl ClientGroup {
         if self.outcome_totals.is_unchanged_by_requests() {
             return lost;
         }
-        let mut locations = self.outcome_totals.clients_with_changing_odds();
+        let mut locations = self.outcome_totals.clients_with_varying_outcomes();
         locations.extend(self.outcome_totals.clients_reopening_connections(rngs.changed_node));
         locations.sort_unstable();
         for location in locations.iter().copied() {
@@ -258,7 +260,7 @@ impl ClientGroup {
             );
             lost.extend(used.lost);
             client.record_stale_conntrack(batch, used.expected_attempts, seconds);
-            self.update_client_outcome_odds(place, backends, ctx);
+            self.update_client_loss_chances(place, backends, ctx);
         }
         if !locations.is_empty() {
             self.update_traffic_split(backends);
@@ -267,7 +269,7 @@ impl ClientGroup {
     }
 
     /// Handles failed attempts: schedules a retry if any are left, and otherwise counts the requests as lost.
-    pub(super) fn retry_or_lose(
+    pub(super) fn retry_or_count_as_lost(
         &mut self,
         risk: LossRisk,
         batch: RequestBatch,
@@ -285,7 +287,7 @@ impl ClientGroup {
                 is_resend: false,
                 ..batch
             };
-            // Failures from the same interval are retried as one batch, whatever their cause.
+            // Requests that failed in the same time interval are retried as one batch, whatever the cause.
             let together = |batch: &&mut RequestBatch| {
                 (batch.from, batch.to, batch.retries_left, batch.is_resend)
                     == (again.from, again.to, again.retries_left, again.is_resend)
@@ -307,9 +309,9 @@ impl ClientGroup {
         }
     }
 
-    /// Records an answered batch of requests, which stays in `past` while any of them may be in flight.
+    /// Records an answered batch of requests, which stays in `in_flight_intervals` while any of them may be in flight.
     #[inline]
-    fn record_answered(&mut self, batch: RequestBatch) {
+    fn record_answered_batch(&mut self, batch: RequestBatch) {
         self.is_in_flight_unsorted |= self.in_flight_intervals.back().is_some_and(|last| last.requests.to > batch.to);
         let classes = self.target_classes.clone();
         self.in_flight_intervals.push_back(InFlightInterval {
@@ -320,7 +322,7 @@ impl ClientGroup {
             uninterrupted_fraction: 1.0,
         });
     }
-    fn prune_past_intervals(&mut self, now: Time) {
+    fn prune_in_flight_intervals(&mut self, now: Time) {
         let reach = self.max_time_in_flight;
         let is_over = |past: &InFlightInterval| past.requests.to + reach <= now;
         while self.in_flight_intervals.front().is_some_and(is_over) {
@@ -334,7 +336,7 @@ impl ClientGroup {
             self.prune_endpoint_history(now);
         }
     }
-    /// Returns the latency distributions of this group's requests to a backend pod, including the front tier.
+    /// Returns the latency distributions of this group's requests to a backend pod, including any ingress or frontend.
     pub(super) fn end_to_end_times(&self, pod: PodId, backends: &Backends, ctx: &Ctx<'_>) -> ServiceTimes {
         self.service_times(pod, backends, ctx).with_added_delay(self.front_tier_latency(ctx))
     }
@@ -345,7 +347,7 @@ impl ClientGroup {
             .slowed_by(slower)
     }
     /// Returns the fraction of served requests that exceed the client's timeout.
-    fn timeout_fraction(&self, backends: &Backends, ctx: &Ctx<'_>) -> f64 {
+    fn request_timeout_fraction(&self, backends: &Backends, ctx: &Ctx<'_>) -> f64 {
         let given_up = self.timeout_fractions[usize::from(backends.cpus_contended)];
         let of = |share: &RequestShare| match backends.serving_profile(share.pod).slowdown_factor {
             1 => share.fraction * given_up[usize::from(backends.pods[share.pod].is_at_full_speed())],
@@ -359,21 +361,19 @@ impl ClientGroup {
         };
         match &self.shares {
             TrafficSplit::PerPod(shares) if shares.is_empty() => 0.0,
-            // Fast path: no pod is slowed down, so all pods have the same timeout fraction and their shares need no
-            // weighting.
+            // Fast path: no pod is slowed down, so the same fraction of requests times out on every pod.
             TrafficSplit::PerPod(_) | TrafficSplit::Even(_)
                 if !backends.has_slow_replica_set && !backends.has_had_slow_pod =>
             {
                 given_up[usize::from(true)]
             }
             TrafficSplit::PerPod(shares) => shares.iter().map(of).sum::<f64>().min(1.0),
-            TrafficSplit::Even(_) => self.current_shares().iter().map(of).sum::<f64>().min(1.0),
+            TrafficSplit::Even(_) => self.current_request_shares().iter().map(of).sum::<f64>().min(1.0),
         }
     }
 }
 
 impl Client {
-    /// Records the stale conntrack entries left by `attempts` connection attempts made over `seconds`.
     fn record_stale_conntrack(&mut self, batch: &RequestBatch, attempts: f64, seconds: f64) {
         if self.location.node().is_none() || seconds <= 0.0 {
             return;

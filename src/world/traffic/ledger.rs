@@ -3,7 +3,7 @@
 use crate::base::Span;
 use crate::world::messages::fact::Loss;
 
-/// A client group's request totals. Invariant: `sent = ok + lost + abandoned + in_flight`.
+/// Request totals for a group of identical clients. Invariant: `sent = ok + lost + abandoned + in_flight`.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Ledger {
     /// Requests sent, excluding retries.
@@ -18,13 +18,14 @@ pub struct Ledger {
     pub abandoned: u64,
     /// Requests that are neither answered nor lost yet.
     pub in_flight: u64,
-    /// One per request plus one per retry. Transparent resends by the client library are not counted.
+    /// Number of attempts: one per request plus one per retry. Transparent resends by the client library are not
+    /// counted.
     pub attempts: u64,
     /// Expected number of lost requests over random arrivals and endpoint choices, given this run's cluster history.
     /// For individually simulated requests, losses to interruptions, overload or an exhausted retry budget count as
     /// observed.
     pub expected_lost: f64,
-    /// Total time at risk of dropping requests, independent of the request rate.
+    /// Total time during which a request could have been dropped, independent of the request rate.
     pub exposed: Span,
     /// The longest time during which every request failed.
     pub longest_outage: Span,

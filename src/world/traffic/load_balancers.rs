@@ -7,12 +7,12 @@ use super::backends::Backends;
 use super::connect_outcomes::node_forwarding;
 use super::even_shares::TrafficSplit;
 use super::groups::ClientGroup;
-use super::interruptions::Interruption;
+use super::interruptions::ConnectionInterruption;
 use super::interval_outcomes::InFlightInterval;
 use super::ledger::Ledger;
-use super::mode::SimulationMode;
+use super::mode::RequestSimulationMode;
 use super::request_shares::RequestShare;
-use super::target_classes::{BalancerTargets, ClassId, EntryTarget, ForwardingClassSnapshot, ForwardingHistory};
+use super::target_classes::{BalancerTargets, ClassId, ForwardingClassSnapshot, LbEntryTarget, LbForwardingHistory};
 use crate::base::Time;
 use crate::world::ids::{AppId, GroupId, NodeId};
 use crate::world::messages::effects::Ctx;
@@ -30,12 +30,13 @@ impl Traffic {
         );
     }
 
-    /// Like [`Traffic::targets_changed`], if only the targets in `splice` have changed.
+    /// Applies a change to the workload's load balancer targets, like [`Traffic::targets_changed`] but only for
+    /// `splice`.
     pub(crate) fn on_some_targets_changed(&mut self, app: AppId, splice: &TargetListChange, ctx: &mut Ctx<'_>) {
         let groups = self.external_client_groups(app, ctx.spec);
         self.count_requests_until_now(&groups, ctx);
         self.apply_target_changes(app, splice, &groups, ctx);
-        self.recompute_outcomes(&groups, ctx);
+        self.recompute_connect_outcomes(&groups, ctx);
     }
 
     /// Closes all connections through one target of the workload's load balancer.
@@ -48,10 +49,9 @@ impl Traffic {
         if let Target::Node(node) = target {
             self.mark_target_interrupted(app, node, ctx.now);
         }
-        self.recompute_outcomes(&groups, ctx);
+        self.recompute_connect_outcomes(&groups, ctx);
     }
 
-    /// Starts tracking the targets of each load balancer that has clients.
     pub(super) fn start_tracking_lb_targets(&mut self, ctx: &Ctx<'_>) {
         for app in ctx.spec.apps.ids() {
             let groups = self.external_client_groups(app, ctx.spec);
@@ -79,7 +79,7 @@ impl Traffic {
 
     /// Regroups the node with the targets of the workload's load balancer that forward connections in the same way,
     /// after its kube-proxy rules changed. Returns whether it moved to another class. Call `count_requests_until_now`
-    /// first and `recompute_outcomes` afterwards.
+    /// first and `recompute_connect_outcomes` afterwards.
     pub(super) fn reclassify_node_target(&mut self, node: NodeId, app: AppId, ctx: &Ctx<'_>) -> bool {
         let Some(before) = self.forwarding_class_of(node, app) else { return false };
         self.assign_forwarding_class(node, app, ctx);
@@ -103,12 +103,12 @@ impl Traffic {
     }
 
     fn forwarding_class_of(&self, node: NodeId, app: AppId) -> Option<ClassId> {
-        self.backends.balancer_targets(app)?.class_of(node)
+        self.backends.balancer_targets(app)?.target_class_of(node)
     }
 
     fn subscribe_to_proxy_rules(&mut self, node: NodeId, app: AppId, groups: &[GroupId], ctx: &Ctx<'_>) {
         for group in groups {
-            self.routing_tables.track_rules(node, app, *group, ctx);
+            self.routing_tables.track_proxy_rules(node, app, *group, ctx);
         }
     }
 
@@ -144,70 +144,65 @@ impl Traffic {
 impl ClientGroup {
     fn cut_target_connections(&mut self, target: Target, backends: &Backends, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
         let open = self.clients.iter().flat_map(|client| &client.pool.open);
-        let cut: u64 = open.filter(|open| open.path.goes_through(target)).map(|open| open.count).sum();
+        let cut: u64 = open.filter(|open| open.path.goes_through_lb_target(target)).map(|open| open.count).sum();
         for client in &mut self.clients {
-            client.pool.open.retain(|open| !open.path.goes_through(target));
+            client.pool.open.retain(|open| !open.path.goes_through_lb_target(target));
         }
         match self.mode {
-            SimulationMode::Streams => self.end_streams(None, cut, cut, ledger, ctx),
-            SimulationMode::Aggregated | SimulationMode::PerRequest => {
-                self.interrupt_target_requests(target, Interruption::ResetConnections, backends, ledger, ctx)
+            RequestSimulationMode::Streams => self.end_streams(None, cut, cut, ledger, ctx),
+            RequestSimulationMode::Aggregated | RequestSimulationMode::PerRequest => {
+                self.interrupt_target_requests(target, ConnectionInterruption::ResetConnections, backends, ledger, ctx)
             }
         }
     }
 }
 
-/// Identifies the requests that went through one load balancer target.
-pub(super) struct ViaTargetFilter {
+pub(super) struct LbTargetRequestFilter {
     target: Target,
-    history: ForwardingHistory,
+    history: LbForwardingHistory,
 }
 
-impl ViaTargetFilter {
-    pub(super) fn new(target: Target, app: AppId, backends: &Backends, now: Time) -> ViaTargetFilter {
+impl LbTargetRequestFilter {
+    pub(super) fn new(target: Target, app: AppId, backends: &Backends, now: Time) -> LbTargetRequestFilter {
         let history = match (target, backends.balancer_targets(app)) {
             (Target::Node(node), Some(classes)) => classes.class_history(node, now),
-            (Target::Node(_), None) | (Target::Pod(_), _) => ForwardingHistory::default(),
+            (Target::Node(_), None) | (Target::Pod(_), _) => LbForwardingHistory::default(),
         };
-        ViaTargetFilter { target, history }
+        LbTargetRequestFilter { target, history }
     }
 
-    /// Returns those of `shares`, which applied at `sent_at`, that include requests through the target.
     pub(super) fn request_shares_via_target<'s>(
         &self,
         shares: &'s TrafficSplit,
         sent_at: Time,
     ) -> impl Iterator<Item = &'s RequestShare> {
-        let class = self.history.class_at(sent_at);
-        shares.explicit_shares().iter().filter(move |share| self.matches(share, class))
+        let class = self.history.target_class_at(sent_at);
+        shares.explicit_shares().iter().filter(move |share| self.share_uses_target(share, class))
     }
 
-    fn matches(&self, share: &RequestShare, class: Option<ClassId>) -> bool {
+    fn share_uses_target(&self, share: &RequestShare, class: Option<ClassId>) -> bool {
         match (self.target, share.via) {
-            (Target::Node(node), EntryTarget::Node(other)) => node == other,
-            (Target::Node(_), EntryTarget::Class(id)) => class == Some(id),
-            (Target::Pod(pod), EntryTarget::Direct) => share.proxy_pod.unwrap_or(share.pod) == pod,
-            (Target::Node(_), EntryTarget::Direct) | (Target::Pod(_), EntryTarget::Node(_) | EntryTarget::Class(_)) => {
-                false
-            }
+            (Target::Node(node), LbEntryTarget::Node(other)) => node == other,
+            (Target::Node(_), LbEntryTarget::Class(id)) => class == Some(id),
+            (Target::Pod(pod), LbEntryTarget::Direct) => share.proxy_pod.unwrap_or(share.pod) == pod,
+            (Target::Node(_), LbEntryTarget::Direct)
+            | (Target::Pod(_), LbEntryTarget::Node(_) | LbEntryTarget::Class(_)) => false,
         }
     }
 
-    /// Returns the fraction of the requests sent in `interval` that went through this load balancer target.
     pub(super) fn request_fraction_via_target(&self, interval: &InFlightInterval) -> f64 {
         self.request_shares_via_target(&interval.shares, interval.requests.from)
             .map(|share| share.fraction / f64::from(lb_target_count_of_share(share, interval)))
             .sum()
     }
 
-    /// Removes the requests through this load balancer target from those sent in `interval`.
     pub(super) fn remove_target_requests_from(&self, interval: &mut InFlightInterval) {
         if self.request_shares_via_target(&interval.shares, interval.requests.from).next().is_none() {
             return;
         }
-        let class = self.history.class_at(interval.requests.from);
+        let class = self.history.target_class_at(interval.requests.from);
         let rest = |share: &RequestShare| match (
-            self.matches(share, class),
+            self.share_uses_target(share, class),
             f64::from(lb_target_count_of_share(share, interval)),
         ) {
             (false, _) => Some(*share),
@@ -229,8 +224,8 @@ impl ViaTargetFilter {
 /// spread.
 fn lb_target_count_of_share(share: &RequestShare, interval: &InFlightInterval) -> u32 {
     match share.via {
-        EntryTarget::Direct | EntryTarget::Node(_) => 1,
-        EntryTarget::Class(id) => {
+        LbEntryTarget::Direct | LbEntryTarget::Node(_) => 1,
+        LbEntryTarget::Class(id) => {
             let mut classes = interval.target_classes.as_deref().unwrap_or_default().iter();
             classes.find(|class| class.id == id).map_or(1, |class| class.node_count)
         }

@@ -62,7 +62,7 @@ use std::sync::Arc;
 
 use backends::{Backends, ProcessStage};
 use groups::ClientGroup;
-use routing_tables::{NAT_COMMIT_DELAY, RoutingTables, RuleChanges};
+use routing_tables::{NAT_COMMIT_DELAY, ProxyRuleChanges, RoutingTables};
 use single_requests::PodQueues;
 
 use crate::base::{IdVec, Name, Time};
@@ -82,47 +82,47 @@ pub enum TrafficEvent {
     Listens {
         /// The pod whose process the event is for.
         pod: PodId,
-        /// The process generation within the pod. The event is ignored if that process has ended.
+        /// Identifies one run of the pod's process. The event is ignored if that run has ended.
         process: u32,
     },
     /// A pod's process starts handling SIGTERM.
     Reacts {
         /// The pod whose process the event is for.
         pod: PodId,
-        /// The process generation within the pod. The event is ignored if that process has ended.
+        /// Identifies one run of the pod's process. The event is ignored if that run has ended.
         process: u32,
     },
     /// A draining process has announced its shutdown on all connections and stops accepting new ones.
     Closes {
         /// The pod whose process the event is for.
         pod: PodId,
-        /// The process generation within the pod. The event is ignored if that process has ended.
+        /// Identifies one run of the pod's process. The event is ignored if that run has ended.
         process: u32,
     },
     /// A process has answered its last request, and exits.
     Exits {
         /// The pod whose process the event is for.
         pod: PodId,
-        /// The process generation within the pod. The event is ignored if that process has ended.
+        /// Identifies one run of the pod's process. The event is ignored if that run has ended.
         process: u32,
     },
     /// A process finishes its warm-up period and serves at full speed.
     WarmedUp {
         /// The pod whose process the event is for.
         pod: PodId,
-        /// The process generation within the pod. The event is ignored if that process has ended.
+        /// Identifies one run of the pod's process. The event is ignored if that run has ended.
         process: u32,
     },
     /// A process with a concurrency limit finishes one request, which frees a worker.
     Frees {
         /// The pod whose process the event is for.
         pod: PodId,
-        /// The process generation within the pod. The event is ignored if that process has ended.
+        /// Identifies one run of the pod's process. The event is ignored if that run has ended.
         process: u32,
     },
-    /// A client group's request rate changes.
+    /// The request rate of a client group (identical clients of one workload) changes.
     RateTurns {
-        /// The client group that the event is for.
+        /// The client group (identical clients of one workload) that the event is for.
         group: GroupId,
     },
     /// A period of contention on the CPUs shared by all hosts ends, unless it was extended.
@@ -135,41 +135,41 @@ pub enum TrafficEvent {
     /// A client group's new connections start or stop hitting stale conntrack entries, or one of its clients replaces
     /// its stale pod addresses.
     StaleEnds {
-        /// The client group that the event is for.
+        /// The client group (identical clients of one workload) that the event is for.
         group: GroupId,
         /// The timer generation. The event is ignored if the timer was set again since.
         generation: Generation,
     },
     /// A client sends a request, in a group whose requests are simulated individually.
     Arrives {
-        /// The client group that sends the request.
+        /// The client group (identical clients of one workload) that sends the request.
         group: GroupId,
         /// The timer generation. The event is ignored if the timer was set again since.
         generation: Generation,
     },
     /// The response to an individually simulated request reaches the client.
     Answered {
-        /// The client group that sent the request.
+        /// The client group (identical clients of one workload) that sent the request.
         group: GroupId,
-        /// The request's index in the group's slab of open requests.
+        /// The request's index in its client group's slab of individually simulated requests.
         call: u32,
         /// The generation of the request's slab entry. The event is ignored if that entry has since been freed.
         generation: u32,
     },
     /// An individually simulated request reaches the client's timeout.
     GivesUp {
-        /// The client group that sent the request.
+        /// The client group (identical clients of one workload) that sent the request.
         group: GroupId,
-        /// The request's index in the group's slab of open requests.
+        /// The request's index in its client group's slab of individually simulated requests.
         call: u32,
         /// The generation of the request's slab entry. The event is ignored if that entry has since been freed.
         generation: u32,
     },
     /// A client retries an individually simulated request.
     Retries {
-        /// The client group that sent the request.
+        /// The client group (identical clients of one workload) that sent the request.
         group: GroupId,
-        /// The request's index in the group's slab of open requests.
+        /// The request's index in its client group's slab of individually simulated requests.
         call: u32,
         /// The generation of the request's slab entry. The event is ignored if that entry has since been freed.
         generation: u32,
@@ -181,8 +181,8 @@ pub enum TrafficEvent {
 pub struct Traffic {
     backends: Backends,
     routing_tables: RoutingTables,
-    /// Reusable buffers for [`Traffic::rules_changed`].
-    rule_changes: RuleChanges,
+    /// Reusable buffers for the changes of one kube-proxy sync, used by [`Traffic::rules_changed`].
+    rule_changes: ProxyRuleChanges,
     groups: IdVec<GroupId, ClientGroup>,
     ledgers: IdVec<GroupId, Ledger>,
     /// For each workload, the client groups that send requests to it or through it.
@@ -196,7 +196,6 @@ pub struct Traffic {
     cpu_starved_nodes: Vec<NodeId>,
     /// When the current contention on the CPUs shared by all hosts ends.
     cpu_contention_until: Time,
-    /// Whether to skip computing latency percentiles at the end of the run.
     skips_latency_percentiles: bool,
     /// The periods in which no pod of cluster DNS answered.
     dns_outages: dns::TimeIntervals,
@@ -232,7 +231,7 @@ impl Traffic {
         let mut traffic = Traffic {
             backends,
             routing_tables: RoutingTables::default(),
-            rule_changes: RuleChanges::default(),
+            rule_changes: ProxyRuleChanges::default(),
             groups_by_target_app: Arc::new(asking),
             groups_by_client_app: Arc::new(seated),
             groups: ids.iter().map(|id| ClientGroup::new(*id, ctx)).collect(),
@@ -250,7 +249,7 @@ impl Traffic {
             }
         }
         traffic.start_tracking_lb_targets(ctx);
-        traffic.recompute_outcomes(&ids, ctx);
+        traffic.recompute_connect_outcomes(&ids, ctx);
         traffic.update_cluster_dns(ctx);
         traffic
     }
@@ -285,7 +284,7 @@ impl Traffic {
                 self.handle_sigterm(pod, ctx)
             }
             TrafficEvent::Closes { pod, process } if self.is_current_process(pod, process) => {
-                self.close_listener(pod, interruptions::Interruption::CloseAfterAnnounce, ctx);
+                self.close_listener(pod, interruptions::ConnectionInterruption::CloseAfterAnnounce, ctx);
             }
             TrafficEvent::Exits { pod, process } if self.is_current_process(pod, process) => {
                 self.exit_when_idle(pod, ctx)
@@ -309,7 +308,7 @@ impl Traffic {
             TrafficEvent::StaleEnds { group, generation } => {
                 if self.groups[group].is_current_dns_or_conntrack_timer(generation) {
                     self.count_requests_until_now(&[group], ctx);
-                    self.recompute_outcomes(&[group], ctx);
+                    self.recompute_connect_outcomes(&[group], ctx);
                 }
             }
             TrafficEvent::Arrives { group, generation } => {
@@ -369,12 +368,12 @@ impl Traffic {
         node: NodeId,
         from: Revision,
         to: Revision,
-        changes: &mut RuleChanges,
+        changes: &mut ProxyRuleChanges,
         ctx: &mut Ctx<'_>,
     ) {
-        // A node's first sync adds a client, which changes every other client's share of the requests.
+        // A node's first kube-proxy sync adds a client, which changes every other client's share of the requests.
         self.count_requests_for_node((from != Revision(0)).then_some(node), &changes.groups, ctx);
-        if self.routing_tables.update_rules(node, changes, from, to, ctx) {
+        if self.routing_tables.update_proxy_rules(node, changes, from, to, ctx) {
             let mut draw = ctx.draw(Purpose::ProxySync, self.backends.node_name(node).part(1), to.0);
             ctx.after(NAT_COMMIT_DELAY.sample(&mut draw), Event::Traffic(TrafficEvent::Forwards { node }));
         }
@@ -384,12 +383,12 @@ impl Traffic {
             let group = &mut self.groups[*id];
             let rests = group.depends_only_on_endpoints(ctx) && views.last_sync_kept_destinations(node, group.app)
                 || group.depends_only_on_lb_forwarding(ctx) && !reclassified.contains(&group.app);
-            from == Revision(0) || !rests && !group.apply_sync_to_even_shares(node, from, to, views, backends, ctx)
+            from == Revision(0) || !rests && !group.apply_proxy_sync_to_even_split(node, from, to, views, backends, ctx)
         });
         self.recompute_outcomes_for_node(Some(node), &changes.groups, ctx);
     }
     fn on_nat_table_committed(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        let RuleChanges { apps, groups, .. } = self.routing_tables.changes_awaiting_nat_commit(node);
+        let ProxyRuleChanges { apps, groups, .. } = self.routing_tables.changes_awaiting_nat_commit(node);
         self.count_requests_for_node(Some(node), &groups, ctx);
         self.routing_tables.commit_nat_table(node);
         for app in apps {
@@ -406,7 +405,6 @@ impl Traffic {
         ctx.at(until, Event::Traffic(TrafficEvent::ProcessorsRest));
         self.set_cpu_contention(true, ctx);
     }
-    /// Whether the CPUs shared by all hosts are contended.
     #[cfg(test)]
     fn is_cpu_contended(&self) -> bool {
         self.backends.cpus_contended
@@ -417,7 +415,7 @@ impl Traffic {
     pub fn lists_crowds(&mut self, ctx: &mut Ctx<'_>) {
         self.backends.forces_per_pod_shares = true;
         let all: Vec<GroupId> = self.groups.ids().collect();
-        self.recompute_outcomes(&all, ctx);
+        self.recompute_connect_outcomes(&all, ctx);
     }
     /// Starts or ends a cluster DNS outage. Clients inside the cluster need DNS for every new connection.
     pub fn set_dns(&mut self, answers: bool, ctx: &mut Ctx<'_>) {
@@ -428,7 +426,7 @@ impl Traffic {
         let groups: Vec<GroupId> = self.groups.ids().filter(inside).collect();
         self.count_requests_until_now(&groups, ctx);
         self.backends.dns_down = !answers;
-        self.recompute_outcomes(&groups, ctx);
+        self.recompute_connect_outcomes(&groups, ctx);
     }
     fn set_cpu_contention(&mut self, is_contended: bool, ctx: &mut Ctx<'_>) {
         if self.backends.cpus_contended == is_contended {
@@ -445,7 +443,7 @@ impl Traffic {
         let groups = self.routing_tables.client_groups_through(front);
         self.count_requests_until_now(&groups, ctx);
         self.routing_tables.update_ingress_routes(front, to, ctx);
-        self.recompute_outcomes(&groups, ctx);
+        self.recompute_connect_outcomes(&groups, ctx);
     }
     /// Skips computing latency percentiles and the final in-flight count, which cost more than all other totals.
     pub(crate) fn disable_latency_recording(&mut self) {
@@ -457,7 +455,7 @@ impl Traffic {
         self.count_requests_until_now(&all, ctx);
         for id in all {
             let (group, ledger) = (&mut self.groups[id], &mut self.ledgers[id]);
-            group.finalize_ledger(ledger, ctx);
+            group.finalize_request_totals(ledger, ctx);
             if !self.skips_latency_percentiles {
                 group.count_in_flight_at_end(&self.backends, ledger, ctx);
                 group.compute_latency_percentiles(ledger, ctx);
@@ -495,7 +493,7 @@ impl Traffic {
             self.groups[id].count_requests_until_now(changed_node, &self.backends, &mut self.ledgers[id], ctx);
         }
     }
-    fn recompute_outcomes(&mut self, groups: &[GroupId], ctx: &mut Ctx<'_>) {
+    fn recompute_connect_outcomes(&mut self, groups: &[GroupId], ctx: &mut Ctx<'_>) {
         self.recompute_outcomes_for_node(None, groups, ctx);
     }
     fn recompute_outcomes_for_node(&mut self, changed_node: Option<NodeId>, groups: &[GroupId], ctx: &mut Ctx<'_>) {

@@ -4,14 +4,12 @@ use super::service_time::{longest_modeled_duration, service_time_dist};
 use crate::world::ids::AppId;
 use crate::world::spec::{Connections, GroupSpec, Settling, Spec};
 
-/// How a client group's requests are simulated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum SimulationMode {
+pub(super) enum RequestSimulationMode {
     /// Requests are counted per time interval, without an event for each request.
     Aggregated,
     /// Each request is simulated individually, with its own events.
     PerRequest,
-    /// Requests are simulated as long-lived streams.
     Streams,
 }
 
@@ -30,24 +28,23 @@ fn can_reach_concurrency_limit(app: AppId, spec: &Spec) -> bool {
             sent * (group.timeout.as_secs_f64() + longest)
         })
         .sum();
-    // Poisson arrivals are bursty, so add ten standard deviations, which are practically never exceeded.
+    // Poisson arrivals are bursty, so add ten standard deviations to the mean number of requests in flight.
     f64::from(limit) < under_way + 10.0 * libm::sqrt(under_way) + 10.0
 }
 
-/// Selects the simulation mode. Requests that affect each other, through a queue or retry budget, are simulated
-/// individually.
-pub(super) fn simulation_mode(spec: &GroupSpec, cluster: &Spec) -> SimulationMode {
+/// Selects how requests are simulated: individually if they affect each other through a pod's queue or a retry budget.
+pub(super) fn request_simulation_mode(spec: &GroupSpec, cluster: &Spec) -> RequestSimulationMode {
     match (spec.connections, spec.settling) {
-        (Connections::Stream { .. }, _) => SimulationMode::Streams,
+        (Connections::Stream { .. }, _) => RequestSimulationMode::Streams,
         (Connections::New | Connections::KeptAlive { .. } | Connections::LastUsed, Settling::PerRequest) => {
-            SimulationMode::PerRequest
+            RequestSimulationMode::PerRequest
         }
         (Connections::New | Connections::KeptAlive { .. } | Connections::LastUsed, Settling::Interval) => {
             let budget = spec.retries > 0 && spec.retry_budget.is_some();
             if budget || can_reach_concurrency_limit(spec.app, cluster) {
-                SimulationMode::PerRequest
+                RequestSimulationMode::PerRequest
             } else {
-                SimulationMode::Aggregated
+                RequestSimulationMode::Aggregated
             }
         }
     }

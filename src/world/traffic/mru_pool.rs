@@ -13,8 +13,8 @@ use super::backends::{Backends, ConnectResponse};
 use super::busy_connections::BusyConnectionDistribution;
 use super::connect_outcomes::{ConnectOutcomes, ConnectionPath};
 use super::connections::{
-    CheckoutResult, ConnectAttempts, ConnectionHealth, ConnectionPool, OpenConnections, PoolLosses, RequestCount,
-    attribute_failed_attempts,
+    CheckoutResult, ConnectAttempts, ConnectionHealth, ConnectionPool, ConnectionPoolLosses, OpenConnectionGroup,
+    RequestCount, assign_failure_causes,
 };
 use super::time_at_risk::LossRisk;
 use crate::engine::Draw;
@@ -24,8 +24,7 @@ use crate::world::messages::fact::Loss;
 const MAX_CONNECTIONS_OPENED_ONE_BY_ONE: u64 = 256;
 /// Maximum number of groups into which new connections are split for sampling, to mix their order in the pool.
 const MAX_NEW_CONNECTION_BATCHES: u64 = 32;
-/// Maximum number of pool entries kept in order of use. Less recently used entries are merged with others on the same
-/// path.
+/// Maximum number of connection pool entries kept in order of use. Older ones are merged with others on the same path.
 const MAX_MRU_ORDERED_POOL_ENTRIES: usize = 256;
 
 impl ConnectionPool {
@@ -33,7 +32,7 @@ impl ConnectionPool {
     pub(super) fn request_fractions_by_recency<'a>(
         &'a self,
         busy: &'a BusyConnectionDistribution,
-    ) -> impl Iterator<Item = (&'a OpenConnections, f64)> + 'a {
+    ) -> impl Iterator<Item = (&'a OpenConnectionGroup, f64)> + 'a {
         self.open.iter().scan(0, |before, open| {
             let share = busy.request_share_of_recent_connections(*before + open.count)
                 - busy.request_share_of_recent_connections(*before);
@@ -42,7 +41,6 @@ impl ConnectionPool {
         })
     }
 
-    /// Sends `requests` through an unbounded pool and returns the losses.
     pub(super) fn send_requests_unbounded(
         &mut self,
         requests: RequestCount,
@@ -51,9 +49,9 @@ impl ConnectionPool {
         idempotent: bool,
         busy: &BusyConnectionDistribution,
         draw: &mut Draw,
-    ) -> PoolLosses {
+    ) -> ConnectionPoolLosses {
         let RequestCount { sent, expected: mean } = requests;
-        let mut used = PoolLosses::default();
+        let mut used = ConnectionPoolLosses::default();
         let mut left = sent;
         let shares: Vec<f64> =
             self.request_fractions_by_recency(busy).map(|(open, share)| share / open.count.max(1) as f64).collect();
@@ -76,7 +74,7 @@ impl ConnectionPool {
             }
         }
         self.open.retain(|open| open.count > 0);
-        self.open_on_demand(left, connect_odds, backends, busy, draw, &mut used);
+        self.open_needed_connections(left, connect_odds, backends, busy, draw, &mut used);
         self.close_idle_connections(mean, busy, draw);
         used
     }
@@ -85,16 +83,16 @@ impl ConnectionPool {
     ///
     /// Expected losses are based on the actual number of attempts. This is unbiased across seeds, because each attempt
     /// is decided before its outcome.
-    fn open_on_demand(
+    fn open_needed_connections(
         &mut self,
         requests: u64,
         connect_odds: &ConnectOutcomes,
         backends: &Backends,
         busy: &BusyConnectionDistribution,
         draw: &mut Draw,
-        outcome: &mut PoolLosses,
+        outcome: &mut ConnectionPoolLosses,
     ) {
-        let fills = connect_odds.keep_alive_probability(backends);
+        let fills = connect_odds.connection_stays_open_chance(backends);
         let mut tries = ConnectAttempts::default();
         let mut open: u64 = self.open.iter().map(|open| open.count).sum();
         let alone = open == 0;
@@ -115,7 +113,7 @@ impl ConnectionPool {
         }
         tries.expected_total = (tries.added_to_pool + tries.not_added_to_pool) as f64;
         let first = outcome.lost.len();
-        attribute_failed_attempts(&tries, connect_odds, 1.0 - fills, draw, outcome);
+        assign_failure_causes(&tries, connect_odds, 1.0 - fills, draw, outcome);
         if !alone {
             // A black-holed attempt loses no request, because the request takes an existing connection once it is idle.
             let waits = |(_, loss): LossRisk| loss == Loss::BlackHole;
@@ -125,8 +123,8 @@ impl ConnectionPool {
         outcome.expected_attempts = tries.expected_total;
         self.open_as_most_recent(tries.added_to_pool, connect_odds, backends, draw);
     }
-    /// Samples connection attempts in bulk while the pool is far too small, when nearly every request opens a
-    /// connection. Returns the number of requests left.
+    /// Samples connection attempts in bulk while the connection pool is far too small, when nearly every request opens
+    /// a connection. Returns the number of requests left.
     fn open_connections_in_bulk(
         &mut self,
         requests: u64,
@@ -150,7 +148,6 @@ impl ConnectionPool {
         (attempts.added_to_pool, attempts.not_added_to_pool, *open_count) = (missing, fails, *open_count + missing);
         requests - missing - fails
     }
-    /// Opens `count` new connections and puts them at the most recently used end of the pool.
     pub(super) fn open_as_most_recent(
         &mut self,
         count: u64,
@@ -165,7 +162,7 @@ impl ConnectionPool {
         // Interleave the new connections, so that each pod appears among the most recently used in proportion to its
         // share.
         let portion = count.div_ceil(MAX_NEW_CONNECTION_BATCHES);
-        let mut mixed: Vec<OpenConnections> = Vec::new();
+        let mut mixed: Vec<OpenConnectionGroup> = Vec::new();
         let mut left = count;
         while left > 0 {
             let mut some = ConnectionPool::new(0);
@@ -176,11 +173,11 @@ impl ConnectionPool {
         mixed.append(&mut self.open);
         let rest = mixed.split_off(mixed.len().min(MAX_MRU_ORDERED_POOL_ENTRIES));
         self.open = mixed;
-        for OpenConnections { path, count, is_half_open: orphan } in rest {
+        for OpenConnectionGroup { path, count, is_half_open: orphan } in rest {
             let place = self.open.iter().rposition(|open| (open.path, open.is_half_open) == (path, orphan));
             match place {
                 Some(place) => self.open[place].count += count,
-                None => self.open.push(OpenConnections { path, count, is_half_open: orphan }),
+                None => self.open.push(OpenConnectionGroup { path, count, is_half_open: orphan }),
             }
         }
     }
@@ -243,7 +240,7 @@ impl ConnectionPool {
         }
         match self.open.first_mut() {
             Some(open) if open.path == path && !open.is_half_open => open.count += 1,
-            Some(_) | None => self.open.insert(0, OpenConnections { path, count: 1, is_half_open: false }),
+            Some(_) | None => self.open.insert(0, OpenConnectionGroup { path, count: 1, is_half_open: false }),
         }
         true
     }

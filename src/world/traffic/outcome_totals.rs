@@ -8,26 +8,22 @@ use std::sync::Arc;
 use super::backends::{Backends, ConnectResponse};
 use super::connections::ConnectionHealth;
 use super::groups::{Client, ClientLocation};
-use super::mode::SimulationMode;
+use super::mode::RequestSimulationMode;
 use super::request_shares::{PackedRequestShare, RequestShare, RequestShareMultiset};
-use super::target_classes::EntryTarget;
+use super::target_classes::LbEntryTarget;
 use super::time_at_risk::{LossRisk, risk_sort_key};
 use crate::base::Time;
 use crate::world::ids::NodeId;
 use crate::world::messages::fact::Loss;
 
-/// One client's contribution to its group's `OutcomeTotals`.
+/// One client's probabilities of request success and loss, which are summed into `ClientOutcomeTotals`.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct ClientOutcomes {
-    /// The distribution of the client's answered requests over pods, sorted.
+pub(super) struct ClientRequestOutcomes {
     request_shares: Vec<PackedRequestShare>,
     /// The failure probabilities of the client's new connections. Empty if they change with each request or over time.
     failures: Vec<(LossRisk, f64)>,
-    /// The ways in which the client's requests can be lost.
     risks: Vec<LossRisk>,
-    /// Whether all of the client's requests fail.
     all_requests_fail: bool,
-    /// Whether any of the client's new connections can succeed.
     can_connect: bool,
     /// Whether the client's outcomes change with each request or over time, so it must be re-evaluated in every
     /// interval.
@@ -37,9 +33,9 @@ pub(super) struct ClientOutcomes {
     pub(super) is_refilling_pool: bool,
 }
 
-/// The summed outcome probabilities and loss risks of all clients in a group.
+/// The probabilities that requests succeed or are lost, summed over a group of identical clients.
 #[derive(Clone, Debug, Default)]
-pub(super) struct OutcomeTotals {
+pub(super) struct ClientOutcomeTotals {
     shares: RequestShareMultiset,
     failure_counts: BTreeMap<(LossRisk, u64), u64>,
     risk_counts: BTreeMap<LossRisk, u64>,
@@ -49,26 +45,26 @@ pub(super) struct OutcomeTotals {
     refilling_clients: BTreeSet<ClientLocation>,
 }
 
-impl ClientOutcomes {
+impl ClientRequestOutcomes {
     /// Computes what one client contributes to its group's summed outcome probabilities, from its current state.
     pub(super) fn from_client(
         client: &Client,
-        mode: SimulationMode,
+        mode: RequestSimulationMode,
         idempotent: bool,
         now: Time,
         backends: &Backends,
-    ) -> ClientOutcomes {
+    ) -> ClientRequestOutcomes {
         let holes = |((pod, loss), _): &(LossRisk, f64)| pod.is_some() && *loss == Loss::BlackHole;
         let from_node = client.location.node().is_some();
         let has_stale = !client.stale_conntrack.is_empty();
         let leaves = from_node && client.connect_outcomes.failures.iter().any(holes);
-        let streams = mode == SimulationMode::Streams;
+        let streams = mode == RequestSimulationMode::Streams;
         let moves = !streams && !client.pool.is_full_and_healthy(backends);
         let safe =
             client.connect_outcomes.failures.is_empty() && !has_stale && !client.pool.has_broken_connection(backends);
         let refills = moves && safe;
         let restless = has_stale || leaves || moves && !safe;
-        ClientOutcomes {
+        ClientRequestOutcomes {
             request_shares: request_shares_by_pod(client, backends),
             failures: if restless || safe { Vec::new() } else { client.connect_outcomes.failures.clone() },
             risks: client_loss_risks(client, streams, idempotent, now, backends),
@@ -81,10 +77,9 @@ impl ClientOutcomes {
     }
 }
 
-/// Returns the distribution of a client's answered requests over pods, sorted.
 fn request_shares_by_pod(client: &Client, backends: &Backends) -> Vec<PackedRequestShare> {
     let target = |via: Option<NodeId>| {
-        via.filter(|_| client.location == ClientLocation::Outside).map_or(EntryTarget::Direct, EntryTarget::Node)
+        via.filter(|_| client.location == ClientLocation::Outside).map_or(LbEntryTarget::Direct, LbEntryTarget::Node)
     };
     let picked = client.pool.new_connection_fraction();
     let new = if picked > 0.0 { client.connect_outcomes.successes.len() } else { 0 };
@@ -134,22 +129,26 @@ fn client_loss_risks(
             ConnectResponse::DropPackets => risks.push((Some(pod), Loss::BlackHole)),
         }
     }
-    // The risks were appended from lists that are already sorted, and the stable sort is fast on sorted runs.
+    // The loss risks were appended from lists that are already sorted, and the stable sort is fast on sorted runs.
     risks.sort_by_key(risk_sort_key);
     risks.dedup();
     risks
 }
 
-impl OutcomeTotals {
-    /// Replaces one client's contribution to the summed outcome probabilities.
-    pub(super) fn replace(&mut self, location: ClientLocation, old: &ClientOutcomes, new: &ClientOutcomes) {
+impl ClientOutcomeTotals {
+    pub(super) fn replace(
+        &mut self,
+        location: ClientLocation,
+        old: &ClientRequestOutcomes,
+        new: &ClientRequestOutcomes,
+    ) {
         if old != new {
             self.shares.replace(&old.request_shares, &new.request_shares);
             self.subtract_failures_and_counts(location, old);
             self.add(location, new);
         }
     }
-    fn add(&mut self, location: ClientLocation, contribution: &ClientOutcomes) {
+    fn add(&mut self, location: ClientLocation, contribution: &ClientRequestOutcomes) {
         for (risk, share) in &contribution.failures {
             *self.failure_counts.entry((*risk, share.to_bits())).or_default() += 1;
         }
@@ -165,17 +164,16 @@ impl OutcomeTotals {
             self.refilling_clients.insert(location);
         }
     }
-    /// Removes a client's contribution from the summed outcome probabilities.
-    pub(super) fn remove(&mut self, location: ClientLocation, contribution: &ClientOutcomes) {
+    pub(super) fn remove(&mut self, location: ClientLocation, contribution: &ClientRequestOutcomes) {
         self.shares.replace(&contribution.request_shares, &[]);
         self.subtract_failures_and_counts(location, contribution);
     }
-    fn subtract_failures_and_counts(&mut self, location: ClientLocation, contribution: &ClientOutcomes) {
+    fn subtract_failures_and_counts(&mut self, location: ClientLocation, contribution: &ClientRequestOutcomes) {
         for (risk, share) in &contribution.failures {
-            decrement(&mut self.failure_counts, &(*risk, share.to_bits()));
+            decrement_count(&mut self.failure_counts, &(*risk, share.to_bits()));
         }
         for risk in &contribution.risks {
-            decrement(&mut self.risk_counts, risk);
+            decrement_count(&mut self.risk_counts, risk);
         }
         self.failing_client_count -= usize::from(contribution.all_requests_fail);
         self.connectable_client_count -= usize::from(contribution.can_connect);
@@ -187,17 +185,16 @@ impl OutcomeTotals {
         }
     }
 
-    /// Whether no client's state can change as a result of sending requests.
+    /// Whether sending requests can change no client's state, such as its connection pool.
     pub(super) fn is_unchanged_by_requests(&self) -> bool {
         self.changing_clients.is_empty() && self.refilling_clients.is_empty()
     }
-    /// Whether no new connection can fail.
-    pub(super) fn never_fails(&self) -> bool {
+    pub(super) fn no_connect_can_fail(&self) -> bool {
         self.failure_counts.is_empty() && self.changing_clients.is_empty()
     }
-    /// Returns the clients whose outcomes change with each request or over time, sorted.
+    /// Returns the clients whose chances of losing a request change with each request or over time, sorted.
     #[inline]
-    pub(super) fn clients_with_changing_odds(&self) -> Vec<ClientLocation> {
+    pub(super) fn clients_with_varying_outcomes(&self) -> Vec<ClientLocation> {
         if self.changing_clients.is_empty() { Vec::new() } else { self.changing_clients.iter().copied().collect() }
     }
     /// Returns the clients that are reopening connections and are affected by a change on node `changed_node` (`None`:
@@ -214,19 +211,17 @@ impl OutcomeTotals {
     }
     /// Returns the connection failure probabilities, summed over all clients except those whose outcomes change with
     /// each request or over time.
-    pub(super) fn failure_probabilities(&self) -> impl Iterator<Item = (LossRisk, f64)> + '_ {
+    pub(super) fn connect_failure_probabilities(&self) -> impl Iterator<Item = (LossRisk, f64)> + '_ {
         self.failure_counts.iter().map(|((risk, share), count)| (*risk, f64::from_bits(*share) * *count as f64))
     }
-    /// Returns the ways in which any client's request can be lost.
     pub(super) fn loss_risks(&self) -> Vec<LossRisk> {
         if self.risk_counts.is_empty() { Vec::new() } else { self.risk_counts.keys().copied().collect() }
     }
     /// Whether every request fails for all `clients` clients. Returns `false` if there are none.
-    pub(super) fn all_fail(&self, clients: usize) -> bool {
+    pub(super) fn all_clients_fail(&self, clients: usize) -> bool {
         clients > 0 && self.failing_client_count == clients
     }
-    /// Whether any client's new connections can succeed.
-    pub(super) fn any_can_connect(&self) -> bool {
+    pub(super) fn any_client_can_connect(&self) -> bool {
         self.connectable_client_count > 0
     }
     /// Returns the distribution of answered requests by load balancer target and pod. The fractions sum to 1.
@@ -235,7 +230,7 @@ impl OutcomeTotals {
     }
 }
 
-fn decrement<K: Ord>(counts: &mut BTreeMap<K, u64>, key: &K) {
+fn decrement_count<K: Ord>(counts: &mut BTreeMap<K, u64>, key: &K) {
     if let Some(count) = counts.get_mut(key) {
         *count -= 1;
         if *count == 0 {

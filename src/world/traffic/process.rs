@@ -2,7 +2,7 @@
 
 use super::backends::{ProcessStage, ServingSpeed};
 use super::groups::ClientGroup;
-use super::interruptions::Interruption;
+use super::interruptions::ConnectionInterruption;
 use super::service_time::ServiceTimes;
 use super::{Traffic, TrafficEvent};
 use crate::base::{IdSet, Name, Span};
@@ -16,7 +16,7 @@ use crate::world::tables::serving::Serving;
 use crate::world::tables::targets::Target;
 
 /// Upper bound on how long a draining process waits to announce its shutdown on every connection.
-const MAX_DRAIN_WAIT: Span = Span::mins(60);
+const MAX_CLOSE_NOTICE_WAIT: Span = Span::mins(60);
 /// How long a draining process announces its shutdown to most-recently-used connection pools. Such a pool keeps spare
 /// connections that carry no request for minutes, which a server closes as idle instead of waiting for them.
 /// Source: rollproof's measurement of a Go server that sent `Connection: close` for 2 s and lost no request.
@@ -29,16 +29,17 @@ impl Traffic {
         pod: PodId,
         stage: ProcessStage,
         serving: Serving,
-        interruption: Option<Interruption>,
+        interruption: Option<ConnectionInterruption>,
         ctx: &mut Ctx<'_>,
     ) {
         let before = self.backends.pods[pod];
-        let mut groups = self.groups_affected_by(pod, before.serving == Serving::Open || serving == Serving::Open);
+        let mut groups =
+            self.client_groups_affected_by(pod, before.serving == Serving::Open || serving == Serving::Open);
         if !groups.is_empty() {
             self.count_requests_until_now(&groups, ctx);
             groups.retain(|id| self.interrupt_connections_to_pod(*id, pod, interruption, ctx));
         }
-        if interruption == Some(Interruption::ResetConnections) {
+        if interruption == Some(ConnectionInterruption::ResetConnections) {
             self.queues.remove(&pod);
         }
         self.backends.pods[pod].stage = stage;
@@ -53,8 +54,8 @@ impl Traffic {
             self.leave_connections_half_open(pod);
         }
         for id in groups {
-            if !self.groups[id].even_shares_stay_valid(pod, &self.backends) {
-                self.recompute_outcomes(&[id], ctx);
+            if !self.groups[id].even_split_stays_valid(pod, &self.backends) {
+                self.recompute_connect_outcomes(&[id], ctx);
             }
         }
         self.on_workload_changed(self.backends.workload_of(pod), ctx);
@@ -66,20 +67,19 @@ impl Traffic {
         &mut self,
         group_id: GroupId,
         pod: PodId,
-        interruption: Option<Interruption>,
+        interruption: Option<ConnectionInterruption>,
         ctx: &mut Ctx<'_>,
     ) -> bool {
         let group = &mut self.groups[group_id];
-        let looks = !group.depends_only_on_endpoints(ctx) || group.can_reach(pod);
-        if let Some(interruption) = interruption.filter(|_| group.uses_workload(self.backends.workload_of(pod))) {
+        let looks = !group.depends_only_on_endpoints(ctx) || group.can_reach_pod(pod);
+        if let Some(interruption) = interruption.filter(|_| group.sends_requests_to(self.backends.workload_of(pod))) {
             group.interrupt_pod_requests(pod, interruption, &self.backends, &mut self.ledgers[group_id], ctx);
         }
         looks
     }
 
-    /// Returns the client groups that send requests to the pod and, if `hosts_clients` is set, those that run in its
-    /// workload.
-    fn groups_affected_by(&self, pod: PodId, hosts_clients: bool) -> Vec<GroupId> {
+    /// Returns the client groups that send requests to the pod and, if `hosts_clients`, those that run in its workload.
+    fn client_groups_affected_by(&self, pod: PodId, hosts_clients: bool) -> Vec<GroupId> {
         let app = self.backends.workload_of(pod);
         let mut groups = Vec::new();
         for id in self.groups_by_target_app[app].iter().filter(|id| self.groups[**id].is_affected_by_pod(pod)) {
@@ -113,12 +113,11 @@ impl Traffic {
         self.transition_pod_process(pod, ProcessStage::Starting, serving, None, ctx);
         let sort = self.backends.serving_profile(pod);
         if !sort.never_listens && !self.apps_failing_to_listen.contains(&sort.app) {
-            self.schedule_listen(pod, name, number, ctx);
+            self.schedule_listener_start(pod, name, number, ctx);
         }
     }
 
-    /// Schedules the process to start listening after a sampled start-up time.
-    fn schedule_listen(&mut self, pod: PodId, name: Name, start_number: u32, ctx: &mut Ctx<'_>) {
+    fn schedule_listener_start(&mut self, pod: PodId, name: Name, start_number: u32, ctx: &mut Ctx<'_>) {
         let app = &ctx.spec.apps[self.backends.workload_of(pod)];
         let mut draw = ctx.draw(Purpose::AppStart, name, u64::from(start_number));
         let wait = app.start_up.sample(&mut draw);
@@ -135,7 +134,7 @@ impl Traffic {
         for pod in ctx.store.pods_of(app).to_vec() {
             let Some(process) = self.backends.pods.get(pod).copied() else { continue };
             if process.stage == ProcessStage::Starting && !self.backends.serving_profile(pod).never_listens {
-                self.schedule_listen(pod, ctx.store.pods().name(pod), process.generation(), ctx);
+                self.schedule_listener_start(pod, ctx.store.pods().name(pod), process.generation(), ctx);
             }
         }
     }
@@ -161,7 +160,7 @@ impl Traffic {
     }
 
     pub(super) fn on_warmed_up(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        let groups = self.groups_affected_by(pod, false);
+        let groups = self.client_groups_affected_by(pod, false);
         self.count_requests_until_now(&groups, ctx);
         let process = &mut self.backends.pods[pod];
         let slow = process.node().is_some_and(|node| self.cpu_starved_nodes.contains(&node));
@@ -178,7 +177,7 @@ impl Traffic {
         }
         for pod in ctx.store.pods_on(node).to_vec() {
             self.backends.track_pod(pod, ctx);
-            let groups = self.groups_affected_by(pod, false);
+            let groups = self.client_groups_affected_by(pod, false);
             self.count_requests_until_now(&groups, ctx);
             let process = &mut self.backends.pods[pod];
             if process.speed() != ServingSpeed::WarmingUp {
@@ -212,9 +211,9 @@ impl Traffic {
                 self.transition_pod_process(pod, ProcessStage::Running, Serving::Leaving, None, ctx)
             }
             OnSigterm::Ignore => {}
-            OnSigterm::Exit => self.exit_process(pod, Some(Interruption::ResetConnections), ctx),
+            OnSigterm::Exit => self.exit_process(pod, Some(ConnectionInterruption::ResetConnections), ctx),
             OnSigterm::CloseIdle | OnSigterm::Drain if !listens => self.exit_process(pod, None, ctx),
-            OnSigterm::CloseIdle => self.close_listener(pod, Interruption::CloseListener, ctx),
+            OnSigterm::CloseIdle => self.close_listener(pod, ConnectionInterruption::CloseListener, ctx),
             OnSigterm::Drain => {
                 let is_last_used = |group: &ClientGroup| ctx.spec.groups[group.id].connections == Connections::LastUsed;
                 let last_used = self.sample_drain_time(pod, is_last_used, ctx).min(MRU_POOL_DRAIN_WAIT);
@@ -223,7 +222,7 @@ impl Traffic {
                     pod,
                     ProcessStage::Draining,
                     Serving::Leaving,
-                    Some(Interruption::AnnounceClose),
+                    Some(ConnectionInterruption::AnnounceClose),
                     ctx,
                 );
                 ctx.after(wait, Event::Traffic(TrafficEvent::Closes { pod, process: process.generation() }));
@@ -233,7 +232,7 @@ impl Traffic {
 
     /// Stops accepting connections and schedules the exit after the last response. Open streams block the exit until
     /// SIGKILL.
-    pub(super) fn close_listener(&mut self, pod: PodId, interruption: Interruption, ctx: &mut Ctx<'_>) {
+    pub(super) fn close_listener(&mut self, pod: PodId, interruption: ConnectionInterruption, ctx: &mut Ctx<'_>) {
         let (process, sort) = (self.backends.pods[pod], self.backends.serving_profile(pod));
         let app = &ctx.spec.apps[sort.app];
         let (fronts, wait_behind) = self.proxied_groups_and_drain_time(pod, ctx);
@@ -279,7 +278,7 @@ impl Traffic {
         (passing, last)
     }
 
-    /// Exits the process, or checks again later if a pod with a concurrency limit is still processing requests.
+    /// Exits the pod's process, or checks again later if it has a concurrency limit and is still processing requests.
     pub(super) fn exit_when_idle(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let process = self.backends.pods[pod];
         if self.queues.get(&pod).is_some_and(|desk| desk.busy_workers > 0) {
@@ -289,7 +288,7 @@ impl Traffic {
         self.exit_process(pod, None, ctx);
     }
 
-    fn exit_process(&mut self, pod: PodId, interruption: Option<Interruption>, ctx: &mut Ctx<'_>) {
+    fn exit_process(&mut self, pod: PodId, interruption: Option<ConnectionInterruption>, ctx: &mut Ctx<'_>) {
         let silent = self.backends.pods[pod].serving == Serving::Silent;
         let serving = if silent { Serving::Silent } else { Serving::Refusing };
         self.transition_pod_process(pod, ProcessStage::None, serving, interruption, ctx);
@@ -303,7 +302,13 @@ impl Traffic {
             return;
         }
         let serving = if process.serving == Serving::Silent { Serving::Silent } else { Serving::Refusing };
-        self.transition_pod_process(pod, ProcessStage::None, serving, Some(Interruption::ResetConnections), ctx);
+        self.transition_pod_process(
+            pod,
+            ProcessStage::None,
+            serving,
+            Some(ConnectionInterruption::ResetConnections),
+            ctx,
+        );
     }
 
     pub(super) fn set_sandbox_exists(&mut self, pod: PodId, exists: bool, ctx: &mut Ctx<'_>) {
@@ -313,13 +318,12 @@ impl Traffic {
             (true, Serving::Silent) => self.transition_pod_process(pod, process.stage, Serving::Refusing, None, ctx),
             (true, Serving::Refusing | Serving::Open | Serving::Leaving | Serving::Closing) => {}
             (false, _) => {
-                let interruption = (process.stage != ProcessStage::None).then_some(Interruption::BlackHole);
+                let interruption = (process.stage != ProcessStage::None).then_some(ConnectionInterruption::BlackHole);
                 self.transition_pod_process(pod, ProcessStage::None, Serving::Silent, interruption, ctx);
             }
         }
     }
 
-    /// Applies a change in a node's power state or network link to its pods and clients.
     pub(super) fn apply_host_change(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         self.backends.add_new_nodes(ctx);
         let (before, now) = (self.backends.host_state(node), ctx.net.host(node));
@@ -336,13 +340,19 @@ impl Traffic {
                 let (group, ledger): (&mut ClientGroup, _) = (&mut self.groups[id], &mut self.ledgers[id]);
                 let is_called = hosted.contains(group.app) || hosted.contains(group.backend_workload());
                 for pod in pods.iter().copied().filter(|_| is_called) {
-                    if group.uses_workload(self.backends.workload_of(pod)) && group.is_affected_by_pod(pod) {
-                        group.interrupt_pod_requests(pod, Interruption::BlackHole, &self.backends, ledger, ctx);
+                    if group.sends_requests_to(self.backends.workload_of(pod)) && group.is_affected_by_pod(pod) {
+                        group.interrupt_pod_requests(
+                            pod,
+                            ConnectionInterruption::BlackHole,
+                            &self.backends,
+                            ledger,
+                            ctx,
+                        );
                     }
                 }
                 group.interrupt_target_requests(
                     Target::Node(node),
-                    Interruption::BlackHole,
+                    ConnectionInterruption::BlackHole,
                     &self.backends,
                     ledger,
                     ctx,
@@ -358,7 +368,7 @@ impl Traffic {
             .collect();
         self.backends.set_host_state(node, now);
         if before.powered && !now.powered {
-            self.routing_tables.forget_node(node);
+            self.routing_tables.forget_node_rules(node);
             for pod in pods {
                 self.backends.pods[pod].stage = ProcessStage::None;
                 self.backends.pods[pod].bump_generation();
@@ -369,7 +379,7 @@ impl Traffic {
             }
         }
         self.regroup_node_after_host_change(node, before.powered && before.linked, ctx);
-        self.recompute_outcomes(&concerned, ctx);
+        self.recompute_connect_outcomes(&concerned, ctx);
         self.update_cluster_dns(ctx);
     }
 
@@ -382,7 +392,7 @@ impl Traffic {
             .map(|id| &self.groups[*id])
             .filter(|it| includes_group(it));
         let held: Vec<(u64, f64)> =
-            groups.flat_map(|group| group.connections_to(pod)).filter(|(_, rate)| *rate > 0.0).collect();
+            groups.flat_map(|group| group.connection_loads_to(pod)).filter(|(_, rate)| *rate > 0.0).collect();
         if held.is_empty() {
             return Span::ZERO;
         }
@@ -394,14 +404,15 @@ impl Traffic {
                 |(count, rate): &(u64, f64)| *count as f64 * libm::log(-libm::expm1(-rate * after.as_secs_f64()));
             held.iter().map(told).sum::<f64>() >= log_uniform
         };
-        // The drain time lies between the times for the highest and the lowest per-connection request rate, which are
-        // usually equal.
+        // The connection drain time lies between the times for the highest and the lowest per-connection request rate,
+        // which are usually equal.
         let connections: u64 = held.iter().map(|(count, _)| count).sum();
         let requests = -libm::log(-libm::expm1(log_uniform / connections as f64));
-        let bounds = held.iter().map(|(_, rate)| ((requests / rate * 1e9) as u64).min(MAX_DRAIN_WAIT.as_nanos() - 1));
+        let bounds =
+            held.iter().map(|(_, rate)| ((requests / rate * 1e9) as u64).min(MAX_CLOSE_NOTICE_WAIT.as_nanos() - 1));
         let mut low = bounds.clone().min().filter(|low| !all_told(Span::nanos(*low))).map_or(0, |low| low + 1);
         let high = bounds.max().map(|high| high + 1).filter(|high| all_told(Span::nanos(*high)));
-        let mut high = high.unwrap_or(MAX_DRAIN_WAIT.as_nanos());
+        let mut high = high.unwrap_or(MAX_CLOSE_NOTICE_WAIT.as_nanos());
         while low < high {
             let middle = low + (high - low) / 2;
             if all_told(Span::nanos(middle)) { high = middle } else { low = middle + 1 }

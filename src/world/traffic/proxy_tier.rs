@@ -7,7 +7,7 @@
 use super::backends::{Backends, ConnectResponse};
 use super::connect_outcomes::{ConnectOutcomes, ConnectionPath};
 use super::groups::Client;
-use super::interruptions::{InFlightOutcome, Interruption, RequestStage};
+use super::interruptions::{ConnectionInterruption, InFlightOutcome, RequestStage};
 use super::request_shares::RequestShare;
 use super::routing_tables::{EndpointView, RoutingTables};
 use super::time_at_risk::LossRisk;
@@ -17,16 +17,16 @@ use crate::world::messages::effects::Ctx;
 use crate::world::messages::fact::Loss;
 use crate::world::spec::RouterSpec;
 
-/// The front tier (an ingress controller or frontend) that a client group's requests pass through.
+/// The proxying workload (an ingress controller or frontend) that client requests pass through.
 #[derive(Clone, Debug)]
 pub(super) struct ProxyTier {
     /// The backend workload that finally answers the requests.
     pub(super) backend_app: AppId,
-    /// Time from sending a request until it reaches the backend pod: two network hops plus the front pod's latency.
+    /// Time from sending a request until it reaches the backend pod: two network hops plus the proxying pod's latency.
     pub(super) delay_to_backend: Span,
     /// For each proxying (front) pod, the probabilities that its backend connections succeed or fail. Sorted by pod.
     outcomes_by_proxy_pod: Vec<(PodId, ConnectOutcomes)>,
-    /// The front pods' routing configuration. With `None`, they use their nodes' kube-proxy rules.
+    /// The ingress controller's routing settings. With `None`, the proxying pods use their nodes' kube-proxy rules.
     router: Option<RouterSpec>,
     /// The clients' request timeout.
     timeout: Span,
@@ -46,7 +46,7 @@ impl ProxyTier {
         }
     }
 
-    /// Returns the latency that the front tier adds, compared with one direct network `delay`.
+    /// Returns the latency that the ingress or frontend pod adds, compared with one direct network `delay`.
     pub(super) fn added_latency(&self, delay: Span) -> Span {
         self.delay_to_backend - delay
     }
@@ -85,13 +85,13 @@ impl ProxyTier {
         let Some(node) = backends.pods[proxy_pod].node() else { return nowhere(Loss::BlackHole) };
         match &self.router {
             None => {
-                views.track_rules(node, self.backend_app, group, ctx);
+                views.track_proxy_rules(node, self.backend_app, group, ctx);
                 ConnectOutcomes::for_client_on_node(node, self.backend_app, views, backends)
             }
             Some(router) => {
                 views.track_ingress_routes(proxy_pod, self.backend_app, group, ctx);
-                match views.ingress_view(proxy_pod, self.backend_app).filter(|view| view.is_synced()) {
-                    // The router is listening but has no backends yet, so it returns 503.
+                match views.ingress_endpoint_view(proxy_pod, self.backend_app).filter(|view| view.is_synced()) {
+                    // The ingress controller is listening but has no backends yet, so it returns 503.
                     None => nowhere(Loss::NoEndpoint),
                     Some(view) => ingress_connect_outcomes(proxy_pod, view, router, self.timeout, backends),
                 }
@@ -99,14 +99,12 @@ impl ProxyTier {
         }
     }
 
-    /// Returns the probabilities that the backend connections of the proxying pod `proxy_pod` succeed or fail.
     pub(super) fn connect_outcomes_of(&self, proxy_pod: PodId) -> Option<&ConnectOutcomes> {
         let place = self.outcomes_by_proxy_pod.binary_search_by_key(&proxy_pod, |(pod, _)| *pod).ok()?;
         Some(&self.outcomes_by_proxy_pod[place].1)
     }
 
-    /// Whether any proxying (front) pod routes to this backend pod.
-    pub(super) fn routes_to(&self, pod: PodId) -> bool {
+    pub(super) fn routes_to_backend(&self, pod: PodId) -> bool {
         self.outcomes_by_proxy_pod.iter().any(|(_, picks)| picks.can_route_to(pod))
     }
 
@@ -135,7 +133,7 @@ impl ProxyTier {
     /// `proxy_next_upstream error timeout`.
     pub(super) fn outcome_of_backend_failure(
         &self,
-        interruption: Interruption,
+        interruption: ConnectionInterruption,
         stage: RequestStage,
         idempotent: bool,
     ) -> InFlightOutcome {
@@ -143,43 +141,53 @@ impl ProxyTier {
         let keeps = self.router.as_ref().is_some_and(|router| router.keeps);
         match (interruption, stage) {
             (
-                Interruption::BlackHole,
+                ConnectionInterruption::BlackHole,
                 RequestStage::InTransit | RequestStage::Processing | RequestStage::ListenBacklog(_),
             ) => InFlightOutcome::Lost(Loss::BlackHole),
             (
-                Interruption::AnnounceClose,
+                ConnectionInterruption::AnnounceClose,
                 RequestStage::InTransit | RequestStage::Processing | RequestStage::ListenBacklog(_),
             ) => InFlightOutcome::Unaffected,
-            (Interruption::CloseListener | Interruption::CloseAfterAnnounce, RequestStage::ListenBacklog(_))
-                if keeps =>
-            {
-                InFlightOutcome::Unaffected
-            }
             (
-                Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAfterAnnounce,
+                ConnectionInterruption::CloseListener | ConnectionInterruption::CloseAfterAnnounce,
+                RequestStage::ListenBacklog(_),
+            ) if keeps => InFlightOutcome::Unaffected,
+            (
+                ConnectionInterruption::ResetConnections
+                | ConnectionInterruption::CloseListener
+                | ConnectionInterruption::CloseAfterAnnounce,
                 RequestStage::ListenBacklog(_),
             ) if tries && idempotent => InFlightOutcome::Resent,
             (
-                Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAfterAnnounce,
+                ConnectionInterruption::ResetConnections
+                | ConnectionInterruption::CloseListener
+                | ConnectionInterruption::CloseAfterAnnounce,
                 RequestStage::ListenBacklog(_),
             ) => InFlightOutcome::Lost(Loss::Reset),
-            (Interruption::CloseListener | Interruption::CloseAfterAnnounce, RequestStage::Processing) => {
-                InFlightOutcome::Unaffected
-            }
-            (Interruption::ResetConnections, RequestStage::Processing) if tries && idempotent => {
+            (
+                ConnectionInterruption::CloseListener | ConnectionInterruption::CloseAfterAnnounce,
+                RequestStage::Processing,
+            ) => InFlightOutcome::Unaffected,
+            (ConnectionInterruption::ResetConnections, RequestStage::Processing) if tries && idempotent => {
                 InFlightOutcome::Resent
             }
-            (Interruption::ResetConnections, RequestStage::Processing) => InFlightOutcome::Lost(Loss::Reset),
+            (ConnectionInterruption::ResetConnections, RequestStage::Processing) => InFlightOutcome::Lost(Loss::Reset),
             (
-                Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAfterAnnounce,
+                ConnectionInterruption::ResetConnections
+                | ConnectionInterruption::CloseListener
+                | ConnectionInterruption::CloseAfterAnnounce,
                 RequestStage::InTransit,
             ) if keeps && !(tries && idempotent) => InFlightOutcome::Lost(Loss::Reset),
             (
-                Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAfterAnnounce,
+                ConnectionInterruption::ResetConnections
+                | ConnectionInterruption::CloseListener
+                | ConnectionInterruption::CloseAfterAnnounce,
                 RequestStage::InTransit,
             ) if tries => InFlightOutcome::Resent,
             (
-                Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAfterAnnounce,
+                ConnectionInterruption::ResetConnections
+                | ConnectionInterruption::CloseListener
+                | ConnectionInterruption::CloseAfterAnnounce,
                 RequestStage::InTransit,
             ) => InFlightOutcome::Lost(Loss::Refused),
         }
@@ -229,7 +237,7 @@ fn ingress_connect_outcomes(
 /// `max_timeouts` connect timeouts.
 fn proxy_retry_loss_probabilities([good, refusing, silent]: [usize; 3], tries: u32, max_timeouts: u64) -> (f64, f64) {
     let (mut refused, mut silenced) = (0.0, 0.0);
-    // Probability that all attempts so far have failed, indexed by how many of them timed out.
+    // Probability that all connection attempts so far have failed, indexed by how many of them timed out.
     let mut failing = vec![1.0];
     for tried in 0..(tries as usize).min(refusing + silent) {
         let left = good + refusing + silent - tried;
@@ -267,7 +275,7 @@ mod tests {
 
     #[test]
     fn loss_probabilities_stay_cheap_for_a_thousand_pods_and_attempts() {
-        // Two thirds of the pods are bad, so 2,000 attempts almost certainly reach a healthy one.
+        // Two thirds of the pods refuse or ignore connections, so 2,000 attempts almost certainly reach a healthy one.
         let (refused, silenced) = proxy_retry_loss_probabilities([1_000, 1_000, 1_000], 2_000, 10_000);
         assert!(refused + silenced < 1e-9, "{refused} {silenced}");
         let (refused, silenced) = proxy_retry_loss_probabilities([0, 500, 500], 1_000, 10_000);

@@ -25,13 +25,12 @@ impl Traffic {
         self.count_requests_until_now(&groups, ctx);
         self.backends.may_return_errors = true;
         self.backends.availability.insert(app, access);
-        self.recompute_outcomes(&groups, ctx);
+        self.recompute_connect_outcomes(&groups, ctx);
     }
 }
 
 impl Backends {
-    /// The fraction of requests that the pod answers with an error.
-    pub(super) fn error_fraction(&self, pod: PodId) -> f64 {
+    pub(super) fn error_response_fraction(&self, pod: PodId) -> f64 {
         let profile = self.serving_profile(pod);
         if self.availability.get(&profile.app).is_some_and(|access| access.pod_rejects_requests(pod)) {
             1.0
@@ -40,15 +39,15 @@ impl Backends {
         }
     }
 
-    /// The members of a workload among which clients fail over by themselves. `None` if they use its Service.
+    /// The pods of a workload among which clients fail over by themselves. `None` if they use its Service.
     #[inline]
-    pub(super) fn client_failover_members(&self, app: AppId) -> Option<&[PodId]> {
+    pub(super) fn client_failover_pods(&self, app: AppId) -> Option<&[PodId]> {
         self.availability.get(&app).map(|access| access.failover_pods.as_slice()).filter(|pods| !pods.is_empty())
     }
 }
 
 impl ConnectOutcomes {
-    /// Adds the outcomes for a client on `node` that retries until one of `members` answers.
+    /// Adds the connection outcomes for a client on `node` that retries until one of the pods `members` answers.
     pub(super) fn add_direct_members(&mut self, node: NodeId, members: &[PodId], backends: &Backends) {
         let serves = |pod: &PodId| backends.connect_response(Some(node), *pod) == ConnectResponse::Accept;
         let serving: Vec<PodId> = members.iter().copied().filter(serves).collect();
@@ -59,8 +58,9 @@ impl ConnectOutcomes {
 }
 
 impl ClientGroup {
-    /// Whether the clients resend an interrupted request to another member, so that a pod's exit loses none.
+    /// Whether the clients resend an interrupted request to another pod of the application, so that a pod's exit loses
+    /// none.
     pub(super) fn resends_to_another_member(&self, backends: &Backends, ctx: &Ctx<'_>) -> bool {
-        backends.client_failover_members(self.app).is_some() && ctx.spec.groups[self.id].place != Place::Outside
+        backends.client_failover_pods(self.app).is_some() && ctx.spec.groups[self.id].place != Place::Outside
     }
 }

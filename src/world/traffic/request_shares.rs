@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use super::target_classes::{ClassId, EntryTarget};
+use super::target_classes::{ClassId, LbEntryTarget};
 use crate::world::ids::{NodeId, PodId};
 
 /// The fraction of a client group's answered requests that goes to a pod, optionally through a load balancer target.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RequestShare {
-    pub(super) via: EntryTarget,
+    pub(super) via: LbEntryTarget,
     /// The ingress controller or frontend pod that these requests pass through, if any.
     pub(super) proxy_pod: Option<PodId>,
     pub(super) pod: PodId,
@@ -16,8 +16,7 @@ pub(super) struct RequestShare {
 }
 
 impl RequestShare {
-    /// Whether these requests go to or through the pod.
-    pub(super) fn goes_through(&self, pod: PodId) -> bool {
+    pub(super) fn goes_to_or_via_pod(&self, pod: PodId) -> bool {
         self.pod == pod || self.proxy_pod == Some(pod)
     }
 }
@@ -27,31 +26,31 @@ impl RequestShare {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct PackedRequestShare(u128);
 
-/// The bit of a packed `EntryTarget` that marks a class of equivalent load balancer targets instead of a node id. No
+/// The bit of a packed `LbEntryTarget` that marks a class of equivalent load balancer targets instead of a node id. No
 /// run has this many nodes.
-const TARGET_CLASS_FLAG_BIT: u32 = 1 << 31;
+const LB_TARGET_CLASS_FLAG_BIT: u32 = 1 << 31;
 
 impl PackedRequestShare {
-    pub(super) fn new(via: EntryTarget, pod: PodId, share: f64) -> PackedRequestShare {
+    pub(super) fn new(via: LbEntryTarget, pod: PodId, share: f64) -> PackedRequestShare {
         let target = match via {
-            EntryTarget::Direct => 0,
-            EntryTarget::Node(node) => node.0 + 1,
-            EntryTarget::Class(class) => TARGET_CLASS_FLAG_BIT | class.0,
+            LbEntryTarget::Direct => 0,
+            LbEntryTarget::Node(node) => node.0 + 1,
+            LbEntryTarget::Class(class) => LB_TARGET_CLASS_FLAG_BIT | class.0,
         };
         PackedRequestShare(u128::from(target) << 96 | u128::from(pod.0) << 64 | u128::from(share.to_bits()))
     }
 
     /// Returns the packed load balancer target and pod, without the fraction.
-    fn route_key(self) -> u64 {
+    fn target_and_pod_key(self) -> u64 {
         (self.0 >> 64) as u64
     }
 
     /// Returns the combined fraction of requests of `count` clients that each send this fraction to the same pod.
     fn combined_share(self, count: u32) -> RequestShare {
         let via = match (self.0 >> 96) as u32 {
-            0 => EntryTarget::Direct,
-            node @ ..TARGET_CLASS_FLAG_BIT => EntryTarget::Node(NodeId(node - 1)),
-            class => EntryTarget::Class(ClassId(class - TARGET_CLASS_FLAG_BIT)),
+            0 => LbEntryTarget::Direct,
+            node @ ..LB_TARGET_CLASS_FLAG_BIT => LbEntryTarget::Node(NodeId(node - 1)),
+            class => LbEntryTarget::Class(ClassId(class - LB_TARGET_CLASS_FLAG_BIT)),
         };
         RequestShare {
             via,
@@ -87,9 +86,9 @@ impl RequestShareMultiset {
         let mut all = Vec::with_capacity(self.share_counts.len() + new.len());
         for &(flow, count) in &self.share_counts {
             while let Some(&first) = new.first().filter(|first| **first < flow) {
-                all.push((first, take_leading_copies(&mut new, first)));
+                all.push((first, take_leading_equal_shares(&mut new, first)));
             }
-            let count = count + take_leading_copies(&mut new, flow) - take_leading_copies(&mut old, flow);
+            let count = count + take_leading_equal_shares(&mut new, flow) - take_leading_equal_shares(&mut old, flow);
             if count > 0 {
                 all.push((flow, count));
             }
@@ -105,7 +104,7 @@ impl RequestShareMultiset {
 }
 
 fn normalized_shares(counted: &[(PackedRequestShare, u32)]) -> Arc<[RequestShare]> {
-    let ways = || counted.chunk_by(|(one, _), (other, _)| one.route_key() == other.route_key());
+    let ways = || counted.chunk_by(|(one, _), (other, _)| one.target_and_pod_key() == other.target_and_pod_key());
     let part = |way: &[(PackedRequestShare, u32)]| {
         way.iter().map(|(flow, count)| flow.combined_share(*count).fraction).sum::<f64>()
     };
@@ -119,8 +118,7 @@ fn normalized_shares(counted: &[(PackedRequestShare, u32)]) -> Arc<[RequestShare
     (0..count).map(next).collect()
 }
 
-/// Removes all leading copies of `share` from `shares` and returns their number.
-fn take_leading_copies(shares: &mut &[PackedRequestShare], share: PackedRequestShare) -> u32 {
+fn take_leading_equal_shares(shares: &mut &[PackedRequestShare], share: PackedRequestShare) -> u32 {
     let count = shares.iter().take_while(|other| **other == share).count();
     *shares = &shares[count..];
     count as u32
@@ -132,7 +130,7 @@ mod tests {
 
     #[test]
     fn shares_reflect_only_the_current_clients() {
-        let flow = |pod, share| PackedRequestShare::new(EntryTarget::Direct, PodId(pod), share);
+        let flow = |pod, share| PackedRequestShare::new(LbEntryTarget::Direct, PodId(pod), share);
         let (even, moved) = ([flow(1, 0.5), flow(2, 0.5)], [flow(0, 0.25), flow(0, 0.25), flow(2, 0.5)]);
         let mut flows = RequestShareMultiset::default();
         flows.replace(&[], &even);

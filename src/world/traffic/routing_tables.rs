@@ -15,7 +15,7 @@ pub(super) struct RoutingTables {
     /// Each workload's kube-proxy rules on the nodes where they are tracked. All nodes apply a change to one workload
     /// at about the same time, so this order keeps the affected rules together in memory.
     rules: IdVec<AppId, CopyOnWrite<BTreeMap<NodeId, TrackedProxyRules>>>,
-    nodes: IdVec<NodeId, NodeRuleIndex>,
+    nodes: IdVec<NodeId, NodeProxyRuleIndex>,
     pods: PodsByApp,
     /// The routing table of each router pod (such as an ingress controller) for each backend workload.
     routes: BTreeMap<(PodId, AppId), EndpointView>,
@@ -25,7 +25,7 @@ pub(super) struct RoutingTables {
     ingress_revisions: BTreeMap<PodId, Revision>,
 }
 
-/// Every pod of each workload, including removed pods that lagging rules may still list, as linked lists.
+/// Every pod of each workload, as linked lists. Includes removed pods that lagging kube-proxy rules may still list.
 #[derive(Clone, Debug, Default)]
 struct PodsByApp {
     newest_pod: IdVec<AppId, Option<PodId>>,
@@ -51,30 +51,29 @@ impl PodsByApp {
 
 /// What one kube-proxy sync changes, among the workloads that are tracked on its node.
 #[derive(Clone, Debug, Default)]
-pub(super) struct RuleChanges {
+pub(super) struct ProxyRuleChanges {
     pub(super) apps: Vec<AppId>,
-    /// The pods whose endpoints change, sorted. Empty if the node's rules are rebuilt.
+    /// The pods whose endpoints change, sorted. Empty if the node's kube-proxy rules are rebuilt.
     pods: Vec<(AppId, PodId)>,
-    /// The client groups that use the node's rules for `apps`, sorted.
+    /// The client groups that use the node's kube-proxy rules for `apps`, sorted.
     pub(super) groups: Vec<GroupId>,
 }
 
-/// An index of one node's entries in `RoutingTables::rules`.
 #[derive(Clone, Debug, Default)]
-struct NodeRuleIndex {
-    /// The workloads that are tracked on the node.
+struct NodeProxyRuleIndex {
+    /// The workloads whose kube-proxy rules are tracked on the node.
     apps: IdSet<AppId>,
     /// Includes every workload for which kube-proxy has committed the iptables filter table but not yet the nat table.
     awaiting_nat_commit: Vec<AppId>,
 }
 
-/// One node's tracked rules for one workload, and the client groups that use them.
+/// One node's kube-proxy rules for one workload, and the client groups that use them.
 #[derive(Clone, Debug)]
 struct TrackedProxyRules {
     view: EndpointView,
     /// The client groups that use these kube-proxy rules. A rule change affects only these groups.
     client_groups: Vec<GroupId>,
-    /// Whether the last sync left the destinations of the node's own new connections unchanged.
+    /// Whether the last kube-proxy sync left the destinations of the node's own new connections unchanged.
     last_sync_kept_destinations: bool,
 }
 
@@ -83,11 +82,11 @@ struct TrackedProxyRules {
 pub(super) struct EndpointView {
     /// The endpoints, sorted by pod.
     endpoints: Vec<(PodId, Endpoint)>,
-    /// Whether the rules have been programmed at least once.
     synced: bool,
     /// Whether terminating endpoints are used when no endpoint is ready.
     falls_back_to_terminating: bool,
-    /// Whether the reject rule is gone but the forwarding rule is not yet in place: see [`NAT_COMMIT_DELAY`].
+    /// Whether kube-proxy has removed the Service's reject rule but not yet added its forwarding rule
+    /// ([`NAT_COMMIT_DELAY`]).
     awaits_nat_commit: bool,
     /// A weighted traffic split: the pods of this ReplicaSet get this percentage.
     traffic_split: Option<(SetId, u32)>,
@@ -118,7 +117,6 @@ impl EndpointView {
             ..EndpointView::for_ingress_controller(app, at, pods, ctx)
         }
     }
-    /// Whether the rules have been programmed at least once.
     pub(super) fn is_synced(&self) -> bool {
         self.synced
     }
@@ -173,7 +171,6 @@ impl EndpointView {
         };
         [side(percent, inside), side(100 - percent, outside)].into_iter().flatten().collect()
     }
-    /// Returns the pods that can receive new connections, among those that `pod_filter` accepts.
     fn eligible_pods(&self, pod_filter: impl Fn(PodId) -> bool) -> Vec<PodId> {
         let of = |wanted: Endpoint| {
             let kind = self.endpoints.iter().filter(move |(_, endpoint)| *endpoint == wanted);
@@ -190,7 +187,7 @@ impl EndpointView {
     pub(super) fn endpoint_count(&self) -> usize {
         self.endpoints.len()
     }
-    /// Returns the terminating endpoints that the rules still know but do not choose, because there are ready ones.
+    /// Returns the terminating endpoints that kube-proxy knows but does not choose, because there are ready ones.
     pub(super) fn unused_terminating_pods(&self) -> impl Iterator<Item = PodId> + '_ {
         let are_unused =
             self.falls_back_to_terminating && self.endpoints.iter().any(|(_, endpoint)| *endpoint == Endpoint::Ready);
@@ -198,12 +195,12 @@ impl EndpointView {
             self.endpoints.iter().filter(move |(_, endpoint)| are_unused && *endpoint == Endpoint::Terminating);
         unused.map(|(pod, _)| *pod)
     }
-    /// Whether the pod is a ready endpoint in these rules.
     pub(super) fn has_ready_endpoint(&self, pod: PodId) -> bool {
         let place = self.endpoints.binary_search_by_key(&pod, |(pod, _)| *pod);
         place.is_ok_and(|place| self.endpoints[place].1 == Endpoint::Ready)
     }
-    /// Whether kube-proxy is between its filter and nat commits, so new connections are neither rejected nor forwarded.
+    /// Whether kube-proxy is between its iptables filter and nat commits, so new connections are neither rejected nor
+    /// forwarded.
     pub(super) fn awaits_nat_commit(&self) -> bool {
         self.awaits_nat_commit
     }
@@ -228,17 +225,23 @@ impl EndpointView {
 }
 
 impl RoutingTables {
-    /// Returns the node's rules for the workload, if they are tracked.
-    pub(super) fn node_view(&self, node: NodeId, app: AppId) -> Option<&EndpointView> {
-        self.tracked_rules(node, app).map(|kept| &kept.view)
+    /// Returns the endpoints in the node's kube-proxy rules for the workload, if they are tracked.
+    pub(super) fn node_endpoint_view(&self, node: NodeId, app: AppId) -> Option<&EndpointView> {
+        self.tracked_proxy_rules(node, app).map(|kept| &kept.view)
     }
-    /// Starts tracking the node's rules for the workload, subscribes `group` to them and returns them.
-    pub(super) fn track_rules(&mut self, node: NodeId, app: AppId, group: GroupId, ctx: &Ctx<'_>) -> &EndpointView {
+    /// Starts tracking the node's kube-proxy rules for the workload, subscribes `group` to them and returns them.
+    pub(super) fn track_proxy_rules(
+        &mut self,
+        node: NodeId,
+        app: AppId,
+        group: GroupId,
+        ctx: &Ctx<'_>,
+    ) -> &EndpointView {
         while self.rules.len() <= app.index() {
             self.rules.push(CopyOnWrite::default());
         }
-        if self.tracked_rules(node, app).is_none_or(|kept| kept.client_groups.binary_search(&group).is_err()) {
-            self.nodes.entry(node, NodeRuleIndex::default()).apps.set_membership(app, true);
+        if self.tracked_proxy_rules(node, app).is_none_or(|kept| kept.client_groups.binary_search(&group).is_err()) {
+            self.nodes.entry(node, NodeProxyRuleIndex::default()).apps.set_membership(app, true);
             let kept = self.rules[app].entry(node).or_insert_with(|| {
                 let view = EndpointView::for_node(node, app, ctx.rules.revision(node), &mut self.pods, ctx);
                 TrackedProxyRules { view, client_groups: Vec::new(), last_sync_kept_destinations: false }
@@ -248,7 +251,7 @@ impl RoutingTables {
         &self.rules[app][&node].view
     }
     /// Returns a router pod's routes to the workload, if they are tracked.
-    pub(super) fn ingress_view(&self, ingress_pod: PodId, app: AppId) -> Option<&EndpointView> {
+    pub(super) fn ingress_endpoint_view(&self, ingress_pod: PodId, app: AppId) -> Option<&EndpointView> {
         self.routes.get(&(ingress_pod, app))
     }
     /// Starts tracking a router pod's routes to the workload and subscribes `group` to them.
@@ -262,7 +265,6 @@ impl RoutingTables {
             .entry((ingress_pod, app))
             .or_insert_with(|| EndpointView::for_ingress_controller(app, follows, &mut self.pods, ctx));
     }
-    /// Returns the client groups whose requests pass through the router pod.
     pub(super) fn client_groups_through(&self, ingress_pod: PodId) -> Vec<GroupId> {
         let all = self.groups_by_route.range((ingress_pod, AppId(0))..=(ingress_pod, AppId(u32::MAX)));
         let mut groups: Vec<GroupId> = all.flat_map(|(_, groups)| groups.iter().copied()).collect();
@@ -270,7 +272,6 @@ impl RoutingTables {
         groups.dedup();
         groups
     }
-    /// Updates a router pod's routes to EndpointSlice revision `to`.
     pub(super) fn update_ingress_routes(&mut self, ingress_pod: PodId, to: Revision, ctx: &Ctx<'_>) {
         let from = self.ingress_revisions.insert(ingress_pod, to).unwrap_or(Revision(0));
         let resumes = from != Revision(0) && ctx.store.reaches_back(from);
@@ -286,18 +287,22 @@ impl RoutingTables {
             }
         }
     }
-    /// Discards the rules of a node that has lost power. They are rebuilt when next needed.
-    pub(super) fn forget_node(&mut self, node: NodeId) {
-        for app in std::mem::take(self.nodes.entry(node, NodeRuleIndex::default())).apps.iter() {
+    /// Discards the kube-proxy rules of a node that has lost power. They are rebuilt when next needed.
+    pub(super) fn forget_node_rules(&mut self, node: NodeId) {
+        for app in std::mem::take(self.nodes.entry(node, NodeProxyRuleIndex::default())).apps.iter() {
             self.rules[app].remove(&node);
         }
     }
-    /// Sets `changes.groups` to the client groups that use the node's rules for any of `changes.apps`.
+    /// Sets `changes.groups` to the client groups that use the node's kube-proxy rules for any of `changes.apps`.
     #[inline]
-    fn fill_affected_client_groups(&self, node: NodeId, changes: &mut RuleChanges) {
+    fn fill_affected_client_groups(&self, node: NodeId, changes: &mut ProxyRuleChanges) {
         changes.groups.clear();
         changes.groups.extend(
-            changes.apps.iter().filter_map(|app| self.tracked_rules(node, *app)).flat_map(|kept| &kept.client_groups),
+            changes
+                .apps
+                .iter()
+                .filter_map(|app| self.tracked_proxy_rules(node, *app))
+                .flat_map(|kept| &kept.client_groups),
         );
         changes.groups.sort_unstable();
         changes.groups.dedup();
@@ -308,7 +313,7 @@ impl RoutingTables {
         node: NodeId,
         from: Revision,
         to: Revision,
-        changes: &mut RuleChanges,
+        changes: &mut ProxyRuleChanges,
         ctx: &Ctx<'_>,
     ) {
         changes.apps.clear();
@@ -326,12 +331,12 @@ impl RoutingTables {
         }
         self.fill_affected_client_groups(node, changes);
     }
-    /// Updates the node's rules from EndpointSlice revision `from` to `to`. `changes` is the result of
+    /// Updates the node's kube-proxy rules from EndpointSlice revision `from` to `to`. `changes` is the result of
     /// [`RoutingTables::collect_proxy_rule_changes`]. Returns whether any workload gains its first endpoint.
-    pub(super) fn update_rules(
+    pub(super) fn update_proxy_rules(
         &mut self,
         node: NodeId,
-        changes: &RuleChanges,
+        changes: &ProxyRuleChanges,
         from: Revision,
         to: Revision,
         ctx: &Ctx<'_>,
@@ -370,25 +375,26 @@ impl RoutingTables {
         }
         gains_first
     }
-    /// Whether the last sync left the destinations of the node's new connections to the workload unchanged.
+    /// Whether the last kube-proxy sync left the destinations of the node's new connections to the workload unchanged.
     pub(super) fn last_sync_kept_destinations(&self, node: NodeId, app: AppId) -> bool {
-        self.tracked_rules(node, app).is_some_and(|kept| kept.last_sync_kept_destinations)
+        self.tracked_proxy_rules(node, app).is_some_and(|kept| kept.last_sync_kept_destinations)
     }
-    /// Returns the workloads whose rules on the node are between the filter and nat commits, with their client groups.
-    pub(super) fn changes_awaiting_nat_commit(&self, node: NodeId) -> RuleChanges {
+    /// Returns the workloads, and their client groups, for which kube-proxy has committed iptables filter but not yet
+    /// nat rules.
+    pub(super) fn changes_awaiting_nat_commit(&self, node: NodeId) -> ProxyRuleChanges {
         let mut apps = self.nodes.get(node).map_or_else(Vec::new, |rules| rules.awaiting_nat_commit.clone());
-        apps.retain(|app| self.node_view(node, *app).is_some_and(EndpointView::awaits_nat_commit));
-        let mut changes = RuleChanges { apps, ..RuleChanges::default() };
+        apps.retain(|app| self.node_endpoint_view(node, *app).is_some_and(EndpointView::awaits_nat_commit));
+        let mut changes = ProxyRuleChanges { apps, ..ProxyRuleChanges::default() };
         self.fill_affected_client_groups(node, &mut changes);
         changes
     }
-    /// Records that the node's nat table has been committed, so its rules forward connections.
+    /// Records that kube-proxy has committed the node's iptables nat table, so connections are forwarded.
     pub(super) fn commit_nat_table(&mut self, node: NodeId) {
-        for app in self.nodes.entry(node, NodeRuleIndex::default()).awaiting_nat_commit.drain(..) {
+        for app in self.nodes.entry(node, NodeProxyRuleIndex::default()).awaiting_nat_commit.drain(..) {
             self.rules[app].entry(node).and_modify(|kept| kept.view.awaits_nat_commit = false);
         }
     }
-    fn tracked_rules(&self, node: NodeId, app: AppId) -> Option<&TrackedProxyRules> {
+    fn tracked_proxy_rules(&self, node: NodeId, app: AppId) -> Option<&TrackedProxyRules> {
         self.rules.get(app)?.get(&node)
     }
 }

@@ -5,8 +5,7 @@ use crate::engine::Dist;
 use crate::world::spec::AppSpec;
 
 /// Tail probability at which unbounded service time distributions are truncated.
-const TRUNCATION_PROBABILITY: f64 = 1e-12;
-/// The z-score of the 99th percentile of a normal distribution.
+const TRUNCATION_TAIL_PROBABILITY: f64 = 1e-12;
 const P99_Z_SCORE: f64 = 2.326_347_874_040_841;
 /// The z-score with a tail probability of 1e-12.
 const TAIL_TRUNCATION_Z_SCORE: f64 = 7.034_484_090_4;
@@ -18,7 +17,7 @@ pub(super) struct ServiceTime {
     /// Service time multiplier: 1 normally or 2 during warm-up, times the slowdown of a faulty pod template.
     slowdown_factor: u64,
     timeout: Span,
-    /// Fixed delay before service starts, such as a front tier's latency.
+    /// Fixed delay before service starts, such as an ingress controller's latency.
     initial_delay: Span,
 }
 
@@ -26,36 +25,30 @@ impl ServiceTime {
     pub(super) fn new(dist: Dist, warm: bool, timeout: Span) -> ServiceTime {
         ServiceTime { dist, slowdown_factor: if warm { 1 } else { 2 }, timeout, initial_delay: Span::ZERO }
     }
-    /// Returns the distribution for a pod that is slower by a factor of `slowdown`.
     pub(super) fn slowed_by(self, slowdown: u32) -> ServiceTime {
         ServiceTime { slowdown_factor: self.slowdown_factor * u64::from(slowdown.max(1)), ..self }
     }
-    /// Returns the distribution with an added fixed delay, such as a front tier's latency.
+    /// Returns the service time distribution with an added fixed delay, such as an ingress controller's latency.
     pub(super) fn with_added_delay(self, delay: Span) -> ServiceTime {
         ServiceTime { initial_delay: self.initial_delay + delay, ..self }
     }
-    /// Returns the distribution with the client's timeout reduced by `waited`.
-    pub(super) fn after_waiting(self, waited: Span) -> ServiceTime {
+    pub(super) fn with_timeout_reduced_by(self, waited: Span) -> ServiceTime {
         ServiceTime { timeout: self.timeout - waited.min(self.timeout), ..self }
     }
-    /// Returns the longest time that a request can be in flight.
     pub(super) fn max_time_in_flight(self) -> Span {
         let longest = longest_modeled_duration(self.dist).as_nanos().saturating_mul(self.slowdown_factor);
         longest.saturating_add(self.initial_delay.as_nanos()).min(self.timeout.as_nanos()).into_span()
     }
-    /// Returns the median time in flight, which is used to compute time at risk.
+    /// Returns a request's median time in flight, which is used to compute how long requests were at risk.
     pub(super) fn median(self) -> Span {
         (self.dist.median() * self.slowdown_factor + self.initial_delay).min(self.timeout)
     }
-    /// Returns the fraction of requests that exceed the client's timeout and are abandoned.
     pub(super) fn timeout_fraction(self) -> f64 {
         self.fraction_longer_than(self.timeout)
     }
-    /// Returns the mean time that a request is in flight, in seconds.
     pub(super) fn mean_secs(self) -> f64 {
         self.expected_secs_beyond(Span::ZERO) - self.expected_secs_beyond(self.timeout)
     }
-    /// Returns the fraction of requests that are in flight for longer than `duration`.
     pub(super) fn fraction_in_flight_beyond(self, duration: Span) -> f64 {
         if duration >= self.timeout { 0.0 } else { self.fraction_longer_than(duration) }
     }
@@ -126,23 +119,19 @@ impl ServiceTimes {
         let of = |works| ServiceTime::new(service_time_dist(app, works), warm, timeout);
         ServiceTimes([of(false), of(true)])
     }
-    /// Returns the distribution for requests sent with (`true`) or without CPU contention.
     pub(super) fn for_contention(self, is_contended: bool) -> ServiceTime {
         self.0[usize::from(is_contended)]
     }
-    /// Returns the distributions for a pod that is slower by a factor of `factor`.
     pub(super) fn slowed_by(self, factor: u32) -> ServiceTimes {
         ServiceTimes(self.0.map(|time| time.slowed_by(factor)))
     }
-    /// Returns the distributions with an added fixed delay, such as a front tier's latency.
+    /// Returns the service time distributions with an added fixed delay, such as an ingress controller's latency.
     pub(super) fn with_added_delay(self, delay: Span) -> ServiceTimes {
         ServiceTimes(self.0.map(|time| time.with_added_delay(delay)))
     }
-    /// Returns the distributions with the client's timeout reduced by `waited`.
-    pub(super) fn after_waiting(self, waited: Span) -> ServiceTimes {
-        ServiceTimes(self.0.map(|time| time.after_waiting(waited)))
+    pub(super) fn with_timeout_reduced_by(self, waited: Span) -> ServiceTimes {
+        ServiceTimes(self.0.map(|time| time.with_timeout_reduced_by(waited)))
     }
-    /// Returns the longest time that a request can be in flight, with or without CPU contention.
     pub(super) fn max_in_flight(self) -> Span {
         self.0[0].max_time_in_flight().max(self.0[1].max_time_in_flight())
     }
@@ -167,14 +156,14 @@ pub(super) fn longest_modeled_duration(dist: Dist) -> Span {
         Dist::Fixed(span) => span,
         Dist::Uniform { high, .. } => high,
         Dist::Exponential { base, mean } => {
-            base + span_from_secs(-libm::log(TRUNCATION_PROBABILITY) * mean.as_secs_f64())
+            base + span_from_secs(-libm::log(TRUNCATION_TAIL_PROBABILITY) * mean.as_secs_f64())
         }
         Dist::LogNormal { median, p99 } => {
             let sigma = lognormal_sigma(median, p99);
             span_from_secs(median.as_secs_f64() * libm::exp(sigma * TAIL_TRUNCATION_Z_SCORE))
         }
         Dist::Weibull { scale, shape_milli } => span_from_secs(
-            scale.as_secs_f64() * libm::pow(-libm::log(TRUNCATION_PROBABILITY), 1.0 / weibull_shape(shape_milli)),
+            scale.as_secs_f64() * libm::pow(-libm::log(TRUNCATION_TAIL_PROBABILITY), 1.0 / weibull_shape(shape_milli)),
         ),
     }
 }
@@ -191,7 +180,6 @@ fn normal_cdf(z: f64) -> f64 {
     0.5 * libm::erfc(-z / std::f64::consts::SQRT_2)
 }
 
-/// Returns the probability that the service time exceeds `threshold_secs` seconds.
 fn probability_longer_than(dist: Dist, threshold_secs: f64) -> f64 {
     match dist {
         Dist::Fixed(span) => f64::from(u8::from(span.as_secs_f64() > threshold_secs)),
@@ -267,8 +255,8 @@ fn expected_secs_beyond(dist: Dist, threshold_secs: f64) -> f64 {
     }
 }
 
-/// Integrates `survival` from `threshold_secs` to the longest service time with Simpson's rule. The grid is quadratic,
-/// because the distribution is steepest at the start.
+/// Integrates the survival function from `threshold_secs` to the longest service time with Simpson's rule. The grid is
+/// quadratic, because the distribution is steepest at the start.
 fn integrate_tail_by_simpson(dist: Dist, threshold_secs: f64) -> f64 {
     const SIMPSON_STEPS: u32 = 400;
     let length = longest_modeled_duration(dist).as_secs_f64() - threshold_secs;

@@ -1,5 +1,5 @@
-//! Simulates requests one by one. Used for queues and retry budgets, and as the reference for the faster mode that only
-//! counts requests per time interval.
+//! Simulates requests one by one. Used for pod request queues and retry budgets, and as the reference for the faster
+//! mode that only counts requests per time interval.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -8,10 +8,10 @@ use super::backends::Backends;
 use super::connect_outcomes::ConnectionPath;
 use super::connections::CheckoutResult;
 use super::groups::{ClientGroup, ClientLocation};
-use super::interruptions::{InFlightOutcome, Interruption, RequestStage, in_flight_outcome};
+use super::interruptions::{ConnectionInterruption, InFlightOutcome, RequestStage, in_flight_outcome};
 use super::interval_outcomes::failure_detection_delay;
 use super::ledger::Ledger;
-use super::mode::SimulationMode;
+use super::mode::RequestSimulationMode;
 use super::service_time::service_time_dist;
 use super::time_at_risk::LossRisk;
 use crate::base::{Ratio, Span, Time};
@@ -31,9 +31,8 @@ pub(super) struct SingleRequests {
     free_slots: Vec<u32>,
     /// Total requests sent. Also used as the key of each request's random samples.
     sent: u64,
-    /// Requests sent since the rate changed.
     sent_since_rate_change: u64,
-    /// Total retries made, for the retry budget.
+    /// Total request retries so far, which count against the retry budget.
     retried: u64,
     arrival_timer: Timer,
     arrival_scheduled: bool,
@@ -52,20 +51,18 @@ struct SingleRequest {
     location: ClientLocation,
     started_at: Time,
     retries_left: u32,
-    state: RequestState,
-    /// The front-tier pod (such as an ingress controller) that the request passes through.
+    state: SingleRequestState,
+    /// The proxying pod (such as an ingress controller) that the request passes through.
     proxy_pod: Option<PodId>,
     /// The node whose kube-proxy rules selected the pod.
     routing_node: Option<NodeId>,
-    /// The connection that the request holds and returns when it completes. Set only for unbounded pools.
+    /// The connection that the request holds until it completes. Set only for unbounded connection pools.
     path: Option<ConnectionPath>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum RequestState {
-    /// The pod is processing the request.
+enum SingleRequestState {
     Processing(PodId),
-    /// The request is waiting in the pod's queue.
     Queued(PodId),
     /// The request's new connection is black-holed. It waits until another connection becomes idle or it times out.
     Connecting(Option<PodId>),
@@ -74,10 +71,9 @@ enum RequestState {
 }
 
 impl SingleRequest {
-    /// Whether the request is in flight through this load balancer target.
-    fn goes_through(&self, target: Target) -> bool {
-        let (RequestState::Processing(pod) | RequestState::Queued(pod)) = self.state else { return false };
-        ConnectionPath { via: self.routing_node, pod: self.proxy_pod.unwrap_or(pod) }.goes_through(target)
+    fn goes_through_lb_target(&self, target: Target) -> bool {
+        let (SingleRequestState::Processing(pod) | SingleRequestState::Queued(pod)) = self.state else { return false };
+        ConnectionPath { via: self.routing_node, pod: self.proxy_pod.unwrap_or(pod) }.goes_through_lb_target(target)
     }
 }
 
@@ -92,7 +88,6 @@ struct RequestRoute {
 /// Identifies a request by client group, slab index and slab generation.
 pub(super) type SingleRequestId = (GroupId, u32, u32);
 
-/// The busy-worker count and request queue of a pod with a concurrency limit.
 #[derive(Clone, Debug, Default)]
 pub(super) struct PodRequestQueue {
     pub(super) busy_workers: u32,
@@ -129,16 +124,17 @@ impl SingleRequests {
         found.iter().for_each(|(place, _)| self.remove(*place));
         found.into_iter().map(|(_, call)| call).collect()
     }
-    /// Whether any request is in flight to or through the pod.
     pub(super) fn any_in_flight_at_pod(&self, pod: PodId) -> bool {
         let at = |call: &SingleRequest| match call.state {
-            RequestState::Processing(on) | RequestState::Queued(on) | RequestState::Connecting(Some(on))
+            SingleRequestState::Processing(on)
+            | SingleRequestState::Queued(on)
+            | SingleRequestState::Connecting(Some(on))
                 if on == pod =>
             {
                 true
             }
-            RequestState::Failed => false,
-            RequestState::Processing(_) | RequestState::Queued(_) | RequestState::Connecting(_) => {
+            SingleRequestState::Failed => false,
+            SingleRequestState::Processing(_) | SingleRequestState::Queued(_) | SingleRequestState::Connecting(_) => {
                 call.proxy_pod == Some(pod)
             }
         };
@@ -147,14 +143,13 @@ impl SingleRequests {
     /// Whether any of the client's requests holds a pooled connection.
     fn holds_connection(&self, location: ClientLocation) -> bool {
         let holds = |call: &SingleRequest| {
-            call.location == location && call.path.is_some() && call.state != RequestState::Failed
+            call.location == location && call.path.is_some() && call.state != SingleRequestState::Failed
         };
         self.slots.iter().any(|slab| slab.request.as_ref().is_some_and(holds))
     }
-    /// Removes and returns the client's oldest request that is waiting for a connection.
     fn take_oldest_connecting(&mut self, location: ClientLocation) -> Option<SingleRequest> {
         let opening = |slab: &RequestSlot| {
-            slab.request.filter(|it| it.location == location && matches!(it.state, RequestState::Connecting(_)))
+            slab.request.filter(|it| it.location == location && matches!(it.state, SingleRequestState::Connecting(_)))
         };
         let found = self.slots.iter().enumerate().filter_map(|(place, slab)| Some((opening(slab)?, place as u32)));
         let (call, place) = found.min_by_key(|(call, _)| call.sequence_number)?;
@@ -169,14 +164,13 @@ impl SingleRequests {
 
 impl ClientGroup {
     /// Schedules the next arrival if the group's requests are simulated individually and none is scheduled.
-    pub(super) fn start_arrivals(&mut self, ctx: &mut Ctx<'_>) {
-        if self.mode == SimulationMode::PerRequest && !self.single_requests.arrival_scheduled {
+    pub(super) fn start_request_arrivals(&mut self, ctx: &mut Ctx<'_>) {
+        if self.mode == RequestSimulationMode::PerRequest && !self.single_requests.arrival_scheduled {
             self.schedule_next_arrival(ctx);
         }
     }
-    /// Reschedules the next arrival after the request rate has changed.
     pub(super) fn reschedule_arrival(&mut self, ctx: &mut Ctx<'_>) {
-        if self.mode == SimulationMode::PerRequest {
+        if self.mode == RequestSimulationMode::PerRequest {
             self.single_requests.sent_since_rate_change = 0;
             self.schedule_next_arrival(ctx);
         }
@@ -197,7 +191,7 @@ impl ClientGroup {
         }
     }
 
-    /// Sends one request and schedules the next arrival.
+    /// Sends one client request and schedules the next one.
     pub(super) fn on_arrival(
         &mut self,
         generation: crate::engine::Generation,
@@ -240,7 +234,7 @@ impl ClientGroup {
         let connects = self.connects_per_client_per_sec(ctx);
         let client = &mut self.clients[place];
         let picks = client
-            .connect_outcomes_between(ctx.now, ctx.now + CONNTRACK_SAMPLE_WINDOW, backends)
+            .connect_outcomes_between(ctx.now, ctx.now + CONNTRACK_AVERAGING_WINDOW, backends)
             .with_path_per_lb_target(backends)
             .into_owned();
         let location = client.location;
@@ -258,17 +252,17 @@ impl ClientGroup {
         {
             client.stale_conntrack.record_attempt(pod, ctx.now, connects);
         }
-        self.update_client_outcome_odds(place, backends, ctx);
+        self.update_client_loss_chances(place, backends, ctx);
         self.update_traffic_split(backends);
         if retries_left == 0 {
-            ledger.expected_lost += chance + (1.0 - chance) * self.downstream_loss_fraction();
+            ledger.expected_lost += chance + (1.0 - chance) * self.post_connect_loss_fraction();
         }
         let call = SingleRequest {
             sequence_number: request_number,
             location,
             started_at: ctx.now,
             retries_left,
-            state: RequestState::Failed,
+            state: SingleRequestState::Failed,
             proxy_pod: None,
             routing_node: None,
             path: None,
@@ -281,7 +275,7 @@ impl ClientGroup {
             },
             CheckoutResult::WaitsForIdle((pod, _)) => {
                 let (place, generation) =
-                    self.single_requests.insert(SingleRequest { state: RequestState::Connecting(pod), ..call });
+                    self.single_requests.insert(SingleRequest { state: SingleRequestState::Connecting(pod), ..call });
                 let timeout = ctx.spec.groups[self.id].timeout;
                 let gives_up = TrafficEvent::GivesUp { group: self.id, call: place, generation };
                 ctx.after(timeout, Event::Traffic(gives_up));
@@ -320,12 +314,12 @@ impl ClientGroup {
                 return;
             }
             let (place, generation) =
-                self.single_requests.insert(SingleRequest { state: RequestState::Processing(pod), ..request });
+                self.single_requests.insert(SingleRequest { state: SingleRequestState::Processing(pod), ..request });
             let answered = TrafficEvent::Answered { group: self.id, call: place, generation };
             return ctx.after(lasting + ClientGroup::network_delay(ctx), Event::Traffic(answered));
         };
         let (place, generation) =
-            self.single_requests.insert(SingleRequest { state: RequestState::Queued(pod), ..request });
+            self.single_requests.insert(SingleRequest { state: SingleRequestState::Queued(pod), ..request });
         ctx.after(timeout, Event::Traffic(TrafficEvent::GivesUp { group: self.id, call: place, generation }));
         let desk = queues.entry(pod).or_default();
         if desk.busy_workers < limit.max(1) {
@@ -362,7 +356,7 @@ impl ClientGroup {
         if let Some(slab) = self.single_requests.slots.get_mut(slot_index as usize)
             && (in_time || call.started_at == ctx.now)
         {
-            slab.request = Some(SingleRequest { state: RequestState::Processing(pod), ..call });
+            slab.request = Some(SingleRequest { state: SingleRequestState::Processing(pod), ..call });
         }
         if in_time {
             let answered = TrafficEvent::Answered { group: self.id, call: slot_index, generation };
@@ -404,7 +398,7 @@ impl ClientGroup {
                 Err(risk) => self.on_attempt_failed(risk, waiting, ledger, ctx),
             };
         }
-        self.update_client_outcome_odds(client, backends, ctx);
+        self.update_client_loss_chances(client, backends, ctx);
     }
     /// Handles a client timeout: the request queued too long, never got a connection, or was processed too slowly.
     pub(super) fn on_client_timeout(
@@ -417,10 +411,10 @@ impl ClientGroup {
         let Some(call) = self.single_requests.get(slot_index, generation) else { return };
         self.single_requests.remove(slot_index);
         match call.state {
-            RequestState::Queued(pod) => {
-                // Overload depends on the request rate, so the time at risk is the time that this request actually
-                // waited.
-                self.time_at_risk.add_period(call.started_at, ctx.now);
+            SingleRequestState::Queued(pod) => {
+                // Overload depends on the request rate, so only the time that this request actually waited counts as
+                // time at risk.
+                self.time_at_risk.add_period_at_risk(call.started_at, ctx.now);
                 let (group, lasting) = (self.id, ctx.now.since(call.started_at));
                 ctx.note(Fact::Exposed { group, pod: Some(pod), loss: Loss::Overload, lasting });
                 if call.retries_left == 0 {
@@ -428,19 +422,18 @@ impl ClientGroup {
                 }
                 self.on_attempt_failed((Some(pod), Loss::Overload), call, ledger, ctx);
             }
-            RequestState::Connecting(pod) => {
+            SingleRequestState::Connecting(pod) => {
                 if call.retries_left == 0 {
                     ledger.expected_lost += 1.0;
                 }
                 self.on_attempt_failed((pod, Loss::BlackHole), call, ledger, ctx);
             }
-            RequestState::Processing(_) | RequestState::Failed => {
+            SingleRequestState::Processing(_) | SingleRequestState::Failed => {
                 ledger.in_flight -= 1;
                 ledger.abandoned += 1;
             }
         }
     }
-    /// Retries a request whose last attempt failed.
     pub(super) fn retry_request(
         &mut self,
         slot_index: u32,
@@ -466,11 +459,11 @@ impl ClientGroup {
             && within_retry_budget(spec.retry_budget, self.single_requests.retried, self.single_requests.sent)
         {
             self.single_requests.retried += 1;
-            // A request that timed out in the queue has already waited for the timeout.
+            // A request that timed out in an overloaded pod's queue has already waited for the client's timeout.
             let known = if loss == Loss::Overload { Span::ZERO } else { failure_detection_delay(loss, spec.timeout) };
             let wait = known + spec.retry_backoff;
             let again =
-                SingleRequest { retries_left: request.retries_left - 1, state: RequestState::Failed, ..request };
+                SingleRequest { retries_left: request.retries_left - 1, state: SingleRequestState::Failed, ..request };
             let (place, generation) = self.single_requests.insert(again);
             let retries = TrafficEvent::Retries { group: self.id, call: place, generation };
             return ctx.after(wait, Event::Traffic(retries));
@@ -488,7 +481,7 @@ impl ClientGroup {
     pub(super) fn interrupt_single_requests_to(
         &mut self,
         pod: PodId,
-        interruption: Interruption,
+        interruption: ConnectionInterruption,
         ledger: &mut Ledger,
         ctx: &mut Ctx<'_>,
     ) {
@@ -505,10 +498,10 @@ impl ClientGroup {
                 Some(_) | None => in_flight_outcome(interruption, stage(delay), spec.connections, spec.idempotent),
             }
         };
-        let front = |call: &SingleRequest| call.proxy_pod == Some(pod) && call.state != RequestState::Failed;
+        let front = |call: &SingleRequest| call.proxy_pod == Some(pod) && call.state != SingleRequestState::Failed;
         let here = |call: &SingleRequest| match call.state {
-            RequestState::Processing(on) | RequestState::Queued(on) => on == pod,
-            RequestState::Connecting(_) | RequestState::Failed => false,
+            SingleRequestState::Processing(on) | SingleRequestState::Queued(on) => on == pod,
+            SingleRequestState::Connecting(_) | SingleRequestState::Failed => false,
         };
         let hit = self
             .single_requests
@@ -520,7 +513,7 @@ impl ClientGroup {
     pub(super) fn interrupt_single_requests_via(
         &mut self,
         target: Target,
-        interruption: Interruption,
+        interruption: ConnectionInterruption,
         ledger: &mut Ledger,
         ctx: &mut Ctx<'_>,
     ) {
@@ -533,7 +526,7 @@ impl ClientGroup {
         };
         let hit = self
             .single_requests
-            .take_where(|call| call.location == ClientLocation::Outside && call.goes_through(target));
+            .take_where(|call| call.location == ClientLocation::Outside && call.goes_through_lb_target(target));
         let hit = hit.into_iter().map(|call| (fate_of(&call), call)).collect();
         self.apply_single_request_outcomes(None, hit, ledger, ctx);
     }
@@ -549,7 +542,7 @@ impl ClientGroup {
                 InFlightOutcome::Unaffected => {}
                 InFlightOutcome::Resent => {
                     let (place, generation) =
-                        self.single_requests.insert(SingleRequest { state: RequestState::Failed, ..call });
+                        self.single_requests.insert(SingleRequest { state: SingleRequestState::Failed, ..call });
                     ledger.attempts -= 1;
                     let again = TrafficEvent::Retries { group: self.id, call: place, generation };
                     ctx.after(Span::ZERO, Event::Traffic(again));
@@ -567,7 +560,7 @@ impl ClientGroup {
     pub(super) fn fail_single_requests_from(&mut self, node: NodeId, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
         for call in self
             .single_requests
-            .take_where(|call| call.location.node() == Some(node) && call.state != RequestState::Failed)
+            .take_where(|call| call.location.node() == Some(node) && call.state != SingleRequestState::Failed)
         {
             if call.retries_left == 0 {
                 ledger.expected_lost += 1.0;
@@ -575,16 +568,14 @@ impl ClientGroup {
             self.on_attempt_failed((None, Loss::BlackHole), call, ledger, ctx);
         }
     }
-    /// Pops the next request from the pod's queue.
     pub(super) fn next_in_queue(queues: &mut PodQueues, pod: PodId) -> Option<SingleRequestId> {
         queues.get_mut(&pod)?.queue.pop_front()
     }
 }
 
-/// Window over which stale conntrack entries are averaged for a single request.
-const CONNTRACK_SAMPLE_WINDOW: Span = Span::millis(10);
+/// Time window over which the chance of hitting a stale conntrack entry is averaged for a single request.
+const CONNTRACK_AVERAGING_WINDOW: Span = Span::millis(10);
 
-/// Whether the retry budget, a fraction of the requests sent, allows one more retry.
 fn within_retry_budget(budget: Option<Ratio>, retried: u64, sent: u64) -> bool {
     budget.is_none_or(|share| u128::from(retried + 1) * 1_000_000 <= u128::from(sent) * u128::from(share.ppm()))
 }

@@ -19,17 +19,17 @@ crate::ids! {
 
 /// What a node does with a new connection from the load balancer.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum NodeForwarding {
+pub(super) enum LbNodeForwarding {
     /// The connection fails on the node itself.
     Fails(Loss),
     /// The connection is forwarded to one of these pods, each with its probability.
     ToPods(Vec<(PodId, f64)>),
 }
 
-/// The node targets that forward connections in one way.
+/// The load balancer's target nodes that forward connections in the same way.
 #[derive(Clone, Debug)]
-pub(super) struct ForwardingClass {
-    pub(super) forwarding: NodeForwarding,
+pub(super) struct LbForwardingClass {
+    pub(super) forwarding: LbNodeForwarding,
     pub(super) node_count: u32,
 }
 
@@ -44,10 +44,10 @@ pub(super) struct ForwardingClassSnapshot {
 
 /// The load balancer targets through which a share of the requests enters the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum EntryTarget {
+pub(super) enum LbEntryTarget {
     /// No node target: the client is inside the cluster, or the target is the pod itself.
     Direct,
-    /// A single node target. Used for keep-alive connections, which stay on one node.
+    /// A single load balancer target node. Used for keep-alive connections, which stay on one node.
     Node(NodeId),
     /// All nodes in a class of equivalent load balancer targets, in equal parts.
     Class(ClassId),
@@ -57,7 +57,7 @@ pub(super) enum EntryTarget {
 struct NodeTargetState {
     /// The node's class of equivalent load balancer targets, or `None` while the node is not a target.
     class: Option<ClassId>,
-    /// The last time that all requests through the node were interrupted.
+    /// The last time that all in-flight requests through this load balancer target node were interrupted.
     last_interrupted_at: Time,
 }
 
@@ -72,9 +72,9 @@ struct ForwardingClassChange {
 #[derive(Clone, Debug)]
 pub(super) struct BalancerTargets {
     targets: Vec<Target>,
-    classes: IdVec<ClassId, ForwardingClass>,
+    classes: IdVec<ClassId, LbForwardingClass>,
     nodes: IdVec<NodeId, NodeTargetState>,
-    /// Recent moves of nodes between classes of equivalent targets, oldest first.
+    /// Recent moves of nodes between classes of equivalent load balancer targets, oldest first.
     class_changes: VecDeque<ForwardingClassChange>,
     /// The longest time that a request through this load balancer stays in flight. Changes to a node's forwarding that
     /// are older than this affect no request.
@@ -84,15 +84,15 @@ pub(super) struct BalancerTargets {
 /// The classes of equivalent load balancer targets that one node was in while requests that may still be in flight were
 /// sent.
 #[derive(Debug, Default)]
-pub(super) struct ForwardingHistory {
+pub(super) struct LbForwardingHistory {
     membership: NodeTargetState,
-    /// The node's moves between classes of equivalent targets, newest first.
+    /// The node's moves between classes of equivalent load balancer targets, newest first.
     class_changes: Vec<ForwardingClassChange>,
 }
 
-impl ForwardingHistory {
+impl LbForwardingHistory {
     /// Returns the node's class of equivalent targets at time `sent`, or `None` if it carries no request sent then.
-    pub(super) fn class_at(&self, sent: Time) -> Option<ClassId> {
+    pub(super) fn target_class_at(&self, sent: Time) -> Option<ClassId> {
         let next_move = self.class_changes.iter().take_while(|change| change.at > sent).last();
         next_move
             .map_or(self.membership.class, |change| change.previous_class)
@@ -111,12 +111,11 @@ impl BalancerTargets {
         }
     }
 
-    /// All active targets, in the load balancer's order.
+    /// All active load balancer targets, in the load balancer's order.
     pub(super) fn targets(&self) -> &[Target] {
         &self.targets
     }
 
-    /// The active targets that are pods.
     pub(super) fn pod_targets(&self) -> impl Iterator<Item = PodId> + '_ {
         let nodes: usize = self.classes.iter().map(|class| class.node_count as usize).sum();
         let pod = |target: &Target| match *target {
@@ -126,13 +125,13 @@ impl BalancerTargets {
         self.targets.iter().filter_map(pod).take(self.targets.len() - nodes)
     }
 
-    /// The non-empty classes of node targets that forward connections in the same way.
-    pub(super) fn classes(&self) -> impl Iterator<Item = (ClassId, &ForwardingClass)> {
+    /// The non-empty classes of load balancer target nodes that forward connections in the same way.
+    pub(super) fn target_classes(&self) -> impl Iterator<Item = (ClassId, &LbForwardingClass)> {
         self.classes.entries().filter(|(_, class)| class.node_count > 0)
     }
 
-    /// The node's class of equivalent targets, or `None` if it is not an active target.
-    pub(super) fn class_of(&self, node: NodeId) -> Option<ClassId> {
+    /// The node's class of equivalent load balancer targets, or `None` if it is not an active target.
+    pub(super) fn target_class_of(&self, node: NodeId) -> Option<ClassId> {
         self.nodes.get(node)?.class
     }
 
@@ -142,17 +141,17 @@ impl BalancerTargets {
         let added = splice.added_targets(targets).iter().copied();
         for target in Vec::from_iter(self.targets.splice(splice.removed.clone(), added)) {
             if let Target::Node(node) = target {
-                self.move_to_class(node, None, now);
+                self.move_to_target_class(node, None, now);
             }
         }
     }
 
     /// Puts an active node target into the class of targets that forward connections as `forwarding` describes.
-    pub(super) fn classify_node_target(&mut self, node: NodeId, forwarding: NodeForwarding, now: Time) {
-        let known = self.classes().find(|(_, class)| class.forwarding == forwarding).map(|(id, _)| id);
+    pub(super) fn classify_node_target(&mut self, node: NodeId, forwarding: LbNodeForwarding, now: Time) {
+        let known = self.target_classes().find(|(_, class)| class.forwarding == forwarding).map(|(id, _)| id);
         let id = known.unwrap_or_else(|| {
             let (class, empty) = (
-                ForwardingClass { forwarding, node_count: 0 },
+                LbForwardingClass { forwarding, node_count: 0 },
                 self.classes.entries().find(|(_, it)| it.node_count == 0),
             );
             match empty.map(|(id, _)| id) {
@@ -163,10 +162,10 @@ impl BalancerTargets {
                 None => self.classes.push(class),
             }
         });
-        self.move_to_class(node, Some(id), now);
+        self.move_to_target_class(node, Some(id), now);
     }
 
-    fn move_to_class(&mut self, node: NodeId, to: Option<ClassId>, now: Time) {
+    fn move_to_target_class(&mut self, node: NodeId, to: Option<ClassId>, now: Time) {
         let from = std::mem::replace(&mut self.nodes.entry(node, NodeTargetState::default()).class, to);
         if from == to {
             return;
@@ -179,16 +178,16 @@ impl BalancerTargets {
         self.class_changes.push_back(ForwardingClassChange { at: now, node, previous_class: from });
     }
 
-    /// Records that no request sent through the node before `now` is in flight any more.
+    /// Records that no request sent through this load balancer target node before `now` is in flight any more.
     pub(super) fn mark_requests_interrupted(&mut self, node: NodeId, now: Time) {
         self.nodes.entry(node, NodeTargetState::default()).last_interrupted_at = now;
     }
 
-    /// Returns the classes of equivalent targets that the node has recently been in.
-    pub(super) fn class_history(&self, node: NodeId, now: Time) -> ForwardingHistory {
+    /// Returns the classes of equivalent load balancer targets that the node has recently been in.
+    pub(super) fn class_history(&self, node: NodeId, now: Time) -> LbForwardingHistory {
         let recent = self.class_changes.iter().rev().take_while(|change| change.at + self.max_time_in_flight > now);
         let moves = recent.filter(|change| change.node == node).copied().collect();
-        ForwardingHistory { membership: self.nodes.get(node).copied().unwrap_or_default(), class_changes: moves }
+        LbForwardingHistory { membership: self.nodes.get(node).copied().unwrap_or_default(), class_changes: moves }
     }
 }
 
@@ -203,7 +202,7 @@ mod tests {
     #[test]
     fn a_nodes_forwarding_history_is_kept_until_its_requests_are_interrupted() {
         let (node, other) = (NodeId(0), NodeId(1));
-        let to_pod = || NodeForwarding::ToPods(vec![(PodId(7), 1.0)]);
+        let to_pod = || LbNodeForwarding::ToPods(vec![(PodId(7), 1.0)]);
         let mut classes = BalancerTargets::new(Span::secs(1));
         classes.splice_targets(
             &TargetListChange { removed: 0..0, added_count: 2 },
@@ -212,18 +211,18 @@ mod tests {
         );
         classes.classify_node_target(node, to_pod(), at_ms(0));
         classes.classify_node_target(other, to_pod(), at_ms(0));
-        assert_eq!(classes.classes().map(|(_, class)| class.node_count).collect::<Vec<_>>(), [2]);
+        assert_eq!(classes.target_classes().map(|(_, class)| class.node_count).collect::<Vec<_>>(), [2]);
 
-        classes.classify_node_target(node, NodeForwarding::Fails(Loss::NoEndpoint), at_ms(100));
+        classes.classify_node_target(node, LbNodeForwarding::Fails(Loss::NoEndpoint), at_ms(100));
         classes.splice_targets(&TargetListChange { removed: 0..1, added_count: 0 }, &[Target::Node(other)], at_ms(200));
         let history = classes.class_history(node, at_ms(300));
         assert_eq!(
-            [99, 100, 200].map(|sent| history.class_at(at_ms(sent))),
+            [99, 100, 200].map(|sent| history.target_class_at(at_ms(sent))),
             [Some(ClassId(0)), Some(ClassId(1)), None]
         );
 
         classes.mark_requests_interrupted(other, at_ms(300));
         let history = classes.class_history(other, at_ms(400));
-        assert_eq!([299, 300].map(|sent| history.class_at(at_ms(sent))), [None, Some(ClassId(0))]);
+        assert_eq!([299, 300].map(|sent| history.target_class_at(at_ms(sent))), [None, Some(ClassId(0))]);
     }
 }

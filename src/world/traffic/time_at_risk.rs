@@ -12,19 +12,18 @@ pub(super) fn risk_sort_key((pod, loss): &LossRisk) -> u64 {
     pod.map_or(0, |pod| u64::from(pod.0) + 1) << 8 | *loss as u64
 }
 
-/// Tracks the time during which a client group was at risk of dropping requests.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TimeAtRisk {
     /// The ways in which a request can currently be lost, sorted.
     current_risks: Vec<LossRisk>,
     at_risk_since: Time,
-    /// Past periods at risk, sorted and disjoint.
+    /// Past periods in which requests were at risk of being dropped, sorted and disjoint.
     past_periods: Vec<(Time, Time)>,
 }
 
 impl TimeAtRisk {
-    /// Replaces the current loss risks from `at` on, and emits a trace event for each risk that began or ended.
-    pub(super) fn set_risks(&mut self, group: GroupId, mut risks: Vec<LossRisk>, at: Time, facts: &mut Vec<Fact>) {
+    /// Sets the ways in which requests can be lost from `at` on, and emits a trace event for each that began or ended.
+    pub(super) fn set_loss_risks(&mut self, group: GroupId, mut risks: Vec<LossRisk>, at: Time, facts: &mut Vec<Fact>) {
         risks.sort_unstable_by_key(risk_sort_key);
         risks.dedup();
         if risks == self.current_risks {
@@ -39,13 +38,13 @@ impl TimeAtRisk {
         if self.current_risks.is_empty() {
             self.at_risk_since = at;
         } else if risks.is_empty() {
-            self.add_period(self.at_risk_since, at);
+            self.add_period_at_risk(self.at_risk_since, at);
         }
         self.current_risks = risks;
     }
 
     /// Records that requests sent between `from` and `to` were at risk, merging overlapping periods.
-    pub(super) fn add_period(&mut self, mut from: Time, mut to: Time) {
+    pub(super) fn add_period_at_risk(&mut self, mut from: Time, mut to: Time) {
         if from >= to {
             return;
         }
@@ -59,13 +58,13 @@ impl TimeAtRisk {
     }
 
     /// Returns the total time at risk, including a period that is still open at `at`.
-    pub(super) fn total(&self, at: Time) -> Span {
+    pub(super) fn total_duration(&self, at: Time) -> Span {
         let past = |from: Time, to: Time| to.since(from);
         if self.current_risks.is_empty() {
             return self.past_periods.iter().map(|(from, to)| past(*from, *to)).sum();
         }
         let mut with_now = self.clone();
-        with_now.add_period(self.at_risk_since, at);
+        with_now.add_period_at_risk(self.at_risk_since, at);
         with_now.past_periods.iter().map(|(from, to)| past(*from, *to)).sum()
     }
 }
@@ -91,9 +90,9 @@ mod tests {
     fn overlapping_periods_at_risk_count_once() {
         let mut exposure = TimeAtRisk::default();
         for (from, to) in [(10, 12), (20, 25), (11, 14), (30, 31), (13, 21), (40, 40)] {
-            exposure.add_period(at_secs(from), at_secs(to));
+            exposure.add_period_at_risk(at_secs(from), at_secs(to));
         }
-        assert_eq!(exposure.total(at_secs(99)), Span::secs(16));
+        assert_eq!(exposure.total_duration(at_secs(99)), Span::secs(16));
     }
 
     #[test]
@@ -101,12 +100,12 @@ mod tests {
         let mut exposure = TimeAtRisk::default();
         let mut facts = Vec::new();
         let (refused, hole) = ((Some(PodId(1)), Loss::Refused), (Some(PodId(1)), Loss::BlackHole));
-        exposure.set_risks(GroupId(0), vec![refused], at_secs(5), &mut facts);
-        exposure.set_risks(GroupId(0), vec![hole], at_secs(7), &mut facts);
-        assert_eq!(exposure.total(at_secs(9)), Span::secs(4));
-        exposure.add_period(at_secs(4), at_secs(5));
-        exposure.set_risks(GroupId(0), vec![], at_secs(10), &mut facts);
-        assert_eq!(exposure.total(at_secs(99)), Span::secs(6));
+        exposure.set_loss_risks(GroupId(0), vec![refused], at_secs(5), &mut facts);
+        exposure.set_loss_risks(GroupId(0), vec![hole], at_secs(7), &mut facts);
+        assert_eq!(exposure.total_duration(at_secs(9)), Span::secs(4));
+        exposure.add_period_at_risk(at_secs(4), at_secs(5));
+        exposure.set_loss_risks(GroupId(0), vec![], at_secs(10), &mut facts);
+        assert_eq!(exposure.total_duration(at_secs(99)), Span::secs(6));
         assert_eq!(facts.len(), 4);
     }
 }

@@ -1,6 +1,6 @@
 //! Each strategy's best-case and worst-case scenario must behave as its opening comment says.
 //!
-//! In that comment, `ExpectedResult:` is followed by `holds`, or by `refuted` and the violated invariants. A quoted
+//! In that comment, `Expected:` is followed by `holds`, or by `refuted` and the violated invariants. A quoted
 //! phrase must appear in the upgrade's blocker or the tool's output.
 
 use std::collections::BTreeSet;

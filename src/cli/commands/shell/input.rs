@@ -13,7 +13,7 @@ use rustyline::{CompletionType, Config, Context, Editor};
 use crate::cli::exit::Failure;
 
 /// The longest line that is read from a pipe, in bytes. It is just over the size limit of a whole runbook.
-const MAX_LINE_BYTES: u64 = rollproof::strategy::runbook::MAX_RUNBOOK_BYTES as u64 + 1;
+const MAX_PIPED_LINE_BYTES: u64 = rollproof::strategy::runbook::MAX_RUNBOOK_BYTES as u64 + 1;
 
 /// Tab completions: pairs of a word and the words that can follow it. The empty word stands for the start of a command.
 const NEXT_WORD_COMPLETIONS: [(&str, &str); 19] = [
@@ -80,10 +80,10 @@ impl CommandReader {
             let mut bytes = Vec::new();
             io::stdin()
                 .lock()
-                .take(MAX_LINE_BYTES)
+                .take(MAX_PIPED_LINE_BYTES)
                 .read_until(b'\n', &mut bytes)
                 .map_err(|error| stdin_read_failure(&error))?;
-            if bytes.len() as u64 == MAX_LINE_BYTES {
+            if bytes.len() as u64 == MAX_PIPED_LINE_BYTES {
                 return Err(stdin_read_failure(&"a line is longer than 1 MiB"));
             }
             let text = String::from_utf8_lossy(&bytes);

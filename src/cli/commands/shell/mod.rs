@@ -19,7 +19,7 @@ use rollproof::sim::runbook::ClusterStatus;
 use rollproof::sim::{Finished, InternalError, Watch};
 use rollproof::strategy::runbook::{RUNBOOK_COMMANDS_SETTING_KEY, RUNBOOK_STRATEGY, statement_ranges};
 
-use super::compare::validation_failure;
+use super::compare::invalid_scenario_failure;
 use super::run::single_run_error_to_failure;
 use crate::cli::args::{self, Args, OutputFormat, ScenarioArgs};
 use crate::cli::exit::{Exit, Failure};
@@ -29,18 +29,17 @@ use crate::cli::storage::files::{OutputDir, path_is_taken, read_text};
 use input::{CommandReader, ReadLineOutcome};
 
 const SHELL_HELP_TEXT: &str = include_str!("help.txt");
-/// The file that `replay` writes by default.
+/// The HTML file that the shell's `replay` command writes by default.
 const REPLAY_FILE: &str = "replay.html";
 /// The name that reports show for a shell session's runbook until the user saves it to a file.
 const UNSAVED_RUNBOOK_NAME: &str = "shell";
 
-/// The startup options of `rollproof shell`.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ShellOptions {
     pub(crate) seed: u64,
     /// The runbook file to load at startup if it exists, and the default destination of the `save` command.
     pub(crate) file: Option<PathBuf>,
-    /// The arguments that select the cluster in `rollproof run`.
+    /// The `rollproof run` arguments that select the same cluster as this shell session.
     pub(crate) scenario_args: Vec<String>,
     /// Whether to print only the final result, as JSON.
     pub(crate) is_json: bool,
@@ -97,8 +96,8 @@ pub(crate) fn run_interactive_shell(
     let mut exit = Exit::Success;
     while let Some(command) = shell.read_command()? {
         match shell.execute(&command) {
-            Ok(ContinueOrLeave::Continue) => {}
-            Ok(ContinueOrLeave::Leave) => break,
+            Ok(ContinueOrLeaveShell::Continue) => {}
+            Ok(ContinueOrLeaveShell::Leave) => break,
             Err(failure @ (Failure::Interrupted(_) | Failure::Internal { .. })) if shell.is_piped() => {
                 return Err(failure);
             }
@@ -116,7 +115,7 @@ pub(crate) fn run_interactive_shell(
     Ok(exit)
 }
 
-enum ContinueOrLeave {
+enum ContinueOrLeaveShell {
     Continue,
     Leave,
 }
@@ -148,7 +147,7 @@ impl Shell<'_> {
         if let Some(file) = self.file.as_deref().and_then(|path| runbook::read_file_or_builtin(path).ok()) {
             let loaded = self.session.load(&file.name, &file.text, self.terminal.interrupt().flag());
             loaded.map_err(|error| match error {
-                SessionError::Invalid(refused) => validation_failure(refused),
+                SessionError::Invalid(refused) => invalid_scenario_failure(refused),
                 other => self.session_error_to_failure(other),
             })?;
             // A built-in runbook is not a file on disk, so it cannot be the default destination of `save`.
@@ -200,7 +199,7 @@ impl Shell<'_> {
         Ok(!is_unsaved)
     }
 
-    fn execute(&mut self, command: &str) -> Result<ContinueOrLeave, Failure> {
+    fn execute(&mut self, command: &str) -> Result<ContinueOrLeaveShell, Failure> {
         let (name, rest) = command.trim().split_once(char::is_whitespace).unwrap_or((command.trim(), ""));
         let rest = rest.trim();
         match (name, rest) {
@@ -212,9 +211,9 @@ impl Shell<'_> {
             ("replay", _) => self.write_html_replay(rest)?,
             ("exit" | "quit", "") if name == "quit" || self.session.host().is_none() => {
                 return Ok(if self.confirm_exit_if_unsaved()? {
-                    ContinueOrLeave::Leave
+                    ContinueOrLeaveShell::Leave
                 } else {
-                    ContinueOrLeave::Continue
+                    ContinueOrLeaveShell::Continue
                 });
             }
             _ => {
@@ -222,7 +221,7 @@ impl Shell<'_> {
                 self.print_reply(&reply)?;
             }
         }
-        Ok(ContinueOrLeave::Continue)
+        Ok(ContinueOrLeaveShell::Continue)
     }
 
     fn simulate_command(&mut self, command: &str) -> Result<Reply, Failure> {
@@ -301,7 +300,7 @@ impl Shell<'_> {
 
     /// Simulates the session's runbook to the end, as `rollproof run` does.
     fn simulate_whole_runbook(&self) -> Result<Finished, Failure> {
-        let plan = self.session.scenario(&self.runbook_display_name()).map_err(validation_failure)?;
+        let plan = self.session.scenario(&self.runbook_display_name()).map_err(invalid_scenario_failure)?;
         let watch = Watch { trace: true, stop: Some(self.terminal.interrupt().flag()), progress: None };
         review::run(&plan, self.options.seed, watch)
             .map_err(|error| single_run_error_to_failure(&error, self.options.seed))

@@ -23,7 +23,6 @@ struct ContainerStopEvent<'a> {
     yaml: YamlRef<'a>,
 }
 
-/// The container stops that the input's Events report, by namespace.
 #[derive(Debug)]
 pub(crate) struct PreStopHookEvents<'a> {
     stops_by_namespace: BTreeMap<&'a str, Vec<ContainerStopEvent<'a>>>,
@@ -67,7 +66,7 @@ impl<'a> PreStopHookEvents<'a> {
     }
 }
 
-/// Reads a container stop from an Event of the core API or of `events.k8s.io`.
+/// Parses a `Killing` or `FailedPreStopHook` Event of the core API or of `events.k8s.io`.
 fn parse_stop_event<'a>(event: &Object<'a>) -> Option<ContainerStopEvent<'a>> {
     let reason = event.yaml.field("reason")?;
     let failed = match reason.text()? {

@@ -3,10 +3,9 @@
 use crate::base::Collect;
 use crate::import::syntax::tree::YamlRef;
 
-/// The effect of a preStop hook.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PreStopEffect {
-    /// The hook sleeps while the container keeps serving. `native` means the kubelet's own `sleep` action.
+    /// The hook sleeps while the container keeps serving. `is_sleep_action` means the kubelet's own `sleep` action.
     Sleeps { millis: u64, is_sleep_action: bool },
     /// The preStop hook runs an action whose duration the manifest does not show, so `millis` is an estimate.
     Estimated { millis: u64, reason: &'static str },
@@ -15,7 +14,7 @@ pub(crate) enum PreStopEffect {
 }
 
 impl PreStopEffect {
-    /// How long the container keeps serving, in milliseconds.
+    /// How long the preStop hook delays SIGTERM while the container keeps serving, in milliseconds.
     pub(crate) const fn sigterm_delay_millis(&self) -> u64 {
         match self {
             PreStopEffect::Sleeps { millis, .. } | PreStopEffect::Estimated { millis, .. } => *millis,
@@ -33,10 +32,9 @@ const SINGLE_REQUEST_HOOK_EFFECT: PreStopEffect =
 
 pub(crate) const SHELLS: [&str; 5] = ["sh", "bash", "ash", "dash", "zsh"];
 /// Commands that only run their arguments as another command.
-const WRAPPER_COMMANDS: [&str; 8] = ["exec", "command", "env", "busybox", "nohup", "sudo", "time", "{"];
+const SHELL_WRAPPER_COMMANDS: [&str; 8] = ["exec", "command", "env", "busybox", "nohup", "sudo", "time", "{"];
 /// Shell keywords that introduce a command which may run any number of times.
-const SHELL_KEYWORDS: [&str; 8] = ["if", "then", "else", "elif", "while", "until", "do", "!"];
-/// Commands that return immediately.
+const SHELL_CONTROL_KEYWORDS: [&str; 8] = ["if", "then", "else", "elif", "while", "until", "do", "!"];
 const INSTANTLY_RETURNING_COMMANDS: [&str; 13] =
     ["echo", "printf", "touch", "rm", "true", ":", "set", "cd", "exit", "wait", "fi", "done", "}"];
 
@@ -67,7 +65,7 @@ pub(crate) fn analyze_pre_stop_hook(hook: YamlRef<'_>) -> PreStopEffect {
 /// Whether a preStop hook only sleeps, so that it can be replaced with a longer sleep.
 pub(crate) fn hook_only_sleeps(hook: YamlRef<'_>) -> bool {
     let is_wait = |word: &str| {
-        let program = base_name(word);
+        let program = path_base_name(word);
         SHELLS.contains(&program)
             || matches!(program, "-c" | "exec" | "sleep")
             || parse_sleep_operand_millis(word).is_some()
@@ -77,20 +75,16 @@ pub(crate) fn hook_only_sleeps(hook: YamlRef<'_>) -> bool {
     waits || hook.get("sleep").is_some()
 }
 
-/// The effect of one command in a preStop hook.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum HookCommandEffect {
-    /// Sleeps for this many milliseconds.
     Sleep(u64),
     /// The hook command does work whose duration must be estimated.
     EstimatedWork(PreStopEffect),
-    /// The hook command makes the server stop accepting connections.
     StopsServer,
-    /// The hook command returns immediately.
     ReturnsImmediately,
 }
 
-/// Combines the steps of a preStop hook. Only the time before the server is stopped counts.
+/// Combines the effects of a preStop hook's commands. Only the time before the server is stopped counts.
 fn combined_hook_effect(steps: &[HookCommandEffect]) -> PreStopEffect {
     let serving = steps.iter().take_while(|step| **step != HookCommandEffect::StopsServer);
     let (mut slept, mut work) = (0_u64, None);
@@ -115,12 +109,12 @@ fn combined_hook_effect(steps: &[HookCommandEffect]) -> PreStopEffect {
 
 /// Whether `program` is a shell and `flag` makes it run its next argument as a script.
 pub(crate) fn is_shell_script_flag(program: &str, flag: &str) -> bool {
-    SHELLS.contains(&base_name(program)) && flag.starts_with('-') && !flag.starts_with("--") && flag.contains('c')
+    SHELLS.contains(&path_base_name(program)) && flag.starts_with('-') && !flag.starts_with("--") && flag.contains('c')
 }
 
-/// Splits an exec command into steps. A shell runs only the first argument after `-c`.
+/// Returns the effect of each command in an `exec` preStop hook. A shell runs only the first argument after `-c`.
 fn exec_command_effects(command: &[&str]) -> Vec<HookCommandEffect> {
-    let command = skip_leading_words(command, &WRAPPER_COMMANDS);
+    let command = skip_leading_words(command, &SHELL_WRAPPER_COMMANDS);
     match command.iter().position(|flag| is_shell_script_flag(command[0], flag)) {
         Some(flag) => command[flag + 1..]
             .iter()
@@ -130,7 +124,7 @@ fn exec_command_effects(command: &[&str]) -> Vec<HookCommandEffect> {
     }
 }
 
-/// Splits a shell script into steps. Quoting is ignored.
+/// Returns the effect of each command in a preStop hook's shell script. Quoting is ignored.
 fn shell_script_effects(text: &str) -> Vec<HookCommandEffect> {
     let text = text.replace("\\\n", " ").replace("&&", ";").replace(">&", ">").replace("&>", ">");
     let joins_jobs = text.split(|c: char| c.is_whitespace() || c == ';').any(|word| word == "wait");
@@ -142,8 +136,8 @@ fn shell_script_effects(text: &str) -> Vec<HookCommandEffect> {
         let pipeline = list.trim_end_matches([';', '&']).split("||").next().unwrap_or_default();
         for command in pipeline.split('|') {
             let words = command.split_whitespace().map(|it| it.trim_matches(['"', '\'', '(', ')'])).collect_vec();
-            let rest = skip_leading_words(&words, &SHELL_KEYWORDS);
-            steps.push(match classify_hook_command(skip_leading_words(rest, &WRAPPER_COMMANDS)) {
+            let rest = skip_leading_words(&words, &SHELL_CONTROL_KEYWORDS);
+            steps.push(match classify_hook_command(skip_leading_words(rest, &SHELL_WRAPPER_COMMANDS)) {
                 HookCommandEffect::Sleep(_) | HookCommandEffect::EstimatedWork(_) if is_detached => {
                     HookCommandEffect::ReturnsImmediately
                 }
@@ -164,7 +158,7 @@ fn classify_hook_command(command: &[&str]) -> HookCommandEffect {
     let Some((program, arguments)) = command.split_first() else { return HookCommandEffect::ReturnsImmediately };
     let has = |words: &[&str]| arguments.iter().any(|argument| words.contains(argument));
     let work = |millis, reason| HookCommandEffect::EstimatedWork(PreStopEffect::Estimated { millis, reason });
-    match base_name(program) {
+    match path_base_name(program) {
         "sleep" => match arguments.first() {
             Some(duration) if duration.contains('$') => HookCommandEffect::EstimatedWork(UNKNOWN_DURATION_HOOK),
             duration => duration
@@ -204,10 +198,10 @@ fn parse_sleep_operand_millis(operand: &str) -> Option<u64> {
 }
 
 fn skip_leading_words<'c, 'w>(command: &'c [&'w str], prefixes: &[&str]) -> &'c [&'w str] {
-    &command[command.iter().take_while(|word| prefixes.contains(&base_name(word))).count()..]
+    &command[command.iter().take_while(|word| prefixes.contains(&path_base_name(word))).count()..]
 }
 
-pub(crate) fn base_name(path: &str) -> &str {
+pub(crate) fn path_base_name(path: &str) -> &str {
     path.rsplit('/').next().unwrap_or(path)
 }
 
@@ -270,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hook_whose_command_shows_no_duration_gets_an_estimated_delay() {
+    fn a_pre_stop_hook_of_unknown_duration_gets_an_estimated_delay() {
         assert_eq!(analyze_exec_hook("/opt/leave.sh, '--token=secret'"), UNKNOWN_DURATION_HOOK);
         assert_eq!(analyze_exec_hook("sh, -c, 'sleep $DELAY'"), UNKNOWN_DURATION_HOOK);
         assert!(matches!(

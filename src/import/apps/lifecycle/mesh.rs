@@ -13,13 +13,10 @@ use crate::import::syntax::yaml::parse_documents;
 /// The pod annotation that overrides Istio's proxy configuration.
 pub(crate) const ISTIO_PROXY_CONFIG_ANNOTATION: &str = "proxy.istio.io/config";
 
-/// How to recognize a service mesh's sidecar proxy, and how that proxy shuts down.
 struct MeshProxyConventions {
-    /// The name of the proxy's container.
     container_name: &'static str,
     /// The annotations and labels that enable injection, in order of precedence: the pod's, then the namespace's.
     injection_markers: &'static [&'static str],
-    /// The annotations that make the proxy a native sidecar.
     native_sidecar_annotations: &'static [&'static str],
     /// The first Kubernetes minor version on which the proxy is a native sidecar by default.
     native_since_k8s_minor: Option<u16>,
@@ -30,7 +27,8 @@ struct MeshProxyConventions {
 }
 
 const KNOWN_SERVICE_MESHES: [MeshProxyConventions; 2] = [
-    // Sources: istio `pkg/envoy/agent.go` terminate (terminationDrainDuration, 5 s); upgrade notes of Istio 1.27.
+    // Istio. Sources: istio `pkg/envoy/agent.go` terminate (terminationDrainDuration, 5 s); upgrade notes of Istio
+    // 1.27.
     MeshProxyConventions {
         container_name: "istio-proxy",
         injection_markers: &["sidecar.istio.io/inject", "istio-injection", "istio.io/rev"],
@@ -39,7 +37,7 @@ const KNOWN_SERVICE_MESHES: [MeshProxyConventions; 2] = [
         accept_seconds_after_sigterm: 5,
         exit_delay_annotation: None,
     },
-    // Source: linkerd.io, proxy configuration reference.
+    // Linkerd's sidecar proxy. Source: linkerd.io, proxy configuration reference.
     MeshProxyConventions {
         container_name: "linkerd-proxy",
         injection_markers: &["linkerd.io/inject"],
@@ -54,13 +52,12 @@ const KNOWN_SERVICE_MESHES: [MeshProxyConventions; 2] = [
     },
 ];
 
-/// Whether a container is the proxy of a mesh.
 pub(crate) fn is_mesh_proxy(container: &YamlRef<'_>) -> bool {
     KNOWN_SERVICE_MESHES.iter().any(|mesh| container.text_at("name") == Some(mesh.container_name))
 }
 
 /// Sets `sidecar` if the pod spec contains a mesh proxy or the mesh will inject one.
-pub(crate) fn add_sidecar_key<'a>(app: &mut App<'a>, lookup: &ObjectIndex<'a>, version: Option<Version>) {
+pub(crate) fn import_mesh_sidecar<'a>(app: &mut App<'a>, lookup: &ObjectIndex<'a>, version: Option<Version>) {
     let serves =
         matches!(app.workload_kind, WorkloadKind::Deployment | WorkloadKind::StatefulSet | WorkloadKind::DaemonSet);
     // A mesh gateway consists only of the proxy, and pods on the host network get no sidecar.
@@ -151,9 +148,7 @@ fn istio_drain_seconds(app: &App<'_>) -> Option<u64> {
     Some(duration.as_secs_f64() as u64)
 }
 
-/// The pod annotations that configure an injected proxy.
 pub(crate) struct MeshProxyAnnotationNames {
-    /// The annotation that makes the proxy a native sidecar.
     pub(crate) native_sidecar: &'static str,
     /// The annotation that delays the proxy's shutdown, in seconds. `None` for Istio, which uses
     /// [`ISTIO_PROXY_CONFIG_ANNOTATION`].

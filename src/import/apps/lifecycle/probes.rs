@@ -80,10 +80,10 @@ struct StartUpTimeBounds {
 
 /// Sets the workload's `readiness`, `liveness`, `startup` and `start_up` keys. Call this after its simulated clients
 /// have been added.
-pub(crate) fn add_probe_keys(app: &mut App<'_>) {
+pub(crate) fn import_probe_settings(app: &mut App<'_>) {
     let [readiness, liveness, startup] =
         ["readinessProbe", "livenessProbe", "startupProbe"].map(|field| Probe::slowest_among_containers(app, field));
-    app.table.unsimulated_inputs.extend(undefined_probe_port_gap(app));
+    app.table.unsimulated_inputs.extend(undefined_probe_port_report(app));
     let measured = estimate_start_up_from_pods(&app.pods, readiness, startup);
     // A startup probe suspends the liveness probe until the container has started.
     let restarts = if startup.is_some() { "startup" } else { "liveness" };
@@ -120,7 +120,7 @@ pub(crate) fn add_probe_keys(app: &mut App<'_>) {
 /// kubelet discards every result of such a probe. Live pods show whether they are Ready, so they are not reported.
 ///
 /// Sources: kubernetes `pkg/probe/util.go`, `ResolveContainerPort`; `pkg/kubelet/prober/worker.go`, `doProbe`.
-fn undefined_probe_port_gap(app: &App<'_>) -> Option<Gap> {
+fn undefined_probe_port_report(app: &App<'_>) -> Option<Gap> {
     const PROBE_PORT_PATHS: [&str; 4] = [
         "readinessProbe.httpGet.port",
         "readinessProbe.tcpSocket.port",

@@ -12,7 +12,7 @@ use crate::import::syntax::tree::{Location, YamlRef};
 
 /// Adds the shutdown settings from the workload's product profile. Returns whether those settings describe its preStop
 /// hook.
-pub(crate) fn add_shutdown_keys_from_profile<'a>(
+pub(crate) fn import_shutdown_from_profile<'a>(
     app: &mut App<'a>,
     lookup: &ObjectIndex<'a>,
     profiles: &Profiles,
@@ -21,7 +21,7 @@ pub(crate) fn add_shutdown_keys_from_profile<'a>(
         return false;
     };
     let spot = app.containers().next().unwrap_or(app.pod_spec).location();
-    // An optional ConfigMap, such as AKS's coredns-custom, only extends the configuration.
+    // Ignore optional ConfigMaps, such as AKS's coredns-custom, because they only extend the configuration.
     let lacks_config = || {
         let required = app.pod_spec.items_at("volumes").filter(|volume| !volume.is_true_at("configMap.optional"));
         required
@@ -57,7 +57,6 @@ pub(crate) fn add_shutdown_keys_from_profile<'a>(
     shutdown.is_in_pre_stop
 }
 
-/// The ConfigMaps in the input that the workload's pods mount.
 pub(crate) fn mounted_config_maps<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> impl Iterator<Item = Object<'a>> {
     let names = app.pod_spec.items_at("volumes").filter_map(|volume| volume.text_at("configMap.name"));
     names.filter_map(|name| lookup.get("ConfigMap", app.object.namespace, name))

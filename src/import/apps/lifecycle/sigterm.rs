@@ -2,7 +2,7 @@
 //!
 //! Source: rollproof's measurements of 14 servers on Kubernetes 1.34, in `docs/facts.md`.
 
-use super::hooks::{SHELLS, base_name};
+use super::hooks::{SHELLS, path_base_name};
 use crate::base::Collect;
 use crate::import::apps::network::clients;
 use crate::import::apps::{App, image_name};
@@ -20,7 +20,6 @@ enum SigtermReaction {
     Ignore,
 }
 
-/// A reaction to the stop signal, and the reason for assuming it.
 #[derive(Clone, Copy, Debug)]
 struct AssumedSigtermReaction(SigtermReaction, &'static str);
 
@@ -46,20 +45,20 @@ const GRACEFUL_SHUTDOWN_SERVERS: [GracefulShutdownServer; 4] = [
 ];
 const SIGTERM: &str = "SIGTERM";
 /// Programs that stay PID 1 and forward signals to their child.
-const INIT_PROGRAMS: [&str; 5] = ["tini", "tini-static", "dumb-init", "catatonit", "docker-init"];
+const PID_1_INIT_PROGRAMS: [&str; 5] = ["tini", "tini-static", "dumb-init", "catatonit", "docker-init"];
 /// Programs that replace themselves with the rest of their command.
-const EXEC_WRAPPERS: [&str; 4] = ["exec", "env", "nohup", "ddtrace-run"];
+const EXEC_WRAPPER_PROGRAMS: [&str; 4] = ["exec", "env", "nohup", "ddtrace-run"];
 
 /// The process of a container that receives the stop signal.
 #[derive(Clone, Copy, Debug)]
 struct ContainerProcess<'a> {
     container: YamlRef<'a>,
-    /// The kernel does not deliver a signal to PID 1 unless it has a handler. Source: pid_namespaces(7).
+    /// Whether the process is PID 1, which gets a signal only if it has a handler. Source: pid_namespaces(7).
     is_pid_1: bool,
 }
 
 /// Sets `on_sigterm` to the SIGTERM reaction that drops the most requests, among the serving containers.
-pub(crate) fn add_sigterm_key(app: &mut App<'_>, serving_containers: &[YamlRef<'_>]) {
+pub(crate) fn import_sigterm_reaction(app: &mut App<'_>, serving_containers: &[YamlRef<'_>]) {
     let is_pid_1 = !app.pod_spec.is_true_at("shareProcessNamespace") && !app.pod_spec.is_true_at("hostPID");
     let of_container = |container: &YamlRef<'_>| {
         // Without `command`, the image's entrypoint gets the arguments; official images execute them.
@@ -98,16 +97,16 @@ impl ContainerProcess<'_> {
         }
         while let [first, rest @ ..] = command {
             let (is_init, is_option) =
-                (INIT_PROGRAMS.contains(&base_name(first)), first.starts_with('-') || first.contains('='));
-            if !is_init && !is_option && !EXEC_WRAPPERS.contains(&base_name(first)) {
+                (PID_1_INIT_PROGRAMS.contains(&path_base_name(first)), first.starts_with('-') || first.contains('='));
+            if !is_init && !is_option && !EXEC_WRAPPER_PROGRAMS.contains(&path_base_name(first)) {
                 break;
             }
             self.is_pid_1 &= !is_init;
             command = rest;
         }
         let (program, arguments) = match command {
-            [python, "-m", module, rest @ ..] if base_name(python).starts_with("python") => (*module, rest),
-            [program, rest @ ..] => (base_name(program), rest),
+            [python, "-m", module, rest @ ..] if path_base_name(python).starts_with("python") => (*module, rest),
+            [program, rest @ ..] => (path_base_name(program), rest),
             [] => ("", command),
         };
         let is_sigterm = stop_signal.is_none_or(|signal| signal == SIGTERM);
@@ -131,7 +130,7 @@ impl ContainerProcess<'_> {
         }
     }
 
-    /// Infers the reaction of a server that shuts down gracefully on only one signal, such as nginx.
+    /// Infers the SIGTERM reaction of a server that shuts down gracefully on only one signal, such as nginx.
     fn known_server_sigterm_reaction(self, program: &str, stop_signal: Option<&str>) -> AssumedSigtermReaction {
         let find = |name: &str| GRACEFUL_SHUTDOWN_SERVERS.iter().find(|server| server.names.contains(&name));
         let image = find(image_name(self.container));
@@ -173,8 +172,8 @@ impl ContainerProcess<'_> {
         let is_dash = matches!(shell, "sh" | "dash") && !image.contains("alpine") && !image.contains("busybox");
         let is_simple = !last.iter().any(|word| word.contains(['|', '&']) || matches!(*word, "wait" | "done"));
         let mentions = |name: &str| commands.iter().flatten().any(|word| *word == name);
-        // A nested shell is not followed, which bounds the recursion.
-        let is_nested = last.iter().any(|word| SHELLS.contains(&base_name(word)));
+        // A shell that the script starts is not analyzed, which bounds the recursion.
+        let is_nested = last.iter().any(|word| SHELLS.contains(&path_base_name(word)));
         if mentions("trap") || is_nested {
             DEFAULT_SIGTERM_REACTION
         } else if is_simple && (last[0] == "exec" || !is_dash) {

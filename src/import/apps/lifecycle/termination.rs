@@ -12,7 +12,7 @@ use crate::import::output::tables::{Origin, toml_seconds};
 use crate::import::profiles::Profiles;
 use crate::import::syntax::tree::YamlRef;
 
-/// The first minor version that enables the `sleep` action by default. Source: KEP-3960.
+/// The first Kubernetes minor version that enables the preStop `sleep` action by default. Source: KEP-3960.
 pub(crate) const SLEEP_ACTION_SINCE_K8S_MINOR: u16 = 30;
 /// The default terminationGracePeriodSeconds. Source: kubernetes/api `core/v1/types.go`.
 pub(crate) const DEFAULT_GRACE_SECONDS: u64 = 30;
@@ -27,7 +27,6 @@ pub(crate) struct TerminationContext<'c, 'a> {
     pub(crate) format_location: &'c dyn Fn(YamlRef<'_>) -> String,
 }
 
-/// A container's preStop hook.
 #[derive(Clone, Copy)]
 struct PreStopHook<'a> {
     effect: PreStopEffect,
@@ -37,7 +36,7 @@ struct PreStopHook<'a> {
 
 /// Sets each workload's `pre_stop`, `grace` and `on_sigterm` keys, after simulated clients have been added. Returns a
 /// warning for each preStop hook that does not delay SIGTERM.
-pub(crate) fn add_termination_keys<'a>(
+pub(crate) fn import_pod_termination<'a>(
     apps: &mut [App<'a>],
     services: &[Service<'a>],
     context: &TerminationContext<'_, 'a>,
@@ -58,16 +57,16 @@ pub(crate) fn add_termination_keys<'a>(
         // it delays the pod's deletion.
         let decisive = if app.has_clients() { hooks.min_by_key(delay) } else { hooks.max_by_key(delay) };
         let grace = app.pod_spec.u64_at("terminationGracePeriodSeconds");
-        let is_hook_known = shutdown::add_shutdown_keys_from_profile(app, context.object_index, context.profiles);
+        let is_hook_known = shutdown::import_shutdown_from_profile(app, context.object_index, context.profiles);
         if let Some((_, Some(pre_stop))) = decisive.filter(|_| !is_hook_known) {
-            add_pre_stop_keys(app, pre_stop, grace);
+            write_pre_stop_settings(app, pre_stop, grace);
             warnings.extend(ineffective_hook_warning(app, pre_stop, context));
         }
         if let Some((count, at)) = grace.zip(app.pod_spec.field("terminationGracePeriodSeconds")) {
             app.table.add_from_input("grace", toml_seconds(count), at.location());
         }
         if app.has_clients() && !app.table.has_key("on_sigterm") {
-            sigterm::add_sigterm_key(app, &servers);
+            sigterm::import_sigterm_reaction(app, &servers);
         }
     }
     warnings
@@ -131,7 +130,7 @@ fn hook_needs_missing_shell_or_sleep(container: YamlRef<'_>, hook: YamlRef<'_>) 
 }
 
 /// Sets `pre_stop` and `pre_stop_kind`. `grace_seconds` is the termination grace period in seconds.
-fn add_pre_stop_keys(
+fn write_pre_stop_settings(
     app: &mut App<'_>,
     PreStopHook { effect: hook, yaml: at }: PreStopHook<'_>,
     grace_seconds: Option<u64>,

@@ -52,7 +52,7 @@ impl<'p, 'a> L2Announcers<'p, 'a> {
         L2Announcers(profiles.l2_announcers().filter_map(activate).collect_vec())
     }
 
-    /// The scenario keys for the announcement of a LoadBalancer Service's address, if it is announced.
+    /// Returns the scenario's layer 2 announcement settings for a LoadBalancer Service, if its address is announced.
     pub(crate) fn l2_settings_for_service(&self, service: &Object<'_>) -> Option<ScenarioTable> {
         self.0.iter().find_map(|ActiveL2Announcer { announcer, policies, shared_settings: keys }| {
             let policy = policies.iter().find(|policy| policy_announces_service(announcer, policy, service))?;

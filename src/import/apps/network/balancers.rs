@@ -43,23 +43,22 @@ pub(crate) const ALB_HEALTH_CHECK_ANNOTATIONS: [&str; 4] = [
     "unhealthy-threshold-count",
     "healthy-threshold-count",
 ];
-/// Fields of a BackendConfig's `healthCheck`.
+/// The names of the health check fields in a GKE BackendConfig's `healthCheck`.
 pub(crate) const GKE_HEALTH_CHECK_FIELDS: [&str; 4] =
     ["checkIntervalSec", "timeoutSec", "unhealthyThreshold", "healthyThreshold"];
 
 /// The target type of a load balancer, ordered by how likely it is to send requests to a terminating pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum TargetType {
+enum BalancerTargetType {
     Unknown,
     Nodes,
     Pods,
 }
 
-/// A load balancer in front of a workload.
 #[derive(Clone, Debug)]
 pub(crate) struct LoadBalancer {
     preset: &'static str,
-    targets: TargetType,
+    targets: BalancerTargetType,
     /// The location of the Service or route that creates the load balancer.
     location: Location,
     /// The TOML lines that the load balancer adds to the workload's scenario table.
@@ -67,20 +66,18 @@ pub(crate) struct LoadBalancer {
 }
 
 impl LoadBalancer {
-    fn new(preset: &'static str, targets: TargetType, origin: Origin, location: Location) -> LoadBalancer {
+    fn new(preset: &'static str, targets: BalancerTargetType, origin: Origin, location: Location) -> LoadBalancer {
         let mut table = ScenarioTable::default();
-        let service = if targets == TargetType::Unknown { origin.clone() } else { Origin::Taken(location) };
+        let service = if targets == BalancerTargetType::Unknown { origin.clone() } else { Origin::Taken(location) };
         table.add_line("service", toml_string("LoadBalancer"), service);
         table.add_line("load_balancer.preset", toml_string(preset), origin);
         LoadBalancer { preset, targets, location, table }
     }
 
-    /// Creates a load balancer of unknown type, which is assumed to exist for `reason`.
     pub(crate) fn assumed_of_unknown_type(reason: &str, source_location: Location) -> LoadBalancer {
-        LoadBalancer::new("generic", TargetType::Unknown, Origin::assumed(reason), source_location)
+        LoadBalancer::new("generic", BalancerTargetType::Unknown, Origin::assumed(reason), source_location)
     }
 
-    /// The load balancer of a Service of type LoadBalancer or NodePort.
     pub(crate) fn for_service(service: &Service<'_>, cloud: Option<&Sourced<Cloud>>) -> LoadBalancer {
         let object = &service.object;
         let spot = object.yaml.get("spec.type").unwrap_or(object.yaml).location();
@@ -97,11 +94,14 @@ impl LoadBalancer {
             Some(cloud @ Sourced { value: Cloud::Aws | Cloud::AwsAutoMode, .. }) => {
                 LoadBalancer::aws_for_service(service, cloud, spot)
             }
-            Some(Sourced { value: Cloud::Google, origin }) => {
-                LoadBalancer::new(if is_local { "google-local" } else { "google" }, TargetType::Nodes, origin, spot)
-            }
+            Some(Sourced { value: Cloud::Google, origin }) => LoadBalancer::new(
+                if is_local { "google-local" } else { "google" },
+                BalancerTargetType::Nodes,
+                origin,
+                spot,
+            ),
             Some(Sourced { value: Cloud::Azure, origin }) => {
-                let mut balancer = LoadBalancer::new("azure", TargetType::Nodes, origin, spot);
+                let mut balancer = LoadBalancer::new("azure", BalancerTargetType::Nodes, origin, spot);
                 let probes = prefixed_annotation(object, AZURE_LB_ANNOTATION_PREFIX, "health-probe-num-of-probe");
                 balancer.set_health_check_settings([
                     prefixed_annotation(object, AZURE_LB_ANNOTATION_PREFIX, "health-probe-interval"),
@@ -127,10 +127,10 @@ impl LoadBalancer {
         let to_pods = kind_text == Some("nlb-ip")
             || by_controller && find("nlb-target-type").map_or(auto_mode, |it| it.text() == Some("ip"));
         let (preset, targets) = match by_controller || kind_text == Some("nlb") {
-            true if to_pods => ("nlb-ip", TargetType::Pods),
-            true if local_traffic_policy(service).is_some() => ("nlb-local", TargetType::Nodes),
-            true => ("nlb", TargetType::Nodes),
-            false => ("elb-classic", TargetType::Nodes),
+            true if to_pods => ("nlb-ip", BalancerTargetType::Pods),
+            true if local_traffic_policy(service).is_some() => ("nlb-local", BalancerTargetType::Nodes),
+            true => ("nlb", BalancerTargetType::Nodes),
+            false => ("elb-classic", BalancerTargetType::Nodes),
         };
         let origin = class.or(kind).map_or(cloud.origin, |at| Origin::Taken(at.location()));
         let mut balancer = LoadBalancer::new(preset, targets, origin, source_location);
@@ -160,7 +160,7 @@ impl LoadBalancer {
         let spot = service.object.yaml.get("spec.type").unwrap_or(service.object.yaml).location();
         keys.add_from_input("service", toml_string("LoadBalancer"), spot);
         let mut balancer =
-            LoadBalancer { preset: "l2_announcement", targets: TargetType::Nodes, location: spot, table: keys };
+            LoadBalancer { preset: "l2_announcement", targets: BalancerTargetType::Nodes, location: spot, table: keys };
         balancer.apply_traffic_policy(service);
         balancer
     }
@@ -174,7 +174,8 @@ impl LoadBalancer {
     /// The NLB of a Gateway. A ClusterIP Service has no node port, so it can only work with pod targets.
     pub(crate) fn gateway_nlb(route: &Object<'_>, backend: &Service<'_>) -> LoadBalancer {
         let (spot, to_pods) = (route.yaml.location(), backend.service_type() == "ClusterIP");
-        let (preset, targets) = if to_pods { ("nlb-ip", TargetType::Pods) } else { ("nlb", TargetType::Nodes) };
+        let (preset, targets) =
+            if to_pods { ("nlb-ip", BalancerTargetType::Pods) } else { ("nlb", BalancerTargetType::Nodes) };
         let mut balancer = LoadBalancer::new(preset, targets, Origin::Taken(spot), spot);
         balancer.apply_traffic_policy(backend);
         balancer
@@ -187,10 +188,11 @@ impl LoadBalancer {
                 .or_else(|| prefixed_annotation(ingress, ALB_ANNOTATION_PREFIX, name))
         };
         let target_type = find("target-type");
-        // A ClusterIP Service has no node port, so it can only work if the controller defaults to pod targets.
+        // A ClusterIP Service has no node port, so assume that the load balancer controller defaults to pod targets.
         let to_pods =
             target_type.map_or(auto_mode || backend.service_type() == "ClusterIP", |at| at.text() == Some("ip"));
-        let (preset, targets) = if to_pods { ("alb-ip", TargetType::Pods) } else { ("alb", TargetType::Nodes) };
+        let (preset, targets) =
+            if to_pods { ("alb-ip", BalancerTargetType::Pods) } else { ("alb", BalancerTargetType::Nodes) };
         let origin = Origin::Taken(target_type.unwrap_or(ingress.yaml).location());
         let mut balancer = LoadBalancer::new(preset, targets, origin, ingress.yaml.location());
         balancer.set_health_check_settings(ALB_HEALTH_CHECK_ANNOTATIONS.map(find));
@@ -199,14 +201,13 @@ impl LoadBalancer {
         balancer
     }
 
-    /// The Application Load Balancer of a GKE Ingress or Gateway.
     pub(crate) fn gke_application_load_balancer(
         route: &Object<'_>,
         backend: &Service<'_>,
         lookup: &ObjectIndex<'_>,
     ) -> LoadBalancer {
         let (spot, service) = (route.yaml.location(), &backend.object);
-        let mut balancer = LoadBalancer::new("google-http", TargetType::Pods, Origin::Taken(spot), spot);
+        let mut balancer = LoadBalancer::new("google-http", BalancerTargetType::Pods, Origin::Taken(spot), spot);
         let config = if route.kind_name == "Ingress" {
             find_gke_backend_config(service, lookup).and_then(|config| config.yaml.field("spec"))
         } else {
@@ -280,7 +281,7 @@ impl LoadBalancer {
     }
 
     fn apply_traffic_policy(&mut self, service: &Service<'_>) {
-        if let Some(at) = local_traffic_policy(service).filter(|_| self.targets != TargetType::Pods) {
+        if let Some(at) = local_traffic_policy(service).filter(|_| self.targets != BalancerTargetType::Pods) {
             self.set_setting_from_manifest("external_traffic_policy", toml_string("Local"), at.location());
         }
     }
@@ -288,14 +289,16 @@ impl LoadBalancer {
 
 /// Writes a workload's load balancer to the scenario. A scenario allows only one, so this picks the one most likely to
 /// drop requests.
-pub(crate) fn add_load_balancer_keys(app: &mut App<'_>, balancers: &[LoadBalancer], lookup: &ObjectIndex<'_>) {
+pub(crate) fn write_load_balancer_settings(app: &mut App<'_>, balancers: &[LoadBalancer], lookup: &ObjectIndex<'_>) {
     let demands =
         |it: &&LoadBalancer| std::cmp::Reverse((it.targets, it.table.has_key("load_balancer.external_traffic_policy")));
     let Some(mut chosen) = balancers.iter().min_by_key(demands).cloned() else { return };
     if let Some(at) = aws_readiness_gate_source(app, lookup).filter(|_| matches!(chosen.preset, "nlb-ip" | "alb-ip")) {
         chosen.set_setting_from_manifest("readiness_gate", true.to_string(), at.location());
     }
-    if let Some(other) = balancers.iter().find(|it| it.targets != TargetType::Unknown && it.preset != chosen.preset) {
+    if let Some(other) =
+        balancers.iter().find(|it| it.targets != BalancerTargetType::Unknown && it.preset != chosen.preset)
+    {
         let reason =
             format!("only the workload's `{}` load balancer is simulated, not its `{}`", chosen.preset, other.preset);
         app.table.add_unsupported_field("second load balancer", reason, other.location);

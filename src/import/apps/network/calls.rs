@@ -19,7 +19,7 @@ pub(crate) enum CalleeAddressing {
     CachedAddresses,
 }
 
-/// Returns the path of the calls between each pair of workload indices `(caller, callee)`.
+/// Returns how each calling workload addresses each called one, keyed by workload indices `(caller, callee)`.
 pub(crate) fn find_caller_callee_pairs(
     apps: &[App<'_>],
     services: &[Service<'_>],
@@ -121,7 +121,7 @@ fn callee_addressing(text: &str, service: &Service<'_>) -> CalleeAddressing {
         let is_only_port = !text.contains(':') && service.object.yaml.items_at("spec.ports").count() == 1;
         is_named && (is_only_port || port.text_at("port").is_some_and(|number| text.contains(&format!(":{number}"))))
     };
-    // With these prefixes, Thanos, Loki and Mimir watch the addresses themselves instead of leaving that to gRPC.
+    // With a `dns+` or `dnssrv` prefix, Thanos, Loki and Mimir watch the addresses themselves instead of through gRPC.
     let has_own_discovery = text.contains("dns+") || text.contains("dnssrv");
     let uses_grpc = text.contains(&format!("dns:///{}", service.object.name))
         || !has_own_discovery && service.object.yaml.items_at("spec.ports").any(is_grpc);

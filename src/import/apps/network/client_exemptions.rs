@@ -19,7 +19,6 @@ const ADD_ON_LABELS: [&str; 4] = [
     "kubernetes.azure.com/managedby",
 ];
 
-/// Why a Service gives a workload no simulated clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NoClientsReason {
     NotRunning,
@@ -55,7 +54,6 @@ impl NoClientsReason {
     }
 }
 
-/// Returns the reason, if any, not to simulate requests to the workload `app` through `service`.
 pub(crate) fn reason_for_no_clients(app: &App<'_>, service: &Service<'_>) -> Option<NoClientsReason> {
     let by_purpose = match service.purpose {
         PortPurpose::Clients => None,

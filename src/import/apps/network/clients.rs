@@ -24,7 +24,6 @@ use crate::import::profiles::Profiles;
 /// being dropped.
 pub(crate) const ASSUMED_CLIENT_RPS: u32 = 10;
 
-/// The input objects, and the cloud provider that the cluster runs on.
 pub(crate) struct ClientImportContext<'c, 'a> {
     pub(crate) objects: &'c [Object<'a>],
     pub(crate) object_index: &'c ObjectIndex<'a>,
@@ -32,10 +31,9 @@ pub(crate) struct ClientImportContext<'c, 'a> {
     pub(crate) cloud: Option<Sourced<Cloud>>,
 }
 
-/// The keys that make a client group a gRPC client of a headless Service.
+/// The scenario settings that make simulated clients act as gRPC clients of a headless Service.
 const GRPC_CLIENT_SETTINGS_TOML: &str = ", connections = \"kept-alive\", address_cache = {}";
 
-/// Chooses the load balancer of a Service of type LoadBalancer or NodePort.
 struct LoadBalancerResolver<'c, 'a> {
     context: &'c ClientImportContext<'c, 'a>,
     announcers: L2Announcers<'c, 'a>,
@@ -58,13 +56,12 @@ impl LoadBalancerResolver<'_, '_> {
 #[derive(Clone, Debug, Default)]
 struct TrafficSources {
     balancers: Vec<LoadBalancer>,
-    /// The rate of external clients that come through one of `balancers`.
+    /// The requests per second of external clients that come through one of the workload's load balancers.
     external_rps: Option<u32>,
-    /// The rate of external clients that come through a proxy, by the proxy's name.
+    /// The requests per second of external clients that come through a proxy, by the proxy's name.
     rps_by_proxy: BTreeMap<String, u32>,
-    /// The names of the workloads that call this one.
     callers: Vec<(String, CalleeAddressing)>,
-    /// The rate of the in-cluster clients that represent unknown callers.
+    /// The requests per second of the simulated in-cluster clients that represent unknown callers.
     internal_rps: Option<u32>,
     /// Whether the simulated in-cluster clients send DNS queries over UDP.
     are_dns_queries: bool,
@@ -137,7 +134,7 @@ pub(crate) fn import_clients_and_balancers<'a>(
         }
     }
     let needs_pool = entries.iter().any(|own| own.internal_rps.is_some());
-    apps.iter_mut().zip(entries).for_each(|(app, own)| write_traffic_keys(app, own, context.object_index));
+    apps.iter_mut().zip(entries).for_each(|(app, own)| write_client_traffic(app, own, context.object_index));
     needs_pool
 }
 
@@ -153,7 +150,6 @@ fn add_dns_clients(apps: &[App<'_>], services: &[Service<'_>], profiles: &Profil
     }
 }
 
-/// Whether some of the workload's clients are gRPC clients of a headless Service.
 pub(crate) fn has_grpc_clients(app: &App<'_>) -> bool {
     app.table
         .lines
@@ -206,14 +202,14 @@ fn rps_per_workload(service: &Service<'_>) -> u32 {
     (ASSUMED_CLIENT_RPS / service.apps.len().max(1) as u32).max(1)
 }
 
-fn write_traffic_keys(app: &mut App<'_>, mut traffic_sources: TrafficSources, lookup: &ObjectIndex<'_>) {
+fn write_client_traffic(app: &mut App<'_>, mut traffic_sources: TrafficSources, lookup: &ObjectIndex<'_>) {
     if let Some(router) = traffic_sources.proxy_workload {
-        router.add_router_key(app);
+        router.write_router_preset(app);
         let reason = "external clients reach the ingress controller through a load balancer";
         traffic_sources.balancers.push(LoadBalancer::assumed_of_unknown_type(reason, app.object.yaml.location()));
         traffic_sources.external_rps = None;
     }
-    balancers::add_load_balancer_keys(app, &traffic_sources.balancers, lookup);
+    balancers::write_load_balancer_settings(app, &traffic_sources.balancers, lookup);
     let mut names = UniqueNameAllocator::default();
     let mut group = |name: &str, from: String, rps: u32, reason: &str| {
         let key = format!("traffic.{}", names.allocate_first_unused(&[name]));

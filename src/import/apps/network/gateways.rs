@@ -65,7 +65,7 @@ impl<'p, 'a> Gateway<'p, 'a> {
     /// The Service through which any node accepts the Gateway's connections.
     pub(crate) fn service_exposed_on_every_node(&self, lookup: &ObjectIndex<'a>) -> Option<Object<'a>> {
         let (_, controller) = self.controller?;
-        let service = controller.manifests.iter().find(|node| kind_of(node) == "Service")?;
+        let service = controller.manifests.iter().find(|node| manifest_kind(node) == "Service")?;
         let name =
             self.fill_placeholders(service.child("metadata")?.child("name")?.text()?, &controller.default_namespace);
         lookup.get("Service", self.object.namespace, &name)
@@ -108,7 +108,7 @@ impl<'p, 'a> Gateway<'p, 'a> {
         let mut nodes = controller.manifests.clone();
         nodes
             .iter_mut()
-            .for_each(|node| edit_scalars(node, &|text| self.fill_placeholders(text, controller_namespace)));
+            .for_each(|node| edit_yaml_scalars(node, &|text| self.fill_placeholders(text, controller_namespace)));
         let mut configured = BTreeSet::new();
         for source in [self.object].iter().chain(&parameters) {
             let value_at =
@@ -125,17 +125,19 @@ impl<'p, 'a> Gateway<'p, 'a> {
                 controller.parameter_mappings.iter().filter_map(|(from, to)| Some((value_at(from)?, to)))
             {
                 let (kind, path) = target.split_once('.').unwrap_or((target, ""));
-                let node = nodes.iter_mut().find(|node| kind_of(node) == kind)?;
+                let node = nodes.iter_mut().find(|node| manifest_kind(node) == kind)?;
                 let value = if path.is_empty() { parse_strategic_merge_patch(value)? } else { value.node.clone() };
-                strategic_merge(field_mut(node, path)?, value);
+                strategic_merge(yaml_field_mut(node, path)?, value);
                 configured.insert(kind);
             }
         }
-        nodes.retain(|node| !OPTIONAL_DATA_PLANE_KINDS.contains(&kind_of(node)) || configured.contains(kind_of(node)));
+        nodes.retain(|node| {
+            !OPTIONAL_DATA_PLANE_KINDS.contains(&manifest_kind(node)) || configured.contains(manifest_kind(node))
+        });
         let owner = parameters.last().unwrap_or(&self.object);
         for node in &mut nodes {
             let reference = yaml_map_of_strings([("kind", owner.kind_name), ("name", owner.name)]);
-            *field_mut(node, "metadata.ownerReferences")? =
+            *yaml_field_mut(node, "metadata.ownerReferences")? =
                 YamlNode { line: 0, value: YamlValue::List(vec![reference]) };
             set_source_line_recursively(node, self.object.yaml.node.line);
         }
@@ -158,7 +160,8 @@ pub(crate) fn generate_data_planes(objects: &[Object<'_>], profiles: &Profiles) 
     let (mut seen, mut documents) = (BTreeSet::new(), Vec::new());
     for gateway in parents.filter(|gateway| seen.insert((gateway.object.namespace, gateway.object.name))) {
         let (Some((profile, controller)), at) = (gateway.controller, gateway.object.yaml) else { continue };
-        // A live Gateway's proxies may differ from the defaults, and a Gateway with a host name uses an existing proxy.
+        // Generate no proxies for a live Gateway (they may differ from the defaults) or one with a host name (it has a
+        // proxy).
         let is_managed = at.get("metadata.uid").is_none()
             && at.items_at("spec.addresses").all(|address| address.text_at("type") != Some("Hostname"));
         if !is_managed || routers.find_gateway_proxy(&gateway).is_some() {
@@ -173,14 +176,14 @@ pub(crate) fn generate_data_planes(objects: &[Object<'_>], profiles: &Profiles) 
             let at = YamlRef { file_index: document.file_index, node: &document.node };
             let [namespace, name] =
                 ["metadata.namespace", "metadata.name"].map(|it| at.text_at(it).unwrap_or_default());
-            lookup.get(kind_of(at.node), namespace, name).is_none()
+            lookup.get(manifest_kind(at.node), namespace, name).is_none()
         };
         documents.extend(nodes.into_iter().map(|node| Document { file_index: at.file_index, node }).filter(is_new));
     }
     documents
 }
 
-fn kind_of(node: &YamlNode) -> &str {
+fn manifest_kind(node: &YamlNode) -> &str {
     node.child("kind").and_then(YamlNode::text).unwrap_or_default()
 }
 
@@ -205,15 +208,15 @@ fn parse_strategic_merge_patch(value: YamlRef<'_>) -> Option<YamlNode> {
 }
 
 /// The field at a dotted path, in which a number selects an item of a list. Missing mappings are created.
-fn field_mut<'n>(node: &'n mut YamlNode, path: &str) -> Option<&'n mut YamlNode> {
+fn yaml_field_mut<'n>(node: &'n mut YamlNode, path: &str) -> Option<&'n mut YamlNode> {
     path.split('.').filter(|key| !key.is_empty()).try_fold(node, |node, key| match &mut node.value {
         YamlValue::List(items) => items.get_mut(key.parse::<usize>().ok()?),
-        YamlValue::Map(entries) => Some(entry_mut(entries, key)),
+        YamlValue::Map(entries) => Some(yaml_entry_mut(entries, key)),
         YamlValue::Scalar { .. } => None,
     })
 }
 
-fn entry_mut<'e>(entries: &'e mut Vec<(Box<str>, YamlNode)>, key: &str) -> &'e mut YamlNode {
+fn yaml_entry_mut<'e>(entries: &'e mut Vec<(Box<str>, YamlNode)>, key: &str) -> &'e mut YamlNode {
     let place = entries.iter().position(|(name, _)| &**name == key).unwrap_or_else(|| {
         entries.push((key.into(), yaml_map_of_strings([])));
         entries.len() - 1
@@ -226,7 +229,7 @@ fn strategic_merge(node: &mut YamlNode, patch: YamlNode) {
     let name = |item: &YamlNode| item.child("name").and_then(YamlNode::text).map(str::to_owned);
     match (&mut node.value, patch.value) {
         (YamlValue::Map(entries), YamlValue::Map(changes)) => {
-            changes.into_iter().for_each(|(key, change)| strategic_merge(entry_mut(entries, &key), change));
+            changes.into_iter().for_each(|(key, change)| strategic_merge(yaml_entry_mut(entries, &key), change));
         }
         (YamlValue::List(items), YamlValue::List(changes)) if items.iter().all(|item| name(item).is_some()) => {
             for change in changes {
@@ -240,11 +243,11 @@ fn strategic_merge(node: &mut YamlNode, patch: YamlNode) {
     }
 }
 
-fn edit_scalars(node: &mut YamlNode, edit: &dyn Fn(&str) -> String) {
+fn edit_yaml_scalars(node: &mut YamlNode, edit: &dyn Fn(&str) -> String) {
     match &mut node.value {
         YamlValue::Scalar { text, .. } => *text = edit(text).into(),
-        YamlValue::List(items) => items.iter_mut().for_each(|item| edit_scalars(item, edit)),
-        YamlValue::Map(entries) => entries.iter_mut().for_each(|(_, value)| edit_scalars(value, edit)),
+        YamlValue::List(items) => items.iter_mut().for_each(|item| edit_yaml_scalars(item, edit)),
+        YamlValue::Map(entries) => entries.iter_mut().for_each(|(_, value)| edit_yaml_scalars(value, edit)),
     }
 }
 

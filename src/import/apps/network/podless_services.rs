@@ -21,7 +21,6 @@ pub(crate) struct PodlessServiceReporter<'a> {
     reported_services: BTreeSet<(&'a str, &'a str)>,
 }
 
-/// A Service that a route refers to, and that selects no pod.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PodlessBackend<'a> {
     pub(crate) namespace: &'a str,
@@ -90,7 +89,6 @@ impl<'a> PodlessServiceReporter<'a> {
         }
     }
 
-    /// Reports the client-facing Services that select no pod.
     pub(crate) fn report_podless_services(&self, services: &[Service<'a>], cluster: &mut ScenarioTable) {
         for Service { object, .. } in
             services.iter().filter(|it| it.apps.is_empty() && it.purpose == PortPurpose::Clients)

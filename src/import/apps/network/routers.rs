@@ -14,7 +14,7 @@ use crate::import::syntax::tree::YamlRef;
 /// An ingress controller or gateway proxy that is recognized by its name or image.
 #[derive(Debug)]
 struct KnownProxyProduct {
-    /// Parts of the workload's name or of its main container's image.
+    /// Substrings of a workload's name or main container image that identify the proxy product.
     name_keywords: &'static [&'static str],
     /// The word that identifies the product in an ingress class, gateway class or controller name.
     class_keyword: &'static str,
@@ -54,7 +54,6 @@ const GATEWAY_NAMESPACE_LABEL: &str = "gateway.envoyproxy.io/owning-gateway-name
 /// The pod label of a proxy that serves all Gateways of a class.
 const GATEWAY_CLASS_LABEL: &str = "gateway.envoyproxy.io/owning-gatewayclass";
 
-/// A workload that can proxy requests to other workloads.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ProxyWorkload {
     pub(crate) app_index: usize,
@@ -63,7 +62,7 @@ pub(crate) struct ProxyWorkload {
 
 impl ProxyWorkload {
     /// Sets `router` in the workload's table to the preset for this proxy.
-    pub(crate) fn add_router_key(self, app: &mut App<'_>) {
+    pub(crate) fn write_router_preset(self, app: &mut App<'_>) {
         let reason = match self.product.preset == "envoy" || self.product.class_keyword == "nginx" {
             true => "ingress controller detected from the workload's name or image",
             false => "closest available preset for this ingress controller",
@@ -72,7 +71,6 @@ impl ProxyWorkload {
     }
 }
 
-/// The running ingress controllers and gateway proxies among the imported workloads.
 pub(crate) struct ProxyWorkloads<'r, 'a> {
     apps: &'r [App<'a>],
     recognized: Vec<ProxyWorkload>,
@@ -107,7 +105,7 @@ impl<'r, 'a> ProxyWorkloads<'r, 'a> {
         };
         let is_named =
             |product: &KnownProxyProduct| class_names.iter().any(|name| name.contains(product.class_keyword));
-        // A class that names no product is probably served by whichever ingress controller is installed.
+        // An ingress class that names no product is probably served by whichever ingress controller is installed.
         let serves_any = |router: &&ProxyWorkload| {
             !PROXY_PRODUCTS.iter().any(is_named)
                 && ![ISTIO_PROXY_PRODUCT.class_keyword, ENVOY_PROXY_PRODUCT.class_keyword]
@@ -121,7 +119,6 @@ impl<'r, 'a> ProxyWorkloads<'r, 'a> {
             .copied()
     }
 
-    /// Finds the proxy that was created for the Gateway with this namespace and name.
     pub(crate) fn find_proxy_created_for_gateway(&self, namespace: &str, name: &str) -> Option<ProxyWorkload> {
         let is_for_it = |router: &&ProxyWorkload| {
             let app = &self.apps[router.app_index];
@@ -170,7 +167,6 @@ fn pod_label_value<'a>(app: &App<'a>, name: &str) -> Option<&'a str> {
     app.labels.iter().find(|(key, _)| *key == name).map(|(_, value)| *value)
 }
 
-/// The name of the Gateway that a proxy was created for.
 fn gateway_name<'a>(app: &App<'a>) -> Option<&'a str> {
     GATEWAY_NAME_POD_LABELS.iter().find_map(|name| pod_label_value(app, name))
 }
@@ -179,7 +175,7 @@ fn gateway_name<'a>(app: &App<'a>) -> Option<&'a str> {
 /// not an ingress controller.
 fn detect_proxy_product(app: &App<'_>) -> Option<&'static KnownProxyProduct> {
     let name = app.object.name;
-    // The name of a proxy that was created for a Gateway can contain any word, such as the namespace `default`.
+    // Ignore non-proxy keywords in the name of a Gateway's own proxy: it can contain any word, such as `default`.
     if client_exemptions::is_proxy_control_plane(app)
         || gateway_name(app).is_none() && NON_PROXY_NAME_KEYWORDS.iter().any(|word| name.contains(word))
     {

@@ -17,16 +17,15 @@ use crate::import::profiles::Profiles;
 use crate::import::profiles::network::DataPlane;
 use crate::import::syntax::tree::YamlRef;
 
-const DEFAULT_INGRESS_CLASS: &str = "ingressclass.kubernetes.io/is-default-class";
+const DEFAULT_INGRESS_CLASS_MARKER: &str = "ingressclass.kubernetes.io/is-default-class";
 
-/// The load balancer or proxy that forwards a route's requests to its backends.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum RouteFrontend<'a> {
     /// An AWS Application Load Balancer. The defaults of EKS Auto Mode and the AWS Load Balancer Controller differ.
-    Alb { auto_mode: bool },
-    /// A Google Cloud Application Load Balancer.
+    Alb {
+        auto_mode: bool,
+    },
     GoogleHttp,
-    /// An AWS Network Load Balancer.
     Nlb,
     /// A proxy on every node, which receives connections through this Service.
     PerNodeProxy(Object<'a>),
@@ -44,7 +43,6 @@ pub(crate) struct ExternalRoute<'s, 'a> {
     pub(crate) backend: &'s Service<'a>,
 }
 
-/// Resolves Ingresses and routes against the other objects in the input.
 pub(crate) struct RouteResolver<'r, 'a> {
     pub(crate) object_index: &'r ObjectIndex<'a>,
     pub(crate) proxies: ProxyWorkloads<'r, 'a>,
@@ -84,7 +82,7 @@ impl<'a> RouteResolver<'_, 'a> {
             }
         }
         unreached.report_podless_services(services, cluster);
-        cluster.unsimulated_inputs.extend(gateways.values().map(missing_gateway_proxy_gap));
+        cluster.unsimulated_inputs.extend(gateways.values().map(missing_gateway_proxy_report));
         routes
     }
 
@@ -113,7 +111,7 @@ impl<'a> RouteResolver<'_, 'a> {
         let named = ingress.yaml.text_at("spec.ingressClassName").or(ingress.annotation("kubernetes.io/ingress.class"));
         let class = match named {
             Some(name) => self.object_index.get_cluster_scoped("IngressClass", name),
-            None => self.object_index.find_default_class_object("IngressClass", &[DEFAULT_INGRESS_CLASS]),
+            None => self.object_index.find_default_class_object("IngressClass", &[DEFAULT_INGRESS_CLASS_MARKER]),
         };
         let name = named.or(class.map(|class| class.name));
         let controller = class.and_then(|class| class.yaml.text_at("spec.controller"));
@@ -131,7 +129,8 @@ impl<'a> RouteResolver<'_, 'a> {
             (Some("ingress.k8s.aws/alb"), _) => RouteFrontend::Alb { auto_mode: false },
             (None, Some("alb")) => RouteFrontend::Alb { auto_mode },
             (None, None) if is_annotated("alb.ingress.kubernetes.io/") => RouteFrontend::Alb { auto_mode },
-            // Source: kubernetes/ingress-gce `pkg/utils/utils.go`, `IsGCEIngress`.
+            // These ingress classes select GKE's load balancer. Source: kubernetes/ingress-gce `pkg/utils/utils.go`,
+            // `IsGCEIngress`.
             (None, Some("gce" | "gce-internal" | "gce-regional-external")) => RouteFrontend::GoogleHttp,
             (None, None) if self.cloud == Some(Cloud::Google) || is_annotated("networking.gke.io/") => {
                 RouteFrontend::GoogleHttp
@@ -179,7 +178,7 @@ impl<'a> RouteResolver<'_, 'a> {
     }
 }
 
-fn missing_gateway_proxy_gap(gateway: &Object<'_>) -> Gap {
+fn missing_gateway_proxy_report(gateway: &Object<'_>) -> Gap {
     let message = format!(
         "the proxy pods of {} were not found in the input, so requests lost while they move are not simulated",
         gateway.display_name()

@@ -34,12 +34,10 @@ pub(crate) enum PortPurpose {
     Monitoring,
 }
 
-/// A Service and the workloads whose pods it selects.
 #[derive(Clone, Debug)]
 pub(crate) struct Service<'a> {
     pub(crate) object: Object<'a>,
-    /// Indices of the workloads, ascending. A Service selects several workloads if versions of an application run side
-    /// by side.
+    /// Indices of the selected workloads, ascending. There are several if versions of an application run side by side.
     pub(crate) apps: Vec<usize>,
     pub(crate) purpose: PortPurpose,
     /// The target ports that clients use, as numbers or names.
@@ -60,13 +58,12 @@ impl<'a> Service<'a> {
         self.object.yaml.text_at("spec.clusterIP") == Some("None")
     }
 
-    /// Whether one of the Service's ports has this number.
     pub(crate) fn has_port(&self, number: &str) -> bool {
         self.object.yaml.items_at("spec.ports").any(|port| port.text_at("port") == Some(number))
     }
 }
 
-/// Resolves all Services that have a selector. `by_role` has the workloads of those that select pods by their role.
+/// Resolves each Service with a selector to workloads. `by_role` covers those that select leader or follower pods.
 pub(crate) fn resolve_services<'a>(
     objects: &[Object<'a>],
     apps: &mut [App<'_>],
@@ -95,7 +92,7 @@ pub(crate) fn resolve_services<'a>(
             match app.pods_matching_selector(object.namespace, &selector) {
                 SelectedPodCount::None => continue,
                 SelectedPodCount::Some(count) if purpose == PortPurpose::Clients => {
-                    app.table.unsimulated_inputs.push(partial_pod_selection_gap(object, count))
+                    app.table.unsimulated_inputs.push(partial_pod_selection_report(object, count))
                 }
                 SelectedPodCount::Some(_) | SelectedPodCount::All => {}
             }
@@ -114,7 +111,7 @@ pub(crate) fn resolve_services<'a>(
 }
 
 /// Reports as not simulated a Service that selects only `selected_pod_count` of a workload's pods, such as its leader.
-fn partial_pod_selection_gap(service: &Object<'_>, selected_pod_count: usize) -> Gap {
+fn partial_pod_selection_report(service: &Object<'_>, selected_pod_count: usize) -> Gap {
     let message = format!(
         "{} selects only {selected_pod_count} of its workload's pods, but is simulated as selecting all of them",
         service.display_name()
@@ -123,7 +120,6 @@ fn partial_pod_selection_gap(service: &Object<'_>, selected_pod_count: usize) ->
     Gap::for_object(UnsimulatedPart::Field("selector"), service, message, fix)
 }
 
-/// A Service port that the API server calls.
 #[derive(Clone, Copy, Debug)]
 struct PortCalledByApiServer<'a> {
     port: &'a str,
@@ -169,7 +165,7 @@ fn classify_service_port(service: &Object<'_>, port: YamlRef<'_>, calls: &[PortC
     {
         return PortPurpose::Monitoring;
     }
-    // Operators often create their webhook configuration at run time, so that it is not among the manifests.
+    // Operators often create their webhook configuration at run time, so also recognize a webhook by name and port.
     let is_internal = matches!(service.yaml.text_at("spec.type"), None | Some("ClusterIP"));
     let is_named_webhook =
         names.chain([service.name]).any(|name| name.contains("webhook") || name.contains("admission"));

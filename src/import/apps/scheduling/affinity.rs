@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::placement;
 use crate::base::Collect;
-use crate::config::selector::{HOSTNAME_LABEL, LabelRequirement, Operator, Selector, ZONE_LABEL};
+use crate::config::selector::{HOSTNAME_LABEL, LabelRequirement, Selector, SelectorOperator, ZONE_LABEL};
 use crate::import::apps::label_index::WorkloadLabelIndex;
 use crate::import::apps::scheduling::inventory::NodeInventory;
 use crate::import::apps::scheduling::node_sizing::ASSUMED_POOL_ZONE_COUNT;
@@ -39,7 +39,6 @@ struct TopologyTerm<'a> {
 struct AffinityResolver<'r, 'a> {
     apps: &'r [App<'a>],
     labels: WorkloadLabelIndex<'a>,
-    /// The labels of each namespace that has workloads.
     namespaces: BTreeMap<&'a str, Labels<'a>>,
     inventory: &'r NodeInventory,
 }
@@ -58,7 +57,7 @@ fn hard_spread_constraints(pod: YamlRef<'_>) -> impl Iterator<Item = YamlRef<'_>
 }
 
 /// Sets `spread`, `pod_affinity`, `pod_anti_affinity`, `topology_spread` and `host_ports` of every workload.
-pub(crate) fn add_affinity_keys<'a>(apps: &mut [App<'a>], objects: &[Object<'a>], inventory: &NodeInventory) {
+pub(crate) fn import_pod_affinity_rules<'a>(apps: &mut [App<'a>], objects: &[Object<'a>], inventory: &NodeInventory) {
     let names = apps.iter().map(|app| app.object.namespace);
     let mut namespaces = names.map(|name| (name, vec![(NAMESPACE_NAME_LABEL, name)])).collect_map();
     for object in objects.iter().filter(|object| object.kind == Kind::Namespace) {
@@ -108,7 +107,7 @@ impl<'a> AffinityResolver<'_, 'a> {
         let counts_domains = spreads.iter().filter(|term| term.yaml.u64_at("minDomains") > Some(1));
         table
             .unsimulated_inputs
-            .extend(anti.iter().chain(counts_domains).find_map(|term| self.unknown_topology_domains_gap(app, term)));
+            .extend(anti.iter().chain(counts_domains).find_map(|term| self.unknown_topology_domains_report(app, term)));
         let is_own = |term: &TopologyTerm<'_>| {
             term.matched_workloads == [workload_index] && term.replaced_topology_key.is_none()
         };
@@ -137,7 +136,7 @@ impl<'a> AffinityResolver<'_, 'a> {
 
     /// Returns a gap (unsimulated input) if the input has no Node labels and the real cluster may have fewer topology
     /// domains for this term than the assumed nodes provide.
-    fn unknown_topology_domains_gap(&self, app: &App<'a>, term: &TopologyTerm<'a>) -> Option<Gap> {
+    fn unknown_topology_domains_report(&self, app: &App<'a>, term: &TopologyTerm<'a>) -> Option<Gap> {
         let is_alone =
             app.replicas.value < 2 && term.matched_workloads.iter().all(|index| self.apps[*index].name == app.name);
         if self.inventory.has_real_labels
@@ -256,8 +255,8 @@ fn may_exclude_an_assumed_zone(app: &App<'_>) -> bool {
             .into_iter()
             .filter(|rule| rule.key.ends_with("/zone"))
             .map(|LabelRequirement { operator: test, .. }| test);
-        match tests.find(|test| *test != Operator::Exists) {
-            Some(Operator::In(zones)) => named.extend(zones),
+        match tests.find(|test| *test != SelectorOperator::Exists) {
+            Some(SelectorOperator::In(zones)) => named.extend(zones),
             Some(_) => return true,
             None => return false,
         }

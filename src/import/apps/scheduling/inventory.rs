@@ -31,7 +31,6 @@ pub(crate) struct NodeInventory {
     version: Version,
 }
 
-/// The labels and taints that all nodes of a node pool share.
 struct PoolLabelsAndTaints {
     labels: Vec<(String, String)>,
     taints: Vec<Taint>,
@@ -113,7 +112,7 @@ impl NodeInventory {
     }
 
     /// Sets the names and taints of the control-plane nodes in the `[cluster]` table.
-    pub(crate) fn add_control_plane_keys(&self, cluster: &Cluster, table: &mut ScenarioTable) {
+    pub(crate) fn write_control_plane_node_info(&self, cluster: &Cluster, table: &mut ScenarioTable) {
         if cluster.control_plane.is_none() {
             table.add_assumed("control_plane.hidden", true, "the input has no control-plane nodes");
         }

@@ -21,7 +21,7 @@ fn millicores_or_mib_at(yaml: YamlRef<'_>, path: &str, resource: &str) -> Option
     if resource == "cpu" { parse_millicores(text) } else { parse_mebibytes(text) }
 }
 
-fn limits_of_type<'a>(limit_range: &Object<'a>, kind: &'static str) -> impl Iterator<Item = YamlRef<'a>> {
+fn limit_range_items<'a>(limit_range: &Object<'a>, kind: &'static str) -> impl Iterator<Item = YamlRef<'a>> {
     limit_range.yaml.items_at("spec.limits").filter(move |item| item.text_at("type") == Some(kind))
 }
 
@@ -32,7 +32,7 @@ pub(crate) fn with_limit_range_defaults(
     ranges: &[&Object<'_>],
 ) -> RequestAndLimit {
     let default = |fields: &[&str]| {
-        let mut all = ranges.iter().flat_map(|range| limits_of_type(range, "Container"));
+        let mut all = ranges.iter().flat_map(|range| limit_range_items(range, "Container"));
         all.find_map(|item| fields.iter().find_map(|field| millicores_or_mib_at(item, field, resource)))
     };
     let (request, limit) = (
@@ -61,8 +61,8 @@ pub(crate) fn limit_range_rejects_pod(
         let whole = RequestAndLimit { request: sum(|it| it.request), limit: sum(|it| it.limit) };
         let mut containers = amounts("containers").chain(amounts("initContainers"));
         containers.any(|container| {
-            limits_of_type(limit_range, "Container").any(|item| violates_limit(container, item, resource))
-        }) || limits_of_type(limit_range, "Pod").any(|item| violates_limit(whole, item, resource))
+            limit_range_items(limit_range, "Container").any(|item| violates_limit(container, item, resource))
+        }) || limit_range_items(limit_range, "Pod").any(|item| violates_limit(whole, item, resource))
     })
 }
 

@@ -9,21 +9,21 @@ use crate::import::output::tables::Sourced;
 /// cluster.
 pub(crate) const ASSUMED_POOL_ZONE_COUNT: u32 = 3;
 /// The scenario comment that marks a node size as estimated from the pods' requests.
-pub(crate) const ESTIMATED_SIZE_REASON: &str = "node size not found in the input; sized to fit the largest pods";
-pub(crate) const ESTIMATED_COUNT_REASON: &str =
+pub(crate) const ESTIMATED_NODE_SIZE_REASON: &str = "node size not found in the input; sized to fit the largest pods";
+pub(crate) const ESTIMATED_NODE_COUNT_REASON: &str =
     "node count not found in the input; enough for all pods plus 50% headroom";
 
 /// The pods' demand: the largest request, the per-node DaemonSet requests, the totals, and the most replicas that need
 /// separate nodes. Requests are in millicores and MiB.
-struct ResourceDemand {
+struct PodResourceDemand {
     largest_pod_requests: (u32, u32),
     daemon_set_requests: (u32, u32),
     total_cpu_memory_pods: (u64, u64, u64),
     min_separate_nodes: u32,
 }
 
-fn total_resource_demand(apps: &[App<'_>]) -> ResourceDemand {
-    let mut needs = ResourceDemand {
+fn total_resource_demand(apps: &[App<'_>]) -> PodResourceDemand {
+    let mut needs = PodResourceDemand {
         largest_pod_requests: (0, 0),
         daemon_set_requests: (0, 0),
         total_cpu_memory_pods: (0, 0, 0),
@@ -70,7 +70,7 @@ pub(crate) fn estimate_node_pools(pools: &mut Vec<NodePool>, apps: &[App<'_>], c
             .get_or_insert_with(|| {
                 Sourced::assumed(
                     size(needs.largest_pod_requests.0, needs.daemon_set_requests.0, TYPICAL_NODE_MILLICORES_AND_MIB.0),
-                    ESTIMATED_SIZE_REASON,
+                    ESTIMATED_NODE_SIZE_REASON,
                 )
             })
             .value;
@@ -79,7 +79,7 @@ pub(crate) fn estimate_node_pools(pools: &mut Vec<NodePool>, apps: &[App<'_>], c
             .get_or_insert_with(|| {
                 Sourced::assumed(
                     size(needs.largest_pod_requests.1, needs.daemon_set_requests.1, TYPICAL_NODE_MILLICORES_AND_MIB.1),
-                    ESTIMATED_SIZE_REASON,
+                    ESTIMATED_NODE_SIZE_REASON,
                 )
             })
             .value;
@@ -95,6 +95,6 @@ pub(crate) fn estimate_node_pools(pools: &mut Vec<NodePool>, apps: &[App<'_>], c
         let count =
             most.div_ceil(open).clamp(u64::from(ASSUMED_POOL_ZONE_COUNT.max(needs.min_separate_nodes + 1)), 10_000)
                 as u32;
-        pool.count = Some(Sourced::assumed(count.max(pool.nodes.len() as u32), ESTIMATED_COUNT_REASON));
+        pool.count = Some(Sourced::assumed(count.max(pool.nodes.len() as u32), ESTIMATED_NODE_COUNT_REASON));
     }
 }

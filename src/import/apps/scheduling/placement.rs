@@ -1,7 +1,7 @@
 //! Which nodes a workload's pods may run on: node selectors, required node affinity, `nodeName` and tolerations.
 
 use crate::base::Collect;
-use crate::config::selector::{HOSTNAME_LABEL, LabelRequirement, NODE_NAME_FIELD, Operator, Selector};
+use crate::config::selector::{HOSTNAME_LABEL, LabelRequirement, NODE_NAME_FIELD, Selector, SelectorOperator};
 use crate::config::taint::{Taint, Toleration};
 use crate::import::apps::scheduling::inventory::NodeInventory;
 use crate::import::apps::{App, WorkloadKind};
@@ -12,11 +12,11 @@ use crate::import::output::tables::{toml_array, toml_string};
 use crate::import::syntax::tree::YamlRef;
 
 /// Sets the workload's `node_selector`, `tolerations` and `preempts` scenario keys from its pod spec.
-pub(crate) fn add_placement_keys(app: &mut App<'_>, inventory: &NodeInventory) {
+pub(crate) fn import_node_placement(app: &mut App<'_>, inventory: &NodeInventory) {
     // A live Pod has a `nodeName` because it is scheduled, not because it is pinned.
     let pinned = app.pod_spec.field("nodeName").filter(|at| app.object.kind != Kind::Pod && at.text() != Some(""));
     let tolerations = effective_tolerations(app, pinned.is_some());
-    add_node_selector_key(app, pinned, &tolerations, inventory);
+    import_node_selector(app, pinned, &tolerations, inventory);
     let spot = pinned.or(app.pod_spec.field("tolerations")).unwrap_or(app.pod_spec).location();
     if app.table.has_key("addon") && tolerations.iter().any(|it| it.key.is_none()) {
         app.table.add_from_input("tolerate_all", true, spot);
@@ -46,7 +46,7 @@ fn is_os_or_arch_label(key: &str) -> bool {
     matches!(key, "kubernetes.io/os" | "kubernetes.io/arch" | "beta.kubernetes.io/os" | "beta.kubernetes.io/arch")
 }
 
-fn add_node_selector_key(
+fn import_node_selector(
     app: &mut App<'_>,
     pinned_node_name: Option<YamlRef<'_>>,
     tolerations: &[Toleration],
@@ -57,7 +57,7 @@ fn add_node_selector_key(
         terms = vec![Selector {
             requirements: vec![LabelRequirement {
                 key: NODE_NAME_FIELD.to_owned(),
-                operator: Operator::In(vec![name.to_owned()]),
+                operator: SelectorOperator::In(vec![name.to_owned()]),
             }],
         }];
     }
@@ -72,7 +72,8 @@ fn add_node_selector_key(
         .find(|key| !inventory.has_node_data_for_label(key) && !is_os_or_arch_label(key))
         .map(str::to_owned);
     let names_nodes = |rule: &LabelRequirement| {
-        matches!(rule.operator, Operator::In(_)) && [HOSTNAME_LABEL, NODE_NAME_FIELD].contains(&rule.key.as_str())
+        matches!(rule.operator, SelectorOperator::In(_))
+            && [HOSTNAME_LABEL, NODE_NAME_FIELD].contains(&rule.key.as_str())
     };
     let is_pinned_to_unknown =
         !inventory.has_real_labels && terms.iter().flat_map(|term| &term.requirements).any(names_nodes);

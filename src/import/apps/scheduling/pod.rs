@@ -9,10 +9,10 @@ use crate::import::objects::lookup::ObjectIndex;
 use crate::import::syntax::tree::{Location, YamlRef};
 
 /// Sets the workload's scenario keys that depend only on the pod spec: requests, host networking and priority.
-pub(crate) fn add_pod_spec_keys(app: &mut App<'_>, lookup: &ObjectIndex<'_>) {
-    requests::add_resource_request_keys(app, lookup);
-    add_host_network_keys(app);
-    add_priority_keys(app, lookup);
+pub(crate) fn import_pod_spec_settings(app: &mut App<'_>, lookup: &ObjectIndex<'_>) {
+    requests::import_resource_requests(app, lookup);
+    import_host_networking(app);
+    import_pod_priority(app, lookup);
     let own = || app.containers().filter(|container| !mesh::is_mesh_proxy(container));
     let others = own().count().saturating_sub(1);
     if let Some(second) = own().nth(1).filter(|_| app.workload_kind != WorkloadKind::DaemonSet) {
@@ -23,7 +23,7 @@ pub(crate) fn add_pod_spec_keys(app: &mut App<'_>, lookup: &ObjectIndex<'_>) {
     }
 }
 
-fn add_host_network_keys(app: &mut App<'_>) {
+fn import_host_networking(app: &mut App<'_>) {
     if let Some(at) = app.pod_spec.get("hostNetwork").filter(|at| at.as_bool() == Some(true)) {
         app.table.add_from_input("host_network", true, at.location());
         return;
@@ -38,7 +38,7 @@ fn add_host_network_keys(app: &mut App<'_>) {
 
 /// Sets the pods' priority and preemption policy. Source of the system classes: kubernetes
 /// `pkg/apis/scheduling/types.go`.
-fn add_priority_keys(app: &mut App<'_>, lookup: &ObjectIndex<'_>) {
+fn import_pod_priority(app: &mut App<'_>, lookup: &ObjectIndex<'_>) {
     let classes = || lookup.all_of_kind("PriorityClass").filter(|object| object.kind == Kind::PriorityClass);
     let value = |class: &Object<'_>| class.yaml.get("value").and_then(YamlRef::as_int).unwrap_or(0);
     let put = |app: &mut App<'_>, value: i64, spot: Location| match u32::try_from(value) {

@@ -11,13 +11,10 @@ use crate::import::output::tables::{ScenarioTable, toml_string};
 use crate::import::syntax::quantity::{parse_mebibytes, parse_millicores};
 use crate::import::syntax::tree::YamlRef;
 
-/// The resource that a ResourceQuota's hard limit applies to.
 #[derive(Clone, Copy, Debug)]
 enum QuotaResource {
     Pods,
-    /// The containers' requests for `cpu` or `memory`.
     Requests(&'static str),
-    /// The containers' limits for `cpu` or `memory`.
     Limits(&'static str),
 }
 
@@ -80,7 +77,7 @@ pub(crate) fn quota_tables_by_namespace<'a>(
     gaps: &mut Vec<Gap>,
 ) -> Vec<(&'a str, ScenarioTable)> {
     let (mut tables, labels) = (Vec::new(), WorkloadLabelIndex::new(apps));
-    // Objects are sorted by namespace.
+    // Objects are sorted by namespace, so each chunk holds one whole namespace.
     for objects in objects.chunk_by(|one, other| one.namespace == other.namespace) {
         let of_kind = |kind: Kind| objects.iter().filter(move |object| object.kind == kind);
         let Some(first) = of_kind(Kind::Quota).chain(of_kind(Kind::LimitRange)).next() else { continue };
@@ -95,7 +92,6 @@ pub(crate) fn quota_tables_by_namespace<'a>(
     tables
 }
 
-/// The workloads and LimitRanges of one namespace.
 struct NamespaceWorkloadsAndLimits<'n, 'a> {
     apps: Vec<&'n App<'a>>,
     limit_ranges: Vec<&'n Object<'a>>,

@@ -5,7 +5,6 @@ use crate::import::objects::lookup::ObjectIndex;
 use crate::import::syntax::quantity::{parse_mebibytes, parse_millicores};
 use crate::import::syntax::tree::YamlRef;
 
-/// A resource that the simulated scheduler accounts for.
 #[derive(Clone, Copy, Debug)]
 enum Resource {
     Cpu,
@@ -38,7 +37,7 @@ impl Resource {
 }
 
 /// Sets the workload's `cpu` and `memory` requests.
-pub(crate) fn add_resource_request_keys(app: &mut App<'_>, lookup: &ObjectIndex<'_>) {
+pub(crate) fn import_resource_requests(app: &mut App<'_>, lookup: &ObjectIndex<'_>) {
     for resource in [Resource::Cpu, Resource::Memory] {
         if app.containers().next().is_none() {
             // A custom resource has no containers; operators read its top-level `resources`.
@@ -49,7 +48,7 @@ pub(crate) fn add_resource_request_keys(app: &mut App<'_>, lookup: &ObjectIndex<
             continue;
         }
         let default = limit_range_default_request(resource, app.object.namespace, lookup);
-        // Admission can add containers or raise requests, and will do the same to a replacement pod.
+        // Also check live pods: admission can add containers or raise requests, and will do so for a replacement pod.
         let live = app.pods.iter().filter_map(|pod| pod.yaml.field("spec"));
         let (amount, pod) =
             live.fold((effective_pod_request(resource, app.pod_spec, default), app.pod_spec), |largest, pod| {

@@ -7,19 +7,19 @@ use crate::import::objects::lookup::ObjectIndex;
 use crate::import::output::tables::Sourced;
 use crate::import::syntax::tree::YamlRef;
 
-const DEFAULT_CLASS_ANNOTATIONS: [&str; 2] =
+const DEFAULT_STORAGE_CLASS_ANNOTATIONS: [&str; 2] =
     ["storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class"];
 /// Parts of the names of provisioners and classes whose volumes stay on one node. Sources: Kubernetes documentation,
 /// "Local" volumes; Rancher's local-path-provisioner; OpenEBS; TopoLVM.
 const NODE_LOCAL_PROVISIONERS: [&str; 7] =
     ["no-provisioner", "local-path", "local-storage", "openebs.io/local", "topolvm", "hostpath", "local.csi"];
-/// Parts of the names of provisioners and classes whose file systems any node can mount.
+/// Substrings of provisioner and StorageClass names whose file systems any node can mount.
 const SHARED_FS_PROVISIONERS: [&str; 8] =
     ["efs.csi", "efs-", "filestore", "azure-file", "azurefile", "file.csi.azure", "nfs", "cephfs"];
 /// In-tree volume sources that are zonal even without a node affinity.
 const ZONAL_DISK_VOLUME_SOURCES: [&str; 3] = ["awsElasticBlockStore", "gcePersistentDisk", "azureDisk"];
 
-/// Where a claim's pod can run, from the least to the most restrictive.
+/// Where a pod that mounts a PersistentVolumeClaim can run, from the least to the most restrictive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum VolumePlacement {
     /// The pod can run on any node, without waiting for the volume to detach.
@@ -31,7 +31,7 @@ enum VolumePlacement {
 }
 
 /// Sets the workload's `volume` and `local_data` scenario keys from its pod's volumes.
-pub(crate) fn add_volume_keys(app: &mut App<'_>, lookup: &ObjectIndex<'_>) {
+pub(crate) fn import_volume_placement(app: &mut App<'_>, lookup: &ObjectIndex<'_>) {
     if app.workload_kind == WorkloadKind::DaemonSet {
         return;
     }
@@ -63,12 +63,11 @@ pub(crate) fn add_volume_keys(app: &mut App<'_>, lookup: &ObjectIndex<'_>) {
     }
 }
 
-/// Returns the placement restriction of each of the workload's PersistentVolumeClaims.
 fn placements_of_claims(app: &App<'_>, lookup: &ObjectIndex<'_>) -> Vec<Sourced<VolumePlacement>> {
     let claim = |name: &str| lookup.get("PersistentVolumeClaim", app.object.namespace, name);
     let mut found = Vec::new();
     for template in app.object.yaml.items_at("spec.volumeClaimTemplates") {
-        // The claims that a live StatefulSet has created show their actual volumes.
+        // Prefer the PVCs that a live StatefulSet has created over its template, because they show the actual volumes.
         let prefix = format!("{}-{}", template.text_at("metadata.name").unwrap_or_default(), app.object.name);
         let created = (0..app.replicas.value).map_while(|ordinal| claim(&format!("{prefix}-{ordinal}")));
         let strictest = created.map(|claim| placement_of_claim(claim.yaml, lookup)).max_by_key(|binding| binding.value);
@@ -96,9 +95,9 @@ fn placement_of_claim(claim: YamlRef<'_>, lookup: &ObjectIndex<'_>) -> Sourced<V
     let provisioner = class.and_then(|class| class.yaml.field("provisioner"));
     let text = provisioner.and_then(YamlRef::text).or(name).unwrap_or_default();
     let binding = match text {
-        _ if contains_any(text, &NODE_LOCAL_PROVISIONERS) => VolumePlacement::SameNode,
+        _ if contains_any_substring(text, &NODE_LOCAL_PROVISIONERS) => VolumePlacement::SameNode,
         _ if is_shared => return Sourced::from_input(VolumePlacement::Anywhere, claim.location()),
-        _ if contains_any(text, &SHARED_FS_PROVISIONERS) => VolumePlacement::Anywhere,
+        _ if contains_any_substring(text, &SHARED_FS_PROVISIONERS) => VolumePlacement::Anywhere,
         _ => VolumePlacement::SameZone,
     };
     match provisioner {
@@ -120,7 +119,7 @@ pub(crate) fn storage_class_of<'c, 'a>(
     let name = annotated().or(claim.text_at("spec.storageClassName"));
     let class = match name {
         Some(name) => lookup.get_cluster_scoped("StorageClass", name),
-        None => lookup.find_default_class_object("StorageClass", &DEFAULT_CLASS_ANNOTATIONS),
+        None => lookup.find_default_class_object("StorageClass", &DEFAULT_STORAGE_CLASS_ANNOTATIONS),
     };
     (name, class)
 }
@@ -133,7 +132,7 @@ fn placement_of_bound_volume(volume: &Object<'_>, is_shared: bool) -> VolumePlac
     let keys = rules.filter_map(|rule| rule.text_at("key")).collect_vec();
     let is_source = |source: &str| volume.yaml.field("spec").is_some_and(|spec| spec.field(source).is_some());
     let is_attached = ["csi", "rbd", "iscsi", "fc"].into_iter().any(is_source)
-        && !contains_any(volume.yaml.text_at("spec.csi.driver").unwrap_or_default(), &SHARED_FS_PROVISIONERS);
+        && !contains_any_substring(volume.yaml.text_at("spec.csi.driver").unwrap_or_default(), &SHARED_FS_PROVISIONERS);
     if is_source("local") || keys.iter().any(|key| !is_zone_label(key) && !key.ends_with("region")) {
         VolumePlacement::SameNode
     } else if keys.iter().any(|key| is_zone_label(key))
@@ -159,6 +158,6 @@ fn is_zone_label(key: &str) -> bool {
     key.ends_with("/zone")
 }
 
-fn contains_any(text: &str, parts: &[&str]) -> bool {
+fn contains_any_substring(text: &str, parts: &[&str]) -> bool {
     parts.iter().any(|part| text.contains(part))
 }

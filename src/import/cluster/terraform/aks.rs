@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use super::{NodePoolReader, PoolSize, Resource};
+use super::{NodePoolReader, NodePoolSize, Resource};
 use crate::import::cluster::subnets::{AZURE_CNI_MAX_PODS, AddressRange, AddressesPerNode, NodeGroupSubnet};
 use crate::import::cluster::{Cluster, NodePool, Taint, UpgradeTool};
 use crate::import::output::tables::{Origin, Sourced, TomlLine, toml_int_or_percent, toml_string};
@@ -13,7 +13,7 @@ const AKS_UPGRADE_STRATEGY_NAME: &str = "aks-rolling";
 /// documentation, "IP address planning".
 const POD_CIDR_ADDRESSES_PER_NODE: u64 = 256;
 /// The drain timeouts that AKS accepts, in minutes.
-const DRAIN_TIMEOUT_MINUTES: RangeInclusive<i64> = 5..=1440;
+const AKS_DRAIN_TIMEOUT_MINUTES_RANGE: RangeInclusive<i64> = 5..=1440;
 /// The node soak durations that AKS accepts, in minutes.
 const NODE_SOAK_MINUTES_RANGE: RangeInclusive<i64> = 0..=30;
 
@@ -36,7 +36,7 @@ pub(super) fn read_node_pool(reader: &mut NodePoolReader<'_>, resource: Resource
     let group = resource.name_or_address_suffix("name");
     let mut pool = reader.new_pool(resource, group, AKS_UPGRADE_STRATEGY_NAME);
     let (min, max) = (resource.u32_at("min_count"), resource.u32_at("max_count"));
-    resource.set_node_count_and_limits(&mut pool, PoolSize { count: resource.u32_at("node_count"), min, max });
+    resource.set_node_count_and_limits(&mut pool, NodePoolSize { count: resource.u32_at("node_count"), min, max });
     pool.zone_count = Some(resource.with_source_location(resource.zone_count("zones").unwrap_or(1)));
     pool.max_pods = resource.max_pods("max_pods");
     pool.set_instance_type(resource.attribute("vm_size"));
@@ -47,12 +47,12 @@ pub(super) fn read_node_pool(reader: &mut NodePoolReader<'_>, resource: Resource
     }
     pool.unsupported_fields
         .extend((resource.text_at("priority") == Some("Spot")).then(|| resource.unsupported_spot_field()));
-    read_upgrade_settings(&mut pool, resource);
+    read_aks_upgrade_settings(&mut pool, resource);
     read_subnets(reader, &mut pool, resource);
     pool
 }
 
-fn read_upgrade_settings(pool: &mut NodePool, resource: Resource<'_>) {
+fn read_aks_upgrade_settings(pool: &mut NodePool, resource: Resource<'_>) {
     // Terraform state stores 0 for a number that is not set.
     let setting = |key: &str| resource.attribute(&format!("upgrade_settings.{key}"));
     let unless_zero = |key: &str| setting(key).filter(|at| !matches!(at.text(), Some("0" | "0%")));
@@ -69,7 +69,7 @@ fn read_upgrade_settings(pool: &mut NodePool, resource: Resource<'_>) {
     pool.add_upgrade_tool_setting(
         "drain_timeout",
         unless_zero("drain_timeout_in_minutes"),
-        minutes(DRAIN_TIMEOUT_MINUTES),
+        minutes(AKS_DRAIN_TIMEOUT_MINUTES_RANGE),
     );
     pool.add_upgrade_tool_setting(
         "node_soak_duration",

@@ -1,6 +1,6 @@
 //! Reads `aws_eks_cluster` and `aws_eks_node_group`.
 
-use super::{NodePoolReader, PoolSize, Resource};
+use super::{NodePoolReader, NodePoolSize, Resource};
 use crate::import::cluster::upgrade_tools::EKS_AUTO_STRATEGY_NAME;
 use crate::import::cluster::{Cluster, NodePool, UpgradeTool};
 use crate::import::output::tables::{toml_int_or_percent, toml_string};
@@ -23,7 +23,7 @@ pub(super) fn read_node_group(reader: &mut NodePoolReader<'_>, resource: Resourc
     let size = |key: &str| resource.u32_at(&format!("scaling_config.{key}"));
     resource.set_node_count_and_limits(
         &mut pool,
-        PoolSize { count: size("desired_size"), min: size("min_size"), max: size("max_size") },
+        NodePoolSize { count: size("desired_size"), min: size("min_size"), max: size("max_size") },
     );
     pool.zone_count = resource.zone_count("subnet_ids").map(|count| resource.with_source_location(count));
     pool.set_instance_type(resource.items_at("instance_types").next());

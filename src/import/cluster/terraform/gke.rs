@@ -1,6 +1,6 @@
 //! Reads `google_container_cluster` and `google_container_node_pool`.
 
-use super::{NodePoolReader, PoolSize, Resource};
+use super::{NodePoolReader, NodePoolSize, Resource};
 use crate::base::DynSort;
 use crate::import::cluster::subnets::{AddressRange, AddressesPerNode, NodeGroupSubnet};
 use crate::import::cluster::upgrade_tools::toml_duration;
@@ -11,7 +11,7 @@ use crate::import::syntax::tree::YamlRef;
 /// The number of zones in which a regional GKE cluster has nodes by default.
 const REGIONAL_CLUSTER_ZONE_COUNT: u32 = 3;
 /// The default maximum number of pods per node in a GKE Standard cluster.
-const DEFAULT_MAX_PODS: u32 = 110;
+const GKE_DEFAULT_MAX_PODS: u32 = 110;
 const BLUE_GREEN_SETTINGS_PATH: &str = "upgrade_settings.blue_green_settings";
 
 pub(super) fn read_managed_cluster(cluster: &mut Cluster, resource: Resource<'_>) {
@@ -27,14 +27,14 @@ pub(super) fn read_node_pool(reader: &mut NodePoolReader<'_>, resource: Resource
     let (group, cluster) = (resource.name_or_address_suffix("name"), reader.cluster_resource);
     let is_blue_green = resource.text_at("upgrade_settings.strategy") == Some("BLUE_GREEN");
     let mut pool = reader.new_pool(resource, group, if is_blue_green { "gke-blue-green" } else { "gke-surge" });
-    let zones = zone_count(resource, cluster);
+    let zones = node_pool_zone_count(resource, cluster);
     let per_zone = |path: &str| resource.u32_at(path).map(|count| count.saturating_mul(zones.value));
     let limit = |which: &str| {
         let total = resource.positive_u32_at(&format!("autoscaling.total_{which}_node_count"));
         total.or_else(|| per_zone(&format!("autoscaling.{which}_node_count")))
     };
     let count = per_zone("node_count").or(per_zone("initial_node_count").filter(|count| *count > 0));
-    resource.set_node_count_and_limits(&mut pool, PoolSize { count, min: limit("min"), max: limit("max") });
+    resource.set_node_count_and_limits(&mut pool, NodePoolSize { count, min: limit("min"), max: limit("max") });
     pool.zone_count = Some(zones);
     pool.max_pods = resource.max_pods("max_pods_per_node").or_else(|| cluster?.max_pods("default_max_pods_per_node"));
     pool.set_instance_type(resource.attribute("node_config.machine_type"));
@@ -59,7 +59,7 @@ pub(super) fn read_node_pool(reader: &mut NodePoolReader<'_>, resource: Resource
             pool.add_upgrade_tool_setting(key, upgrade_settings_attribute(resource, key), toml_int_or_percent);
         }
     }
-    let max_pods = pool.max_pods.as_ref().map_or(DEFAULT_MAX_PODS, |max_pods| max_pods.value);
+    let max_pods = pool.max_pods.as_ref().map_or(GKE_DEFAULT_MAX_PODS, |max_pods| max_pods.value);
     reader.cluster.subnet_uses.extend(read_pod_ip_range(resource, cluster, max_pods));
     pool
 }
@@ -73,17 +73,17 @@ fn is_positive_number(value: YamlRef<'_>) -> bool {
 }
 
 /// The number of zones of a node pool. GKE's node counts apply to each of them.
-fn zone_count(pool: Resource<'_>, cluster: Option<Resource<'_>>) -> Sourced<u32> {
+fn node_pool_zone_count(pool: Resource<'_>, cluster: Option<Resource<'_>>) -> Sourced<u32> {
     if let Some(count) = pool.zone_count("node_locations") {
         return pool.with_source_location(count);
     }
-    // A zone such as `us-central1-a` has one more part than its region.
+    // A location is a zone, such as `us-central1-a`, if it has more dash-separated parts than a region's two.
     let location = cluster.and_then(|cluster| cluster.text_at("location")).or(pool.text_at("location"));
     let is_zonal = location.map(|location| location.split('-').count() > 2);
     match (cluster.and_then(|cluster| cluster.zone_count("node_locations")), is_zonal) {
         // A zonal GKE cluster's `node_locations` omit the cluster's own zone, so add one.
         (Some(count), _) => {
-            pool.with_source_location((count + u32::from(is_zonal == Some(true))).min(super::MAX_ZONES))
+            pool.with_source_location((count + u32::from(is_zonal == Some(true))).min(super::MAX_ZONES_PER_POOL))
         }
         (None, Some(true)) => pool.with_source_location(1),
         (None, Some(false)) => {

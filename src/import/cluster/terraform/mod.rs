@@ -20,7 +20,7 @@ use crate::import::syntax::tree::YamlRef;
 use crate::import::syntax::versions::parse_version_and_has_patch;
 
 /// The most zones that a `[[node_pool]]` accepts.
-const MAX_ZONES: u32 = 100;
+const MAX_ZONES_PER_POOL: u32 = 100;
 /// The largest `max_pods` that a `[[node_pool]]` accepts.
 const MAX_PODS_PER_NODE_LIMIT: u32 = 10_000;
 
@@ -55,7 +55,7 @@ impl<'a> Resource<'a> {
 
     /// The length of a list of zones or subnets, unless it is empty.
     fn zone_count(self, path: &str) -> Option<u32> {
-        Some(self.items_at(path).take(MAX_ZONES as usize).count() as u32).filter(|count| *count > 0)
+        Some(self.items_at(path).take(MAX_ZONES_PER_POOL as usize).count() as u32).filter(|count| *count > 0)
     }
 
     fn with_source_location<T>(self, value: T) -> Sourced<T> {
@@ -102,7 +102,7 @@ impl<'a> Resource<'a> {
     }
 
     /// Sets a pool's node count, and its limits if it can be autoscaled.
-    fn set_node_count_and_limits(self, pool: &mut NodePool, size: PoolSize) {
+    fn set_node_count_and_limits(self, pool: &mut NodePool, size: NodePoolSize) {
         pool.count = size.count.or(size.min.filter(|min| *min > 0)).map(|count| self.with_source_location(count));
         if let Some(max) = size.max.filter(|max| *max > size.min.unwrap_or(0)) {
             let (min, count) = (size.min.unwrap_or(0).max(1), size.count.filter(|count| *count > 0));
@@ -114,7 +114,7 @@ impl<'a> Resource<'a> {
 
 /// The number of nodes in a pool, in all its zones together, and the limits for autoscaling.
 #[derive(Clone, Copy)]
-struct PoolSize {
+struct NodePoolSize {
     count: Option<u32>,
     min: Option<u32>,
     max: Option<u32>,
@@ -142,7 +142,7 @@ pub(super) fn read_terraform_cluster(objects: &[Object<'_>]) -> Cluster {
         pool.kind == Kind::TerraformPool && pool.yaml.text_at("cluster").is_none_or(|own| Some(own) == cluster)
     };
     let pools = objects.iter().filter(is_ours).copied().map(Resource).collect_vec();
-    let names = UniqueNameAllocator::with_reserved(super::nodes::RESERVED_POOL_NAMES);
+    let names = UniqueNameAllocator::with_reserved(super::nodes::RESERVED_NODE_POOL_NAMES);
     let mut reader = NodePoolReader { cluster_resource: definition, cluster: Cluster::default(), names };
     for resource in pools.iter().copied() {
         let pool = match resource.0.kind_name {

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
 
-use super::kubectl::{ListFailure, UnlistedResource};
+use super::kubectl::{ResourceListFailure, UnlistedResource};
 use super::resources::ApiResource;
 use super::schema;
 use crate::base::Collect;
@@ -16,7 +16,7 @@ use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
 
 /// The number of hash digits in the ClusterRole's name. An estimate: enough for the few roles of one cluster.
-const NAME_HASH_DIGITS: usize = 6;
+const ROLE_NAME_HASH_DIGITS: usize = 6;
 
 pub(super) struct UnlistedResourcesReport {
     pub(super) warnings: Vec<Message>,
@@ -52,11 +52,11 @@ pub(super) fn report_unlisted_resources(
 fn unlisted_resource_warning(unlisted: &UnlistedResource<'_>, role: &ClusterRole<'_>) -> Message {
     let (kind, name) = (unlisted.resource.qualified_kind(), unlisted.resource.qualified_name());
     let (problem, help) = match unlisted.cause {
-        ListFailure::Forbidden { .. } => (
+        ResourceListFailure::Forbidden { .. } => (
             format!("RBAC denies listing {name}"),
             format!("grant `list` on {name} cluster-wide, as the ClusterRole {} printed on stderr does", role.name),
         ),
-        ListFailure::ServerError => (
+        ResourceListFailure::ServerError => (
             format!("the API server failed to list {name}"),
             format!("run `kubectl get {name} -A` to see the error; check the resource's conversion webhook"),
         ),
@@ -66,12 +66,12 @@ fn unlisted_resource_warning(unlisted: &UnlistedResource<'_>, role: &ClusterRole
 }
 
 /// The warning for an aggregated API that is down. Its kinds are unknown, so the group stands in for them.
-pub(super) fn unavailable_group_warning(group: &str) -> Message {
+pub(super) fn unavailable_api_group_warning(group: &str) -> Message {
     Message::warning(code::DENIED, group, format!("the API group {group} is unavailable, so its objects were not read"))
         .with_help("run `kubectl get apiservices` to find the unavailable APIService, and repair or delete it")
 }
 
-/// A ClusterRole for the denied resources.
+/// A ClusterRole that grants `list` on the resources that RBAC denied.
 struct ClusterRole<'a> {
     /// The ClusterRole's name. It contains a hash of the rules and the user, so that applying a later role does not
     /// replace an earlier one.
@@ -85,13 +85,13 @@ impl<'a> ClusterRole<'a> {
     fn granting_list_access(unlisted: &[&'a UnlistedResource<'a>]) -> ClusterRole<'a> {
         let (mut rules, mut user) = (BTreeMap::<&str, BTreeSet<&str>>::new(), None);
         for UnlistedResource { resource, cause } in unlisted {
-            if let ListFailure::Forbidden { user: named } = cause {
+            if let ResourceListFailure::Forbidden { user: named } = cause {
                 rules.entry(&resource.group).or_default().insert(&resource.name);
                 user = user.or(named.as_deref());
             }
         }
         let hash = blake3::hash(json!([rules, user]).to_string().as_bytes()).to_hex();
-        ClusterRole { name: format!("rollproof-reader-{}", &hash[..NAME_HASH_DIGITS]), rules, user }
+        ClusterRole { name: format!("rollproof-reader-{}", &hash[..ROLE_NAME_HASH_DIGITS]), rules, user }
     }
 
     /// Renders the ClusterRole and its binding. Names from the cluster are quoted as JSON, which is always valid YAML.

@@ -9,14 +9,13 @@ use crate::import::syntax::tree::{Document, YamlNode, YamlRef, YamlValue};
 
 /// The file name prefix of live objects in locations, as in `<cluster>/Deployment/shop/web:12`. The line number is that
 /// of `kubectl get deployment web -n shop -o json`.
-pub(super) const CLUSTER_FILE_NAME: &str = "<cluster>";
+pub(super) const LIVE_CLUSTER_FILE_LABEL: &str = "<cluster>";
 
 /// Cluster API puts this annotation on the Nodes that it manages, and the same label on a cluster's objects.
 const CAPI_CLUSTER_NAME_KEY: &str = "cluster.x-k8s.io/cluster-name";
 /// The Node annotation that holds the namespace of the cluster's Cluster API objects.
 const CAPI_CLUSTER_NAMESPACE_ANNOTATION: &str = "cluster.x-k8s.io/cluster-namespace";
 
-/// The error when kubectl prints something other than one complete List.
 #[derive(Debug)]
 pub(super) struct NotAKubernetesList;
 
@@ -30,7 +29,7 @@ pub(super) fn add_list_items(files: &mut Files, kubectl_outputs: Vec<Vec<u8>>) -
     objects.retain(|node| !describes_another_cluster(root_yaml_ref(node), own_cluster.as_ref()));
     for mut node in objects {
         let parts = ["kind", "metadata.namespace", "metadata.name"].map(|path| root_yaml_ref(&node).text_at(path));
-        let name = std::iter::once(CLUSTER_FILE_NAME).chain(parts.into_iter().flatten()).collect_vec().join("/");
+        let name = std::iter::once(LIVE_CLUSTER_FILE_LABEL).chain(parts.into_iter().flatten()).collect_vec().join("/");
         let lines_before = node.line.saturating_sub(1);
         shift_line_numbers(&mut node, lines_before);
         files.documents.push(Document { file_index: files.file_names.len() as u32, node });
@@ -44,7 +43,7 @@ fn root_yaml_ref(node: &YamlNode) -> YamlRef<'_> {
 }
 
 fn parse_list_items(output: Vec<u8>) -> Option<Vec<YamlNode>> {
-    let parsed = parse_manifest_file(CLUSTER_FILE_NAME, &String::from_utf8(output).ok()?).ok()?;
+    let parsed = parse_manifest_file(LIVE_CLUSTER_FILE_LABEL, &String::from_utf8(output).ok()?).ok()?;
     let [list] = <[YamlNode; 1]>::try_from(parsed.documents).ok()?;
     let YamlValue::Map(entries) = list.value else { return None };
     let YamlValue::List(items) = entries.into_iter().find(|(key, _)| &**key == "items")?.1.value else { return None };
@@ -64,7 +63,6 @@ fn api_group(object: YamlRef<'_>) -> &str {
     object.text_at("apiVersion").and_then(|api| api.rsplit_once('/')).map_or("", |(group, _)| group)
 }
 
-/// Identifies a Cluster API `Cluster`.
 struct CapiClusterId {
     namespace: String,
     name: String,

@@ -15,40 +15,38 @@ use crate::import::syntax::versions::parse_version_and_has_patch;
 
 /// Limit for each HTTP request; kubectl lists in pages. Estimate: many times what a loaded API server needs for one
 /// page.
-const REQUEST_TIMEOUT_FLAG: &str = "--request-timeout=30s";
+const KUBECTL_REQUEST_TIMEOUT_FLAG: &str = "--request-timeout=30s";
 /// Time limit for the first kubectl call. The request timeout does not cover a credential plugin that waits for a
 /// login. Estimate.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(120);
+const KUBECTL_CONNECT_TIMEOUT: Duration = Duration::from_secs(120);
 /// Time limit for each kubectl call after the first. Estimate: enough for 150,000 pods.
-const CALL_TIMEOUT: Duration = Duration::from_secs(1800);
+const KUBECTL_CALL_TIMEOUT: Duration = Duration::from_secs(1800);
 
 /// The prefix of an error that the API server returned. The rest of the line can quote an object.
-const SERVER_ERROR_PREFIX: &str = "Error from server";
+const API_SERVER_ERROR_PREFIX: &str = "Error from server";
 /// Prefixes of errors about the connection or the login, which never quote an object.
-const CONNECTION_ERRORS: [&str; 3] =
+const CONNECTION_ERROR_PREFIXES: [&str; 3] =
     ["Unable to connect to the server", "The connection to the server", "error: You must be logged in"];
 /// The text in kubectl's error output that precedes the aggregated APIs that did not answer, each as `GROUP/VERSION:
 /// cause`.
-const INCOMPLETE_DISCOVERY_MESSAGE: &str = "unable to retrieve the complete list of server APIs:";
+const INCOMPLETE_API_DISCOVERY_MESSAGE: &str = "unable to retrieve the complete list of server APIs:";
 
-/// A resource that the API server did not list.
 #[derive(Debug)]
 pub(super) struct UnlistedResource<'r> {
     pub(super) resource: &'r ApiResource,
-    pub(super) cause: ListFailure,
+    pub(super) cause: ResourceListFailure,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum ListFailure {
+pub(super) enum ResourceListFailure {
     /// RBAC denies listing the resource in all namespaces. The error usually names the user.
     Forbidden { user: Option<String> },
     /// The server failed, typically because the conversion webhook of a custom resource is down.
     ServerError,
 }
 
-/// The results of [`Kubectl::list_in_all_namespaces`].
 #[derive(Debug, Default)]
-pub(super) struct ListResults<'r> {
+pub(super) struct KubectlListResults<'r> {
     /// The JSON List that each call printed.
     pub(super) lists: Vec<Vec<u8>>,
     pub(super) unlisted: Vec<UnlistedResource<'r>>,
@@ -66,7 +64,7 @@ impl<'a> Kubectl<'a> {
     /// Asks for the server version, which also tests the context and the connection.
     pub(super) fn connect(context: &'a str, cancel_flag: &'a AtomicBool) -> Result<(Kubectl<'a>, Version), Message> {
         let mut kubectl = Kubectl { context, cancel_flag, harmless_stderr_lines: BTreeSet::new() };
-        let output = kubectl.run_with_context(&["version", "--output=json"], CONNECT_TIMEOUT)?;
+        let output = kubectl.run_with_context(&["version", "--output=json"], KUBECTL_CONNECT_TIMEOUT)?;
         if !output.succeeded {
             return Err(kubectl.connection_failed_error(&output));
         }
@@ -79,9 +77,10 @@ impl<'a> Kubectl<'a> {
 
     /// Finds the resources that the cluster can list. An aggregated API that is down does not fail this.
     pub(super) fn discover_api_resources(&self) -> Result<DiscoveredResources, Message> {
-        let output = self.run_with_context(&["api-resources", "--verbs=list", "--no-headers"], CALL_TIMEOUT)?;
-        let incomplete =
-            self.stderr_failure_lines(&output).find_map(|line| Some(line.split_once(INCOMPLETE_DISCOVERY_MESSAGE)?.1));
+        let output = self.run_with_context(&["api-resources", "--verbs=list", "--no-headers"], KUBECTL_CALL_TIMEOUT)?;
+        let incomplete = self
+            .stderr_failure_lines(&output)
+            .find_map(|line| Some(line.split_once(INCOMPLETE_API_DISCOVERY_MESSAGE)?.1));
         if !output.succeeded && incomplete.is_none() {
             return Err(self.connection_failed_error(&output));
         }
@@ -100,14 +99,16 @@ impl<'a> Kubectl<'a> {
         &self,
         resources: &[&'r ApiResource],
         flags: &[&str],
-        results: &mut ListResults<'r>,
+        results: &mut KubectlListResults<'r>,
     ) -> Result<(), Message> {
         if resources.is_empty() {
             return Ok(());
         }
         let names = resources::kubectl_get_argument(resources);
-        let output = self
-            .run_with_context(&[&["get", &names, "--all-namespaces", "--output=json"], flags].concat(), CALL_TIMEOUT)?;
+        let output = self.run_with_context(
+            &[&["get", &names, "--all-namespaces", "--output=json"], flags].concat(),
+            KUBECTL_CALL_TIMEOUT,
+        )?;
         let errors: Vec<&str> =
             if output.succeeded { Vec::new() } else { self.stderr_failure_lines(&output).collect_vec() };
         let denied: Option<Vec<UnlistedResource<'r>>> =
@@ -119,10 +120,11 @@ impl<'a> Kubectl<'a> {
             results.unlisted.extend(denied);
             return Ok(());
         }
-        let only_server_errors = !errors.is_empty() && errors.iter().all(|line| line.starts_with(SERVER_ERROR_PREFIX));
+        let only_server_errors =
+            !errors.is_empty() && errors.iter().all(|line| line.starts_with(API_SERVER_ERROR_PREFIX));
         match resources {
             &[resource] if only_server_errors && !resource.is_built_in() => {
-                results.unlisted.push(UnlistedResource { resource, cause: ListFailure::ServerError });
+                results.unlisted.push(UnlistedResource { resource, cause: ResourceListFailure::ServerError });
                 Ok(())
             }
             [_, _, ..] if only_server_errors => {
@@ -136,7 +138,7 @@ impl<'a> Kubectl<'a> {
 
     /// Fetches the cluster's OpenAPI v2 document, which every authenticated user may read. Empty if it is unavailable.
     pub(super) fn fetch_openapi(&self) -> Vec<u8> {
-        let output = self.run_with_context(&["get", "--raw=/openapi/v2"], CALL_TIMEOUT).ok();
+        let output = self.run_with_context(&["get", "--raw=/openapi/v2"], KUBECTL_CALL_TIMEOUT).ok();
         output.filter(|output| output.succeeded).map(|output| output.stdout).unwrap_or_default()
     }
 
@@ -147,7 +149,7 @@ impl<'a> Kubectl<'a> {
 
     fn run_with_context(&self, arguments: &[&str], timeout: Duration) -> Result<ProgramOutput, Message> {
         let mut command = subprocess::kubectl_command();
-        command.args(arguments).arg(format!("--context={}", self.context)).arg(REQUEST_TIMEOUT_FLAG);
+        command.args(arguments).arg(format!("--context={}", self.context)).arg(KUBECTL_REQUEST_TIMEOUT_FLAG);
         subprocess::run_with_timeout(&mut command, timeout, self.cancel_flag)
             .map_err(|error| error.to_message("kubectl", &self.context_flag()))
     }
@@ -176,9 +178,10 @@ impl<'a> Kubectl<'a> {
 
     /// Builds the error for a failed list, with only the parts of stderr that cannot quote an object.
     fn list_failed_error(&self, resource_names: &str, errors: &[&str]) -> Message {
-        let connection = errors.iter().find(|line| CONNECTION_ERRORS.iter().any(|start| line.starts_with(start)));
-        let status = || errors.iter().rfind(|line| line.starts_with(SERVER_ERROR_PREFIX))?.split(':').next();
-        let is_status_enough = errors.iter().all(|line| line.starts_with(SERVER_ERROR_PREFIX));
+        let connection =
+            errors.iter().find(|line| CONNECTION_ERROR_PREFIXES.iter().any(|start| line.starts_with(start)));
+        let status = || errors.iter().rfind(|line| line.starts_with(API_SERVER_ERROR_PREFIX))?.split(':').next();
+        let is_status_enough = errors.iter().all(|line| line.starts_with(API_SERVER_ERROR_PREFIX));
         let cause = connection.copied().or_else(|| status().filter(|_| is_status_enough));
         self.error_message(format!(
             "kubectl cannot list the cluster's objects: {}",
@@ -207,7 +210,7 @@ fn is_klog_line(line: &str) -> bool {
 
 /// Parses the denied resource from an error such as `User "jo" cannot list resource "nodes" in API group ""`.
 fn parse_forbidden_error<'r>(line: &str, resources: &[&'r ApiResource]) -> Option<UnlistedResource<'r>> {
-    let message = line.strip_prefix(SERVER_ERROR_PREFIX)?.strip_prefix(" (Forbidden)")?;
+    let message = line.strip_prefix(API_SERVER_ERROR_PREFIX)?.strip_prefix(" (Forbidden)")?;
     let quoted_after = |words: &str| {
         let (_, rest) = message.split_once(words)?;
         serde_json::Deserializer::from_str(rest).into_iter::<String>().next()?.ok()
@@ -221,5 +224,5 @@ fn parse_forbidden_error<'r>(line: &str, resources: &[&'r ApiResource]) -> Optio
             resources.iter().copied().find(|resource| resource.name == name && resource.group == group)?
         }
     };
-    Some(UnlistedResource { resource, cause: ListFailure::Forbidden { user: quoted_after("User ") } })
+    Some(UnlistedResource { resource, cause: ResourceListFailure::Forbidden { user: quoted_after("User ") } })
 }

@@ -15,18 +15,17 @@ use super::read::Files;
 use crate::base::{Collect, Version};
 use crate::import::message::{Message, Unusable};
 use crate::import::syntax::tree::Location;
-use kubectl::{Kubectl, ListResults};
+use kubectl::{Kubectl, KubectlListResults};
 use resources::ApiResource;
 pub use resources::GATHER;
 
 /// The maximum number of custom resources in one `kubectl get`. An estimate that keeps the command line below Windows'
 /// limit of 32,767 characters.
-const RESOURCES_PER_CALL: usize = 200;
+const RESOURCES_PER_KUBECTL_CALL: usize = 200;
 
 /// Only warnings about pods can report a failed hook, and a busy cluster has very many other Events.
 const POD_WARNING_EVENT_SELECTOR_FLAG: &str = "--field-selector=type=Warning,involvedObject.kind=Pod";
 
-/// Information from a live cluster other than its objects.
 #[derive(Clone, Debug)]
 pub(crate) struct LiveClusterInfo {
     pub(crate) server_version: ServerVersion,
@@ -57,10 +56,12 @@ pub(crate) fn read_live_cluster(context: &str, files: &mut Files, cancel_flag: &
         discovery.resources_to_list().partition(|resource| resource.is_built_in());
     let (events, built_in): (Vec<&ApiResource>, Vec<&ApiResource>) =
         built_in.into_iter().partition(|resource| resource.kind == "Event");
-    let mut listing = ListResults::default();
+    let mut listing = KubectlListResults::default();
     kubectl.list_in_all_namespaces(&built_in, &[], &mut listing)?;
     kubectl.list_in_all_namespaces(&events, &[POD_WARNING_EVENT_SELECTOR_FLAG], &mut listing)?;
-    custom.chunks(RESOURCES_PER_CALL).try_for_each(|chunk| kubectl.list_in_all_namespaces(chunk, &[], &mut listing))?;
+    custom
+        .chunks(RESOURCES_PER_KUBECTL_CALL)
+        .try_for_each(|chunk| kubectl.list_in_all_namespaces(chunk, &[], &mut listing))?;
 
     let first = files.documents.len();
     documents::add_list_items(files, listing.lists)
@@ -68,10 +69,12 @@ pub(crate) fn read_live_cluster(context: &str, files: &mut Files, cancel_flag: &
     let owners = documents::workload_owner_kinds(&files.documents[first..]);
     let report = denied::report_unlisted_resources(&listing.unlisted, &owners, || kubectl.fetch_openapi());
     files.messages.extend(report.warnings);
-    files.messages.extend(discovery.unavailable_groups.iter().map(|group| denied::unavailable_group_warning(group)));
+    files
+        .messages
+        .extend(discovery.unavailable_groups.iter().map(|group| denied::unavailable_api_group_warning(group)));
 
     let spot = Location { file: files.file_names.len() as u32, line: 1 };
-    files.file_names.push(format!("{}/version", documents::CLUSTER_FILE_NAME));
+    files.file_names.push(format!("{}/version", documents::LIVE_CLUSTER_FILE_LABEL));
     files.live_cluster = Some(LiveClusterInfo {
         server_version: ServerVersion { version, location: spot },
         cluster_role: report.cluster_role,

@@ -21,7 +21,7 @@ pub const GATHER: &str = concat!("kubectl get ", built_in_resources!(), " -A -o 
 
 /// The groups of kube-apiserver whose names contain a dot. The group of a custom resource always contains a dot.
 /// Source: `kubectl api-resources` on Kubernetes 1.34, and its alpha groups.
-const BUILT_IN_GROUPS: [&str; 17] = [
+const BUILT_IN_API_GROUPS: [&str; 17] = [
     "admissionregistration.k8s.io",
     "apiextensions.k8s.io",
     "apiregistration.k8s.io",
@@ -52,7 +52,7 @@ const SECRET_KIND_SUFFIXES: [&str; 6] =
     ["Key", "KeyPair", "KubeadmConfig", "KubeadmConfigTemplate", "MachineConfig", "ControllerConfig"];
 
 /// Endings of custom kinds with one object per pod, image, scan or job run.
-const REPORT_KIND_SUFFIXES: [&str; 8] =
+const REPORT_CRD_KIND_SUFFIXES: [&str; 8] =
     ["Report", "Metrics", "Event", "Run", "Workflow", "CiliumEndpoint", "CiliumEndpointSlice", "CiliumIdentity"];
 
 /// API groups that are never listed, nor are their subgroups: they hold only login state (Dex), metrics, scan results
@@ -86,7 +86,7 @@ impl ApiResource {
     }
 
     pub(super) fn is_built_in(&self) -> bool {
-        !self.group.contains('.') || BUILT_IN_GROUPS.contains(&self.group.as_str())
+        !self.group.contains('.') || BUILT_IN_API_GROUPS.contains(&self.group.as_str())
     }
 
     /// The name that identifies the resource to kubectl, such as `deployments.apps`.
@@ -114,22 +114,20 @@ impl ApiResource {
         }
         let name = self.qualified_kind().to_lowercase();
         !(SECRET_KIND_KEYWORDS.iter().any(|word| name.contains(word))
-            || SECRET_KIND_SUFFIXES.iter().chain(&REPORT_KIND_SUFFIXES).any(|ending| self.kind.ends_with(ending))
-            || is_skipped_group(&self.group))
+            || SECRET_KIND_SUFFIXES.iter().chain(&REPORT_CRD_KIND_SUFFIXES).any(|ending| self.kind.ends_with(ending))
+            || is_skipped_api_group(&self.group))
     }
 }
 
-fn is_skipped_group(group: &str) -> bool {
+fn is_skipped_api_group(group: &str) -> bool {
     let prefix = |skipped: &&str| group.strip_suffix(*skipped);
     SKIPPED_API_GROUPS.iter().filter_map(prefix).any(|prefix| prefix.is_empty() || prefix.ends_with('.'))
 }
 
-/// The argument of `kubectl get` for these resources.
 pub(super) fn kubectl_get_argument(resources: &[&ApiResource]) -> String {
     resources.iter().map(|resource| resource.qualified_name()).collect_vec().join(",")
 }
 
-/// The API resources that a cluster serves.
 #[derive(Debug)]
 pub(super) struct DiscoveredResources {
     served: BTreeSet<ApiResource>,
@@ -145,7 +143,7 @@ impl DiscoveredResources {
     ) -> Option<DiscoveredResources> {
         let served: BTreeSet<ApiResource> =
             rows.lines().map(ApiResource::parse_api_resources_row).collect::<Option<_>>()?;
-        let unavailable_groups = unavailable_groups.filter(|group| !is_skipped_group(group)).map(str::to_owned);
+        let unavailable_groups = unavailable_groups.filter(|group| !is_skipped_api_group(group)).map(str::to_owned);
         let has_pods = served.iter().any(|resource| resource.qualified_name() == "pods");
         has_pods.then(|| DiscoveredResources { served, unavailable_groups: unavailable_groups.collect_set() })
     }

@@ -63,7 +63,7 @@ pub(super) static MANAGED_KUBERNETES_SERVICES: [ManagedServiceSchema; 3] = [
 ];
 
 /// The attributes of an `azurerm_subnet`.
-pub(super) const SUBNET_ATTRIBUTES: &str = "name address_prefixes";
+pub(super) const AZURE_SUBNET_ATTRIBUTES: &str = "name address_prefixes";
 
 /// The attributes that hold the Kubernetes version that a cluster or node pool runs, most exact first.
 pub(super) const RUNNING_VERSION_ATTRIBUTES: &str =

@@ -17,7 +17,7 @@ use crate::import::message::{Message, code};
 use crate::import::syntax::tree::Document;
 
 /// Endings of the resource types that describe a cluster or its nodes, such as `aws_eks_cluster`.
-const CLUSTER_RESOURCE_SUFFIXES: [&str; 12] = [
+const CLUSTER_TF_RESOURCE_SUFFIXES: [&str; 12] = [
     "_container_cluster",
     "_containerengine_cluster",
     "_eks_cluster",
@@ -33,7 +33,7 @@ const CLUSTER_RESOURCE_SUFFIXES: [&str; 12] = [
 ];
 
 /// Parts of the sources of public modules that create a cluster, from the registry or from Git.
-const CLUSTER_MODULE_SOURCES: [&str; 6] = [
+const CLUSTER_TF_MODULE_SOURCES: [&str; 6] = [
     "terraform-aws-modules/eks/aws",
     "terraform-aws-modules/terraform-aws-eks",
     "/kubernetes-engine/google",
@@ -42,7 +42,6 @@ const CLUSTER_MODULE_SOURCES: [&str; 6] = [
     "containerservice-managedcluster",
 ];
 
-/// Whether the file name is that of a Terraform or OpenTofu configuration or state file.
 pub(crate) fn has_terraform_extension(path: &Path) -> bool {
     let name = path.to_string_lossy();
     [".tf", ".tf.json", ".tofu", ".tofu.json", ".tfstate"].iter().any(|ending| name.ends_with(ending))
@@ -58,7 +57,6 @@ pub(crate) fn is_terraform_file(file_name: &str, text: &str) -> bool {
         || is_terraform_show_json(text)
 }
 
-/// Whether `text` is the output of `terraform show -json`, with its keys in any order.
 fn is_terraform_show_json(text: &str) -> bool {
     // A Terraform wrapper may print a log line before the JSON. Such a file must be reported as an error, not skipped.
     let has_json = text.trim_start().starts_with('{') || text.contains("\n{\"format_version\"");
@@ -112,9 +110,9 @@ fn declares_cluster_or_node_pool(line: &str) -> bool {
     let mut strings = line.split('"').skip(1).step_by(2);
     if line.starts_with("source") {
         let is_access_only = ["aws-auth", "workload-identity", "modules/auth"].iter().any(|name| line.contains(name));
-        return !is_access_only && CLUSTER_MODULE_SOURCES.iter().any(|module| line.contains(module));
+        return !is_access_only && CLUSTER_TF_MODULE_SOURCES.iter().any(|module| line.contains(module));
     }
     (line.starts_with("resource") || line.starts_with(['{', '"']))
         && strings
-            .any(|word| CLUSTER_RESOURCE_SUFFIXES.iter().any(|ending| word.ends_with(ending)) && !word.contains('.'))
+            .any(|word| CLUSTER_TF_RESOURCE_SUFFIXES.iter().any(|ending| word.ends_with(ending)) && !word.contains('.'))
 }

@@ -67,7 +67,6 @@ impl<'j> MaskedJson<'j> {
 #[derive(Debug, Default)]
 pub(super) struct SensitiveStrings<'j>(BTreeSet<&'j str>);
 
-/// A copy of a Terraform value with its sensitive parts removed.
 pub(super) struct RedactedCopy {
     /// The value without its sensitive parts, or `None` if nothing is left or it is not set.
     pub(super) node: Option<YamlNode>,

@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use super::attributes::{
-    MANAGED_KUBERNETES_SERVICES, ManagedServiceSchema, REQUESTED_VERSION_ATTRIBUTES, RUNNING_VERSION_ATTRIBUTES,
-    SUBNET_ATTRIBUTES,
+    AZURE_SUBNET_ATTRIBUTES, MANAGED_KUBERNETES_SERVICES, ManagedServiceSchema, REQUESTED_VERSION_ATTRIBUTES,
+    RUNNING_VERSION_ATTRIBUTES,
 };
 use super::sensitive::{MaskedJson, SensitiveStrings};
 use crate::base::Collect;
@@ -24,7 +24,6 @@ use crate::import::syntax::tree::{YamlNode, YamlValue};
 /// The node pool that GKE creates with a cluster.
 const GKE_DEFAULT_POOL_NAME: &str = "default-pool";
 
-/// The documents and messages parsed from `terraform show -json` output for a state or a plan.
 #[derive(Debug, Default)]
 pub(super) struct ParsedTerraformShowOutput {
     pub(super) documents: Vec<YamlNode>,
@@ -33,7 +32,7 @@ pub(super) struct ParsedTerraformShowOutput {
 
 /// One instance of a Terraform resource, or a node pool that is defined inside a cluster.
 #[derive(Clone, Debug)]
-struct Resource<'j> {
+struct TerraformResource<'j> {
     address: String,
     resource_type: &'j str,
     is_managed: bool,
@@ -43,7 +42,7 @@ struct Resource<'j> {
     values_before_apply: Option<MaskedJson<'j>>,
 }
 
-impl<'j> Resource<'j> {
+impl<'j> TerraformResource<'j> {
     /// Looks up an attribute. If a plan does not know its value yet, returns the value before the plan.
     fn attribute(&self, path: &str) -> Option<MaskedJson<'j>> {
         self.values.get(path).or_else(|| self.values_before_apply.as_ref()?.get(path))
@@ -60,12 +59,11 @@ impl<'j> Resource<'j> {
 
     /// The number of leading dot-separated parts that two Terraform resource addresses share. More means closer
     /// modules.
-    fn common_address_prefix_len(&self, other: &Resource<'_>) -> usize {
+    fn common_address_prefix_len(&self, other: &TerraformResource<'_>) -> usize {
         self.address.split('.').zip(other.address.split('.')).take_while(|(own, other)| own == other).count()
     }
 }
 
-/// Whether a document was made from a Terraform resource.
 pub(super) fn is_terraform_resource(document: &YamlNode) -> bool {
     document.child("apiVersion").and_then(YamlNode::text).is_some_and(|api| api.starts_with(TERRAFORM_PSEUDO_API_GROUP))
 }
@@ -103,7 +101,6 @@ fn json_array_items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
 
-/// Returns the resources of a Terraform module and of all its descendant modules.
 fn module_resources(module: &Value) -> Vec<&Value> {
     json_array_items(&module["resources"])
         .chain(json_array_items(&module["child_modules"]).flat_map(module_resources))
@@ -115,7 +112,7 @@ fn address_of(resource: &Value) -> &str {
 }
 
 /// The resources of a state, or those that exist after a plan is applied, and the sensitive texts of the whole file.
-fn resources_and_secrets(root: &Value) -> (Vec<Resource<'_>>, SensitiveStrings<'_>) {
+fn resources_and_secrets(root: &Value) -> (Vec<TerraformResource<'_>>, SensitiveStrings<'_>) {
     let current = root.get("planned_values").unwrap_or(&root["values"]);
     let prior = &root["prior_state"]["values"];
     let changes =
@@ -150,7 +147,7 @@ fn resources_and_secrets(root: &Value) -> (Vec<Resource<'_>>, SensitiveStrings<'
         let masks = [&resource["sensitive_values"], &change_of(resource)["after_sensitive"]];
         let values = MaskedJson::new(&resource["values"], masks);
         secrets.add_sensitive_strings_of(&values);
-        resources.push(Resource {
+        resources.push(TerraformResource {
             address: address_of(resource).to_owned(),
             resource_type: resource["type"].as_str().unwrap_or_default(),
             is_managed: resource["mode"] != "data" && resource.get("deposed_key").is_none(),
@@ -164,16 +161,16 @@ fn resources_and_secrets(root: &Value) -> (Vec<Resource<'_>>, SensitiveStrings<'
 /// The node pools that `cluster` defines itself. `standalone_pools` are the pools that have their own resource, which a
 /// GKE cluster lists as well.
 fn pools_defined_in_cluster<'j>(
-    cluster: &Resource<'j>,
+    cluster: &TerraformResource<'j>,
     service: &'j ManagedServiceSchema,
-    standalone_pools: &[&Resource<'j>],
-) -> Vec<Resource<'j>> {
+    standalone_pools: &[&TerraformResource<'j>],
+) -> Vec<TerraformResource<'j>> {
     let Some(block) = service.inline_pools.filter(|_| !cluster.is_true_at("enable_autopilot")) else {
         return Vec::new();
     };
     let listed = |list: Option<MaskedJson<'j>>| list.map_or_else(Vec::new, |list| list.items().collect_vec());
     let old = listed(cluster.values_before_apply.as_ref().and_then(|before| before.get(block)));
-    let pool = |(index, values): (usize, MaskedJson<'j>)| Resource {
+    let pool = |(index, values): (usize, MaskedJson<'j>)| TerraformResource {
         address: format!("{}.{block}[{index}]", cluster.address),
         resource_type: service.pool_type,
         is_managed: true,
@@ -190,19 +187,19 @@ fn pools_defined_in_cluster<'j>(
     let is_new = cluster.resource_type == GKE_CLUSTER_TF_TYPE && cluster.attribute(block).is_none();
     if is_new && !cluster.is_true_at("remove_default_node_pool") {
         let address = format!("{}.{GKE_DEFAULT_POOL_NAME}", cluster.address);
-        pools.push(Resource { address, resource_type: service.pool_type, ..cluster.clone() });
+        pools.push(TerraformResource { address, resource_type: service.pool_type, ..cluster.clone() });
     }
     pools
 }
 
 /// The cluster of a node pool: the one that it names or, if that is ambiguous or not known yet, the closest one.
 fn find_cluster_of_pool<'r, 'j>(
-    pool: &Resource<'j>,
+    pool: &TerraformResource<'j>,
     service: &ManagedServiceSchema,
-    clusters: &[&'r Resource<'j>],
-) -> Option<&'r Resource<'j>> {
+    clusters: &[&'r TerraformResource<'j>],
+) -> Option<&'r TerraformResource<'j>> {
     let reference = pool.unredacted_text(service.cluster_reference);
-    let is_named = |cluster: &Resource<'_>| {
+    let is_named = |cluster: &TerraformResource<'_>| {
         reference.is_some() && ["name", "id"].iter().any(|it| cluster.unredacted_text(it) == reference)
     };
     clusters.iter().copied().rev().max_by_key(|cluster| (is_named(cluster), pool.common_address_prefix_len(cluster)))
@@ -210,17 +207,16 @@ fn find_cluster_of_pool<'r, 'j>(
 
 type YamlMapEntries = Vec<(Box<str>, YamlNode)>;
 
-/// Converts one file of `terraform show -json` output into documents and messages.
 struct TerraformShowReader<'r, 'j> {
     file_name: &'r str,
     text: &'r str,
-    resources: &'r [Resource<'j>],
+    resources: &'r [TerraformResource<'j>],
     secrets: SensitiveStrings<'j>,
     output: ParsedTerraformShowOutput,
 }
 
 impl<'r, 'j> TerraformShowReader<'r, 'j> {
-    fn managed_resources_of_type(&self, resource_type: &str) -> Vec<&'r Resource<'j>> {
+    fn managed_resources_of_type(&self, resource_type: &str) -> Vec<&'r TerraformResource<'j>> {
         self.resources.iter().filter(|it| it.is_managed && it.resource_type == resource_type).collect_vec()
     }
 
@@ -238,7 +234,8 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
     fn read_clusters_and_pools(&mut self, service: &'static ManagedServiceSchema) {
         let (clusters, pools) =
             (self.managed_resources_of_type(service.cluster_type), self.managed_resources_of_type(service.pool_type));
-        let owner = |pool: &Resource<'j>| find_cluster_of_pool(pool, service, &clusters).map(|it| it.address.as_str());
+        let owner =
+            |pool: &TerraformResource<'j>| find_cluster_of_pool(pool, service, &clusters).map(|it| it.address.as_str());
         for cluster in &clusters {
             let (address, line) = (cluster.address.as_str(), self.first_line_mentioning(&cluster.address));
             self.add_resource_as_document(cluster, service.cluster_attributes, None, line);
@@ -260,7 +257,7 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
 
     fn add_resource_as_document(
         &mut self,
-        resource: &Resource<'j>,
+        resource: &TerraformResource<'j>,
         attributes: &str,
         cluster: Option<&str>,
         line: u32,
@@ -276,7 +273,7 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
         entries.extend(cluster.map(|address| ("cluster".into(), text(address))));
         entries.extend(self.current_and_target_versions(resource, line));
         if let Some(subnet) = self.azure_subnet_of_pool(resource) {
-            entries.push(("subnet".into(), map(self.copy_attributes(subnet, SUBNET_ATTRIBUTES, line))));
+            entries.push(("subnet".into(), map(self.copy_attributes(subnet, AZURE_SUBNET_ATTRIBUTES, line))));
         }
         self.output.documents.push(map(entries));
     }
@@ -286,7 +283,7 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
     fn warn_if_pools_span_clusters(
         &mut self,
         service: &ManagedServiceSchema,
-        pools: &[&Resource<'j>],
+        pools: &[&TerraformResource<'j>],
         cluster_count: usize,
     ) {
         let references =
@@ -298,14 +295,14 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
         }
     }
 
-    fn azure_subnet_of_pool(&self, pool: &Resource<'j>) -> Option<&'r Resource<'j>> {
+    fn azure_subnet_of_pool(&self, pool: &TerraformResource<'j>) -> Option<&'r TerraformResource<'j>> {
         let id = pool.unredacted_text("vnet_subnet_id")?;
         let mut subnets = self.resources.iter().filter(|it| it.resource_type == "azurerm_subnet");
         subnets.find(|subnet| subnet.unredacted_text("id").is_some_and(|own| own.eq_ignore_ascii_case(id)))
     }
 
     /// Copies the attributes that are set, and warns about those that matter but are sensitive.
-    fn copy_attributes(&mut self, resource: &Resource<'j>, attributes: &str, line: u32) -> YamlMapEntries {
+    fn copy_attributes(&mut self, resource: &TerraformResource<'j>, attributes: &str, line: u32) -> YamlMapEntries {
         let (mut entries, mut withheld) = (YamlMapEntries::new(), Vec::new());
         // A node pool's name is needed to match its settings to its Nodes. Other resources' names are only for display.
         let is_pool = MANAGED_KUBERNETES_SERVICES.iter().any(|service| service.pool_type == resource.resource_type);
@@ -319,7 +316,7 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
         entries
     }
 
-    fn current_and_target_versions(&mut self, resource: &Resource<'j>, line: u32) -> YamlMapEntries {
+    fn current_and_target_versions(&mut self, resource: &TerraformResource<'j>, line: u32) -> YamlMapEntries {
         let text_at =
             |values: &MaskedJson<'j>, path: &str| values.get(path).filter(|it| it.raw.is_string() && *it.raw != "");
         let old = resource.values_before_apply.as_ref().unwrap_or(&resource.values);
@@ -341,7 +338,7 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
         entries
     }
 
-    fn warn_about_sensitive_values(&mut self, resource: &Resource<'j>, paths: &[&str], line: u32) {
+    fn warn_about_sensitive_values(&mut self, resource: &TerraformResource<'j>, paths: &[&str], line: u32) {
         if !paths.is_empty() {
             let text = format!("{} has sensitive values in {}, which are not read", resource.address, paths.join(", "));
             self.warn(line, text, "set the corresponding keys in the imported scenario");

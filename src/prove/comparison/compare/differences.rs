@@ -11,9 +11,9 @@ use crate::config::{Diagnostics, Sources, Table, Value, ValueKind, parse};
 use crate::scenario::{self, Scenario};
 
 /// The top-level tables that describe the cluster.
-const INFRASTRUCTURE_TABLES: [&str; 3] = ["cluster", "node_pool", "app"];
+const INFRASTRUCTURE_TOML_TABLES: [&str; 3] = ["cluster", "node_pool", "app"];
 /// The keys that mark a table as a probability distribution, which is compared as a single value.
-const DISTRIBUTION_KEYS: [&str; 4] = ["fixed", "uniform", "exponential", "lognormal"];
+const DISTRIBUTION_TOML_KEYS: [&str; 4] = ["fixed", "uniform", "exponential", "lognormal"];
 
 /// Why a setting differs between variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -40,7 +40,6 @@ pub struct SettingDifference {
     pub message: String,
 }
 
-/// Setting values by dotted path.
 type SettingsByPath = BTreeMap<String, String>;
 
 /// Lists the settings that differ between variants although the user did not vary them: first those that a strategy
@@ -126,7 +125,7 @@ fn effective_settings(plan: &Scenario) -> SettingsByPath {
     let mut sources = Sources::new();
     let id = sources.add("", scenario::resolved(plan));
     let mut settings = infrastructure_settings(&parse(&sources, id, &Diagnostics::new()));
-    // The resolved scenario omits the settings below because they depend on the strategy, so add them here.
+    // The resolved scenario omits the control-plane and node settings that depend on the strategy, so add them.
     let plane = &plan.spec.control_plane;
     let mut set = |path: &str, value: String| drop(settings.insert(path.to_owned(), value));
     set("cluster.control_plane.managed", plane.managed.to_string());
@@ -140,7 +139,7 @@ fn effective_settings(plan: &Scenario) -> SettingsByPath {
 
 fn infrastructure_settings(root: &Table) -> SettingsByPath {
     let mut settings = SettingsByPath::new();
-    for (key, value) in root.entries.iter().filter(|(key, _)| INFRASTRUCTURE_TABLES.contains(&key.name.as_str())) {
+    for (key, value) in root.entries.iter().filter(|(key, _)| INFRASTRUCTURE_TOML_TABLES.contains(&key.name.as_str())) {
         flatten_into_settings(key.name.clone(), value, &mut settings);
     }
     settings
@@ -148,9 +147,9 @@ fn infrastructure_settings(root: &Table) -> SettingsByPath {
 
 fn flatten_into_settings(path: String, value: &Value, settings: &mut SettingsByPath) {
     if let ValueKind::Table(table) = &value.kind
-        && !table.names().any(|key| DISTRIBUTION_KEYS.contains(&key))
+        && !table.names().any(|key| DISTRIBUTION_TOML_KEYS.contains(&key))
     {
-        // A node pool's `strategy` is not infrastructure.
+        // Skip a node pool's `strategy`, because it is not an infrastructure setting.
         for (key, value) in table.entries.iter().filter(|(key, _)| key.name != "strategy" || path == "app") {
             flatten_into_settings(format!("{path}.{}", key.name), value, settings);
         }
@@ -158,18 +157,17 @@ fn flatten_into_settings(path: String, value: &Value, settings: &mut SettingsByP
         for pool in pools {
             let ValueKind::Table(table) = &pool.kind else { continue };
             flatten_into_settings(
-                format!("{path}.{}", table.get("name").map(unquoted).unwrap_or_default()),
+                format!("{path}.{}", table.get("name").map(unquoted_toml).unwrap_or_default()),
                 pool,
                 settings,
             );
         }
     } else {
-        settings.insert(path, unquoted(value));
+        settings.insert(path, unquoted_toml(value));
     }
 }
 
-/// A value as TOML, without quotes around strings.
-fn unquoted(value: &Value) -> String {
+fn unquoted_toml(value: &Value) -> String {
     printed_value(value).replace('"', "")
 }
 

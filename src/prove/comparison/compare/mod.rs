@@ -53,7 +53,7 @@ pub struct Comparison {
     /// The name of the first row, if it meets the objectives on every seed, completes the upgrade, was hit by every
     /// scheduled fault and is significantly better than every other row.
     pub winner: Option<String>,
-    /// Why there is no winner.
+    /// Why no compared variant is the winner.
     pub no_winner: Option<NoWinner>,
     /// The criterion that ranks the second row behind the first. `None` if all criteria are equal.
     pub lead: Option<Difference>,
@@ -68,7 +68,7 @@ pub struct Comparison {
     /// The fault kinds that each variant's chance of harm covers.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub fault_kinds: Vec<&'static str>,
-    /// The invariants that each variant's chance of harm covers. `None` means the objective's invariants.
+    /// The invariants that each variant's chance of harm covers. `None` means the scenario's own invariants.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fault_invariants: Option<Vec<&'static str>>,
     /// The variants in the order of the ranking.
@@ -232,7 +232,7 @@ fn changes_kubernetes_version(plan: &Scenario) -> bool {
     plan.strategy.entry.target != Target::Ignored && plan.spec.control_plane.from != plan.spec.control_plane.to
 }
 
-/// Simulates one shard's seeds of all variants into the journal, from which [`compare`] can continue. Returns the
+/// Simulates one shard's seeds of all variants and stores the results, from which [`compare`] can continue. Returns the
 /// number of runs.
 ///
 /// # Errors
@@ -267,7 +267,6 @@ fn review_variant_assumptions(
     Ok((review, variants))
 }
 
-/// One variant and seed to simulate.
 struct PendingRun {
     variant_index: usize,
     seed: u64,

@@ -15,7 +15,7 @@ use crate::sim::outcome::Verdict;
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct RiskOptions {
-    /// The options of each variant's proof. Only one fault is injected, whatever `faults` says.
+    /// The options of each variant's fault search. Only one fault is injected, whatever `faults` says.
     pub proof: Ask,
     /// The component failure rate from which the chances of harm are computed.
     pub failure_rate: FailureRate,

@@ -17,11 +17,11 @@ use crate::sim::outcome::NodeCount;
 use crate::sim::{self, Finished, Outcome, Watch};
 use crate::statistics::quantiles;
 
-const P5: Ratio = Ratio::from_ppm(50_000);
-const MEDIAN: Ratio = Ratio::from_ppm(500_000);
-const P95: Ratio = Ratio::from_ppm(950_000);
+const P5_QUANTILE: Ratio = Ratio::from_ppm(50_000);
+const MEDIAN_QUANTILE: Ratio = Ratio::from_ppm(500_000);
+const P95_QUANTILE: Ratio = Ratio::from_ppm(950_000);
 /// The number of upgrade phases that the explanation of a variant's result names.
-const MAX_LISTED_PHASES: usize = 3;
+const MAX_LISTED_UPGRADE_PHASES: usize = 3;
 
 /// The distribution of a metric over seeds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
@@ -40,7 +40,7 @@ pub struct Spread {
 pub struct Row {
     /// The variant's name.
     pub name: String,
-    /// A shorter name for tables and charts.
+    /// A shorter name of the variant, for tables and charts.
     pub label: String,
     /// The name of the variant's strategy.
     pub strategy: String,
@@ -50,9 +50,9 @@ pub struct Row {
     pub settings: Vec<String>,
     /// Warnings about the variant's scenario.
     pub warnings: Vec<String>,
-    /// The number of seeds on which the variant met the objectives.
+    /// The number of seeds on which the variant met the scenario's limits and invariants.
     pub holds: u64,
-    /// The number of seeds that refute the variant.
+    /// The number of seeds on which this upgrade variant violates the scenario's limits or invariants.
     pub refuted: u64,
     /// The number of seeds on which each invariant was violated.
     pub violations: BTreeMap<String, u64>,
@@ -70,7 +70,7 @@ pub struct Row {
     pub lost: Spread,
     /// Lost requests of all runs, by cause.
     pub by_cause: BTreeMap<String, u64>,
-    /// Time at risk in a run, in seconds.
+    /// Time at risk of dropping requests in a run, in seconds.
     pub exposed_s: Spread,
     /// Duration of the completed upgrades, in seconds. Infinite, and `null` in JSON, if none completed.
     pub seconds: Spread,
@@ -144,18 +144,17 @@ impl Row {
         if self.skips_upgrade { 0 } else { self.completed }
     }
 
-    /// Whether a proof with one fault found harm that the variant could avoid (a flaw).
+    /// Whether a search with one injected fault found harm that the variant could avoid (a flaw).
     pub fn has_flaws(&self) -> bool {
         self.risk.as_ref().is_some_and(|risk| !risk.flaws.is_empty())
     }
 
-    /// Whether the variant met the objectives on every seed.
+    /// Whether the variant met the scenario's limits and invariants on every seed.
     pub(crate) fn passes_on_every_seed(&self) -> bool {
         self.holds == self.runs.len() as u64
     }
 }
 
-/// One variant with its runs.
 pub(super) struct VariantRuns<'a> {
     pub(super) variant: &'a Variant,
     pub(super) grid_cell: &'a Cell,
@@ -178,7 +177,7 @@ impl VariantRuns<'_> {
         let count = |keep: fn(&Drawn) -> bool| runs.iter().filter(|run| keep(run)).count() as u64;
         let pods: u64 = plan.spec.apps.iter().map(|app| u64::from(app.replicas)).sum();
         let by_cause = sum_by_key(runs.iter().flat_map(|run| &run.causes).map(|(cause, lost)| (cause.clone(), *lost)));
-        let no_return = quantiles::of_integers(&sorted(runs.iter().filter_map(|run| run.no_return)), MEDIAN);
+        let no_return = quantiles::of_integers(&sorted(runs.iter().filter_map(|run| run.no_return)), MEDIAN_QUANTILE);
         let mut sweep = Sweep::default();
         runs.iter().for_each(|run| sweep.add(run.point));
         Ok(Row {
@@ -234,11 +233,11 @@ impl VariantRuns<'_> {
     fn maintenance_windows_needed(&self) -> Option<u64> {
         let completed = || self.runs.iter().filter(|run| run.is_completed());
         let used = sorted(completed().filter_map(|run| run.windows));
-        // Use the nearest-rank percentile, because a fractional number of windows has no meaning.
-        let rank = (used.len() as u64 * u64::from(P95.ppm())).div_ceil(1_000_000) as usize;
+        // Use the nearest-rank percentile, because a fractional number of maintenance windows has no meaning.
+        let rank = (used.len() as u64 * u64::from(P95_QUANTILE.ppm())).div_ceil(1_000_000) as usize;
         used.get(rank.saturating_sub(1)).copied().or_else(|| {
             let window = self.variant.plan.max_duration?.as_nanos().max(1);
-            let duration = quantiles::of_integers(&sorted(completed().filter_map(|run| run.duration)), P95)?;
+            let duration = quantiles::of_integers(&sorted(completed().filter_map(|run| run.duration)), P95_QUANTILE)?;
             Some(duration.div_ceil(window).max(1))
         })
     }
@@ -321,7 +320,7 @@ fn sorted(values: impl Iterator<Item = u64>) -> Vec<u64> {
 fn percentiles(values: impl Iterator<Item = u64>, convert: fn(u64) -> f64) -> Spread {
     let ascending = sorted(values);
     let at = |share| quantiles::of_integers(&ascending, share).map_or(f64::INFINITY, convert);
-    Spread { median: at(MEDIAN), low: at(P5), high: at(P95) }
+    Spread { median: at(MEDIAN_QUANTILE), low: at(P5_QUANTILE), high: at(P95_QUANTILE) }
 }
 
 /// The `max_parts` largest parts, each with its percentage of the total.
@@ -337,6 +336,7 @@ fn longest_phases(outcome: &Outcome) -> Option<String> {
     for step in &outcome.upgrade.steps {
         *phases.entry(&step.phase).or_default() += step.end_s.unwrap_or(step.start_s) - step.start_s;
     }
-    (!phases.is_empty())
-        .then(|| format!("longest upgrade phases: {}", format_shares(Vec::from_iter(phases), MAX_LISTED_PHASES)))
+    (!phases.is_empty()).then(|| {
+        format!("longest upgrade phases: {}", format_shares(Vec::from_iter(phases), MAX_LISTED_UPGRADE_PHASES))
+    })
 }

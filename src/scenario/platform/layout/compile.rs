@@ -10,8 +10,9 @@ use crate::config::taint::{CONTROL_PLANE_TAINT_KEY, Taint, Toleration};
 use crate::config::{Diagnostics, Problem, code};
 use crate::world::ids::{AppId, NodeId, PoolId, ZoneId};
 use crate::world::spec::{
-    AffinityTerm, Capacity, ClusterLayout, ControllerLimits, InitialNode, InitialPod, NodeEligibility, NodeGroupLayout,
-    NodeProfile, PodHealth, PodRules, Quota, Spec, SpreadConstraint, TopologyKey, WorkloadLayout,
+    AffinityTerm, ClusterLayout, ControllerLimits, InitialNode, InitialPod, NodeCapacity, NodeEligibility,
+    NodeGroupLayout, NodeSchedulingProfile, PodHealth, PodSchedulingRules, QuotaLimit, Spec, SpreadConstraint,
+    TopologyKey, WorkloadLayout,
 };
 
 /// The parsed keys for node labels, taints, scheduling constraints and quotas, collected from the whole scenario.
@@ -20,7 +21,7 @@ pub(in crate::scenario) struct ParsedLayout<'k> {
     pub(in crate::scenario) hides_control_plane: bool,
     pub(in crate::scenario) pools: Vec<&'k ParsedNodeGroup>,
     pub(in crate::scenario) apps: Vec<&'k ParsedPodPlacement>,
-    pub(in crate::scenario) quotas: Vec<Quota>,
+    pub(in crate::scenario) quotas: Vec<QuotaLimit>,
     pub(in crate::scenario) allows_pending_pods: bool,
     pub(in crate::scenario) controller_limits: ControllerLimits,
 }
@@ -65,7 +66,7 @@ pub(in crate::scenario) fn compile_cluster_layout(
 
 fn update_spec_from_layout(spec: &mut Spec, layout: &ClusterLayout) {
     let groups = || std::iter::once(None).chain(spec.pools.ids().map(Some));
-    // Zone faults take the number of zones from the spec, and listed nodes can be in more zones than any one group.
+    // Zone faults take the zone count from the spec, so raise it: `nodes` lists can span more zones than any one group.
     let zones = layout.pools.iter().flat_map(|pool| &pool.nodes).map(|node| node.zone.0 + 1).max().unwrap_or(0);
     let nodes_of = |app: AppId| {
         let sites = groups().flat_map(|pool| layout.initial_node_locations(spec, pool));
@@ -127,7 +128,7 @@ impl<'k> LayoutCompiler<'k> {
         }
         let implied = (pool.is_none() && !plane.schedulable).then(|| Taint::new(CONTROL_PLANE_TAINT_KEY, "NoSchedule"));
         let taints = parsed_group.taints.clone().unwrap_or_else(|| implied.into_iter().collect_vec());
-        let (capacity, first_node) = (Capacity::of_node_group(self.spec, pool), self.next_node);
+        let (capacity, first_node) = (NodeCapacity::of_node_group(self.spec, pool), self.next_node);
         self.next_node = first_node.saturating_add(count);
         let (mut nodes, mut labels) = (Vec::new(), Vec::new());
         for (slot, node) in (0..count).zip(&parsed_group.nodes) {
@@ -135,7 +136,7 @@ impl<'k> LayoutCompiler<'k> {
             let named_zone = node.zone.as_ref().and_then(|zone| self.zones.binary_search(&zone.as_str()).ok());
             let zone = named_zone.map_or(ZoneId(slot % zone_count.max(1)), ZoneId::from_index);
             let own_labels = effective_node_labels(parsed_group, node);
-            let own_capacity = Capacity {
+            let own_capacity = NodeCapacity {
                 cpu: node.cpu.unwrap_or(capacity.cpu),
                 memory: node.memory.unwrap_or(capacity.memory),
                 pods: node.max_pods.unwrap_or(capacity.pods),
@@ -168,7 +169,7 @@ impl<'k> LayoutCompiler<'k> {
         }
     }
 
-    /// A new node gets the labels that all listed nodes of its group and zone share, except for their names.
+    /// A new node gets the labels that the `nodes` entries of its group and zone all share, except for their names.
     fn labels_for_new_node(
         &self,
         parsed_group: &ParsedNodeGroup,
@@ -185,7 +186,12 @@ impl<'k> LayoutCompiler<'k> {
         shared
     }
 
-    fn compile_node_profile(&mut self, labels: &Labels, taints: &[Taint], capacity: Capacity) -> NodeProfile {
+    fn compile_node_profile(
+        &mut self,
+        labels: &Labels,
+        taints: &[Taint],
+        capacity: NodeCapacity,
+    ) -> NodeSchedulingProfile {
         let pairs = labels.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect_vec();
         let access = |(selectors, tolerations): &SelectorsAndTolerations<'_>| NodeEligibility {
             selected: selectors.is_empty() || selectors.iter().any(|selector| selector.fits(&pairs)),
@@ -196,7 +202,7 @@ impl<'k> LayoutCompiler<'k> {
             labels.get(*key).map(|value| *known.entry(value.clone()).or_insert(next))
         };
         let domains = self.topologies.iter_mut().map(domain).collect_vec();
-        NodeProfile {
+        NodeSchedulingProfile {
             capacity,
             topology_domains: domains,
             eligibility_by_class: self.classes.iter().map(access).collect_vec(),
@@ -252,7 +258,7 @@ impl<'k> LayoutCompiler<'k> {
         let terms = placement.affinity.iter().map(term).collect_vec();
         let mut matching_all = terms.first().map_or_else(Vec::new, |term| term.apps.clone());
         matching_all.retain(|app| terms.iter().all(|term| term.apps.contains(app)));
-        let rules = PodRules {
+        let rules = PodSchedulingRules {
             port_conflicts: Vec::new(),
             spreads: spreads.collect_vec(),
             anti_affinity: placement.anti_affinity.iter().map(term).collect_vec(),
@@ -299,7 +305,7 @@ fn selectors_and_tolerations(app: &ParsedPodPlacement) -> SelectorsAndToleration
     (&app.node_selector, &app.tolerations)
 }
 
-/// All labels of a listed node. The node's own labels override its group's, which override the labels derived from its
+/// All labels of a node in a `nodes` list. Its own labels override its group's, which override those derived from its
 /// name and zone.
 fn effective_node_labels(group: &ParsedNodeGroup, node: &ParsedNode) -> Labels {
     let names = [HOSTNAME_LABEL, NODE_NAME_FIELD].map(|key| (key.to_owned(), node.name.name.clone()));

@@ -5,13 +5,13 @@ use crate::base::Collect;
 use crate::config::Item;
 use crate::config::printed::printed_value;
 use crate::scenario::context::ReadContext;
-use crate::world::spec::{Quota, Spec};
+use crate::world::spec::{QuotaLimit, Spec};
 
 /// The kinds of object that can reject new pods. The first is the default.
 pub(super) const QUOTA_OBJECT_KINDS: [&str; 2] = ["ResourceQuota", "LimitRange"];
 
 /// Reads all `[[resource_quota]]` tables. Each has one hard limit, in any unit, and each workload's usage per pod.
-pub(in crate::scenario) fn read_quotas(ctx: &mut ReadContext<'_>, item: &Item<'_>, spec: &Spec) -> Vec<Quota> {
+pub(in crate::scenario) fn read_quotas(ctx: &mut ReadContext<'_>, item: &Item<'_>, spec: &Spec) -> Vec<QuotaLimit> {
     let mut quotas = Vec::new();
     let apps = spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect_map();
     for mut reader in item.tables() {
@@ -35,7 +35,7 @@ pub(in crate::scenario) fn read_quotas(ctx: &mut ReadContext<'_>, item: &Item<'_
             app.zip(amount.u64(0..=u64::MAX))
         });
         let (name, hard) = (name.string().unwrap_or_default().to_owned(), hard.u64(0..=u64::MAX).unwrap_or(0));
-        quotas.push(Quota { kind, name, hard, per_pod: per_pod.collect_vec() });
+        quotas.push(QuotaLimit { kind, name, hard, per_pod: per_pod.collect_vec() });
     }
     quotas
 }

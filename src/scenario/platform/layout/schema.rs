@@ -123,14 +123,12 @@ pub(in crate::scenario) fn workload_schema_properties() -> Vec<(&'static str, Js
     ]
 }
 
-/// The JSON Schema of `cluster.allow_pending_pods`.
 pub(in crate::scenario) fn allow_pending_pods_schema() -> Json {
     let description = "Whether pods may be Pending when the simulation starts. If false, the scenario is rejected when \
                        a pod cannot be scheduled on any node.";
     json!({ "type": "boolean", "default": false, "description": description })
 }
 
-/// The JSON Schema of `[[subnet]]`.
 pub(in crate::scenario) fn subnets_schema() -> Json {
     let subnet = json!({
         "name": { "type": "string", "description": "Name of the subnet, as shown in messages." },
@@ -149,7 +147,6 @@ pub(in crate::scenario) fn subnets_schema() -> Json {
     array_schema(&closed_object_schema(subnet, &["name", "addresses", "per_node"]), description)
 }
 
-/// The JSON Schema of `[[resource_quota]]`.
 pub(in crate::scenario) fn resource_quota_schema() -> Json {
     let quota = json!({
         "name": { "type": "string", "description": "Name of the ResourceQuota and of its limited resource, as shown \

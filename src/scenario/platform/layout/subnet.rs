@@ -10,7 +10,6 @@ use crate::world::spec::{Spec, Subnet};
 /// The number of IPv4 addresses, which bounds the size of a subnet.
 pub(super) const MAX_SUBNET_IP_ADDRESSES: u64 = 1 << 32;
 
-/// Reads all `[[subnet]]` tables.
 pub(in crate::scenario) fn read_subnets(ctx: &mut ReadContext<'_>, item: &Item<'_>, spec: &Spec) -> Vec<Subnet> {
     let mut subnets: Vec<Subnet> = Vec::new();
     let pools = spec.pools.entries().map(|(id, pool)| (pool.name.as_str(), id)).collect_map();

@@ -16,7 +16,6 @@ use crate::world::ids::NodeId;
 use crate::world::messages::reported::Sight;
 
 impl GroupUpgrade {
-    /// Returns how many node upgrades may start now.
     pub(super) fn startable_node_upgrade_count(&self, stage: &Stage, turn: &Turn<'_, '_>) -> usize {
         let under_way = self.running.len();
         if pdb_check_schedule(stage).is_some_and(|poll| !poll.ticks_at(turn.now())) {
@@ -49,7 +48,7 @@ impl GroupUpgrade {
         }
     }
 
-    /// Counts the node upgrades that hold an unexpired lock.
+    /// Counts the node upgrades that hold a reboot lock younger than `ttl`.
     fn reboot_lock_holder_count(&self, ttl: Option<Span>, now: Time) -> usize {
         self.running.iter().filter(|unit| ttl.is_none_or(|ttl| now < unit.started_at() + ttl)).count()
     }
@@ -57,15 +56,14 @@ impl GroupUpgrade {
     /// Counts the group's nodes that are not Ready, excluding those being upgraded.
     fn unready_node_count(&self, turn: &Turn<'_, '_>) -> usize {
         let own: LazyCell<Vec<NodeId>, _> = LazyCell::new(|| {
-            let mut own = self.running.iter().flat_map(|unit| unit.original_and_replacement(turn)).collect_vec();
+            let mut own = self.running.iter().flat_map(|unit| unit.original_and_replacement_nodes(turn)).collect_vec();
             own.sort_unstable();
             own
         });
         count_unready_nodes(self.group, |node| own.binary_search(&node).is_ok(), turn.seen)
     }
 
-    /// Returns the index in `pending` of the next node to upgrade. With `Pace::Lock`, that is a node whose agent polls
-    /// now.
+    /// Returns the index in `pending` of the next node to upgrade. With a reboot lock, its agent must be polling now.
     pub(super) fn next_pending_node_index(&self, stage: &Stage, turn: &Turn<'_, '_>) -> Option<usize> {
         let now = turn.now();
         let admitted = |node: &NodeId| {

@@ -5,8 +5,8 @@ use super::{GroupState, GroupUpgrade};
 use crate::base::Collect;
 use crate::strategy::machinery::arrival::Machine;
 use crate::strategy::machinery::command_batch::CommandBatch;
-use crate::strategy::machinery::condition::not_launched_reason;
-use crate::strategy::machinery::health_check::HealthCheckInProgress;
+use crate::strategy::machinery::condition::instance_not_launched_reason;
+use crate::strategy::machinery::health_check::RunningHealthCheck;
 use crate::strategy::machinery::plan::*;
 use crate::strategy::machinery::surge;
 use crate::strategy::turn::Turn;
@@ -20,12 +20,10 @@ impl GroupUpgrade {
         if stage.marks_first { self.taint_or_cordon_old_nodes(stage, turn) } else { self.start_surge(stage, turn) }
     }
 
-    /// Returns the next state after the old nodes have been tainted or cordoned.
     pub(super) fn state_after_taint_or_cordon(&mut self, stage: &Stage, turn: &mut Turn<'_, '_>) -> GroupState {
         if stage.marks_first { self.start_surge(stage, turn) } else { GroupState::Rolling }
     }
 
-    /// Returns the next state after the surge nodes are ready.
     fn state_after_surge(&mut self, stage: &Stage, turn: &mut Turn<'_, '_>) -> GroupState {
         if stage.marks_first { GroupState::Rolling } else { self.taint_or_cordon_old_nodes(stage, turn) }
     }
@@ -42,14 +40,14 @@ impl GroupUpgrade {
         let missing = count.saturating_sub(self.surplus_instances.max(self.surge_nodes.len()));
         self.surge_nodes.extend(surge::launch_surge_nodes(self.group, missing, &mut self.claimed_slots, turn));
         turn.begin(self.group.unit(), StepPhase::SurgeWait);
-        GroupState::AwaitingSurgeNodes(HealthCheckInProgress::begin(&asked.until, turn.now()))
+        GroupState::AwaitingSurgeNodes(RunningHealthCheck::begin(&asked.until, turn.now()))
     }
 
     /// Waits for the surge nodes, or continues with fewer if the cloud provider lacks capacity and the upgrade plan's
     /// stage allows it.
     pub(super) fn await_surge_nodes(
         &mut self,
-        mut health_check: HealthCheckInProgress,
+        mut health_check: RunningHealthCheck,
         stage: &Stage,
         turn: &mut Turn<'_, '_>,
     ) -> Option<GroupState> {
@@ -72,8 +70,12 @@ impl GroupUpgrade {
         let seen = turn.seen;
         let refused = |machine: &Machine| machine.refused(seen).is_some();
         let decided = |machine: &Machine| refused(machine) || machine.node(seen).is_some();
-        let why =
-            self.surge_nodes.iter().copied().find(refused).and_then(|machine| not_launched_reason(machine, seen))?;
+        let why = self
+            .surge_nodes
+            .iter()
+            .copied()
+            .find(refused)
+            .and_then(|machine| instance_not_launched_reason(machine, seen))?;
         let one = match stage.scarce {
             Scarce::Waits => return None,
             Scarce::Fails => false,

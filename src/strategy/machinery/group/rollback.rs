@@ -1,6 +1,6 @@
 //! The states of a node group that is rolling back.
 
-use super::{GroupAbortReason, GroupState, GroupUpgrade};
+use super::{GroupState, GroupUpgrade, GroupUpgradeAbortReason};
 use crate::base::Collect;
 use crate::strategy::machinery::arrival::Group;
 use crate::strategy::machinery::command_batch::CommandBatch;
@@ -70,7 +70,7 @@ impl GroupUpgrade {
         let Some(node) = self.pending.pop_front() else {
             turn.end(self.group.unit(), StepPhase::Rollback);
             let text = format!("node group {} was rolled back: {}", self.group.name(turn.seen), self.rollback_reason);
-            return Some(GroupState::Finished(Err(GroupAbortReason { message: text, stops_plan: true })));
+            return Some(GroupState::Finished(Err(GroupUpgradeAbortReason { message: text, stops_plan: true })));
         };
         self.running.push(NodeUpgrade::new(node, turn.now()));
         Some(GroupState::RollbackRemoveNewNodes)

@@ -1,6 +1,6 @@
 //! Wake-up conditions and wait reasons of a single node's upgrade.
 
-use super::{GroupUpgradeContext, NodeUpgrade, StepState};
+use super::{GroupUpgradeContext, NodeStepState, NodeUpgrade};
 use crate::strategy::actor::{NotYet, Poll};
 use crate::strategy::machinery::plan::Step;
 use crate::strategy::turn::Turn;
@@ -16,32 +16,37 @@ impl NodeUpgrade {
     ) {
         let (Some(step), None) = (steps.get(self.current_step), &self.result) else { return };
         match &self.step_state {
-            StepState::Begin => {}
-            StepState::WaitingAtQuorumGuard => turn.blocked(NotYet::Gate(
+            NodeStepState::Begin => {}
+            NodeStepState::WaitingAtQuorumGuard => turn.blocked(NotYet::Gate(
                 "the etcd quorum guard is waiting for another control-plane node to finish upgrading".to_owned(),
             )),
-            StepState::AwaitingResponse(_) => {
+            NodeStepState::AwaitingResponse(_) => {
                 if turn.seen.api.is_err() {
                     turn.blocked(NotYet::ApiSilent);
                 }
             }
-            StepState::Drain(run) => run.register_wakeups(turn),
-            StepState::UpgradingStaticPods(run) => {
+            NodeStepState::Drain(run) => run.register_wakeups(turn),
+            NodeStepState::UpgradingStaticPods(run) => {
                 if let Step::Swap(plan) = step {
                     run.register_wakeups(plan, turn);
                 }
             }
-            StepState::HealthCheck(run) => {
+            NodeStepState::HealthCheck(run) => {
                 if let Step::Gate(gate) | Step::Surge { until: gate, .. } = step {
                     run.register_wakeups(gate, self.health_check_scope(step, ctx), turn);
                 }
             }
-            StepState::WaitingUntil(until) => {
+            NodeStepState::WaitingUntil(until) => {
                 turn.until(*until);
                 turn.blocked(NotYet::Pause);
             }
-            StepState::HeldAfterFailure(why) => turn.blocked(NotYet::Gate(why.clone())),
-            StepState::Retrying { failed_at: since, interval: every, awaits_cluster_change: settled, reason: why } => {
+            NodeStepState::HeldAfterFailure(why) => turn.blocked(NotYet::Gate(why.clone())),
+            NodeStepState::Retrying {
+                failed_at: since,
+                interval: every,
+                awaits_cluster_change: settled,
+                reason: why,
+            } => {
                 let tick = Poll { phase: *since, period: *every };
                 turn.poll(tick, Sight::Anything);
                 if turn.seen.api.is_err() {

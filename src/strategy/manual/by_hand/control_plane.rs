@@ -1,6 +1,6 @@
 //! Restarts one control-plane node: stops its four processes, waits, starts them again and pauses.
 
-use super::ScriptSettings;
+use super::RestartScriptSettings;
 use crate::base::{Collect, Id, Span, Time};
 use crate::strategy::actor::{NotYet, Poll};
 use crate::strategy::shell::CommandStartupDelay;
@@ -17,7 +17,6 @@ const PROCESS_STOP_ORDER: [MasterProcess; 4] =
 /// Number of entries in `PROCESS_STOP_ORDER` that are stopped before etcd.
 const PROCESSES_STOPPED_BEFORE_ETCD: usize = PROCESS_STOP_ORDER.len() - 1;
 
-/// The state machine that restarts or upgrades one control-plane node.
 #[derive(Clone, Debug)]
 pub(super) struct ControlPlaneRestart {
     control_plane_id: MasterId,
@@ -26,7 +25,6 @@ pub(super) struct ControlPlaneRestart {
     changes_version: bool,
     /// When the node's first process was stopped.
     stopped_at: Time,
-    /// Startup delay of the current shell command.
     startup_delay: CommandStartupDelay,
     state: RestartState,
 }
@@ -37,15 +35,15 @@ const PROCESS_EXIT_POLL_INTERVAL: Span = Span::millis(50);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum RestartState {
     Begin,
-    /// Stopping the processes; this many have been signaled so far.
+    /// Stopping the control-plane processes; this many have been signaled so far.
     StoppingProcesses(usize),
-    /// Waiting for the first `stopped` processes to exit. The last was signaled at `since`.
+    /// Waiting for the first `stopped` control-plane processes to exit. The last was signaled at `since`.
     AwaitingExit {
         stopped: usize,
         since: Time,
     },
     Down,
-    /// Starting the processes; this many have been started so far.
+    /// Starting the control-plane processes; this many have been started so far.
     StartingProcesses(usize),
     Pause {
         until: Time,
@@ -65,16 +63,16 @@ impl ControlPlaneRestart {
         }
     }
 
-    /// Advances the restart as far as possible. Returns whether it has finished.
-    pub(super) fn advance_restart(&mut self, settings: &ScriptSettings, turn: &mut Turn<'_, '_>) -> bool {
+    /// Advances the control-plane node's restart as far as possible. Returns whether it has finished.
+    pub(super) fn advance_restart(&mut self, settings: &RestartScriptSettings, turn: &mut Turn<'_, '_>) -> bool {
         while let Some(stage) = self.next_state(settings, turn) {
             self.state = stage;
         }
         self.state == RestartState::Finished
     }
 
-    /// Returns the restart's next state, or `None` if the script has to wait.
-    fn next_state(&mut self, settings: &ScriptSettings, turn: &mut Turn<'_, '_>) -> Option<RestartState> {
+    /// Returns the control-plane node restart's next state, or `None` if the restart script has to wait.
+    fn next_state(&mut self, settings: &RestartScriptSettings, turn: &mut Turn<'_, '_>) -> Option<RestartState> {
         let (now, unit) = (turn.now(), Unit::Node(self.node));
         Some(match self.state {
             RestartState::Begin => {
@@ -142,7 +140,7 @@ impl ControlPlaneRestart {
         })
     }
 
-    /// Returns those of the first `stopped_count` processes that are still running.
+    /// Returns those of the first `stopped_count` control-plane processes in stop order that are still running.
     fn processes_still_running<'t>(
         &self,
         stopped_count: usize,
@@ -153,7 +151,7 @@ impl ControlPlaneRestart {
     }
 
     /// Returns `None` until the current shell command's startup delay has passed.
-    fn await_shell_command_delay(&mut self, settings: &ScriptSettings, turn: &mut Turn<'_, '_>) -> Option<()> {
+    fn await_shell_command_delay(&mut self, settings: &RestartScriptSettings, turn: &mut Turn<'_, '_>) -> Option<()> {
         self.startup_delay.has_elapsed(settings.command_startup_delay, turn).then_some(())
     }
 
@@ -174,8 +172,7 @@ impl ControlPlaneRestart {
         }
     }
 
-    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
-    pub(super) fn register_wakeups(&self, settings: &ScriptSettings, turn: &mut Turn<'_, '_>) {
+    pub(super) fn register_wakeups(&self, settings: &RestartScriptSettings, turn: &mut Turn<'_, '_>) {
         if self.startup_delay.register_wakeup(turn) {
             return;
         }

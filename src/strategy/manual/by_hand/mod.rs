@@ -14,7 +14,7 @@ use crate::strategy::actor::{Actor, Orders, Wait};
 use crate::strategy::drain::{DrainSettings, GONE_POLL};
 use crate::strategy::entry::{StrategyEntry, Target};
 use crate::strategy::shell::{
-    COMMAND_STARTUP_TIME_SETTING, DELETE_EMPTYDIR_DATA, DRAIN_FORCE_SETTING, DRAIN_METHOD_SETTING,
+    COMMAND_STARTUP_TIME_SETTING, DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING, DRAIN_METHOD_SETTING,
     EVICTION_RETRY_OVERHEAD_SETTING, delay_if_drain_is_scripted, typed_drain,
 };
 use crate::strategy::start::{START, waits_for};
@@ -47,7 +47,7 @@ static MANUAL_RESTART_CATALOG_ENTRY: Entry = Entry {
     sources: &["Kubernetes documentation, \"Upgrading kubeadm clusters\": the same steps with different tools"],
 };
 
-const DOWNTIME_ESTIMATE_SOURCE: &str =
+const PROCESS_DOWNTIME_ESTIMATE_SOURCE: &str =
     "rollproof's estimate of how long a node's processes stay stopped: the time to install a package";
 const DURATION_SETTING_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 
@@ -87,7 +87,7 @@ static MANUAL_RESTART_SETTINGS: [Setting; 17] = [
         "master_down",
         "\"10s\"",
         "Time from stopping the first process on a control-plane node until its processes are started again.",
-        DOWNTIME_ESTIMATE_SOURCE,
+        PROCESS_DOWNTIME_ESTIMATE_SOURCE,
     ),
     duration_setting(
         "master_exit",
@@ -126,12 +126,12 @@ static MANUAL_RESTART_SETTINGS: [Setting; 17] = [
         "kubectl pkg/cmd/drain/drain.go",
     ),
     DRAIN_FORCE_SETTING,
-    DELETE_EMPTYDIR_DATA,
+    DELETE_EMPTYDIR_DATA_SETTING,
     duration_setting(
         "worker_down",
         "\"5s\"",
         "Time from stopping a worker's processes until the first one is started again.",
-        DOWNTIME_ESTIMATE_SOURCE,
+        PROCESS_DOWNTIME_ESTIMATE_SOURCE,
     ),
     duration_setting(
         "service_start",
@@ -147,9 +147,9 @@ static MANUAL_RESTART_SETTINGS: [Setting; 17] = [
     ),
 ];
 
-/// The script's parsed settings, for both control-plane nodes and workers.
+/// The parsed settings of the `by-hand` restart script, for both control-plane nodes and workers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct ScriptSettings {
+struct RestartScriptSettings {
     start_delay: Span,
     /// Startup delay of each shell command, until its first request or signal.
     command_startup_delay: Dist,
@@ -170,17 +170,17 @@ struct ScriptSettings {
 /// The `by-hand` strategy's script, which restarts the components of each selected node in place.
 #[derive(Clone, Debug)]
 struct RestartScript {
-    settings: ScriptSettings,
+    settings: RestartScriptSettings,
     restarts_control_plane: bool,
     restarts_workers: bool,
     command_ids: OrderNumbers,
-    state: ScriptState,
+    state: RestartScriptState,
 }
 
 #[derive(Clone, Debug)]
-enum ScriptState {
+enum RestartScriptState {
     NotStarted,
-    /// Processing the remaining nodes, which are in reverse order: the last is the current one.
+    /// The restart script is processing these remaining nodes, in reverse order: the last is the current one.
     RestartingNodes(Vec<NodeRestart>),
     Finished,
 }
@@ -195,8 +195,8 @@ impl Actor for RestartScript {
     fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
         let mut numbers = self.command_ids;
         let mut turn = Turn::new(seen, answers, orders, &mut numbers);
-        if matches!(self.state, ScriptState::NotStarted) && !waits_for(self.settings.start_delay, &mut turn) {
-            self.state = ScriptState::RestartingNodes(self.plan_restarts(seen));
+        if matches!(self.state, RestartScriptState::NotStarted) && !waits_for(self.settings.start_delay, &mut turn) {
+            self.state = RestartScriptState::RestartingNodes(self.plan_restarts(seen));
         }
         self.advance_restarts(&mut turn);
         let wait = turn.wait;
@@ -216,7 +216,7 @@ impl RestartScript {
         let command_time = values.dist("command_time");
         let each = delay_if_drain_is_scripted(values.choice("drain_by"), command_time);
         let retry_time = delay_if_drain_is_scripted(values.choice("drain_by"), values.dist("retry_time"));
-        let settings = ScriptSettings {
+        let settings = RestartScriptSettings {
             start_delay: values.span("start"),
             command_startup_delay: command_time,
             signal: if values.choice("signal") == "kill" { Signal::Kill } else { Signal::Term },
@@ -241,7 +241,7 @@ impl RestartScript {
             restarts_control_plane: masters,
             restarts_workers: workers,
             command_ids: OrderNumbers::default(),
-            state: ScriptState::NotStarted,
+            state: RestartScriptState::NotStarted,
         }
     }
 
@@ -262,7 +262,7 @@ impl RestartScript {
     }
 
     fn advance_restarts(&mut self, turn: &mut Turn<'_, '_>) {
-        let ScriptState::RestartingNodes(turns) = &mut self.state else { return };
+        let RestartScriptState::RestartingNodes(turns) = &mut self.state else { return };
         let mut result = None;
         while let Some(machine) = turns.last_mut() {
             result = match machine {
@@ -280,7 +280,7 @@ impl RestartScript {
             (Some(NodeRestart::ControlPlane(master)), _) => return master.register_wakeups(&self.settings, turn),
             (Some(NodeRestart::Worker(worker)), _) => return worker.register_wakeups(turn),
         };
-        self.state = ScriptState::Finished;
+        self.state = RestartScriptState::Finished;
         turn.orders.ended = Some(ended);
     }
 }

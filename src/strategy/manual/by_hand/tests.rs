@@ -68,7 +68,7 @@ fn a_worker_is_drained_stopped_started_in_order_and_uncordoned() {
 }
 
 #[test]
-fn an_unready_node_is_polled_every_second() {
+fn the_restart_script_polls_an_unready_node_every_second() {
     let mut scene = restart_script_harness("half = \"workers\"\ndrain = false");
     scene.schedule_action(time_at_secs(61), |scene| {
         let node = scene.node_id_by_name("workers-1");

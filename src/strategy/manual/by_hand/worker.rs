@@ -1,6 +1,6 @@
 //! Restarts one worker: drains it, stops its processes, waits, starts them, waits for Ready, uncordons it and pauses.
 
-use super::ScriptSettings;
+use super::RestartScriptSettings;
 use crate::base::{Span, Time};
 use crate::strategy::actor::{NotYet, Poll};
 use crate::strategy::drain::Drain;
@@ -19,13 +19,11 @@ const NODE_READY_POLL_INTERVAL: Span = Span::secs(1);
 /// its containers keep running.
 const PROCESS_STOP_ORDER: [Option<NodeProcess>; 3] = [Some(NodeProcess::Proxy), Some(NodeProcess::Kubelet), None];
 
-/// The state machine that restarts or upgrades one worker.
 #[derive(Clone, Debug)]
 pub(super) struct WorkerRestart {
     node: NodeId,
     label: String,
     phase: Option<StepPhase>,
-    /// Startup delay of the current shell command.
     startup_delay: CommandStartupDelay,
     state: RestartState,
 }
@@ -36,12 +34,10 @@ enum RestartState {
     Drain(Drain),
     /// Stopping the processes; this many entries of [`PROCESS_STOP_ORDER`] are done.
     StoppingProcesses(usize),
-    /// Waiting until `at`, then continuing with `then`.
     WaitingUntil {
         at: Time,
         then: DelayedRestartAction,
     },
-    /// Polling until the node is Ready.
     AwaitingReady {
         poll: Poll,
     },
@@ -56,13 +52,9 @@ enum RestartState {
 enum DelayedRestartAction {
     /// Installs the new version, if any, and starts the container runtime.
     StartRuntime,
-    /// Starts the kubelet.
     StartKubelet,
-    /// Starts kube-proxy.
     StartKubeProxy,
-    /// Starts polling for the node to be Ready.
     PollForReady,
-    /// Finishes the worker's restart.
     Finish,
 }
 
@@ -93,7 +85,7 @@ impl WorkerRestart {
     /// Advances the worker's restart as far as possible. Returns the result once it has finished.
     pub(super) fn advance_restart(
         &mut self,
-        settings: &ScriptSettings,
+        settings: &RestartScriptSettings,
         turn: &mut Turn<'_, '_>,
     ) -> Option<Result<(), String>> {
         loop {
@@ -112,10 +104,10 @@ impl WorkerRestart {
         }
     }
 
-    /// Returns the restart's next state or the script's error, or `None` if the script has to wait.
+    /// Returns the worker restart's next state or the restart script's error, or `None` if the script has to wait.
     fn next_state(
         &mut self,
-        settings: &ScriptSettings,
+        settings: &RestartScriptSettings,
         turn: &mut Turn<'_, '_>,
     ) -> Option<Result<RestartState, String>> {
         let (now, ready) = (turn.now(), self.is_node_ready(turn));
@@ -180,11 +172,10 @@ impl WorkerRestart {
         Some(Ok(stage))
     }
 
-    /// Performs the action `action` after a fixed wait and returns the restart's next state.
     fn perform_action(
         &self,
         action: DelayedRestartAction,
-        settings: &ScriptSettings,
+        settings: &RestartScriptSettings,
         turn: &mut Turn<'_, '_>,
     ) -> RestartState {
         let start = |process| Command::StartNodeProcess { node: self.node, process };
@@ -213,7 +204,7 @@ impl WorkerRestart {
     fn stop_next_process(
         &mut self,
         stopped_count: usize,
-        settings: &ScriptSettings,
+        settings: &RestartScriptSettings,
         turn: &mut Turn<'_, '_>,
     ) -> Option<RestartState> {
         self.enter_phase(Some(StepPhase::Transition), turn);
@@ -245,7 +236,6 @@ impl WorkerRestart {
         turn.seen.api.is_ok() && turn.seen.node(self.node).is_some_and(|node| node.ready == NodeReady::True)
     }
 
-    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
         if self.startup_delay.register_wakeup(turn) {
             return;
@@ -259,7 +249,8 @@ impl WorkerRestart {
             RestartState::AwaitingReady { poll: looks } => {
                 turn.blocked(NotYet::Gate(format!("node {} is not Ready", self.label)));
                 turn.poll(*looks, Sight::Machines);
-                // A change already seen between two polls is not notified again, so set a timer for the next poll.
+                // If the node became Ready between two polls, no further change wakes the script, so set a timer for
+                // the next poll.
                 if self.is_node_ready(turn) {
                     turn.until(looks.after(turn.now()));
                 }

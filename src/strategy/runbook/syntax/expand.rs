@@ -3,16 +3,17 @@
 use std::collections::BTreeMap;
 
 use super::lexer::{LINE_CONTINUATION, Word, WordPart, is_variable_name};
-use super::parser::{ForLoop, ShellCommand, Statement, parse};
-use super::{FaultCommand, Runbook, Step, SyntaxError};
+use super::parser::{ForLoop, ShellCommand, Statement, parse_script};
+use super::{FaultCommand, Runbook, RunbookStep, SyntaxError};
 use crate::base::{Collect, DynSort, Id};
 use crate::config::escape::shell_quote;
 use crate::strategy::runbook::tools::{self, RunbookAction, UsageError};
 use crate::world::ids::FaultId;
 
-/// The most text that expansion may produce, in bytes. A kubeadm upgrade of 5,000 nodes needs about a fifth of it.
-const MAX_EXPANDED_BYTES: usize = 32 << 20;
-/// Bytes that each command and loop iteration counts towards [`MAX_EXPANDED_BYTES`], in addition to its words.
+/// The most text that expanding a runbook's loops and variables may produce, in bytes. A kubeadm upgrade of 5,000 nodes
+/// needs about a fifth of it.
+const MAX_EXPANDED_RUNBOOK_BYTES: usize = 32 << 20;
+/// Bytes that each command and loop iteration counts towards [`MAX_EXPANDED_RUNBOOK_BYTES`], in addition to its words.
 const EXPANSION_OVERHEAD_BYTES_PER_COMMAND: usize = 64;
 /// The deepest nesting of `ssh` commands, which bounds the recursion.
 const MAX_SSH_DEPTH: usize = 3;
@@ -29,7 +30,7 @@ const IGNORED_SUDO_ARGUMENTS: [&str; 6] = ["-i", "-s", "-E", "-n", "su", "-"];
 struct ShellState {
     /// Shell variables by name. The value is `None` if the assignment had an error; using it reports no further error.
     variables: BTreeMap<String, Option<String>>,
-    /// The node on which commands run.
+    /// The node on which this shell's commands run, or `None` for the operator's own machine.
     host: Option<String>,
     /// In a shell that `ssh` starts, the byte offset of the end of the outermost `ssh` command.
     outermost_ssh_end_offset: Option<usize>,
@@ -42,11 +43,10 @@ struct ShellState {
 #[derive(Default)]
 struct RunbookExpander {
     runbook: Runbook,
-    /// Bytes of expanded text so far, including a per-command overhead. Limited to [`MAX_EXPANDED_BYTES`].
+    /// Bytes of expanded text so far, including a per-command overhead. Limited to [`MAX_EXPANDED_RUNBOOK_BYTES`].
     expanded_bytes: usize,
 }
 
-/// Where a command is in the runbook's text.
 #[derive(Clone, Copy)]
 struct CommandPosition {
     line: usize,
@@ -58,7 +58,7 @@ struct CommandPosition {
 
 pub(super) fn expand_runbook(text: &str) -> Runbook {
     let (mut expander, mut shell) = (RunbookExpander::default(), ShellState::default());
-    let statements = parse(text, 1, &mut expander.runbook.errors);
+    let statements = parse_script(text, 1, &mut expander.runbook.errors);
     expander.expand_statements(&statements, &mut shell, false);
     let mut runbook = Runbook { open_ssh_host: shell.host, ..expander.runbook };
     // An unrolled loop reports its body's errors once per iteration, so keep only one error per line.
@@ -74,13 +74,14 @@ impl RunbookExpander {
 
     /// Adds `bytes` to the expanded size of the runbook. Returns whether the total is still within the limit.
     fn try_count_expanded_bytes(&mut self, bytes: usize, line: usize) -> bool {
-        let was_within = self.expanded_bytes <= MAX_EXPANDED_BYTES;
+        let was_within = self.expanded_bytes <= MAX_EXPANDED_RUNBOOK_BYTES;
         self.expanded_bytes = self.expanded_bytes.saturating_add(bytes);
-        if was_within && self.expanded_bytes > MAX_EXPANDED_BYTES {
-            let message = format!("the runbook's loops and variables expand to over {} MiB", MAX_EXPANDED_BYTES >> 20);
+        if was_within && self.expanded_bytes > MAX_EXPANDED_RUNBOOK_BYTES {
+            let message =
+                format!("the runbook's loops and variables expand to over {} MiB", MAX_EXPANDED_RUNBOOK_BYTES >> 20);
             self.report_error(line, UsageError::new(message, "use shorter lists or fewer nested loops"));
         }
-        self.expanded_bytes <= MAX_EXPANDED_BYTES
+        self.expanded_bytes <= MAX_EXPANDED_RUNBOOK_BYTES
     }
 
     /// Makes the runbook continue after the steps from index `first_step` on if one of them fails.
@@ -123,7 +124,7 @@ impl RunbookExpander {
                 UsageError::new("the loop's list is empty", "list at least one item after `in`"),
             );
         }
-        // The body of an invalid loop is still checked, once.
+        // Expand the body of a `for` loop with an invalid item list once anyway, so that its errors are reported.
         let items: Vec<Option<String>> = items.map_or(vec![None], |items| items.into_iter().map(Some).collect_vec());
         let count = items.len();
         for (index, item) in items.into_iter().enumerate() {
@@ -139,7 +140,7 @@ impl RunbookExpander {
         }
     }
 
-    /// The text of one part of a word. `None` after an error.
+    /// Returns the text of one segment of a shell word, with a variable replaced by its value. `None` after an error.
     fn expand_word_part<'t>(&mut self, part: &'t WordPart, line: usize, shell: &'t ShellState) -> Option<&'t str> {
         let text = match part {
             WordPart::Text { text, .. } => text,
@@ -240,7 +241,7 @@ impl RunbookExpander {
                     .push(FaultCommand { line: at.line, key_values: parse_fault_arguments(&words[1..])? });
                 (program.clone(), RunbookAction::Fault(FaultId::from_index(self.runbook.faults.len() - 1)))
             }
-            _ => tools::parse(&words, shell.host.is_some())?,
+            _ => tools::parse_command(&words, shell.host.is_some())?,
         };
         let ends_session = action.closes_ssh_session() && shell.outermost_ssh_end_offset.is_none();
         // A `fault` command is a simulator directive, so it does not run on the node of an open `ssh` session.
@@ -248,7 +249,15 @@ impl RunbookExpander {
         let prefix = host.iter().flat_map(|host| ["ssh", host]);
         let text = prefix.chain(words.iter().map(String::as_str)).map(shell_quote).collect_vec();
         let (line, end, text) = (at.line, at.end_offset, text.join(" "));
-        self.runbook.steps.push(Step { line, end_offset: end, name, text, host, action, next_step_on_failure: None });
+        self.runbook.steps.push(RunbookStep {
+            line,
+            end_offset: end,
+            name,
+            text,
+            host,
+            action,
+            next_step_on_failure: None,
+        });
         if ends_session {
             (shell.host, shell.root_shells) = (None, 0);
         }
@@ -271,7 +280,7 @@ impl RunbookExpander {
             let (name, text) = ("ssh".to_owned(), format!("ssh {}", shell_quote(&host)));
             shell.host = Some(host);
             let (host, action) = (shell.host.clone(), RunbookAction::Nothing);
-            self.runbook.steps.push(Step {
+            self.runbook.steps.push(RunbookStep {
                 line: at.line,
                 end_offset: at.end_offset,
                 name,
@@ -285,7 +294,7 @@ impl RunbookExpander {
         // ssh joins its arguments, and the node's shell splits them again.
         let command = command.join(" ");
         let first_line = if command.contains('\n') { at.last_line } else { at.line };
-        let statements = parse(&command, first_line, &mut self.runbook.errors);
+        let statements = parse_script(&command, first_line, &mut self.runbook.errors);
         let mut remote = ShellState {
             host: Some(host),
             outermost_ssh_end_offset: Some(at.end_offset),

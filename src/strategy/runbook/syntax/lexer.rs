@@ -4,7 +4,6 @@
 
 use super::SyntaxError;
 
-/// A segment of a shell word: literal text or a variable reference.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum WordPart {
     Text { text: String, is_quoted: bool },
@@ -17,7 +16,6 @@ pub(super) struct Word {
     pub(super) parts: Vec<WordPart>,
     /// The 1-based line on which the word starts.
     pub(super) line: usize,
-    /// The word's byte range in the text.
     pub(super) range: std::ops::Range<usize>,
     /// False if the word contains an error, which has been reported.
     pub(super) is_valid: bool,
@@ -57,7 +55,6 @@ impl Word {
     }
 }
 
-/// Whether `name` is a valid name for a shell variable.
 pub(super) fn is_variable_name(name: &str) -> bool {
     name.starts_with(|c: char| !c.is_ascii_digit()) && name.chars().all(is_name_char)
 }
@@ -66,7 +63,7 @@ fn is_name_char(c: char) -> bool {
     c.is_ascii_alphanumeric() || c == '_'
 }
 
-/// Splits `text`, whose first line has the number `first_line`. Each token comes with its line.
+/// Splits runbook `text` into shell tokens, each with its line number, counted from `first_line`.
 pub(super) fn tokenize(text: &str, first_line: usize, errors: &mut Vec<SyntaxError>) -> Vec<(Token, usize)> {
     let mut lexer = Lexer { text, byte_offset: 0, line: first_line, errors };
     let mut tokens = Vec::new();
@@ -79,7 +76,6 @@ pub(super) fn tokenize(text: &str, first_line: usize, errors: &mut Vec<SyntaxErr
 
 struct Lexer<'t> {
     text: &'t str,
-    /// Byte offset of the next character.
     byte_offset: usize,
     line: usize,
     errors: &'t mut Vec<SyntaxError>,

@@ -10,12 +10,12 @@ use std::ops::Range;
 use super::tools::RunbookAction;
 use crate::base::Collect;
 
-/// The largest runbook, in bytes.
+/// The maximum size of a runbook's text, in bytes.
 pub(crate) const MAX_RUNBOOK_BYTES: usize = 1 << 20;
 
 #[derive(Debug, Default)]
 pub(crate) struct Runbook {
-    pub(crate) steps: Vec<Step>,
+    pub(crate) steps: Vec<RunbookStep>,
     /// The `fault` commands, in order. Their indices are their ids among the scenario's faults.
     pub(crate) faults: Vec<FaultCommand>,
     /// The runbook's errors, sorted by line. A runbook with errors is never simulated.
@@ -26,7 +26,7 @@ pub(crate) struct Runbook {
 
 /// One command of a runbook, after expansion.
 #[derive(Debug)]
-pub(crate) struct Step {
+pub(crate) struct RunbookStep {
     /// The 1-based line on which the command starts.
     pub(crate) line: usize,
     /// The byte offset at which a further argument can be inserted into the runbook's text.
@@ -50,7 +50,7 @@ pub(crate) struct FaultCommand {
     pub(crate) key_values: Vec<(String, String)>,
 }
 
-/// A line that cannot be simulated.
+/// An error in a runbook line that prevents it from being simulated.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct SyntaxError {
     /// The 1-based line number.
@@ -86,6 +86,6 @@ impl Runbook {
 /// quote, a loop or a continued line.
 pub(crate) fn statement_ranges(text: &str) -> Option<Vec<Range<usize>>> {
     let mut errors = Vec::new();
-    let ranges = parser::parse(text, 1, &mut errors).into_iter().map(|statement| statement.range);
+    let ranges = parser::parse_script(text, 1, &mut errors).into_iter().map(|statement| statement.range);
     errors.iter().all(|error| !error.is_incomplete).then(|| ranges.collect_vec())
 }

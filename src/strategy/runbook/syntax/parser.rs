@@ -7,19 +7,18 @@ use super::SyntaxError;
 use super::lexer::{Token, Word, is_variable_name, tokenize};
 
 /// The deepest nesting of `for` loops, which bounds the parser's recursion.
-const MAX_LOOP_DEPTH: usize = 8;
+const MAX_SHELL_LOOP_DEPTH: usize = 8;
 
-/// Commands joined by `&&`.
+/// A shell statement of a runbook: commands joined by `&&`.
 #[derive(Clone, Debug)]
 pub(super) struct Statement {
     pub(super) commands: Vec<ShellCommand>,
     /// Whether the statement ends with `|| true`.
     pub(super) may_fail: bool,
-    /// The statement's byte range in the text.
     pub(super) range: Range<usize>,
 }
 
-/// One command of a statement.
+/// One command of a shell statement in a runbook.
 #[derive(Clone, Debug)]
 pub(super) enum ShellCommand {
     /// A program and its arguments. Never empty.
@@ -36,8 +35,8 @@ pub(super) struct ForLoop {
     pub(super) body: Vec<Statement>,
 }
 
-/// Parses `text`, whose first line has the number `first_line`.
-pub(super) fn parse(text: &str, first_line: usize, errors: &mut Vec<SyntaxError>) -> Vec<Statement> {
+/// Parses runbook `text` into shell statements. Its first line has the number `first_line`.
+pub(super) fn parse_script(text: &str, first_line: usize, errors: &mut Vec<SyntaxError>) -> Vec<Statement> {
     let tokens = tokenize(text, first_line, errors).into_iter().peekable();
     Parser { tokens, line: first_line, end_offset: 0, loop_depth: 0, errors }.parse_statements()
 }
@@ -48,7 +47,6 @@ struct Parser<'e> {
     line: usize,
     /// The byte offset just past the last consumed word.
     end_offset: usize,
-    /// The number of loops around the current position.
     loop_depth: usize,
     errors: &'e mut Vec<SyntaxError>,
 }
@@ -83,7 +81,7 @@ impl Parser<'_> {
         words
     }
 
-    /// Skips separators, and returns whether a token follows.
+    /// Skips newlines and semicolons, and returns whether a token follows.
     fn skip_separators(&mut self) -> bool {
         while self.eat(&Token::Separator) {}
         self.tokens.peek().is_some()
@@ -122,7 +120,7 @@ impl Parser<'_> {
         Statement { commands, may_fail, range: start..self.end_offset }
     }
 
-    /// Whether more text follows the operator that was just consumed. Reports an error if not.
+    /// Whether more text follows the shell operator that was just consumed. Reports an error if not.
     fn expect_command_after(&mut self, operator: &str) -> bool {
         let line = self.line;
         let continues = self.skip_separators();
@@ -165,8 +163,12 @@ impl Parser<'_> {
             self.errors.push(SyntaxError::incomplete(line, "the loop has no `do`"));
             return None;
         }
-        if self.loop_depth == MAX_LOOP_DEPTH {
-            self.report_error(line, &format!("loops are nested more than {MAX_LOOP_DEPTH} deep"), FOR_LOOP_USAGE_HELP);
+        if self.loop_depth == MAX_SHELL_LOOP_DEPTH {
+            self.report_error(
+                line,
+                &format!("loops are nested more than {MAX_SHELL_LOOP_DEPTH} deep"),
+                FOR_LOOP_USAGE_HELP,
+            );
             return None;
         }
         if !self.eat_keyword("do") {

@@ -1,6 +1,6 @@
 //! `apt-get`, `apt-mark` and `apt-cache` for the Kubernetes packages. The repository offers every version.
 
-use super::arguments::{Arguments, UsageError, parse_version};
+use super::arguments::{CommandArguments, UsageError, parse_version};
 use super::ssh;
 use crate::base::{Time, Version};
 use crate::strategy::runbook::context::{
@@ -14,7 +14,7 @@ use crate::world::messages::fact::{StepPhase, Unit};
 const APT_ERROR_EXIT_CODE: u8 = 100;
 
 /// The names of the packages, in the order of [`Package`].
-const PACKAGE_NAMES: [&str; 3] = ["kubeadm", "kubelet", "kubectl"];
+const APT_PACKAGE_NAMES: [&str; 3] = ["kubeadm", "kubelet", "kubectl"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Package {
@@ -26,11 +26,11 @@ pub(crate) enum Package {
 impl Package {
     fn parse(name: &str) -> Result<Package, UsageError> {
         let found = [Package::Kubeadm, Package::Kubelet, Package::Kubectl].into_iter().find(|it| it.name() == name);
-        found.ok_or_else(|| UsageError::unsupported(&format!("package {name}"), name, &PACKAGE_NAMES))
+        found.ok_or_else(|| UsageError::unsupported(&format!("package {name}"), name, &APT_PACKAGE_NAMES))
     }
 
     const fn name(self) -> &'static str {
-        PACKAGE_NAMES[self as usize]
+        APT_PACKAGE_NAMES[self as usize]
     }
 }
 
@@ -38,7 +38,7 @@ impl Package {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct NodePackages {
     versions: [Version; 3],
-    /// Whether the runbook has held each package. Holds from before the runbook are not known.
+    /// Whether the runbook has run `apt-mark hold` on each package. Holds from before the runbook are not known.
     is_held: [bool; 3],
 }
 
@@ -60,7 +60,7 @@ impl NodePackages {
 
 /// The version after `=` in an argument of `apt-get install`.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum RequestedVersion {
+pub(crate) enum RequestedAptVersion {
     /// No version, which means the scenario's target version.
     Newest,
     /// Any patch release of a minor version, as in `1.34.*`.
@@ -68,12 +68,12 @@ pub(crate) enum RequestedVersion {
     Exactly(Version),
 }
 
-impl RequestedVersion {
+impl RequestedAptVersion {
     fn resolve(self, target: Version) -> Version {
         match self {
-            RequestedVersion::Newest => target,
-            RequestedVersion::Minor(minor) if (minor.major, minor.minor) == (target.major, target.minor) => target,
-            RequestedVersion::Minor(version) | RequestedVersion::Exactly(version) => version,
+            RequestedAptVersion::Newest => target,
+            RequestedAptVersion::Minor(minor) if (minor.major, minor.minor) == (target.major, target.minor) => target,
+            RequestedAptVersion::Minor(version) | RequestedAptVersion::Exactly(version) => version,
         }
     }
 }
@@ -83,18 +83,18 @@ pub(crate) enum AptCommand {
     Update,
     Mark { packages: Vec<Package>, hold: bool },
     Madison(Vec<Package>),
-    Install(InstallCommand),
+    Install(AptInstallCommand),
 }
 
 #[derive(Debug)]
-pub(crate) struct InstallCommand {
-    packages: Vec<(Package, RequestedVersion)>,
+pub(crate) struct AptInstallCommand {
+    packages: Vec<(Package, RequestedAptVersion)>,
     /// Whether changing a held package is an error. Without `-y`, apt prompts, and the operator is assumed to agree.
     refuses_held: bool,
     refuses_downgrade: bool,
 }
 
-pub(super) fn parse(arguments: &mut Arguments) -> Result<AptCommand, UsageError> {
+pub(super) fn parse_apt(arguments: &mut CommandArguments) -> Result<AptCommand, UsageError> {
     let verbs: &[&'static str] = match arguments.command_name.as_str() {
         "apt-mark" => &["hold", "unhold"],
         "apt-cache" => &["madison"],
@@ -119,16 +119,16 @@ pub(super) fn parse(arguments: &mut Arguments) -> Result<AptCommand, UsageError>
     let refuses_downgrade = !arguments.take_bool_flag(&["--allow-downgrades"])? && assumes_yes;
     let wanted = |word: &String| {
         let Some((name, text)) = word.split_once('=') else {
-            return Ok((Package::parse(word)?, RequestedVersion::Newest));
+            return Ok((Package::parse(word)?, RequestedAptVersion::Newest));
         };
         let wanted = match text.strip_suffix(".*").filter(|minor| minor.matches('.').count() == 1) {
-            Some(minor) => RequestedVersion::Minor(parse_version(minor)?),
-            None => RequestedVersion::Exactly(parse_version(text.trim_end_matches('*'))?),
+            Some(minor) => RequestedAptVersion::Minor(parse_version(minor)?),
+            None => RequestedAptVersion::Exactly(parse_version(text.trim_end_matches('*'))?),
         };
         Ok::<_, UsageError>((Package::parse(name)?, wanted))
     };
     let packages = arguments.take_operands(1.., "packages")?.iter().map(wanted).collect::<Result<_, _>>()?;
-    Ok(AptCommand::Install(InstallCommand { packages, refuses_held, refuses_downgrade }))
+    Ok(AptCommand::Install(AptInstallCommand { packages, refuses_held, refuses_downgrade }))
 }
 
 impl AptCommand {
@@ -161,7 +161,7 @@ impl AptCommand {
     }
 }
 
-impl InstallCommand {
+impl AptInstallCommand {
     fn start(&self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> StartResult {
         let (installed, target) =
             (*NodePackages::of_node_mut(node, context), context.actor_context.seen.spec.control_plane.to);
@@ -188,7 +188,7 @@ impl InstallCommand {
             return Ok(None);
         }
         context.enter_phase(Unit::Node(node), StepPhase::Premarked);
-        continue_as_running_command(RunningInstall {
+        continue_as_running_command(RunningAptInstall {
             node,
             changes,
             unpacked_at: context.actor_context.now() + context.config.package_install_time,
@@ -198,7 +198,7 @@ impl InstallCommand {
 }
 
 #[derive(Clone, Debug)]
-struct RunningInstall {
+struct RunningAptInstall {
     node: NodeId,
     changes: Vec<(Package, Version)>,
     /// When the packages have been downloaded and unpacked.
@@ -207,7 +207,7 @@ struct RunningInstall {
     request_id: Option<u32>,
 }
 
-impl RunningCommand for RunningInstall {
+impl RunningCommand for RunningAptInstall {
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
         context.sleep_until(self.unpacked_at).then_some(())?;
         let node = self.node;

@@ -26,8 +26,8 @@ impl UsageError {
     }
 }
 
-/// The words of a command that have not been read yet.
-pub(super) struct Arguments {
+/// The arguments of a runbook command that have not been parsed yet.
+pub(super) struct CommandArguments {
     /// The program and the subcommands read so far.
     pub(super) command_name: String,
     words: Vec<String>,
@@ -35,9 +35,9 @@ pub(super) struct Arguments {
     known_flags: Vec<&'static str>,
 }
 
-impl Arguments {
-    pub(super) fn new(program: &str, words: &[String]) -> Arguments {
-        Arguments { command_name: program.to_owned(), words: words.to_vec(), known_flags: Vec::new() }
+impl CommandArguments {
+    pub(super) fn new(program: &str, words: &[String]) -> CommandArguments {
+        CommandArguments { command_name: program.to_owned(), words: words.to_vec(), known_flags: Vec::new() }
     }
 
     /// Takes the next subcommand, which must be one of `supported`.
@@ -136,7 +136,6 @@ impl Arguments {
         Ok(std::mem::take(&mut self.words))
     }
 
-    /// Fails if any command-line argument is left unconsumed.
     pub(super) fn expect_end(&mut self) -> Result<(), UsageError> {
         self.take_operands(0..=0, "no further arguments").map(drop)
     }

@@ -1,7 +1,7 @@
 //! `etcdctl` and `etcdutl`: snapshots, and the health of the members.
 
-use super::PendingRequest;
-use super::arguments::{Arguments, UsageError};
+use super::CommandAwaitingResponse;
+use super::arguments::{CommandArguments, UsageError};
 use crate::strategy::runbook::cluster::control_plane_nodes;
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, ExitResult, StartResult, continue_as_running_command,
@@ -17,12 +17,10 @@ const IGNORED_ETCDCTL_FLAGS: [&str; 7] =
 /// etcdctl's error if the local member does not respond or has no quorum.
 const DEADLINE_EXCEEDED_MESSAGE: &str = "Error: context deadline exceeded";
 
-/// A snapshot file that a command has written.
 #[derive(Clone, Debug)]
-pub(crate) struct SavedSnapshot {
+pub(crate) struct SavedEtcdSnapshot {
     node: NodeId,
     path: String,
-    /// The revision of the API objects in the snapshot.
     revision: u64,
 }
 
@@ -38,7 +36,7 @@ pub(crate) enum EtcdctlCommand {
     },
 }
 
-pub(super) fn parse(arguments: &mut Arguments) -> Result<EtcdctlCommand, UsageError> {
+pub(super) fn parse_etcdctl(arguments: &mut CommandArguments) -> Result<EtcdctlCommand, UsageError> {
     arguments.skip_flags_with_values(&IGNORED_ETCDCTL_FLAGS)?;
     let is_offline = arguments.command_name == "etcdutl";
     let command = match arguments.take_subcommand(if is_offline {
@@ -82,10 +80,10 @@ impl EtcdctlCommand {
             }
             EtcdctlCommand::Save(path) => {
                 let revision = seen.store().revision().0;
-                context.state.snapshots.push(SavedSnapshot { node, path: path.clone(), revision });
+                context.state.snapshots.push(SavedEtcdSnapshot { node, path: path.clone(), revision });
                 let (order, on_success) =
                     (context.actor_context.give(Command::Snapshot), format!("Snapshot saved at {path}"));
-                return continue_as_running_command(PendingRequest {
+                return continue_as_running_command(CommandAwaitingResponse {
                     request_id: order,
                     on_success,
                     on_error: |_| CommandError::new(DEADLINE_EXCEEDED_MESSAGE),
@@ -127,7 +125,7 @@ fn start_snapshot_restore(node: NodeId, path: &str, context: &mut CommandContext
         return Err(failure.with_fix("restore the snapshot that was saved last"));
     }
     context.enter_phase(Unit::Masters, StepPhase::Transition);
-    continue_as_running_command(PendingRequest {
+    continue_as_running_command(CommandAwaitingResponse {
         request_id: context.actor_context.give(Command::Restore),
         on_success: format!(
             "restored snapshot {path}\n(rollproof: restored every member and restarted the API servers)"

@@ -5,20 +5,20 @@
 
 use std::collections::BTreeMap;
 
-use super::arguments::{Arguments, UsageError, parse_version};
+use super::arguments::{CommandArguments, UsageError, parse_version};
 use crate::base::{Collect, Span, Time, Version};
 use crate::strategy::actor::NotYet;
-use crate::strategy::checks::validation::{RelevantInstanceGroups, first_validation_failure};
+use crate::strategy::checks::validation::{ValidatedInstanceGroups, first_validation_failure};
 use crate::strategy::hops::each_minor;
 use crate::strategy::plan_check::{Refusal, plan_check};
 use crate::strategy::runbook::cluster::{
-    control_plane_nodes, is_visible_to_operator, node_name, oldest_api_server_version, visible_nodes,
+    control_plane_nodes, is_listed_by_kubectl, kubectl_visible_nodes, node_name, oldest_api_server_version,
 };
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, ExitResult, PollSchedule, RunningCommand, StartResult, continue_as_running_command,
 };
 use crate::strategy::self_hosted::kops::{
-    API_POLL_INTERVAL, GroupRoles, KopsRelease, RollingUpdate, RollingUpdateOptions,
+    API_SERVER_POLL_INTERVAL, InstanceGroupRoles, KopsRelease, RollingUpdate, RollingUpdateOptions,
 };
 use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
@@ -44,7 +44,7 @@ pub(crate) enum KopsCommand {
     Validate { wait: Span, count: u32 },
 }
 
-pub(super) fn parse(arguments: &mut Arguments) -> Result<KopsCommand, UsageError> {
+pub(super) fn parse_kops(arguments: &mut CommandArguments) -> Result<KopsCommand, UsageError> {
     arguments.skip_flags_with_values(&["--name", "--state"])?;
     let verb =
         arguments.take_subcommand(&["edit", "set", "upgrade", "update", "rolling-update", "reconcile", "validate"])?;
@@ -91,7 +91,7 @@ fn parse_version_assignment(assignments: &[String]) -> Result<Version, UsageErro
     )
 }
 
-fn parse_rolling_update_flags(arguments: &mut Arguments) -> Result<RollingUpdateOptions, UsageError> {
+fn parse_rolling_update_flags(arguments: &mut CommandArguments) -> Result<RollingUpdateOptions, UsageError> {
     let split = |values: Vec<String>| values.iter().flat_map(|it| it.split(',')).map(str::to_owned).collect_vec();
     let (mut control_plane, mut workers) = (false, false);
     for role in split(arguments.take_flag_values(&["--instance-group-roles"])?) {
@@ -111,9 +111,9 @@ fn parse_rolling_update_flags(arguments: &mut Arguments) -> Result<RollingUpdate
     }
     Ok(RollingUpdateOptions {
         roles: match (control_plane, workers) {
-            (true, false) => GroupRoles::ControlPlane,
-            (false, true) => GroupRoles::Node,
-            (true, true) | (false, false) => GroupRoles::All,
+            (true, false) => InstanceGroupRoles::ControlPlane,
+            (false, true) => InstanceGroupRoles::Node,
+            (true, true) | (false, false) => InstanceGroupRoles::All,
         },
         instance_groups: split(arguments.take_flag_values(&["--instance-group"])?),
         cloudonly: arguments.take_bool_flag(&["--cloudonly"])?,
@@ -197,8 +197,8 @@ impl KopsCommand {
             KopsCommand::Validate { wait, count } => {
                 let now = context.actor_context.now();
                 context.print("Validating cluster");
-                let watch = PollSchedule::new(now, API_POLL_INTERVAL, Some(*wait));
-                return continue_as_running_command(RunningValidation {
+                let watch = PollSchedule::new(now, API_SERVER_POLL_INTERVAL, Some(*wait));
+                return continue_as_running_command(RunningKopsValidation {
                     poll_schedule: watch,
                     required_successes: *count,
                     consecutive_successes: 0,
@@ -284,7 +284,7 @@ fn print_instance_groups(
     let seen = context.actor_context.seen;
     let mut groups: BTreeMap<(bool, String), [u32; 2]> = BTreeMap::new();
     for (node, instance) in
-        seen.instances().filter(|(node, instance)| instance.running && is_visible_to_operator(*node, seen))
+        seen.instances().filter(|(node, instance)| instance.running && is_listed_by_kubectl(*node, seen))
     {
         let template =
             if instance.pool.is_some() { state.worker_template_version } else { state.control_plane_template_version };
@@ -298,7 +298,7 @@ fn print_instance_groups(
         return Err(CommandError::new(format!("Error: instance group \"{unknown}\" not found")).with_fix(fix));
     }
     groups.retain(|(is_pool, name), _| {
-        let excluded = if *is_pool { GroupRoles::ControlPlane } else { GroupRoles::Node };
+        let excluded = if *is_pool { InstanceGroupRoles::ControlPlane } else { InstanceGroupRoles::Node };
         options.roles != excluded && (options.instance_groups.is_empty() || options.instance_groups.contains(name))
     });
     let mut rows = vec![["NAME", "STATUS", "NEEDUPDATE", "READY"].map(str::to_owned).to_vec()];
@@ -382,20 +382,20 @@ impl RunningCommand for RunningRollingUpdate {
 }
 
 #[derive(Clone, Debug)]
-struct RunningValidation {
+struct RunningKopsValidation {
     poll_schedule: PollSchedule,
-    /// The number of consecutive successes that are required.
+    /// The number of consecutive successful cluster validations that the command requires.
     required_successes: u32,
     consecutive_successes: u32,
-    /// The earliest time of the next validation.
+    /// The earliest time of the next `kops validate cluster` attempt.
     next_validation_at: Time,
 }
 
-impl RunningCommand for RunningValidation {
+impl RunningCommand for RunningKopsValidation {
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
         context.sleep_until(self.next_validation_at).then_some(())?;
         let seen = context.actor_context.seen;
-        let failure = first_validation_failure(seen, RelevantInstanceGroups::All).map(|failure| failure.message(seen));
+        let failure = first_validation_failure(seen, ValidatedInstanceGroups::All).map(|failure| failure.message(seen));
         self.consecutive_successes = if failure.is_some() { 0 } else { self.consecutive_successes + 1 };
         let waits = match &failure {
             Some(why) => context.keep_waiting(self.poll_schedule, NotYet::Gate(why.clone())),
@@ -423,7 +423,7 @@ impl RunningCommand for RunningValidation {
 fn print_node_status(context: &mut CommandContext<'_, '_, '_>) {
     let seen = context.actor_context.seen;
     let mut rows = vec![["NAME", "ROLE", "READY"].map(str::to_owned).to_vec()];
-    for (node, object) in visible_nodes(seen).filter_map(|node| Some((node, seen.node(node)?))) {
+    for (node, object) in kubectl_visible_nodes(seen).filter_map(|node| Some((node, seen.node(node)?))) {
         let role = if seen.instance(node).master.is_some() { "control-plane" } else { "node" };
         rows.push(vec![node_name(node, seen).to_owned(), role.to_owned(), format!("{:?}", object.ready)]);
     }

@@ -3,12 +3,14 @@
 //! Source: kubernetes `cmd/kubeadm/app/cmd/upgrade`, `cmd/kubeadm/app/phases/upgrade/{policy,health}.go`.
 
 use super::NodePackages;
-use super::arguments::{Arguments, UsageError, parse_version};
+use super::arguments::{CommandArguments, UsageError, parse_version};
 use crate::base::{Collect, Version};
 use crate::strategy::checks::skew::SkewPolicy;
 use crate::strategy::machinery::SingleNodeStepRunner;
 use crate::strategy::machinery::parts::SERVERS;
-use crate::strategy::runbook::cluster::{control_plane_nodes, node_name, oldest_api_server_version, visible_nodes};
+use crate::strategy::runbook::cluster::{
+    control_plane_nodes, kubectl_visible_nodes, node_name, oldest_api_server_version,
+};
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, ExitResult, RunningCommand, StartResult, continue_as_running_command,
 };
@@ -26,19 +28,19 @@ pub(crate) enum KubeadmCommand {
     },
     /// `upgrade plan`, with the version to plan for if it is given.
     Plan(Option<Version>),
-    Upgrade(UpgradeCommand),
+    Upgrade(KubeadmUpgradeCommand),
 }
 
 /// `kubeadm upgrade apply` or `kubeadm upgrade node`.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct UpgradeCommand {
+pub(crate) struct KubeadmUpgradeCommand {
     /// The version passed to `kubeadm upgrade apply`. `None` for `upgrade node`, which uses the applied version.
     version: Option<Version>,
     is_forced: bool,
     upgrades_etcd: bool,
 }
 
-pub(super) fn parse(arguments: &mut Arguments) -> Result<KubeadmCommand, UsageError> {
+pub(super) fn parse_kubeadm(arguments: &mut CommandArguments) -> Result<KubeadmCommand, UsageError> {
     if arguments.take_subcommand(&["version", "upgrade"])? == "version" {
         let format = arguments.take_flag_value(&["--output", "-o"])?;
         if let Some(other) = format.as_ref().filter(|format| *format != "short") {
@@ -54,15 +56,15 @@ pub(super) fn parse(arguments: &mut Arguments) -> Result<KubeadmCommand, UsageEr
     arguments.take_bool_flag(&["--certificate-renewal"])?;
     let upgrades_etcd = arguments.take_optional_bool(&["--etcd-upgrade"])?.unwrap_or(true);
     if verb == "node" {
-        return arguments
-            .expect_end()
-            .map(|()| KubeadmCommand::Upgrade(UpgradeCommand { version: None, is_forced: false, upgrades_etcd }));
+        return arguments.expect_end().map(|()| {
+            KubeadmCommand::Upgrade(KubeadmUpgradeCommand { version: None, is_forced: false, upgrades_etcd })
+        });
     }
     // Without --yes, the operator is assumed to confirm.
     arguments.take_bool_flag(&["--yes", "-y"])?;
     let is_forced = arguments.take_bool_flag(&["--force", "-f"])?;
     let version = Some(parse_version(&arguments.take_operands(1..=1, "one version")?.concat())?);
-    Ok(KubeadmCommand::Upgrade(UpgradeCommand { version, is_forced, upgrades_etcd }))
+    Ok(KubeadmCommand::Upgrade(KubeadmUpgradeCommand { version, is_forced, upgrades_etcd }))
 }
 
 impl KubeadmCommand {
@@ -128,7 +130,7 @@ fn print_upgrade_plan(target: Version, kubeadm_version: Version, context: &mut C
         vec![component.to_owned(), node_name(node, seen).to_owned(), current, target]
     };
     let (mut kubelets, mut components) = (vec![header()], vec![header()]);
-    for (node, object) in visible_nodes(seen).filter_map(|node| Some((node, seen.node(node)?))) {
+    for (node, object) in kubectl_visible_nodes(seen).filter_map(|node| Some((node, seen.node(node)?))) {
         kubelets.push(row("kubelet", node, format!("v{}", object.version), format!("v{target}")));
     }
     for process in SERVERS.into_iter().chain([MasterProcess::Etcd]) {
@@ -153,25 +155,26 @@ fn print_upgrade_plan(target: Version, kubeadm_version: Version, context: &mut C
 }
 
 /// A rule of kubeadm's version policy that an upgrade breaks.
-struct VersionPolicyError {
+struct KubeadmVersionPolicyError {
     message: String,
     fix: String,
-    /// Whether `--force` cannot override the rule.
+    /// Whether `kubeadm upgrade --force` cannot override the broken version rule.
     is_fatal: bool,
 }
 
-/// The first rule that an upgrade to `target` with kubeadm version `kubeadm_version` breaks, fatal rules first.
+/// The first rule of kubeadm's version policy that an upgrade to `target` with `kubeadm_version` breaks, fatal rules
+/// first.
 fn version_policy_error(
     target: Version,
     kubeadm_version: Version,
     cluster_view: &Reported<'_>,
-) -> Option<VersionPolicyError> {
+) -> Option<KubeadmVersionPolicyError> {
     let (cluster, minor) = (oldest_api_server_version(cluster_view), |version: Version| {
         (u32::from(version.major), u32::from(version.minor))
     });
     let specified = format!("Specified version to upgrade to \"v{target}\" is");
     let install = format!("install kubeadm {target} on this node first");
-    let kubelets = visible_nodes(cluster_view).filter_map(|node| Some(cluster_view.node(node)?.version));
+    let kubelets = kubectl_visible_nodes(cluster_view).filter_map(|node| Some(cluster_view.node(node)?.version));
     let too_old = kubelets.filter(|kubelet| !SkewPolicy::Kubeadm.allows_kubelet_skew(*kubelet, target)).min();
     let (is_fatal, message, fix) = if minor(target) > (minor(cluster).0, minor(cluster).1 + 1) {
         let fix = format!("upgrade the cluster to {}.{} first", cluster.major, minor(cluster).1 + 1);
@@ -198,10 +201,10 @@ fn version_policy_error(
             format!("There are kubelets in this cluster that are too old that have these versions [v{}]", too_old?);
         (false, message, format!("upgrade every kubelet to {cluster} first"))
     };
-    Some(VersionPolicyError { message, fix, is_fatal })
+    Some(KubeadmVersionPolicyError { message, fix, is_fatal })
 }
 
-impl UpgradeCommand {
+impl KubeadmUpgradeCommand {
     fn start(self, node: NodeId, kubeadm_version: Version, context: &mut CommandContext<'_, '_, '_>) -> StartResult {
         let seen = context.actor_context.seen;
         let version = match self.version {

@@ -11,7 +11,7 @@ mod systemd;
 
 pub(super) use apt::NodePackages;
 pub(super) use arguments::UsageError;
-pub(super) use etcdctl::SavedSnapshot;
+pub(super) use etcdctl::SavedEtcdSnapshot;
 pub(super) use kops::KopsState;
 
 use super::context::{
@@ -22,10 +22,10 @@ use crate::config::quantity;
 use crate::world::ids::{FaultId, NodeId};
 use crate::world::messages::command::Command;
 use crate::world::messages::fact::{StepPhase, Unit};
-use arguments::Arguments;
+use arguments::CommandArguments;
 
-/// The supported programs, which the error for an unknown command suggests.
-const SUPPORTED_PROGRAMS: [&str; 15] = [
+/// The programs that a runbook can call, which the error for an unknown command suggests.
+const SUPPORTED_RUNBOOK_PROGRAMS: [&str; 15] = [
     "kubectl",
     "kops",
     "ssh",
@@ -43,7 +43,6 @@ const SUPPORTED_PROGRAMS: [&str; 15] = [
     "true",
 ];
 
-/// A parsed runbook command.
 #[derive(Debug)]
 pub(crate) enum RunbookAction {
     Nothing,
@@ -56,7 +55,6 @@ pub(crate) enum RunbookAction {
     OnNode(NodeAction),
 }
 
-/// A parsed command that runs on a node.
 #[derive(Debug)]
 pub(crate) enum NodeAction {
     Kubeadm(kubeadm::KubeadmCommand),
@@ -67,28 +65,28 @@ pub(crate) enum NodeAction {
 
 /// Parses a command, and returns it with the name of its program and subcommands. `has_host` is whether it runs through
 /// `ssh`.
-pub(super) fn parse(words: &[String], has_host: bool) -> Result<(String, RunbookAction), UsageError> {
+pub(super) fn parse_command(words: &[String], has_host: bool) -> Result<(String, RunbookAction), UsageError> {
     let (program, rest) = words.split_first().map_or(("", words), |(program, rest)| (program.as_str(), rest));
-    let mut arguments = Arguments::new(program, rest);
+    let mut arguments = CommandArguments::new(program, rest);
     let action = match program {
         "true" | ":" => RunbookAction::Nothing,
         "echo" => RunbookAction::Echo(rest.join(" ")),
         "sleep" => RunbookAction::Sleep(sleep_duration(&mut arguments)?),
-        "kubectl" => RunbookAction::Kubectl(kubectl::parse(&mut arguments)?),
-        "kops" => RunbookAction::Kops(kops::parse(&mut arguments)?),
-        "kubeadm" => RunbookAction::OnNode(NodeAction::Kubeadm(kubeadm::parse(&mut arguments)?)),
+        "kubectl" => RunbookAction::Kubectl(kubectl::parse_kubectl(&mut arguments)?),
+        "kops" => RunbookAction::Kops(kops::parse_kops(&mut arguments)?),
+        "kubeadm" => RunbookAction::OnNode(NodeAction::Kubeadm(kubeadm::parse_kubeadm(&mut arguments)?)),
         "apt" | "apt-get" | "apt-mark" | "apt-cache" => {
-            RunbookAction::OnNode(NodeAction::Apt(apt::parse(&mut arguments)?))
+            RunbookAction::OnNode(NodeAction::Apt(apt::parse_apt(&mut arguments)?))
         }
-        "systemctl" | "reboot" => RunbookAction::OnNode(NodeAction::Systemd(systemd::parse(&mut arguments)?)),
-        "etcdctl" | "etcdutl" => RunbookAction::OnNode(NodeAction::Etcdctl(etcdctl::parse(&mut arguments)?)),
+        "systemctl" | "reboot" => RunbookAction::OnNode(NodeAction::Systemd(systemd::parse_systemd(&mut arguments)?)),
+        "etcdctl" | "etcdutl" => RunbookAction::OnNode(NodeAction::Etcdctl(etcdctl::parse_etcdctl(&mut arguments)?)),
         "exit" | "logout" => {
             return Err(UsageError::new(
                 "`exit` can only close an `ssh NODE` session",
                 "a runbook ends after its last line",
             ));
         }
-        other => return Err(UsageError::unsupported(other, other, &SUPPORTED_PROGRAMS)),
+        other => return Err(UsageError::unsupported(other, other, &SUPPORTED_RUNBOOK_PROGRAMS)),
     };
     if !has_host && matches!(action, RunbookAction::OnNode(_)) {
         let help = format!("write `ssh NODE sudo {program} ...`, with quotes around commands that are joined by `&&`");
@@ -97,7 +95,7 @@ pub(super) fn parse(words: &[String], has_host: bool) -> Result<(String, Runbook
     Ok((arguments.command_name, action))
 }
 
-fn sleep_duration(arguments: &mut Arguments) -> Result<Span, UsageError> {
+fn sleep_duration(arguments: &mut CommandArguments) -> Result<Span, UsageError> {
     let text = arguments.take_operands(1..=1, "one duration")?.concat();
     let unit = if text.ends_with(|c: char| c.is_ascii_digit()) { "s" } else { "" };
     quantity::span(&(text + unit)).map_err(|why| UsageError::new("invalid duration for `sleep`", why))
@@ -118,7 +116,7 @@ impl RunbookAction {
             }
             RunbookAction::Fault(fault) => {
                 let order = context.actor_context.give(Command::InjectFault(*fault));
-                continue_as_running_command(PendingRequest {
+                continue_as_running_command(CommandAwaitingResponse {
                     request_id: order,
                     on_success: String::new(),
                     on_error: CommandError::from_api_error,
@@ -199,14 +197,14 @@ impl RunningCommand for SleepUntil {
 
 /// A runbook command that is waiting for the response to its only request.
 #[derive(Clone, Debug)]
-struct PendingRequest {
+struct CommandAwaitingResponse {
     request_id: u32,
-    /// What to print if the request succeeds. May be empty.
+    /// The output to print if the command's API request succeeds. May be empty.
     on_success: String,
     on_error: fn(crate::world::store::ApiError) -> CommandError,
 }
 
-impl RunningCommand for PendingRequest {
+impl RunningCommand for CommandAwaitingResponse {
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
         let result = context.actor_context.answer(self.request_id)?;
         if result.is_ok() && !self.on_success.is_empty() {

@@ -1,6 +1,6 @@
 //! Simulates the `systemctl` and `reboot` commands of a runbook.
 
-use super::arguments::{Arguments, UsageError};
+use super::arguments::{CommandArguments, UsageError};
 use super::{NodePackages, SleepUntil};
 use crate::base::Span;
 use crate::strategy::machinery::restart_node_processes;
@@ -19,7 +19,7 @@ pub(crate) enum SystemdCommand {
     Reboot,
 }
 
-pub(super) fn parse(arguments: &mut Arguments) -> Result<SystemdCommand, UsageError> {
+pub(super) fn parse_systemd(arguments: &mut CommandArguments) -> Result<SystemdCommand, UsageError> {
     let verb = if arguments.command_name == "reboot" {
         "reboot"
     } else {

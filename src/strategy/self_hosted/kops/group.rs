@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 
 use super::instance_update::{InstanceUpdate, RollingUpdateError, SelectedInstance};
-use super::settings::Settings;
+use super::settings::KopsSettings;
 use super::validation_loop::ValidationLoop;
 use crate::base::{Collect, IntOrPercent, Span, Time};
 use crate::strategy::actor::NotYet;
@@ -17,7 +17,6 @@ use crate::world::messages::command::Command;
 use crate::world::messages::fact::{StepPhase, Unit};
 use crate::world::store::ApiError;
 
-/// The state machine of one instance group's rolling update.
 #[derive(Clone, Debug)]
 pub(super) struct InstanceGroupUpdate {
     key: InstanceGroupKey,
@@ -34,15 +33,15 @@ pub(super) struct InstanceGroupUpdate {
     interval: Span,
     started_count: usize,
     running_updates: Vec<InstanceUpdate>,
-    /// Nodes that have the soft taint and are waiting to be replaced.
+    /// Nodes that have kOps's PreferNoSchedule taint and are waiting to be replaced.
     soft_tainted_nodes: Vec<NodeId>,
     detached: Vec<NodeId>,
     /// Instances terminated or detached since the last call to `take_removed_instances`.
     removed_instances: Vec<NodeId>,
-    state: GroupState,
+    state: GroupUpdateState,
 }
 
-/// Progress of adding the soft taint to nodes, one at a time.
+/// Progress of adding the PreferNoSchedule taint to the nodes that kOps will replace, one at a time.
 #[derive(Clone, Debug)]
 struct NodeTaintingProgress {
     pending_nodes: VecDeque<NodeId>,
@@ -50,7 +49,7 @@ struct NodeTaintingProgress {
 }
 
 #[derive(Clone, Debug)]
-enum GroupState {
+enum GroupUpdateState {
     Begin,
     ValidateBefore(ValidationLoop),
     Taint(NodeTaintingProgress),
@@ -73,10 +72,10 @@ impl InstanceGroupUpdate {
         name: String,
         selected: Vec<SelectedInstance>,
         size: u32,
-        settings: &Settings,
+        settings: &KopsSettings,
     ) -> InstanceGroupUpdate {
         let unavailable = match settings.max_unavailable {
-            // A percentage rounds down, to a minimum of one (kOps `resolveSettings`).
+            // A `maxUnavailable` percentage rounds down, to a minimum of one instance (kOps `resolveSettings`).
             IntOrPercent::Percent(_) => settings.max_unavailable.of_rounding_down(size).max(1),
             IntOrPercent::Int(count) => count,
         } as usize;
@@ -100,7 +99,7 @@ impl InstanceGroupUpdate {
             soft_tainted_nodes: Vec::new(),
             detached: Vec::new(),
             removed_instances: Vec::new(),
-            state: GroupState::Begin,
+            state: GroupUpdateState::Begin,
             instances_to_replace: selected,
         }
     }
@@ -115,13 +114,13 @@ impl InstanceGroupUpdate {
     pub(super) fn take_removed_instances(&mut self) -> Vec<NodeId> {
         std::mem::take(&mut self.removed_instances)
     }
-    /// Returns the result once the rolling update has finished.
     pub(super) fn result(&self) -> Option<&Result<(), RollingUpdateError>> {
-        if let GroupState::Finished(result) = &self.state { Some(result) } else { None }
+        if let GroupUpdateState::Finished(result) = &self.state { Some(result) } else { None }
     }
 
-    /// Advances each replacement in progress, then the group itself. Returns whether the group's state advanced.
-    pub(super) fn advance_update(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> bool {
+    /// Advances each instance replacement, then the instance group's update. Returns whether the group's state
+    /// advanced.
+    pub(super) fn advance_update(&mut self, settings: &KopsSettings, turn: &mut Turn<'_, '_>) -> bool {
         for member in &mut self.running_updates {
             let before = member.has_terminated();
             member.advance_update(settings, turn);
@@ -131,7 +130,7 @@ impl InstanceGroupUpdate {
             }
         }
         let Some(next) = self.next_state(settings, turn) else { return false };
-        if let GroupState::Finished(_) = next {
+        if let GroupUpdateState::Finished(_) = next {
             for node in std::mem::take(&mut self.soft_tainted_nodes) {
                 turn.end(Unit::Node(node), StepPhase::Premarked);
             }
@@ -140,25 +139,25 @@ impl InstanceGroupUpdate {
         true
     }
 
-    fn next_state(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> Option<GroupState> {
+    fn next_state(&mut self, settings: &KopsSettings, turn: &mut Turn<'_, '_>) -> Option<GroupUpdateState> {
         match &mut self.state {
-            GroupState::Begin => Some(self.begin_group_update(settings, turn)),
-            GroupState::ValidateBefore(gate) => {
+            GroupUpdateState::Begin => Some(self.begin_group_update(settings, turn)),
+            GroupUpdateState::ValidateBefore(gate) => {
                 let result = gate.validate_if_due(turn)?;
                 Some(
                     fail_or_ignore_validation_error(result, settings, turn)
-                        .map_or_else(GroupState::Abort, |()| self.start_tainting(settings, turn)),
+                        .map_or_else(GroupUpdateState::Abort, |()| self.start_tainting(settings, turn)),
                 )
             }
-            GroupState::Taint(tainting) => {
+            GroupUpdateState::Taint(tainting) => {
                 let tainted = tainting.advance_tainting(&mut self.soft_tainted_nodes, settings, turn)?;
-                Some(tainted.map_or_else(GroupState::Abort, |()| self.state_after_tainting()))
+                Some(tainted.map_or_else(GroupUpdateState::Abort, |()| self.state_after_tainting()))
             }
-            GroupState::Detach => Some(self.detach_instances_for_surge(turn)),
-            GroupState::DetachInterval { until } => {
+            GroupUpdateState::Detach => Some(self.detach_instances_for_surge(turn)),
+            GroupUpdateState::DetachInterval { until } => {
                 let over = turn.now() >= *until;
                 over.then(|| {
-                    GroupState::ValidateAfterDetach(ValidationLoop::start_after_instance_update(
+                    GroupUpdateState::ValidateAfterDetach(ValidationLoop::start_after_instance_update(
                         settings,
                         self.key,
                         self.timeline_subject(),
@@ -166,37 +165,38 @@ impl InstanceGroupUpdate {
                     ))
                 })
             }
-            GroupState::ValidateAfterDetach(gate) => {
+            GroupUpdateState::ValidateAfterDetach(gate) => {
                 let result = gate.validate_if_due(turn)?;
                 Some(
                     fail_or_ignore_validation_error(result, settings, turn)
-                        .map_or_else(GroupState::Abort, |()| self.state_after_surge(turn)),
+                        .map_or_else(GroupUpdateState::Abort, |()| self.state_after_surge(turn)),
                 )
             }
-            GroupState::StartNextInstance => Some(self.start_next_instance_update(turn)),
-            GroupState::WaitForOneInstance => {
+            GroupUpdateState::StartNextInstance => Some(self.start_next_instance_update(turn)),
+            GroupUpdateState::WaitForOneInstance => {
                 let over = self.running_updates.iter().position(|member| member.result().is_some())?;
                 Some(self.on_instance_finished(over, settings, turn))
             }
-            GroupState::ValidateAfterInstance(gate) => {
+            GroupUpdateState::ValidateAfterInstance(gate) => {
                 let result = gate.validate_if_due(turn)?;
                 Some(
-                    fail_or_ignore_validation_error(result, settings, turn).map_or_else(GroupState::Abort, |()| {
-                        self.collect_finished_updates(GroupState::StartNextInstance)
-                    }),
+                    fail_or_ignore_validation_error(result, settings, turn)
+                        .map_or_else(GroupUpdateState::Abort, |()| {
+                            self.collect_finished_updates(GroupUpdateState::StartNextInstance)
+                        }),
                 )
             }
-            GroupState::WaitForRemaining => self.await_remaining_instances(settings, turn),
-            GroupState::FinalValidation(gate) => {
+            GroupUpdateState::WaitForRemaining => self.await_remaining_instances(settings, turn),
+            GroupUpdateState::FinalValidation(gate) => {
                 let result = gate.validate_if_due(turn)?;
-                Some(GroupState::Finished(fail_or_ignore_validation_error(result, settings, turn)))
+                Some(GroupUpdateState::Finished(fail_or_ignore_validation_error(result, settings, turn)))
             }
-            GroupState::Abort(error) => {
+            GroupUpdateState::Abort(error) => {
                 let error = error.clone();
                 self.running_updates.retain(|member| member.result().is_none());
-                self.running_updates.is_empty().then_some(GroupState::Finished(Err(error)))
+                self.running_updates.is_empty().then_some(GroupUpdateState::Finished(Err(error)))
             }
-            GroupState::Finished(_) => None,
+            GroupUpdateState::Finished(_) => None,
         }
     }
 
@@ -209,14 +209,14 @@ impl InstanceGroupUpdate {
         }
     }
 
-    fn begin_group_update(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> GroupState {
+    fn begin_group_update(&mut self, settings: &KopsSettings, turn: &mut Turn<'_, '_>) -> GroupUpdateState {
         if self.instances_to_replace.is_empty() {
-            return GroupState::Finished(Ok(()));
+            return GroupUpdateState::Finished(Ok(()));
         }
         if settings.cloudonly {
-            return GroupState::StartNextInstance;
+            return GroupUpdateState::StartNextInstance;
         }
-        GroupState::ValidateBefore(ValidationLoop::start_before_group_update(
+        GroupUpdateState::ValidateBefore(ValidationLoop::start_before_group_update(
             settings,
             self.key,
             self.timeline_subject(),
@@ -224,25 +224,25 @@ impl InstanceGroupUpdate {
         ))
     }
 
-    /// Starts adding the soft taint to the selected nodes that are not cordoned, if this kOps release does so.
-    fn start_tainting(&self, settings: &Settings, turn: &Turn<'_, '_>) -> GroupState {
+    /// Starts adding a PreferNoSchedule taint to the uncordoned nodes to replace, if this kOps release does so.
+    fn start_tainting(&self, settings: &KopsSettings, turn: &Turn<'_, '_>) -> GroupUpdateState {
         let schedulable = |node: &NodeId| turn.seen.node(*node).is_some_and(|object| !object.unschedulable);
         let nodes = self.instances_to_replace.iter().map(|machine| machine.node).filter(schedulable);
         let ahead = if settings.release.taints_prefer_no_schedule { nodes.collect() } else { VecDeque::new() };
-        GroupState::Taint(NodeTaintingProgress { pending_nodes: ahead, request_in_flight: None })
+        GroupUpdateState::Taint(NodeTaintingProgress { pending_nodes: ahead, request_in_flight: None })
     }
 
-    fn state_after_tainting(&self) -> GroupState {
+    fn state_after_tainting(&self) -> GroupUpdateState {
         match (self.surge_count, self.drain_and_terminate) {
-            (0, false) => GroupState::Finished(Ok(())),
-            (0, true) => GroupState::StartNextInstance,
-            (_, _) => GroupState::Detach,
+            (0, false) => GroupUpdateState::Finished(Ok(())),
+            (0, true) => GroupUpdateState::StartNextInstance,
+            (_, _) => GroupUpdateState::Detach,
         }
     }
 
     /// Detaches the surge instances from the end of the list. If no instance uses the new template yet, detaches only
     /// one at first.
-    fn detach_instances_for_surge(&mut self, turn: &mut Turn<'_, '_>) -> GroupState {
+    fn detach_instances_for_surge(&mut self, turn: &mut Turn<'_, '_>) -> GroupUpdateState {
         let done = self.detached.len();
         let until = if self.no_instance_updated && done == 0 { 1 } else { self.surge_count };
         let waiting = self.instances_to_replace.iter().rev().skip(done).take(until - done);
@@ -255,22 +255,22 @@ impl InstanceGroupUpdate {
             }
         }
         self.no_instance_updated = false;
-        GroupState::DetachInterval { until: turn.now() + self.interval }
+        GroupUpdateState::DetachInterval { until: turn.now() + self.interval }
     }
 
-    fn state_after_surge(&mut self, turn: &mut Turn<'_, '_>) -> GroupState {
+    fn state_after_surge(&mut self, turn: &mut Turn<'_, '_>) -> GroupUpdateState {
         if self.detached.len() < self.surge_count {
-            return GroupState::Detach;
+            return GroupUpdateState::Detach;
         }
         for node in &self.detached {
             turn.end(Unit::Node(*node), StepPhase::SurgeWait);
         }
-        if self.drain_and_terminate { GroupState::StartNextInstance } else { GroupState::Finished(Ok(())) }
+        if self.drain_and_terminate { GroupUpdateState::StartNextInstance } else { GroupUpdateState::Finished(Ok(())) }
     }
 
-    fn start_next_instance_update(&mut self, turn: &mut Turn<'_, '_>) -> GroupState {
+    fn start_next_instance_update(&mut self, turn: &mut Turn<'_, '_>) -> GroupUpdateState {
         let Some(machine) = self.instances_to_replace.get(self.started_count).cloned() else {
-            return GroupState::WaitForRemaining;
+            return GroupUpdateState::WaitForRemaining;
         };
         self.started_count += 1;
         if let Some(place) = self.soft_tainted_nodes.iter().position(|node| *node == machine.node) {
@@ -280,50 +280,53 @@ impl InstanceGroupUpdate {
         self.running_updates.push(InstanceUpdate::new(machine, self.interval));
         let alone = self.no_instance_updated && self.started_count == 1;
         if self.running_updates.len() < self.concurrency && !alone {
-            GroupState::StartNextInstance
+            GroupUpdateState::StartNextInstance
         } else {
-            GroupState::WaitForOneInstance
+            GroupUpdateState::WaitForOneInstance
         }
     }
 
     fn on_instance_finished(
         &mut self,
         running_index: usize,
-        settings: &Settings,
+        settings: &KopsSettings,
         turn: &mut Turn<'_, '_>,
-    ) -> GroupState {
+    ) -> GroupUpdateState {
         let member = self.running_updates.remove(running_index);
         match member.result() {
-            Some(Err(error)) => GroupState::Abort(error.clone()),
-            Some(Ok(())) | None if settings.cloudonly => self.collect_finished_updates(GroupState::StartNextInstance),
-            Some(Ok(())) | None => GroupState::ValidateAfterInstance(ValidationLoop::start_after_instance_update(
-                settings,
-                self.key,
-                Unit::Node(member.node()),
-                turn,
-            )),
+            Some(Err(error)) => GroupUpdateState::Abort(error.clone()),
+            Some(Ok(())) | None if settings.cloudonly => {
+                self.collect_finished_updates(GroupUpdateState::StartNextInstance)
+            }
+            Some(Ok(())) | None => GroupUpdateState::ValidateAfterInstance(
+                ValidationLoop::start_after_instance_update(settings, self.key, Unit::Node(member.node()), turn),
+            ),
         }
     }
 
     /// Removes the finished replacements without waiting for the others. Returns `next_state`, or aborts if any failed.
-    fn collect_finished_updates(&mut self, next_state: GroupState) -> GroupState {
+    fn collect_finished_updates(&mut self, next_state: GroupUpdateState) -> GroupUpdateState {
         let failed =
             self.running_updates.iter().find_map(|member| member.result().and_then(|result| result.clone().err()));
         self.running_updates.retain(|member| member.result().is_none());
-        failed.map_or(next_state, GroupState::Abort)
+        failed.map_or(next_state, GroupUpdateState::Abort)
     }
 
-    fn await_remaining_instances(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> Option<GroupState> {
+    fn await_remaining_instances(
+        &mut self,
+        settings: &KopsSettings,
+        turn: &mut Turn<'_, '_>,
+    ) -> Option<GroupUpdateState> {
         let Some(last) = self.running_updates.last().map(InstanceUpdate::node) else {
-            return Some(GroupState::Finished(Ok(())));
+            return Some(GroupUpdateState::Finished(Ok(())));
         };
-        if let GroupState::Abort(error) = self.collect_finished_updates(GroupState::WaitForRemaining) {
-            return Some(GroupState::Abort(error));
+        if let GroupUpdateState::Abort(error) = self.collect_finished_updates(GroupUpdateState::WaitForRemaining) {
+            return Some(GroupUpdateState::Abort(error));
         }
         match (self.running_updates.is_empty(), settings.cloudonly) {
             (false, _) => None,
-            (true, true) => Some(GroupState::Finished(Ok(()))),
-            (true, false) => Some(GroupState::FinalValidation(ValidationLoop::start_after_instance_update(
+            (true, true) => Some(GroupUpdateState::Finished(Ok(()))),
+            (true, false) => Some(GroupUpdateState::FinalValidation(ValidationLoop::start_after_instance_update(
                 settings,
                 self.key,
                 Unit::Node(last),
@@ -332,7 +335,6 @@ impl InstanceGroupUpdate {
         }
     }
 
-    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn register_wakeups(&mut self, turn: &mut Turn<'_, '_>) {
         if self.running_updates.len() > 1 {
             turn.wait.parts.reserve(self.running_updates.len());
@@ -341,24 +343,24 @@ impl InstanceGroupUpdate {
             member.register_wakeups(turn);
         }
         match &mut self.state {
-            GroupState::ValidateBefore(gate)
-            | GroupState::ValidateAfterDetach(gate)
-            | GroupState::ValidateAfterInstance(gate)
-            | GroupState::FinalValidation(gate) => {
+            GroupUpdateState::ValidateBefore(gate)
+            | GroupUpdateState::ValidateAfterDetach(gate)
+            | GroupUpdateState::ValidateAfterInstance(gate)
+            | GroupUpdateState::FinalValidation(gate) => {
                 gate.register_wakeups(turn);
             }
-            GroupState::DetachInterval { until } => {
+            GroupUpdateState::DetachInterval { until } => {
                 turn.until(*until);
                 turn.blocked(NotYet::Pause);
             }
-            GroupState::Begin
-            | GroupState::Taint(_)
-            | GroupState::Detach
-            | GroupState::StartNextInstance
-            | GroupState::WaitForOneInstance
-            | GroupState::WaitForRemaining
-            | GroupState::Abort(_)
-            | GroupState::Finished(_) => {}
+            GroupUpdateState::Begin
+            | GroupUpdateState::Taint(_)
+            | GroupUpdateState::Detach
+            | GroupUpdateState::StartNextInstance
+            | GroupUpdateState::WaitForOneInstance
+            | GroupUpdateState::WaitForRemaining
+            | GroupUpdateState::Abort(_)
+            | GroupUpdateState::Finished(_) => {}
         }
     }
 }
@@ -366,7 +368,7 @@ impl InstanceGroupUpdate {
 /// Turns a failed validation into an error, or only logs it if `fail_on_validate_error` is false.
 fn fail_or_ignore_validation_error(
     result: Result<(), String>,
-    settings: &Settings,
+    settings: &KopsSettings,
     turn: &mut Turn<'_, '_>,
 ) -> Result<(), RollingUpdateError> {
     match result {
@@ -385,7 +387,7 @@ impl NodeTaintingProgress {
     fn advance_tainting(
         &mut self,
         tainted_nodes: &mut Vec<NodeId>,
-        settings: &Settings,
+        settings: &KopsSettings,
         turn: &mut Turn<'_, '_>,
     ) -> Option<Result<(), RollingUpdateError>> {
         if let Some((order, node)) = self.request_in_flight {

@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use super::settings::Settings;
+use super::settings::KopsSettings;
 use crate::base::{Collect, Span, Time};
 use crate::strategy::actor::{NotYet, Poll};
 use crate::strategy::drain::{Drain, DrainSettings, Drained};
@@ -24,7 +24,6 @@ const LB_DEREGISTRATION_POLL_INTERVAL: Span = Span::secs(5);
 pub(super) enum RollingUpdateError {
     /// A drain, cordon, taint or label request failed; kOps abandons the instance group.
     Drain(String),
-    /// Cluster validation failed.
     Validation(String),
 }
 
@@ -62,11 +61,11 @@ pub(super) struct InstanceUpdate {
     post_terminate_delay: Span,
     phase: Option<StepPhase>,
     terminated: bool,
-    state: UpdateState,
+    state: InstanceUpdateState,
 }
 
 #[derive(Clone, Debug)]
-enum UpdateState {
+enum InstanceUpdateState {
     Begin,
     Cordon(u32),
     ExcludeFromBalancers(u32),
@@ -93,90 +92,89 @@ impl InstanceUpdate {
             post_terminate_delay: interval,
             phase: None,
             terminated: false,
-            state: UpdateState::Begin,
+            state: InstanceUpdateState::Begin,
         }
     }
 
-    /// Returns the instance being replaced.
     pub(super) fn node(&self) -> NodeId {
         self.instance.node
     }
 
-    /// Returns the result once the instance has been processed.
+    /// Returns the result of the instance's drain and termination once they have finished.
     pub(super) fn result(&self) -> Option<&Result<(), RollingUpdateError>> {
         match &self.state {
-            UpdateState::Finished(result) => Some(result),
-            UpdateState::Begin
-            | UpdateState::Cordon(_)
-            | UpdateState::ExcludeFromBalancers(_)
-            | UpdateState::Deregister { .. }
-            | UpdateState::Drain(_)
-            | UpdateState::PostDrainDelay { .. }
-            | UpdateState::Terminate
-            | UpdateState::PostTerminateDelay { .. } => None,
+            InstanceUpdateState::Finished(result) => Some(result),
+            InstanceUpdateState::Begin
+            | InstanceUpdateState::Cordon(_)
+            | InstanceUpdateState::ExcludeFromBalancers(_)
+            | InstanceUpdateState::Deregister { .. }
+            | InstanceUpdateState::Drain(_)
+            | InstanceUpdateState::PostDrainDelay { .. }
+            | InstanceUpdateState::Terminate
+            | InstanceUpdateState::PostTerminateDelay { .. } => None,
         }
     }
 
     /// Advances the instance's drain and termination as far as possible.
-    pub(super) fn advance_update(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) {
+    pub(super) fn advance_update(&mut self, settings: &KopsSettings, turn: &mut Turn<'_, '_>) {
         while let Some(next) = self.next_state(settings, turn) {
             self.state = next;
         }
     }
 
-    fn next_state(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> Option<UpdateState> {
+    fn next_state(&mut self, settings: &KopsSettings, turn: &mut Turn<'_, '_>) -> Option<InstanceUpdateState> {
         let now = turn.now();
         match &mut self.state {
-            UpdateState::Begin => Some(self.begin_cordon_or_terminate(settings, turn)),
-            UpdateState::Cordon(order) => {
+            InstanceUpdateState::Begin => Some(self.begin_cordon_or_terminate(settings, turn)),
+            InstanceUpdateState::Cordon(order) => {
                 let result = turn.answer(*order)?;
                 Some(self.on_cordoned(result, settings, turn))
             }
-            UpdateState::ExcludeFromBalancers(order) => {
+            InstanceUpdateState::ExcludeFromBalancers(order) => {
                 let result = turn.answer(*order)?;
                 Some(self.on_excluded_from_lb(result, settings, turn))
             }
-            UpdateState::Deregister { control_plane_node: master, since } => {
+            InstanceUpdateState::Deregister { control_plane_node: master, since } => {
                 let looks = Poll { phase: *since, period: LB_DEREGISTRATION_POLL_INTERVAL }.ticks_at(now);
                 (looks && !turn.seen.is_balanced(*master)).then(|| self.start_drain(settings, turn))
             }
-            UpdateState::Drain(drain) => {
+            InstanceUpdateState::Drain(drain) => {
                 let drained = drain.step(turn)?;
                 Some(self.on_drained(&drained, settings, turn))
             }
-            UpdateState::PostDrainDelay { until } => (now >= *until).then_some(UpdateState::Terminate),
-            UpdateState::Terminate => Some(self.terminate_instance(turn)),
-            UpdateState::PostTerminateDelay { until } => {
+            InstanceUpdateState::PostDrainDelay { until } => (now >= *until).then_some(InstanceUpdateState::Terminate),
+            InstanceUpdateState::Terminate => Some(self.terminate_instance(turn)),
+            InstanceUpdateState::PostTerminateDelay { until } => {
                 let over = now >= *until;
                 over.then(|| {
                     self.enter_phase(None, turn);
-                    UpdateState::Finished(Ok(()))
+                    InstanceUpdateState::Finished(Ok(()))
                 })
             }
-            UpdateState::Finished(_) => None,
+            InstanceUpdateState::Finished(_) => None,
         }
     }
 
-    fn begin_cordon_or_terminate(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> UpdateState {
+    fn begin_cordon_or_terminate(&mut self, settings: &KopsSettings, turn: &mut Turn<'_, '_>) -> InstanceUpdateState {
         if settings.cloudonly || !self.instance.has_node_object {
-            return UpdateState::Terminate;
+            return InstanceUpdateState::Terminate;
         }
         self.enter_phase(Some(StepPhase::Cordoned), turn);
-        UpdateState::Cordon(turn.give(Command::Cordon(self.instance.node)))
+        InstanceUpdateState::Cordon(turn.give(Command::Cordon(self.instance.node)))
     }
 
     fn on_cordoned(
         &mut self,
         result: Result<(), ApiError>,
-        settings: &Settings,
+        settings: &KopsSettings,
         turn: &mut Turn<'_, '_>,
-    ) -> UpdateState {
+    ) -> InstanceUpdateState {
         match result {
             // A node that no longer exists needs no drain.
-            Err(ApiError::NotFound) => UpdateState::Terminate,
+            Err(ApiError::NotFound) => InstanceUpdateState::Terminate,
             Err(error) => self.on_drain_failed(&format!("error cordoning node: {}", error.name()), settings, turn),
             Ok(()) if settings.release.deregisters_before_drain => {
-                UpdateState::ExcludeFromBalancers(turn.give(Command::ExcludeFromBalancers(self.instance.node)))
+                InstanceUpdateState::ExcludeFromBalancers(turn.give(Command::ExcludeFromBalancers(self.instance.node)))
             }
             Ok(()) => self.start_drain(settings, turn),
         }
@@ -185,9 +183,9 @@ impl InstanceUpdate {
     fn on_excluded_from_lb(
         &mut self,
         result: Result<(), ApiError>,
-        settings: &Settings,
+        settings: &KopsSettings,
         turn: &mut Turn<'_, '_>,
-    ) -> UpdateState {
+    ) -> InstanceUpdateState {
         if let Err(error) = result
             && error != ApiError::NotFound
         {
@@ -203,18 +201,23 @@ impl InstanceUpdate {
         if let Some(master) = turn.seen.instance(self.instance.node).master.filter(|_| deregisters) {
             self.enter_phase(Some(StepPhase::Detaching), turn);
             turn.give(Command::DeregisterServer(master));
-            return UpdateState::Deregister { control_plane_node: master, since: turn.now() };
+            return InstanceUpdateState::Deregister { control_plane_node: master, since: turn.now() };
         }
         self.start_drain(settings, turn)
     }
 
-    fn start_drain(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> UpdateState {
+    fn start_drain(&mut self, settings: &KopsSettings, turn: &mut Turn<'_, '_>) -> InstanceUpdateState {
         self.enter_phase(Some(StepPhase::Draining), turn);
         let how = DrainSettings { timeout: settings.drain_timeout, ..DrainSettings::new() };
-        UpdateState::Drain(Drain::of_cordoned(self.instance.node, how))
+        InstanceUpdateState::Drain(Drain::of_cordoned(self.instance.node, how))
     }
 
-    fn on_drained(&mut self, drained: &Drained, settings: &Settings, turn: &mut Turn<'_, '_>) -> UpdateState {
+    fn on_drained(
+        &mut self,
+        drained: &Drained,
+        settings: &KopsSettings,
+        turn: &mut Turn<'_, '_>,
+    ) -> InstanceUpdateState {
         if drained.retries429 > 0 {
             let (label, times) = (&self.instance.node_name, drained.retries429);
             let times = if times == 1 { "once".to_owned() } else { format!("{times} times") };
@@ -225,10 +228,15 @@ impl InstanceUpdate {
             return self.on_drain_failed(&errors.join(", "), settings, turn);
         }
         self.enter_phase(Some(StepPhase::Detaching), turn);
-        UpdateState::PostDrainDelay { until: turn.now() + settings.post_drain_delay }
+        InstanceUpdateState::PostDrainDelay { until: turn.now() + settings.post_drain_delay }
     }
 
-    fn on_drain_failed(&mut self, reason: &str, settings: &Settings, turn: &mut Turn<'_, '_>) -> UpdateState {
+    fn on_drain_failed(
+        &mut self,
+        reason: &str,
+        settings: &KopsSettings,
+        turn: &mut Turn<'_, '_>,
+    ) -> InstanceUpdateState {
         let text = format!("failed to drain node {}: {reason}", self.instance.node_name);
         self.fail_or_terminate_anyway(RollingUpdateError::Drain(text), settings, turn)
     }
@@ -238,25 +246,25 @@ impl InstanceUpdate {
     fn fail_or_terminate_anyway(
         &mut self,
         error: RollingUpdateError,
-        settings: &Settings,
+        settings: &KopsSettings,
         turn: &mut Turn<'_, '_>,
-    ) -> UpdateState {
+    ) -> InstanceUpdateState {
         self.enter_phase(None, turn);
         if settings.fail_on_drain_error {
-            return UpdateState::Finished(Err(error));
+            return InstanceUpdateState::Finished(Err(error));
         }
         turn.remark(format!("ignoring error: {error}"));
-        UpdateState::Terminate
+        InstanceUpdateState::Terminate
     }
 
-    fn terminate_instance(&mut self, turn: &mut Turn<'_, '_>) -> UpdateState {
+    fn terminate_instance(&mut self, turn: &mut Turn<'_, '_>) -> InstanceUpdateState {
         // Terminating an instance that is already gone has no effect.
         if turn.seen.instance(self.instance.node).running {
             turn.give(Command::Terminate(self.instance.node));
         }
         self.terminated = true;
         self.enter_phase(Some(StepPhase::Soak), turn);
-        UpdateState::PostTerminateDelay { until: turn.now() + self.post_terminate_delay }
+        InstanceUpdateState::PostTerminateDelay { until: turn.now() + self.post_terminate_delay }
     }
 
     fn enter_phase(&mut self, phase: Option<StepPhase>, turn: &mut Turn<'_, '_>) {
@@ -268,23 +276,22 @@ impl InstanceUpdate {
         self.terminated
     }
 
-    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
         match &self.state {
-            UpdateState::Drain(drain) => drain.arm(turn),
-            UpdateState::PostDrainDelay { until } | UpdateState::PostTerminateDelay { until } => {
+            InstanceUpdateState::Drain(drain) => drain.arm(turn),
+            InstanceUpdateState::PostDrainDelay { until } | InstanceUpdateState::PostTerminateDelay { until } => {
                 turn.until(*until);
                 turn.blocked(NotYet::Pause);
             }
-            UpdateState::Deregister { since, .. } => {
+            InstanceUpdateState::Deregister { since, .. } => {
                 turn.until(Poll { phase: *since, period: LB_DEREGISTRATION_POLL_INTERVAL }.after(turn.now()));
                 turn.blocked(NotYet::Pause);
             }
-            UpdateState::Begin
-            | UpdateState::Cordon(_)
-            | UpdateState::ExcludeFromBalancers(_)
-            | UpdateState::Terminate
-            | UpdateState::Finished(_) => {
+            InstanceUpdateState::Begin
+            | InstanceUpdateState::Cordon(_)
+            | InstanceUpdateState::ExcludeFromBalancers(_)
+            | InstanceUpdateState::Terminate
+            | InstanceUpdateState::Finished(_) => {
                 if turn.seen.api.is_err() {
                     turn.blocked(NotYet::ApiSilent);
                 }

@@ -22,9 +22,9 @@ use crate::strategy::actor::Actor;
 use crate::strategy::entry::{StrategyEntry, Target};
 use crate::world::ids::PoolId;
 pub(in crate::strategy) use release::{KopsRelease, RollingUpdateOptions};
-pub(in crate::strategy) use rolling_update::{API_POLL_INTERVAL, RollingUpdate};
-pub(in crate::strategy) use settings::{GroupRoles, KopsReleaseBehavior};
-use settings::{PresetDefaults, Settings, setting_definitions};
+pub(in crate::strategy) use rolling_update::{API_SERVER_POLL_INTERVAL, RollingUpdate};
+pub(in crate::strategy) use settings::{InstanceGroupRoles, KopsReleaseBehavior};
+use settings::{KopsPresetDefaults, KopsSettings, kops_setting_definitions};
 
 /// The `kops` strategy: current kOps releases.
 pub static KOPS: StrategyEntry = StrategyEntry {
@@ -56,7 +56,7 @@ pub static KOPS_2018: StrategyEntry = StrategyEntry {
 };
 
 fn build_kops_actor(values: &Values, release: KopsReleaseBehavior) -> Box<dyn Actor> {
-    Box::new(RollingUpdate::new(Settings::from_values(values, release)))
+    Box::new(RollingUpdate::new(KopsSettings::from_values(values, release)))
 }
 
 /// Builds the kOps upgrade tool for a cluster in which some instance groups have their own `rollingUpdate`.
@@ -65,8 +65,8 @@ pub(in crate::strategy) fn build_with_pool_overrides<'v>(
     release: KopsReleaseBehavior,
     pools: impl Iterator<Item = (PoolId, &'v Values)>,
 ) -> Box<dyn Actor> {
-    let pools = pools.map(|(pool, own)| (pool, Settings::from_values(own, release))).collect_map();
-    Box::new(RollingUpdate::new(Settings::from_values(values, release)).with_pool_settings(pools))
+    let pools = pools.map(|(pool, own)| (pool, KopsSettings::from_values(own, release))).collect_map();
+    Box::new(RollingUpdate::new(KopsSettings::from_values(values, release)).with_pool_settings(pools))
 }
 
 static KOPS_STRATEGY_INFO: Entry = Entry {
@@ -98,7 +98,7 @@ static KOPS_1_30_STRATEGY_INFO: Entry = Entry {
     sources: KOPS_CODE_SOURCES,
 };
 
-static CURRENT_KOPS_SETTINGS: [Setting; 17] = setting_definitions(&PresetDefaults {
+static CURRENT_KOPS_SETTINGS: [Setting; 17] = kops_setting_definitions(&KopsPresetDefaults {
     control_plane_interval: "\"15s\"",
     node_interval: "\"15s\"",
     post_drain_delay: "\"5s\"",
@@ -121,7 +121,7 @@ static KOPS_1_15_STRATEGY_INFO: Entry = Entry {
     sources: KOPS_CODE_SOURCES,
 };
 
-static KOPS_1_15_SETTINGS: [Setting; 17] = setting_definitions(&PresetDefaults {
+static KOPS_1_15_SETTINGS: [Setting; 17] = kops_setting_definitions(&KopsPresetDefaults {
     control_plane_interval: "\"15s\"",
     node_interval: "\"15s\"",
     post_drain_delay: "\"5s\"",
@@ -144,7 +144,7 @@ static KOPS_2018_STRATEGY_INFO: Entry = Entry {
     sources: KOPS_CODE_SOURCES,
 };
 
-static KOPS_2018_SETTINGS: [Setting; 17] = setting_definitions(&PresetDefaults {
+static KOPS_2018_SETTINGS: [Setting; 17] = kops_setting_definitions(&KopsPresetDefaults {
     control_plane_interval: "\"5m\"",
     node_interval: "\"4m\"",
     post_drain_delay: "\"90s\"",

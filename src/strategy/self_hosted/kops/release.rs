@@ -3,35 +3,35 @@
 use std::sync::LazyLock;
 
 use super::rolling_update::RollingUpdate;
-use super::settings::{GroupRoles, KopsReleaseBehavior, Settings};
+use super::settings::{InstanceGroupRoles, KopsReleaseBehavior, KopsSettings};
 use super::{KOPS_1_15_STRATEGY_INFO, KOPS_1_30_STRATEGY_INFO, KOPS_2018_STRATEGY_INFO, KOPS_STRATEGY_INFO};
 use crate::base::{IntOrPercent, Span, Version};
 
 /// The kOps presets, newest first. A Kubernetes version uses the first preset whose `from_minor` it has reached.
-static KOPS_RELEASE_PRESETS: LazyLock<[ReleasePreset; 4]> = LazyLock::new(|| {
+static KOPS_RELEASE_PRESETS: LazyLock<[KopsReleasePreset; 4]> = LazyLock::new(|| {
     let presets = [
         (&KOPS_STRATEGY_INFO, KopsReleaseBehavior::CURRENT, 31),
         (&KOPS_1_30_STRATEGY_INFO, KopsReleaseBehavior::V1_30, 18),
         (&KOPS_1_15_STRATEGY_INFO, KopsReleaseBehavior::V1_15, 15),
         (&KOPS_2018_STRATEGY_INFO, KopsReleaseBehavior::V1_9, 0),
     ];
-    presets.map(|(entry, release, from_minor)| ReleasePreset {
+    presets.map(|(entry, release, from_minor)| KopsReleasePreset {
         name: entry.name,
         from_minor,
-        defaults: Settings::from_values(&entry.defaults(), release),
+        defaults: KopsSettings::from_values(&entry.defaults(), release),
     })
 });
 
 #[derive(Debug)]
-struct ReleasePreset {
+struct KopsReleasePreset {
     name: &'static str,
     from_minor: u16,
-    defaults: Settings,
+    defaults: KopsSettings,
 }
 
 /// A range of kOps releases that behave alike.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::strategy) struct KopsRelease(&'static ReleasePreset);
+pub(in crate::strategy) struct KopsRelease(&'static KopsReleasePreset);
 
 /// The flags of one kOps rolling update, and the cluster spec's `rollingUpdate`. `None` means the kOps release's
 /// default.
@@ -39,7 +39,7 @@ pub(in crate::strategy) struct KopsRelease(&'static ReleasePreset);
 pub(crate) struct RollingUpdateOptions {
     /// Whether the command is `kops reconcile cluster` rather than `kops rolling-update cluster`.
     pub(in crate::strategy) uses_reconcile_command: bool,
-    pub(in crate::strategy) roles: GroupRoles,
+    pub(in crate::strategy) roles: InstanceGroupRoles,
     pub(in crate::strategy) instance_groups: Vec<String>,
     pub(in crate::strategy) cloudonly: bool,
     pub(in crate::strategy) force: bool,
@@ -79,7 +79,7 @@ impl KopsRelease {
     /// templates.
     pub(in crate::strategy) fn rolling_update(self, options: RollingUpdateOptions) -> RollingUpdate {
         let defaults = &self.0.defaults;
-        RollingUpdate::new(Settings {
+        RollingUpdate::new(KopsSettings {
             start_delay: Span::ZERO,
             release: KopsReleaseBehavior {
                 updates_worker_templates_last: options.uses_reconcile_command,

@@ -9,10 +9,9 @@ use crate::world::messages::fact::{StepPhase, Unit};
 use crate::world::messages::reported::{Reported, Sight};
 use crate::world::store::NodeReady;
 
-/// How often a replacement instance is polled to record its phases in the timeline. Our choice.
-const REPLACEMENT_POLL_INTERVAL: Span = Span::secs(1);
+/// How often a replacement instance is polled to record its phases in the report's timeline. rollproof's choice.
+const REPLACEMENT_NODE_POLL_INTERVAL: Span = Span::secs(1);
 
-/// Tracks the replacement of a terminated or detached instance.
 #[derive(Clone, Debug)]
 pub(super) struct ReplacementNodeTracker {
     replaced_node: NodeId,
@@ -22,7 +21,7 @@ pub(super) struct ReplacementNodeTracker {
 
 #[derive(Clone, Copy, Debug)]
 enum ReplacementState {
-    /// No replacement has been found among the first `seen` instances.
+    /// No replacement instance has been found among the first `instances_checked` instances.
     AwaitingLaunch {
         instances_checked: usize,
     },
@@ -46,7 +45,7 @@ impl ReplacementNodeTracker {
         !matches!(self.stage, ReplacementState::Ready)
     }
 
-    /// Updates the timeline phase from the replacement's reported state.
+    /// Updates the replacement node's phase in the report's timeline from its reported state.
     pub(super) fn update_replacement_phase(&mut self, turn: &mut Turn<'_, '_>) {
         let unit = Unit::Node(self.replaced_node);
         if let ReplacementState::AwaitingLaunch { instances_checked: seen } = &mut self.stage {
@@ -79,7 +78,7 @@ impl ReplacementNodeTracker {
     /// Registers a poll for instance changes, until the replacement node is Ready.
     pub(super) fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
         if self.is_pending() {
-            turn.poll(Poll { phase: self.started_at, period: REPLACEMENT_POLL_INTERVAL }, Sight::Machines);
+            turn.poll(Poll { phase: self.started_at, period: REPLACEMENT_NODE_POLL_INTERVAL }, Sight::Machines);
         }
     }
 }

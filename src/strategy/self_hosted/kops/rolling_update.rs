@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use super::group::InstanceGroupUpdate;
 use super::instance_update::{RollingUpdateError, SelectedInstance};
 use super::replacement::ReplacementNodeTracker;
-use super::settings::{GroupRoles, Settings};
+use super::settings::{InstanceGroupRoles, KopsSettings};
 use crate::base::{Collect, DynSort, Span, Time};
 use crate::strategy::actor::{Actor, NotYet, Orders, Poll, Wait};
 use crate::strategy::checks::validation::InstanceGroupKey;
@@ -19,17 +19,17 @@ use crate::world::messages::reported::{Instance, Reported};
 
 /// How long `kops reconcile cluster` waits for the API server before the rolling update. Source: kops
 /// `cmd/kops/reconcile_cluster.go`.
-const API_WAIT_TIMEOUT: Span = Span::mins(10);
+const KOPS_API_WAIT_TIMEOUT: Span = Span::mins(10);
 /// Polling interval while waiting for the API server. Source: kops `cmd/kops/validate_cluster.go`, `--interval`.
-pub(in crate::strategy) const API_POLL_INTERVAL: Span = Span::secs(10);
+pub(in crate::strategy) const API_SERVER_POLL_INTERVAL: Span = Span::secs(10);
 
 /// The state machine of a kOps upgrade: `kops reconcile cluster`, or before 1.31 `kops update cluster` and then `kops
 /// rolling-update cluster`.
 #[derive(Clone, Debug)]
 pub(in crate::strategy) struct RollingUpdate {
-    settings: Settings,
+    settings: KopsSettings,
     /// The settings of instance groups that have their own `rollingUpdate`.
-    pool_settings: BTreeMap<PoolId, Settings>,
+    pool_settings: BTreeMap<PoolId, KopsSettings>,
     command_ids: OrderNumbers,
     stage: RollingUpdateStage,
     /// The remaining instance groups in order; the first is the current one.
@@ -37,8 +37,8 @@ pub(in crate::strategy) struct RollingUpdate {
     /// Whether the workers' launch templates and instance groups are still to be updated after the control plane.
     workers_still_to_update: bool,
     replacements: Vec<ReplacementNodeTracker>,
-    /// The cluster's change counter (`Reported::mark`) and the number of replacement instances at the last check. The
-    /// next check is skipped if neither has changed.
+    /// The cluster's change counter (`Reported::mark`) and the number of replacement instances when the replacements
+    /// were last checked. The next check is skipped if neither has changed.
     last_checked_counters: Option<(u64, usize)>,
     /// Error messages of the instance groups whose update failed.
     errors: Vec<String>,
@@ -75,7 +75,7 @@ impl Actor for RollingUpdate {
 }
 
 impl RollingUpdate {
-    pub(super) fn new(settings: Settings) -> RollingUpdate {
+    pub(super) fn new(settings: KopsSettings) -> RollingUpdate {
         let (groups, replacements, errors) = (Vec::new(), Vec::new(), Vec::new());
         let (numbers, stage, nodes_follow) =
             (OrderNumbers::default(), RollingUpdateStage::NotStarted, settings.uses_reconcile_command());
@@ -92,18 +92,18 @@ impl RollingUpdate {
         }
     }
 
-    pub(super) fn with_pool_settings(self, pools: BTreeMap<PoolId, Settings>) -> RollingUpdate {
+    pub(super) fn with_pool_settings(self, pools: BTreeMap<PoolId, KopsSettings>) -> RollingUpdate {
         RollingUpdate { pool_settings: pools, ..self }
     }
 
-    fn settings_of(&self, key: InstanceGroupKey) -> &Settings {
+    fn settings_of(&self, key: InstanceGroupKey) -> &KopsSettings {
         match key {
             InstanceGroupKey::ControlPlane(_) => &self.settings,
             InstanceGroupKey::Pool(pool) => self.pool_settings.get(&pool).unwrap_or(&self.settings),
         }
     }
 
-    /// Advances the update. Its result is left in `turn.orders.ended`.
+    /// Advances the kOps rolling update, and stores its result in `turn.orders.ended` once it has finished.
     pub(in crate::strategy) fn advance_update(&mut self, turn: &mut Turn<'_, '_>) {
         let start = Time::ZERO + self.settings.start_delay;
         if self.stage == RollingUpdateStage::NotStarted {
@@ -148,12 +148,12 @@ impl RollingUpdate {
     }
 
     fn await_api_server(&mut self, since: Time, turn: &mut Turn<'_, '_>) {
-        let looks = Poll { phase: since, period: API_POLL_INTERVAL };
+        let looks = Poll { phase: since, period: API_SERVER_POLL_INTERVAL };
         let due = looks.ticks_at(turn.now());
         if turn.seen.api.is_ok() && due {
             self.stage = RollingUpdateStage::Rolling;
             self.list_groups_to_update(turn);
-        } else if due && turn.now() > since + API_WAIT_TIMEOUT {
+        } else if due && turn.now() > since + KOPS_API_WAIT_TIMEOUT {
             self.finish(Err("waiting for kubernetes API to be served: wait time exceeded".to_owned()), turn);
         } else {
             turn.until(looks.after(turn.now()));
@@ -161,9 +161,9 @@ impl RollingUpdate {
         }
     }
 
-    /// Lists the instance groups that need a rolling update and stores them in `groups`.
+    /// Stores the instance groups that need a rolling update in `remaining_groups`.
     fn list_groups_to_update(&mut self, turn: &mut Turn<'_, '_>) {
-        let roles = if self.workers_still_to_update { GroupRoles::ControlPlane } else { self.settings.roles };
+        let roles = if self.workers_still_to_update { InstanceGroupRoles::ControlPlane } else { self.settings.roles };
         match groups_to_update(self, roles, turn.seen) {
             Ok(groups) => self.remaining_groups = groups,
             Err(unknown) => return self.finish(Err(format!("unknown instance group `{unknown}`")), turn),
@@ -178,7 +178,6 @@ impl RollingUpdate {
         }
     }
 
-    /// Advances the current instance group. Returns whether it made progress.
     fn advance_current_group(&mut self, turn: &mut Turn<'_, '_>) -> bool {
         let Some(group) = self.remaining_groups.first_mut() else {
             if std::mem::take(&mut self.workers_still_to_update) {
@@ -255,7 +254,7 @@ fn update_worker_launch_templates(turn: &mut Turn<'_, '_>) {
 /// requested group that does not exist.
 fn groups_to_update(
     roll: &RollingUpdate,
-    roles: GroupRoles,
+    roles: InstanceGroupRoles,
     cluster_view: &Reported<'_>,
 ) -> Result<Vec<InstanceGroupUpdate>, String> {
     let mut keys: Vec<(bool, String, InstanceGroupKey)> = Vec::new();
@@ -283,13 +282,15 @@ fn groups_to_update(
         .collect_vec())
 }
 
-fn is_group_selected(key: InstanceGroupKey, roles: GroupRoles, cluster_view: &Reported<'_>) -> bool {
+fn is_group_selected(key: InstanceGroupKey, roles: InstanceGroupRoles, cluster_view: &Reported<'_>) -> bool {
     let upgraded = |pool: PoolId| cluster_view.spec.pools[pool].upgrade;
     match (key, roles) {
-        (InstanceGroupKey::ControlPlane(_), GroupRoles::All | GroupRoles::ControlPlane) => !cluster_view.workers_only,
-        (InstanceGroupKey::Pool(pool), GroupRoles::All | GroupRoles::Node) => upgraded(pool),
-        (InstanceGroupKey::ControlPlane(_), GroupRoles::Node)
-        | (InstanceGroupKey::Pool(_), GroupRoles::ControlPlane) => false,
+        (InstanceGroupKey::ControlPlane(_), InstanceGroupRoles::All | InstanceGroupRoles::ControlPlane) => {
+            !cluster_view.workers_only
+        }
+        (InstanceGroupKey::Pool(pool), InstanceGroupRoles::All | InstanceGroupRoles::Node) => upgraded(pool),
+        (InstanceGroupKey::ControlPlane(_), InstanceGroupRoles::Node)
+        | (InstanceGroupKey::Pool(_), InstanceGroupRoles::ControlPlane) => false,
     }
 }
 
@@ -298,7 +299,7 @@ fn is_group_selected(key: InstanceGroupKey, roles: GroupRoles, cluster_view: &Re
 fn build_group_update_if_needed(
     key: InstanceGroupKey,
     name: String,
-    settings: &Settings,
+    settings: &KopsSettings,
     cluster_view: &Reported<'_>,
 ) -> Option<InstanceGroupUpdate> {
     let members = |detached| {

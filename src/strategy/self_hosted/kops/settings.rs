@@ -4,11 +4,11 @@ use crate::base::{Collect, IntOrPercent, Span};
 use crate::config::{Kind, Setting, Values};
 use crate::strategy::start::START;
 
-/// Delay after a failed validation. Source: kops `cmd/kops/rolling-update_cluster.go`, ValidateTickDuration.
-pub(super) const VALIDATE_RETRY_DELAY: Span = Span::secs(30);
+/// Delay after a failed cluster validation. Source: kops `cmd/kops/rolling-update_cluster.go`, ValidateTickDuration.
+pub(super) const KOPS_VALIDATE_RETRY_DELAY: Span = Span::secs(30);
 /// Delay between consecutive successful validations. Source: kops `cmd/kops/rolling-update_cluster.go`,
 /// ValidateSuccessDuration (kops PR 8088).
-pub(super) const VALIDATE_SUCCESS_DELAY: Span = Span::secs(10);
+pub(super) const DELAY_AFTER_PASSED_VALIDATION: Span = Span::secs(10);
 
 /// Behavior that differs between kOps releases, other than flag defaults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,8 +28,8 @@ pub(in crate::strategy) struct KopsReleaseBehavior {
     /// Whether validation gives up exactly at its timeout, as before 1.18. Later releases give up at the first failed
     /// attempt after it.
     pub(super) stops_exactly_at_timeout: bool,
-    /// Whether a validation after the timeout always fails. Since 1.32; in earlier releases the first attempt after the
-    /// timeout could still pass.
+    /// Whether a cluster validation after the timeout always fails. Since kOps 1.32; in earlier releases the first
+    /// attempt after the timeout could still pass.
     pub(super) fails_validation_after_timeout: bool,
     /// Whether the workers' templates are updated only after the control plane (`kops reconcile cluster`), so that no
     /// new worker is newer than an API server. Since 1.31.
@@ -83,16 +83,15 @@ impl KopsReleaseBehavior {
 
 /// The roles of the instance groups to update (`--instance-group-roles`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(in crate::strategy) enum GroupRoles {
+pub(in crate::strategy) enum InstanceGroupRoles {
     #[default]
     All,
     ControlPlane,
     Node,
 }
 
-/// The parsed settings of a kOps rolling update.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Settings {
+pub(super) struct KopsSettings {
     pub(super) start_delay: Span,
     pub(super) control_plane_interval: Span,
     pub(super) node_interval: Span,
@@ -111,20 +110,20 @@ pub(super) struct Settings {
     pub(super) deregister_control_plane: bool,
     /// Names of the instance groups to update. Empty means all.
     pub(super) instance_groups: Vec<String>,
-    pub(super) roles: GroupRoles,
+    pub(super) roles: InstanceGroupRoles,
     pub(super) release: KopsReleaseBehavior,
 }
 
-impl Settings {
+impl KopsSettings {
     /// Whether to run `kops reconcile cluster`, which has no flags to select instance groups, `force` or `cloudonly`.
     pub(super) fn uses_reconcile_command(&self) -> bool {
-        let whole = self.instance_groups.is_empty() && self.roles == GroupRoles::All;
+        let whole = self.instance_groups.is_empty() && self.roles == InstanceGroupRoles::All;
         self.release.updates_worker_templates_last && whole && !self.force && !self.cloudonly
     }
 
-    pub(super) fn from_values(values: &Values, release: KopsReleaseBehavior) -> Settings {
+    pub(super) fn from_values(values: &Values, release: KopsReleaseBehavior) -> KopsSettings {
         let names = values.text("instance_groups").split(',').map(str::trim);
-        Settings {
+        KopsSettings {
             start_delay: values.span("start"),
             control_plane_interval: values.span("control_plane_interval"),
             node_interval: values.span("node_interval"),
@@ -142,9 +141,9 @@ impl Settings {
             deregister_control_plane: values.flag("deregister_control_plane"),
             instance_groups: names.filter(|name| !name.is_empty()).map(str::to_owned).collect_vec(),
             roles: match values.choice("instance_group_roles") {
-                "control-plane" => GroupRoles::ControlPlane,
-                "node" => GroupRoles::Node,
-                _ => GroupRoles::All,
+                "control-plane" => InstanceGroupRoles::ControlPlane,
+                "node" => InstanceGroupRoles::Node,
+                _ => InstanceGroupRoles::All,
             },
             release,
         }
@@ -152,7 +151,7 @@ impl Settings {
 }
 
 /// The setting defaults that differ between kOps presets, as TOML values.
-pub(super) struct PresetDefaults {
+pub(super) struct KopsPresetDefaults {
     pub(super) control_plane_interval: &'static str,
     pub(super) node_interval: &'static str,
     pub(super) post_drain_delay: &'static str,
@@ -179,22 +178,22 @@ const fn spec_field_setting(key: &'static str, kind: Kind, default: &'static str
 
 const CONTROL_PLANE_INTERVAL_HELP: &str =
     "Minimum wait after terminating a control-plane instance (--control-plane-interval).";
-const NODE_INTERVAL_HELP: &str = "Minimum wait after terminating a worker instance (--node-interval).";
+const NODE_INTERVAL_FLAG_HELP: &str = "Minimum wait after terminating a worker instance (--node-interval).";
 const POST_DRAIN_DELAY_HELP: &str =
     "Wait between a successful drain and terminating the instance (--post-drain-delay).";
 const VALIDATION_TIMEOUT_HELP: &str = "Maximum wait for the cluster to pass validation (--validation-timeout). kOps \
     retries every 30 s, so it may give up that much later.";
-const VALIDATE_COUNT_HELP: &str =
+const VALIDATE_COUNT_FLAG_HELP: &str =
     "Number of consecutive successful validations required, 10 s apart (--validate-count); 0 skips validation.";
 const DRAIN_TIMEOUT_HELP: &str = "Time limit for draining a node (--drain-timeout); 0s means no limit.";
 const FAIL_ON_DRAIN_ERROR_HELP: &str = "Whether a failed drain stops the update of the instance group \
     (--fail-on-drain-error). If false, the instance is terminated anyway.";
 const FAIL_ON_VALIDATE_ERROR_HELP: &str =
     "Whether a failed cluster validation stops the update of the instance group (--fail-on-validate-error).";
-const CLOUDONLY_HELP: &str =
+const CLOUDONLY_FLAG_HELP: &str =
     "Whether to replace instances without draining nodes or validating the cluster (--cloudonly).";
-const FORCE_HELP: &str = "Whether to also replace instances that are already up to date (--force).";
-const MAX_SURGE_HELP: &str =
+const KOPS_FORCE_FLAG_HELP: &str = "Whether to also replace instances that are already up to date (--force).";
+const MAX_SURGE_SETTING_HELP: &str =
     "Number of extra workers launched in each instance group before old ones are drained (rollingUpdate.maxSurge).";
 const MAX_UNAVAILABLE_HELP: &str = "Number of workers in each instance group that may be unavailable at once, in \
     addition to the surge (rollingUpdate.maxUnavailable). At least 1 if `max_surge` is 0.";
@@ -207,7 +206,7 @@ const INSTANCE_GROUPS_HELP: &str = "Comma-separated instance groups to update (-
 const INSTANCE_GROUP_ROLES_HELP: &str = "Update only instance groups with this role (--instance-group-roles).";
 
 /// Returns the definitions of all kOps settings, with a preset's defaults.
-pub(super) const fn setting_definitions(preset_defaults: &PresetDefaults) -> [Setting; 17] {
+pub(super) const fn kops_setting_definitions(preset_defaults: &KopsPresetDefaults) -> [Setting; 17] {
     [
         START,
         cli_flag_setting(
@@ -216,7 +215,12 @@ pub(super) const fn setting_definitions(preset_defaults: &PresetDefaults) -> [Se
             preset_defaults.control_plane_interval,
             CONTROL_PLANE_INTERVAL_HELP,
         ),
-        cli_flag_setting("node_interval", DURATION_SETTING_KIND, preset_defaults.node_interval, NODE_INTERVAL_HELP),
+        cli_flag_setting(
+            "node_interval",
+            DURATION_SETTING_KIND,
+            preset_defaults.node_interval,
+            NODE_INTERVAL_FLAG_HELP,
+        ),
         cli_flag_setting(
             "post_drain_delay",
             DURATION_SETTING_KIND,
@@ -235,15 +239,15 @@ pub(super) const fn setting_definitions(preset_defaults: &PresetDefaults) -> [Se
                 "validate_count",
                 Kind::Count { min: 0, max: 1000 },
                 preset_defaults.validate_count,
-                VALIDATE_COUNT_HELP,
+                VALIDATE_COUNT_FLAG_HELP,
             )
         },
         cli_flag_setting("drain_timeout", DURATION_SETTING_KIND, preset_defaults.drain_timeout, DRAIN_TIMEOUT_HELP),
         cli_flag_setting("fail_on_drain_error", Kind::Bool, "true", FAIL_ON_DRAIN_ERROR_HELP),
         cli_flag_setting("fail_on_validate_error", Kind::Bool, "true", FAIL_ON_VALIDATE_ERROR_HELP),
-        cli_flag_setting("cloudonly", Kind::Bool, "false", CLOUDONLY_HELP),
-        cli_flag_setting("force", Kind::Bool, "false", FORCE_HELP),
-        spec_field_setting("max_surge", Kind::IntOrPercent, preset_defaults.max_surge, MAX_SURGE_HELP),
+        cli_flag_setting("cloudonly", Kind::Bool, "false", CLOUDONLY_FLAG_HELP),
+        cli_flag_setting("force", Kind::Bool, "false", KOPS_FORCE_FLAG_HELP),
+        spec_field_setting("max_surge", Kind::IntOrPercent, preset_defaults.max_surge, MAX_SURGE_SETTING_HELP),
         spec_field_setting(
             "max_unavailable",
             Kind::IntOrPercent,

@@ -122,7 +122,8 @@ fn failing_validation_stops_the_update_within_30_seconds_of_its_timeout() {
     stage.run_until(time_at_hours(2));
     let begun = expect_logged_at(&stage, "begin gate master-1");
     let gates: Vec<Time> = stage.log.iter().filter(|(_, l)| l == "end   gate master-1").map(|(at, _)| *at).collect();
-    // The first validation, before the group, passes immediately. The second follows the instance's termination.
+    // kOps's first cluster validation, before the instance group, passes immediately. The second follows the
+    // termination.
     assert_eq!((gates[0], gates.len()), (begun, 2), "{}", stage.transcript());
     let opened = expect_logged_at(&stage, "end   soak master-1");
     assert_eq!(gates[1], opened + Span::secs(930), "{}", stage.transcript());
@@ -196,7 +197,7 @@ fn two_consecutive_validations_catch_a_briefly_healthy_cluster_but_one_does_not(
         stage.run_until(time_at_hours(1));
         let next = expect_logged_at(&stage, "order cordon master-2");
         if caught {
-            // Validation fails at 10 s and 40 s, then passes at 70 s and 80 s.
+            // kOps's cluster validation fails at 10 s and 40 s, then passes at 70 s and 80 s.
             assert_eq!(next, look + Span::secs(80) + Span::millis(10), "{}", stage.transcript());
         } else {
             assert_eq!(next, look, "{}", stage.transcript());
@@ -205,7 +206,7 @@ fn two_consecutive_validations_catch_a_briefly_healthy_cluster_but_one_does_not(
 }
 
 #[test]
-fn a_waiting_validation_is_woken_only_by_changes() {
+fn a_waiting_kops_validation_is_woken_only_by_cluster_changes() {
     let mut stage = kops_harness(cluster_spec(1, 0), "kops", "validation_timeout = \"100h\"");
     stage.broken_image = true;
     stage.run_until(time_at_secs(300));
@@ -229,7 +230,7 @@ fn the_first_instance_of_an_outdated_group_is_detached_and_validated_alone() {
 }
 
 #[test]
-fn without_surge_the_first_drained_instance_is_the_canary() {
+fn without_surge_the_first_drained_instance_is_replaced_and_validated_alone() {
     let mut stage =
         kops_harness(cluster_spec(1, 4), "kops", "max_surge = 0\nmax_unavailable = 2\ninstance_groups = \"workers\"");
     stage.run_until(time_at_hours(2));

@@ -4,48 +4,48 @@
 //! Source: kops `pkg/instancegroups/instancegroups.go`, `validateClusterWithTimeout`. Its 2018 and 2019 predecessor,
 //! `ValidateClusterWithDuration`, uses a ticker that starts at the first attempt, and gives up exactly at the timeout.
 
-use super::settings::{Settings, VALIDATE_RETRY_DELAY, VALIDATE_SUCCESS_DELAY};
+use super::settings::{DELAY_AFTER_PASSED_VALIDATION, KOPS_VALIDATE_RETRY_DELAY, KopsSettings};
 use crate::base::Time;
 use crate::strategy::actor::{NotYet, Poll};
 use crate::strategy::checks::validation::{
-    InstanceGroupKey, RelevantInstanceGroups, ValidationCache, ValidationFailure,
+    InstanceGroupKey, KopsValidationCache, KopsValidationFailure, ValidatedInstanceGroups,
 };
 use crate::strategy::turn::Turn;
 use crate::world::messages::fact::{StepPhase, Unit};
 use crate::world::messages::reported::Sight;
 
-/// A cluster validation loop in progress.
 #[derive(Clone, Debug)]
 pub(super) struct ValidationLoop {
     timeline_unit: Unit,
-    relevant_groups: RelevantInstanceGroups,
-    /// Number of consecutive successes required.
+    relevant_groups: ValidatedInstanceGroups,
+    /// Number of consecutive successful cluster validations required.
     required_successes: u64,
     deadline: Time,
     stops_exactly_at_deadline: bool,
-    /// Whether a validation at or after the deadline fails even if the cluster is healthy.
+    /// Whether a cluster validation at or after the deadline fails even if the cluster is healthy.
     fails_after_deadline: bool,
-    /// Whether the first failure ends the loop, without retries.
+    /// Whether the first failed cluster validation ends the loop, without retries.
     single_attempt: bool,
     consecutive_successes: u64,
     next_validation: NextValidationTime,
-    cache: ValidationCache,
-    /// The most recent failure and its message, cached to avoid formatting it again.
-    last_failure: Option<(ValidationFailure, String)>,
+    cache: KopsValidationCache,
+    /// The most recent cluster validation failure and its message, cached to avoid formatting it again.
+    last_failure: Option<(KopsValidationFailure, String)>,
 }
 
 #[derive(Clone, Copy, Debug)]
 enum NextValidationTime {
-    /// The next validation is at this time.
     At(Time),
     /// A validation failed at `since`; retries follow at multiples of the retry interval from then.
-    Retry { since: Time },
+    Retry {
+        since: Time,
+    },
 }
 
 impl ValidationLoop {
-    /// Starts the validation that precedes an instance group's update, which needs only one success.
+    /// Starts the cluster validation that precedes an instance group's update, which needs only one success.
     pub(super) fn start_before_group_update(
-        settings: &Settings,
+        settings: &KopsSettings,
         group: InstanceGroupKey,
         timeline_unit: Unit,
         turn: &mut Turn<'_, '_>,
@@ -58,9 +58,9 @@ impl ValidationLoop {
         }
     }
 
-    /// Starts the validation that follows the detachment or termination of an instance.
+    /// Starts the cluster validation that follows the detachment or termination of an instance.
     pub(super) fn start_after_instance_update(
-        settings: &Settings,
+        settings: &KopsSettings,
         group: InstanceGroupKey,
         timeline_unit: Unit,
         turn: &mut Turn<'_, '_>,
@@ -69,9 +69,9 @@ impl ValidationLoop {
         ValidationLoop {
             timeline_unit,
             relevant_groups: if settings.release.ignores_other_groups {
-                RelevantInstanceGroups::RelevantTo(group)
+                ValidatedInstanceGroups::RelevantTo(group)
             } else {
-                RelevantInstanceGroups::All
+                ValidatedInstanceGroups::All
             },
             required_successes: settings.validate_count,
             deadline: turn.now() + settings.validation_timeout,
@@ -80,7 +80,7 @@ impl ValidationLoop {
             single_attempt: false,
             consecutive_successes: 0,
             next_validation: NextValidationTime::At(turn.now()),
-            cache: ValidationCache::default(),
+            cache: KopsValidationCache::default(),
             last_failure: None,
         }
     }
@@ -90,7 +90,7 @@ impl ValidationLoop {
         let now = turn.now();
         let due = match self.next_validation {
             NextValidationTime::At(at) => now >= at,
-            NextValidationTime::Retry { since } => now > since && retry_schedule(since).ticks_at(now),
+            NextValidationTime::Retry { since } => now > since && validation_retry_poll(since).ticks_at(now),
         };
         let result = if self.required_successes == 0 {
             Some(Ok(()))
@@ -118,7 +118,7 @@ impl ValidationLoop {
         }
         let Some(failure) = found else {
             self.consecutive_successes += 1;
-            self.next_validation = NextValidationTime::At(now + VALIDATE_SUCCESS_DELAY);
+            self.next_validation = NextValidationTime::At(now + DELAY_AFTER_PASSED_VALIDATION);
             return (self.consecutive_successes >= self.required_successes).then_some(Ok(()));
         };
         self.consecutive_successes = 0;
@@ -127,7 +127,7 @@ impl ValidationLoop {
         (self.single_attempt || late).then(|| Err(format!("cluster validation failed: {}", failure.message(turn.seen))))
     }
 
-    /// Applies the exact timeout of older kOps releases, which can also expire between two attempts.
+    /// Fails cluster validation exactly at its timeout, even between two attempts, as older kOps releases do.
     fn check_timeout(&mut self, turn: &Turn<'_, '_>) -> Option<Result<(), String>> {
         let NextValidationTime::Retry { .. } = self.next_validation else { return None };
         let over = self.stops_exactly_at_deadline && turn.now() >= self.deadline;
@@ -143,7 +143,6 @@ impl ValidationLoop {
         })
     }
 
-    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn register_wakeups(&mut self, turn: &mut Turn<'_, '_>) {
         let now = turn.now();
         match self.next_validation {
@@ -152,7 +151,7 @@ impl ValidationLoop {
                 turn.blocked(NotYet::Pause);
             }
             NextValidationTime::Retry { since } => {
-                let tick = retry_schedule(since);
+                let tick = validation_retry_poll(since);
                 turn.poll(tick, Sight::Anything);
                 turn.until(if self.stops_exactly_at_deadline {
                     self.deadline
@@ -173,6 +172,6 @@ impl ValidationLoop {
     }
 }
 
-fn retry_schedule(since: Time) -> Poll {
-    Poll { phase: since, period: VALIDATE_RETRY_DELAY }
+fn validation_retry_poll(since: Time) -> Poll {
+    Poll { phase: since, period: KOPS_VALIDATE_RETRY_DELAY }
 }

@@ -48,7 +48,7 @@ pub(super) struct AdmissionState {
     blocking_webhooks: BTreeMap<WebhookId, Refusing>,
 }
 
-/// A failed webhook call for a write. `ignored` is set if the webhook's `failurePolicy` is `Ignore`.
+/// A failed webhook call for a write. `failure_policy_ignore` is set if the webhook's `failurePolicy` is `Ignore`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FailedWebhookCall {
     webhook: WebhookId,
@@ -297,7 +297,6 @@ impl Api {
         Some((pod, pending.failed.iter().map(|call| call.webhook).collect()))
     }
 
-    /// Rejects a write that a webhook has denied.
     pub(crate) fn deny_admission(&mut self, id: RequestId, error: ApiError, ctx: &mut Ctx<'_>) {
         self.fail_request(id, error, ctx);
     }

@@ -16,25 +16,25 @@ pub const PING_FINDS_DEAD: Span = Span::secs(45);
 /// `tcp_retries2` = 15. Source: Linux `ip-sysctl` (924.6 s).
 pub const TCP_GIVES_UP: Span = Span::millis(924_600);
 /// Timeout of a connection attempt that gets no response. Source: client-go `transport/cache.go`.
-pub(super) const DIAL_TIMEOUT: Span = Span::secs(30);
+pub(super) const API_DIAL_TIMEOUT: Span = Span::secs(30);
 /// A reflector's initial reconnect backoff. It doubles after each failure and has up to 100% jitter.
 /// Source: client-go `tools/cache/reflector.go`.
-const RECONNECT_BACKOFF_BASE: Span = Span::millis(800);
+const WATCH_RECONNECT_BACKOFF_BASE: Span = Span::millis(800);
 /// A reflector's maximum reconnect backoff, before jitter.
-const RECONNECT_BACKOFF_MAX: Span = Span::secs(30);
+const WATCH_RECONNECT_BACKOFF_MAX: Span = Span::secs(30);
 /// A reflector's fixed reconnect interval before 1.18. Source: client-go `tools/cache/reflector.go`, `period`.
-const LEGACY_RECONNECT_INTERVAL: Span = Span::secs(1);
+const PRE_1_18_WATCH_RECONNECT_INTERVAL: Span = Span::secs(1);
 /// Timeout of one kubelet heartbeat attempt. Source: kubelet `cmd/kubelet/app/server.go` (the heartbeat client's
 /// timeout equals the status update frequency).
-const HEARTBEAT_TIMEOUT: Span = Span::secs(10);
+const KUBELET_HEARTBEAT_TIMEOUT: Span = Span::secs(10);
 /// Number of failed attempts of one heartbeat after which the kubelet closes its connections.
 /// Source: kubernetes PR 63492.
 const MAX_HEARTBEAT_FAILURES: u64 = 2;
 /// Timeout of a request that gets no response: the API server's `--request-timeout`, and the value that tools set.
-pub(super) const REQUEST_TIMEOUT: Span = Span::secs(60);
+pub(super) const API_REQUEST_TIMEOUT: Span = Span::secs(60);
 /// How long client-go waits before retrying a request that an overloaded API server rejected.
 /// Source: apiserver `maxinflight.go` (`Retry-After: 1`), client-go `rest/with_retry.go`.
-pub(super) const OVERLOAD_RETRY_AFTER: Span = Span::secs(1);
+pub(super) const API_OVERLOAD_RETRY_AFTER: Span = Span::secs(1);
 /// A kubelet or kube-proxy counts as cut off after this long without a working API server. Shorter than the Lease
 /// renewal interval.
 pub(super) const API_UNREACHABLE_THRESHOLD: Span = Span::secs(5);
@@ -48,14 +48,11 @@ pub enum Route {
     Balanced,
 }
 
-/// State of a client's connection to an API server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ConnectionState {
-    /// Connected to the API server on this control-plane node.
     Connected(MasterId),
     /// The connection looks open to the client, but the API server no longer responds.
     Hung(MasterId),
-    /// The client has no connection to an API server.
     Disconnected,
 }
 
@@ -63,7 +60,6 @@ pub(super) enum ConnectionState {
 /// individually but counted afterwards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct DeferredReconnect {
-    /// Time of the client's next connection attempt.
     pub(super) next_attempt_at: Time,
     /// The client's connection generation when its reconnect was deferred. The entry is stale if that has changed.
     pub(super) generation: u32,
@@ -76,19 +72,16 @@ pub(super) struct ApiClient {
     pub(super) name: Name,
     pub(super) route: Route,
     pub(super) connection: ConnectionState,
-    /// Whether the client's process is running.
     pub(super) running: bool,
     /// Whether the process of a leader-elected component has exited since it connected. It will open a new connection.
     pub(super) exited_since_connect: bool,
     /// Whether the client's component was last told that its writes succeed.
     pub(super) can_write: bool,
-    /// When the client's writes began to fail.
     pub(super) writes_failing_since: Time,
     /// The value last reported for this client in a `Fact::ClientServed` trace event.
     pub(super) last_traced_can_write: bool,
     /// Number of connection attempts so far. Seeds each attempt's random samples.
     pub(super) dial_count: u32,
-    /// Number of consecutive failed connection attempts.
     pub(super) consecutive_dial_failures: u32,
     /// Set while the client is waiting for its local API server to listen again.
     pub(super) deferred_reconnect: Option<DeferredReconnect>,
@@ -96,11 +89,8 @@ pub(super) struct ApiClient {
     pub(super) generation: u32,
     /// Number of requests sent so far. Seeds each request's random samples.
     pub(super) requests_sent: u32,
-    /// The Kubernetes version of the client's process.
     pub(super) version: Version,
-    /// Whether the client detects dead connections with HTTP/2 pings.
     uses_http2_pings: bool,
-    /// Whether the client's reflectors reconnect with exponential backoff.
     reconnects_with_backoff: bool,
     /// Whether a kubelet of this version closes its connections after failed heartbeats.
     closes_on_failed_heartbeat: bool,
@@ -264,10 +254,10 @@ impl ApiClient {
     pub(super) fn failed_heartbeat_disconnect_at(&self, ctx: &Ctx<'_>) -> Option<Time> {
         match self.kind {
             ClientKind::Kubelet(_) if self.closes_on_failed_heartbeat && self.closed_dead_connection => {
-                Some(ctx.now + HEARTBEAT_TIMEOUT)
+                Some(ctx.now + KUBELET_HEARTBEAT_TIMEOUT)
             }
             ClientKind::Kubelet(node) if self.closes_on_failed_heartbeat => {
-                let tries = HEARTBEAT_TIMEOUT * MAX_HEARTBEAT_FAILURES;
+                let tries = KUBELET_HEARTBEAT_TIMEOUT * MAX_HEARTBEAT_FAILURES;
                 Some((ctx.pulses.next(node, self.writes_failing_since) + tries).max(ctx.now))
             }
             ClientKind::Kubelet(_)
@@ -283,11 +273,11 @@ impl ApiClient {
     pub(super) fn reconnect_delay(&self, attempt_time: Span, retry: Span, jitter: impl FnOnce(Span) -> Span) -> Span {
         let wait = match self.reconnects_with_backoff {
             true => {
-                let base =
-                    (RECONNECT_BACKOFF_BASE * (1 << self.consecutive_dial_failures.min(6))).min(RECONNECT_BACKOFF_MAX);
+                let base = (WATCH_RECONNECT_BACKOFF_BASE * (1 << self.consecutive_dial_failures.min(6)))
+                    .min(WATCH_RECONNECT_BACKOFF_MAX);
                 base + jitter(base)
             }
-            false => LEGACY_RECONNECT_INTERVAL,
+            false => PRE_1_18_WATCH_RECONNECT_INTERVAL,
         };
         match self.kind {
             // The kubelet's next Lease renewal also reconnects, regardless of the reflectors' backoff.

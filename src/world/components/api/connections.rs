@@ -1,7 +1,7 @@
 //! Client connections to API servers, made through the load balancer or locally, and pinned to one server until they
 //! break.
 
-use super::client::{API_UNREACHABLE_THRESHOLD, ConnectionState, DIAL_TIMEOUT, DeferredReconnect, Route};
+use super::client::{API_DIAL_TIMEOUT, API_UNREACHABLE_THRESHOLD, ConnectionState, DeferredReconnect, Route};
 use super::{Api, ApiEvent, skew};
 use crate::base::{Span, Time, Version};
 use crate::world::ids::{ClientId, MasterId};
@@ -91,7 +91,7 @@ impl Api {
                 self.on_connected(client, master, ctx);
                 Ok(master)
             }
-            Err(ApiError::Timeout) => Err((ApiError::Timeout, DIAL_TIMEOUT)),
+            Err(ApiError::Timeout) => Err((ApiError::Timeout, API_DIAL_TIMEOUT)),
             Err(error) => {
                 let retries = match self.clients[client].route {
                     Route::Local(_) => Span::ZERO,
@@ -322,7 +322,7 @@ impl Api {
         };
         let who = &mut self.clients[client];
         if matches!(who.connection, ConnectionState::Connected(_)) && who.running {
-            // Cancel any `FindsSilence` event scheduled for an earlier outage.
+            // Cancel the client's dead-connection timeout (`FindsSilence`), if one was scheduled for an earlier outage.
             who.generation += 1;
             who.closed_dead_connection &= !served;
             let generation = who.generation;
@@ -341,7 +341,7 @@ impl Api {
     }
 
     /// Notifies all clients of this API server whether their writes succeed.
-    pub(super) fn update_access_of_clients(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+    pub(super) fn update_clients_api_access(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         for client in self.clients.ids() {
             if self.clients[client].connection == ConnectionState::Connected(server_id) {
                 self.update_client_access(client, ctx);
@@ -373,7 +373,7 @@ impl Api {
             }
         }
         for master in self.servers.ids() {
-            self.check_health(master, ctx);
+            self.check_lb_health(master, ctx);
         }
     }
 
@@ -405,7 +405,7 @@ impl Api {
         }
         for master in self.servers.ids() {
             if self.servers[master].node == node {
-                self.check_health(master, ctx);
+                self.check_lb_health(master, ctx);
             }
         }
     }
@@ -441,7 +441,6 @@ impl Api {
     }
 }
 
-/// Whether the client's host is connected to the network.
 fn is_host_connected(kind: ClientKind, ctx: &Ctx<'_>) -> bool {
     match kind {
         ClientKind::Kubelet(node) | ClientKind::Proxy(node) | ClientKind::Router(_, node) => ctx.net.reaches(node),

@@ -37,7 +37,7 @@ pub enum ApiDisturbance {
     BalancerFlaps {
         /// The control-plane node whose health checks flap.
         master: MasterId,
-        /// How long the checks fail, and how long they then pass. `None` clears the fault.
+        /// How long the load balancer's health checks fail, and how long they then pass. `None` clears the fault.
         turns: Option<(Span, Span)>,
     },
 }
@@ -61,7 +61,7 @@ impl Api {
             if full {
                 self.record_outage_start(master, ctx.now);
             }
-            self.update_access_of_clients(master, ctx);
+            self.update_clients_api_access(master, ctx);
         }
     }
 
@@ -81,11 +81,11 @@ impl Api {
         let server = &mut self.servers[master];
         server.flap_durations = turns;
         server.flap_generation += 1;
-        // `toggle_flapping_health_check` inverts this flag, so flapping begins with a failing period.
+        // `toggle_flapping_health_check` inverts `forced_unhealthy`, so flapping begins with a failing period.
         server.forced_unhealthy = false;
         match turns {
             Some(_) => self.toggle_flapping_health_check(master, self.servers[master].flap_generation, ctx),
-            None => self.check_health(master, ctx),
+            None => self.check_lb_health(master, ctx),
         }
     }
 
@@ -95,6 +95,6 @@ impl Api {
         server.forced_unhealthy = !server.forced_unhealthy;
         let lasting = if server.forced_unhealthy { fail } else { pass };
         ctx.after(lasting, Event::Api(ApiEvent::Flaps { master: server_id, generation }));
-        self.check_health(server_id, ctx);
+        self.check_lb_health(server_id, ctx);
     }
 }

@@ -76,56 +76,61 @@ pub enum ApiEvent {
     Redials {
         /// The client that reconnects.
         client: ClientId,
-        /// The event is ignored unless this matches the client's current connection generation.
+        /// The event is ignored if the client's connection state has changed since it was scheduled.
         generation: u32,
     },
     /// A client detects that its API server is unresponsive and closes the connection.
     FindsSilence {
         /// The client that detects the dead connection.
         client: ClientId,
-        /// The event is ignored unless this matches the client's current connection generation.
+        /// The event is ignored if the client's connection state has changed since it was scheduled.
         generation: u32,
     },
     /// A starting API server begins to listen.
     Listens {
         /// The API server's control-plane node.
         master: MasterId,
-        /// The event is ignored unless this matches the API server's current process generation.
+        /// The event is ignored if the API server's process has started, received SIGTERM or exited since it was
+        /// scheduled.
         generation: u32,
     },
     /// A listening API server becomes ready (`/readyz` succeeds).
     Readies {
         /// The API server's control-plane node.
         master: MasterId,
-        /// The event is ignored unless this matches the API server's current process generation.
+        /// The event is ignored if the API server's process has started, received SIGTERM or exited since it was
+        /// scheduled.
         generation: u32,
     },
     /// An API server that is shutting down closes its listener.
     StopsListening {
         /// The API server's control-plane node.
         master: MasterId,
-        /// The event is ignored unless this matches the API server's current process generation.
+        /// The event is ignored if the API server's process has started, received SIGTERM or exited since it was
+        /// scheduled.
         generation: u32,
     },
     /// An API server that is shutting down exits, or is killed at the end of its termination grace period.
     Killed {
         /// The API server's control-plane node.
         master: MasterId,
-        /// The event is ignored unless this matches the API server's current process generation.
+        /// The event is ignored if the API server's process has started, received SIGTERM or exited since it was
+        /// scheduled.
         generation: u32,
     },
     /// An API server without etcd is restarted because its liveness probe failed or its startup timed out.
     LivenessFails {
         /// The API server's control-plane node.
         master: MasterId,
-        /// The event is ignored unless this matches the API server's current liveness generation.
+        /// The event is ignored if etcd's availability has changed or the API server's process has stopped since.
         generation: u32,
     },
     /// An API server starts again after a liveness failure.
     Starts {
         /// The API server's control-plane node.
         master: MasterId,
-        /// The event is ignored unless this matches the API server's current process generation.
+        /// The event is ignored if the API server's process has started, received SIGTERM or exited since it was
+        /// scheduled.
         generation: u32,
     },
     /// An API server's etcd health check starts to fail, because etcd has been unavailable for longer than the check's
@@ -147,7 +152,8 @@ pub enum ApiEvent {
     Deregistered {
         /// The control-plane node being deregistered.
         master: MasterId,
-        /// The event is ignored unless this matches the load balancer target's current registration count.
+        /// The event is ignored if the API server has been registered with or deregistered from the load balancer
+        /// since.
         generation: u32,
     },
     /// The load balancer's flapping health checks of an API server switch between failing and passing.
@@ -161,7 +167,7 @@ pub enum ApiEvent {
     Marked {
         /// The API server's control-plane node.
         master: MasterId,
-        /// The event is ignored unless this matches the load balancer target's current health generation.
+        /// The event is ignored if the result of the load balancer's health check of the API server has changed since.
         generation: u32,
         /// Whether the API server receives new connections from now on.
         used: bool,
@@ -209,7 +215,7 @@ impl Api {
         let interval = ctx.spec.control_plane.load_balancer.interval;
         let phase = ctx.draw(Purpose::Phase, Name::new("api-balancer").part(index), 0).span_below(interval);
         self.servers.push(ApiServerState::new(Name::new("apiserver").part(index), node, version));
-        self.load_balancer.backends.push(rotation::ApiTarget {
+        self.load_balancer.backends.push(rotation::ApiServerLbTarget {
             health_check_offset: Time::ZERO + phase,
             registered,
             in_rotation: false,
@@ -224,7 +230,7 @@ impl Api {
     /// table.
     pub fn add_client(&mut self, kind: ClientKind, name: Name, route: Route, version: Version) -> ClientId {
         let client = self.clients.push(ApiClient::new(kind, name, route, version));
-        self.watchers.add(kind, client);
+        self.watchers.add_client(kind, client);
         client
     }
 
@@ -237,7 +243,7 @@ impl Api {
     pub fn begin(&mut self, ctx: &mut Ctx<'_>) {
         for master in self.servers.ids() {
             let server = &mut self.servers[master];
-            server.stage = server::ServerStage::Ready;
+            server.stage = server::ApiServerStage::Ready;
             (server.etcd_available, server.etcd_check_failing) = (true, false);
             server.starts = 1;
             let backend = &mut self.load_balancer.backends[master];
@@ -268,7 +274,7 @@ impl Api {
                 self.start_listening(master, ctx)
             }
             ApiEvent::Readies { master, generation } if self.is_current_generation(master, generation) => {
-                self.become_ready(master, ctx)
+                self.mark_server_ready(master, ctx)
             }
             ApiEvent::StopsListening { master, generation } if self.is_current_generation(master, generation) => {
                 self.close_listener(master, ctx);
@@ -288,25 +294,25 @@ impl Api {
             ApiEvent::EtcdMissed { master, generation } => {
                 if self.servers[master].liveness_generation == generation {
                     self.servers[master].etcd_check_failing = true;
-                    self.check_health(master, ctx);
+                    self.check_lb_health(master, ctx);
                 }
             }
             ApiEvent::StallNoticed { master, generation } => {
                 if self.servers[master].liveness_generation == generation {
-                    self.update_access_of_clients(master, ctx);
+                    self.update_clients_api_access(master, ctx);
                 }
             }
             ApiEvent::Deregistered { master, generation } => {
                 let backend = &self.load_balancer.backends[master];
                 if backend.registration_generation == generation && backend.in_rotation {
-                    self.set_in_rotation(master, false, ctx);
+                    self.set_in_lb_rotation(master, false, ctx);
                 }
             }
             ApiEvent::Marked { master, generation, used } => {
                 let backend = &self.load_balancer.backends[master];
                 let is_current = backend.health_generation == generation;
                 if is_current && backend.in_rotation != used && (backend.registered || !used) {
-                    self.set_in_rotation(master, used, ctx);
+                    self.set_in_lb_rotation(master, used, ctx);
                 }
             }
             ApiEvent::Flaps { master, generation } => self.toggle_flapping_health_check(master, generation, ctx),
@@ -361,7 +367,7 @@ impl Api {
 
     /// Whether the API server on this control-plane node is ready. Used for the status of the node's static pods.
     pub fn is_ready(&self, master: MasterId) -> bool {
-        self.servers[master].stage == server::ServerStage::Ready
+        self.servers[master].stage == server::ApiServerStage::Ready
     }
 
     /// Returns the version of the API server on this control-plane node, and whether it accepts connections.
@@ -416,7 +422,7 @@ impl Api {
 
     /// Re-evaluates the load balancer's health check of an API server. If the result changed, schedules the time at
     /// which the target is marked healthy or unhealthy.
-    fn check_health(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+    fn check_lb_health(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         let balancer = &ctx.spec.control_plane.load_balancer;
         let server = &self.servers[server_id];
         let reachable = ctx.net.reaches(server.node) && !ctx.net.api_cut;
@@ -426,7 +432,7 @@ impl Api {
                 crate::world::spec::HealthCheck::Tcp => server.accepts_connections(),
                 crate::world::spec::HealthCheck::Healthz => server.accepts_connections() && !server.etcd_check_failing,
                 crate::world::spec::HealthCheck::Readyz => {
-                    server.stage == server::ServerStage::Ready && !server.etcd_check_failing
+                    server.stage == server::ApiServerStage::Ready && !server.etcd_check_failing
                 }
             };
         let backend = &mut self.load_balancer.backends[server_id];
@@ -450,7 +456,7 @@ impl Api {
         self.trace_availability(ctx);
     }
 
-    fn set_in_rotation(&mut self, server_id: MasterId, in_rotation: bool, ctx: &mut Ctx<'_>) {
+    fn set_in_lb_rotation(&mut self, server_id: MasterId, in_rotation: bool, ctx: &mut Ctx<'_>) {
         self.load_balancer.backends[server_id].in_rotation = in_rotation;
         ctx.note(Fact::ServerInRotation { master: server_id, used: in_rotation });
         match ctx.spec.control_plane.load_balancer.balance {

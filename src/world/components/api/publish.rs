@@ -23,19 +23,19 @@ pub(super) struct Watchers {
     endpoint_watchers: Vec<ClientId>,
     /// The current leader of each leader-elected component, indexed by `Component`.
     leader_clients: [Option<ClientId>; 2],
-    /// For each client, the arrival time of its latest delivery (to keep watch events in order) and its number of
+    /// For each client, the arrival time of its latest watch delivery (to keep events in order) and its number of
     /// deliveries.
     last_delivery_and_count: IdVec<ClientId, (Time, u64)>,
-    /// Deliveries buffered for busy clients, with their arrival times. A busy client reads them only when it finishes
-    /// its work, so they need no scheduled events.
+    /// Watch deliveries buffered for busy clients, with their arrival times. A busy client reads them only when it
+    /// finishes its work, so they need no scheduled events.
     buffered_deliveries: IdVec<ClientId, VecDeque<(Time, Revision)>>,
-    /// Schedules an event for every delivery, even to busy clients. Tests use this to check that buffering does not
-    /// change results.
+    /// Schedules an event for every watch delivery, even to busy clients. Tests use this to check that buffering does
+    /// not change results.
     buffering_disabled: bool,
 }
 
 impl Watchers {
-    pub(super) fn add(&mut self, kind: ClientKind, client: ClientId) {
+    pub(super) fn add_client(&mut self, kind: ClientKind, client: ClientId) {
         self.last_delivery_and_count.push((Time::ZERO, 0));
         self.buffered_deliveries.push(VecDeque::new());
         if let ClientKind::Kubelet(node) | ClientKind::Proxy(node) | ClientKind::Router(_, node) = kind {
@@ -58,12 +58,11 @@ impl Watchers {
         self.clients_by_node.range(first..).take_while(move |(host, _)| *host == node).map(|(_, client)| *client)
     }
 
-    /// Whether the client is the current leader of its component.
     pub(super) fn is_leader(&self, client: ClientId) -> bool {
         self.leader_clients.contains(&Some(client))
     }
 
-    pub(super) fn remove_proxy(&mut self, client: ClientId) {
+    pub(super) fn remove_kube_proxy(&mut self, client: ClientId) {
         self.endpoint_watchers.retain(|other| *other != client);
         self.buffered_deliveries[client] = VecDeque::new();
     }
@@ -82,7 +81,7 @@ impl Api {
 
     /// Stops watch deliveries to the kube-proxy of a node that was permanently removed.
     pub fn forget_proxy(&mut self, client: ClientId) {
-        self.watchers.remove_proxy(client);
+        self.watchers.remove_kube_proxy(client);
     }
 
     /// Delivers the newest committed revision to every client that watches an object it changed. If `at_work` says that
@@ -161,8 +160,8 @@ impl Api {
         }
     }
 
-    /// Consumes the buffered deliveries that have reached a busy client by `now`, and returns the latest revision among
-    /// them.
+    /// Consumes the buffered watch events that have reached a busy client by `now`, and returns their latest store
+    /// revision.
     pub fn looks_up(&mut self, client: ClientId, now: Time) -> Option<Revision> {
         let coming = &mut self.watchers.buffered_deliveries[client];
         coming.front().filter(|(at, _)| *at <= now)?;
@@ -170,8 +169,8 @@ impl Api {
         coming.drain(..many).next_back().map(|(_, revision)| revision)
     }
 
-    /// Turns the client's buffered deliveries that have not arrived yet into scheduled events. Called when the client
-    /// stops being busy or loses its connection.
+    /// Turns the client's buffered watch deliveries that are still in transit into scheduled events. Called when the
+    /// client stops being busy or loses its connection.
     pub fn awaits(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         let coming = &mut self.watchers.buffered_deliveries[client];
         if coming.is_empty() {

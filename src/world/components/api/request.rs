@@ -42,13 +42,13 @@ pub struct Requests {
     in_flight_count: usize,
     /// Index into `pending` for each recent request, newest first. `None` marks a completed request.
     recent_indexes: VecDeque<Option<u32>>,
-    /// Maps request ids to indexes into `pending`, for long-lived requests that were moved out of `recent`.
+    /// Maps request ids to indexes into `pending`, for long-lived requests that were moved out of `recent_indexes`.
     older_indexes: BTreeMap<u32, u32>,
 }
 
 /// Maximum length of the `Requests::recent_indexes` index per request in flight. Beyond that, its oldest entries move
 /// to `Requests::older_indexes`.
-const MAX_INDEX_ENTRIES_PER_REQUEST: usize = 32;
+const RECENT_IDS_PER_PENDING_REQUEST: usize = 32;
 
 impl Requests {
     /// Adds a request and returns its new id.
@@ -77,7 +77,7 @@ impl Requests {
         };
         self.in_flight_count -= 1;
         while self.recent_indexes.back() == Some(&None)
-            || self.recent_indexes.len() > self.in_flight_count * MAX_INDEX_ENTRIES_PER_REQUEST
+            || self.recent_indexes.len() > self.in_flight_count * RECENT_IDS_PER_PENDING_REQUEST
         {
             if let Some(Some(stays)) = self.recent_indexes.pop_back() {
                 self.older_indexes.insert(self.next_id - 1 - self.recent_indexes.len() as u32, stays);
@@ -95,7 +95,7 @@ impl Requests {
             .map(|(id, _)| RequestId(id))
             .collect()
     }
-    /// Returns the number of requests added after `id`, which is its index in `recent`.
+    /// Returns the number of requests added after `id`, which is its index in `recent_indexes`.
     fn index_in_recent_requests(&self, id: RequestId) -> usize {
         self.next_id.wrapping_sub(id.0).wrapping_sub(1) as usize
     }
@@ -107,7 +107,7 @@ mod tests {
     use crate::world::ids::PodId;
 
     #[test]
-    fn a_completed_request_is_never_found_again() {
+    fn a_completed_api_request_is_removed_from_the_request_table() {
         let mut requests = Requests::default();
         let pending = PendingRequest {
             client: ClientId(0),
@@ -123,7 +123,7 @@ mod tests {
         let first = requests.add(pending.clone());
         assert!(requests.remove(first).is_some());
         let second = requests.add(pending.clone());
-        for _ in 0..2 * MAX_INDEX_ENTRIES_PER_REQUEST {
+        for _ in 0..2 * RECENT_IDS_PER_PENDING_REQUEST {
             let brief = requests.add(pending.clone());
             requests.remove(brief);
         }

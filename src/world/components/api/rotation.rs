@@ -10,14 +10,12 @@ use crate::world::spec::{ApiBalancerSpec, Balance};
 
 /// The load balancer's state for one API server target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct ApiTarget {
-    /// Health checks of this target run at `phase + k * interval`.
+pub(super) struct ApiServerLbTarget {
+    /// Health checks of this API server run at `health_check_offset + k * interval`.
     pub(super) health_check_offset: Time,
-    /// Whether the target is registered with the load balancer.
     pub(super) registered: bool,
     /// Whether the target is in rotation and receives new connections.
     pub(super) in_rotation: bool,
-    /// Whether a health check of the target would pass now.
     pub(super) passes_health_check: bool,
     /// Incremented when the health check result changes, so that stale `ApiEvent::Marked` events are ignored.
     pub(super) health_generation: u32,
@@ -30,7 +28,7 @@ pub(super) struct ApiTarget {
 /// The API load balancer's view of its targets.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ApiLoadBalancer {
-    pub(super) backends: IdVec<MasterId, ApiTarget>,
+    pub(super) backends: IdVec<MasterId, ApiServerLbTarget>,
     /// The target that received the last new connection, or the holder of the virtual IP address.
     pub(super) last_picked_server: Option<MasterId>,
     /// Injected extra delay before any change to a target takes effect.
@@ -112,8 +110,8 @@ mod tests {
     use crate::world::purpose::Purpose;
     use crate::world::testkit::{FakeCluster, small_spec};
 
-    fn api_target(in_rotation: bool) -> ApiTarget {
-        ApiTarget {
+    fn test_api_lb_target(in_rotation: bool) -> ApiServerLbTarget {
+        ApiServerLbTarget {
             health_check_offset: Time::ZERO,
             registered: true,
             in_rotation,
@@ -131,7 +129,7 @@ mod tests {
         fake.spec.control_plane.load_balancer.balance = Balance::RoundRobin;
         let spec = fake.spec.control_plane.load_balancer.clone();
         let mut rotation = ApiLoadBalancer {
-            backends: (0..3).map(|_| api_target(true)).collect(),
+            backends: (0..3).map(|_| test_api_lb_target(true)).collect(),
             last_picked_server: None,
             injected_delay: Span::ZERO,
         };

@@ -4,7 +4,7 @@
 //! sent on an established connection.
 
 use super::Api;
-use super::client::DIAL_TIMEOUT;
+use super::client::API_DIAL_TIMEOUT;
 use crate::base::{Name, Span};
 use crate::world::ids::MasterId;
 use crate::world::messages::effects::Ctx;
@@ -27,7 +27,7 @@ impl Api {
         let (mut tried, mut waited) = (Vec::new(), Span::ZERO);
         // A load balancer with no targets refuses the connection immediately.
         let mut failure = (ApiError::Refused, Span::ZERO);
-        while tried.len() as u64 <= u64::from(balancer.next_tries) && waited < DIAL_TIMEOUT {
+        while tried.len() as u64 <= u64::from(balancer.next_tries) && waited < API_DIAL_TIMEOUT {
             let rng_stream_name =
                 if tried.is_empty() { rng_stream_name } else { rng_stream_name.part(tried.len() as u64) };
             let draw = || ctx.draw(Purpose::ServerPick, rng_stream_name, attempt_number);
@@ -40,7 +40,7 @@ impl Api {
                 true => (ApiError::Refused, waited + balancer.connect_retry),
                 false => {
                     waited += balancer.connect_timeout;
-                    (ApiError::Timeout, DIAL_TIMEOUT)
+                    (ApiError::Timeout, API_DIAL_TIMEOUT)
                 }
             };
         }
@@ -59,7 +59,6 @@ impl Api {
         all
     }
 
-    /// Whether the API server is reachable and accepts connections.
     pub(super) fn accepts_connections(&self, server_id: MasterId, ctx: &Ctx<'_>) -> bool {
         let server = &self.servers[server_id];
         ctx.net.reaches(server.node) && server.accepts_connections()
@@ -101,7 +100,7 @@ mod tests {
     #[test]
     fn without_load_balancer_retries_connections_to_a_dead_server_time_out() {
         let found = dial_with_one_node_off(0, Span::secs(4));
-        let lost = found.iter().filter(|found| **found == Err((ApiError::Timeout, DIAL_TIMEOUT))).count();
+        let lost = found.iter().filter(|found| **found == Err((ApiError::Timeout, API_DIAL_TIMEOUT))).count();
         assert!((4..25).contains(&lost), "about a third of 40: {lost}");
     }
 }

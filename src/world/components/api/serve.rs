@@ -1,9 +1,11 @@
 //! API request processing (accept, pass to etcd, respond), and the start and exit of API server processes.
 
-use super::client::{ConnectionState, OVERLOAD_RETRY_AFTER, REQUEST_TIMEOUT};
+use super::client::{API_OVERLOAD_RETRY_AFTER, API_REQUEST_TIMEOUT, ConnectionState};
 use super::faults::is_allowed_when_etcd_full;
 use super::request::PendingRequest;
-use super::server::{ApiServerState, ConcurrencyDecision, ETCD_CHECK_TIMEOUT, STARTUP_ETCD_TIMEOUT, ServerStage};
+use super::server::{
+    API_STARTUP_ETCD_DIAL_TIMEOUT, ApiConcurrencyDecision, ApiServerStage, ApiServerState, ETCD_CHECK_TIMEOUT,
+};
 use super::{Api, ApiEvent, ApiNotice, skew};
 use crate::base::{Span, Time, Version};
 use crate::world::ids::{ClientId, MasterId, NodeId, RequestId};
@@ -50,7 +52,7 @@ impl Api {
         };
         let id = self.requests.add(pending);
         match hung {
-            true => ctx.at(departs + REQUEST_TIMEOUT, Event::Api(ApiEvent::TimesOut(id))),
+            true => ctx.at(departs + API_REQUEST_TIMEOUT, Event::Api(ApiEvent::TimesOut(id))),
             false => ctx.at(arrives, Event::Api(ApiEvent::Arrives(id))),
         }
     }
@@ -66,7 +68,7 @@ impl Api {
                 pending.server = to;
                 return ctx.at(ctx.now, Event::Api(ApiEvent::Arrives(id)));
             }
-            ConnectionState::Hung(_) => return ctx.after(REQUEST_TIMEOUT, Event::Api(ApiEvent::TimesOut(id))),
+            ConnectionState::Hung(_) => return ctx.after(API_REQUEST_TIMEOUT, Event::Api(ApiEvent::TimesOut(id))),
             ConnectionState::Disconnected => return self.fail_request(id, ApiError::Reset, ctx),
         }
         if !server.is_running() {
@@ -74,9 +76,11 @@ impl Api {
         }
         let renews = matches!(pending.change, Change::Lease { .. } | Change::Renew { .. });
         match server.check_concurrency(renews) {
-            ConcurrencyDecision::Admit => {}
-            ConcurrencyDecision::Queue => return server.queued_requests.push_back(id),
-            ConcurrencyDecision::Reject => return ctx.after(OVERLOAD_RETRY_AFTER, Event::Api(ApiEvent::Arrives(id))),
+            ApiConcurrencyDecision::Admit => {}
+            ApiConcurrencyDecision::Queue => return server.queued_requests.push_back(id),
+            ApiConcurrencyDecision::Reject => {
+                return ctx.after(API_OVERLOAD_RETRY_AFTER, Event::Api(ApiEvent::Arrives(id)));
+            }
         }
         if server.injected_write_delay > Span::ZERO && !pending.queued && !renews {
             pending.queued = true;
@@ -106,7 +110,7 @@ impl Api {
 
     /// Leaves a request waiting for etcd to become reachable, until the request times out.
     fn wait_for_etcd(&mut self, id: RequestId, ctx: &mut Ctx<'_>) {
-        ctx.after(REQUEST_TIMEOUT, Event::Api(ApiEvent::TimesOut(id)));
+        ctx.after(API_REQUEST_TIMEOUT, Event::Api(ApiEvent::TimesOut(id)));
     }
 
     /// Resumes the requests that were waiting for etcd, now that it is reachable again (the etcd client's
@@ -140,7 +144,7 @@ impl Api {
             }
         }
         let change = match &mut pending.change {
-            // Move the list instead of cloning it: the pending request's copy is not read after the commit.
+            // Move the endpoint list instead of cloning it: the pending request's copy is not read after the commit.
             Change::Endpoints { app, pods } => Change::Endpoints { app: *app, pods: std::mem::take(pods) },
             change => change.clone(),
         };
@@ -224,7 +228,7 @@ impl Api {
         let server = &mut self.servers[master];
         server.node = node;
         server.version = version;
-        server.stage = ServerStage::Starting;
+        server.stage = ApiServerStage::Starting;
         server.generation += 1;
         server.starts += 1;
         server.in_flight = 0;
@@ -240,32 +244,32 @@ impl Api {
     }
 
     pub(super) fn start_listening(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
-        self.servers[server_id].stage = ServerStage::Listening;
+        self.servers[server_id].stage = ApiServerStage::Listening;
         let server = self.servers[server_id].version;
         if let Some(client) = self.live_versions().find(|other| !skew::is_api_server_skew_allowed(*other, server)) {
             ctx.note(Fact::SkewBroken { master: server_id, server, client });
         }
         match self.servers[server_id].etcd_available {
-            true => self.schedule_readiness(server_id, ctx),
+            true => self.schedule_server_readiness(server_id, ctx),
             false => self.schedule_liveness_restart(server_id, ctx),
         }
-        self.check_health(server_id, ctx);
+        self.check_lb_health(server_id, ctx);
         self.resume_deferred_reconnects(server_id, ctx);
         ctx.notify(Notice::Api(ApiNotice::ServerChanged(server_id)));
     }
 
-    fn schedule_readiness(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+    fn schedule_server_readiness(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         let wait = ctx.spec.control_plane.api_server.ready.sample(&mut self.startup_rng(server_id, 1, ctx));
         let generation = self.servers[server_id].generation;
         ctx.after(wait, Event::Api(ApiEvent::Readies { master: server_id, generation }));
     }
 
-    pub(super) fn become_ready(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
-        if self.servers[server_id].stage == ServerStage::Listening && self.servers[server_id].etcd_available {
-            self.servers[server_id].stage = ServerStage::Ready;
+    pub(super) fn mark_server_ready(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+        if self.servers[server_id].stage == ApiServerStage::Listening && self.servers[server_id].etcd_available {
+            self.servers[server_id].stage = ApiServerStage::Ready;
             ctx.note(Fact::ServerReady { master: server_id });
             ctx.notify(Notice::Api(ApiNotice::ServerChanged(server_id)));
-            self.check_health(server_id, ctx);
+            self.check_lb_health(server_id, ctx);
         }
     }
 
@@ -273,18 +277,18 @@ impl Api {
     pub fn signal(&mut self, master: MasterId, signal: Signal, ctx: &mut Ctx<'_>) {
         let server = &mut self.servers[master];
         match (server.stage, signal) {
-            (ServerStage::Down | ServerStage::Draining, Signal::Term) => {}
+            (ApiServerStage::Down | ApiServerStage::Draining, Signal::Term) => {}
             (_, Signal::Kill) => self.exit_process(master, ctx),
-            (ServerStage::Starting, Signal::Term) => self.exit_process(master, ctx),
-            (ServerStage::Listening | ServerStage::Ready | ServerStage::ShutdownDelay, Signal::Term) => {
-                server.stage = ServerStage::ShutdownDelay;
+            (ApiServerStage::Starting, Signal::Term) => self.exit_process(master, ctx),
+            (ApiServerStage::Listening | ApiServerStage::Ready | ApiServerStage::ShutdownDelay, Signal::Term) => {
+                server.stage = ApiServerStage::ShutdownDelay;
                 server.generation += 1;
                 server.liveness_generation += 1;
                 let generation = server.generation;
                 ctx.note(Fact::ServerStopping { master });
                 ctx.after(ctx.spec.control_plane.api_server.grace, Event::Api(ApiEvent::Killed { master, generation }));
                 self.schedule_listener_close(master, ctx);
-                self.check_health(master, ctx);
+                self.check_lb_health(master, ctx);
                 ctx.notify(Notice::Api(ApiNotice::ServerChanged(master)));
             }
         }
@@ -297,12 +301,12 @@ impl Api {
         // Incrementing the generation also cancels any scheduled restart of the API server.
         server.generation += 1;
         server.liveness_generation += 1;
-        if server.stage == ServerStage::Down {
+        if server.stage == ApiServerStage::Down {
             return;
         }
-        server.stage = ServerStage::Down;
+        server.stage = ApiServerStage::Down;
         server.in_flight = 0;
-        // Retry the queued requests now. They fail because their connection is closed.
+        // Retry the API server's queued requests now, so that they fail because their connection is closed.
         for id in std::mem::take(&mut server.queued_requests) {
             ctx.at(ctx.now, Event::Api(ApiEvent::Arrives(id)));
         }
@@ -323,7 +327,7 @@ impl Api {
         for request in self.requests.ids_matching(|pending| heard && pending.server == server_id && pending.taken) {
             self.fail_request(request, ApiError::Reset, ctx);
         }
-        self.check_health(server_id, ctx);
+        self.check_lb_health(server_id, ctx);
         ctx.notify(Notice::Api(ApiNotice::ServerChanged(server_id)));
     }
 
@@ -340,10 +344,10 @@ impl Api {
         if serves {
             server.etcd_check_failing = false;
             self.refill_watch_caches(master, ctx);
-            if self.servers[master].stage == ServerStage::Listening {
-                self.schedule_readiness(master, ctx);
+            if self.servers[master].stage == ApiServerStage::Listening {
+                self.schedule_server_readiness(master, ctx);
             }
-            self.update_access_of_clients(master, ctx);
+            self.update_clients_api_access(master, ctx);
         } else {
             ctx.after(ETCD_CHECK_TIMEOUT, Event::Api(ApiEvent::EtcdMissed { master, generation }));
             ctx.after(
@@ -355,7 +359,7 @@ impl Api {
             self.update_leader_election_client_access(master, ctx);
         }
         self.reschedule_endpoint_removal(master, ctx);
-        self.check_health(master, ctx);
+        self.check_lb_health(master, ctx);
     }
 
     /// Schedules the restart of an API server that has no etcd. A ready server is killed by its liveness probe, and one
@@ -366,14 +370,14 @@ impl Api {
             return;
         }
         let (server, generation) = (&self.servers[server_id], self.servers[server_id].liveness_generation);
-        let phase = ctx.draw(Purpose::ProbePhase, server.name, 0).span_below(super::server::LIVENESS_PERIOD);
+        let phase = ctx.draw(Purpose::ProbePhase, server.name, 0).span_below(super::server::API_LIVENESS_PROBE_PERIOD);
         let at = match server.stage {
-            ServerStage::Listening => ctx.now + STARTUP_ETCD_TIMEOUT,
-            ServerStage::Down
-            | ServerStage::Starting
-            | ServerStage::Ready
-            | ServerStage::ShutdownDelay
-            | ServerStage::Draining => {
+            ApiServerStage::Listening => ctx.now + API_STARTUP_ETCD_DIAL_TIMEOUT,
+            ApiServerStage::Down
+            | ApiServerStage::Starting
+            | ApiServerStage::Ready
+            | ApiServerStage::ShutdownDelay
+            | ApiServerStage::Draining => {
                 ApiServerState::liveness_kill_at(Time::ZERO + phase, ctx.now, flags.liveness_failures)
             }
         };
@@ -391,7 +395,7 @@ impl Api {
     }
 
     pub(super) fn on_liveness_failure(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
-        if self.servers[server_id].stage == ServerStage::Down {
+        if self.servers[server_id].stage == ApiServerStage::Down {
             return;
         }
         self.exit_process(server_id, ctx);

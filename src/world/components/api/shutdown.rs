@@ -12,7 +12,7 @@
 //! kubernetes PR 103296 and issue 131052.
 
 use super::client::{ApiClient, ConnectionState, Route};
-use super::server::{ApiServerState, ServerStage};
+use super::server::{ApiServerStage, ApiServerState};
 use super::{Api, ApiEvent, ApiNotice};
 use crate::base::Span;
 use crate::world::behaviour::Behaviour;
@@ -24,21 +24,21 @@ use crate::world::spec::OnDown;
 use crate::world::store::Component;
 use crate::world::tables::watch::ClientKind;
 
-/// Minimum time from closing the listener to process exit.
-/// Source: rollproof, measured on 1.36.2 API servers with no open watches.
-const MIN_EXIT_DELAY: Span = Span::millis(1300);
+/// Minimum time from an API server closing its listener to its exit. Source: rollproof, measured on 1.36.2 API servers
+/// with no open watches.
+const MIN_API_SERVER_EXIT_TIME: Span = Span::millis(1300);
 /// Interval at which a terminating API server checks whether its last connection has closed.
 /// Source: Go `net/http/server.go`, shutdownPollIntervalMax.
-const CONNECTION_POLL_INTERVAL: Span = Span::millis(500);
+const SHUTDOWN_CONNECTION_POLL_INTERVAL: Span = Span::millis(500);
 /// Maximum time for an API server with a working etcd to remove itself from the `kubernetes` Service.
 /// Source: rollproof, measured on 1.36.2 API servers, which all refused connections after this time.
-const MAX_ENDPOINT_REMOVAL_TIME: Span = Span::millis(100);
+const MAX_API_ENDPOINT_REMOVAL_TIME: Span = Span::millis(100);
 /// How long an API server without etcd tries to remove itself from the `kubernetes` Service. Source:
 /// `kubernetesservice/controller.go`, twice the EndpointInterval of `pkg/controlplane/instance.go`.
-const ENDPOINT_REMOVAL_TIMEOUT: Span = Span::secs(20);
+const API_ENDPOINT_REMOVAL_TIMEOUT: Span = Span::secs(20);
 /// Maximum time that a terminating API server waits for open watches.
 /// Source: `secure_serving.go` RunServer, the shutdown timeout.
-const WATCH_DRAIN_TIMEOUT: Span = Span::secs(60);
+const WATCH_SHUTDOWN_TIMEOUT: Span = Span::secs(60);
 
 impl Api {
     /// After SIGTERM, schedules the closing of the listener for when the shutdown delay has passed and the API server
@@ -51,7 +51,7 @@ impl Api {
             match (Behaviour::of(server.version).deregisters_first, server.etcd_available) {
                 (false, _) => ctx.now,
                 (true, true) => ctx.now + server.sample_endpoint_removal_time(ctx),
-                (true, false) => ctx.now + ENDPOINT_REMOVAL_TIMEOUT,
+                (true, false) => ctx.now + API_ENDPOINT_REMOVAL_TIMEOUT,
             };
         let (ends, generation) = (server.shutdown_deadlines.listener_closes_at(), server.generation);
         ctx.at(ends, Event::Api(ApiEvent::StopsListening { master: server_id, generation }));
@@ -61,14 +61,14 @@ impl Api {
     /// unavailable.
     pub(super) fn reschedule_endpoint_removal(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         let server = &mut self.servers[server_id];
-        if server.stage != ServerStage::ShutdownDelay || server.shutdown_deadlines.endpoint_removed_at <= ctx.now {
+        if server.stage != ApiServerStage::ShutdownDelay || server.shutdown_deadlines.endpoint_removed_at <= ctx.now {
             return;
         }
         server.shutdown_deadlines.endpoint_removed_at = match server.etcd_available {
             true => {
                 server.shutdown_deadlines.endpoint_removed_at.min(ctx.now + server.sample_endpoint_removal_time(ctx))
             }
-            false => ctx.now + ENDPOINT_REMOVAL_TIMEOUT,
+            false => ctx.now + API_ENDPOINT_REMOVAL_TIMEOUT,
         };
         let (ends, generation) = (server.shutdown_deadlines.listener_closes_at(), server.generation);
         ctx.at(ends, Event::Api(ApiEvent::StopsListening { master: server_id, generation }));
@@ -77,11 +77,11 @@ impl Api {
     /// Closes a terminating API server's listener, unless the time for that has been postponed.
     pub(super) fn close_listener(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         let server = &mut self.servers[server_id];
-        if server.stage != ServerStage::ShutdownDelay || ctx.now < server.shutdown_deadlines.listener_closes_at() {
+        if server.stage != ApiServerStage::ShutdownDelay || ctx.now < server.shutdown_deadlines.listener_closes_at() {
             return;
         }
-        server.stage = ServerStage::Draining;
-        self.check_health(server_id, ctx);
+        server.stage = ApiServerStage::Draining;
+        self.check_lb_health(server_id, ctx);
         ctx.notify(Notice::Api(ApiNotice::ServerChanged(server_id)));
         self.disconnect_clients(server_id, ctx);
         self.exit_if_drained(server_id, ctx);
@@ -112,7 +112,7 @@ impl Api {
             }
         }
         self.servers[server_id].has_lingering_watches = watched;
-        ctx.after(WATCH_DRAIN_TIMEOUT, Event::Api(ApiEvent::Killed { master: server_id, generation }));
+        ctx.after(WATCH_SHUTDOWN_TIMEOUT, Event::Api(ApiEvent::Killed { master: server_id, generation }));
     }
 
     /// Moves the load-balanced clients off a deregistered replica of a managed control plane before its etcd member is
@@ -171,7 +171,7 @@ impl Api {
     /// open watches.
     pub(super) fn exit_if_drained(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         let server = &self.servers[server_id];
-        if server.stage != ServerStage::Draining || server.in_flight > 0 {
+        if server.stage != ApiServerStage::Draining || server.in_flight > 0 {
             return;
         }
         if !Behaviour::of(server.version).watches_hold_server {
@@ -181,7 +181,8 @@ impl Api {
             |client: ClientId| self.clients[client].is_local_client_of(server_id) && self.has_open_watches(client);
         if !server.has_lingering_watches && !self.clients.ids().any(holds) {
             let (generation, closed) = (server.generation, server.shutdown_deadlines.listener_closes_at());
-            let at = ctx.now.next_tick(closed, CONNECTION_POLL_INTERVAL).max(closed + MIN_EXIT_DELAY);
+            let at =
+                ctx.now.next_tick(closed, SHUTDOWN_CONNECTION_POLL_INTERVAL).max(closed + MIN_API_SERVER_EXIT_TIME);
             ctx.at(at, Event::Api(ApiEvent::Killed { master: server_id, generation }));
         }
     }
@@ -201,7 +202,7 @@ impl Api {
 impl ApiServerState {
     /// Samples how long the API server takes to remove its address from the `kubernetes` Service.
     fn sample_endpoint_removal_time(&self, ctx: &Ctx<'_>) -> Span {
-        ctx.draw(Purpose::Deregistration, self.name, u64::from(self.starts)).span_below(MAX_ENDPOINT_REMOVAL_TIME)
+        ctx.draw(Purpose::Deregistration, self.name, u64::from(self.starts)).span_below(MAX_API_ENDPOINT_REMOVAL_TIME)
     }
 }
 

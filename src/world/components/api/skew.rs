@@ -7,15 +7,15 @@ use crate::world::behaviour::Behaviour;
 use crate::world::tables::watch::ClientKind;
 
 /// Maximum number of minor versions by which a controller manager or scheduler may be older than its API server.
-const MAX_CONTROLLER_SKEW: u16 = 1;
+const MAX_CONTROLLER_MINOR_SKEW: u16 = 1;
 /// Maximum difference in minor version between two API servers of one cluster.
-const MAX_API_SERVER_SKEW: u16 = 1;
+const MAX_API_SERVER_MINOR_SKEW: u16 = 1;
 
 /// Whether the skew policy allows a client of this kind at version `client` to use an API server at version `server`.
 pub(super) fn is_client_skew_allowed(kind: ClientKind, client: Version, server: Version) -> bool {
     let older = match kind {
         ClientKind::Kubelet(_) => Behaviour::of(client).kubelet_skew,
-        ClientKind::Elected(..) => MAX_CONTROLLER_SKEW,
+        ClientKind::Elected(..) => MAX_CONTROLLER_MINOR_SKEW,
         // A kube-proxy has its kubelet's version, so the kubelet's check already reports any skew violation. Also, not
         // every kube-proxy is simulated.
         ClientKind::Proxy(_) | ClientKind::Router(..) | ClientKind::Operator(_) => return true,
@@ -25,7 +25,7 @@ pub(super) fn is_client_skew_allowed(kind: ClientKind, client: Version, server: 
 
 /// Whether two API servers may serve one cluster.
 pub(super) fn is_api_server_skew_allowed(one: Version, other: Version) -> bool {
-    one.minor.abs_diff(other.minor) <= MAX_API_SERVER_SKEW
+    one.minor.abs_diff(other.minor) <= MAX_API_SERVER_MINOR_SKEW
 }
 
 #[cfg(test)]

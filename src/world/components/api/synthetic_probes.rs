@@ -1,8 +1,8 @@
-//! API access for synthetic probes, which open a new connection for each request.
+//! API access for synthetic probes (periodic test requests), which open a new connection for each request.
 
 use super::Api;
-use super::client::DIAL_TIMEOUT;
-use super::server::ConcurrencyDecision;
+use super::client::API_DIAL_TIMEOUT;
+use super::server::ApiConcurrencyDecision;
 use crate::base::{Name, Span};
 use crate::world::ids::MasterId;
 use crate::world::messages::effects::Ctx;
@@ -24,13 +24,13 @@ impl Api {
         ctx: &Ctx<'_>,
     ) -> Result<(MasterId, Span), (ApiError, Span)> {
         if ctx.net.api_cut {
-            return Err((ApiError::Timeout, DIAL_TIMEOUT));
+            return Err((ApiError::Timeout, API_DIAL_TIMEOUT));
         }
         let reached = match target {
             None => self.route_connection(key.0, key.1, ctx),
             Some(master) if self.accepts_connections(master, ctx) => Ok((master, Span::ZERO)),
             Some(master) if ctx.net.reaches(self.servers[master].node) => Err((ApiError::Refused, Span::ZERO)),
-            Some(_) => Err((ApiError::Timeout, DIAL_TIMEOUT)),
+            Some(_) => Err((ApiError::Timeout, API_DIAL_TIMEOUT)),
         };
         reached.map_err(|(error, after)| match error {
             ApiError::Timeout => (error, after),
@@ -47,7 +47,7 @@ impl Api {
         if !server.is_running() {
             return Err(ApiError::Reset);
         }
-        if server.check_concurrency(false) == ConcurrencyDecision::Reject {
+        if server.check_concurrency(false) == ApiConcurrencyDecision::Reject {
             return Err(ApiError::TooManyRequests);
         }
         if self.etcd_full {

@@ -24,7 +24,7 @@ impl Api {
     pub fn resigns(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
         if let Balance::Held { .. } = ctx.spec.control_plane.load_balancer.balance {
             self.load_balancer.backends[master].released_virtual_ip = true;
-            self.check_health(master, ctx);
+            self.check_lb_health(master, ctx);
         }
     }
 

@@ -17,7 +17,7 @@ use crate::world::purpose::Purpose;
 /// Source: `interceptor.go` maxNoLeaderCnt.
 const MAX_LEADERLESS_ELECTION_TIMEOUTS: u64 = 3;
 /// Interval between a watch cache's attempts to relist from etcd. Source: `cacher.go` NewCacherFromConfig.
-const RELIST_INTERVAL: Span = Span::secs(1);
+const WATCH_CACHE_RELIST_PERIOD: Span = Span::secs(1);
 /// `Retry-After` value with which an API server rejects watches while its cache is initializing. Source: KEP-4568.
 const WATCH_RETRY_AFTER: Span = Span::secs(1);
 
@@ -34,7 +34,7 @@ impl Api {
         let Some(since) = server.etcd_leaderless_since.take() else { return };
         if ctx.now.since(since) >= ctx.spec.control_plane.etcd.election * MAX_LEADERLESS_ELECTION_TIMEOUTS {
             let mut draw = ctx.draw(Purpose::CacheSync, server.name, u64::from(server.liveness_generation));
-            server.watch_caches_ready_at = ctx.now + draw.span_below(RELIST_INTERVAL);
+            server.watch_caches_ready_at = ctx.now + draw.span_below(WATCH_CACHE_RELIST_PERIOD);
         }
     }
 

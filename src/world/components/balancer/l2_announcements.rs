@@ -11,12 +11,13 @@ use crate::world::ids::{AppId, NodeId, PodId, PoolId};
 use crate::world::messages::effects::{Ctx, Notice};
 use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
-use crate::world::spec::{AnnouncerElection, ExternalPolicy, L2Announcement};
+use crate::world::spec::{ExternalPolicy, L2Announcement, L2AnnouncerElection};
 use crate::world::store::{Endpoint, Revision};
 use crate::world::tables::targets::Target;
 
-/// How often a node that cannot reach the API tries to acquire a Lease. Source: Cilium, `leaseRetryPeriod`.
-const LEASE_RETRY_PERIOD: Span = Span::secs(2);
+/// How often a node that cannot reach the API tries to acquire an L2 announcement Lease. Source: Cilium,
+/// `leaseRetryPeriod`.
+const CILIUM_LEASE_RETRY_PERIOD: Span = Span::secs(2);
 
 /// The Service addresses that nodes announce on the local network (layer 2), as with MetalLB.
 #[derive(Clone, Debug, Default)]
@@ -162,7 +163,7 @@ impl L2AnnouncementState {
             Some(holder) if !self.can_announce(holder, app, ctx) => Some(address.spec.handover),
             Some(holder) => {
                 let outranks = |node| self.election_rank(node, app, ctx) < self.election_rank(holder, app, ctx);
-                (address.spec.election == AnnouncerElection::Hash && has_candidate(&outranks))
+                (address.spec.election == L2AnnouncerElection::Hash && has_candidate(&outranks))
                     .then_some(address.spec.handover)
             }
         };
@@ -187,8 +188,8 @@ impl L2AnnouncementState {
     pub(super) fn elect_address_holder(&mut self, app: AppId, ctx: &mut Ctx<'_>) {
         let Some(address) = self.addresses.get(&app).copied() else { return };
         let winner = match address.spec.election {
-            AnnouncerElection::Hash => self.elect_announcing_node(app, |_| true, ctx),
-            AnnouncerElection::Lease => {
+            L2AnnouncerElection::Hash => self.elect_announcing_node(app, |_| true, ctx),
+            L2AnnouncerElection::Lease => {
                 // If a webhook intercepts Lease renewals, they are simulated as individual writes, so `is_beating` does
                 // not show whether the node can reach the API.
                 let reaches_api = |node| ctx.pulses.is_beating(node) || ctx.spec.asks_about_leases();
@@ -197,7 +198,7 @@ impl L2AnnouncementState {
             }
         };
         if winner.is_none() && self.elect_announcing_node(app, |_| true, ctx).is_some() {
-            return self.schedule_election(app, LEASE_RETRY_PERIOD, ctx);
+            return self.schedule_election(app, CILIUM_LEASE_RETRY_PERIOD, ctx);
         }
         let (holder, is_vacant) = (winner.or(address.announcing_node), winner.is_none());
         self.addresses.insert(
@@ -244,8 +245,8 @@ impl L2AnnouncementState {
     /// the same in every election, whereas a Lease-based rank is sampled anew.
     fn election_rank(&self, node: NodeId, app: AppId, ctx: &Ctx<'_>) -> u64 {
         let round = self.addresses.get(&app).map_or(0, |address| match address.spec.election {
-            AnnouncerElection::Hash => 0,
-            AnnouncerElection::Lease => address.election_count,
+            L2AnnouncerElection::Hash => 0,
+            L2AnnouncerElection::Lease => address.election_count,
         });
         let name = self.nodes[node].name.with(Name::new(&ctx.spec.apps[app].name));
         ctx.draw(Purpose::Balancer, name, u64::from(round)).bits()

@@ -12,8 +12,8 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 
 use l2_announcements::L2AnnouncementState;
-use nodes::{NodeTargets, TargetChange};
-use target_group::{Backend, TargetGroup};
+use nodes::{LbTargetChange, NodeTargets};
+use target_group::{LbTargetState, TargetGroup};
 
 use crate::base::{Collect, CopyOnWrite, Id, IdVec, Name, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
@@ -27,16 +27,16 @@ use crate::world::tables::serving::Serving;
 use crate::world::tables::targets::{Target, TargetListChange};
 
 /// The period of the service controller's node sync. Source: `nodeSyncPeriod`, service controller.
-const NODE_SYNC_PERIOD: Span = Span::secs(100);
+const LB_NODE_SYNC_PERIOD: Span = Span::secs(100);
 
 /// How often the load balancer controller polls the health of a target whose pod waits at a readiness gate.
 /// Source: aws-load-balancer-controller `pkg/targetgroupbinding/resource_manager.go`, the target health's requeue.
-const HEALTH_POLL_INTERVAL: Span = Span::secs(15);
+const LB_TARGET_HEALTH_POLL_PERIOD: Span = Span::secs(15);
 
 /// An event of an external load balancer or its controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BalancerEvent {
-    /// The service controller reconciles the targets with the nodes.
+    /// The service controller reconciles the load balancers' targets with the cluster's nodes.
     SyncsNodes,
     /// A target's registration, deregistration or change of health takes effect. For a Service with a layer 2 address,
     /// the election of its announcing node takes effect.
@@ -45,7 +45,8 @@ pub enum BalancerEvent {
         app: AppId,
         /// The target's index in the load balancer.
         target: u32,
-        /// The target's transition count. The event is ignored if another transition has begun since.
+        /// The load balancer target's count of registration and health changes. The event is ignored if it has changed
+        /// since.
         generation: u32,
     },
     /// The connection draining timeout of a deregistered target expires.
@@ -54,7 +55,8 @@ pub enum BalancerEvent {
         app: AppId,
         /// The target's index in the load balancer.
         target: u32,
-        /// The target's transition count. The event is ignored if another transition has begun since.
+        /// The load balancer target's count of registration and health changes. The event is ignored if it has changed
+        /// since.
         generation: u32,
     },
     /// The load balancer controller polls the health of a target whose pod waits at a readiness gate. For a Service
@@ -67,20 +69,19 @@ pub enum BalancerEvent {
     },
 }
 
-/// One workload's load balancer.
 #[derive(Clone, Debug)]
-struct Balancer {
+struct ServiceBalancer {
     group: TargetGroup,
-    /// The index of each pod that has ever been a target.
+    /// The load balancer target index of each pod that has ever been a target.
     pod_indices: BTreeMap<PodId, u32>,
-    /// The pods that the controller wants as targets.
+    /// The pods that the load balancer controller wants to have registered as targets.
     desired_pods: BTreeSet<PodId>,
 }
 
 /// All external load balancers.
 #[derive(Clone, Debug, Default)]
 pub struct Balancers {
-    apps: IdVec<AppId, Option<CopyOnWrite<Balancer>>>,
+    apps: IdVec<AppId, Option<CopyOnWrite<ServiceBalancer>>>,
     /// The workloads that have a load balancer, sorted.
     apps_with_balancer: CopyOnWrite<Vec<AppId>>,
     nodes: NodeTargets,
@@ -89,9 +90,9 @@ pub struct Balancers {
     is_sync_scheduled: bool,
     /// The version-specific behaviour and the API client of the leading controller manager, if there is one.
     service_controller: Option<(Behaviour, ClientId)>,
-    /// The time of one periodic node sync. All others are a multiple of the sync period before or after it.
+    /// The time of one of the service controller's periodic node syncs. All others are whole sync periods away from it.
     sync_phase: Time,
-    /// Number of node syncs that node changes have triggered. Seeds each sync's random delay.
+    /// Number of service controller node syncs that node changes have triggered. Seeds each sync's random delay.
     triggered_syncs: u64,
 }
 
@@ -100,10 +101,10 @@ impl Balancers {
     pub fn new(ctx: &Ctx<'_>) -> Balancers {
         let empty = |spec: &ServiceBalancerSpec| {
             let group = TargetGroup::new(spec.fail_open);
-            CopyOnWrite::from(Balancer { group, pod_indices: BTreeMap::new(), desired_pods: BTreeSet::new() })
+            CopyOnWrite::from(ServiceBalancer { group, pod_indices: BTreeMap::new(), desired_pods: BTreeSet::new() })
         };
         let apps = &ctx.spec.apps;
-        let phase = ctx.draw(Purpose::Phase, Name::new("service-controller"), 0).span_below(NODE_SYNC_PERIOD);
+        let phase = ctx.draw(Purpose::Phase, Name::new("service-controller"), 0).span_below(LB_NODE_SYNC_PERIOD);
         let announced = L2AnnouncementState::new(ctx);
         let balancer = |app: AppId| apps[app].balancer.as_ref().filter(|_| !announced.has_address_for(app));
         Balancers {
@@ -117,20 +118,20 @@ impl Balancers {
 
     /// Adds an instance that may register as a node.
     pub fn add(&mut self, node: NodeId, name: Name, pool: Option<PoolId>) {
-        self.nodes.add(node, name, pool);
+        self.nodes.add_node(node, name, pool);
         if let Some(announced) = self.l2_announcements_mut() {
             announced.add_node(node, name, pool);
         }
     }
 
-    /// The targets that receive new connections.
+    /// The targets (nodes or pods) to which the workload's load balancer sends new connections.
     pub fn used(&self, app: AppId) -> Vec<Target> {
         let announced = || self.announced_addresses.traffic_target_of(app).into_iter().collect();
         self.apps[app].as_ref().map_or_else(announced, |balancer| balancer.group.active_targets())
     }
 
-    /// Updates `targets`, the result of the previous call for `app`, to equal [`Balancers::used`]. Returns the part of
-    /// it that was replaced.
+    /// Updates `targets`, the previous result for `app`, to the targets that now get new connections
+    /// ([`Balancers::used`]). Returns the part that was replaced.
     pub(crate) fn publish_targets(&mut self, app: AppId, targets: &mut Vec<Target>) -> TargetListChange {
         if let Some(group) = self.target_group_mut(app) {
             return group.publish_active_targets(targets);
@@ -173,11 +174,11 @@ impl Balancers {
     /// Records which controller manager leads, and therefore runs the service controller.
     pub fn controller_is(&mut self, leader: Option<(Version, ClientId)>, ctx: &mut Ctx<'_>) {
         self.service_controller = leader.map(|(version, client)| (Behaviour::of(version), client));
-        self.nodes.force_full_sync();
+        self.nodes.force_full_node_sync();
         self.nodes_changed(ctx);
     }
 
-    /// Schedules a node sync after a change to a Node object.
+    /// Schedules the service controller's sync of load balancer targets after a change to a Node object.
     pub fn nodes_changed(&mut self, ctx: &mut Ctx<'_>) {
         let Some((behaviour, _)) = self.service_controller else { return };
         if self.is_sync_scheduled || self.apps_with_balancer.is_empty() {
@@ -190,7 +191,7 @@ impl Balancers {
                 let mut draw = ctx.draw(Purpose::Balancer, Name::new("sync"), self.triggered_syncs);
                 ctx.now + ctx.spec.timings.watch.sample(&mut draw)
             }
-            false => ctx.now.next_tick(self.sync_phase, NODE_SYNC_PERIOD),
+            false => ctx.now.next_tick(self.sync_phase, LB_NODE_SYNC_PERIOD),
         };
         ctx.at(at, Event::Balancer(BalancerEvent::SyncsNodes));
     }
@@ -200,7 +201,7 @@ impl Balancers {
         if self.announced_addresses.has_address_for(app) {
             self.announced_addresses.on_endpoints_changed(app, ctx);
         } else if self.service_controller.is_some() {
-            self.sync_targets(app, &[], ctx);
+            self.sync_lb_targets(app, &[], ctx);
         }
     }
 
@@ -219,7 +220,7 @@ impl Balancers {
                 let Some((behaviour, _)) = self.service_controller else { return };
                 let nodes = self.nodes.sync(&behaviour, ctx);
                 for app in self.apps_with_balancer.clone().iter() {
-                    self.sync_targets(*app, &nodes, ctx);
+                    self.sync_lb_targets(*app, &nodes, ctx);
                 }
             }
             BalancerEvent::Settles { app, .. } if self.announced_addresses.has_address_for(app) => {
@@ -231,7 +232,7 @@ impl Balancers {
             BalancerEvent::Settles { app, target, generation } => {
                 self.complete_registration(app, target, ctx);
                 if self.backend(app, target).is_some_and(|backend| backend.generation == generation) {
-                    self.apply_in_service_change(app, target, ctx);
+                    self.apply_target_health_change(app, target, ctx);
                 }
             }
             BalancerEvent::Severs { app, target, generation } => {
@@ -243,7 +244,7 @@ impl Balancers {
         }
     }
 
-    fn backend(&self, app: AppId, target_index: u32) -> Option<&Backend> {
+    fn backend(&self, app: AppId, target_index: u32) -> Option<&LbTargetState> {
         self.apps[app].as_ref()?.group.backends.get(target_index as usize)
     }
 
@@ -254,8 +255,9 @@ impl Balancers {
     /// Marks a load balancer target as registered once its registration delay has passed, even if a health check change
     /// has made the scheduled event stale.
     fn complete_registration(&mut self, app: AppId, target_index: u32, ctx: &mut Ctx<'_>) {
-        let is_due =
-            |backend: &Backend| backend.should_register && !backend.is_registered() && backend.registered_at <= ctx.now;
+        let is_due = |backend: &LbTargetState| {
+            backend.should_register && !backend.is_registered() && backend.registered_at <= ctx.now
+        };
         if self.backend(app, target_index).is_some_and(is_due)
             && let Some(group) = self.target_group_mut(app)
         {
@@ -267,7 +269,7 @@ impl Balancers {
     }
 
     /// Takes a target in or out of service, and closes its connections if the load balancer does so.
-    fn apply_in_service_change(&mut self, app: AppId, target_index: u32, ctx: &mut Ctx<'_>) {
+    fn apply_target_health_change(&mut self, app: AppId, target_index: u32, ctx: &mut Ctx<'_>) {
         let (Some(spec), Some(group)) = (&ctx.spec.apps[app].balancer, self.target_group_mut(app)) else { return };
         let backend = group.backends[target_index as usize].clone();
         group.set_in_service(target_index, backend.will_be_in_service);
@@ -297,18 +299,21 @@ impl Balancers {
         if let Some((_, client)) = self.service_controller.filter(|_| backend.is_in_service()) {
             ctx.write(client, Change::PodStatus { pod, phase: Phase::Running, ready: true }, Reply::Never);
         }
-        ctx.after(HEALTH_POLL_INTERVAL, Event::Balancer(BalancerEvent::AsksHealth { app, target: target_index }));
+        ctx.after(
+            LB_TARGET_HEALTH_POLL_PERIOD,
+            Event::Balancer(BalancerEvent::AsksHealth { app, target: target_index }),
+        );
     }
 
-    /// Reconciles the workload's pod targets, or applies `node_changes` if its targets are nodes.
-    fn sync_targets(&mut self, app: AppId, node_changes: &[TargetChange], ctx: &mut Ctx<'_>) {
+    /// Reconciles the pod targets of the workload's load balancer, or applies `node_changes` if its targets are nodes.
+    fn sync_lb_targets(&mut self, app: AppId, node_changes: &[LbTargetChange], ctx: &mut Ctx<'_>) {
         let (Some(spec), Some(balancer)) = (&ctx.spec.apps[app].balancer, &mut self.apps[app]) else { return };
         let pods = spec.to_pods.then(|| balancer.sync_pods(app, spec, ctx));
         for change in pods.as_deref().unwrap_or(node_changes) {
             if change.index as usize == balancer.group.backends.len() {
                 balancer.group.backends.push(new_backend(change, app, spec, ctx));
             }
-            register_or_deregister(&mut balancer.group, app, change.index, change.should_register, ctx);
+            set_lb_target_registration(&mut balancer.group, app, change.index, change.should_register, ctx);
         }
     }
 
@@ -316,9 +321,9 @@ impl Balancers {
     pub fn deregister(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let Some(index) = self.nodes.deregister(node) else { return };
         let apps = &ctx.spec.apps;
-        for &app in self.apps_with_balancer.iter().filter(|app| has_node_targets(&apps[**app])) {
+        for &app in self.apps_with_balancer.iter().filter(|app| lb_targets_are_nodes(&apps[**app])) {
             if let Some(balancer) = &mut self.apps[app] {
-                register_or_deregister(&mut balancer.group, app, index, false, ctx);
+                set_lb_target_registration(&mut balancer.group, app, index, false, ctx);
             }
         }
     }
@@ -328,13 +333,13 @@ impl Balancers {
         self.recheck_l2_announcements(node, ctx);
         let Some(index) = self.nodes.target_index(node) else { return };
         let apps = &ctx.spec.apps;
-        for &app in self.apps_with_balancer.clone().iter().filter(|app| has_node_targets(&apps[**app])) {
+        for &app in self.apps_with_balancer.clone().iter().filter(|app| lb_targets_are_nodes(&apps[**app])) {
             self.check_health(app, index, ctx);
         }
     }
 
-    /// Like [`Balancers::node_changed`] after a kube-proxy sync from revision `from` to `to`, but skips the load
-    /// balancers whose endpoints and pods are unchanged.
+    /// Re-evaluates a node's health checks after a kube-proxy sync from revision `from` to `to`. Unlike
+    /// [`Balancers::node_changed`], skips the load balancers whose endpoints and pods are unchanged.
     pub(crate) fn on_proxy_rules_changed(&mut self, node: NodeId, from: Revision, to: Revision, ctx: &mut Ctx<'_>) {
         if from == Revision(0) {
             return self.node_changed(node, ctx);
@@ -342,7 +347,7 @@ impl Balancers {
         let Some(index) = self.nodes.target_index(node).filter(|_| !self.apps_with_balancer.is_empty()) else { return };
         let touched = ctx.store.endpoints_touched(from, to).map(|pod| ctx.store.pods().app(pod));
         let mut apps: Vec<AppId> =
-            touched.filter(|app| self.apps[*app].is_some() && has_node_targets(&ctx.spec.apps[*app])).collect();
+            touched.filter(|app| self.apps[*app].is_some() && lb_targets_are_nodes(&ctx.spec.apps[*app])).collect();
         apps.extend(self.nodes.take_pod_removals(node));
         apps.sort_unstable();
         apps.dedup();
@@ -354,7 +359,7 @@ impl Balancers {
     /// Records that one of the workload's Pod objects was removed. Each node's health check reflects that from the
     /// node's next kube-proxy sync on.
     pub(crate) fn on_pod_removed(&mut self, app: AppId, ctx: &Ctx<'_>) {
-        if has_node_targets(&ctx.spec.apps[app]) && self.apps[app].is_some() {
+        if lb_targets_are_nodes(&ctx.spec.apps[app]) && self.apps[app].is_some() {
             self.nodes.record_pod_removal(app);
         }
     }
@@ -369,10 +374,10 @@ impl Balancers {
         }
     }
 
-    /// Schedules a transition if the result of the target's health check has changed.
+    /// Schedules marking a load balancer target healthy or unhealthy if the result of its health check has changed.
     fn check_health(&mut self, app: AppId, target_index: u32, ctx: &mut Ctx<'_>) {
         let Some(spec) = &ctx.spec.apps[app].balancer else { return };
-        let has_changed = |backend: &Backend| {
+        let has_changed = |backend: &LbTargetState| {
             backend.should_register
                 && backend.passes_health_check != passes_health_check(backend.target, app, spec, ctx)
         };
@@ -402,9 +407,9 @@ impl Balancers {
     }
 }
 
-impl Balancer {
-    /// Updates the set of wanted pods. Returns the resulting changes, sorted by index.
-    fn sync_pods(&mut self, app: AppId, spec: &ServiceBalancerSpec, ctx: &Ctx<'_>) -> Vec<TargetChange> {
+impl ServiceBalancer {
+    /// Updates which pods the load balancer should have as targets. Returns the target changes, sorted by target index.
+    fn sync_pods(&mut self, app: AppId, spec: &ServiceBalancerSpec, ctx: &Ctx<'_>) -> Vec<LbTargetChange> {
         let pods = ctx.store.pods();
         // A pod with a readiness gate must be registered as a target before it can become a ready endpoint.
         let is_gated =
@@ -416,7 +421,7 @@ impl Balancer {
             let next_index = self.pod_indices.len() as u32;
             let index = *self.pod_indices.entry(pod).or_insert(next_index);
             let (target, name) = (Target::Pod(pod), pods.name(pod));
-            changes.push(TargetChange { index, target, name, should_register: wanted.contains(&pod) });
+            changes.push(LbTargetChange { index, target, name, should_register: wanted.contains(&pod) });
         }
         self.desired_pods = wanted;
         changes.sort_unstable_by_key(|change| change.index);
@@ -424,17 +429,17 @@ impl Balancer {
     }
 }
 
-fn has_node_targets(app: &AppSpec) -> bool {
+fn lb_targets_are_nodes(app: &AppSpec) -> bool {
     app.balancer.as_ref().is_some_and(|spec| !spec.to_pods)
 }
 
-fn new_backend(change: &TargetChange, app: AppId, spec: &ServiceBalancerSpec, ctx: &Ctx<'_>) -> Backend {
+fn new_backend(change: &LbTargetChange, app: AppId, spec: &ServiceBalancerSpec, ctx: &Ctx<'_>) -> LbTargetState {
     let name = change.name.with(Name::new("target").part(app.index() as u64));
-    Backend::new(change.target, name, Time::ZERO + ctx.draw(Purpose::Phase, name, 1).span_below(spec.interval))
+    LbTargetState::new(change.target, name, Time::ZERO + ctx.draw(Purpose::Phase, name, 1).span_below(spec.interval))
 }
 
 /// Starts the registration or deregistration of a target.
-fn register_or_deregister(group: &mut TargetGroup, app: AppId, index: u32, register: bool, ctx: &mut Ctx<'_>) {
+fn set_lb_target_registration(group: &mut TargetGroup, app: AppId, index: u32, register: bool, ctx: &mut Ctx<'_>) {
     let Some(spec) = &ctx.spec.apps[app].balancer else { return };
     group.set_registered(index, false);
     let backend = &mut group.backends[index as usize];
@@ -449,7 +454,7 @@ fn register_or_deregister(group: &mut TargetGroup, app: AppId, index: u32, regis
     }
     ctx.after(delay, Event::Balancer(BalancerEvent::Settles { app, target: index, generation: backend.generation }));
     if register && spec.readiness_gate {
-        ctx.after(HEALTH_POLL_INTERVAL, Event::Balancer(BalancerEvent::AsksHealth { app, target: index }));
+        ctx.after(LB_TARGET_HEALTH_POLL_PERIOD, Event::Balancer(BalancerEvent::AsksHealth { app, target: index }));
     }
     if group.is_failing_open() {
         ctx.notify(Notice::TargetsChanged(app));

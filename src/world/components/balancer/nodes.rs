@@ -10,11 +10,11 @@ use crate::world::tables::targets::Target;
 
 /// A node or pod that the service controller must register with, or deregister from, a load balancer.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct TargetChange {
+pub(super) struct LbTargetChange {
     /// The target's index in its target group. For a new target, this is the next free index.
     pub(super) index: u32,
     pub(super) target: Target,
-    /// The stable name of the node or pod.
+    /// The stable name of the target node or pod, which seeds its random samples.
     pub(super) name: Name,
     pub(super) should_register: bool,
 }
@@ -28,7 +28,7 @@ struct NodeTarget {
     should_register: bool,
     /// Whether an operator has deregistered the node. No sync registers it again.
     is_deregistered: bool,
-    /// How many entries of `NodeTargets::pod_removals` the node's health checks already reflect.
+    /// How many entries of `NodeTargets::pod_removals` the node's load balancer health checks already reflect.
     pod_removals_seen: usize,
 }
 
@@ -38,14 +38,14 @@ pub(super) struct NodeTargets {
     nodes: IdVec<NodeId, NodeTarget>,
     /// Number of nodes that have been assigned a load balancer target index.
     assigned_index_count: u32,
-    /// The store revision of the last sync. With `None`, the next sync evaluates every node.
+    /// The store revision of the service controller's last node sync. With `None`, the next sync evaluates every node.
     synced_revision: Option<Revision>,
     /// The workload of each pod that was removed from behind a load balancer with node targets, in order.
     pod_removals: Vec<AppId>,
 }
 
 impl NodeTargets {
-    pub(super) fn add(&mut self, node: NodeId, name: Name, pool: Option<PoolId>) {
+    pub(super) fn add_node(&mut self, node: NodeId, name: Name, pool: Option<PoolId>) {
         let removals_seen = self.pod_removals.len();
         *self.nodes.entry(node, NodeTarget::default()) =
             NodeTarget { name, pool, pod_removals_seen: removals_seen, ..NodeTarget::default() };
@@ -56,13 +56,14 @@ impl NodeTargets {
         self.nodes.get(node)?.index
     }
 
-    /// Makes the next sync evaluate every node, because a controller of another version may select other nodes.
-    pub(super) fn force_full_sync(&mut self) {
+    /// Makes the next load balancer node sync evaluate every node, as another controller version may select other
+    /// nodes.
+    pub(super) fn force_full_node_sync(&mut self) {
         self.synced_revision = None;
     }
 
-    /// Evaluates the nodes that changed since the last sync. Returns the resulting changes, sorted by index.
-    pub(super) fn sync(&mut self, behaviour: &Behaviour, ctx: &Ctx<'_>) -> Vec<TargetChange> {
+    /// Re-evaluates which changed nodes are load balancer targets. Returns the target changes, sorted by target index.
+    pub(super) fn sync(&mut self, behaviour: &Behaviour, ctx: &Ctx<'_>) -> Vec<LbTargetChange> {
         let now = ctx.store.revision();
         let node_of = |touched| if let Touched::Node(node) = touched { Some(node) } else { None };
         let mut changed: Vec<NodeId> =
@@ -83,7 +84,7 @@ impl NodeTargets {
             if std::mem::replace(&mut node.should_register, is_wanted) != is_wanted {
                 let index = *node.index.get_or_insert(self.assigned_index_count);
                 self.assigned_index_count = self.assigned_index_count.max(index + 1);
-                changes.push(TargetChange {
+                changes.push(LbTargetChange {
                     index,
                     target: Target::Node(id),
                     name: node.name,
@@ -106,7 +107,7 @@ impl NodeTargets {
         self.pod_removals.push(app);
     }
 
-    /// The workloads that have lost a pod since the previous call for this node.
+    /// The load-balanced workloads that have lost a pod since the previous call for this node.
     pub(super) fn take_pod_removals(&mut self, node: NodeId) -> &[AppId] {
         let seen = std::mem::replace(&mut self.nodes[node].pod_removals_seen, self.pod_removals.len());
         &self.pod_removals[seen..]

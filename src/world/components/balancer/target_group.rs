@@ -5,9 +5,8 @@ use std::ops::Range;
 use crate::base::{Name, Time};
 use crate::world::tables::targets::{Target, TargetListChange};
 
-/// One target of one load balancer.
 #[derive(Clone, Debug)]
-pub(super) struct Backend {
+pub(super) struct LbTargetState {
     pub(super) target: Target,
     /// The target's stable name, which seeds its random samples.
     pub(super) name: Name,
@@ -17,9 +16,8 @@ pub(super) struct Backend {
     pub(super) should_register: bool,
     /// When the registration completes. The target gets no connections before then, whatever its health.
     pub(super) registered_at: Time,
-    /// Whether a health check would pass now.
     pub(super) passes_health_check: bool,
-    /// Whether the target will be in service once its pending transition takes effect.
+    /// Whether the load balancer will consider the target healthy once its pending state change takes effect.
     pub(super) will_be_in_service: bool,
     /// Incremented on each registration, deregistration or health change, so that events of an earlier one are ignored.
     pub(super) generation: u32,
@@ -29,10 +27,10 @@ pub(super) struct Backend {
     is_in_service: bool,
 }
 
-impl Backend {
+impl LbTargetState {
     /// Creates a target that the service controller has not selected or registered yet.
-    pub(super) fn new(target: Target, name: Name, health_check_offset: Time) -> Backend {
-        Backend {
+    pub(super) fn new(target: Target, name: Name, health_check_offset: Time) -> LbTargetState {
+        LbTargetState {
             target,
             name,
             health_check_offset,
@@ -61,10 +59,10 @@ impl Backend {
     }
 }
 
-/// Every target that a load balancer has ever had. Events refer to targets by their index here.
+/// Every target (node or pod) that a load balancer has ever had. Events refer to targets by their index in this group.
 #[derive(Clone, Debug)]
 pub(super) struct TargetGroup {
-    pub(super) backends: Vec<Backend>,
+    pub(super) backends: Vec<LbTargetState>,
     /// Whether new connections go to all registered targets while none is in service.
     fail_open: bool,
     in_service_count: usize,
@@ -144,17 +142,17 @@ mod tests {
     use super::*;
     use crate::world::ids::NodeId;
 
-    const TARGET_COUNT: u32 = 5;
+    const TEST_LB_TARGET_COUNT: u32 = 5;
 
     proptest! {
         #[test]
         fn published_targets_equal_the_active_ones_and_every_change_is_reported(
             fail_open: bool,
-            steps in prop::collection::vec((0..TARGET_COUNT, any::<[bool; 3]>()), 0..60),
+            steps in prop::collection::vec((0..TEST_LB_TARGET_COUNT, any::<[bool; 3]>()), 0..60),
         ) {
             let mut group = TargetGroup::new(fail_open);
-            let backend = |node| Backend::new(Target::Node(NodeId(node)), Name::default(), Time::ZERO);
-            group.backends.extend((0..TARGET_COUNT).map(backend));
+            let backend = |node| LbTargetState::new(Target::Node(NodeId(node)), Name::default(), Time::ZERO);
+            group.backends.extend((0..TEST_LB_TARGET_COUNT).map(backend));
             let (mut targets, mut copy) = (Vec::new(), Vec::new());
             for (index, [is_registered, is_in_service, publishes]) in steps {
                 group.set_registered(index, is_registered);

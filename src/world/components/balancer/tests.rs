@@ -68,7 +68,6 @@ impl Harness {
         self.apply_to_store(&Change::PodStatus { pod, phase: Phase::Running, ready: true });
         self.apply_to_store(&Change::Endpoints { app: TEST_WORKLOAD_ID, pods: vec![(pod, Endpoint::Ready)] });
     }
-    /// Brings the node's kube-proxy rules up to date.
     fn sync_proxy_rules(&mut self, node: NodeId) {
         let (from, to) = (self.fake.proxy_rules.revision(node), self.fake.store.revision());
         self.fake.proxy_rules.set(node, to);
@@ -90,7 +89,7 @@ impl Harness {
 
 // Source: kubernetes pkg/proxy/healthcheck/service_health.go. A node without a local endpoint answers 503.
 #[test]
-fn nodes_without_a_pod_start_out_of_service_under_the_local_policy() {
+fn nodes_without_a_pod_get_no_lb_traffic_under_the_local_traffic_policy() {
     let nodes = |policy| Harness::new(policy, 3).balancers.used(TEST_WORKLOAD_ID);
     assert_eq!(nodes(ExternalPolicy::Local), [Target::Node(NodeId(0))]);
     assert_eq!(nodes(ExternalPolicy::Cluster).len(), 3);

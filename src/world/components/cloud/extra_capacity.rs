@@ -7,7 +7,7 @@ use crate::base::{Id, Span, Time};
 use crate::world::ids::{NodeId, PoolId};
 use crate::world::messages::effects::Ctx;
 
-/// The extra capacity that all node groups have used so far.
+/// The instances beyond their normal size (such as surge nodes) that all node groups have used so far.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ExtraCapacity {
     /// Surge instances and when each became one: detached instances that run beside their replacements, and instances
@@ -62,7 +62,7 @@ impl Cloud {
         self.extra_capacity.group_usage.iter().map(|group| group.finished_surge_time).chain(running).sum()
     }
 
-    /// The part of [`Cloud::extra_machine_time`] that one node pool used.
+    /// Running time of one node pool's surge instances up to `now`: its share of [`Cloud::extra_machine_time`].
     pub(crate) fn extra_instance_time_of(&self, pool: PoolId, now: Time) -> Span {
         let running =
             self.extra_capacity.surge_start_times.iter().filter(|(node, _)| self.instances[*node].pool == Some(pool));
@@ -79,15 +79,15 @@ impl Cloud {
         self.extra_capacity.peak_extra_instances
     }
 
-    /// Starts counting surge time for an instance.
+    /// Starts counting an instance's running time as extra (surge) capacity.
     pub fn surged(&mut self, node: NodeId, ctx: &Ctx<'_>) {
         if counts_toward_extra_capacity(self.instances[node].pool, ctx) {
             self.extra_capacity.surge_start_times.push((node, ctx.now));
         }
     }
 
-    /// Stops counting surge time when `node` powers off. The count stops for `node` itself or, if its group shrank, for
-    /// an instance that was added to the group.
+    /// Stops counting extra (surge) instance time when `node` powers off: for `node` itself or, if its node group
+    /// shrank, for an instance that was added to the group.
     pub(super) fn stop_counting_surge(&mut self, node: NodeId, ctx: &Ctx<'_>) {
         let pool = self.instances[node].pool;
         if !self.instances[node].detached {

@@ -47,7 +47,7 @@ pub enum CloudDisturbance {
     },
     /// Makes an instance's current boot hang, or its next one if it is not booting.
     HangBoot(NodeId),
-    /// Ends `HangBoot`. An instance that is hanging is power-cycled.
+    /// Ends a hanging-boot fault (`HangBoot`). An instance whose boot is hanging is power-cycled.
     MendBoot(NodeId),
     /// Makes a node's network link go down and up repeatedly.
     Flap {

@@ -7,7 +7,6 @@ use crate::world::messages::effects::{Ctx, Notice};
 use crate::world::messages::event::Event;
 use crate::world::spec::HealthCheckKind;
 
-/// The state of a network link that repeatedly goes down and up.
 #[derive(Clone, Copy, Debug)]
 struct FlappingLink {
     node: NodeId,
@@ -33,7 +32,6 @@ pub(super) struct InstanceHealth {
 }
 
 impl InstanceHealth {
-    /// Records that an instance has booted (`is_up`) or is down.
     pub(super) fn set_instance_up(&mut self, node: NodeId, is_up: bool) {
         self.down_instances.retain(|other| *other != node);
         if !is_up {
@@ -41,7 +39,6 @@ impl InstanceHealth {
         }
     }
 
-    /// Forgets a terminated instance.
     pub(super) fn forget_instance(&mut self, node: NodeId) {
         self.down_instances.retain(|other| *other != node);
         self.instance_defects.retain(|(other, _)| *other != node);

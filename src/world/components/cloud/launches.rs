@@ -12,10 +12,8 @@ use crate::world::messages::event::Event;
 use crate::world::messages::fact::{Fact, Refusal};
 use crate::world::messages::reported::RefusedLaunch;
 
-/// A node group's request to launch an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LaunchRequest {
-    /// Launch a replacement for this instance.
     Replace(NodeId),
     /// Launch an additional instance at this position of a node pool, or of the control plane if the pool is `None`.
     ScaleUp(Option<PoolId>, u32),
@@ -27,8 +25,8 @@ pub(super) struct LaunchState {
     launch_blockers: Vec<Trouble>,
     /// Instances that are shutting down. They still count against the quota and zone capacity.
     stopping_instances: Vec<NodeId>,
-    /// Failed launch requests that await a retry, each with its failure count. `refused` lists the same requests for
-    /// upgrade tools to read.
+    /// Failed instance launches that await a retry, each with its failure count. `refused_launches` lists the same
+    /// requests for upgrade tools to read.
     awaiting_retry: Vec<(LaunchRequest, u32)>,
     refused_launches: Vec<RefusedLaunch>,
     /// Launch requests that were cancelled before they were fulfilled.

@@ -20,7 +20,7 @@ use extra_capacity::ExtraCapacity;
 pub use faults::{CloudDisturbance, Flaw, Trouble};
 use instance_health::InstanceHealth;
 use launches::{LaunchRequest, LaunchState};
-use rebalance::Rebalancing;
+use rebalance::ZoneRebalancingState;
 
 /// An instance lifecycle change that other components must react to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,7 +92,7 @@ pub enum CloudEvent {
     Flaps {
         /// The node whose link flaps.
         node: NodeId,
-        /// Identifies the injection of the fault. Events of earlier injections are ignored.
+        /// Identifies the injection of the link-flapping fault. Events of earlier injections are ignored.
         spell: u32,
     },
 }
@@ -118,7 +118,7 @@ pub struct Cloud {
     /// Instances in graceful node shutdown. The option is `None` for a termination and `Some(wipe the disk)` for a
     /// reboot.
     shutting_down: Vec<(NodeId, Option<bool>)>,
-    rebalancing: Rebalancing,
+    rebalancing: ZoneRebalancingState,
 }
 
 impl Cloud {
@@ -407,7 +407,7 @@ impl Cloud {
             return;
         }
         self.instances[node].running = false;
-        self.instance_index.remove_from_group(self.instances[node].pool, node);
+        self.instance_index.remove_from_node_group(self.instances[node].pool, node);
         self.removal_count += 1;
         self.launches.mark_stopping(node);
         self.rebalancing.on_terminated(node);
@@ -422,7 +422,7 @@ impl Cloud {
             return;
         }
         self.instances[node].detached = true;
-        self.instance_index.remove_from_group(self.instances[node].pool, node);
+        self.instance_index.remove_from_node_group(self.instances[node].pool, node);
         self.removal_count += 1;
         let wait = instance_spec(self.instances[node].pool, ctx).launch;
         let wait = wait.sample(&mut ctx.draw(Purpose::Launch, self.names[node], 0));

@@ -16,14 +16,13 @@ use crate::world::messages::reported::Instance;
 use crate::world::scale_in::leavers;
 
 /// Delay from when a node group can rebalance until it starts. Estimate: groups check at most every few minutes.
-const REBALANCE_DELAY: Span = Span::mins(1);
+const ZONE_REBALANCE_DELAY: Span = Span::mins(1);
 /// Delay from the rebalancing launch until an instance in the largest zone is removed. Source:
 /// aws/containers-roadmap issue 1453.
-const REBALANCE_REMOVAL_DELAY: Span = Span::secs(21);
+const ZONE_REBALANCE_REMOVAL_DELAY: Span = Span::secs(21);
 
-/// The state of zone rebalancing in all node pools.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Rebalancing {
+pub(super) struct ZoneRebalancingState {
     /// Node pools with a zone rebalancing scheduled.
     scheduled_pools: Vec<PoolId>,
     /// Running instances that were taken out of their node groups.
@@ -33,7 +32,7 @@ pub(super) struct Rebalancing {
     second_group_first_index: BTreeMap<PoolId, usize>,
 }
 
-impl Rebalancing {
+impl ZoneRebalancingState {
     pub(super) fn on_terminated(&mut self, node: NodeId) {
         self.removed_instances.retain(|other| *other != node);
     }
@@ -61,7 +60,7 @@ impl Cloud {
     pub(super) fn schedule_rebalance(&mut self, pool: PoolId, ctx: &mut Ctx<'_>) {
         if !self.rebalancing.scheduled_pools.contains(&pool) && self.zone_to_rebalance_into(pool, ctx).is_some() {
             self.rebalancing.scheduled_pools.push(pool);
-            ctx.after(REBALANCE_DELAY, Event::Cloud(CloudEvent::Rebalances(pool)));
+            ctx.after(ZONE_REBALANCE_DELAY, Event::Cloud(CloudEvent::Rebalances(pool)));
         }
     }
 
@@ -76,7 +75,7 @@ impl Cloud {
         let Some(slot) = (0..).find(|slot| !taken(slot)) else { return };
         self.pool_size_deltas[pool] += 1;
         ctx.notify(Notice::Cloud(CloudNotice::Grows(pool, slot, zone)));
-        ctx.after(REBALANCE_REMOVAL_DELAY, Event::Cloud(CloudEvent::EvensOut(pool)));
+        ctx.after(ZONE_REBALANCE_REMOVAL_DELAY, Event::Cloud(CloudEvent::EvensOut(pool)));
     }
 
     /// Second rebalancing step: takes an instance out of the zone that has the most.
@@ -85,7 +84,7 @@ impl Cloud {
         for node in leavers(&self.instances, pool, policy, 1) {
             self.pool_size_deltas[pool] -= 1;
             self.instances[node].detached = true;
-            self.instance_index.remove_from_group(Some(pool), node);
+            self.instance_index.remove_from_node_group(Some(pool), node);
             self.removal_count += 1;
             self.rebalancing.removed_instances.push(node);
         }

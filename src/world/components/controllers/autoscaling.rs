@@ -22,12 +22,11 @@ const HPA_TOLERANCE_RECIPROCAL: u128 = 10;
 /// Source: `--horizontal-pod-autoscaler-downscale-stabilization`.
 const SCALE_DOWN_STABILIZATION_WINDOW: Span = Span::mins(5);
 /// Delay until a change in load appears in the metrics. Source: metrics-server `--metric-resolution`.
-const METRICS_RESOLUTION: Span = Span::secs(15);
+const METRICS_SERVER_RESOLUTION: Span = Span::secs(15);
 /// Scale-up limit per sync, as (pods to add, factor to multiply by). The larger result applies.
 /// Source: `autoscaling/v2` `defaults.go` scaleUp policies.
 const SCALE_UP_MAX_PODS_AND_FACTOR: (u32, u32) = (4, 2);
 
-/// The state of one workload's HorizontalPodAutoscaler.
 #[derive(Clone, Debug)]
 struct HpaState {
     app: AppId,
@@ -38,7 +37,6 @@ struct HpaState {
     next_sync_at: Time,
 }
 
-/// The state of the HorizontalPodAutoscaler controller.
 #[derive(Clone, Debug, Default)]
 pub(super) struct HpaController {
     sync_offset: Time,
@@ -47,14 +45,14 @@ pub(super) struct HpaController {
 
 /// The request rate and pod counts that an HPA sync observes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct ObservedLoad {
+struct HpaObservedLoad {
     /// Total request rate to the workload, in millionths of a request per second.
     request_rate_micros: u64,
     ready_pods: u32,
     unready_pods: u32,
 }
 
-impl ObservedLoad {
+impl HpaObservedLoad {
     /// Returns the replica count that brings the per-pod load to `target`. Source: `replica_calculator.go`
     /// `GetResourceReplicas`. When scaling up, pods that are not Ready count as idle, so that a rollout does not cause
     /// a scale-up.
@@ -97,7 +95,7 @@ impl HpaController {
     pub(super) fn on_pod_changed(&mut self, app: AppId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         for at in 0..self.scalers.len() {
             if self.scalers[at].app == app || self.scalers[at].hpa.metrics == Some(app) {
-                self.schedule_sync(at, ctx.now + METRICS_RESOLUTION, manager, ctx);
+                self.schedule_sync(at, ctx.now + METRICS_SERVER_RESOLUTION, manager, ctx);
             }
         }
     }
@@ -135,15 +133,15 @@ impl HpaController {
             Some(from) => return self.schedule_sync(at, from, manager, ctx),
             None => return,
         }
-        let seen = Time::ZERO + ctx.now.since(Time::ZERO + METRICS_RESOLUTION);
+        let seen = Time::ZERO + ctx.now.since(Time::ZERO + METRICS_SERVER_RESOLUTION);
         let spec = ctx.spec;
         let groups = || spec.groups.iter().filter(|group| group.app == app);
         if let Some(change) = groups().filter_map(|group| group.next_change(seen)).min() {
-            self.schedule_sync(at, change + METRICS_RESOLUTION, manager, ctx);
+            self.schedule_sync(at, change + METRICS_SERVER_RESOLUTION, manager, ctx);
         }
         let current =
             ctx.store.deployments().at(app, manager.watch_revision).map_or(0, |deployment| deployment.replicas);
-        let mut load = ObservedLoad {
+        let mut load = HpaObservedLoad {
             request_rate_micros: groups().map(|group| group.rate_at(seen).micros()).sum(),
             ready_pods: 0,
             unready_pods: 0,
@@ -167,7 +165,7 @@ impl HpaController {
         }
         if next != current {
             ctx.write(manager.client, Change::Scale { app, replicas: next }, Reply::Never);
-            // The next sync checks whether the write succeeded and whether more scaling is needed.
+            // The next HPA sync checks whether the scale request succeeded and whether more scaling is needed.
             self.schedule_sync(at, ctx.now + HPA_SYNC_PERIOD, manager, ctx);
         }
     }
@@ -180,7 +178,8 @@ impl HpaState {
         if self.recommendations.last().is_none_or(|(_, last)| *last != desired_replicas) {
             self.recommendations.push((now, desired_replicas));
         }
-        // A recommendation was last made one sync before its successor, and expires one stabilization window later.
+        // An HPA replica recommendation was last made one sync before the next one, and expires one stabilization
+        // window later.
         let leaves = |at: usize, history: &[(Time, u32)]| {
             history.get(at + 1).map(|(next, _)| {
                 Time::ZERO + (*next + SCALE_DOWN_STABILIZATION_WINDOW).since(Time::ZERO + HPA_SYNC_PERIOD)
@@ -209,7 +208,7 @@ fn metrics_available_at(hpa: HpaSpec, manager: &ControllerContext<'_>, ctx: &Ctx
     let Some(source) = hpa.metrics else { return Some(ctx.now) };
     let ready =
         ctx.store.pods_of(source).iter().filter_map(|pod| manager.cached_pod(*pod, ctx)).filter(|pod| pod.is_healthy());
-    let since = |since: Time| if since == Time::ZERO { Time::ZERO } else { since + METRICS_RESOLUTION };
+    let since = |since: Time| if since == Time::ZERO { Time::ZERO } else { since + METRICS_SERVER_RESOLUTION };
     ready.map(|pod| since(pod.ready_since)).min()
 }
 
@@ -218,8 +217,8 @@ mod tests {
     use super::*;
     use crate::base::Rate;
 
-    fn observed_load(requests_per_sec: u64, ready: u32, unready: u32) -> ObservedLoad {
-        ObservedLoad {
+    fn observed_load(requests_per_sec: u64, ready: u32, unready: u32) -> HpaObservedLoad {
+        HpaObservedLoad {
             request_rate_micros: Rate::per_sec(requests_per_sec).micros(),
             ready_pods: ready,
             unready_pods: unready,
@@ -238,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn unready_pods_count_as_idle_when_scaling_up() {
+    fn the_hpa_counts_unready_pods_as_idle_when_scaling_up() {
         let target = Rate::per_sec(50).micros();
         assert_eq!(observed_load(200, 2, 2).desired_replicas(4, target), 4, "two more are on their way");
         assert_eq!(observed_load(400, 2, 2).desired_replicas(4, target), 8);

@@ -9,7 +9,6 @@ use crate::world::store::{Endpoint, Phase, PodObject};
 pub(super) struct PodSummary {
     /// Whether the Pod object has ever been observed, even if it has since been removed.
     pub(super) ever_observed: bool,
-    /// Whether the Pod object currently exists.
     pub(super) exists: bool,
     /// Whether the pod counts towards its ReplicaSet: it has not finished and is not being deleted.
     /// Source: `pkg/controller/controller_utils.go` `IsPodActive`.
@@ -69,7 +68,6 @@ impl PackedPodSummary {
     }
 }
 
-/// Whether the pod phase is terminal (Succeeded or Failed).
 pub(super) fn is_terminal_phase(phase: Phase) -> bool {
     match phase {
         Phase::Succeeded | Phase::Failed => true,
@@ -89,7 +87,6 @@ pub(super) fn desired_endpoint(pod: &PodObject) -> Endpoint {
     }
 }
 
-/// Pod counts of one workload.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct WorkloadCounts {
     /// Number of existing pods, including terminating ones.
@@ -98,9 +95,8 @@ pub(super) struct WorkloadCounts {
     pub(super) healthy: u32,
 }
 
-/// Pod counts of one ReplicaSet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct ReplicaSetCounts {
+pub(super) struct ReplicaSetPodCounts {
     /// Number of pods that have not finished and are not being deleted.
     pub(super) active: u32,
     /// Number of active pods that are Ready.
@@ -112,11 +108,10 @@ pub(super) struct ReplicaSetCounts {
 pub(super) struct PodCache {
     pod_summaries: IdVec<PodId, PackedPodSummary>,
     counts_by_workload: IdVec<AppId, WorkloadCounts>,
-    counts_by_replica_set: Vec<ReplicaSetCounts>,
+    counts_by_replica_set: Vec<ReplicaSetPodCounts>,
 }
 
 impl PodCache {
-    /// Creates an empty cache for `apps` workloads.
     pub(super) fn new(apps: usize) -> PodCache {
         PodCache {
             pod_summaries: IdVec::new(),
@@ -127,13 +122,13 @@ impl PodCache {
     pub(super) fn workload_counts(&self, app: AppId) -> WorkloadCounts {
         self.counts_by_workload[app]
     }
-    pub(super) fn replica_set_counts(&self, set: SetId) -> ReplicaSetCounts {
+    pub(super) fn replica_set_counts(&self, set: SetId) -> ReplicaSetPodCounts {
         self.counts_by_replica_set.get(set.index()).copied().unwrap_or_default()
     }
     /// Updates the counts with the latest version of a pod, and returns its previous and new summary.
     pub(super) fn update_pod(&mut self, pod: PodId, object: &PodObject) -> PodChange {
         if self.counts_by_replica_set.len() <= object.set.index() {
-            self.counts_by_replica_set.resize(object.set.index() + 1, ReplicaSetCounts::default());
+            self.counts_by_replica_set.resize(object.set.index() + 1, ReplicaSetPodCounts::default());
         }
         let new = PodSummary::from_pod(object);
         let old = std::mem::replace(

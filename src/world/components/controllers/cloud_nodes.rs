@@ -12,7 +12,6 @@ use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
 use crate::world::store::{Change, NodeReady};
 
-/// The state of the cloud node lifecycle controller.
 #[derive(Clone, Debug)]
 pub(super) struct CloudNodeLifecycle {
     check_offset: Time,
@@ -24,7 +23,13 @@ impl CloudNodeLifecycle {
         CloudNodeLifecycle { check_offset }
     }
     /// If the node is not Ready and its instance is gone, schedules the first periodic check at or after `from`.
-    pub(super) fn schedule_check(&self, node: NodeId, from: Time, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+    pub(super) fn schedule_instance_check(
+        &self,
+        node: NodeId,
+        from: Time,
+        manager: &ControllerContext<'_>,
+        ctx: &mut Ctx<'_>,
+    ) {
         if should_delete_node(node, manager, ctx) {
             let period = ctx.spec.control_plane.controllers.node_monitor_period;
             let check = ControllersEvent::InstanceCheck { master: manager.control_plane_node, node };
@@ -39,7 +44,7 @@ impl CloudNodeLifecycle {
     }
     /// Retries a failed Node deletion at the next periodic check.
     pub(super) fn on_delete_failed(&self, node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        self.schedule_check(node, ctx.now + Span::nanos(1), manager, ctx);
+        self.schedule_instance_check(node, ctx.now + Span::nanos(1), manager, ctx);
     }
 }
 

@@ -16,26 +16,20 @@ pub(super) struct InstanceInfo {
     pub(super) name: Name,
     /// The instance's node pool, or `None` for a control-plane node.
     pub(super) pool: Option<PoolId>,
-    /// The instance's availability zone.
     pub(super) zone: ZoneId,
-    /// Whether the cloud provider has removed the instance.
     pub(super) is_removed: bool,
-    /// Whether the cloud provider's volume detach operations hang for this instance.
     pub(super) volume_detach_hangs: bool,
 }
 
 /// A kind of controller write that does not go through a work queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum UnqueuedWrite {
-    /// Sets a node's Ready condition to Unknown.
     MarkNodeUnknown,
-    /// Marks a pod on an unreachable node as not Ready.
     MarkPodNotReady,
     /// Deletes a pod from a node with a NoExecute taint.
     TaintEviction,
     /// Removes an orphaned pod (pod garbage collection).
     OrphanPodDeletion,
-    /// Deletes a Node object whose instance no longer exists.
     NodeDeletion,
     /// Deletes a pod from a node that is not Ready, when taint-based eviction is not in use.
     PodEviction,
@@ -45,7 +39,7 @@ pub(super) enum UnqueuedWrite {
 
 /// A decoded request token, which identifies the write that an API response belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum WriteOrigin {
+pub(super) enum ApiWriteOrigin {
     /// A write made while reconciling this work queue key.
     Reconcile(Key),
     /// A write outside the work queues, concerning this node.
@@ -65,11 +59,9 @@ pub(super) struct ControllerContext<'a> {
 }
 
 impl ControllerContext<'_> {
-    /// Returns the pod as seen in the controller manager's cache, if it exists there.
     pub(super) fn cached_pod(&self, pod: PodId, ctx: &Ctx<'_>) -> Option<PodObject> {
         ctx.store.pods().at(pod, self.watch_revision).filter(|object| !object.gone)
     }
-    /// Returns the Node as seen in the controller manager's cache, if it exists there.
     #[inline]
     pub(super) fn cached_node<'s>(&self, node: NodeId, ctx: &'s Ctx<'_>) -> Option<&'s NodeObject> {
         ctx.store.nodes().at(node, self.watch_revision).filter(|object| object.exists)
@@ -83,8 +75,8 @@ impl ControllerContext<'_> {
     pub(super) fn is_node_in_service(&self, node: NodeId, ctx: &Ctx<'_>) -> bool {
         self.cached_node(node, ctx).is_some() && !self.is_out_of_service(node, ctx)
     }
-    /// Sends a write for work queue key `key`. The response is decoded as [`WriteOrigin::Reconcile`]. The caller must
-    /// also record the write with `Workqueue::record_write_sent`.
+    /// Sends a write for work queue key `key`. The response is decoded as [`ApiWriteOrigin::Reconcile`]. The caller
+    /// must also record the write with `Workqueue::record_write_sent`.
     pub(super) fn write_for_queue_key(&self, key: Key, change: Change, ctx: &mut Ctx<'_>) {
         let (kind, index) = match key {
             Key::Deployment(app) => (1, app.index()),
@@ -97,7 +89,7 @@ impl ControllerContext<'_> {
         ctx.write(self.client, change, Reply::Always(ReplyTo::Controllers { master: self.control_plane_node, token }));
     }
     /// Sends a write outside the work queues. Only a failure produces a response, which is decoded as
-    /// [`WriteOrigin::Unqueued`].
+    /// [`ApiWriteOrigin::Unqueued`].
     pub(super) fn write_for_node(&self, write: UnqueuedWrite, node: NodeId, change: Change, ctx: &mut Ctx<'_>) {
         let kind = match write {
             UnqueuedWrite::MarkNodeUnknown => 6,
@@ -119,21 +111,21 @@ impl ControllerContext<'_> {
 
 /// Decodes the kind and index of a request token created by [`ControllerContext::write_for_queue_key`] or
 /// [`ControllerContext::write_for_node`].
-pub(super) fn decode_write_token(kind: u32, index: usize) -> Option<WriteOrigin> {
+pub(super) fn decode_write_token(kind: u32, index: usize) -> Option<ApiWriteOrigin> {
     let node = NodeId::from_index(index);
     Some(match kind {
-        1 => WriteOrigin::Reconcile(Key::Deployment(Id::from_index(index))),
-        2 => WriteOrigin::Reconcile(Key::Endpoints(Id::from_index(index))),
-        3 => WriteOrigin::Reconcile(Key::Set(Id::from_index(index))),
-        4 => WriteOrigin::Reconcile(Key::Budget(Id::from_index(index))),
-        5 => WriteOrigin::Reconcile(Key::Taints(node)),
-        6 => WriteOrigin::Unqueued(UnqueuedWrite::MarkNodeUnknown, node),
-        7 => WriteOrigin::Unqueued(UnqueuedWrite::MarkPodNotReady, node),
-        8 => WriteOrigin::Unqueued(UnqueuedWrite::TaintEviction, node),
-        9 => WriteOrigin::Unqueued(UnqueuedWrite::OrphanPodDeletion, node),
-        10 => WriteOrigin::Unqueued(UnqueuedWrite::NodeDeletion, node),
-        11 => WriteOrigin::Unqueued(UnqueuedWrite::PodEviction, node),
-        12 => WriteOrigin::Unqueued(UnqueuedWrite::VolumeAttachDetach, node),
+        1 => ApiWriteOrigin::Reconcile(Key::Deployment(Id::from_index(index))),
+        2 => ApiWriteOrigin::Reconcile(Key::Endpoints(Id::from_index(index))),
+        3 => ApiWriteOrigin::Reconcile(Key::Set(Id::from_index(index))),
+        4 => ApiWriteOrigin::Reconcile(Key::Budget(Id::from_index(index))),
+        5 => ApiWriteOrigin::Reconcile(Key::Taints(node)),
+        6 => ApiWriteOrigin::Unqueued(UnqueuedWrite::MarkNodeUnknown, node),
+        7 => ApiWriteOrigin::Unqueued(UnqueuedWrite::MarkPodNotReady, node),
+        8 => ApiWriteOrigin::Unqueued(UnqueuedWrite::TaintEviction, node),
+        9 => ApiWriteOrigin::Unqueued(UnqueuedWrite::OrphanPodDeletion, node),
+        10 => ApiWriteOrigin::Unqueued(UnqueuedWrite::NodeDeletion, node),
+        11 => ApiWriteOrigin::Unqueued(UnqueuedWrite::PodEviction, node),
+        12 => ApiWriteOrigin::Unqueued(UnqueuedWrite::VolumeAttachDetach, node),
         _ => return None,
     })
 }

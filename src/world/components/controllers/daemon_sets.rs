@@ -23,9 +23,8 @@ use crate::world::spec::RolloutKind;
 use crate::world::store::{Change, DeploymentObject, PodObject};
 
 /// Maximum number of pods that one sync creates or deletes. Source: `daemon_controller.go` `BurstReplicas`.
-const BURST_REPLICAS: usize = 250;
+const MAX_POD_WRITES_PER_SYNC: usize = 250;
 
-/// A DaemonSet's pod counts for one node.
 #[derive(Clone, Copy, Debug, Default)]
 struct NodePodCounts {
     /// Number of existing pods, including terminating ones.
@@ -34,11 +33,10 @@ struct NodePodCounts {
     active: u16,
 }
 
-/// The controller's state for one DaemonSet.
 #[derive(Clone, Debug, Default)]
 struct DaemonSetState {
     pod_counts_by_node: Vec<NodePodCounts>,
-    /// Nodes to examine in the next sync.
+    /// Nodes that changed, and that the DaemonSet's next sync must therefore examine.
     dirty_nodes: BTreeSet<NodeId>,
     /// Nodes with a pod creation that the watch has not confirmed yet.
     expected_creations: BTreeSet<NodeId>,
@@ -61,7 +59,6 @@ pub(super) struct DaemonSetController {
 }
 
 impl DaemonSetController {
-    /// Creates empty state for each DaemonSet in the scenario.
     pub(super) fn new(ctx: &Ctx<'_>) -> DaemonSetController {
         let apps = ctx.spec.apps.entries().filter(|(_, app)| app.is_daemon());
         DaemonSetController { apps: apps.map(|(app, _)| (app, DaemonSetState::default())).collect() }
@@ -140,14 +137,14 @@ impl DaemonSetController {
         let surge = max_surge(app, ctx) > 0;
         let mut deletes = daemon.sync_nodes(app, surge, newest, queue, manager, ctx);
         if daemon.expected_creations.is_empty() && deletes.is_empty() && is_rolling_out(heard, newest, cache) {
-            let round = RolloutSnapshot::from_cache(app, newest, manager, ctx);
+            let round = DaemonRolloutSnapshot::from_cache(app, newest, manager, ctx);
             deletes = if surge {
                 round.roll_with_surge(app, daemon, newest, queue, manager, ctx)
             } else {
                 round.old_pods_to_delete(app, ctx)
             };
         }
-        deletes.truncate(BURST_REPLICAS);
+        deletes.truncate(MAX_POD_WRITES_PER_SYNC);
         for pod in deletes {
             daemon.expected_deletions.push(pod);
             queue.record_write_sent(key);
@@ -177,7 +174,7 @@ impl DaemonSetState {
         ctx: &mut Ctx<'_>,
     ) -> Vec<PodId> {
         let mut surplus = Vec::new();
-        let mut left = BURST_REPLICAS;
+        let mut left = MAX_POD_WRITES_PER_SYNC;
         while let Some(node) = self.dirty_nodes.pop_first() {
             // Some operators' per-node pods are evicted by a drain. Such a pod is not recreated until its node is
             // uncordoned.
@@ -199,7 +196,7 @@ impl DaemonSetState {
                 left -= 1;
                 self.create_pod(app, newest_revision, node, queue, manager, ctx);
             } else if count.active > 1 && !surge {
-                surplus.extend(active_pods_on(app, node, manager, ctx).skip(1));
+                surplus.extend(active_daemon_pods_on(app, node, manager, ctx).skip(1));
             }
         }
         surplus
@@ -221,7 +218,7 @@ impl DaemonSetState {
 }
 
 /// Returns the DaemonSet's pods for a node that are not being deleted, oldest first.
-fn active_pods_on<'a>(
+fn active_daemon_pods_on<'a>(
     app: AppId,
     node: NodeId,
     manager: &ControllerContext<'a>,
@@ -234,7 +231,7 @@ fn active_pods_on<'a>(
     store.pods_of(app).iter().copied().filter(here)
 }
 
-/// Resolves `maxSurge` for a single node. The result is only meaningful as zero (no surge) or non-zero.
+/// Resolves the DaemonSet's `maxSurge` for a single node. The result is only meaningful as zero or non-zero.
 fn max_surge(app: AppId, ctx: &Ctx<'_>) -> u32 {
     ctx.spec.apps[app].rollout.max_surge.of_rounding_up(1)
 }
@@ -251,12 +248,17 @@ struct OldAndNewPod {
 }
 
 /// Snapshot for one step of a DaemonSet rolling update: each eligible node with its old and new pods.
-struct RolloutSnapshot {
+struct DaemonRolloutSnapshot {
     nodes: Vec<(NodeId, OldAndNewPod)>,
 }
 
-impl RolloutSnapshot {
-    fn from_cache(app: AppId, newest: SetId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) -> RolloutSnapshot {
+impl DaemonRolloutSnapshot {
+    fn from_cache(
+        app: AppId,
+        newest: SetId,
+        manager: &ControllerContext<'_>,
+        ctx: &mut Ctx<'_>,
+    ) -> DaemonRolloutSnapshot {
         let (store, asked) = (ctx.store, &ctx.spec.apps[app]);
         let mut pairs: IdVec<NodeId, OldAndNewPod> = manager.instances.ids().map(|_| OldAndNewPod::default()).collect();
         let mut next = Time::NEVER;
@@ -281,7 +283,9 @@ impl RolloutSnapshot {
             manager.cached_node(*node, ctx).is_some()
                 && ctx.store.node_allows_workload(ctx.spec, app, *node, manager.instances[*node].pool)
         };
-        RolloutSnapshot { nodes: manager.instances.ids().filter(wanted).map(|node| (node, pairs[node])).collect() }
+        DaemonRolloutSnapshot {
+            nodes: manager.instances.ids().filter(wanted).map(|node| (node, pairs[node])).collect(),
+        }
     }
 
     fn resolve_against_node_count(&self, limit: crate::base::IntOrPercent) -> usize {
@@ -341,7 +345,7 @@ impl RolloutSnapshot {
         }
         candidates.truncate(most.saturating_sub(surging));
         creates.extend(candidates);
-        creates.truncate(BURST_REPLICAS);
+        creates.truncate(MAX_POD_WRITES_PER_SYNC);
         for node in creates {
             daemon.create_pod(app, newest, node, queue, manager, ctx);
         }

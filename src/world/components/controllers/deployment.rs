@@ -20,7 +20,7 @@ pub(super) struct DeploymentController {
     last_desired_replicas: Vec<Option<u32>>,
 }
 
-/// A Deployment's observed spec and its ReplicaSets, oldest first, each as (id, template, `spec.replicas`).
+/// A Deployment's observed spec and its ReplicaSets, oldest first, each as (id, template revision, `spec.replicas`).
 struct ObservedDeployment {
     replicas: u32,
     template_revision: u32,
@@ -142,7 +142,7 @@ impl DeploymentController {
         if was == deployment.replicas || active < 2 {
             return None;
         }
-        // The old and new totals each include their own `maxSurge`, as recorded in the `max-replicas` annotation.
+        // The old and new replica totals each include their own `maxSurge`, as in the `max-replicas` annotation.
         let most = |replicas| replicas + rolling::resolve_surge_and_unavailable(rollout, replicas).0;
         Some(rolling::scale_proportionally(&specs, most(was), most(deployment.replicas)))
     }

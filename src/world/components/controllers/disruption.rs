@@ -3,11 +3,10 @@
 //! Source: `pkg/controller/disruption/disruption.go` `trySync`, `getExpectedPodCount`, `buildDisruptedPodMap`,
 //! `countHealthyPods`, `updatePdbStatus`.
 
-use super::ControllersEvent;
-use super::Key;
 use super::cache::PodCache;
 use super::context::ControllerContext;
 use super::workqueue::Workqueue;
+use super::{ControllersEvent, Key};
 use crate::base::{Id, IntOrPercent, Span, Time};
 use crate::world::ids::BudgetId;
 use crate::world::messages::effects::Ctx;
@@ -17,11 +16,10 @@ use crate::world::store::{BudgetObject, Change, Disrupted};
 
 /// If a pod's eviction was granted but its deletion has not begun after this long, it counts as healthy again.
 /// Source: `disruption.go` `DeletionTimeout`.
-const DELETION_TIMEOUT: Span = Span::secs(120);
+const EVICTED_POD_DELETE_TIMEOUT: Span = Span::secs(120);
 
-/// The pod and replica counts from which a PodDisruptionBudget's status is computed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct PdbCounts {
+pub(super) struct PdbPodCounts {
     /// Number of pods that the PDB selects, including terminating ones.
     pub(super) pods: u32,
     /// Sum of `spec.replicas` of the workloads that have a pod selected by the PDB.
@@ -31,7 +29,7 @@ pub(super) struct PdbCounts {
 }
 
 /// Computes a PDB's status as (`expectedPods`, `desiredHealthy`, `disruptionsAllowed`).
-pub(super) fn compute_pdb_status(rule: BudgetRule, counts: PdbCounts) -> (u32, u32, u32) {
+pub(super) fn compute_pdb_status(rule: BudgetRule, counts: PdbPodCounts) -> (u32, u32, u32) {
     let (expected, desired) = match rule {
         BudgetRule::MaxUnavailable(most) => (
             counts.expected_replicas,
@@ -59,14 +57,14 @@ pub(super) fn desired_pdb_status(
     let mut disrupted: Vec<Disrupted> = Vec::new();
     for entry in &known.disrupted {
         let Some(pod) = manager.cached_pod(entry.pod, ctx).filter(|pod| pod.deleting.is_none()) else { continue };
-        if entry.at + DELETION_TIMEOUT >= ctx.now {
+        if entry.at + EVICTED_POD_DELETE_TIMEOUT >= ctx.now {
             disrupted.push(*entry);
         }
-        if entry.at + DELETION_TIMEOUT > ctx.now && pod.is_healthy() {
+        if entry.at + EVICTED_POD_DELETE_TIMEOUT > ctx.now && pod.is_healthy() {
             census.healthy = census.healthy.saturating_sub(1);
         }
     }
-    let recheck = disrupted.iter().map(|entry| entry.at + DELETION_TIMEOUT).min();
+    let recheck = disrupted.iter().map(|entry| entry.at + EVICTED_POD_DELETE_TIMEOUT).min();
     let (expected, desired, allowed) = compute_pdb_status(asked.rule, census);
     let allowed = if lacks_scale_subresource(asked, ctx) { 0 } else { allowed };
     Some((BudgetObject { allowed, healthy: census.healthy, desired, expected, disrupted }, recheck))
@@ -83,8 +81,8 @@ fn lacks_scale_subresource(pdb: &BudgetSpec, ctx: &Ctx<'_>) -> bool {
         })
 }
 
-fn count_pdb_pods(pdb: &BudgetSpec, cache: &PodCache, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> PdbCounts {
-    let mut census = PdbCounts::default();
+fn count_pdb_pods(pdb: &BudgetSpec, cache: &PodCache, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> PdbPodCounts {
+    let mut census = PdbPodCounts::default();
     for app in &pdb.apps {
         let count = cache.workload_counts(*app);
         census.pods += count.total;
@@ -98,7 +96,6 @@ fn count_pdb_pods(pdb: &BudgetSpec, cache: &PodCache, manager: &ControllerContex
     census
 }
 
-/// Queues the PodDisruptionBudget if its status is out of date.
 pub(super) fn enqueue_pdb_if_stale(
     pdb_id: BudgetId,
     cache: &PodCache,
@@ -176,7 +173,7 @@ mod tests {
                                 BudgetRule::MinAvailable(IntOrPercent::Percent(p)),
                                 BudgetRule::MaxUnavailable(IntOrPercent::Percent(p)),
                             ] {
-                                let census = PdbCounts { pods, expected_replicas: scale, healthy };
+                                let census = PdbPodCounts { pods, expected_replicas: scale, healthy };
                                 let want = reference_pdb_status(rule, pods, scale, healthy);
                                 assert_eq!(compute_pdb_status(rule, census), want, "{rule:?} {census:?}");
                                 cases += 1;
@@ -193,7 +190,7 @@ mod tests {
     fn pdb_status_matches_the_examples_in_the_kubernetes_docs() {
         // Examples from kubernetes.io, "Specifying a Disruption Budget": with 7 pods, `minAvailable` 50% keeps 4, and
         // `maxUnavailable` 30% allows 3 disruptions.
-        let census = |healthy| PdbCounts { pods: 7, expected_replicas: 7, healthy };
+        let census = |healthy| PdbPodCounts { pods: 7, expected_replicas: 7, healthy };
         assert_eq!(compute_pdb_status(BudgetRule::MinAvailable(IntOrPercent::Percent(50)), census(7)), (7, 4, 3));
         assert_eq!(compute_pdb_status(BudgetRule::MaxUnavailable(IntOrPercent::Percent(30)), census(7)), (7, 4, 3));
         assert_eq!(compute_pdb_status(BudgetRule::MinAvailable(IntOrPercent::Int(7)), census(7)), (7, 7, 0));

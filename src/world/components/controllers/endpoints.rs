@@ -3,17 +3,15 @@
 //! Source: `pkg/controller/endpointslice/endpointslice_controller.go`, `reconciler.go`. A worker holds a Service until
 //! its write is answered. Changes observed in the meantime go into the next write.
 
-use super::Key;
-use super::cache;
 use super::context::ControllerContext;
 use super::workqueue::{SyncOutcome, Workqueue};
+use super::{Key, cache};
 use crate::base::IdVec;
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::store::{Change, Endpoint, PodObject};
 
-/// The pending EndpointSlice changes of one Service.
 #[derive(Clone, Debug, Default)]
 struct PendingSliceChanges {
     /// Pods whose endpoint may need to be updated in the next sync.
@@ -40,7 +38,6 @@ pub(super) struct EndpointSliceController {
 }
 
 impl EndpointSliceController {
-    /// Creates a controller for `apps` workloads that has written no endpoints yet.
     pub(super) fn new(apps: usize) -> EndpointSliceController {
         EndpointSliceController {
             apps: (0..apps).map(|_| PendingSliceChanges::default()).collect(),

@@ -3,20 +3,18 @@
 use super::autoscaling::HpaController;
 use super::cache::PodCache;
 use super::cloud_nodes::CloudNodeLifecycle;
-use super::context::{ControllerContext, InstanceInfo, UnqueuedWrite, WriteOrigin, decode_write_token};
+use super::context::{ApiWriteOrigin, ControllerContext, InstanceInfo, UnqueuedWrite, decode_write_token};
 use super::daemon_sets::DaemonSetController;
 use super::deployment::{self, DeploymentController};
-use super::disruption;
 use super::endpoints::EndpointSliceController;
 use super::node_lifecycle::NodeLifecycle;
 use super::pod_gc::PodGc;
 use super::progress::{self, ProgressTracker};
 use super::replica_sets::ReplicaSetController;
-use super::stateful_sets;
 use super::taint_eviction::TaintEviction;
 use super::volumes::AttachDetachController;
 use super::workqueue::Workqueue;
-use super::{ControllersEvent, Key};
+use super::{ControllersEvent, Key, disruption, stateful_sets};
 use crate::base::{Id, IdSet, IdVec, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, BudgetId, ClientId, MasterId, NodeId, PodId, VolumeId};
@@ -27,9 +25,8 @@ use crate::world::spec::{RolloutKind, WorkloadKind};
 use crate::world::store::{ApiError, BudgetObject, Change, Revision, Touched};
 
 /// The longest period of the controllers' timers. Their phase offset is sampled within this period.
-const LONGEST_TIMER_PERIOD: Span = Span::secs(20);
+const MAX_CONTROLLER_TIMER_PERIOD: Span = Span::secs(20);
 
-/// The state of a controller manager process while it is the leader.
 #[derive(Clone, Debug)]
 pub(super) struct ControllerManager {
     control_plane_node: MasterId,
@@ -58,8 +55,7 @@ pub(super) struct ControllerManager {
     autoscaling: HpaController,
 }
 
-/// Builds a `ControllerContext` that borrows only `machines` and copies the other fields, so the manager can still be
-/// borrowed mutably.
+/// Builds a `ControllerContext` that borrows only the instance list, so the manager can still be borrowed mutably.
 macro_rules! controller_context {
     ($manager:expr, $machines:expr) => {
         ControllerContext {
@@ -78,7 +74,8 @@ impl ControllerManager {
     pub(super) fn new(master: MasterId, client: ClientId, election: &Election, ctx: &Ctx<'_>) -> ControllerManager {
         let version = election.version(master);
         let apps = ctx.spec.apps.len();
-        let phase = ctx.draw(Purpose::Phase, election.random_stream_name(master), 0).span_below(LONGEST_TIMER_PERIOD);
+        let phase =
+            ctx.draw(Purpose::Phase, election.random_stream_name(master), 0).span_below(MAX_CONTROLLER_TIMER_PERIOD);
         let within = |period: Span| Time::from_nanos(phase.as_nanos() % period.as_nanos().max(1));
         let monitor = within(ctx.spec.control_plane.controllers.node_monitor_period);
         ControllerManager {
@@ -99,18 +96,18 @@ impl ControllerManager {
             endpoints: EndpointSliceController::new(apps),
             nodes: NodeLifecycle::new(monitor, &Behaviour::of(version)),
             taints: TaintEviction::default(),
-            gc: PodGc::new(within(LONGEST_TIMER_PERIOD)),
+            gc: PodGc::new(within(MAX_CONTROLLER_TIMER_PERIOD)),
             volumes: AttachDetachController::default(),
             cloud: CloudNodeLifecycle::new(monitor),
-            autoscaling: HpaController::new(within(LONGEST_TIMER_PERIOD), ctx),
+            autoscaling: HpaController::new(within(MAX_CONTROLLER_TIMER_PERIOD), ctx),
         }
     }
 
     /// Sets up the leader at the start of a run, with synced caches and empty work queues.
-    pub(super) fn start_synced(&mut self, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
+    pub(super) fn start_as_synced_leader(&mut self, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
         self.watch_revision = ctx.store.revision();
         (self.cache_sync_time_elapsed, self.controllers_started) = (true, true);
-        self.fill_caches(Time::ZERO, instances, ctx);
+        self.fill_informer_caches(Time::ZERO, instances, ctx);
     }
 
     /// Starts a new leader's controllers once the cache sync time has passed and its watch is connected. The leader
@@ -124,11 +121,11 @@ impl ControllerManager {
         let phase = ctx.now;
         self.nodes = NodeLifecycle::new(phase, &Behaviour::of(self.version));
         (self.gc, self.cloud) = (PodGc::new(phase), CloudNodeLifecycle::new(phase));
-        self.fill_caches(phase, instances, ctx);
-        self.check_all_objects(instances, ctx);
+        self.fill_informer_caches(phase, instances, ctx);
+        self.requeue_all_objects(instances, ctx);
     }
 
-    fn fill_caches(&mut self, grace_start: Time, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
+    fn fill_informer_caches(&mut self, grace_start: Time, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
         let manager = controller_context!(self, instances);
         for pod in ctx.store.pods().ids() {
             if let Some(object) = ctx.store.pods().at(pod, manager.watch_revision) {
@@ -148,11 +145,11 @@ impl ControllerManager {
         if ctx.spec.asks_about_leases() {
             // When Lease renewals are individual writes, a webhook can block them without this controller being
             // notified, so start the periodic node health checks.
-            self.nodes.schedule_check_from(ctx.now, &manager, ctx);
+            self.nodes.schedule_health_check_from(ctx.now, &manager, ctx);
         }
     }
 
-    fn check_all_objects(&mut self, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
+    fn requeue_all_objects(&mut self, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
         let manager = controller_context!(self, instances);
         for app in ctx.spec.apps.ids() {
             self.queue.add(Key::Deployment(app), &manager, ctx);
@@ -172,7 +169,7 @@ impl ControllerManager {
         for node in instances.ids() {
             self.on_node_changed(node, instances, ctx);
         }
-        self.nodes.schedule_check_from(ctx.now, &controller_context!(self, instances), ctx);
+        self.nodes.schedule_health_check_from(ctx.now, &controller_context!(self, instances), ctx);
     }
 
     /// Processes the watch events between revisions `from` and `to`, or relists if they are no longer available.
@@ -203,7 +200,7 @@ impl ControllerManager {
         for pod in ctx.store.pods().ids() {
             self.on_pod_changed(pod, instances, ctx);
         }
-        self.check_all_objects(instances, ctx);
+        self.requeue_all_objects(instances, ctx);
     }
 
     fn on_object_changed(&mut self, touched: Touched, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
@@ -298,10 +295,9 @@ impl ControllerManager {
         self.taints.on_node_changed(node, &manager, ctx);
         self.daemon_sets.on_node_changed(node, &mut self.queue, &manager, ctx);
         self.gc.schedule_or_cancel_collection(node, &manager, ctx);
-        self.cloud.schedule_check(node, ctx.now, &manager, ctx);
+        self.cloud.schedule_instance_check(node, ctx.now, &manager, ctx);
     }
 
-    /// Tells the node lifecycle controller that a node has stopped renewing its Lease.
     pub(super) fn on_heartbeat_stopped(
         &mut self,
         node: NodeId,
@@ -312,7 +308,6 @@ impl ControllerManager {
             self.nodes.on_heartbeat_stopped(node, &controller_context!(self, instances), ctx);
         }
     }
-    /// Tells the cloud node lifecycle controller that a node's instance was removed.
     pub(super) fn on_instance_removed(
         &mut self,
         node: NodeId,
@@ -320,11 +315,10 @@ impl ControllerManager {
         ctx: &mut Ctx<'_>,
     ) {
         if self.controllers_started {
-            self.cloud.schedule_check(node, ctx.now, &controller_context!(self, instances), ctx);
+            self.cloud.schedule_instance_check(node, ctx.now, &controller_context!(self, instances), ctx);
         }
     }
 
-    /// Resumes the volume detach operations that were hanging on this node.
     pub(super) fn resume_volume_detaches(
         &mut self,
         node: NodeId,
@@ -334,13 +328,11 @@ impl ControllerManager {
         self.volumes.resume_detaches(node, &controller_context!(self, instances), ctx);
     }
 
-    /// Schedules the node lifecycle controller's next health check. For tests.
     #[cfg(test)]
     pub(super) fn schedule_node_health_check(&mut self, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
-        self.nodes.schedule_check_from(ctx.now, &controller_context!(self, instances), ctx);
+        self.nodes.schedule_health_check_from(ctx.now, &controller_context!(self, instances), ctx);
     }
 
-    /// Dispatches a scheduled event to the controller that it belongs to.
     pub(super) fn handle_event(
         &mut self,
         event: ControllersEvent,
@@ -369,7 +361,7 @@ impl ControllerManager {
                 self.replica_sets.enqueue_if_needed(set, &self.cache, &mut self.queue, &manager, ctx)
             }
             ControllersEvent::ProgressDeadline { app, .. } => {
-                if let Some(change) = self.progress.check_deadline(app, &self.cache, &manager, ctx) {
+                if let Some(change) = self.progress.check_progress_deadline(app, &self.cache, &manager, ctx) {
                     progress::write_progress_deadline_exceeded(app, change, &mut self.queue, &manager, ctx);
                 }
             }
@@ -431,10 +423,10 @@ impl ControllerManager {
     ) {
         let manager = controller_context!(self, instances);
         match decode_write_token(kind, index) {
-            Some(WriteOrigin::Reconcile(key)) => self.on_write_result(key, result, &manager, ctx),
+            Some(ApiWriteOrigin::Reconcile(key)) => self.on_write_result(key, result, &manager, ctx),
             // No retry is needed if the write succeeded or the object no longer exists.
-            Some(WriteOrigin::Unqueued(..)) if result.is_ok() || result == Err(ApiError::NotFound) => {}
-            Some(WriteOrigin::Unqueued(errand, node)) => match errand {
+            Some(ApiWriteOrigin::Unqueued(..)) if result.is_ok() || result == Err(ApiError::NotFound) => {}
+            Some(ApiWriteOrigin::Unqueued(errand, node)) => match errand {
                 UnqueuedWrite::MarkNodeUnknown => self.nodes.on_status_write_failed(node, false, &manager, ctx),
                 UnqueuedWrite::MarkPodNotReady => self.nodes.on_status_write_failed(node, true, &manager, ctx),
                 UnqueuedWrite::TaintEviction => self.taints.on_delete_failed(node, &manager, ctx),

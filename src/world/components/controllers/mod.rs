@@ -60,7 +60,7 @@ pub enum ControllersEvent {
     Answer {
         /// The control-plane node whose controller manager sent the request.
         master: MasterId,
-        /// Identifies the request: encodes its kind, the sending process and the object.
+        /// Identifies the API request: encodes its kind, the sending process and the object.
         token: u32,
         /// The result of the controller's API request: success, or the API error.
         result: Outcome,
@@ -220,7 +220,7 @@ impl Controllers {
         let manager = ControllerManager::new(leader, self.clients[leader.index()], &self.election, ctx);
         self.managers[leader] = Some(Box::new(manager));
         if let Some((manager, machines)) = self.active_manager(leader) {
-            manager.start_synced(machines, ctx);
+            manager.start_as_synced_leader(machines, ctx);
         }
     }
 

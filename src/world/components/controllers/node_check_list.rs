@@ -13,7 +13,6 @@ pub(super) struct NodeCheckList {
 }
 
 impl NodeCheckList {
-    /// Marks the node to be examined in the next health check.
     pub(super) fn mark_for_check(&mut self, node: NodeId) {
         self.needs_check.set_membership(node, true);
     }
@@ -34,12 +33,10 @@ impl NodeCheckList {
         }
     }
 
-    /// Returns the nodes that need a health check, in id order.
     pub(super) fn nodes_to_check(&self) -> impl Iterator<Item = NodeId> {
         self.needs_check.iter()
     }
 
-    /// Returns the number of nodes in the zone that are known to be healthy.
     pub(super) fn healthy_count_in(&self, zone: ZoneId) -> u32 {
         self.healthy_by_zone.get(zone).map_or(0, IdSet::count)
     }

@@ -8,7 +8,7 @@ use super::cache::is_terminal_phase;
 use super::context::{ControllerContext, UnqueuedWrite};
 use super::node_check_list::NodeCheckList;
 use super::workqueue::Workqueue;
-use super::zones::{self, EVICTION_QUEUE_PERIOD, ZoneEvictions, ZoneState};
+use super::zones::{self, NODE_EVICTION_QUEUE_PERIOD, ZoneEvictions, ZoneState};
 use super::{ControllersEvent, Key};
 use crate::base::{Id, IdSet, Span, Time};
 use crate::world::behaviour::Behaviour;
@@ -19,7 +19,6 @@ use crate::world::spec::Eviction;
 use crate::world::store::{Change, NodeObject, NodeReady, PodObject};
 use crate::world::tables::pulse::LEASE_RENEW;
 
-/// The node lifecycle controller's state for one node.
 #[derive(Clone, Copy, Debug)]
 struct NodeHealth {
     /// The controller's view of the node's Ready condition, or `None` if the Node does not exist.
@@ -41,7 +40,7 @@ impl NodeHealth {
     }
 }
 
-const UNOBSERVED_NODE: NodeHealth = NodeHealth {
+const UNOBSERVED_NODE_HEALTH: NodeHealth = NodeHealth {
     ready: None,
     earliest_grace_start: Time::ZERO,
     wants_no_execute_taint: false,
@@ -49,7 +48,6 @@ const UNOBSERVED_NODE: NodeHealth = NodeHealth {
     should_mark_pods_not_ready: false,
 };
 
-/// The state of the node lifecycle controller.
 #[derive(Clone, Debug)]
 pub(super) struct NodeLifecycle {
     monitor_offset: Time,
@@ -113,7 +111,7 @@ impl NodeLifecycle {
         let heard = manager.cached_node(node, ctx).map(|object| (object.ready, object.no_schedule));
         let watched = self.node_health_mut(node);
         if heard.is_none() {
-            *watched = UNOBSERVED_NODE;
+            *watched = UNOBSERVED_NODE_HEALTH;
         }
         let new = watched.ready != heard.map(|(ready, _)| ready);
         watched.ready = heard.map(|(ready, _)| ready);
@@ -125,14 +123,14 @@ impl NodeLifecycle {
             mark_pods_not_ready(node, manager, ctx);
         }
         if new {
-            self.schedule_check_from(ctx.now, manager, ctx);
+            self.schedule_health_check_from(ctx.now, manager, ctx);
         }
     }
 
     /// Schedules the health check that will detect that the node has stopped renewing its Lease.
     pub(super) fn on_heartbeat_stopped(&mut self, node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         if let Some(at) = self.pending_unreachable_at(node, manager, ctx) {
-            self.schedule_check_from(at, manager, ctx);
+            self.schedule_health_check_from(at, manager, ctx);
         }
     }
 
@@ -146,7 +144,7 @@ impl NodeLifecycle {
         ctx: &mut Ctx<'_>,
     ) {
         self.node_health_mut(node).retry_marking_pods |= is_pod_readiness_write;
-        self.schedule_check_from(ctx.now + Span::nanos(1), manager, ctx);
+        self.schedule_health_check_from(ctx.now + Span::nanos(1), manager, ctx);
     }
 
     /// Runs one health check over all nodes: detects missed heartbeats, decides which nodes gain or lose the NoExecute
@@ -210,7 +208,7 @@ impl NodeLifecycle {
         }
         self.update_zone_eviction_rates(&counts, queue, manager, ctx);
         self.schedule_eviction_queue_runs(manager, ctx);
-        self.schedule_next_check(manager, ctx);
+        self.schedule_next_health_check(manager, ctx);
     }
 
     /// Starts eviction for the nodes in a zone's queue, as far as the zone's rate limit allows.
@@ -236,13 +234,12 @@ impl NodeLifecycle {
             } else if self.node_health_mut(node).ready != Some(NodeReady::True) {
                 // The watch has not delivered the Unknown condition yet. The next health check requeues the node
                 // (`SetRemove`).
-                self.schedule_check_from(ctx.now + Span::nanos(1), manager, ctx);
+                self.schedule_health_check_from(ctx.now + Span::nanos(1), manager, ctx);
             }
         }
         self.schedule_eviction_queue_runs(manager, ctx);
     }
 
-    /// Updates the node's NoSchedule and NoExecute taints to match its health.
     pub(super) fn reconcile_taints(
         &mut self,
         node: NodeId,
@@ -347,7 +344,7 @@ impl NodeLifecycle {
             let Some(at) = zone.next_eviction_at(ctx.now) else { continue };
             // The eviction queues run on their own timer. Never process a node at the instant it is queued, because the
             // watch cannot have delivered its Unknown condition yet.
-            let at = (at + Span::nanos(1)).next_tick(self.monitor_offset, EVICTION_QUEUE_PERIOD);
+            let at = (at + Span::nanos(1)).next_tick(self.monitor_offset, NODE_EVICTION_QUEUE_PERIOD);
             if at < zone.next_queue_run_at {
                 zone.next_queue_run_at = at;
                 let pass =
@@ -357,7 +354,7 @@ impl NodeLifecycle {
         }
     }
 
-    fn schedule_next_check(&mut self, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+    fn schedule_next_health_check(&mut self, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         let later = ctx.now + Span::nanos(1);
         let retry = self.check_list.nodes_to_check().any(|node| self.nodes[node.index()].retry_marking_pods);
         let known = || self.check_list.nodes_to_check().filter(|node| self.nodes[node.index()].ready.is_some());
@@ -374,18 +371,18 @@ impl NodeLifecycle {
         let found = [detections, evictions].into_iter().flatten().min();
         let next = if retry || self.runs_every_check { Some(later) } else { found };
         if let Some(at) = next {
-            self.schedule_check_from(at.max(later), manager, ctx);
+            self.schedule_health_check_from(at.max(later), manager, ctx);
         }
     }
 
     /// Schedules a retry at the next health check after deleting a pod from an unhealthy node failed.
     pub(super) fn on_eviction_failed(&mut self, node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         self.node_health_mut(node).wants_no_execute_taint = false;
-        self.schedule_check_from(ctx.now + Span::nanos(1), manager, ctx);
+        self.schedule_health_check_from(ctx.now + Span::nanos(1), manager, ctx);
     }
 
     /// Schedules the first periodic health check at or after `at`, unless an earlier one is already scheduled.
-    pub(super) fn schedule_check_from(&mut self, at: Time, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+    pub(super) fn schedule_health_check_from(&mut self, at: Time, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         let at = at.max(ctx.now).next_tick(self.monitor_offset, ctx.spec.control_plane.controllers.node_monitor_period);
         if at < self.next_check_at {
             self.next_check_at = at;
@@ -411,8 +408,8 @@ impl NodeLifecycle {
     }
 
     /// Returns the time of the health check that observed the node's last Lease renewal (`probeTimestamp`).
-    fn probe_timestamp(&self, node: NodeId, ctx: &Ctx<'_>) -> Time {
-        let watched = self.nodes.get(node.index()).copied().unwrap_or(UNOBSERVED_NODE);
+    fn last_heartbeat_seen_at(&self, node: NodeId, ctx: &Ctx<'_>) -> Time {
+        let watched = self.nodes.get(node.index()).copied().unwrap_or(UNOBSERVED_NODE_HEALTH);
         let seen = ctx.pulses.last(node, ctx.now) + ctx.spec.timings.watch.median();
         seen.next_tick(self.monitor_offset, ctx.spec.control_plane.controllers.node_monitor_period)
             .max(watched.earliest_grace_start)
@@ -422,7 +419,7 @@ impl NodeLifecycle {
     /// Lease renewal. The startup grace period does not apply, because it is for nodes without a Ready condition and
     /// kubelets register with one. Source: `node_lifecycle_controller.go` tryUpdateNodeHealth.
     fn unreachable_at(&self, node: NodeId, ctx: &Ctx<'_>) -> Time {
-        self.probe_timestamp(node, ctx) + self.monitor_grace_period(ctx)
+        self.last_heartbeat_seen_at(node, ctx) + self.monitor_grace_period(ctx)
     }
 
     /// Returns when the pods of an unhealthy node may be deleted without taint-based eviction. For an unreachable node,
@@ -439,7 +436,7 @@ impl NodeLifecycle {
         match watched.ready? {
             NodeReady::True => None,
             NodeReady::False => Some(object.ready_since + asked.pod_eviction_timeout),
-            NodeReady::Unknown => Some(self.probe_timestamp(node, ctx) + asked.pod_eviction_timeout),
+            NodeReady::Unknown => Some(self.last_heartbeat_seen_at(node, ctx) + asked.pod_eviction_timeout),
         }
     }
 
@@ -453,7 +450,7 @@ impl NodeLifecycle {
 
     fn node_health_mut(&mut self, node: NodeId) -> &mut NodeHealth {
         if self.nodes.len() <= node.index() {
-            self.nodes.resize(node.index() + 1, UNOBSERVED_NODE);
+            self.nodes.resize(node.index() + 1, UNOBSERVED_NODE_HEALTH);
         }
         self.check_list.mark_for_check(node);
         &mut self.nodes[node.index()]
@@ -486,7 +483,6 @@ fn delete_pods_on_node(node: NodeId, manager: &ControllerContext<'_>, ctx: &mut 
     }
 }
 
-/// Returns the node's pods as seen in the controller manager's cache.
 pub(super) fn cached_pods_on(
     node: NodeId,
     manager: &ControllerContext<'_>,

@@ -12,9 +12,8 @@ use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
 use crate::world::store::{Change, NodeReady, PodObject};
 
-/// Interval between pod garbage collection runs.
 const POD_GC_PERIOD: Span = Span::secs(20);
-/// How long a Node must be missing before its pods are removed, in versions that have this quarantine.
+/// How long a Node must be missing before pod garbage collection removes its pods, in versions that wait.
 const ORPHANED_POD_QUARANTINE: Span = Span::secs(40);
 
 /// The pod garbage collector's state: for each node, when its orphaned pods are removed.
@@ -25,7 +24,7 @@ pub(super) struct PodGc {
 }
 
 impl PodGc {
-    /// Creates a pod garbage collector that runs at `gc_offset + k * GC_PERIOD`.
+    /// Creates a pod garbage collector that runs at `gc_offset + k * POD_GC_PERIOD`.
     pub(super) fn new(gc_offset: Time) -> PodGc {
         PodGc { gc_offset, collection_time_by_node: Vec::new() }
     }
@@ -38,7 +37,7 @@ impl PodGc {
     ) {
         let missing = manager.cached_node(node, ctx).is_none();
         let found = ctx.now.next_tick(self.gc_offset, POD_GC_PERIOD);
-        match (!orphaned_pods(node, manager, ctx).is_empty(), *self.collection_time_mut(node)) {
+        match (!orphaned_pods(node, manager, ctx).is_empty(), *self.orphan_gc_time_mut(node)) {
             (true, None) => {
                 let quarantine = missing && Behaviour::of(manager.version).orphan_quarantine;
                 self.schedule_collection(
@@ -48,32 +47,32 @@ impl PodGc {
                     ctx,
                 );
             }
-            (false, Some(_)) => *self.collection_time_mut(node) = None,
+            (false, Some(_)) => *self.orphan_gc_time_mut(node) = None,
             (true, Some(_)) | (false, None) => {}
         }
     }
     /// Force-deletes the node's orphaned pods. Does nothing if the removal was cancelled or rescheduled.
     pub(super) fn delete_orphans(&mut self, node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        if *self.collection_time_mut(node) != Some(ctx.now) {
+        if *self.orphan_gc_time_mut(node) != Some(ctx.now) {
             return;
         }
-        *self.collection_time_mut(node) = None;
+        *self.orphan_gc_time_mut(node) = None;
         for pod in orphaned_pods(node, manager, ctx) {
             manager.write_for_node(UnqueuedWrite::OrphanPodDeletion, node, Change::RemovePod { pod }, ctx);
         }
     }
     /// Retries a failed pod removal in the next garbage collection run.
     pub(super) fn on_delete_failed(&mut self, node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        if self.collection_time_mut(node).is_none() && !ctx.store.pods_on(node).is_empty() {
+        if self.orphan_gc_time_mut(node).is_none() && !ctx.store.pods_on(node).is_empty() {
             let next = (ctx.now + Span::nanos(1)).next_tick(self.gc_offset, POD_GC_PERIOD);
             self.schedule_collection(node, next, manager, ctx);
         }
     }
     fn schedule_collection(&mut self, node: NodeId, at: Time, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        *self.collection_time_mut(node) = Some(at);
+        *self.orphan_gc_time_mut(node) = Some(at);
         ctx.at(at, Event::Controllers(ControllersEvent::Orphans { master: manager.control_plane_node, node }));
     }
-    fn collection_time_mut(&mut self, node: NodeId) -> &mut Option<Time> {
+    fn orphan_gc_time_mut(&mut self, node: NodeId) -> &mut Option<Time> {
         if self.collection_time_by_node.len() <= node.index() {
             self.collection_time_by_node.resize(node.index() + 1, None);
         }

@@ -14,9 +14,8 @@ use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
 use crate::world::store::Change;
 
-/// The numbers of updated, old and Ready pods of a rollout.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct RolloutCounts {
+struct RolloutPodCounts {
     updated: u32,
     old: u32,
     ready: u32,
@@ -26,12 +25,10 @@ struct RolloutCounts {
 struct TrackedRollout {
     app: AppId,
     template_revision: u32,
-    counts: RolloutCounts,
-    /// When the rollout last made progress.
+    counts: RolloutPodCounts,
     last_progress_at: Time,
 }
 
-/// The Deployment rollouts whose progress deadline is being tracked.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ProgressTracker {
     rollouts: Vec<TrackedRollout>,
@@ -83,7 +80,7 @@ impl ProgressTracker {
 
     /// Checks a rollout's progress deadline. Returns the write that marks the rollout as stalled if it is incomplete
     /// and made no progress in time.
-    pub(super) fn check_deadline(
+    pub(super) fn check_progress_deadline(
         &mut self,
         app: AppId,
         cache: &PodCache,
@@ -123,9 +120,9 @@ fn rollout_status(
     cache: &PodCache,
     manager: &ControllerContext<'_>,
     ctx: &Ctx<'_>,
-) -> Option<(u32, RolloutCounts, bool)> {
+) -> Option<(u32, RolloutPodCounts, bool)> {
     let heard = ctx.store.deployments().at(app, manager.watch_revision)?;
-    let mut reached = RolloutCounts::default();
+    let mut reached = RolloutPodCounts::default();
     for set in &heard.sets {
         let count = cache.replica_set_counts(*set);
         if ctx.store.sets().now(*set).template == heard.template {

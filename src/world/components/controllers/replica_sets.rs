@@ -10,9 +10,8 @@
 
 use super::cache::{PodCache, PodChange};
 use super::context::ControllerContext;
-use super::scale_down;
 use super::workqueue::{SyncOutcome, Workqueue};
-use super::{ControllersEvent, Key};
+use super::{ControllersEvent, Key, scale_down};
 use crate::base::{Id, Span, Time};
 use crate::world::ids::{PodId, SetId};
 use crate::world::messages::effects::Ctx;
@@ -21,7 +20,7 @@ use crate::world::spec::{Keeper, WorkloadKind};
 use crate::world::store::Change;
 
 /// Maximum number of pods that one sync creates or deletes. Source: `replica_set.go` `BurstReplicas`.
-const BURST_REPLICAS: u32 = 500;
+const MAX_POD_WRITES_PER_SYNC: u32 = 500;
 /// Size of the first batch of pod creations. Each successful batch doubles the size of the next.
 /// Source: `controller_utils.go` `SlowStartInitialBatchSize`.
 const SLOW_START_BATCH_SIZE: u32 = 1;
@@ -106,7 +105,6 @@ impl ReplicaSetController {
         }
     }
 
-    /// Creates or deletes pods to bring the ReplicaSet to `spec.replicas`.
     pub(super) fn reconcile(
         &mut self,
         set: SetId,
@@ -122,13 +120,13 @@ impl ReplicaSetController {
             return;
         }
         if active < replicas {
-            let missing = (replicas - active).min(BURST_REPLICAS);
+            let missing = (replicas - active).min(MAX_POD_WRITES_PER_SYNC);
             (work.expected_creations, work.unsent_creations, work.next_batch_size) =
                 (missing, missing, SLOW_START_BATCH_SIZE);
             work.create_batch(set, queue, manager, ctx);
         } else if active > replicas {
-            let surplus = (active - replicas).min(BURST_REPLICAS);
-            work.expected_deletions = scale_down::pods_to_delete(set, surplus as usize, manager, ctx);
+            let surplus = (active - replicas).min(MAX_POD_WRITES_PER_SYNC);
+            work.expected_deletions = scale_down::pods_to_scale_down(set, surplus as usize, manager, ctx);
             for pod in work.expected_deletions.clone() {
                 queue.record_write_sent(Key::Set(set));
                 manager.write_for_queue_key(Key::Set(set), Change::DeletePod { pod, grace: None }, ctx);

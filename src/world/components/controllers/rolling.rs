@@ -5,7 +5,6 @@
 use crate::base::DynSort;
 use crate::world::spec::RolloutSpec;
 
-/// The desired and available replica counts of one ReplicaSet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ReplicaCounts {
     /// The ReplicaSet's `spec.replicas`.
@@ -14,10 +13,8 @@ pub(super) struct ReplicaCounts {
     pub(super) available: u32,
 }
 
-/// The action that one sync of a rolling update takes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum RolloutStep {
-    /// Scales the new ReplicaSet to this count.
     ScaleNew(u32),
     /// Scales old ReplicaSets to these counts, in the order given.
     ScaleOld(Vec<u32>),

@@ -12,10 +12,15 @@ use crate::world::store::{Phase, PodObject};
 
 /// Sort key for scale-down; the lowest is deleted first. In order of priority, it prefers pods that are unscheduled,
 /// Pending, not Ready, on a node with more pods of the same workload, Ready for a shorter time, and newer.
-type DeletionRank = (bool, u8, bool, std::cmp::Reverse<u32>, u64, u64);
+type PodDeletionRank = (bool, u8, bool, std::cmp::Reverse<u32>, u64, u64);
 
 /// Returns the `count` active pods of the ReplicaSet that should be deleted first.
-pub(super) fn pods_to_delete(set: SetId, count: usize, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Vec<PodId> {
+pub(super) fn pods_to_scale_down(
+    set: SetId,
+    count: usize,
+    manager: &ControllerContext<'_>,
+    ctx: &Ctx<'_>,
+) -> Vec<PodId> {
     let app = ctx.store.sets().now(set).app;
     let active = |pod: &PodId| {
         let object =
@@ -23,7 +28,7 @@ pub(super) fn pods_to_delete(set: SetId, count: usize, manager: &ControllerConte
         Some((*pod, object))
     };
     let pods: Vec<(PodId, PodObject)> = ctx.store.pods_of(app).iter().filter_map(active).collect();
-    // Siblings are the active pods of all the Deployment's ReplicaSets (`getPodsRankedByRelatedPodsOnSameNode`).
+    // Rank by the number of the Deployment's active pods on the same node (`getPodsRankedByRelatedPodsOnSameNode`).
     let mut nodes: Vec<NodeId> = pods.iter().filter_map(|(_, pod)| pod.node).collect();
     nodes.sort_unstable();
     let siblings = |node: Option<NodeId>| match node {
@@ -33,12 +38,12 @@ pub(super) fn pods_to_delete(set: SetId, count: usize, manager: &ControllerConte
         None => 0,
     };
     let logarithmic = Behaviour::of(manager.version).logarithmic_scale_down;
-    let mut ranked: Vec<(DeletionRank, PodId)> = pods
+    let mut ranked: Vec<(PodDeletionRank, PodId)> = pods
         .iter()
         .filter(|(_, pod)| pod.set == set)
         .map(|(id, pod)| {
             let uid = logarithmic.then(|| ctx.store.pods().name(*id));
-            (deletion_rank(*pod, siblings(pod.node), uid, ctx.now), *id)
+            (pod_deletion_rank(*pod, siblings(pod.node), uid, ctx.now), *id)
         })
         .collect();
     ranked.sort_unstable();
@@ -47,7 +52,7 @@ pub(super) fn pods_to_delete(set: SetId, count: usize, manager: &ControllerConte
 
 /// Returns the pod's scale-down sort key. `uid` is set for logarithmic scale-down, which compares ages by power of two
 /// and breaks ties by UID.
-fn deletion_rank(pod: PodObject, siblings: u32, uid: Option<Name>, now: Time) -> DeletionRank {
+fn pod_deletion_rank(pod: PodObject, siblings: u32, uid: Option<Name>, now: Time) -> PodDeletionRank {
     let phase = match pod.phase {
         Phase::Pending => 0,
         Phase::Running | Phase::Gated | Phase::Succeeded | Phase::Failed => 1,

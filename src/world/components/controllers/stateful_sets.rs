@@ -19,7 +19,6 @@ use crate::world::messages::event::Event;
 use crate::world::spec::{RolloutKind, WorkloadKind};
 use crate::world::store::{Change, Phase, PodObject};
 
-/// A StatefulSet's observed pods, indexed by ordinal.
 struct PodsByOrdinal {
     pods: Vec<Option<(PodId, PodObject)>>,
     /// Pods whose ordinal is at or above `spec.replicas`, highest first.
@@ -71,8 +70,7 @@ struct StatefulSetSync<'s, 'd, 'c> {
     app: AppId,
     /// The revision of the desired pod template.
     update_revision: SetId,
-    /// The revision for ordinals below `partition`. A partitioned rollout never completes, so this is the oldest
-    /// revision.
+    /// The pod template for ordinals below `partition`: the oldest, because a partitioned rollout never completes.
     oldest_revision: SetId,
     queue: &'s mut Workqueue,
     manager: &'s ControllerContext<'d>,

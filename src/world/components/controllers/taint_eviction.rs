@@ -50,13 +50,13 @@ impl TaintEviction {
             if ctx.store.layout().workload_layout(object.app).tolerates_unreachable && !out_of_service {
                 continue;
             }
-            // DaemonSet pods tolerate these taints indefinitely (`util/daemonset_util.go`).
+            // DaemonSet pods tolerate the not-ready and unreachable taints indefinitely (`util/daemonset_util.go`).
             if object.is_live() && !is_terminal_phase(object.phase) && !ctx.spec.apps[object.app].is_daemon() {
                 manager.write_for_node(UnqueuedWrite::TaintEviction, node, Change::DeletePod { pod, grace: None }, ctx);
             }
         }
     }
-    /// Schedules a retry after deleting a pod from the node failed.
+    /// Schedules a retry after deleting a pod from the tainted node failed.
     pub(super) fn on_delete_failed(&mut self, node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         let at = ctx.now + POD_DELETE_RETRY_DELAY;
         if self.eviction_time_mut(node).is_some_and(|due| due <= ctx.now) {

@@ -94,7 +94,6 @@ impl Harness {
         self.fake.node_heartbeats.set(node, false, self.fake.now);
         self.controllers.pulse(node, false, &mut self.fake.ctx());
     }
-    /// Runs the simulation until time `end_secs`, in seconds.
     fn run_until(&mut self, end_secs: u64) {
         let end_secs = Time::ZERO + Span::secs(end_secs);
         self.flush_writes();

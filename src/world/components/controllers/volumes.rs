@@ -39,7 +39,6 @@ fn next_detach_retry(first_attempt_at: Time, now: Time) -> Time {
     at
 }
 
-/// The operation in progress for a volume.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum VolumeOperation {
     #[default]

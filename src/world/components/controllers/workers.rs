@@ -26,7 +26,6 @@ pub(super) enum ControllerKind {
 impl ControllerKind {
     const COUNT: usize = ControllerKind::NodeLifecycle as usize + 1;
 
-    /// Returns the controller responsible for the work queue key.
     pub(super) fn for_key(key: Key, ctx: &Ctx<'_>) -> ControllerKind {
         match key {
             Key::Deployment(app) => match ctx.spec.apps[app].kind {
@@ -59,7 +58,6 @@ impl ControllerKind {
     }
 }
 
-/// The worker pools of all controllers in one controller manager process.
 #[derive(Clone, Debug, Default)]
 pub(super) struct WorkerPools {
     busy_workers: [u32; ControllerKind::COUNT],

@@ -14,17 +14,16 @@ use crate::world::spec::Spec;
 
 /// Initial retry delay for an object whose writes failed. It doubles after each failure.
 /// Source: client-go `util/workqueue/default_rate_limiters.go`.
-const RETRY_BASE_DELAY: Span = Span::millis(5);
+const WORKQUEUE_RETRY_BASE_DELAY: Span = Span::millis(5);
 /// Initial retry delay of the EndpointSlice controller.
 /// Source: `pkg/controller/endpointslice/endpointslice_controller.go` defaultSyncBackOff.
-const SLICE_RETRY_BASE_DELAY: Span = Span::secs(1);
+const ENDPOINT_SLICE_RETRY_BASE_DELAY: Span = Span::secs(1);
 /// Maximum retry delay for an object whose writes failed.
 /// Source: client-go `util/workqueue/default_rate_limiters.go`.
-const RETRY_MAX_DELAY: Span = Span::secs(1000);
+const WORKQUEUE_RETRY_MAX_DELAY: Span = Span::secs(1000);
 
-/// The work queue state of one object.
 #[derive(Clone, Copy, Debug)]
-struct ItemState {
+struct WorkqueueItemState {
     /// When the object is reconciled, or `Time::NEVER` if it is not scheduled. `Reconcile` events at other times are
     /// stale.
     reconcile_at: Time,
@@ -35,12 +34,11 @@ struct ItemState {
     writes_in_flight: u32,
     /// Whether the object was queued again while its writes were in flight.
     dirty: bool,
-    /// Whether any write of the current sync failed.
     failed: bool,
     failures: u32,
 }
 
-impl ItemState {
+impl WorkqueueItemState {
     fn is_queued(&self) -> bool {
         self.worker_assignment == WorkerAssignment::Queued || self.reconcile_at != Time::NEVER && !self.backing_off
     }
@@ -57,7 +55,7 @@ enum WorkerAssignment {
     Processing(ControllerKind),
 }
 
-const IDLE_WORKQUEUE_ITEM: ItemState = ItemState {
+const IDLE_WORKQUEUE_ITEM: WorkqueueItemState = WorkqueueItemState {
     reconcile_at: Time::NEVER,
     backing_off: false,
     worker_assignment: WorkerAssignment::Unassigned,
@@ -67,19 +65,17 @@ const IDLE_WORKQUEUE_ITEM: ItemState = ItemState {
     failures: 0,
 };
 
-/// The outcome of a sync once all of its writes have been answered.
+/// The outcome of a controller's sync of one object, once all of its writes have been answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct SyncOutcome {
-    /// Whether at least one write failed.
     pub(super) failed: bool,
     /// Whether the object changed while the writes were in flight, so that it needs another sync.
     pub(super) dirty: bool,
 }
 
-/// The work queues of all controllers in one controller manager process.
 #[derive(Clone, Debug)]
 pub(super) struct Workqueue {
-    items_by_key_kind: [Vec<ItemState>; 5],
+    items_by_key_kind: [Vec<WorkqueueItemState>; 5],
     workers: WorkerPools,
     workload_names: IdVec<AppId, Name>,
     pdb_names: IdVec<BudgetId, Name>,
@@ -144,7 +140,6 @@ impl Workqueue {
         self.item_mut(next).worker_assignment = WorkerAssignment::Processing(controller);
         Some(next)
     }
-    /// Records that a write for this object is in flight.
     pub(super) fn record_write_sent(&mut self, key: Key) {
         self.item_mut(key).writes_in_flight += 1;
     }
@@ -181,9 +176,9 @@ impl Workqueue {
 
     fn retry_with_backoff(&mut self, key: Key, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         let of_slices = matches!(key, Key::Endpoints(_)) && Behaviour::of(manager.version).slices_wait_for_their_echo;
-        let first = if of_slices { SLICE_RETRY_BASE_DELAY } else { RETRY_BASE_DELAY };
+        let first = if of_slices { ENDPOINT_SLICE_RETRY_BASE_DELAY } else { WORKQUEUE_RETRY_BASE_DELAY };
         let slot = self.item_mut(key);
-        let delay = (first * (1 << slot.failures.min(20))).min(RETRY_MAX_DELAY);
+        let delay = (first * (1 << slot.failures.min(20))).min(WORKQUEUE_RETRY_MAX_DELAY);
         slot.failures += 1;
         self.schedule_at(key, ctx.now + delay, true, manager, ctx);
     }
@@ -201,7 +196,7 @@ impl Workqueue {
             ctx.at(due, Event::Controllers(ControllersEvent::Reconcile { master: manager.control_plane_node, key }));
         }
     }
-    fn item_mut(&mut self, key: Key) -> &mut ItemState {
+    fn item_mut(&mut self, key: Key) -> &mut WorkqueueItemState {
         let (queue, index) = match key {
             Key::Deployment(app) => (0, app.index()),
             Key::Endpoints(app) => (1, app.index()),

@@ -10,22 +10,22 @@ use crate::base::{Span, Time};
 use crate::world::ids::NodeId;
 
 /// Minimum time between node evictions in a zone: `--node-eviction-rate` of 0.1 nodes per second, with burst 1.
-const EVICTION_INTERVAL: Span = Span::secs(10);
+const NODE_EVICTION_INTERVAL: Span = Span::secs(10);
 /// Minimum time between node evictions in a large, partially disrupted zone: `--secondary-node-eviction-rate` of 0.01.
-const SECONDARY_EVICTION_INTERVAL: Span = Span::secs(100);
+const SECONDARY_NODE_EVICTION_INTERVAL: Span = Span::secs(100);
 /// `--large-cluster-size-threshold`. A partially disrupted zone with at most this many nodes stops evictions entirely.
 const LARGE_ZONE_NODE_THRESHOLD: u32 = 50;
 /// Percentage of not Ready nodes at which a zone is partially disrupted: `--unhealthy-zone-threshold` of 0.55.
 const UNHEALTHY_ZONE_THRESHOLD_PERCENT: u32 = 55;
 /// A zone is partially disrupted only if more than this many nodes are not Ready. Source: `ComputeZoneState`.
-const UNHEALTHY_NODE_THRESHOLD: u32 = 2;
+const ZONE_UNHEALTHY_NODE_THRESHOLD: u32 = 2;
 /// Interval at which the zones' eviction queues are processed. Source: `scheduler.NodeEvictionPeriod`.
-pub(super) const EVICTION_QUEUE_PERIOD: Span = Span::millis(100);
+pub(super) const NODE_EVICTION_QUEUE_PERIOD: Span = Span::millis(100);
 
 /// A zone's disruption level, based on how many of its nodes are not Ready.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum ZoneState {
-    /// The number of not Ready nodes is below the disruption thresholds.
+    /// Too few of the zone's nodes are not Ready for it to count as partially or fully disrupted.
     #[default]
     Normal,
     /// Partial disruption: more than two nodes, and at least 55% of the zone's nodes, are not Ready.
@@ -34,11 +34,10 @@ pub(super) enum ZoneState {
     FullDisruption,
 }
 
-/// Returns the disruption level of a zone with the given numbers of Ready and not Ready nodes.
 pub(super) fn compute_zone_state(ready: u32, not_ready: u32) -> ZoneState {
     if ready == 0 && not_ready > 0 {
         ZoneState::FullDisruption
-    } else if not_ready > UNHEALTHY_NODE_THRESHOLD
+    } else if not_ready > ZONE_UNHEALTHY_NODE_THRESHOLD
         && not_ready * 100 >= UNHEALTHY_ZONE_THRESHOLD_PERCENT * (ready + not_ready)
     {
         ZoneState::PartialDisruption
@@ -51,13 +50,13 @@ pub(super) fn compute_zone_state(ready: u32, not_ready: u32) -> ZoneState {
 #[derive(Clone, Debug)]
 pub(super) struct ZoneEvictions {
     pub(super) state: ZoneState,
-    /// Nodes waiting for a NoExecute taint.
+    /// Nodes waiting for a NoExecute taint, which the zone's rate limit delays.
     pub(super) queue: VecDeque<NodeId>,
     /// Minimum time between two NoExecute taints, or `None` if evictions are stopped.
     eviction_interval: Option<Span>,
-    /// When the rate limiter next has a token.
+    /// When the zone's rate limiter next allows a node eviction.
     next_token_at: Time,
-    /// When the queue is next scheduled to be processed, or `Time::NEVER`.
+    /// When the zone's node eviction queue is next processed, or `Time::NEVER`.
     pub(super) next_queue_run_at: Time,
 }
 
@@ -67,7 +66,7 @@ impl ZoneEvictions {
         ZoneEvictions {
             state: ZoneState::Normal,
             queue: VecDeque::new(),
-            eviction_interval: Some(EVICTION_INTERVAL),
+            eviction_interval: Some(NODE_EVICTION_INTERVAL),
             next_token_at: Time::ZERO,
             next_queue_run_at: Time::NEVER,
         }
@@ -76,19 +75,19 @@ impl ZoneEvictions {
     pub(super) fn set_state_and_rate(&mut self, state: ZoneState, size: u32, now: Time) {
         self.state = state;
         let gap = match state {
-            ZoneState::Normal | ZoneState::FullDisruption => Some(EVICTION_INTERVAL),
-            ZoneState::PartialDisruption if size > LARGE_ZONE_NODE_THRESHOLD => Some(SECONDARY_EVICTION_INTERVAL),
+            ZoneState::Normal | ZoneState::FullDisruption => Some(NODE_EVICTION_INTERVAL),
+            ZoneState::PartialDisruption if size > LARGE_ZONE_NODE_THRESHOLD => Some(SECONDARY_NODE_EVICTION_INTERVAL),
             ZoneState::PartialDisruption => None,
         };
-        self.swap_limiter(gap, now);
+        self.replace_rate_limiter(gap, now);
     }
     /// Stops evictions in this zone. Used when all zones are fully disrupted.
     pub(super) fn stop_evictions(&mut self, now: Time) {
         self.state = ZoneState::FullDisruption;
-        self.swap_limiter(None, now);
+        self.replace_rate_limiter(None, now);
     }
     /// Replaces the rate limiter. The new one starts with a token only if the old one had one. Source: `SwapLimiter`.
-    fn swap_limiter(&mut self, interval: Option<Span>, now: Time) {
+    fn replace_rate_limiter(&mut self, interval: Option<Span>, now: Time) {
         if self.eviction_interval == interval {
             return;
         }

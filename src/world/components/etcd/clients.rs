@@ -2,7 +2,7 @@
 //! `processInternalRaftRequestOnce`; `raft/node.go`, where proposals wait while no leader is known.
 
 use super::log::{LogIndex, Term};
-use super::member::ProcessState;
+use super::member::EtcdProcessState;
 use super::{Etcd, EtcdEvent, EtcdNotice};
 use crate::base::Time;
 use crate::world::ids::RequestId;
@@ -15,18 +15,15 @@ pub(super) struct PendingWrite {
     request: RequestId,
     /// The member that received the write from the client.
     receiving_member: u8,
-    /// When the write times out.
     deadline: Time,
-    /// Whether the write's timeout event has been scheduled.
     timeout_scheduled: bool,
-    /// Whether the write has been reported to the client as failed.
     failed: bool,
-    progress: WriteProgress,
+    progress: EtcdWriteProgress,
 }
 
 /// How far a client write has progressed toward the Raft log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum WriteProgress {
+enum EtcdWriteProgress {
     /// The write is waiting at the member that received it, because that member knows of no leader.
     AwaitingLeader,
     /// The leader dropped the write, or its entry was overwritten. The member that received it is not notified.
@@ -39,11 +36,11 @@ impl Etcd {
     /// Receives a client write at `member` and forwards it to the leader. Refuses the write if the member is stopped or
     /// terminating.
     pub(super) fn accept_write(&mut self, member: usize, request: RequestId, ctx: &mut Ctx<'_>) {
-        if self.members.get(member).is_none_or(|me| me.process != ProcessState::Up) {
+        if self.members.get(member).is_none_or(|me| me.process != EtcdProcessState::Up) {
             return ctx.notify(Notice::Etcd(EtcdNotice::Stored(request, Err(ApiError::Refused))));
         }
         let deadline = ctx.now + self.settings.request_timeout();
-        let place = WriteProgress::AwaitingLeader;
+        let place = EtcdWriteProgress::AwaitingLeader;
         let origin = member as u8;
         self.pending_writes.push(PendingWrite {
             request,
@@ -61,7 +58,7 @@ impl Etcd {
         for which in 0..self.pending_writes.len() {
             let waiting = &self.pending_writes[which];
             if usize::from(waiting.receiving_member) == member
-                && waiting.progress == WriteProgress::AwaitingLeader
+                && waiting.progress == EtcdWriteProgress::AwaitingLeader
                 && !waiting.failed
             {
                 self.forward_to_leader(which, ctx);
@@ -69,32 +66,32 @@ impl Etcd {
         }
     }
 
-    /// Forwards the write `waiting[write_index]` to its member's known leader, and schedules its timeout unless it will
-    /// commit in time.
+    /// Forwards a pending write to the leader, and schedules its timeout unless it will commit in time.
     fn forward_to_leader(&mut self, write_index: usize, ctx: &mut Ctx<'_>) {
         let origin = usize::from(self.pending_writes[write_index].receiving_member);
         let place = match self.members[origin].leader.map(usize::from) {
-            None => WriteProgress::AwaitingLeader,
+            None => EtcdWriteProgress::AwaitingLeader,
             Some(lead) if self.accepts_proposals(lead, origin) => {
                 let (index, term) = self.append_proposal(lead, origin, ctx);
                 self.record_member_change_entry(self.pending_writes[write_index].request, (index, term));
-                WriteProgress::Appended(index, term)
+                EtcdWriteProgress::Appended(index, term)
             }
-            Some(_) => WriteProgress::Dropped,
+            Some(_) => EtcdWriteProgress::Dropped,
         };
         self.pending_writes[write_index].progress = place;
         let in_time = match (place, self.members[origin].leader) {
-            (WriteProgress::Appended(index, _), Some(lead)) => {
+            (EtcdWriteProgress::Appended(index, _), Some(lead)) => {
                 self.commits_by(lead.into(), index, self.pending_writes[write_index].deadline)
             }
-            (WriteProgress::AwaitingLeader | WriteProgress::Dropped | WriteProgress::Appended(..), _) => false,
+            (EtcdWriteProgress::AwaitingLeader | EtcdWriteProgress::Dropped | EtcdWriteProgress::Appended(..), _) => {
+                false
+            }
         };
         if self.simulates_every_tick || !in_time {
             self.schedule_write_timeout(write_index, ctx);
         }
     }
 
-    /// Returns whether the member has any in-flight client writes.
     pub(super) fn has_pending_writes(&self, member: usize) -> bool {
         self.pending_writes.iter().any(|waiting| usize::from(waiting.receiving_member) == member && !waiting.failed)
     }
@@ -127,7 +124,7 @@ impl Etcd {
         let Some(which) = self.pending_writes.iter().position(due) else { return };
         ctx.notify(Notice::Etcd(EtcdNotice::Stored(request, Err(ApiError::Unavailable))));
         self.mark_write_failed(which);
-        self.pending_writes.retain(|w| !w.failed || matches!(w.progress, WriteProgress::Appended(..)));
+        self.pending_writes.retain(|w| !w.failed || matches!(w.progress, EtcdWriteProgress::Appended(..)));
     }
 
     fn mark_write_failed(&mut self, write_index: usize) {
@@ -144,7 +141,7 @@ impl Etcd {
                 self.mark_write_failed(which);
             }
         }
-        self.pending_writes.retain(|w| !w.failed || matches!(w.progress, WriteProgress::Appended(..)));
+        self.pending_writes.retain(|w| !w.failed || matches!(w.progress, EtcdWriteProgress::Appended(..)));
     }
 
     /// Completes the pending writes up to the commit index `commit_index`. Writes found in the leader's log are
@@ -153,11 +150,11 @@ impl Etcd {
         let mut stored = std::mem::take(&mut self.committed_writes_buffer);
         let log = &self.members[leader].log;
         for waiting in &mut self.pending_writes {
-            let WriteProgress::Appended(index, term) = waiting.progress else { continue };
+            let EtcdWriteProgress::Appended(index, term) = waiting.progress else { continue };
             if index > commit_index {
                 continue;
             }
-            waiting.progress = WriteProgress::Dropped;
+            waiting.progress = EtcdWriteProgress::Dropped;
             if log.term_at(index) == Some(term) {
                 stored.push((index, term, waiting.request, waiting.failed));
                 waiting.failed = true;
@@ -168,11 +165,11 @@ impl Etcd {
             if failed {
                 ctx.notify(Notice::Etcd(EtcdNotice::StoredLate(request)));
             } else {
-                self.history.record_ack(index, term);
+                self.history.record_client_ack(index, term);
                 ctx.notify(Notice::Etcd(EtcdNotice::Stored(request, Ok(()))));
             }
         }
         self.committed_writes_buffer = stored;
-        self.pending_writes.retain(|w| !w.failed || matches!(w.progress, WriteProgress::Appended(..)));
+        self.pending_writes.retain(|w| !w.failed || matches!(w.progress, EtcdWriteProgress::Appended(..)));
     }
 }

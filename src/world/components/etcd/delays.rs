@@ -8,28 +8,28 @@ use crate::world::spec::EtcdSpec;
 
 /// The fixed part of etcd's request timeout, which is 5 s plus two election timeouts. Source: etcd
 /// `server/config/config.go`, `ReqTimeout`.
-pub(super) const REQUEST_TIMEOUT_BASE: Span = Span::secs(5);
+pub(super) const ETCD_REQUEST_TIMEOUT_BASE: Span = Span::secs(5);
 /// The fixed part of the time that a terminating member waits for client streams, such as API server watches, to close.
 /// Source: etcd `server/embed/etcd.go`, `Close` and `stopServers`, which use the request timeout.
-pub(super) const CLIENT_DRAIN_TIMEOUT_BASE: Span = REQUEST_TIMEOUT_BASE;
+pub(super) const ETCD_CLIENT_DRAIN_TIMEOUT_BASE: Span = ETCD_REQUEST_TIMEOUT_BASE;
 /// Interval at which a leader polls whether its leadership transfer has completed. Source: etcd `server.go`,
 /// `MoveLeader`.
-pub(super) const TRANSFER_POLL_INTERVAL: Span = Span::millis(100);
+pub(super) const LEADER_TRANSFER_POLL_INTERVAL: Span = Span::millis(100);
 /// Time from the end of the leadership transfer until the process exits. Closing peer connections and the backend takes
 /// up to 1 s; this is our estimate of the typical case. Source: etcd `server/embed/etcd.go`, `Close`.
-pub(super) const PEER_CLOSE_TIME: Span = Span::millis(500);
+pub(super) const ETCD_PEER_CLOSE_DURATION: Span = Span::millis(500);
 /// Interval at which a newly started member polls for two active peers, after which it shortens its first election
 /// timeout. Source: etcd `server.go`, `adjustTicks`.
-pub(super) const PEER_POLL_INTERVAL: Span = Span::millis(50);
+pub(super) const ETCD_PEER_POLL_INTERVAL: Span = Span::millis(50);
 /// How long a newly started member polls for active peers before it gives up shortening its first election timeout.
 /// Source: etcd `rafthttp/peer.go`, `ConnReadTimeout`.
-pub(super) const PEER_POLL_TIMEOUT: Span = Span::secs(5);
+pub(super) const ETCD_PEER_POLL_TIMEOUT: Span = Span::secs(5);
 /// A follower that is more than this many entries behind receives a snapshot. Source: etcd `embed/config.go`,
 /// `DefaultSnapshotCatchUpEntries`.
 pub(super) const SNAPSHOT_CATCH_UP_ENTRIES: u64 = 5_000;
 /// Time to transfer and load a snapshot: 100 MiB at 100 MiB/s, once over the network and once to disk. Our estimate for
 /// a small cluster.
-pub(super) const SNAPSHOT_TRANSFER_TIME: Span = Span::secs(2);
+pub(super) const ETCD_SNAPSHOT_TRANSFER_TIME: Span = Span::secs(2);
 /// Time to transfer and write one log entry during catch-up: about 2 KiB at 100 MiB/s. Our estimate.
 pub(super) const CATCH_UP_TIME_PER_LOG_ENTRY: Span = Span::micros(20);
 
@@ -73,23 +73,22 @@ pub(super) enum DiskWriteKind {
 /// Number of consecutive log entries whose delays are sampled in one batch.
 const LOG_ENTRIES_PER_DELAY_BATCH: usize = 8;
 
-/// Cached replication delays to one member for a batch of consecutive log entries. Each sample depends only on its key,
+/// Cached replication delays to one member for consecutive log entries. Each random sample is seeded by its log index,
 /// so sampling early does not change results.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct ReplicationDelayCache {
-    /// The leader and first log index of the cached batch, or `None` if the cache is empty.
+    /// The leader and first log index for which the delays were sampled, or `None` if the cache is empty.
     leader_and_first_index: Option<(usize, u64)>,
     delivery_delays: [Span; LOG_ENTRIES_PER_DELAY_BATCH],
     fsync_delays: [Span; LOG_ENTRIES_PER_DELAY_BATCH],
     ack_delays: [Span; LOG_ENTRIES_PER_DELAY_BATCH],
 }
 
-/// Timing and election settings shared by all etcd members.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct EtcdSettings {
     /// The duration of one Raft tick (`--heartbeat-interval`).
     pub(super) tick_interval: Span,
-    /// The election timeout in ticks. Each member's randomized timeout is in `election..2 * election`.
+    /// The base election timeout in ticks. Each member's randomized timeout is from one to two times this value.
     pub(super) election_ticks: u32,
     /// The value of `--pre-vote`, or `None` to use the etcd version's default.
     pub(super) pre_vote: Option<bool>,
@@ -114,12 +113,12 @@ impl EtcdSettings {
 
     /// Returns how long a member waits for a write to commit before failing it. Source: etcd `ReqTimeout`.
     pub(super) fn request_timeout(&self) -> Span {
-        REQUEST_TIMEOUT_BASE + self.duration_of_ticks(2 * self.election_ticks)
+        ETCD_REQUEST_TIMEOUT_BASE + self.duration_of_ticks(2 * self.election_ticks)
     }
 
     /// Returns the longest time that a terminating member waits for its clients to disconnect.
     pub(super) fn client_drain_timeout(&self) -> Span {
-        CLIENT_DRAIN_TIMEOUT_BASE + self.duration_of_ticks(2 * self.election_ticks)
+        ETCD_CLIENT_DRAIN_TIMEOUT_BASE + self.duration_of_ticks(2 * self.election_ticks)
     }
 
     pub(super) fn duration_of_ticks(&self, n: u32) -> Span {
@@ -204,7 +203,7 @@ impl EtcdSettings {
         }
     }
 
-    /// Samples a randomized election timeout in ticks, uniformly from `election..2 * election`. Source: etcd `raft.go`,
+    /// Samples an election timeout uniformly from `election_ticks..2 * election_ticks`. Source: etcd `raft.go`,
     /// `resetRandomizedElectionTimeout`.
     pub(super) fn sample_election_ticks(&self, ctx: &Ctx<'_>, member: usize, ordinal: u64) -> u32 {
         let mut draw = ctx.draw(Purpose::ElectionTimeout, member_rng_stream_name(member), ordinal);
@@ -216,7 +215,6 @@ fn message_rng_stream_name(from: usize, to: usize, kind: RaftMessageKind) -> Nam
     member_rng_stream_name(from).part(to as u64).part(kind as u64)
 }
 
-/// Returns the stable name that seeds an etcd member's random samples.
 pub(super) fn member_rng_stream_name(member: usize) -> Name {
     const ETCD_RNG_STREAM_NAME: Name = Name::new("etcd");
     ETCD_RNG_STREAM_NAME.part(member as u64)

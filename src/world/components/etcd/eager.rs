@@ -37,7 +37,7 @@ impl Etcd {
                 self.check_quorum(member, ctx);
             }
         } else if me.election_elapsed_ticks >= me.election_timeout_ticks
-            && self.config_known_to(member).is_voter(member)
+            && self.membership_known_to(member).is_voter(member)
         {
             self.start_election(member, ctx);
         }

@@ -70,7 +70,7 @@ impl Etcd {
 
     fn send_vote_requests(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         let Some(Campaign { vote_kind: ask, term, .. }) = self.members[member].campaign else { return };
-        let config = self.config_known_to(member);
+        let config = self.membership_known_to(member);
         for to in 0..self.members.len() {
             if to != member && config.is_voter(to) && self.are_connected(member, to) {
                 let delay = self.settings.network_delay(
@@ -101,7 +101,6 @@ impl Etcd {
         self.send_vote_requests(member, ctx);
     }
 
-    /// Handles a vote or pre-vote request from candidate `from` to voter `to`.
     pub(super) fn on_vote_request(&mut self, from: usize, to: usize, vote_kind: Ask, term: Term, ctx: &mut Ctx<'_>) {
         let Some(ballot) = self.members[from].campaign.filter(|ballot| ballot.term == term) else { return };
         if !self.can_deliver(from, to) {
@@ -212,7 +211,7 @@ impl Etcd {
             self.history.record_vote(from, term, to);
         }
         let wired = self.can_deliver(from, to);
-        let (members, quorum) = (self.config_known_to(to).voter_count() as u32, self.quorum_size(to) as u32);
+        let (members, quorum) = (self.membership_known_to(to).voter_count() as u32, self.quorum_size(to) as u32);
         let me = &mut self.members[to];
         let stands = match vote_kind {
             Ask::Pre => me.role == RaftRole::PreCandidate && me.hard_state.term + 1 == term,
@@ -238,13 +237,11 @@ impl Etcd {
         }
     }
 
-    /// Returns whether a message from member `from` can be delivered to member `to` now.
     fn can_deliver(&self, from: usize, to: usize) -> bool {
         let (sender, me) = (&self.members[from], &self.members[to]);
         me.is_running() && self.has_network_path(from, to) && !me.removed && !sender.removed
     }
 
-    /// Handles a message with a newer term by making member `member` a follower.
     pub(super) fn on_higher_term(&mut self, member: usize, term: Term, ctx: &mut Ctx<'_>) {
         let me = &self.members[member];
         if me.is_running() && me.network_up && !me.removed && term > me.hard_state.term {

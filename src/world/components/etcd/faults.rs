@@ -86,7 +86,6 @@ impl Etcd {
         self.report_status_changes(ctx);
     }
 
-    /// Returns whether there is a working network path between two members' nodes.
     pub(super) fn has_network_path(&self, a: usize, b: usize) -> bool {
         let cut = |&(one, other): &(u8, u8)| {
             let pair = (usize::from(one), usize::from(other));

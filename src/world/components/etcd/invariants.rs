@@ -3,12 +3,12 @@
 
 use super::Etcd;
 use super::log::{LogIndex, RaftLog, Term};
-use super::membership::MemberSet;
+use super::membership::EtcdMemberSet;
 use crate::base::Time;
 
 /// Number of past terms for which votes are kept to detect double voting. This is ample, because a candidate waits only
 /// one election timeout for votes.
-const VOTE_HISTORY_TERMS: Term = 64;
+const RAFT_VOTE_HISTORY_TERMS: Term = 64;
 
 /// A violation of a Raft safety property. It always indicates a bug in the simulator, never in the upgrade plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -34,13 +34,13 @@ pub enum Broken {
         one: u32,
         /// The second of the two members whose logs conflict.
         other: u32,
-        /// The index of the entry that both logs contain.
+        /// The index of the entry that both Raft logs contain although they differ before it.
         index: u64,
     },
     /// A leader deleted or overwrote an entry in its own log.
     #[error("etcd leader {member} overwrote entry {index} of its own log")]
     LeaderAppendOnly {
-        /// The leader whose log changed.
+        /// The leader that deleted or overwrote an entry in its own log.
         member: u32,
         /// The index of the deleted or overwritten entry.
         index: u64,
@@ -48,19 +48,19 @@ pub enum Broken {
     /// A leader committed an entry from an earlier term by counting replicas, which Raft forbids.
     #[error("etcd leader {member} directly committed entry {index} from term {term}, which is not its current term")]
     CommitOfOwnTerm {
-        /// The leader that committed the entry.
+        /// The leader that committed an entry of an earlier term by counting replicas.
         member: u32,
-        /// The index of the wrongly committed entry.
+        /// The index of the log entry from an earlier term that the leader wrongly committed.
         index: u64,
-        /// The term in which the entry was written.
+        /// The Raft term in which the wrongly committed log entry was written.
         term: u32,
     },
     /// The latest leader's log is missing a committed entry.
     #[error("the log of etcd leader {member} is missing committed entry {index}")]
     LeaderCompleteness {
-        /// The leader whose log is incomplete.
+        /// The leader whose log lacks a committed entry.
         member: u32,
-        /// The index of the first missing entry.
+        /// The index of the first committed entry that the leader's log lacks.
         index: u64,
     },
     /// A member considers an entry committed that is not in the cluster's committed log.
@@ -74,43 +74,43 @@ pub enum Broken {
     /// A committed entry is persisted on fewer than a quorum of members.
     #[error("committed etcd log entry {index} is persisted on only {disks} members, fewer than a quorum")]
     CommittedIsDurable {
-        /// The index of the committed entry.
+        /// The index of the committed log entry that too few members have persisted.
         index: u64,
-        /// Number of voters that have persisted the entry.
+        /// Number of voters that have persisted the committed log entry.
         disks: u32,
     },
     /// The commit index decreased.
     #[error("etcd's commit index moved backwards to {index}")]
     CommitMonotone {
-        /// The commit index after it decreased.
+        /// The Raft commit index after it decreased.
         index: u64,
     },
     /// A write that was acknowledged to a client is not in the committed log.
     #[error("etcd lost write {index} after acknowledging it")]
     AcknowledgedIsStored {
-        /// The log index of the lost write.
+        /// The log index of the write that was acknowledged to a client but lost.
         index: u64,
     },
 }
 
 /// The record of past leaders, votes and commits that the Raft safety checks need.
 #[derive(Clone, Debug)]
-pub(super) struct SafetyHistory {
+pub(super) struct RaftSafetyHistory {
     leader_by_term: Vec<(Term, u8)>,
     votes: Vec<(Term, u8, u8)>,
     committed_log: RaftLog,
     /// The voting members at the time of the last commit.
-    pub(super) voters_at_last_commit: MemberSet,
+    pub(super) voters_at_last_commit: EtcdMemberSet,
     last_acknowledged: Option<(LogIndex, Term)>,
     first_violation: Option<Broken>,
 }
 
-impl SafetyHistory {
-    pub(super) fn initial(leader: usize, voters: MemberSet, now: Time) -> SafetyHistory {
+impl RaftSafetyHistory {
+    pub(super) fn initial(leader: usize, voters: EtcdMemberSet, now: Time) -> RaftSafetyHistory {
         let mut committed = RaftLog::default();
         committed.append(1, now, now);
         committed.clear_write_times();
-        SafetyHistory {
+        RaftSafetyHistory {
             leader_by_term: vec![(1, leader as u8)],
             votes: Vec::new(),
             committed_log: committed,
@@ -121,11 +121,11 @@ impl SafetyHistory {
     }
 
     /// Creates the history of a cluster that was restored from a snapshot.
-    pub(super) fn after_restore(term: Term, voters: MemberSet, now: Time) -> SafetyHistory {
+    pub(super) fn after_restore(term: Term, voters: EtcdMemberSet, now: Time) -> RaftSafetyHistory {
         let mut committed = RaftLog::default();
         committed.append(term, now, now);
         committed.clear_write_times();
-        SafetyHistory {
+        RaftSafetyHistory {
             leader_by_term: Vec::new(),
             votes: Vec::new(),
             committed_log: committed,
@@ -149,7 +149,7 @@ impl SafetyHistory {
         if self.votes.iter().any(twice) {
             self.first_violation.get_or_insert(Broken::OneVotePerTerm { member: voter as u32, term });
         }
-        self.votes.retain(|(t, _, _)| t + VOTE_HISTORY_TERMS > term);
+        self.votes.retain(|(t, _, _)| t + RAFT_VOTE_HISTORY_TERMS > term);
         self.votes.push((term, voter as u8, candidate as u8));
     }
 
@@ -174,7 +174,7 @@ impl SafetyHistory {
     }
 
     /// Records that a write was acknowledged to its client, and checks that acknowledged indices increase.
-    pub(super) fn record_ack(&mut self, index: LogIndex, term: Term) {
+    pub(super) fn record_client_ack(&mut self, index: LogIndex, term: Term) {
         if self.last_acknowledged.is_some_and(|(before, _)| before >= index) {
             self.first_violation.get_or_insert(Broken::CommitMonotone { index });
         }
@@ -249,8 +249,7 @@ impl Etcd {
         let voters = self.history.voters_at_last_commit;
         let voting = self.members.iter().enumerate().filter(|(member, _)| voters & (1 << member) != 0);
         let disks = voting.filter(|(_, me)| holds(&me.log)).count();
-        // Compute the majority here instead of calling `quorum`, so that this check is independent of the code under
-        // test.
+        // Compute the majority separately here, so that this check is independent of the quorum code under test.
         if disks <= voters.count_ones() as usize / 2 {
             return Err(Broken::CommittedIsDurable { index, disks: disks as u32 });
         }

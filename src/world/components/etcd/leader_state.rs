@@ -1,12 +1,10 @@
 //! The Raft leader's state: each follower's replication progress and most recent response.
 
-use super::log::{LogIndex, Term, drop_done_items_but_last, last_position_where};
+use super::log::{LogIndex, Term, drop_done_prefix_but_last, last_position_where};
 use crate::base::Time;
 
-/// The state of the leader's replication stream to one follower.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ReplicationStreamState {
-    /// The leader has no connection to the follower.
     Disconnected,
     /// The leader's first message is in transit, or was rejected because its term is outdated.
     Probing,
@@ -23,7 +21,6 @@ pub(super) struct AppendAck {
     pub(super) index: LogIndex,
     /// When the follower has persisted the entries and sends the acknowledgement.
     pub(super) durable_at: Time,
-    /// When the acknowledgement reaches the leader.
     pub(super) arrives_at: Time,
 }
 
@@ -31,7 +28,6 @@ pub(super) struct AppendAck {
 #[derive(Clone, Debug)]
 pub(super) struct ReplicationStream {
     pub(super) state: ReplicationStreamState,
-    /// When the leader opened this stream to the follower.
     pub(super) opened_at: Time,
     /// When the follower accepted the leader. Only heartbeats sent after this time count.
     pub(super) accepted_at: Time,
@@ -93,16 +89,14 @@ impl ReplicationStream {
     /// active.
     #[inline]
     pub(super) fn prune_acks(&mut self, now: Time) {
-        if let Some(newest) = drop_done_items_but_last(&mut self.acks, |ack| ack.arrives_at <= now) {
+        if let Some(newest) = drop_done_prefix_but_last(&mut self.acks, |ack| ack.arrives_at <= now) {
             self.match_index = self.match_index.max(newest.index);
         }
     }
 }
 
-/// The state that a member keeps while it is the Raft leader.
 #[derive(Clone, Debug)]
 pub(super) struct LeaderState {
-    /// When the member became leader.
     pub(super) elected_at: Time,
     /// Raft ticks of the first quorum-check interval that had already elapsed when the member became leader.
     pub(super) ticks_elapsed_at_election: u32,
@@ -118,7 +112,6 @@ pub(super) struct LeaderState {
     pub(super) timer_generation: u32,
     /// The log index and time of the scheduled commit event, if there is one.
     pub(super) next_commit: Option<(LogIndex, Time)>,
-    /// Whether a quorum check is scheduled.
     pub(super) quorum_check_scheduled: bool,
     /// The term and index of the leader's last entry at the previous invariant check. Used to verify that a leader only
     /// appends.

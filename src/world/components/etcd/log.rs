@@ -6,11 +6,9 @@ use crate::base::Time;
 
 /// The position of an entry in the Raft log, starting at 1.
 pub(super) type LogIndex = u64;
-/// A Raft election term.
 pub(super) type Term = u32;
 
-/// Consecutive log entries written in the same `term`, from index `first` up to the start of the next
-/// `SameTermEntries`.
+/// Consecutive log entries of one `term`, from `first_index` up to the start of the next `SameTermEntries`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct SameTermEntries {
     pub(super) first_index: LogIndex,
@@ -45,9 +43,9 @@ pub(super) fn last_position_where<T>(items: &[T], predicate: impl Fn(&T) -> bool
     }
 }
 
-/// Removes all items for which `done` is true except the last one, and returns that item.
+/// Removes the leading items for which `done` is true, except the last of them, and returns that item.
 #[inline]
-pub(super) fn drop_done_items_but_last<T: Copy>(items: &mut Vec<T>, done: impl Fn(&T) -> bool) -> Option<T> {
+pub(super) fn drop_done_prefix_but_last<T: Copy>(items: &mut Vec<T>, done: impl Fn(&T) -> bool) -> Option<T> {
     let over = last_position_where(items, done)?;
     match items[over..] {
         [last] => items[0] = last,
@@ -70,7 +68,6 @@ impl RaftLog {
         self.writes.iter().find(|write| write.arrives_at > now).map_or(self.last_index, |write| write.first_index - 1)
     }
 
-    /// Returns the index of the last entry that is on disk at `now`.
     #[inline]
     pub(super) fn durable_index(&self, now: Time) -> LogIndex {
         self.writes.iter().find(|write| write.durable_at > now).map_or(self.last_index, |write| write.first_index - 1)
@@ -90,7 +87,6 @@ impl RaftLog {
         self.writes.iter().rev().map(|write| write.arrives_at).find(|at| *at <= now).unwrap_or(Time::ZERO)
     }
 
-    /// Returns when the most recently appended entry becomes durable.
     #[inline]
     pub(super) fn last_durable_at(&self) -> Time {
         self.writes.last().map_or(Time::ZERO, |write| write.durable_at)
@@ -114,7 +110,6 @@ impl RaftLog {
         (self.term_at(last).unwrap_or(0), last)
     }
 
-    /// Appends one entry and returns its index.
     #[inline]
     pub(super) fn append(&mut self, term: Term, arrives_at: Time, durable_at: Time) -> LogIndex {
         self.last_index += 1;
@@ -141,7 +136,7 @@ impl RaftLog {
     /// the last contact with the leader.
     #[inline]
     pub(super) fn prune_write_times(&mut self, now: Time) {
-        drop_done_items_but_last(&mut self.writes, |write| write.durable_at <= now);
+        drop_done_prefix_but_last(&mut self.writes, |write| write.durable_at <= now);
     }
 
     /// Extends this log to `upto` if `other` merely continues it in the same term, and returns whether it did. Records
@@ -160,7 +155,6 @@ impl RaftLog {
         self.writes.clear();
     }
 
-    /// Drops all entries after `last_kept_index`.
     pub(super) fn truncate(&mut self, last_kept_index: LogIndex) {
         if last_kept_index >= self.last_index {
             return;
@@ -188,7 +182,7 @@ impl RaftLog {
         next.iter().flatten().fold(shorter, |limit, run| limit.min(run.first_index - 1))
     }
 
-    /// Copies `other` up to `upto`, replacing conflicting entries. Returns whether any entry was new.
+    /// Copies the log `other` up to index `upto`, replacing conflicting entries. Returns whether any entry was new.
     pub(super) fn copy_from(&mut self, other: &RaftLog, upto: LogIndex, now: Time, durable_at: Time) -> bool {
         let same = self.common_prefix_end(other);
         if same >= upto {

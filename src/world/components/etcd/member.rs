@@ -2,15 +2,13 @@
 
 use super::delays::{DiskWriteKind, EtcdSettings};
 use super::leader_state::LeaderState;
-use super::log::{LogIndex, RaftLog, Term, drop_done_items_but_last};
-use super::membership::MemberSet;
+use super::log::{LogIndex, RaftLog, Term, drop_done_prefix_but_last};
+use super::membership::EtcdMemberSet;
 use crate::base::{Span, Time, Version};
 use crate::world::messages::effects::Ctx;
 
-/// The lifecycle state of an etcd member's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ProcessState {
-    /// The process is not running.
+pub(super) enum EtcdProcessState {
     Down,
     /// The process is running and accepts client requests.
     Up,
@@ -21,7 +19,6 @@ pub(super) enum ProcessState {
     Exiting,
 }
 
-/// A member's role in the Raft protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RaftRole {
     /// The member follows a leader, or is waiting for one to be elected.
@@ -30,7 +27,6 @@ pub(super) enum RaftRole {
     PreCandidate,
     /// The member has started an election and is requesting votes.
     Candidate,
-    /// The member has won the election for its current term.
     Leader,
 }
 
@@ -52,7 +48,6 @@ pub enum Ask {
     HandOver,
 }
 
-/// The state of a candidate's election campaign.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Campaign {
     pub(super) vote_kind: Ask,
@@ -61,19 +56,17 @@ pub(super) struct Campaign {
     /// The term and index of the candidate's last log entry when the campaign started.
     pub(super) last_log_entry: (Term, LogIndex),
     /// Bit mask of the members that granted their vote.
-    pub(super) granted: MemberSet,
+    pub(super) granted: EtcdMemberSet,
     /// Bit mask of the members that rejected the vote request.
-    pub(super) refused: MemberSet,
+    pub(super) refused: EtcdMemberSet,
 }
 
-/// The process state and Raft state of one etcd member.
 #[derive(Clone, Debug)]
 pub(super) struct Member {
-    pub(super) process: ProcessState,
+    pub(super) process: EtcdProcessState,
     pub(super) network_up: bool,
     /// Minimum fsync latency imposed by an injected slow-disk fault. Zero if the disk is healthy.
     pub(super) min_fsync_latency: Span,
-    /// Cached replication delays for the next few log entries.
     pub(super) delay_cache: super::delays::ReplicationDelayCache,
     /// Whether the member's data is corrupt, which makes its next start fail.
     pub(super) corrupt: bool,
@@ -91,7 +84,6 @@ pub(super) struct Member {
     /// Number of times the process has started. Events carry this number so that those of an earlier process are
     /// ignored.
     pub(super) start_count: u32,
-    /// The time of the current process's first Raft tick.
     pub(super) first_tick_at: Time,
     pub(super) pre_vote: bool,
     pub(super) hard_state: HardState,
@@ -108,9 +100,8 @@ pub(super) struct Member {
     pub(super) election_timer_reset_at: Time,
     /// Number of ticks by which the election timer was fast-forwarded after startup.
     pub(super) fast_forwarded_ticks: u32,
-    /// When the election timer was fast-forwarded. Only a timer reset at or after this time undoes the fast-forward.
+    /// When the election timer was advanced after startup. Only a reset at or after this time undoes that.
     pub(super) fast_forwarded_at: Time,
-    /// The randomized election timeout, in ticks.
     pub(super) election_timeout_ticks: u32,
     /// Number of times the election timeout has been sampled in the current term.
     pub(super) timeout_sample_count: u32,
@@ -120,7 +111,6 @@ pub(super) struct Member {
     pub(super) election_elapsed_ticks: u32,
     /// Whether this process's one-time fast-forward of its election timer has been scheduled or is unnecessary.
     pub(super) fast_forward_handled: bool,
-    /// When the current process started.
     pub(super) started_at: Time,
     pub(super) campaign: Option<Campaign>,
     pub(super) leader_state: Option<LeaderState>,
@@ -139,7 +129,7 @@ impl Member {
         let mut log = RaftLog::default();
         log.append(1, now, now);
         Member {
-            process: ProcessState::Up,
+            process: EtcdProcessState::Up,
             has_open_watches: true,
             has_ever_started: true,
             version: version_and_pre_vote.0,
@@ -160,7 +150,7 @@ impl Member {
     /// Creates a placeholder for a member that has not joined: it has no process and no data.
     pub(super) fn not_yet_joined(tick_offset: Time) -> Member {
         Member {
-            process: ProcessState::Down,
+            process: EtcdProcessState::Down,
             network_up: true,
             min_fsync_latency: Span::ZERO,
             delay_cache: Default::default(),
@@ -196,7 +186,7 @@ impl Member {
     }
 
     pub(super) fn is_running(&self) -> bool {
-        self.process != ProcessState::Down
+        self.process != EtcdProcessState::Down
     }
 
     pub(super) fn is_leader(&self) -> bool {
@@ -218,7 +208,6 @@ impl Member {
         (at + Span::nanos(1)).next_tick(self.first_tick_at, tick) + tick * u64::from(n.saturating_sub(1))
     }
 
-    /// Returns when the election timeout will expire if the timer is not reset.
     pub(super) fn election_deadline(&self, settings: &EtcdSettings) -> Time {
         let ticks = self.election_timeout_ticks.saturating_sub(self.fast_forwarded_ticks).max(1);
         self.nth_tick_after(self.election_timer_reset_at, ticks, settings.tick_interval)
@@ -268,14 +257,14 @@ impl Member {
                 .fsync_delay(ctx, member, DiskWriteKind::HardState, u64::from(hard_state.term))
                 .max(self.min_fsync_latency))
         .max(before);
-        drop_done_items_but_last(&mut self.hard_state_writes, |(_, durable)| *durable <= at);
+        drop_done_prefix_but_last(&mut self.hard_state_writes, |(_, durable)| *durable <= at);
         self.hard_state_writes.push((hard_state, durable));
         durable
     }
 
     /// Stops the process and discards all state that was not on disk at `now`.
     pub(super) fn crash(&mut self, now: Time) {
-        self.process = ProcessState::Down;
+        self.process = EtcdProcessState::Down;
         self.log.drop_unsynced(now);
         // The commit index may cover entries that were not yet persisted. The member will learn it again from the
         // leader.

@@ -9,7 +9,7 @@
 //! times out.
 
 use super::log::LogIndex;
-use super::member::ProcessState;
+use super::member::EtcdProcessState;
 use super::peer_connections::StreamCloseReason;
 use super::{Etcd, EtcdEvent};
 use crate::base::{Span, Time, Version};
@@ -21,33 +21,31 @@ use crate::world::messages::membership::{MemberChange, MemberRefusal, Membership
 use crate::world::messages::reported::MemberList;
 
 /// A set of etcd members as a bit mask: bit `i` is member `i`.
-pub(super) type MemberSet = u64;
+pub(super) type EtcdMemberSet = u64;
 
 /// How long a peer must have been connected to count as healthy for a membership change. Source: etcd `server.go`,
 /// HealthInterval.
-const MIN_PEER_CONNECTED_TIME: Span = Span::secs(5);
+const MIN_ETCD_PEER_CONNECTED_TIME: Span = Span::secs(5);
 /// Maximum number of learners in a cluster. Source: etcd `api/membership/cluster.go`, maxLearners; configurable by a
 /// flag since 3.6.
-const LEARNERS_MAX: u32 = 1;
+const MAX_ETCD_LEARNERS: u32 = 1;
 /// Percentage of the leader's log that a learner must have before it can be promoted. Source: etcd `server.go`,
 /// readyPercent.
-const LEARNER_READY_PERCENT: u64 = 90;
+const LEARNER_PROMOTION_LOG_PERCENT: u64 = 90;
 /// Delay between a member learning of its removal and its process exiting. Source: etcd `server.go`, `stopWithDelay` in
 /// `applyAll`.
-const REMOVED_EXIT_DELAY: Span = Span::secs(1);
+const REMOVED_MEMBER_EXIT_DELAY: Span = Span::secs(1);
 /// Interval at which the leader re-evaluates the cluster version. The model counts it from the start of the run.
 /// Source: etcd `server.go`, monitorVersionInterval.
-const VERSION_CHECK_INTERVAL: Span = Span::secs(4);
+const ETCD_VERSION_CHECK_INTERVAL: Span = Span::secs(4);
 /// The first etcd version that supports learners. Source: etcd CHANGELOG-3.4.
 const FIRST_ETCD_VERSION_WITH_LEARNERS: (u16, u16) = (3, 4);
 
-/// A membership configuration of the etcd cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct MembershipConfig {
-    /// The voting members, which count toward quorum.
-    pub(super) voters: MemberSet,
+    pub(super) voters: EtcdMemberSet,
     /// The learners, which replicate the log but do not vote.
-    pub(super) learners: MemberSet,
+    pub(super) learners: EtcdMemberSet,
 }
 
 impl MembershipConfig {
@@ -61,9 +59,8 @@ impl MembershipConfig {
     pub(super) fn contains(self, member: usize) -> bool {
         (self.voters | self.learners) & (1 << member) != 0
     }
-    /// Returns the configuration that results from applying `change`.
     fn with_change(mut self, change: MemberChange) -> MembershipConfig {
-        let bit: MemberSet = 1 << change.member().0;
+        let bit: EtcdMemberSet = 1 << change.member().0;
         self.voters &= !bit;
         self.learners &= !bit;
         match change.standing() {
@@ -90,7 +87,6 @@ impl MembershipConfig {
         all.sort_unstable();
         all.get(all.len() / 2).copied()
     }
-    /// Iterates over the indices of the voting members in ascending order.
     pub(super) fn voter_indices(self) -> impl Iterator<Item = usize> {
         let mut left = self.voters;
         std::iter::from_fn(move || {
@@ -101,7 +97,6 @@ impl MembershipConfig {
     }
 }
 
-/// A membership change that has been proposed but not yet committed.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PendingMemberChange {
     pub(super) request: RequestId,
@@ -133,28 +128,28 @@ fn without_patch_number(version: Version) -> Version {
 impl Etcd {
     /// Returns the latest membership configuration that this member knows to be committed.
     #[inline]
-    pub(super) fn config_known_to(&self, member: usize) -> MembershipConfig {
+    pub(super) fn membership_known_to(&self, member: usize) -> MembershipConfig {
         match self.configs.last() {
             Some((index, newest)) if *index <= self.members[member].commit_index => *newest,
-            Some(_) | None => self.config_at_commit_index_of(member),
+            Some(_) | None => self.membership_at_commit_index_of(member),
         }
     }
 
     #[inline(never)]
-    fn config_at_commit_index_of(&self, member: usize) -> MembershipConfig {
+    fn membership_at_commit_index_of(&self, member: usize) -> MembershipConfig {
         let commit = self.members[member].commit_index(self.now);
         let known = self.configs.iter().rev().find(|(index, _)| *index <= commit);
         known.map_or_else(MembershipConfig::default, |(_, config)| *config)
     }
 
     /// Returns the most recently committed membership configuration.
-    pub(super) fn latest_config(&self) -> MembershipConfig {
+    pub(super) fn latest_membership(&self) -> MembershipConfig {
         self.configs.last().map_or_else(MembershipConfig::default, |(_, config)| *config)
     }
 
     /// Returns whether the member is a voter or a learner, or `None` if it has not been added or has been removed.
     pub fn standing(&self, member: MasterId) -> Option<Membership> {
-        let (config, member) = (self.latest_config(), member.0 as usize);
+        let (config, member) = (self.latest_membership(), member.0 as usize);
         match (member < self.members.len() && config.contains(member), config.is_voter(member)) {
             (false, _) => None,
             (true, true) => Some(Membership::Voter),
@@ -164,7 +159,7 @@ impl Etcd {
 
     /// Returns the current leader, voters and learners, as an upgrade tool would see them when listing members.
     pub fn member_list(&self) -> MemberList {
-        let MembershipConfig { voters, learners } = self.latest_config();
+        let MembershipConfig { voters, learners } = self.latest_membership();
         MemberList { leader: self.reported_status.leader.map(|(member, _)| MasterId(member.into())), voters, learners }
     }
 
@@ -220,7 +215,7 @@ impl Etcd {
     }
 
     fn validate_member_change(&self, change: MemberChange, receiving_member: usize) -> Result<(), MemberRefusal> {
-        let (config, about) = (self.config_known_to(receiving_member), change.member().0 as usize);
+        let (config, about) = (self.membership_known_to(receiving_member), change.member().0 as usize);
         if self.pending_member_change.is_some() {
             return Err(MemberRefusal::Pending);
         }
@@ -242,7 +237,7 @@ impl Etcd {
     }
 
     fn validate_member_add(&self, as_voter: bool, receiving_member: usize) -> Result<(), MemberRefusal> {
-        let config = self.config_known_to(receiving_member);
+        let config = self.membership_known_to(receiving_member);
         let started = self.count_started_members(config.voters);
         let size = config.voter_count() + 1;
         if !as_voter {
@@ -250,7 +245,7 @@ impl Etcd {
             {
                 return Err(MemberRefusal::NoLearners);
             }
-            if config.learners.count_ones() >= LEARNERS_MAX {
+            if config.learners.count_ones() >= MAX_ETCD_LEARNERS {
                 return Err(MemberRefusal::TooManyLearners);
             }
         } else if started < size / 2 + 1 && !(started == 1 && size == 2) {
@@ -263,7 +258,7 @@ impl Etcd {
     }
 
     fn validate_learner_promotion(&self, member: usize, receiving_member: usize) -> Result<(), MemberRefusal> {
-        let config = self.config_known_to(receiving_member);
+        let config = self.membership_known_to(receiving_member);
         if member >= self.members.len() || !config.contains(member) || config.is_voter(member) {
             return Err(MemberRefusal::NotFound);
         }
@@ -279,14 +274,14 @@ impl Etcd {
             true => leading.streams[member].eager_mode_match_index,
             false => leading.streams[member].match_index_at(self.now),
         });
-        match has * 100 >= own * LEARNER_READY_PERCENT {
+        match has * 100 >= own * LEARNER_PROMOTION_LOG_PERCENT {
             true => Ok(()),
             false => Err(MemberRefusal::NotInSync),
         }
     }
 
     fn validate_member_removal(&self, member: usize, receiving_member: usize) -> Result<(), MemberRefusal> {
-        let config = self.config_known_to(receiving_member);
+        let config = self.membership_known_to(receiving_member);
         if !config.is_voter(member) {
             return Ok(());
         }
@@ -305,18 +300,18 @@ impl Etcd {
         }
     }
 
-    fn count_started_members(&self, set: MemberSet) -> usize {
+    fn count_started_members(&self, set: EtcdMemberSet) -> usize {
         let started = |(member, me): &(usize, &super::member::Member)| set & (1 << member) != 0 && me.has_ever_started;
         self.members.iter().enumerate().filter(started).count()
     }
 
-    /// Returns the number of voters that this member has been connected to for at least `MIN_PEER_CONNECTED_TIME`,
+    /// Returns the number of voters that this member has been connected to for at least `MIN_ETCD_PEER_CONNECTED_TIME`,
     /// including itself.
     fn connected_voter_count(&self, member: usize) -> usize {
-        let config = self.config_known_to(member);
+        let config = self.membership_known_to(member);
         let long = |other: usize| {
             let since = self.members[member].reachable_since.max(self.members[other].reachable_since);
-            since == Time::ZERO || since + MIN_PEER_CONNECTED_TIME <= self.now
+            since == Time::ZERO || since + MIN_ETCD_PEER_CONNECTED_TIME <= self.now
         };
         let counts = |other: &usize| {
             config.is_voter(*other) && (*other == member || (self.are_connected(member, *other) && long(*other)))
@@ -347,7 +342,7 @@ impl Etcd {
         if self.members[leader].log.term_at(index) != Some(term) {
             return None;
         }
-        self.configs.push((index, self.latest_config().with_change(change)));
+        self.configs.push((index, self.latest_membership().with_change(change)));
         Some(change)
     }
 
@@ -375,14 +370,14 @@ impl Etcd {
         me.removed = true;
         if knows && me.is_running() {
             let event = EtcdEvent::Expelled { member: member as u8, start: me.start_count };
-            self.schedule_after(REMOVED_EXIT_DELAY, event, ctx);
+            self.schedule_after(REMOVED_MEMBER_EXIT_DELAY, event, ctx);
         }
         self.schedule_all_write_timeouts(ctx);
     }
 
     /// Stops a removed member's process, unless it has already stopped or restarted.
     pub(super) fn stop_removed_member(&mut self, member: usize, start_count: u32, ctx: &mut Ctx<'_>) {
-        if self.members[member].start_count == start_count && self.members[member].process != ProcessState::Down {
+        if self.members[member].start_count == start_count && self.members[member].process != EtcdProcessState::Down {
             self.kill(member, ctx);
         }
     }
@@ -391,7 +386,7 @@ impl Etcd {
     /// belong to the cluster, and its minor version must not be below the cluster version.
     pub(super) fn may_start(&self, member: usize, version: Version) -> bool {
         !self.all_data_lost
-            && self.latest_config().contains(member)
+            && self.latest_membership().contains(member)
             && !self.members[member].removed
             && without_patch_number(version) >= self.cluster_version()
     }
@@ -400,11 +395,11 @@ impl Etcd {
     /// minor version. The cluster version never decreases.
     pub(super) fn update_cluster_version(&mut self) {
         let known = self.cluster_version();
-        let config = self.latest_config();
+        let config = self.latest_membership();
         let members = || self.members.iter().enumerate().filter(|(member, _)| config.contains(*member));
         let oldest = members().map(|(_, me)| without_patch_number(me.version)).min();
         let next = oldest.filter(|oldest| *oldest > known && members().all(|(_, me)| me.is_running()));
-        let round = (self.now + Span::nanos(1)).next_tick(Time::ZERO, VERSION_CHECK_INTERVAL);
+        let round = (self.now + Span::nanos(1)).next_tick(Time::ZERO, ETCD_VERSION_CHECK_INTERVAL);
         self.cluster_version =
             ClusterVersion { current: known, pending_increase: next.map(|version| (version, round)) };
     }

@@ -36,11 +36,11 @@ pub use member::Ask;
 
 use self::clients::PendingWrite;
 use self::delays::{EtcdSettings, member_rng_stream_name};
-use self::invariants::SafetyHistory;
+use self::invariants::RaftSafetyHistory;
 use self::leader_state::{LeaderState, ReplicationStreamState};
 use self::log::{LogIndex, Term};
-use self::member::{Member, ProcessState};
-use self::membership::{ClusterVersion, MemberSet, MembershipConfig, PendingMemberChange};
+use self::member::{EtcdProcessState, Member};
+use self::membership::{ClusterVersion, EtcdMemberSet, MembershipConfig, PendingMemberChange};
 use self::peer_connections::StreamCloseReason;
 use crate::base::{Span, Time};
 use crate::world::behaviour::etcd_pre_vote;
@@ -132,16 +132,15 @@ pub struct Etcd {
     committed_writes_buffer: Vec<(LogIndex, Term, RequestId, bool)>,
     /// Reusable buffer for the highest log index that each member has acknowledged.
     match_index_buffer: Vec<LogIndex>,
-    history: SafetyHistory,
-    reported_status: ReportedStatus,
+    history: RaftSafetyHistory,
+    reported_status: ReportedEtcdStatus,
     /// Every committed membership configuration, oldest first, with the index of the log entry that introduced it.
     configs: Vec<(LogIndex, MembershipConfig)>,
-    /// The membership change that has been proposed but not yet committed, if any.
     pending_member_change: Option<PendingMemberChange>,
     cluster_version: ClusterVersion,
     /// Bit mask of the voters that cannot reach any other voter. Their campaigns reach no peer, so they are computed on
     /// demand instead of being scheduled as events.
-    isolated_voters: MemberSet,
+    isolated_voters: EtcdMemberSet,
     /// Pairs of members between which the network path is cut.
     partitioned_pairs: Vec<(u8, u8)>,
     /// Whether all members have lost their data. No member can start until a snapshot is restored.
@@ -150,10 +149,10 @@ pub struct Etcd {
     now: Time,
 }
 
-/// The etcd status last reported to the rest of the simulation, kept to detect changes.
+/// The etcd leader, voter counts and serving members as last reported, kept to detect changes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct ReportedStatus {
-    serving: MemberSet,
+struct ReportedEtcdStatus {
+    serving: EtcdMemberSet,
     voters_up: u32,
     voters: u32,
     leader: Option<(u8, Term)>,
@@ -183,11 +182,11 @@ impl Etcd {
             pending_writes: Vec::new(),
             committed_writes_buffer: Vec::new(),
             match_index_buffer: Vec::new(),
-            history: SafetyHistory::initial(leader, MembershipConfig::with_voters(count).voters, ctx.now),
+            history: RaftSafetyHistory::initial(leader, MembershipConfig::with_voters(count).voters, ctx.now),
             configs: vec![(0, MembershipConfig::with_voters(count))],
             pending_member_change: None,
             cluster_version: ClusterVersion::new(spec.from),
-            reported_status: ReportedStatus::default(),
+            reported_status: ReportedEtcdStatus::default(),
             partitioned_pairs: Vec::new(),
             isolated_voters: 0,
             all_data_lost: false,
@@ -281,8 +280,7 @@ impl Etcd {
     pub fn propose(&mut self, member: MasterId, request: RequestId, ctx: &mut Ctx<'_>) {
         self.replay_isolated_election_timeouts(ctx);
         self.accept_write(member.0 as usize, request, ctx);
-        // A proposal changes the reported status only if `replay_isolated_election_timeouts` replayed the campaigns of
-        // isolated members.
+        // A write can change the leader or quorum status only if some voter is isolated and may have timed out.
         if self.isolated_voters != 0 {
             self.report_status_changes(ctx);
         }
@@ -292,9 +290,9 @@ impl Etcd {
     /// none is isolated, and no membership change is pending.
     fn is_status_unaffected_by_commits(&self) -> bool {
         let serves = |(member, me): (usize, &Member)| match me.process {
-            ProcessState::Up => self.reported_status.serving & (1 << member) != 0,
-            ProcessState::Draining | ProcessState::Exiting => false,
-            ProcessState::Down => true,
+            EtcdProcessState::Up => self.reported_status.serving & (1 << member) != 0,
+            EtcdProcessState::Draining | EtcdProcessState::Exiting => false,
+            EtcdProcessState::Down => true,
         };
         self.pending_member_change.is_none() && self.isolated_voters == 0 && self.members.iter().enumerate().all(serves)
     }
@@ -353,7 +351,7 @@ impl Etcd {
             self.serving_members(),
             "the set of serving etcd members changed without notifying the rest of the simulation"
         );
-        move |member| member.0 < MemberSet::BITS && serving & (1 << member.0) != 0
+        move |member| member.0 < EtcdMemberSet::BITS && serving & (1 << member.0) != 0
     }
 
     /// Returns whether the member's process is running.
@@ -373,7 +371,7 @@ impl Etcd {
 
     /// Returns the quorum size of the configuration that this member knows. Stopped voters count too.
     fn quorum_size(&self, member: usize) -> usize {
-        self.config_known_to(member).voter_count() / 2 + 1
+        self.membership_known_to(member).voter_count() / 2 + 1
     }
 
     #[inline]
@@ -385,13 +383,13 @@ impl Etcd {
 
     /// Returns the number of voters that this member can reach, including itself.
     fn reachable_voter_count(&self, member: usize) -> usize {
-        let config = self.config_known_to(member);
+        let config = self.membership_known_to(member);
         (0..self.members.len()).filter(|other| config.is_voter(*other) && self.are_connected(member, *other)).count()
     }
 
     /// Returns the number of voters that are accepting this leader's heartbeats, including the leader itself.
     fn following_voter_count(&self, leader: usize) -> usize {
-        let config = self.config_known_to(leader);
+        let config = self.membership_known_to(leader);
         let Some(leading) = &self.members[leader].leader_state else { return 0 };
         let followers = leading.streams.iter().enumerate();
         let hearing =
@@ -399,13 +397,12 @@ impl Etcd {
         hearing + usize::from(config.is_voter(leader))
     }
 
-    /// Returns the bit mask of the members that can currently serve requests.
-    fn serving_members(&self) -> MemberSet {
+    fn serving_members(&self) -> EtcdMemberSet {
         let all = || 0..self.members.len();
         all().filter(|leader| self.is_serving_leader(*leader)).fold(0, |set, leader| {
-            let config = self.config_known_to(leader);
+            let config = self.membership_known_to(leader);
             let served = |member: &usize| {
-                self.members[*member].process == ProcessState::Up
+                self.members[*member].process == EtcdProcessState::Up
                     && config.is_voter(*member)
                     && self.leader_of(*member) == Some(leader)
             };
@@ -447,11 +444,11 @@ impl Etcd {
         self.now = ctx.now;
         self.finish_idle_client_drains(ctx);
         self.check_leader_append_only(ctx.now);
-        let group = self.latest_config();
+        let group = self.latest_membership();
         let is_up = |(member, me): &(usize, &Member)| group.is_voter(*member) && me.is_running() && me.network_up;
         let up = self.members.iter().enumerate().filter(is_up).count() as u32;
         let voters = group.voter_count() as u32;
-        let shown = ReportedStatus {
+        let shown = ReportedEtcdStatus {
             serving: self.serving_members(),
             voters_up: up,
             voters,

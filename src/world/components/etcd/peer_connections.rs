@@ -93,7 +93,7 @@ impl Etcd {
         }
         self.members[member].timer_generation += 1;
         let me = &self.members[member];
-        let still = !me.is_running() || me.is_leader() || !self.config_known_to(member).is_voter(member);
+        let still = !me.is_running() || me.is_leader() || !self.membership_known_to(member).is_voter(member);
         if still || self.receives_heartbeats(member) || self.isolated_voters & (1 << member) != 0 {
             return;
         }
@@ -105,7 +105,7 @@ impl Etcd {
     /// link or membership change.
     pub(super) fn refresh_connectivity(&mut self, ctx: &mut Ctx<'_>) {
         let lonely = |member: &usize| {
-            let votes = self.members[*member].is_running() && self.config_known_to(*member).is_voter(*member);
+            let votes = self.members[*member].is_running() && self.membership_known_to(*member).is_voter(*member);
             votes && self.quorum_size(*member) > 1 && self.reachable_voter_count(*member) == 1
         };
         let alone = (0..self.members.len()).filter(lonely).fold(0, |set, member| set | 1 << member);
@@ -135,7 +135,7 @@ impl Etcd {
         if leader == follower || !self.members[leader].is_leader() || !self.are_connected(leader, follower) {
             return;
         }
-        if !self.config_known_to(leader).contains(follower) {
+        if !self.membership_known_to(leader).contains(follower) {
             return;
         }
         let tick = self.settings.tick_interval;
@@ -387,7 +387,7 @@ impl Etcd {
         let Some(leading) = &self.members[leader].leader_state else { return };
         let round = self.settings.duration_of_ticks(self.settings.election_ticks);
         let since = ctx.now - round;
-        let config = self.config_known_to(leader);
+        let config = self.membership_known_to(leader);
         let active = |(member, stream): &(usize, &super::leader_state::ReplicationStream)| {
             let answered = stream.last_response_at <= ctx.now;
             let lately =
@@ -405,7 +405,7 @@ impl Etcd {
     /// Handles a leadership transfer message: follower `to` starts an election immediately.
     pub(super) fn on_leadership_transfer(&mut self, to: usize, term: u32, ctx: &mut Ctx<'_>) {
         let me = &self.members[to];
-        let votes = self.config_known_to(to).is_voter(to) && !me.removed;
+        let votes = self.membership_known_to(to).is_voter(to) && !me.removed;
         if votes && me.is_running() && me.network_up && me.hard_state.term == term && me.role == RaftRole::Follower {
             self.campaign(to, Ask::HandOver, ctx);
         }

@@ -6,11 +6,11 @@
 //! within the request timeout, etcd PR 8267); `server/etcdserver/server.go`, `TransferLeadership`, `adjustTicks`.
 
 use super::delays::{
-    PEER_CLOSE_TIME, PEER_POLL_INTERVAL, PEER_POLL_TIMEOUT, RaftMessageKind, TRANSFER_POLL_INTERVAL,
-    member_rng_stream_name,
+    ETCD_PEER_CLOSE_DURATION, ETCD_PEER_POLL_INTERVAL, ETCD_PEER_POLL_TIMEOUT, LEADER_TRANSFER_POLL_INTERVAL,
+    RaftMessageKind, member_rng_stream_name,
 };
 use super::leader_state::{ReplicationStream, ReplicationStreamState};
-use super::member::ProcessState;
+use super::member::EtcdProcessState;
 use super::{Etcd, EtcdEvent, EtcdNotice, StreamCloseReason};
 use crate::base::{Span, Time, Version};
 use crate::world::behaviour::etcd_pre_vote;
@@ -23,8 +23,8 @@ impl Etcd {
     /// Handles SIGTERM: the member stops accepting requests and starts waiting for its clients to disconnect.
     pub(super) fn on_sigterm(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         let drain = self.settings.client_drain_timeout();
-        let Some(me) = self.members.get_mut(member).filter(|me| me.process == ProcessState::Up) else { return };
-        me.process = ProcessState::Draining;
+        let Some(me) = self.members.get_mut(member).filter(|me| me.process == EtcdProcessState::Up) else { return };
+        me.process = EtcdProcessState::Draining;
         let start = me.start_count;
         self.schedule_after(drain, EtcdEvent::Drained { member: member as u8, start }, ctx);
     }
@@ -33,28 +33,31 @@ impl Etcd {
     pub(super) fn finish_idle_client_drains(&mut self, ctx: &mut Ctx<'_>) {
         for member in 0..self.members.len() {
             let me = &self.members[member];
-            if me.process == ProcessState::Draining && !me.has_open_watches && !self.has_pending_writes(member) {
+            if me.process == EtcdProcessState::Draining && !me.has_open_watches && !self.has_pending_writes(member) {
                 self.finish_client_drain(member, me.start_count, ctx);
             }
         }
     }
 
     fn is_shutting_down(&self, member: usize, start_count: u32) -> bool {
-        self.members[member].process == ProcessState::Exiting && self.members[member].start_count == start_count
+        self.members[member].process == EtcdProcessState::Exiting && self.members[member].start_count == start_count
     }
 
     /// Closes a terminating member's remaining client streams. A leader then transfers leadership to its
     /// longest-connected follower.
     pub(super) fn finish_client_drain(&mut self, member: usize, start_count: u32, ctx: &mut Ctx<'_>) {
         let me = &mut self.members[member];
-        if me.process != ProcessState::Draining || me.start_count != start_count {
+        if me.process != EtcdProcessState::Draining || me.start_count != start_count {
             return;
         }
-        me.process = ProcessState::Exiting;
+        me.process = EtcdProcessState::Exiting;
         self.reset_client_connections(member, ctx);
         let event = match self.begin_leader_transfer(member, None, ctx) {
-            true => (TRANSFER_POLL_INTERVAL, EtcdEvent::Leaving { member: member as u8, start: start_count, polls: 1 }),
-            false => (PEER_CLOSE_TIME, EtcdEvent::Exit { member: member as u8, start: start_count }),
+            true => (
+                LEADER_TRANSFER_POLL_INTERVAL,
+                EtcdEvent::Leaving { member: member as u8, start: start_count, polls: 1 },
+            ),
+            false => (ETCD_PEER_CLOSE_DURATION, EtcdEvent::Exit { member: member as u8, start: start_count }),
         };
         self.schedule_after(event.0, event.1, ctx);
     }
@@ -63,7 +66,7 @@ impl Etcd {
     /// returns whether it started. The leader drops new proposals, and tells the target to campaign once the target has
     /// the whole log.
     fn begin_leader_transfer(&mut self, member: usize, preferred_successor: Option<usize>, ctx: &mut Ctx<'_>) -> bool {
-        let config = self.config_known_to(member);
+        let config = self.membership_known_to(member);
         let me = &mut self.members[member];
         let (term, last) = (me.hard_state.term, me.log.last_index());
         let Some(leading) = &mut me.leader_state else { return false };
@@ -92,7 +95,7 @@ impl Etcd {
             return;
         }
         let limit = self.settings.request_timeout();
-        let waited = TRANSFER_POLL_INTERVAL * u64::from(polls);
+        let waited = LEADER_TRANSFER_POLL_INTERVAL * u64::from(polls);
         let patience = self.settings.duration_of_ticks(self.settings.election_ticks);
         let me = &mut self.members[member];
         if let Some(leading) = me.leader_state.as_mut().filter(|_| waited >= patience) {
@@ -100,10 +103,14 @@ impl Etcd {
         }
         let done = (!me.is_leader() && me.leader.is_some()) || waited >= limit || polls == u8::MAX;
         if done {
-            self.schedule_after(PEER_CLOSE_TIME, EtcdEvent::Exit { member: member as u8, start: start_count }, ctx);
+            self.schedule_after(
+                ETCD_PEER_CLOSE_DURATION,
+                EtcdEvent::Exit { member: member as u8, start: start_count },
+                ctx,
+            );
         } else {
             let next = EtcdEvent::Leaving { member: member as u8, start: start_count, polls: polls + 1 };
-            self.schedule_after(TRANSFER_POLL_INTERVAL, next, ctx);
+            self.schedule_after(LEADER_TRANSFER_POLL_INTERVAL, next, ctx);
         }
     }
 
@@ -113,7 +120,7 @@ impl Etcd {
     pub fn move_leader(&mut self, from: MasterId, to: Option<MasterId>, ctx: &mut Ctx<'_>) {
         self.replay_isolated_election_timeouts(ctx);
         let member = from.0 as usize;
-        let up = self.members.get(member).is_some_and(|me| me.process == ProcessState::Up && me.is_leader());
+        let up = self.members.get(member).is_some_and(|me| me.process == EtcdProcessState::Up && me.is_leader());
         if up && self.begin_leader_transfer(member, to.map(|to| to.0 as usize), ctx) {
             let patience = self.settings.duration_of_ticks(self.settings.election_ticks);
             let event = EtcdEvent::TransferLate { member: member as u8, term: self.members[member].hard_state.term };
@@ -125,7 +132,7 @@ impl Etcd {
     /// Aborts an operator-requested leadership transfer that has timed out.
     pub(super) fn on_transfer_timeout(&mut self, member: usize, term: u32) {
         let me = &mut self.members[member];
-        if me.process == ProcessState::Up
+        if me.process == EtcdProcessState::Up
             && me.hard_state.term == term
             && let Some(leading) = me.leader_state.as_mut()
         {
@@ -172,9 +179,9 @@ impl Etcd {
             return ctx.note(Fact::MemberRefused { member: MasterId(member as u32), version, cluster });
         }
         let settings = self.settings;
-        let single = self.latest_config().voter_count() == 1;
+        let single = self.latest_membership().voter_count() == 1;
         let me = &mut self.members[member];
-        me.process = ProcessState::Up;
+        me.process = EtcdProcessState::Up;
         me.start_count += 1;
         let mut phase = ctx.draw(Purpose::Phase, member_rng_stream_name(member), u64::from(me.start_count));
         me.first_tick_at = ctx.now + phase.span_below(settings.tick_interval);
@@ -202,11 +209,11 @@ impl Etcd {
         let reach = self.reachable_voter_count(member);
         let me = &mut self.members[member];
         let age = ctx.now.since(me.started_at);
-        if me.fast_forward_handled || !me.is_running() || reach < 3 || age >= PEER_POLL_TIMEOUT {
+        if me.fast_forward_handled || !me.is_running() || reach < 3 || age >= ETCD_PEER_POLL_TIMEOUT {
             return;
         }
         me.fast_forward_handled = true;
-        let look = (ctx.now + Span::nanos(1)).next_tick(me.started_at, PEER_POLL_INTERVAL);
+        let look = (ctx.now + Span::nanos(1)).next_tick(me.started_at, ETCD_PEER_POLL_INTERVAL);
         let event = EtcdEvent::Advance { member: member as u8, start: me.start_count };
         self.schedule_at(look, event, ctx);
     }
@@ -219,7 +226,7 @@ impl Etcd {
         if me.start_count != start_count || !me.is_running() || me.is_leader() {
             return;
         }
-        // If the member has a leader, the next heartbeat resets the timer and undoes this fast-forward.
+        // If the member has a leader, the next heartbeat resets the election timer and undoes this fast-forward.
         me.fast_forwarded_ticks += ticks;
         me.fast_forwarded_at = ctx.now;
         me.election_elapsed_ticks += ticks;

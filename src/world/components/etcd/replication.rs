@@ -6,7 +6,7 @@
 use std::cmp::Reverse;
 
 use super::delays::{
-    CATCH_UP_TIME_PER_LOG_ENTRY, DiskWriteKind, RaftMessageKind, SNAPSHOT_CATCH_UP_ENTRIES, SNAPSHOT_TRANSFER_TIME,
+    CATCH_UP_TIME_PER_LOG_ENTRY, DiskWriteKind, ETCD_SNAPSHOT_TRANSFER_TIME, RaftMessageKind, SNAPSHOT_CATCH_UP_ENTRIES,
 };
 use super::leader_state::{AppendAck, ReplicationStreamState};
 use super::log::{LogIndex, Term};
@@ -72,7 +72,7 @@ impl Etcd {
         let search = self.settings.network_delay(ctx, follower, leader, RaftMessageKind::AppendAck, key)
             + self.settings.network_delay(ctx, leader, follower, RaftMessageKind::Append, key);
         let transfer = if behind > SNAPSHOT_CATCH_UP_ENTRIES {
-            SNAPSHOT_TRANSFER_TIME
+            ETCD_SNAPSHOT_TRANSFER_TIME
         } else {
             CATCH_UP_TIME_PER_LOG_ENTRY * behind
         };
@@ -206,7 +206,7 @@ impl Etcd {
     pub(super) fn commit_time(&self, leader: usize, index: LogIndex) -> Time {
         let Some(leading) = &self.members[leader].leader_state else { return Time::NEVER };
         let index = index.max(leading.noop_entry_index);
-        let config = self.config_known_to(leader);
+        let config = self.membership_known_to(leader);
         let held_from = |member: usize| match member == leader {
             true => self.members[leader].log.durable_at(index),
             false => leading.streams[member].ack_arrival(index),
@@ -277,7 +277,7 @@ impl Etcd {
         match_indices: &[LogIndex],
         ctx: &mut Ctx<'_>,
     ) {
-        let config = self.config_known_to(leader);
+        let config = self.membership_known_to(leader);
         let me = &self.members[leader];
         let noted = if me.min_fsync_latency == Span::ZERO { LogIndex::MAX } else { me.log.durable_index(ctx.now) };
         let upto = quorum_match_index(config, match_indices).min(noted);

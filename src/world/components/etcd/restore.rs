@@ -5,7 +5,7 @@
 //! term so that each term has only one leader within a run.
 
 use super::Etcd;
-use super::invariants::SafetyHistory;
+use super::invariants::RaftSafetyHistory;
 use super::log::RaftLog;
 use super::member::{HardState, Member};
 use super::membership::{ClusterVersion, MembershipConfig};
@@ -24,7 +24,7 @@ impl Etcd {
     pub fn restore(&mut self, ctx: &mut Ctx<'_>) {
         self.replay_isolated_election_timeouts(ctx);
         (0..self.members.len()).for_each(|member| self.kill(member, ctx));
-        let MembershipConfig { voters, learners } = self.latest_config();
+        let MembershipConfig { voters, learners } = self.latest_membership();
         let config = MembershipConfig { voters: voters | learners, learners: 0 };
         let term = self.members.iter().map(|member| member.hard_state.term).max().unwrap_or(1);
         let hard = HardState { term, vote: None };
@@ -61,7 +61,7 @@ impl Etcd {
         let oldest = self.members.iter().filter(|member| !member.removed).map(|member| member.version).min();
         self.cluster_version = ClusterVersion::new(oldest.unwrap_or_default());
         self.configs = vec![(0, config)];
-        self.history = SafetyHistory::after_restore(term, config.voters, ctx.now);
+        self.history = RaftSafetyHistory::after_restore(term, config.voters, ctx.now);
         (self.pending_member_change, self.isolated_voters, self.all_data_lost) = (None, 0, false);
         self.pending_writes.clear();
         self.report_status_changes(ctx);

@@ -8,13 +8,13 @@ use crate::world::messages::effects::{Ctx, Notice};
 use crate::world::messages::event::Event;
 
 impl Kubelets {
-    /// Makes the targeted containers that start from now on crash once they have run for `after`.
+    /// Makes the containers of `whom` that start from now on crash once they have run for `after`.
     pub fn doom(&mut self, whom: Doomed, after: Span) {
         self.spare(whom);
         self.crash_faults.push((whom, after));
     }
 
-    /// Stops injecting crashes into the targeted containers.
+    /// Stops injecting crashes into the containers that `whom` selects.
     pub fn spare(&mut self, whom: Doomed) {
         self.crash_faults.retain(|(doomed, _)| *doomed != whom);
     }

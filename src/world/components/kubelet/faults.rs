@@ -42,12 +42,12 @@ pub enum KubeletDisturbance {
     },
     /// Clears an injected container crash loop, so the targeted containers stop crashing.
     ContainersLive(Doomed),
-    /// The image registry changes to the given state.
+    /// The image registry changes to the given state, such as slow or down.
     RegistryIs(Registry),
 }
 
 impl Kubelets {
-    /// Applies an injected fault or recovery.
+    /// Applies an injected fault, or a recovery from one, to a kubelet, a container or the image registry.
     pub fn befalls(&mut self, what: KubeletDisturbance, ctx: &mut Ctx<'_>) {
         match what {
             KubeletDisturbance::Restart(node) => self.restart(node, ctx),

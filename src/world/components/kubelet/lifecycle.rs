@@ -23,18 +23,17 @@ pub(super) const STATUS_MANAGER_SYNC_PERIOD: Span = Span::secs(10);
 pub(super) const CONTAINER_GC_PERIOD: Span = Span::secs(60);
 /// Initial and maximum backoff between attempts to register a Node. The backoff doubles after each attempt.
 /// Source: `pkg/kubelet/kubelet_node_status.go` registerWithAPIServer.
-pub(super) const REGISTER_BACKOFF: (Span, Span) = (Span::millis(100), Span::secs(7));
+pub(super) const NODE_REGISTER_BACKOFF: (Span, Span) = (Span::millis(100), Span::secs(7));
 
-/// State of the kubelet process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum KubeletProcessState {
     /// Not running: the process was stopped or failed to start, or the node is off or shutting down.
     Down,
-    /// Launched but still initializing.
+    /// The kubelet process has been launched but is still initializing.
     Starting,
-    /// Active, but has not yet listed its pods from the API server.
+    /// The kubelet is initialized but has not yet listed its pods from the API server.
     AwaitingPodList,
-    /// Active, and has listed its pods from the API server.
+    /// The kubelet is initialized and has listed its pods from the API server.
     Synced,
 }
 
@@ -53,7 +52,6 @@ pub enum KubeletFlaw {
 pub(super) struct Kubelet {
     /// Stable name of the node's instance, which seeds its random samples.
     pub(super) name: Name,
-    /// The client that this kubelet uses to reach the API server.
     pub(super) client: ClientId,
     pool: Option<PoolId>,
     pub(super) version: Version,
@@ -68,22 +66,17 @@ pub(super) struct Kubelet {
     /// failed writes are retried.
     pub(super) has_api_access: bool,
     pub(super) registered: bool,
-    /// Backoff before the next attempt to register the Node.
     pub(super) register_backoff: Span,
     /// Whether an attempt to register the Node is scheduled or in flight.
     pub(super) registering: bool,
     pub(super) startup_complete: bool,
-    /// Whether the node's container runtime is ready.
     pub(super) runtime_ready: bool,
     /// Whether the CNI configuration is on disk. If the plugin runs as a pod, this is set when that pod first starts.
     pub(super) cni_configured: bool,
     /// Whether the pod network is set up. Set when the node first becomes Ready, and cleared when its disk is wiped.
     pub(super) pod_network_ready: bool,
-    /// Phase offset of the periodic PLEG relist.
     relist_phase: Time,
-    /// Phase offset of the status manager's periodic sync.
     status_sync_phase: Time,
-    /// Phase offset of the periodic garbage collection of dead containers and sandboxes.
     container_gc_phase: Time,
     /// Whether a `StatusTick` event is already scheduled.
     pub(super) status_sync_scheduled: bool,
@@ -92,7 +85,6 @@ pub(super) struct Kubelet {
     /// Queue of pods waiting for an image pull. The pull for the first pod is in progress.
     pub(super) image_pull_queue: VecDeque<PodId>,
     cached_images: IdSet<AppId>,
-    /// When the node's disk was last wiped.
     pub(super) disk_wiped_at: Option<Time>,
     /// Whether graceful node shutdown has begun. The kubelet then starts no new pods.
     pub(super) shutting_down: bool,
@@ -101,7 +93,6 @@ pub(super) struct Kubelet {
     container_hash_changed_at: Time,
     /// Whether the kubelet must still restart the static pods because its container hash algorithm changed.
     must_restart_static_pods: bool,
-    /// The container runtime is busy until this time.
     pub(super) runtime_busy_until: Time,
     pub(super) injected_fault: Option<KubeletFlaw>,
     /// Slowdown factor for container runtime operations on this node; 1 is normal speed.
@@ -121,7 +112,7 @@ impl Kubelet {
             active_since: None,
             has_api_access: true,
             registered: false,
-            register_backoff: REGISTER_BACKOFF.0,
+            register_backoff: NODE_REGISTER_BACKOFF.0,
             registering: false,
             startup_complete: false,
             runtime_ready: false,
@@ -170,7 +161,6 @@ impl Kubelet {
     pub(super) fn version_behaviour(&self) -> Behaviour {
         Behaviour::of(self.version)
     }
-    /// Whether the pod network is set up, so that pods without `hostNetwork` can start.
     pub(super) fn has_pod_network(&self) -> bool {
         self.pod_network_ready
     }
@@ -178,23 +168,18 @@ impl Kubelet {
     pub(super) fn is_initialized_incarnation(&self, incarnation: u32) -> bool {
         self.incarnation == incarnation && self.is_initialized()
     }
-    /// Whether the kubelet process is running and has finished initializing.
     pub(super) fn is_initialized(&self) -> bool {
         matches!(self.process, KubeletProcessState::AwaitingPodList | KubeletProcessState::Synced)
     }
-    /// Whether the kubelet has listed its pods and is managing them.
     pub(super) fn has_listed_pods(&self) -> bool {
         self.process == KubeletProcessState::Synced
     }
-    /// Time of the next PLEG relist at or after `now`.
-    pub(super) fn next_relist(&self, now: Time) -> Time {
+    pub(super) fn next_pleg_relist(&self, now: Time) -> Time {
         now.next_tick(self.relist_phase, PLEG_RELIST_PERIOD)
     }
-    /// Time of the status manager's next periodic sync, strictly after `now`.
     pub(super) fn next_status_sync(&self, now: Time) -> Time {
         (now + Span::nanos(1)).next_tick(self.status_sync_phase, STATUS_MANAGER_SYNC_PERIOD)
     }
-    /// Time of the next garbage collection of dead containers and sandboxes.
     pub(super) fn next_container_gc(&self, now: Time) -> Time {
         now.next_tick(self.container_gc_phase, CONTAINER_GC_PERIOD)
     }
@@ -202,11 +187,9 @@ impl Kubelet {
     pub(super) fn is_younger_than(&self, age: Span, at_time: Time) -> bool {
         self.active_since.is_some_and(|since| at_time.since(since) < age)
     }
-    /// Whether the workload's image is cached on the node.
     pub(super) fn has_image(&self, app: AppId) -> bool {
         self.cached_images.contains(app)
     }
-    /// Records that the workload's image is cached on the node.
     pub(super) fn remember_image(&mut self, app: AppId) {
         self.cached_images.set_membership(app, true);
     }
@@ -251,7 +234,7 @@ impl Kubelets {
     pub fn machine_up(&mut self, node: NodeId, version: Version, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
         kubelet.set_version(version, ctx.now);
-        // No container survives a reboot, so none needs a restart for a changed hash.
+        // No container survives a reboot, so none needs a restart because the container hash algorithm changed.
         kubelet.must_restart_static_pods = false;
         // The kubelet's API writes count as failing until its API client has connected.
         (kubelet.registered, kubelet.startup_complete, kubelet.has_api_access) = (false, false, false);
@@ -273,7 +256,7 @@ impl Kubelets {
     ///
     /// No preStop hooks run, and the API server is not informed.
     pub fn machine_stops(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        self.end_process(node, ctx);
+        self.end_kubelet_process(node, ctx);
         for pod in self.nodes[node].pods.clone() {
             if self.workers.get(pod).is_some_and(|worker| worker.process_running) {
                 ctx.note(Fact::PodTerminating { pod });
@@ -284,7 +267,7 @@ impl Kubelets {
 
     /// Handles power-off or power loss: kills the kubelet and all containers, and removes the pod sandboxes.
     pub fn machine_off(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        self.end_process(node, ctx);
+        self.end_kubelet_process(node, ctx);
         self.mark_runtime_idle(node, ctx);
         for pod in std::mem::take(&mut self.nodes[node].pods) {
             if let Some(worker) = self.workers.get(pod) {
@@ -305,7 +288,7 @@ impl Kubelets {
         if self.nodes[node].process == KubeletProcessState::Down {
             return;
         }
-        self.end_process(node, ctx);
+        self.end_kubelet_process(node, ctx);
         self.nodes[node].start(node, ctx);
     }
 
@@ -323,7 +306,7 @@ impl Kubelets {
 
     /// Stops the kubelet process immediately. Containers keep running unmanaged.
     pub fn stops(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        self.end_process(node, ctx);
+        self.end_kubelet_process(node, ctx);
     }
 
     /// Whether the kubelet process is stopped or its machine is off.
@@ -387,7 +370,7 @@ impl Kubelets {
     }
 
     /// Ends the kubelet process and invalidates all of its scheduled events.
-    fn end_process(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+    fn end_kubelet_process(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
         if kubelet.process == KubeletProcessState::Down {
             return;
@@ -414,7 +397,7 @@ impl Kubelets {
         kubelet.active_since = Some(ctx.now);
         kubelet.relist_phase = ctx.now + kubelet.sample_timer_offset(0, PLEG_RELIST_PERIOD, ctx);
         (kubelet.status_sync_phase, kubelet.container_gc_phase) = (ctx.now, ctx.now);
-        kubelet.register_backoff = REGISTER_BACKOFF.0;
+        kubelet.register_backoff = NODE_REGISTER_BACKOFF.0;
         let (registered, joined, version) = (kubelet.registered, kubelet.startup_complete, kubelet.version);
         if std::mem::take(&mut kubelet.must_restart_static_pods) {
             ctx.notify(Notice::Kubelet(KubeletNotice::RestartsStaticPods(node)));
@@ -479,7 +462,7 @@ impl Kubelets {
                 | PodWorkerStage::CleaningUp
                 | PodWorkerStage::Done => {
                     worker.stage_timestamp = ctx.now;
-                    let at = self.nodes[worker.node].next_relist(ctx.now);
+                    let at = self.nodes[worker.node].next_pleg_relist(ctx.now);
                     self.enter_stage_until(pod, PodWorkerStage::Exited, at, ctx);
                 }
             },

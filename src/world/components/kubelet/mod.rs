@@ -73,9 +73,9 @@ pub enum KubeletEvent {
     Answer {
         /// The node whose kubelet sent the request.
         node: NodeId,
-        /// Identifies the request: a pod id, `REGISTER_REQUEST_TOKEN` or `NODE_STATUS_REQUEST_TOKEN`.
+        /// Identifies the request: a pod id, `NODE_REGISTER_REQUEST_TOKEN` or `NODE_STATUS_REQUEST_TOKEN`.
         token: u32,
-        /// Success, or the API error.
+        /// The result of the kubelet's API request: success, or the API error.
         result: Outcome,
     },
     /// The kubelet process finishes starting and becomes active.
@@ -159,9 +159,7 @@ pub struct Kubelets {
     models_cpu_contention: bool,
     /// Whether the CNI plugin is simulated as a workload with a pod on each node.
     has_cni_pods: bool,
-    /// Current state of the image registry.
     registry: Registry,
-    /// The workloads whose image is not in the registry.
     missing_images: Vec<AppId>,
     /// Active crash faults: the targeted containers, and how long after starting they crash.
     crash_faults: Vec<(Doomed, Span)>,
@@ -254,7 +252,7 @@ impl Kubelets {
             KubeletEvent::Renews { node, generation } => self.renew_lease(node, generation, ctx),
             KubeletEvent::StatusTick { node, incarnation } => {
                 if self.nodes[node].is_initialized_incarnation(incarnation) {
-                    self.sync_statuses(node, ctx);
+                    self.sync_pod_statuses(node, ctx);
                 }
             }
             KubeletEvent::Worker { pod, generation } => self.on_stage_finished(pod, generation, ctx),
@@ -337,7 +335,7 @@ impl Kubelets {
 
     /// Reacts to the observed state of a pod bound to this node: starts it, stops it or reconciles its status.
     fn on_pod_observed(&mut self, node: NodeId, pod: PodId, object: &PodObject, ctx: &mut Ctx<'_>) {
-        self.check_observed_status(pod, object, ctx);
+        self.check_observed_pod_status(pod, object, ctx);
         let known = self.workers.contains(pod);
         match (object.gone, object.deleting.is_some(), known) {
             (true, _, true) => self.on_pod_object_removed(pod, ctx),

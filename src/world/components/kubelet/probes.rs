@@ -2,10 +2,9 @@
 
 use crate::base::{Span, Time};
 
-/// The times at which a probe runs: `phase + k * period`.
+/// The times at which a container probe runs: `first_probe_at + k * period`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ProbeSchedule {
-    /// Time of the first probe attempt.
     pub(super) first_probe_at: Time,
     /// Interval between probe attempts. Must be greater than zero.
     pub(super) period: Span,
@@ -34,7 +33,7 @@ impl ProbeSchedule {
 pub(super) struct ProbeState {
     /// Probe attempts before this time are already counted in the run of consecutive equal results.
     counted_until: Time,
-    /// Number of consecutive equal results.
+    /// Number of consecutive probe attempts with the same result.
     consecutive_results: u32,
     /// The result of the current run of consecutive equal probe results: `true` for success.
     last_succeeded: bool,
@@ -43,11 +42,10 @@ pub(super) struct ProbeState {
 }
 
 impl ProbeState {
-    /// Returns a probe that is not running.
     pub(super) const fn idle() -> ProbeState {
         ProbeState { counted_until: Time::NEVER, consecutive_results: 0, last_succeeded: false, next_succeeds: false }
     }
-    /// Returns a probe whose attempts count from `from` on and have the result `succeeds`.
+    /// Returns a probe state whose attempts start at `from`, and succeed if `succeeds` is set.
     pub(super) const fn starting_at(from: Time, succeeds: bool) -> ProbeState {
         ProbeState { counted_until: from, consecutive_results: 0, last_succeeded: false, next_succeeds: succeeds }
     }

@@ -146,7 +146,7 @@ impl Kubelets {
         let waits =
             starting || (gate == ContainerProbeKind::Readiness && worker.readiness.would_succeed() != worker.ready);
         if waits && let Some((spec, ticks)) = self.probe_schedule(pod, &worker, gate, app, ctx) {
-            let at = threshold_reached_at(worker.readiness, spec, ticks, ctx.serving.of(pod));
+            let at = probe_threshold_reached_at(worker.readiness, spec, ticks, ctx.serving.of(pod));
             ctx.at(at, Event::Kubelet(KubeletEvent::Readiness { pod, generation }));
         }
         let lives = worker.stage == PodWorkerStage::Running && !worker.is_deleted() && worker.startup_passed;
@@ -154,12 +154,11 @@ impl Kubelets {
             && !worker.liveness.would_succeed()
             && let Some((spec, ticks)) = self.probe_schedule(pod, &worker, ContainerProbeKind::Liveness, app, ctx)
         {
-            let at = threshold_reached_at(worker.liveness, spec, ticks, ctx.serving.of(pod));
+            let at = probe_threshold_reached_at(worker.liveness, spec, ticks, ctx.serving.of(pod));
             ctx.at(at, Event::Kubelet(KubeletEvent::Liveness { pod, generation }));
         }
     }
 
-    /// Handles the readiness or startup probe reaching its success or failure threshold.
     pub(super) fn on_readiness_threshold(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.count_probe_attempts(pod, ctx.now + Span::nanos(1), ctx);
         let Some(worker) = self.workers.get_mut(pod) else { return };
@@ -226,7 +225,7 @@ fn first_counted_probe_at(worker: &PodWorker, probe: ProbeSpec, now: Time) -> Ti
 
 /// Returns when the probe reaches its threshold if its result does not change. A probe that gets no response fails only
 /// after its timeout.
-fn threshold_reached_at(probe: ProbeState, spec: ProbeSpec, schedule: ProbeSchedule, serving: Serving) -> Time {
+fn probe_threshold_reached_at(probe: ProbeState, spec: ProbeSpec, schedule: ProbeSchedule, serving: Serving) -> Time {
     let threshold = if probe.would_succeed() { spec.successes } else { spec.failures };
     let at = probe.threshold_reached_at(threshold, schedule);
     match serving {

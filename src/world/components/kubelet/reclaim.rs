@@ -14,10 +14,10 @@ use crate::world::purpose::Purpose;
 /// Time for the pod worker to reclaim a pod's resources, counted from the PLEG relist that it waits for. Volumes are
 /// unmounted during that wait. Source: `pkg/kubelet/pod_workers.go` (podCache.GetNewerThan), `pkg/kubelet/kubelet.go`
 /// SyncTerminatedPod.
-const POD_WORKER_RECLAIM_TIME: Dist = Dist::Uniform { low: Span::millis(10), high: Span::millis(100) };
+const POD_WORKER_POD_CLEANUP_TIME: Dist = Dist::Uniform { low: Span::millis(10), high: Span::millis(100) };
 /// Time to reclaim a pod's resources in versions where the housekeeping loop does it, volumes and cgroups first.
 /// Source: `pkg/kubelet/kubelet.go` housekeepingPeriod, 2 s.
-const HOUSEKEEPING_RECLAIM_TIME: Dist = Dist::Uniform { low: Span::millis(500), high: Span::secs(3) };
+const HOUSEKEEPING_POD_CLEANUP_TIME: Dist = Dist::Uniform { low: Span::millis(500), high: Span::secs(3) };
 
 impl Kubelets {
     /// Begins unmounting the pod's volumes and deleting its dead containers.
@@ -32,13 +32,13 @@ impl Kubelets {
         let (node, kubelet) = (worker.node, &self.nodes[worker.node]);
         let name = ctx.store.pods().name(pod);
         let (from, by_version) = match kubelet.version_behaviour().worker_reclaims {
-            true => (kubelet.next_relist(ctx.now), POD_WORKER_RECLAIM_TIME),
-            false => (ctx.now, HOUSEKEEPING_RECLAIM_TIME),
+            true => (kubelet.next_pleg_relist(ctx.now), POD_WORKER_POD_CLEANUP_TIME),
+            false => (ctx.now, HOUSEKEEPING_POD_CLEANUP_TIME),
         };
         let (from, lasting) = ctx.spec.timings.reclaim.map_or((from, by_version), |own| (ctx.now, own));
         let lasting = lasting.sample(&mut ctx.draw(Purpose::Reclaim, name, kubelet.random_sample_key(&worker)));
         let mut at = from + lasting;
-        // If the Pod object is already removed, nothing waits for the sandbox, which is deleted in any case.
+        // Some versions keep the Pod object until its sandbox is deleted. Skip that wait if the object is already gone.
         if kubelet.version_behaviour().object_awaits_sandbox && !worker.object_removed {
             at = at.max(sandbox_deletion_seen_at(kubelet, exit, ctx.now));
         }
@@ -66,8 +66,8 @@ impl Kubelets {
     }
 }
 
-/// Returns when a kubelet of version 1.20.0 to 1.20.2 observes that a pod's sandbox is deleted. `exit` is when the
-/// runtime reported the container's exit, and `stopped` is when the sandbox was stopped.
+/// Returns when a kubelet of version 1.20.0 to 1.20.2 observes that a pod's sandbox is deleted. `exit_reported_at` is
+/// when the runtime reported the container's exit, and `sandbox_stopped_at` is when the sandbox was stopped.
 ///
 /// Normally this takes three PLEG relists. The first finds the container dead and triggers its deletion. The second
 /// finds it removed, and that event deletes the sandbox, provided that the status manager already shows the pod as
@@ -75,14 +75,14 @@ impl Kubelets {
 /// `pkg/kubelet/kubelet.go`).
 ///
 /// The terminated status comes from the pod worker, whose next sync needs a relist that began after the sandbox was
-/// stopped (`podCache.GetNewerThan`). If a relist falls between `exit` and `stopped`, the removal event comes too early
-/// and still sees a running pod. The sandbox is then left to garbage collection, which runs once a minute (kubernetes
-/// issue 97288; changelog of 1.20.3: "up to one minute").
-fn sandbox_deletion_seen_at(kubelet: &Kubelet, exit: Time, stopped: Time) -> Time {
-    let died = kubelet.next_relist(exit.min(stopped));
+/// stopped (`podCache.GetNewerThan`). If a relist falls between `exit_reported_at` and `sandbox_stopped_at`, the
+/// removal event comes too early and still sees a running pod. The sandbox is then left to garbage collection, which
+/// runs once a minute (kubernetes issue 97288; changelog of 1.20.3: "up to one minute").
+fn sandbox_deletion_seen_at(kubelet: &Kubelet, exit_reported_at: Time, sandbox_stopped_at: Time) -> Time {
+    let died = kubelet.next_pleg_relist(exit_reported_at.min(sandbox_stopped_at));
     let removed = died + PLEG_RELIST_PERIOD;
-    if died >= stopped {
+    if died >= sandbox_stopped_at {
         return removed + PLEG_RELIST_PERIOD;
     }
-    kubelet.next_relist(kubelet.next_container_gc(removed.max(stopped)))
+    kubelet.next_pleg_relist(kubelet.next_container_gc(removed.max(sandbox_stopped_at)))
 }

@@ -1,6 +1,6 @@
 //! Registration of the Node object and reporting of its Ready condition.
 
-use super::lifecycle::{KubeletFlaw, REGISTER_BACKOFF};
+use super::lifecycle::{KubeletFlaw, NODE_REGISTER_BACKOFF};
 use super::worker::PodWorkerStage;
 use super::{KubeletEvent, KubeletNotice, Kubelets};
 use crate::world::ids::{NodeId, PodId};
@@ -9,9 +9,9 @@ use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
 use crate::world::store::{ApiError, Change, NodeReady, Revision};
 
-/// Request token that identifies a Node registration.
-const REGISTER_REQUEST_TOKEN: u32 = u32::MAX;
-/// Request token that identifies a Node status update. Tokens other than this and `REGISTER_REQUEST_TOKEN` are pod ids.
+const NODE_REGISTER_REQUEST_TOKEN: u32 = u32::MAX;
+/// Request token that identifies a Node status update. Tokens other than this and `NODE_REGISTER_REQUEST_TOKEN` are pod
+/// ids.
 pub(super) const NODE_STATUS_REQUEST_TOKEN: u32 = u32::MAX - 1;
 
 impl Kubelets {
@@ -27,21 +27,21 @@ impl Kubelets {
             return self.schedule_register_retry(node, ctx);
         }
         let (client, version) = (kubelet.client, kubelet.version);
-        let reply = Reply::Always(ReplyTo::Kubelet { node, token: REGISTER_REQUEST_TOKEN });
+        let reply = Reply::Always(ReplyTo::Kubelet { node, token: NODE_REGISTER_REQUEST_TOKEN });
         ctx.write(client, Change::RegisterNode { node, version }, reply);
     }
 
     fn schedule_register_retry(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
         let (wait, incarnation) = (kubelet.register_backoff, kubelet.incarnation);
-        kubelet.register_backoff = (wait * 2).min(REGISTER_BACKOFF.1);
+        kubelet.register_backoff = (wait * 2).min(NODE_REGISTER_BACKOFF.1);
         ctx.after(wait, Event::Kubelet(KubeletEvent::Registers { node, incarnation }));
     }
 
     /// Handles the API server's response to a request from this kubelet, and schedules a retry if the request failed.
     pub(super) fn on_response(&mut self, node: NodeId, token: u32, result: Outcome, ctx: &mut Ctx<'_>) {
         match token {
-            REGISTER_REQUEST_TOKEN => self.on_register_response(node, result, ctx),
+            NODE_REGISTER_REQUEST_TOKEN => self.on_register_response(node, result, ctx),
             NODE_STATUS_REQUEST_TOKEN => {
                 if result.is_err() {
                     self.schedule_status_sync(node, ctx);

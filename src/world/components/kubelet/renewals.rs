@@ -32,7 +32,7 @@ impl Kubelets {
             return;
         }
         ctx.write(kubelet.client, Change::Renew { node }, Reply::Never);
-        // The node status loop has the same period, and reads the current Node from the API server each time.
+        // Also correct the Node's status, because the kubelet's node status loop has the same period as Lease renewals.
         // Source: kubelet `pkg/kubelet/kubelet_node_status.go`, `syncNodeStatus`, nodeStatusUpdateFrequency.
         if self.nodes[node].is_initialized() && self.api_wrongly_shows_not_ready(node, ctx.store.revision(), ctx) {
             self.send_node_status(node, ctx);

@@ -10,15 +10,15 @@ use crate::world::purpose::Purpose;
 
 /// Initial and maximum restart backoff, which doubles after each failure. Source: `pkg/kubelet/kubelet.go`
 /// backOffPeriod, MaxContainerBackOff. The first restart is immediate (`kuberuntime_manager.go` doBackOff).
-const RESTART_BACKOFF: (Span, Span) = (Span::secs(10), Span::secs(300));
+const CONTAINER_RESTART_BACKOFF: (Span, Span) = (Span::secs(10), Span::secs(300));
 /// Number of backoff steps after which the restart backoff has reached its maximum.
-const MAX_BACKOFF_STEPS: u8 = 6;
+const MAX_RESTART_BACKOFF_STEPS: u8 = 6;
 /// The restart backoff resets after this long without a failure (twice the maximum backoff). Source: client-go
 /// `util/flowcontrol/backoff.go` hasExpired.
-const BACKOFF_RESET_AFTER: Span = Span::secs(600);
+const RESTART_BACKOFF_RESET_AFTER: Span = Span::secs(600);
 /// Interval at which a pod worker retries during a backoff, plus up to 50% jitter.
 /// Source: `pkg/kubelet/pod_workers.go` backOffPeriod, workerBackOffPeriodJitterFactor.
-const WORKER_RETRY_INTERVAL: Span = Span::secs(10);
+const POD_WORKER_RETRY_INTERVAL: Span = Span::secs(10);
 
 impl Kubelets {
     /// Records that the pod's container process has exited without being killed by the kubelet.
@@ -55,7 +55,7 @@ impl Kubelets {
         match worker.stage {
             PodWorkerStage::Running => {
                 worker.stage_timestamp = ctx.now;
-                let at = self.nodes[worker.node].next_relist(ctx.now);
+                let at = self.nodes[worker.node].next_pleg_relist(ctx.now);
                 self.enter_stage_until(pod, PodWorkerStage::Exited, at, ctx);
             }
             PodWorkerStage::PreStopHook | PodWorkerStage::Stopping if ends => self.on_container_stopped(pod, ctx),
@@ -94,12 +94,13 @@ impl Kubelets {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         worker.restarts = worker.restarts.saturating_add(1);
         let name = ctx.store.pods().name(pod);
-        let at = restart_time(worker, ctx.now, |look| {
+        let at = container_restart_time(worker, ctx.now, |look| {
             let ordinal = u64::from(worker.restarts) << 8 | look;
-            WORKER_RETRY_INTERVAL + ctx.draw(Purpose::Backoff, name, ordinal).span_below(WORKER_RETRY_INTERVAL / 2)
+            POD_WORKER_RETRY_INTERVAL
+                + ctx.draw(Purpose::Backoff, name, ordinal).span_below(POD_WORKER_RETRY_INTERVAL / 2)
         });
-        let forgotten = worker.stage_timestamp.since(worker.backoff_used_at) > BACKOFF_RESET_AFTER;
-        worker.backoff_step = if forgotten { 1 } else { (worker.backoff_step + 1).min(MAX_BACKOFF_STEPS) };
+        let forgotten = worker.stage_timestamp.since(worker.backoff_used_at) > RESTART_BACKOFF_RESET_AFTER;
+        worker.backoff_step = if forgotten { 1 } else { (worker.backoff_step + 1).min(MAX_RESTART_BACKOFF_STEPS) };
         worker.backoff_used_at = at;
         if at > ctx.now {
             self.enter_stage_until(pod, PodWorkerStage::Backoff, at, ctx);
@@ -110,36 +111,36 @@ impl Kubelets {
 }
 
 impl Kubelets {
-    /// Returns when to retry the pod's image pull, which has just failed.
     pub(super) fn next_pull_retry(&self, pod: PodId, ctx: &Ctx<'_>) -> Time {
         let Some(worker) = self.workers.get(pod) else { return ctx.now };
         let name = ctx.store.pods().name(pod);
         first_retry_after_backoff(worker.failed_pulls, ctx.now, ctx.now, |look| {
             let ordinal = 1 << 32 | u64::from(worker.failed_pulls) << 8 | look;
-            WORKER_RETRY_INTERVAL + ctx.draw(Purpose::Backoff, name, ordinal).span_below(WORKER_RETRY_INTERVAL / 2)
+            POD_WORKER_RETRY_INTERVAL
+                + ctx.draw(Purpose::Backoff, name, ordinal).span_below(POD_WORKER_RETRY_INTERVAL / 2)
         })
     }
 }
 
-/// Returns when to restart a container that exited at `worker.mark`: at the pod worker's first retry after the backoff
-/// has expired. `retry_interval(n)` is the interval between retry `n` and the next.
-fn restart_time(worker: &PodWorker, now: Time, retry_interval: impl Fn(u64) -> Span) -> Time {
-    if worker.backoff_step == 0 || worker.stage_timestamp.since(worker.backoff_used_at) > BACKOFF_RESET_AFTER {
+/// Returns when to restart an exited container: at the pod worker's first retry after the backoff has expired.
+/// `retry_interval(n)` is the interval between retry `n` and the next.
+fn container_restart_time(worker: &PodWorker, now: Time, retry_interval: impl Fn(u64) -> Span) -> Time {
+    if worker.backoff_step == 0 || worker.stage_timestamp.since(worker.backoff_used_at) > RESTART_BACKOFF_RESET_AFTER {
         return now;
     }
     first_retry_after_backoff(worker.backoff_step, worker.stage_timestamp, now, retry_interval)
 }
 
-/// Returns the time of the pod worker's first retry after backoff step `backoffs`, which began at `backoff_start`, has
-/// expired.
+/// Returns the time of the pod worker's first retry after backoff step `backoff_step`, which began at `backoff_start`,
+/// has expired.
 fn first_retry_after_backoff(
-    backoffs: u8,
+    backoff_step: u8,
     backoff_start: Time,
     now: Time,
     retry_interval: impl Fn(u64) -> Span,
 ) -> Time {
-    let doubled = RESTART_BACKOFF.0 * (1 << (backoffs.clamp(1, MAX_BACKOFF_STEPS) - 1));
-    let allowed = backoff_start + doubled.min(RESTART_BACKOFF.1);
+    let doubled = CONTAINER_RESTART_BACKOFF.0 * (1 << (backoff_step.clamp(1, MAX_RESTART_BACKOFF_STEPS) - 1));
+    let allowed = backoff_start + doubled.min(CONTAINER_RESTART_BACKOFF.1);
     let mut look = now;
     let mut looks = 0;
     while look < allowed {

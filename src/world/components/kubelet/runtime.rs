@@ -8,11 +8,11 @@ use crate::world::messages::effects::{Ctx, Notice};
 
 /// How long the container runtime is busy killing a container, excluding the workload's own shutdown time.
 /// Estimate: one run of `runc kill` and one of `runc delete`.
-pub(super) const CONTAINER_KILL_TIME: Span = Span::millis(50);
+pub(super) const CONTAINER_KILL_DURATION: Span = Span::millis(50);
 
 /// Whether the container runtime writes to disk (sandboxes, snapshots, layers, container state) throughout `stage`.
 /// `CleaningUp` does so only in part (`Kubelets::begin_pod_cleanup_after_exit`). A preStop hook writes almost nothing,
-/// and a signal only a little (`CONTAINER_KILL_TIME`).
+/// and a signal only a little (`CONTAINER_KILL_DURATION`).
 fn stage_writes_to_disk(stage: PodWorkerStage) -> bool {
     match stage {
         PodWorkerStage::CreatingSandbox

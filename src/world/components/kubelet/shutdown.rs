@@ -20,7 +20,9 @@ impl Kubelets {
         let client = kubelet.client;
         ctx.write(client, Change::NodeStatus { node, ready: NodeReady::False }, Reply::Never);
         for pod in self.nodes[node].pods.clone() {
-            if self.delays_shutdown(pod, ctx) && self.workers.get(pod).is_some_and(|worker| !worker.is_deleted()) {
+            if self.pod_delays_node_shutdown(pod, ctx)
+                && self.workers.get(pod).is_some_and(|worker| !worker.is_deleted())
+            {
                 let limit = self.nodes[node].instance_spec(ctx).shutdown_grace;
                 let grace = ctx.spec.apps[ctx.store.pods().app(pod)].grace.min(limit);
                 ctx.write(client, Change::DeletePod { pod, grace: Some(grace) }, Reply::Never);
@@ -31,13 +33,13 @@ impl Kubelets {
 
     /// During graceful node shutdown, lets the machine proceed once no non-critical pod is still running.
     pub(super) fn finish_shutdown_if_drained(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        let keeps = |pod: &PodId| self.delays_shutdown(*pod, ctx);
+        let keeps = |pod: &PodId| self.pod_delays_node_shutdown(*pod, ctx);
         if self.nodes[node].shutting_down && !self.nodes[node].pods.iter().any(keeps) {
             ctx.notify(Notice::Kubelet(KubeletNotice::Emptied(node)));
         }
     }
 
-    fn delays_shutdown(&self, pod: PodId, ctx: &Ctx<'_>) -> bool {
+    fn pod_delays_node_shutdown(&self, pod: PodId, ctx: &Ctx<'_>) -> bool {
         let is_critical = ctx.spec.apps[ctx.store.pods().app(pod)].critical;
         !is_critical && self.workers.get(pod).is_some_and(|worker| worker.process_running)
     }

@@ -97,7 +97,6 @@ impl Kubelets {
         self.ensure_image(pod, ctx);
     }
 
-    /// Begins creating the pod's container.
     pub(super) fn start_container(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.enter_stage_for(
             pod,
@@ -126,7 +125,7 @@ impl Kubelets {
     pub(super) fn schedule_pleg_check(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get(pod) else { return };
         let kubelet = &self.nodes[worker.node];
-        let (at, incarnation) = (kubelet.next_relist(ctx.now), kubelet.incarnation);
+        let (at, incarnation) = (kubelet.next_pleg_relist(ctx.now), kubelet.incarnation);
         ctx.at(at, Event::Kubelet(KubeletEvent::Relisted { pod, incarnation }));
     }
 }

@@ -49,7 +49,6 @@ impl Kubelets {
         }
     }
 
-    /// Removes the Pod object by deleting it with a grace period of 0.
     pub(super) fn delete_pod_object(&mut self, node: NodeId, pod: PodId, ctx: &mut Ctx<'_>) {
         if !self.nodes[node].has_api_access {
             return self.schedule_status_sync(node, ctx);
@@ -61,7 +60,7 @@ impl Kubelets {
     /// Compares the observed pod status with the last one sent. If another client changed it (the node lifecycle
     /// controller marks all pods of a lost node not Ready), the next periodic sync corrects it (`needsReconcile` of the
     /// status manager).
-    pub(super) fn check_observed_status(&mut self, pod: PodId, object: &PodObject, ctx: &mut Ctx<'_>) {
+    pub(super) fn check_observed_pod_status(&mut self, pod: PodId, object: &PodObject, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get(pod).filter(|_| !object.gone) else { return };
         if worker.blocked_by_readiness_gate && object.ready {
             return self.on_readiness_gate_met(pod, object, ctx);
@@ -118,7 +117,7 @@ impl Kubelets {
 
     /// Runs the status manager's periodic sync: sends statuses that the API server lacks, and removes the Pod objects
     /// of fully terminated pods.
-    pub(super) fn sync_statuses(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+    pub(super) fn sync_pod_statuses(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         self.nodes[node].status_sync_scheduled = false;
         if !self.nodes[node].has_api_access {
             return;

@@ -2,7 +2,7 @@
 //!
 //! Source: `pkg/kubelet/kuberuntime/kuberuntime_container.go` (killContainer), `pkg/kubelet/status/status_manager.go`.
 
-use super::runtime::CONTAINER_KILL_TIME;
+use super::runtime::CONTAINER_KILL_DURATION;
 use super::worker::PodWorkerStage;
 use super::{KubeletNotice, Kubelets};
 use crate::base::{Span, Time};
@@ -21,10 +21,10 @@ const MIN_SIGTERM_GRACE: Span = Span::secs(2);
 /// Source: `pkg/kubelet/pod_workers.go` calculateEffectiveGracePeriod.
 const EFFECTIVE_ZERO_GRACE_PERIOD: Span = Span::secs(1);
 /// Time for the container runtime to start the process of an exec preStop hook. Estimate.
-const HOOK_START_DELAY: Dist = Dist::Uniform { low: Span::millis(30), high: Span::millis(150) };
+const PRE_STOP_HOOK_START_DELAY: Dist = Dist::Uniform { low: Span::millis(30), high: Span::millis(150) };
 /// Delay from a process's exit until the runtime reports the container as exited: containerd first has the shim delete
 /// the task (`pkg/cri/server/events.go` handleContainerExit, containerd 1.6). Estimate: one run of `runc delete`.
-const EXIT_REPORT_DELAY: Dist = Dist::Uniform { low: Span::millis(20), high: Span::millis(80) };
+const CONTAINER_EXIT_REPORT_DELAY: Dist = Dist::Uniform { low: Span::millis(20), high: Span::millis(80) };
 
 impl Kubelets {
     /// Handles an observed `deletionTimestamp`: begins terminating the pod, or shortens a termination in progress.
@@ -189,7 +189,7 @@ impl Kubelets {
         let node = worker.node;
         ctx.note(Fact::PodTerminating { pod });
         ctx.notify(Notice::Kubelet(KubeletNotice::Sigterm(pod)));
-        self.mark_runtime_busy(node, ctx.now + CONTAINER_KILL_TIME, ctx);
+        self.mark_runtime_busy(node, ctx.now + CONTAINER_KILL_DURATION, ctx);
         self.enter_stage_until(pod, PodWorkerStage::Stopping, ctx.now + remaining_grace, ctx);
         if ctx.store.layout().network.is_unready_in_lameduck(ctx.store.pods().app(pod)) {
             self.serving_changed(pod, ctx);
@@ -211,7 +211,7 @@ impl Kubelets {
         let Some(worker) = self.workers.get(pod) else { return };
         let ordinal = self.nodes[worker.node].random_sample_key(&worker);
         let name = ctx.store.pods().name(pod);
-        let lasting = EXIT_REPORT_DELAY.sample(&mut ctx.draw(Purpose::ExitReport, name, ordinal));
+        let lasting = CONTAINER_EXIT_REPORT_DELAY.sample(&mut ctx.draw(Purpose::ExitReport, name, ordinal));
         if let Some(worker) = self.workers.get_mut(pod) {
             worker.stage_timestamp = ctx.now + lasting;
         }
@@ -265,7 +265,6 @@ impl Kubelets {
         self.delete_pod_object(node, pod, ctx);
     }
 
-    /// Drops all of the kubelet's state for the pod.
     pub(super) fn forget_pod(&mut self, pod: PodId) {
         if let Some(worker) = self.workers.get(pod) {
             self.nodes[worker.node].pods.retain(|other| *other != pod);
@@ -280,7 +279,9 @@ impl Kubelets {
         let ordinal = self.workers.get(pod).map_or(0, |worker| self.nodes[worker.node].random_sample_key(&worker));
         match app.pre_stop_kind {
             _ if app.pre_stop.is_zero() => Span::ZERO,
-            PreStopKind::Exec => app.pre_stop + HOOK_START_DELAY.sample(&mut ctx.draw(Purpose::PreStop, name, ordinal)),
+            PreStopKind::Exec => {
+                app.pre_stop + PRE_STOP_HOOK_START_DELAY.sample(&mut ctx.draw(Purpose::PreStop, name, ordinal))
+            }
             PreStopKind::Sleep => app.pre_stop,
         }
     }

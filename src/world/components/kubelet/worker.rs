@@ -11,13 +11,11 @@ use crate::world::store::{Phase, PodObject};
 pub(super) enum PodWorkerStage {
     /// The kubelet has observed the pod but has not begun to create its sandbox.
     Waiting,
-    /// The pod sandbox is being created.
     CreatingSandbox,
     /// The image is being pulled, or the pull is queued.
     Pulling,
     /// The container is being created.
     Starting,
-    /// The container has been started.
     Running,
     /// The container has exited, but the kubelet has not detected it yet. `PodWorker::stage_timestamp` is the exit
     /// time.
@@ -44,25 +42,23 @@ pub(super) enum PodWorkerStage {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct PodWorker {
     pub(super) node: NodeId,
-    /// Incremented when the pod worker changes `WorkerStage`, so that events scheduled for an earlier one are ignored.
+    /// Incremented when the pod worker changes stage, so that events scheduled for an earlier stage are ignored.
     pub(super) generation: u32,
     /// Current generation of probe events. Events with another generation are stale and ignored.
     pub(super) probe_generation: u32,
-    /// Grace period of the termination in progress, in milliseconds.
     pub(super) grace_ms: u32,
     /// When the current kubelet process first handled the pod. Probe timers start at this time.
     pub(super) added_at: Time,
-    /// When the container was last started.
     pub(super) started_at: Time,
-    /// A timestamp whose meaning depends on the stage; see the variants of `WorkerStage`.
+    /// A time that depends on the stage, such as the preStop hook's start, the SIGKILL deadline or the container's
+    /// exit.
     pub(super) stage_timestamp: Time,
     /// When the restart backoff was last applied. Used to decide whether the backoff has expired.
     pub(super) backoff_used_at: Time,
     /// State of the startup probe until it has passed, and of the readiness probe after that.
     pub(super) readiness: ProbeState,
     pub(super) liveness: ProbeState,
-    /// Current restart backoff step: the delay is the initial backoff times `2^(backoffs - 1)`. 0 before the first
-    /// failure.
+    /// Restart backoff step: the delay is the initial backoff times `2^(backoff_step - 1)`. 0 before any failure.
     pub(super) backoff_step: u8,
     pub(super) failed_pulls: u8,
     pub(super) restarts: u16,
@@ -71,23 +67,19 @@ pub(super) struct PodWorker {
     pub(super) last_sent_status: (Phase, bool),
     /// Whether the last status update did not reach the API server and must be sent again.
     pub(super) status_needs_resend: bool,
-    /// Whether the watch has confirmed the last status update.
+    /// Whether the kubelet's watch has confirmed its last update of the pod's status.
     pub(super) status_confirmed: bool,
-    /// Whether the container process is running.
     pub(super) process_running: bool,
-    /// Whether the pod sandbox exists.
     pub(super) has_sandbox: bool,
     /// Whether a PLEG relist has observed the container running.
     pub(super) seen_by_pleg: bool,
     /// Whether the startup probe has passed. Also true if there is no startup probe.
     pub(super) startup_passed: bool,
-    /// Whether the kubelet considers the container ready.
     pub(super) ready: bool,
     /// Whether the pod has reached the Running phase. It never returns to Pending.
     pub(super) reached_running: bool,
     /// Whether the kubelet has observed the pod's `deletionTimestamp`.
     pub(super) deleting: bool,
-    /// Whether the kubelet has observed that the Pod object was removed.
     pub(super) object_removed: bool,
     /// Whether the sandbox has died. It is recreated after the container has stopped.
     pub(super) sandbox_dead: bool,
@@ -175,7 +167,6 @@ impl PodWorker {
     pub(super) fn is_deleted(&self) -> bool {
         self.deleting || self.object_removed
     }
-    /// Returns the grace period of the termination in progress.
     pub(super) fn grace_period(&self) -> Span {
         Span::millis(u64::from(self.grace_ms))
     }

@@ -1,7 +1,7 @@
 //! Storage for all pod workers.
 //!
-//! Most workers are idle ("resting"): the pod is running and Ready, and the API server has that status. These are
-//! stored in a compact form, but only if the full worker can be rebuilt from it without loss.
+//! Most workers are idle: the pod is running and Ready, and the API server has that status. These are stored in a
+//! compact form, but only if the full worker can be rebuilt from it without loss.
 
 use super::probes::ProbeState;
 use super::worker::PodWorker;
@@ -9,10 +9,10 @@ use crate::base::{IdSet, IdVec, Pool, Span, Time};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::spec::AppSpec;
 
-/// The pod workers of all nodes, indexed by pod.
 #[derive(Clone, Debug, Default)]
 pub(super) struct PodWorkers {
-    /// Encoded storage location of each pod's worker; see [`WorkerLocation`].
+    /// Each pod's index in `full` or, with `COMPACT_POD_WORKER_BIT` set, in `compact`. `NO_POD_WORKER_INDEX` if it has
+    /// no worker.
     locations: IdVec<PodId, u32>,
     full: Pool<PodWorker>,
     compact: Pool<CompactPodWorker>,
@@ -23,7 +23,7 @@ pub(super) struct PodWorkers {
     compaction_disabled: bool,
 }
 
-/// Where a pod's worker is stored: nowhere, or at an index among the full (`busy`) or compact (`resting`) workers.
+/// Where a pod's worker is stored: nowhere, or at an index in the pool of full or of compact (idle) workers.
 #[derive(Clone, Copy, Debug)]
 enum PodWorkerLocation {
     Absent,
@@ -32,9 +32,9 @@ enum PodWorkerLocation {
 }
 
 /// Value in `PodWorkers::locations` for a pod that has no worker.
-const NO_WORKER: u32 = u32::MAX;
+const NO_POD_WORKER_INDEX: u32 = u32::MAX;
 /// Bit in a `PodWorkers::locations` entry that marks the worker as idle and stored in compact form.
-const COMPACT_WORKER_BIT: u32 = 1 << 31;
+const COMPACT_POD_WORKER_BIT: u32 = 1 << 31;
 
 /// Compact form (16 bytes) of an idle pod worker.
 #[derive(Clone, Copy, Debug)]
@@ -60,7 +60,6 @@ impl PodWorkers {
         !matches!(self.location(pod), PodWorkerLocation::Absent)
     }
 
-    /// Whether the pod's worker is idle and stored in compact form.
     pub(super) fn is_compact(&self, pod: PodId) -> bool {
         self.compact_pods.contains(pod)
     }
@@ -76,7 +75,7 @@ impl PodWorkers {
         Some(&mut self.full[place])
     }
 
-    /// Expands the compact worker at `compact_index` into a full one, and returns its index in the `busy` pool.
+    /// Expands the compact pod worker at `compact_index`, and returns its index in the pool of full workers.
     #[inline(never)]
     fn expand_compact_worker(&mut self, pod: PodId, compact_index: u32) -> u32 {
         self.compact.free(compact_index);
@@ -85,10 +84,9 @@ impl PodWorkers {
         self.locations[pod]
     }
 
-    /// Adds the worker of a pod that has none.
     pub(super) fn insert(&mut self, pod: PodId, worker: PodWorker) {
         debug_assert!(!self.contains(pod), "the simulated kubelet started a second pod worker for the same pod");
-        *self.locations.entry(pod, NO_WORKER) = self.full.put(worker);
+        *self.locations.entry(pod, NO_POD_WORKER_INDEX) = self.full.put(worker);
     }
 
     pub(super) fn remove(&mut self, pod: PodId) {
@@ -97,7 +95,7 @@ impl PodWorkers {
             PodWorkerLocation::Full(place) => self.full.free(place),
             PodWorkerLocation::Compact(place) => self.compact.free(place),
         }
-        self.locations[pod] = NO_WORKER;
+        self.locations[pod] = NO_POD_WORKER_INDEX;
         self.compact_pods.set_membership(pod, false);
     }
 
@@ -110,12 +108,11 @@ impl PodWorkers {
         }
         if let Some(resting) = CompactPodWorker::try_compact(&self.full[place], app, now) {
             self.full.free(place);
-            self.locations[pod] = COMPACT_WORKER_BIT | self.compact.put(resting);
+            self.locations[pod] = COMPACT_POD_WORKER_BIT | self.compact.put(resting);
             self.compact_pods.set_membership(pod, true);
         }
     }
 
-    /// Expands all compact workers and disables further compaction.
     #[cfg(test)]
     pub(super) fn disable_compaction(&mut self) {
         self.compaction_disabled = true;
@@ -124,10 +121,10 @@ impl PodWorkers {
 
     #[inline(always)]
     fn location(&self, pod: PodId) -> PodWorkerLocation {
-        match self.locations.get(pod).copied().unwrap_or(NO_WORKER) {
-            NO_WORKER => PodWorkerLocation::Absent,
-            place if place & COMPACT_WORKER_BIT == 0 => PodWorkerLocation::Full(place),
-            place => PodWorkerLocation::Compact(place & !COMPACT_WORKER_BIT),
+        match self.locations.get(pod).copied().unwrap_or(NO_POD_WORKER_INDEX) {
+            NO_POD_WORKER_INDEX => PodWorkerLocation::Absent,
+            place if place & COMPACT_POD_WORKER_BIT == 0 => PodWorkerLocation::Full(place),
+            place => PodWorkerLocation::Compact(place & !COMPACT_POD_WORKER_BIT),
         }
     }
 }

@@ -8,13 +8,13 @@ use crate::base::Time;
 use crate::world::ids::{AppId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::fact::Fact;
-use crate::world::spec::{OperatorPdb, ReplicatedApp, ServiceRole};
+use crate::world::spec::{OperatorPdbPolicy, ReplicatedApp, ServiceSelection};
 use crate::world::store::ApplicationStatus;
 use crate::world::tables::app_availability::AppAvailability;
 
 /// Where a replicated application stores its data: with its member pods, or in volumes on the nodes.
 #[derive(Clone, Debug)]
-enum DataPlacement {
+enum AppDataPlacement {
     /// The data belongs to the application's members, wherever their pods run.
     Members(Members),
     /// The data is in replicated volumes that stay on the nodes' disks.
@@ -23,12 +23,12 @@ enum DataPlacement {
 
 #[derive(Clone, Debug)]
 pub(crate) struct ApplicationState {
-    data: DataPlacement,
+    data: AppDataPlacement,
     leadership: LeadershipState,
     /// The most recent leader pod. It keeps its leader label while the application has no leader.
     labelled_leader: Option<PodId>,
-    /// The most recently reported quorum count. `None` until the application first reaches quorum, because an
-    /// application that is broken from the start says nothing about the upgrade.
+    /// The last reported numbers of available and required members. `None` until the application first reaches quorum,
+    /// because an application that is broken from the start says nothing about the upgrade.
     quorum: Option<QuorumCount>,
     /// When the application became unable to serve requests. `None` while it is available.
     unavailable_since: Option<Time>,
@@ -39,12 +39,12 @@ pub(crate) struct ApplicationState {
 }
 
 impl ApplicationState {
-    /// Creates the state at the start of a run. Call [`ApplicationState::update_and_take_pods_to_stop`] next.
+    /// Creates the application's initial state. Call [`ApplicationState::update_and_take_pods_to_stop`] next.
     pub(super) fn new(application: &ReplicatedApp, ctx: &mut Ctx<'_>) -> ApplicationState {
         let mut sampler = RandomSampler::new("replication", &ctx.spec.apps[application.app].name);
         let data = match &application.node_storage {
-            Some(storage) => DataPlacement::Volumes(ReplicatedVolumes::new(application, storage, &mut sampler, ctx)),
-            None => DataPlacement::Members(Members::new(application, ctx)),
+            Some(storage) => AppDataPlacement::Volumes(ReplicatedVolumes::new(application, storage, &mut sampler, ctx)),
+            None => AppDataPlacement::Members(Members::new(application, ctx)),
         };
         let labelled = ctx.store.application_status(application.app).and_then(|status| status.leader);
         if labelled.is_some() {
@@ -64,8 +64,8 @@ impl ApplicationState {
 
     fn members(&self) -> Option<&Members> {
         match &self.data {
-            DataPlacement::Members(members) => Some(members),
-            DataPlacement::Volumes(_) => None,
+            AppDataPlacement::Members(members) => Some(members),
+            AppDataPlacement::Volumes(_) => None,
         }
     }
 
@@ -75,7 +75,7 @@ impl ApplicationState {
         self.waiting_to_stop.push(pod);
     }
 
-    /// Updates the application for all changes since the last call. Returns the pods whose processes now get SIGTERM.
+    /// Updates the replicated application's members and leader. Returns the pods whose processes now get SIGTERM.
     pub(crate) fn update_and_take_pods_to_stop(
         &mut self,
         application: &ReplicatedApp,
@@ -83,11 +83,11 @@ impl ApplicationState {
         ctx: &mut Ctx<'_>,
     ) -> Vec<PodId> {
         let (quorum, lagging) = match &mut self.data {
-            DataPlacement::Members(members) => {
+            AppDataPlacement::Members(members) => {
                 members.refresh_member_processes(application, &mut self.sampler, ctx);
                 (members.tightest_quorum(application, |_| true), members.ready_but_lagging_count(application, ctx))
             }
-            DataPlacement::Volumes(volumes) => {
+            AppDataPlacement::Volumes(volumes) => {
                 volumes.update_copy_states(application, &mut self.sampler, ctx);
                 (volumes.worst_volume_quorum(application), 0)
             }
@@ -111,11 +111,11 @@ impl ApplicationState {
         let mut released = Vec::new();
         for pod in std::mem::take(&mut self.waiting_to_stop) {
             let stays = |member: &Member| !member.is_stopping();
-            if application.delays_shutdown_until_safe && !self.can_spare_pod(pod, application, stays, ctx) {
+            if application.delays_shutdown_until_safe && !self.quorum_holds_without(pod, application, stays, ctx) {
                 self.waiting_to_stop.push(pod);
                 continue;
             }
-            if let DataPlacement::Members(members) = &mut self.data {
+            if let AppDataPlacement::Members(members) = &mut self.data {
                 members.mark_stopping(pod);
             }
             released.push(pod);
@@ -123,23 +123,23 @@ impl ApplicationState {
         released
     }
 
-    /// Whether the quorum holds without `pod` and without the members for which `stays_up` is false. Also true if
-    /// waiting cannot help, because the pod is not a member or the application cannot tolerate losing any member.
-    pub(super) fn can_spare_pod(
+    /// Whether the quorum holds without `pod` and the members for which `stays_up` is false. Also true if the pod is
+    /// not a member or the application can never lose a member, since waiting cannot help.
+    pub(super) fn quorum_holds_without(
         &self,
         pod: PodId,
         application: &ReplicatedApp,
         stays_up: impl Fn(&Member) -> bool,
         ctx: &Ctx<'_>,
     ) -> bool {
-        let Some(members) = self.members().filter(|members| members.find(pod).is_some()) else { return true };
+        let Some(members) = self.members().filter(|members| members.find_by_pod(pod).is_some()) else { return true };
         let quorum = members.tightest_quorum(application, |member| member.pod() != Some(pod) && stays_up(member));
         quorum.is_none_or(|quorum| quorum.tolerable_failures() >= 0)
-            || application.tolerated_failures(ctx.spec) == Some(0)
+            || application.tolerated_member_failures(ctx.spec) == Some(0)
     }
 
     fn update_leader(&mut self, application: &ReplicatedApp, has_api: bool, ctx: &mut Ctx<'_>) {
-        let (Some(spec), DataPlacement::Members(members)) = (&application.leader, &self.data) else { return };
+        let (Some(spec), AppDataPlacement::Members(members)) = (&application.leader, &self.data) else { return };
         let before = self.leadership.leader();
         self.leadership.apply_due_transitions(
             ElectionInputs { application, spec, members, can_reach_api: has_api },
@@ -160,7 +160,7 @@ impl ApplicationState {
             .is_none_or(|members| application.members.iter().any(|app| members.running_pods_of(*app).next().is_some()));
         let is_led = application.leader.is_none() || self.leadership.leader().is_some();
         let accepts_writes = is_led && quorum.is_none_or(|quorum| quorum.tolerable_failures() >= 0);
-        is_running && (accepts_writes || application.service_role() == ServiceRole::Followers)
+        is_running && (accepts_writes || application.service_role() == ServiceSelection::Followers)
     }
 
     /// Returns which pods of `app`, one of the application's workloads, can currently serve requests.
@@ -172,23 +172,23 @@ impl ApplicationState {
             only_serving_pod: self
                 .leadership
                 .leader()
-                .filter(|_| !retries && application.service_role() == ServiceRole::Leader),
+                .filter(|_| !retries && application.service_role() == ServiceSelection::Leader),
             failover_pods: members.flat_map(|members| members.running_pods_of(app)).collect(),
         }
     }
 
-    /// The role labels and PodDisruptionBudgets that the operator would publish now.
+    /// The pod role labels and PodDisruptionBudgets that the application's operator would publish now.
     pub(crate) fn status(&self, application: &ReplicatedApp, ctx: &Ctx<'_>) -> ApplicationStatus {
         let pods: Vec<PodId> = application.workloads().flat_map(|app| ctx.store.pods_of(app)).copied().collect();
         let mut selected = match (&self.data, application.pdb) {
-            (DataPlacement::Volumes(volumes), _) => volumes.pdb_decisions(&pods, application, ctx),
-            (DataPlacement::Members(members), OperatorPdb::ByRole) => {
+            (AppDataPlacement::Volumes(volumes), _) => volumes.pdb_decisions(&pods, application, ctx),
+            (AppDataPlacement::Members(members), OperatorPdbPolicy::ByRole) => {
                 members.pdb_decisions_by_role(&pods, self.labelled_leader, ctx)
             }
-            (DataPlacement::Members(members), OperatorPdb::UntilInSync) => {
+            (AppDataPlacement::Members(members), OperatorPdbPolicy::UntilInSync) => {
                 members.pdb_decisions_by_sync_state(&pods, application, ctx)
             }
-            (DataPlacement::Members(_), OperatorPdb::None | OperatorPdb::PerNode(_)) => Vec::new(),
+            (AppDataPlacement::Members(_), OperatorPdbPolicy::None | OperatorPdbPolicy::PerNode(_)) => Vec::new(),
         };
         selected.sort_unstable();
         ApplicationStatus { leader: self.labelled_leader, pdb_decisions: selected }
@@ -198,8 +198,8 @@ impl ApplicationState {
     /// stop retrying.
     pub(super) fn next_change_at(&self, application: &ReplicatedApp, now: Time) -> Option<Time> {
         let data = match &self.data {
-            DataPlacement::Members(members) => members.next_in_sync_at(),
-            DataPlacement::Volumes(volumes) => volumes.next_change_at(now),
+            AppDataPlacement::Members(members) => members.next_in_sync_at(),
+            AppDataPlacement::Volumes(volumes) => volumes.next_change_at(now),
         };
         let clients_give_up = self.unavailable_since.map(|since| since + application.client_retry_period);
         [data, self.leadership.transition_ends_at(), clients_give_up].into_iter().flatten().filter(|at| *at > now).min()

@@ -5,20 +5,20 @@ use super::members::Members;
 use crate::base::{Span, Time};
 use crate::world::ids::PodId;
 use crate::world::messages::effects::Ctx;
-use crate::world::spec::{LeaderSpec, PodHealth, ReplicatedApp, Switchover};
+use crate::world::spec::{LeaderSpec, LeaderSwitchover, PodHealth, ReplicatedApp};
 
 /// Which pod leads a replicated application, or the progress of a change to a new leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LeadershipState {
     Leader(PodId),
-    /// No member can take over, or there is no majority to elect one.
+    /// The application has no leader: no member can take over, or there is no majority to elect one.
     Vacant,
     /// The leader has stepped down in favour of `successor`, which takes over at `until`.
     Switching {
         successor: PodId,
         until: Time,
     },
-    /// The leader was lost, and one of the candidates takes over at `until`.
+    /// The application lost its leader, and another member takes over at `until`.
     Electing {
         until: Time,
     },
@@ -50,7 +50,7 @@ impl LeadershipState {
         }
     }
 
-    /// Applies every leadership state transition that is due now.
+    /// Starts or completes every switchover or failover of the application's leader that is due now.
     pub(super) fn apply_due_transitions(
         &mut self,
         inputs: ElectionInputs<'_>,
@@ -67,13 +67,13 @@ impl LeadershipState {
 
     fn next_state(self, inputs: ElectionInputs<'_>, sampler: &mut RandomSampler, ctx: &Ctx<'_>) -> LeadershipState {
         let ElectionInputs { application, spec, members, .. } = inputs;
-        if members.voter_count(application, |_| true).is_some_and(|votes| votes.tolerable_failures() < 0) {
+        if members.voter_quorum_count(application, |_| true).is_some_and(|votes| votes.tolerable_failures() < 0) {
             return LeadershipState::Vacant;
         }
         let candidates: Vec<PodId> = members.leader_candidates().collect();
         match self {
-            LeadershipState::Leader(leader) if members.find(leader).is_none() => LeadershipState::Vacant,
-            LeadershipState::Leader(leader) => match sampler.choose(&inputs.successors(leader, ctx), ctx) {
+            LeadershipState::Leader(leader) if members.find_by_pod(leader).is_none() => LeadershipState::Vacant,
+            LeadershipState::Leader(leader) => match sampler.choose(&inputs.successor_candidates(leader, ctx), ctx) {
                 Some(successor) => LeadershipState::Switching {
                     successor,
                     until: ctx.now + sampler.sample_duration(&spec.switchover_time, ctx),
@@ -101,20 +101,20 @@ impl LeadershipState {
 impl ElectionInputs<'_> {
     /// The members that `leader` could hand leadership to now. Empty if no switchover is needed, or if it must be
     /// postponed.
-    fn successors(self, leader: PodId, ctx: &Ctx<'_>) -> Vec<PodId> {
+    fn successor_candidates(self, leader: PodId, ctx: &Ctx<'_>) -> Vec<PodId> {
         let node_of = |pod: PodId| ctx.store.pods().now(pod).node;
         let is_cordoned = |pod: PodId| node_of(pod).is_some_and(|node| ctx.store.nodes().now(node).unschedulable);
         match self.spec.switchover {
-            Switchover::OnStop if self.members.find(leader).is_some_and(|member| member.is_stopping()) => {
+            LeaderSwitchover::OnStop if self.members.find_by_pod(leader).is_some_and(|member| member.is_stopping()) => {
                 self.members.leader_candidates().collect()
             }
-            Switchover::OnCordon
+            LeaderSwitchover::OnCordon
                 if self.can_reach_api && is_cordoned(leader) && self.are_followers_ready_or_stuck(leader, ctx) =>
             {
                 let is_eligible = |pod: &PodId| !is_cordoned(*pod) && ctx.store.pods().now(*pod).is_healthy();
                 self.members.leader_candidates().filter(is_eligible).collect()
             }
-            Switchover::Never | Switchover::OnStop | Switchover::OnCordon => Vec::new(),
+            LeaderSwitchover::Never | LeaderSwitchover::OnStop | LeaderSwitchover::OnCordon => Vec::new(),
         }
     }
 

@@ -23,7 +23,6 @@ pub(super) struct Member {
     app: AppId,
     holds_data: bool,
     is_voter: bool,
-    /// The node that the member runs on, or last ran on.
     node: Option<NodeId>,
     process: Option<MemberProcess>,
 }
@@ -35,7 +34,6 @@ struct MemberProcess {
     in_sync_at: Option<Time>,
     /// Whether the pod has been Ready since the process started.
     has_been_ready: bool,
-    /// Whether the process got SIGTERM.
     is_stopping: bool,
 }
 
@@ -78,7 +76,7 @@ impl Members {
         self.0.len()
     }
 
-    pub(super) fn find(&self, pod: PodId) -> Option<&Member> {
+    pub(super) fn find_by_pod(&self, pod: PodId) -> Option<&Member> {
         self.0.iter().find(|member| member.pod() == Some(pod))
     }
 
@@ -91,7 +89,7 @@ impl Members {
     }
 
     pub(super) fn is_in_sync(&self, pod: PodId) -> bool {
-        self.find(pod).is_some_and(Member::is_in_sync)
+        self.find_by_pod(pod).is_some_and(Member::is_in_sync)
     }
 
     pub(super) fn mark_stopping(&mut self, pod: PodId) {
@@ -152,21 +150,20 @@ impl Members {
     }
 
     /// The voters that are up, among the members for which `stays_up` holds. `None` if no majority is needed.
-    pub(super) fn voter_count(
+    pub(super) fn voter_quorum_count(
         &self,
         application: &ReplicatedApp,
         stays_up: impl Fn(&Member) -> bool,
     ) -> Option<QuorumCount> {
         let voters = self.0.iter().filter(|member| member.is_voter);
-        // If `min_in_sync` protects the data, voting covers only metadata, which syncs almost immediately, so any
-        // running member counts.
+        // With a minimum of in-sync copies, votes cover only metadata, which syncs quickly, so any running member
+        // counts.
         let counts = |it: &&Member| if application.min_in_sync > 0 { it.process.is_some() } else { it.has_rejoined() };
         let (all, up) = (voters.clone().count() as u32, voters.filter(counts).filter(|it| stays_up(it)).count() as u32);
         (all > 0).then_some(QuorumCount { up, needed: all / 2 + 1 })
     }
 
-    /// The in-sync and required copy counts of the worst affected piece of data. `None` if the application sets no
-    /// minimum.
+    /// The in-sync and required copy counts of the data with the fewest copies. `None` if no minimum is configured.
     fn in_sync_copy_count(
         &self,
         application: &ReplicatedApp,
@@ -181,14 +178,14 @@ impl Members {
         (needed > 0).then_some(QuorumCount { up: copies.saturating_sub(out), needed })
     }
 
-    /// Returns whichever of the voter majority and the minimum of in-sync copies has the smaller margin, counting only
-    /// the members for which `stays_up` holds.
+    /// Returns the quorum (voter majority or minimum in-sync copies) closest to being lost, counting only the members
+    /// for which `stays_up` holds.
     pub(super) fn tightest_quorum(
         &self,
         application: &ReplicatedApp,
         stays_up: impl Fn(&Member) -> bool,
     ) -> Option<QuorumCount> {
-        let both = [self.in_sync_copy_count(application, &stays_up), self.voter_count(application, &stays_up)];
+        let both = [self.in_sync_copy_count(application, &stays_up), self.voter_quorum_count(application, &stays_up)];
         both.into_iter().flatten().min_by_key(|count| count.tolerable_failures())
     }
 

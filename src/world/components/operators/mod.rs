@@ -20,7 +20,7 @@ use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
 use crate::world::messages::fact::Fact;
 use crate::world::purpose::Purpose;
-use crate::world::spec::{EvictionAnswer, EvictionHook, PodHealth, ReplicatedApp};
+use crate::world::spec::{EvictionHook, EvictionHookResponse, PodHealth, ReplicatedApp};
 use crate::world::store::ApiError;
 use application::ApplicationState;
 
@@ -63,7 +63,6 @@ impl RandomSampler {
         dist.sample(&mut self.next_draw(ctx))
     }
 
-    /// Picks a random element of the slice, or `None` if it is empty.
     fn choose<T: Copy>(&mut self, items: &[T], ctx: &Ctx<'_>) -> Option<T> {
         (!items.is_empty()).then(|| items[self.next_draw(ctx).below(items.len() as u64) as usize])
     }
@@ -77,7 +76,7 @@ fn is_serving_peers(pod: PodId, ctx: &Ctx<'_>) -> bool {
 }
 
 /// Chooses the pod that leads an application at the start of a run. `None` if it has no leader or no Ready pod.
-pub(crate) fn initial_leader(application: &ReplicatedApp, ctx: &Ctx<'_>) -> Option<PodId> {
+pub(crate) fn initial_leader_pod(application: &ReplicatedApp, ctx: &Ctx<'_>) -> Option<PodId> {
     let wanted = application.leader.as_ref()?.initial_node;
     let pods = application.members.iter().flat_map(|app| ctx.store.pods_of(*app)).copied();
     let ready: Vec<PodId> = pods.filter(|pod| ctx.store.pods().now(*pod).ready).collect();
@@ -91,14 +90,14 @@ pub(crate) struct Operators {
     pub(crate) applications: Vec<ApplicationState>,
     /// For each eviction webhook, the pods whose eviction it has seen, oldest first.
     intercepted_pods: Vec<Vec<PodId>>,
-    /// The evictions that webhooks have denied.
+    /// The pod evictions that admission webhooks have denied, as (webhook, pod).
     pub(crate) denied_evictions: BTreeSet<(WebhookId, PodId)>,
-    /// The time for which each operator timer was last scheduled.
+    /// The last scheduled time of each timer: one per replicated application, then one per eviction webhook.
     timers: Vec<Option<Time>>,
 }
 
 impl Operators {
-    /// Creates the state at the start of a run, once the initial pods serve.
+    /// Creates the state of all replicated applications and their operators, once the initial pods serve requests.
     pub(crate) fn new(ctx: &mut Ctx<'_>) -> Operators {
         let layout = &ctx.store.layout().operators;
         Operators {
@@ -109,8 +108,8 @@ impl Operators {
         }
     }
 
-    /// Sets the timer of the application at `application_index` to its next change.
-    pub(crate) fn schedule_update(&mut self, application_index: usize, ctx: &mut Ctx<'_>) {
+    /// Schedules an update of the replicated application at `application_index` for its next state change.
+    pub(crate) fn schedule_app_update(&mut self, application_index: usize, ctx: &mut Ctx<'_>) {
         let application = &ctx.store.layout().operators.applications[application_index];
         if let Some(at) = self.applications[application_index].next_change_at(application, ctx.now) {
             self.set_timer(application_index, at, ctx);
@@ -143,9 +142,9 @@ impl Operators {
                 self.schedule_reconciliation(index, hook, ctx);
             }
             result = match hook.response {
-                EvictionAnswer::Allow => continue,
-                EvictionAnswer::Deny => Err(ApiError::Webhook),
-                EvictionAnswer::TooManyRequests => Err(ApiError::TooManyRequests),
+                EvictionHookResponse::Allow => continue,
+                EvictionHookResponse::Deny => Err(ApiError::Webhook),
+                EvictionHookResponse::TooManyRequests => Err(ApiError::TooManyRequests),
             };
             self.denied_evictions.insert((hook.webhook, pod));
             ctx.note(Fact::EvictionDenied { pod, webhook: hook.webhook });
@@ -181,6 +180,6 @@ impl Operators {
         let Some(index) = layout.application_index.get(&app) else { return are_others_ready(app) };
         let application = &layout.applications[*index];
         application.workloads().all(are_others_ready)
-            && self.applications[*index].can_spare_pod(pod, application, |_| true, ctx)
+            && self.applications[*index].quorum_holds_without(pod, application, |_| true, ctx)
     }
 }

@@ -10,17 +10,17 @@ use super::{QuorumCount, RandomSampler, is_serving_peers};
 use crate::base::{Collect, Span, Time};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::effects::Ctx;
-use crate::world::spec::{LastCopyPolicy, NodeStorage, OperatorPdb, ReplicatedApp};
+use crate::world::spec::{LastVolumeCopyPolicy, NodeReplicatedStorage, OperatorPdbPolicy, ReplicatedApp};
 use crate::world::store::PdbDecision;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct VolumeCopy {
     node: NodeId,
-    state: CopyState,
+    state: VolumeCopyState,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum CopyState {
+enum VolumeCopyState {
     Healthy,
     /// The copy is healthy and is being copied to node `to`. The new copy replaces it at `until`.
     Moving {
@@ -39,11 +39,11 @@ enum CopyState {
 
 impl VolumeCopy {
     fn is_healthy(&self) -> bool {
-        matches!(self.state, CopyState::Healthy | CopyState::Moving { .. })
+        matches!(self.state, VolumeCopyState::Healthy | VolumeCopyState::Moving { .. })
     }
 
     fn is_on_or_moving_to(&self, node: NodeId) -> bool {
-        self.node == node || matches!(self.state, CopyState::Moving { to, .. } if to == node)
+        self.node == node || matches!(self.state, VolumeCopyState::Moving { to, .. } if to == node)
     }
 }
 
@@ -58,7 +58,7 @@ struct StorageNode {
 struct StorageNodes(BTreeMap<NodeId, StorageNode>);
 
 impl StorageNodes {
-    fn with_serving_pods(application: &ReplicatedApp, ctx: &Ctx<'_>) -> StorageNodes {
+    fn from_serving_pods(application: &ReplicatedApp, ctx: &Ctx<'_>) -> StorageNodes {
         let mut hosts = BTreeMap::new();
         for pod in ctx.store.pods_of(application.app).iter().filter(|pod| is_serving_peers(**pod, ctx)) {
             let object = ctx.store.pods().now(*pod);
@@ -78,8 +78,7 @@ impl StorageNodes {
         self.0.get(&node).is_some_and(|host| !host.is_cordoned && !host.is_terminating)
     }
 
-    /// Picks a node for a new copy of a volume. The search starts at the node `after` and wraps around, which spreads
-    /// the copies.
+    /// Picks a node for a new copy of a volume. The search starts at `after` and wraps around, to spread the copies.
     fn node_for_new_copy(&self, copies: &[VolumeCopy], after: NodeId) -> Option<NodeId> {
         let mut nodes = self.0.range(after..).chain(self.0.range(..after)).map(|(node, _)| *node);
         nodes.find(|node| self.is_up_and_undrained(*node) && !copies.iter().any(|copy| copy.is_on_or_moving_to(*node)))
@@ -91,7 +90,6 @@ impl StorageNodes {
     }
 }
 
-/// The copies of each volume of one application.
 #[derive(Clone, Debug)]
 pub(super) struct ReplicatedVolumes {
     copies_by_volume: Vec<Vec<VolumeCopy>>,
@@ -99,18 +97,18 @@ pub(super) struct ReplicatedVolumes {
 }
 
 impl ReplicatedVolumes {
-    /// Places healthy copies on the nodes that run the application now.
+    /// Places healthy volume copies on the nodes that run the storage application now.
     pub(super) fn new(
         application: &ReplicatedApp,
-        storage: &NodeStorage,
+        storage: &NodeReplicatedStorage,
         sampler: &mut RandomSampler,
         ctx: &Ctx<'_>,
     ) -> ReplicatedVolumes {
-        let nodes: Vec<NodeId> = StorageNodes::with_serving_pods(application, ctx).0.into_keys().collect();
+        let nodes: Vec<NodeId> = StorageNodes::from_serving_pods(application, ctx).0.into_keys().collect();
         let copies = application.replication_factor.map_or(nodes.len(), |copies| nodes.len().min(copies as usize));
         let count = storage.volumes.filter(|_| !nodes.is_empty()).map_or(nodes.len(), |count| count as usize);
         let first = sampler.choose(&nodes, ctx).and_then(|node| nodes.binary_search(&node).ok()).unwrap_or(0);
-        let place = |at: usize| VolumeCopy { node: nodes[(first + at) % nodes.len()], state: CopyState::Healthy };
+        let place = |at: usize| VolumeCopy { node: nodes[(first + at) % nodes.len()], state: VolumeCopyState::Healthy };
         let all = (0..count).map(|volume| (volume..volume + copies).map(place).collect()).collect();
         ReplicatedVolumes { copies_by_volume: all, replace_after: storage.replace_after }
     }
@@ -122,13 +120,13 @@ impl ReplicatedVolumes {
         sampler: &mut RandomSampler,
         ctx: &Ctx<'_>,
     ) {
-        let hosts = StorageNodes::with_serving_pods(application, ctx);
-        let planner = CopyPlanner { application, hosts: &hosts, replace_after: self.replace_after };
+        let hosts = StorageNodes::from_serving_pods(application, ctx);
+        let planner = VolumeCopyPlanner { application, hosts: &hosts, replace_after: self.replace_after };
         for copies in &mut self.copies_by_volume {
             let mut at = 0;
             while at < copies.len() {
                 let next = planner.next_copy_state(copies, at, sampler, ctx);
-                // A change to one copy can enable a change to an earlier one.
+                // Start over after a change, because one volume copy's new state can let an earlier copy change too.
                 at = if std::mem::replace(&mut copies[at], next) == next { at + 1 } else { 0 };
             }
         }
@@ -137,9 +135,9 @@ impl ReplicatedVolumes {
     /// The earliest time at which a volume copy finishes rebuilding or moving, or is due to be replaced.
     pub(super) fn next_change_at(&self, now: Time) -> Option<Time> {
         let due = |copy: &VolumeCopy| match copy.state {
-            CopyState::Healthy => None,
-            CopyState::Moving { until, .. } | CopyState::Rebuilding { until } => Some(until),
-            CopyState::Failed { since, .. } => Some(since + self.replace_after),
+            VolumeCopyState::Healthy => None,
+            VolumeCopyState::Moving { until, .. } | VolumeCopyState::Rebuilding { until } => Some(until),
+            VolumeCopyState::Failed { since, .. } => Some(since + self.replace_after),
         };
         self.copies_by_volume.iter().flatten().filter_map(due).filter(|at| *at > now).min()
     }
@@ -156,16 +154,16 @@ impl ReplicatedVolumes {
 
     /// Decides which of the application's `pods` the operator's PodDisruptionBudgets protect from eviction.
     pub(super) fn pdb_decisions(&self, pods: &[PodId], application: &ReplicatedApp, ctx: &Ctx<'_>) -> Vec<PdbDecision> {
-        let hosts = StorageNodes::with_serving_pods(application, ctx);
+        let hosts = StorageNodes::from_serving_pods(application, ctx);
         let placed = pods.iter().filter_map(|pod| Some((*pod, ctx.store.pods().now(*pod).node?)));
         match application.pdb {
-            OperatorPdb::None | OperatorPdb::ByRole => Vec::new(),
-            OperatorPdb::PerNode(policy) => {
+            OperatorPdbPolicy::None | OperatorPdbPolicy::ByRole => Vec::new(),
+            OperatorPdbPolicy::PerNode(policy) => {
                 let needed = self.nodes_keeping_pdb(policy, application, &hosts, ctx);
                 let has_pdb = |node: NodeId| !ctx.store.nodes().now(node).unschedulable || needed.contains(&node);
                 placed.filter(|it| has_pdb(it.1)).map(|(pod, _)| PdbDecision { pod, is_protected: true }).collect()
             }
-            OperatorPdb::UntilInSync => {
+            OperatorPdbPolicy::UntilInSync => {
                 let is_leaving = |node: NodeId| hosts.0.get(&node).is_some_and(|host| host.is_terminating);
                 let degraded =
                     self.copies_by_volume.iter().flatten().filter(|copy| !copy.is_healthy() || is_leaving(copy.node));
@@ -180,15 +178,17 @@ impl ReplicatedVolumes {
     /// copy that `policy` protects.
     fn nodes_keeping_pdb(
         &self,
-        policy: LastCopyPolicy,
+        policy: LastVolumeCopyPolicy,
         application: &ReplicatedApp,
         storage_nodes: &StorageNodes,
         ctx: &Ctx<'_>,
     ) -> BTreeSet<NodeId> {
         let is_protected = |copies: &&Vec<VolumeCopy>| match policy {
-            LastCopyPolicy::Block | LastCopyPolicy::Move => !storage_nodes.has_undrained_healthy_copy(copies),
-            LastCopyPolicy::MoveAll => true,
-            LastCopyPolicy::Allow => false,
+            LastVolumeCopyPolicy::Block | LastVolumeCopyPolicy::Move => {
+                !storage_nodes.has_undrained_healthy_copy(copies)
+            }
+            LastVolumeCopyPolicy::MoveAll => true,
+            LastVolumeCopyPolicy::Allow => false,
         };
         let holding = self.copies_by_volume.iter().filter(is_protected).flatten().filter(|copy| copy.is_healthy());
         // Drains do not evict DaemonSet pods, so keeping the PDB for a volume that one mounts would block the drain
@@ -200,14 +200,14 @@ impl ReplicatedVolumes {
 }
 
 /// Decides when each copy of a replicated volume fails, is rebuilt or moves to another node.
-struct CopyPlanner<'a> {
+struct VolumeCopyPlanner<'a> {
     application: &'a ReplicatedApp,
     hosts: &'a StorageNodes,
     replace_after: Span,
 }
 
-impl CopyPlanner<'_> {
-    /// The next state of `copies[at]`, which is the present one if nothing is due.
+impl VolumeCopyPlanner<'_> {
+    /// The next state of the volume copy `copies[copy_index]`, which is unchanged if no transition is due.
     fn next_copy_state(
         &self,
         copies: &[VolumeCopy],
@@ -220,44 +220,50 @@ impl CopyPlanner<'_> {
         let is_up = self.hosts.is_up(copy.node);
         let mut finish_time = || now + sampler.sample_duration(&self.application.catch_up_time, ctx);
         let state = match copy.state {
-            CopyState::Healthy | CopyState::Moving { .. } if !is_up => {
-                CopyState::Failed { since: now, is_current: !has_source }
+            VolumeCopyState::Healthy | VolumeCopyState::Moving { .. } if !is_up => {
+                VolumeCopyState::Failed { since: now, is_current: !has_source }
             }
-            CopyState::Healthy => {
+            VolumeCopyState::Healthy => {
                 match self.must_move(copies, copy).then(|| self.hosts.node_for_new_copy(copies, copy.node)) {
-                    Some(Some(to)) => CopyState::Moving { to, until: finish_time() },
-                    Some(None) | None => CopyState::Healthy,
+                    Some(Some(to)) => VolumeCopyState::Moving { to, until: finish_time() },
+                    Some(None) | None => VolumeCopyState::Healthy,
                 }
             }
-            CopyState::Moving { to, .. } if !self.hosts.is_up(to) => CopyState::Healthy,
-            CopyState::Moving { to, until } if until <= now => {
-                return VolumeCopy { node: to, state: CopyState::Healthy };
+            VolumeCopyState::Moving { to, .. } if !self.hosts.is_up(to) => VolumeCopyState::Healthy,
+            VolumeCopyState::Moving { to, until } if until <= now => {
+                return VolumeCopy { node: to, state: VolumeCopyState::Healthy };
             }
-            CopyState::Rebuilding { .. } if !is_up || !has_source => {
-                CopyState::Failed { since: now, is_current: false }
+            VolumeCopyState::Rebuilding { .. } if !is_up || !has_source => {
+                VolumeCopyState::Failed { since: now, is_current: false }
             }
-            CopyState::Rebuilding { until } if until <= now => CopyState::Healthy,
-            CopyState::Failed { is_current: true, .. } if is_up => CopyState::Healthy,
-            CopyState::Failed { .. } if is_up && has_source => CopyState::Rebuilding { until: finish_time() },
-            CopyState::Failed { since, .. } if has_source && since + self.replace_after <= now => {
-                let rebuilt = |node| VolumeCopy { node, state: CopyState::Rebuilding { until: finish_time() } };
+            VolumeCopyState::Rebuilding { until } if until <= now => VolumeCopyState::Healthy,
+            VolumeCopyState::Failed { is_current: true, .. } if is_up => VolumeCopyState::Healthy,
+            VolumeCopyState::Failed { .. } if is_up && has_source => {
+                VolumeCopyState::Rebuilding { until: finish_time() }
+            }
+            VolumeCopyState::Failed { since, .. } if has_source && since + self.replace_after <= now => {
+                let rebuilt = |node| VolumeCopy { node, state: VolumeCopyState::Rebuilding { until: finish_time() } };
                 return self.hosts.node_for_new_copy(copies, copy.node).map_or(copy, rebuilt);
             }
-            CopyState::Moving { .. } | CopyState::Rebuilding { .. } | CopyState::Failed { .. } => copy.state,
+            VolumeCopyState::Moving { .. } | VolumeCopyState::Rebuilding { .. } | VolumeCopyState::Failed { .. } => {
+                copy.state
+            }
         };
         VolumeCopy { state, ..copy }
     }
 
-    /// Whether the drain policy moves this healthy copy off its node.
+    /// Whether the storage system's node drain policy moves this healthy volume copy off its node.
     fn must_move(&self, copies: &[VolumeCopy], copy: VolumeCopy) -> bool {
         let is_cordoned = self.hosts.0.get(&copy.node).is_some_and(|host| host.is_cordoned);
         match self.application.pdb {
-            OperatorPdb::PerNode(LastCopyPolicy::MoveAll) => is_cordoned,
-            OperatorPdb::PerNode(LastCopyPolicy::Move) => is_cordoned && !self.hosts.has_undrained_healthy_copy(copies),
-            OperatorPdb::PerNode(LastCopyPolicy::Block | LastCopyPolicy::Allow)
-            | OperatorPdb::None
-            | OperatorPdb::ByRole
-            | OperatorPdb::UntilInSync => false,
+            OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::MoveAll) => is_cordoned,
+            OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::Move) => {
+                is_cordoned && !self.hosts.has_undrained_healthy_copy(copies)
+            }
+            OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::Block | LastVolumeCopyPolicy::Allow)
+            | OperatorPdbPolicy::None
+            | OperatorPdbPolicy::ByRole
+            | OperatorPdbPolicy::UntilInSync => false,
         }
     }
 }

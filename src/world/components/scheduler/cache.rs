@@ -20,34 +20,35 @@ struct CachedPod {
     assumed: bool,
 }
 
-/// A `CachedPod` packed into 4 bytes, because there is one for every pod ever created. From the highest bit: live,
-/// assumed, node id.
+/// A `CachedPod` in 4 bytes, because every pod ever created has one. Highest bit first: non-terminating, assumed, node
+/// id.
 #[derive(Clone, Copy, Debug)]
 struct PackedPod(u32);
 
 impl PackedPod {
-    const LIVE_BIT: u32 = 1 << 31;
+    const NOT_DELETED_BIT: u32 = 1 << 31;
     const ASSUMED_BIT: u32 = 1 << 30;
     /// Sentinel for "no node". No run has this many nodes.
     const NO_NODE: u32 = PackedPod::ASSUMED_BIT - 1;
 
     fn pack(pod: CachedPod) -> PackedPod {
         let node = pod.node.map_or(PackedPod::NO_NODE, |node| node.0.min(PackedPod::NO_NODE));
-        let (live, assumed) =
-            (u32::from(pod.non_terminating) * PackedPod::LIVE_BIT, u32::from(pod.assumed) * PackedPod::ASSUMED_BIT);
+        let (live, assumed) = (
+            u32::from(pod.non_terminating) * PackedPod::NOT_DELETED_BIT,
+            u32::from(pod.assumed) * PackedPod::ASSUMED_BIT,
+        );
         PackedPod(node | live | assumed)
     }
     fn unpack(self) -> CachedPod {
         let node = self.0 & PackedPod::NO_NODE;
         CachedPod {
             node: (node != PackedPod::NO_NODE).then_some(NodeId(node)),
-            non_terminating: self.0 & PackedPod::LIVE_BIT != 0,
+            non_terminating: self.0 & PackedPod::NOT_DELETED_BIT != 0,
             assumed: self.0 & PackedPod::ASSUMED_BIT != 0,
         }
     }
 }
 
-/// The scheduler's view of nodes and pods.
 #[derive(Clone, Debug)]
 pub(super) struct SchedulerCache {
     pub(super) nodes: Vec<CachedNode>,
@@ -58,7 +59,7 @@ pub(super) struct SchedulerCache {
 }
 
 impl SchedulerCache {
-    /// Creates an empty cache. `taint_weight` is the weight of the PreferNoSchedule score.
+    /// Creates an empty scheduler cache. `taint_weight` is the weight of the PreferNoSchedule score.
     pub(super) fn new(ctx: &Ctx<'_>, taint_weight: i32) -> SchedulerCache {
         SchedulerCache {
             nodes: Vec::new(),
@@ -68,16 +69,14 @@ impl SchedulerCache {
             classes: PodClasses::new(ctx, taint_weight),
         }
     }
-    /// A workload's pod counts by node and zone.
     pub(super) fn pod_counts(&self, app: AppId) -> &WorkloadPodCounts {
         &self.pod_counts[app]
     }
-    /// The node that a pod is assumed on or bound to.
     pub(super) fn node_of(&self, pod: PodId) -> Option<NodeId> {
         self.pods.get(pod).and_then(|held| held.unpack().node)
     }
 
-    /// Adds empty records for the instances that the cache does not have yet.
+    /// Adds an empty node record for each instance that the scheduler's cache does not have yet.
     pub(super) fn add_new_nodes(&mut self, node_infos: &IdVec<NodeId, StaticNodeInfo>) {
         let known = self.nodes.len();
         if known < node_infos.len() {

@@ -2,16 +2,15 @@
 
 use super::unschedulable::Filter;
 use crate::world::ids::{AppId, ZoneId};
-use crate::world::spec::{AppSpec, Capacity, ClusterLayout, NodeLocation, Spec};
+use crate::world::spec::{AppSpec, ClusterLayout, NodeCapacity, NodeLocation, Spec};
 
 /// A node's identity and allocatable resources, which never change.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct StaticNodeInfo {
     pub(super) location: NodeLocation,
-    pub(super) capacity: Capacity,
+    pub(super) capacity: NodeCapacity,
 }
 
-/// The resources requested on a node, and the last observed state of its Node object.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CachedNode {
     pub(super) zone: ZoneId,

@@ -5,16 +5,16 @@ use std::collections::BTreeMap;
 
 use super::cached_node::{CachedNode, StaticNodeInfo, cordon_taint_or_label_filter, insufficient_resource};
 use super::scores::BlockScores;
-use crate::base::id_set::{IDS_PER_WORD, word_index_and_bit_mask};
+use crate::base::id_set::{IDS_PER_BITSET_WORD, word_index_and_bit_mask};
 use crate::base::{Id, IdSet, IdVec};
 use crate::world::ids::{AppId, NodeId};
 use crate::world::messages::effects::Ctx;
 use crate::world::spec::AppSpec;
 
 /// Maximum score of one plugin. Source: `framework.MaxNodeScore`.
-pub(super) const SCORE_MAX: i64 = 100;
+pub(super) const MAX_NODE_SCORE: i64 = 100;
 /// Number of nodes that debug builds rescore for each pod to verify the cache. Larger clusters are checked in rotation.
-const NODES_VERIFIED_IN_DEBUG_BUILDS: usize = 64;
+const NODE_SCORES_VERIFIED_IN_DEBUG_BUILDS: usize = 64;
 
 /// Workloads grouped into classes by their pods' resource requests and node constraints.
 #[derive(Clone, Debug)]
@@ -23,14 +23,14 @@ pub(super) struct PodClasses {
     class_index_by_app: IdVec<AppId, usize>,
     /// Weight of the score that favours nodes without a PreferNoSchedule taint.
     taint_weight: i32,
-    /// Counts calls to `refresh_scores`, to rotate the nodes that debug builds verify.
+    /// Counts calls to `refresh_scores`, to rotate the nodes whose cached scores debug builds verify.
     refresh_count: usize,
 }
 
-/// Cached node feasibility and scores for one class of equivalent pods.
+/// Cached node feasibility and scores for the pods that have the same requests and node constraints.
 #[derive(Clone, Debug, Default)]
 pub(super) struct PodClass {
-    /// Each node's score with one more pod of this class, in blocks of 64 nodes.
+    /// Each node's scheduler score with one more pod of this class, in blocks of 64 nodes.
     scores: Vec<BlockScores>,
     /// Nodes that changed since they were scored. `stale_node_set` holds the same nodes as a set.
     stale_nodes: Vec<NodeId>,
@@ -38,7 +38,7 @@ pub(super) struct PodClass {
 }
 
 impl PodClasses {
-    /// Groups the scenario's workloads into classes. No node is scored yet.
+    /// Groups the workloads into classes with equal requests and node constraints. No node is scored yet.
     pub(super) fn new(ctx: &Ctx<'_>, taint_weight: i32) -> PodClasses {
         let mut known = BTreeMap::new();
         let mut of_app = IdVec::new();
@@ -54,7 +54,7 @@ impl PodClasses {
         PodClasses { classes, class_index_by_app: of_app, taint_weight, refresh_count: 0 }
     }
 
-    /// Marks a node's score as stale in every class.
+    /// Marks a node's cached score as stale for every class of pods.
     pub(super) fn invalidate_node(&mut self, node: NodeId) {
         for class in self.classes.iter_mut().filter(|class| !class.stale_node_set.contains(node)) {
             class.stale_node_set.set_membership(node, true);
@@ -67,7 +67,7 @@ impl PodClasses {
         &self.classes[self.class_index_by_app[app]]
     }
 
-    /// Rescores the stale nodes of a workload's class.
+    /// Rescores the nodes that changed since they were last scored for pods like this workload's.
     pub(super) fn refresh_scores(
         &mut self,
         app: AppId,
@@ -86,11 +86,11 @@ impl PodClasses {
                 return None;
             }
             // Nodes without a PreferNoSchedule taint score higher. Source: `tainttoleration.go`, normalised in reverse.
-            let untainted = i32::from(!record.prefer_no_schedule) * SCORE_MAX as i32 * self.taint_weight;
-            Some(resource_score(asked, record, machine) + untainted)
+            let untainted = i32::from(!record.prefer_no_schedule) * MAX_NODE_SCORE as i32 * self.taint_weight;
+            Some(node_resource_score(asked, record, machine) + untainted)
         };
         let class = &mut self.classes[self.class_index_by_app[app]];
-        class.scores.resize_with(nodes.len().div_ceil(IDS_PER_WORD), BlockScores::default);
+        class.scores.resize_with(nodes.len().div_ceil(IDS_PER_BITSET_WORD), BlockScores::default);
         for node in class.stale_nodes.drain(..) {
             let (word, bit) = word_index_and_bit_mask(node);
             class.scores[word].set_score(bit, anew(node));
@@ -98,9 +98,9 @@ impl PodClasses {
         }
         if cfg!(debug_assertions) {
             self.refresh_count += 1;
-            let from = self.refresh_count % nodes.len().div_ceil(NODES_VERIFIED_IN_DEBUG_BUILDS).max(1)
-                * NODES_VERIFIED_IN_DEBUG_BUILDS;
-            for node in (from..nodes.len()).take(NODES_VERIFIED_IN_DEBUG_BUILDS).map(NodeId::from_index) {
+            let from = self.refresh_count % nodes.len().div_ceil(NODE_SCORES_VERIFIED_IN_DEBUG_BUILDS).max(1)
+                * NODE_SCORES_VERIFIED_IN_DEBUG_BUILDS;
+            for node in (from..nodes.len()).take(NODE_SCORES_VERIFIED_IN_DEBUG_BUILDS).map(NodeId::from_index) {
                 let (word, bit) = word_index_and_bit_mask(node);
                 assert_eq!(
                     class.scores[word].score_of(bit),
@@ -113,14 +113,13 @@ impl PodClasses {
 }
 
 impl PodClass {
-    /// The scores of the `block_index`-th block of 64 consecutive node ids.
     pub(super) fn block_scores(&self, block_index: usize) -> &BlockScores {
         &self.scores[block_index]
     }
 }
 
-/// The resource score of a node with one more pod of this workload.
-fn resource_score(app: &AppSpec, cached_node: &CachedNode, node_info: &StaticNodeInfo) -> i32 {
+/// The scheduler's CPU and memory score of a node with one more pod of this workload.
+fn node_resource_score(app: &AppSpec, cached_node: &CachedNode, node_info: &StaticNodeInfo) -> i32 {
     let (cpu, cpu_capacity) = (i64::from(cached_node.requested_cpu + app.cpu), i64::from(node_info.capacity.cpu));
     let (memory, memory_capacity) =
         (i64::from(cached_node.requested_memory + app.memory), i64::from(node_info.capacity.memory));
@@ -130,7 +129,7 @@ fn resource_score(app: &AppSpec, cached_node: &CachedNode, node_info: &StaticNod
 
 /// Scores the free share of a node's resource from 0 to 100. Source: `noderesources/least_allocated.go`.
 fn least_allocated_score(requested: i64, capacity: i64) -> i64 {
-    if capacity == 0 || requested > capacity { 0 } else { (capacity - requested) * SCORE_MAX / capacity }
+    if capacity == 0 || requested > capacity { 0 } else { (capacity - requested) * MAX_NODE_SCORE / capacity }
 }
 
 /// Scores 100 if CPU and memory utilisation are equal, minus their difference in percentage points, rounded up. Source:
@@ -141,7 +140,7 @@ fn balanced_allocation_score(cpu: i64, cpu_capacity: i64, memory: i64, memory_ca
     }
     let difference = (cpu * memory_capacity - memory * cpu_capacity).abs();
     let whole = cpu_capacity * memory_capacity;
-    (whole - difference) * SCORE_MAX / whole
+    (whole - difference) * MAX_NODE_SCORE / whole
 }
 
 #[cfg(test)]

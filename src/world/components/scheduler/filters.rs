@@ -10,7 +10,8 @@ use crate::base::{Id, IdVec};
 use crate::world::ids::{AppId, NodeId};
 use crate::world::messages::effects::Ctx;
 use crate::world::spec::{
-    ClusterLayout, ClusterView, NodeLocation, PodCount, PodRules, RuleConflict, SchedulingRuleFilter, Spec,
+    ClusterLayout, ClusterView, NodeLocation, PodCount, PodSchedulingRules, SchedulingConflict, SchedulingRuleFilter,
+    Spec,
 };
 
 #[derive(Clone, Copy)]
@@ -35,7 +36,7 @@ impl ClusterView for CacheSnapshot<'_> {
     }
 }
 
-/// All filters, prepared for scheduling one pod.
+/// All scheduler filter plugins, prepared for scheduling one pod.
 pub(super) struct Filters<'a> {
     app: AppId,
     spec: &'a Spec,
@@ -49,7 +50,7 @@ impl<'a> Filters<'a> {
     pub(super) fn new(
         app: AppId,
         volume: VolumeAffinity,
-        rules: &'a PodRules,
+        rules: &'a PodSchedulingRules,
         snapshot: CacheSnapshot<'a>,
         ctx: &Ctx<'a>,
     ) -> Self {
@@ -67,10 +68,9 @@ impl<'a> Filters<'a> {
     /// Whether the filters' result depends only on the node itself, so that the cached feasibility of the node is
     /// enough.
     pub(super) fn depends_only_on_node(&self) -> bool {
-        self.pod_filter.is_empty() && self.volume.allows_any_node()
+        self.pod_filter.has_no_rules() && self.volume.allows_any_node()
     }
 
-    /// The first filter that rejects a node.
     pub(super) fn rejecting_filter(&self, node: NodeId) -> Option<Filter> {
         self.rejecting_filter_for_cached_node(node, &self.snapshot.cache.nodes[node.index()])
     }
@@ -78,11 +78,11 @@ impl<'a> Filters<'a> {
     fn rejecting_filter_for_cached_node(&self, node: NodeId, cached_node: &CachedNode) -> Option<Filter> {
         let machine = &self.snapshot.node_infos[node];
         let by_other_pods = || {
-            self.pod_filter.first_conflict(node).map(|conflict| match conflict {
-                RuleConflict::HostPort => Filter::Ports,
-                RuleConflict::Spread => Filter::Spread,
-                RuleConflict::AntiAffinity => Filter::AntiAffinity,
-                RuleConflict::Affinity => Filter::Affinity,
+            self.pod_filter.first_violated_rule(node).map(|conflict| match conflict {
+                SchedulingConflict::HostPort => Filter::Ports,
+                SchedulingConflict::Spread => Filter::Spread,
+                SchedulingConflict::AntiAffinity => Filter::AntiAffinity,
+                SchedulingConflict::Affinity => Filter::Affinity,
             })
         };
         cordon_taint_or_label_filter(self.spec, self.layout, self.app, cached_node, machine)

@@ -19,7 +19,7 @@ use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
 use crate::world::store::{Change, PodObject, Revision, Touched};
 
-/// The request kind that marks a reply token as belonging to a pod binding.
+/// The request kind that identifies an API response as the reply to a pod binding.
 pub(super) const BIND_REQUEST_KIND: u32 = 1;
 /// The first minor version in which a Node update retries only the pods that the node could take. Source:
 /// `pkg/scheduler/eventhandlers.go`, `preCheckForNode`, which queueing hints replace from 1.32.
@@ -32,8 +32,7 @@ pub(super) struct Scheduler {
     client: ClientId,
     incarnation: u32,
     behaviour: Behaviour,
-    /// Whether a Node update retries only the unschedulable pods that the node could take; see
-    /// [`NODE_EVENT_FILTER_SINCE_MINOR`].
+    /// Whether a Node update retries only the unschedulable pods that the node could take.
     filters_node_events: bool,
     watch_cursor: Revision,
     cache: SchedulerCache,
@@ -100,8 +99,7 @@ impl Scheduler {
         }
     }
 
-    /// Applies the watch events between `from` and `to`. `enqueue_unbound` is false while the initial pods are placed,
-    /// which needs no queue.
+    /// Applies the watch events between revisions `from` and `to`. Queues unbound pods only if `enqueue_unbound`.
     pub(super) fn on_watch_events(
         &mut self,
         from: Revision,
@@ -130,7 +128,7 @@ impl Scheduler {
                 Touched::Node(node) => {
                     let Some(object) = store.nodes().at(node, to) else { continue };
                     if self.cache.update_node(node, object, node_infos) {
-                        // Deleting a node can remove a domain from any topology spread constraint.
+                        // A Node deletion can remove a topology spread domain, so it may help any unschedulable pod.
                         helps_all |= !self.filters_node_events || !object.exists;
                         updated.push(node);
                     }
@@ -147,7 +145,7 @@ impl Scheduler {
             self.retry_unschedulable((!helps_all).then_some(&updated), node_infos, ctx);
         }
         if enqueue_unbound {
-            self.start_next_cycle(ctx);
+            self.start_scheduling_cycle(ctx);
         }
     }
 
@@ -238,7 +236,7 @@ impl Scheduler {
                 }
             }
         }
-        self.start_next_cycle(ctx);
+        self.start_scheduling_cycle(ctx);
     }
 
     /// Handles the API's response to a binding. On failure, releases the assumed placement and requeues the pod.
@@ -252,7 +250,7 @@ impl Scheduler {
     /// Reactivates a pod whose back-off, or maximum time in the unschedulable queue, has expired.
     pub(super) fn reactivate_pod(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.queue.activate_if_due(pod, ctx.now);
-        self.start_next_cycle(ctx);
+        self.start_scheduling_cycle(ctx);
     }
 
     /// Preempts lower-priority pods if that lets `pod` fit, and nominates their node for it.
@@ -272,7 +270,7 @@ impl Scheduler {
         }
         let nodes = nodes(&self.cache, app);
         let Some(found) =
-            preemption::pick_candidate(pod, attempt, nodes, &self.cache, node_infos, self.watch_cursor, ctx)
+            preemption::pick_preemption_target(pod, attempt, nodes, &self.cache, node_infos, self.watch_cursor, ctx)
         else {
             return;
         };
@@ -331,7 +329,7 @@ impl Scheduler {
 
     /// Starts the next scheduling cycle unless one is running. Cycles are serial, but bindings are written
     /// asynchronously.
-    pub(super) fn start_next_cycle(&mut self, ctx: &mut Ctx<'_>) {
+    pub(super) fn start_scheduling_cycle(&mut self, ctx: &mut Ctx<'_>) {
         if self.current_cycle.is_some() {
             return;
         }

@@ -32,13 +32,13 @@ pub use unschedulable::{Filter, Unschedulable};
 /// A scheduler event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SchedulerEvent {
-    /// An API response arrives.
+    /// The API server's response to a scheduler's request arrives.
     Answer {
         /// The control-plane node of the scheduler that sent the request.
         master: MasterId,
-        /// The token that the scheduler attached to the request.
+        /// The token that the scheduler attached to its API request to identify the response.
         token: u32,
-        /// The result of the request.
+        /// The result of the scheduler's API request: success, or the API error.
         result: Outcome,
     },
     /// A leader election event.
@@ -57,7 +57,7 @@ pub enum SchedulerEvent {
     },
 }
 
-/// All schedulers.
+/// The kube-scheduler replicas of all control-plane nodes, and their leader election.
 #[derive(Clone, Debug)]
 pub struct Schedulers {
     election: Election,
@@ -96,7 +96,8 @@ impl Schedulers {
             "a node was added to the simulated scheduler out of index order"
         );
         let site = NodeLocation { node: Some(node), pool, zone: ZoneId(zone) };
-        self.node_infos.push(StaticNodeInfo { location: site, capacity: ctx.store.layout().capacity(ctx.spec, site) });
+        self.node_infos
+            .push(StaticNodeInfo { location: site, capacity: ctx.store.layout().node_capacity(ctx.spec, site) });
     }
 
     /// Whether a control-plane node's scheduler is running, as leader or standby.
@@ -185,7 +186,7 @@ impl Schedulers {
     pub fn listed(&mut self, master: MasterId, at: Revision, ctx: &mut Ctx<'_>) {
         if let Some(scheduler) = &mut self.leaders[master] {
             scheduler.list_nodes_and_pods(at, true, &self.node_infos, ctx);
-            scheduler.start_next_cycle(ctx);
+            scheduler.start_scheduling_cycle(ctx);
         }
     }
     /// Records whether the API currently stores a scheduler's writes, which determines whether it can renew its lease.
@@ -221,7 +222,7 @@ impl Schedulers {
         let incarnation = self.election.incarnation(replica);
         let mut scheduler = Scheduler::new(replica, client, incarnation, self.election.version(replica), ctx);
         scheduler.list_nodes_and_pods(revision, true, &self.node_infos, ctx);
-        scheduler.start_next_cycle(ctx);
+        scheduler.start_scheduling_cycle(ctx);
         self.leaders[replica] = Some(Box::new(scheduler));
     }
 }

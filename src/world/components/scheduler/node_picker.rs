@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use super::cache::SchedulerCache;
 use super::cached_node::StaticNodeInfo;
-use super::classes::{PodClass, SCORE_MAX};
+use super::classes::{MAX_NODE_SCORE, PodClass};
 use super::filters::{CacheSnapshot, Filters};
 use super::pod_counts::WorkloadPodCounts;
 use super::search_order::{NodeBitmask, SearchOrder};
@@ -21,34 +21,35 @@ use crate::world::spec::Spread;
 
 /// Clusters with fewer nodes are searched completely. In larger ones, the search looks for at least this many feasible
 /// nodes. Source: `minFeasibleNodesToFind`.
-const MIN_FEASIBLE_NODES: usize = 100;
+const MIN_FEASIBLE_NODES_TO_FIND: usize = 100;
 /// Base of the adaptive `percentageOfNodesToScore`, which is 50 - nodes/125, at least 5. Source:
 /// `numFeasibleNodesToFind`.
-const BASE_FEASIBLE_PERCENT: usize = 50;
-const MIN_FEASIBLE_PERCENT: usize = 5;
+const BASE_FEASIBLE_NODES_PERCENT: usize = 50;
+const MIN_FEASIBLE_NODES_PERCENT: usize = 5;
 const NODES_PER_FEASIBLE_PERCENT_DROP: usize = 125;
 /// Weight of the topology spread score. Source: `algorithmprovider/registry.go`.
-const SPREAD_WEIGHT: i32 = 2;
+const TOPOLOGY_SPREAD_WEIGHT: i32 = 2;
 /// Soft default constraints: `maxSkew` 3 over hosts and 5 over zones. Source: `podtopologyspread/plugin.go`.
 const DEFAULT_HOST_MAX_SKEW: u32 = 3;
 const DEFAULT_ZONE_MAX_SKEW: u32 = 5;
 
 /// The number of feasible nodes at which the search stops, in a cluster of `nodes` nodes.
 fn feasible_nodes_to_find(nodes: usize) -> usize {
-    if nodes < MIN_FEASIBLE_NODES {
+    if nodes < MIN_FEASIBLE_NODES_TO_FIND {
         return nodes;
     }
-    let percent =
-        BASE_FEASIBLE_PERCENT.saturating_sub(nodes / NODES_PER_FEASIBLE_PERCENT_DROP).max(MIN_FEASIBLE_PERCENT);
-    (nodes * percent / 100).max(MIN_FEASIBLE_NODES)
+    let percent = BASE_FEASIBLE_NODES_PERCENT
+        .saturating_sub(nodes / NODES_PER_FEASIBLE_PERCENT_DROP)
+        .max(MIN_FEASIBLE_NODES_PERCENT);
+    (nodes * percent / 100).max(MIN_FEASIBLE_NODES_TO_FIND)
 }
 
 /// Scratch buffers for scheduling decisions, reused to avoid allocation, and the position of the next search.
 #[derive(Debug, Default)]
 pub(super) struct NodePicker {
-    /// Position at which the next search starts. It rotates so that every node is considered.
+    /// Position in the node list at which the next search for feasible nodes starts. Rotates to cover every node.
     next_start_index: usize,
-    /// The feasible nodes, narrowed to the best-scoring ones at the end of a decision.
+    /// The feasible nodes, narrowed to the best-scoring ones at the end of a scheduling decision.
     feasible: Vec<NodeBitmask>,
     /// For each block of 64 node ids, the best-scoring feasible nodes among those with the same topology spread score.
     candidates: Vec<EqualScoreNodes>,
@@ -62,11 +63,10 @@ impl Clone for NodePicker {
     }
 }
 
-/// A set of nodes with the same score.
 #[derive(Clone, Copy, Debug)]
 struct EqualScoreNodes {
     nodes: NodeBitmask,
-    /// The nodes' score without topology spread, which is in [`NodePicker::spread_scores`] at index `spreading`.
+    /// The nodes' scheduler score, excluding the topology spread score.
     score: i32,
     spread_score_index: usize,
 }
@@ -106,7 +106,7 @@ impl NodePicker {
         };
         let feasible = self.find_feasible_nodes(start, &cache.search_order, fitting);
         self.score_nodes(spots, class, cache.search_order.zone_count());
-        // The default constraints apply only to pods that have none of their own.
+        // The default topology spread constraints apply only to pods that have none of their own.
         if rules.spreads.is_empty() && ctx.spec.apps[app].spread != Spread::None {
             self.score_spread(spots, feasible);
         }
@@ -119,7 +119,8 @@ impl NodePicker {
         cache.search_order.pick_nth_node(&mut self.feasible, start, lot).ok_or_else(|| filters.unschedulable_reasons())
     }
 
-    /// Collects feasible nodes from position `start`, wrapping around, until enough are found. Returns their number.
+    /// Collects feasible nodes from search position `start`, wrapping around, until enough are found. Returns the
+    /// count.
     fn find_feasible_nodes(
         &mut self,
         start: usize,
@@ -131,8 +132,8 @@ impl NodePicker {
         for mut places in [start..order.len(), 0..start] {
             let mut step = 0;
             while !places.is_empty() {
-                // Scanning `missing` positions cannot find too many feasible nodes. A larger step may have to be
-                // undone, but is faster when few nodes fit.
+                // The search needs `missing` more feasible nodes, so scanning that many is safe. Scanning more may
+                // overshoot and be undone, but is faster when few nodes fit.
                 let (missing, before) = (enough - found, self.feasible.len());
                 step = step.max(missing).min(places.len());
                 let more = self.collect_feasible_in_range(places.start..places.start + step, order, &feasible_mask);
@@ -152,7 +153,7 @@ impl NodePicker {
         found
     }
 
-    /// Appends the feasible nodes at `positions` of the search order. Returns their number.
+    /// Adds the feasible nodes at `positions` of the node search order to `self.feasible`. Returns their number.
     fn collect_feasible_in_range(
         &mut self,
         positions: Range<usize>,
@@ -170,7 +171,7 @@ impl NodePicker {
         found
     }
 
-    /// Scores the feasible nodes, excluding topology spread.
+    /// Computes the scheduler's score of each feasible node, excluding topology spread.
     fn score_nodes(&mut self, pod_counts: &WorkloadPodCounts, class: &PodClass, zones: usize) {
         let numbers = pod_counts.distinct_pod_count_values();
         self.candidates.clear();
@@ -208,8 +209,8 @@ impl NodePicker {
             (least, most) = (least.min(place.cost), most.max(place.cost));
         }
         for place in self.spread_scores.iter_mut().filter(|place| place.fits) {
-            let share = SCORE_MAX as f64 * (most + least - place.cost) / most;
-            place.score = SPREAD_WEIGHT * if most > 0.0 { share as i32 } else { SCORE_MAX as i32 };
+            let share = MAX_NODE_SCORE as f64 * (most + least - place.cost) / most;
+            place.score = TOPOLOGY_SPREAD_WEIGHT * if most > 0.0 { share as i32 } else { MAX_NODE_SCORE as i32 };
         }
     }
 }

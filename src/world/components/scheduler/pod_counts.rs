@@ -1,20 +1,19 @@
 //! The scheduler's counts of a workload's pods, by node and by zone.
 
 use crate::base::Id;
-use crate::base::id_set::{IDS_PER_WORD, word_index_and_bit_mask};
+use crate::base::id_set::{IDS_PER_BITSET_WORD, word_index_and_bit_mask};
 use crate::world::ids::{NodeId, ZoneId};
 
 /// The most common (all pods, non-terminating pods) counts of a workload on a node. Each node stores a 2-bit index into
 /// this array, where 3 means any other count.
-const COMMON_POD_COUNTS: [(u32, u32); 3] = [(0, 0), (1, 1), (1, 0)];
+const COMMON_PER_NODE_POD_COUNTS: [(u32, u32); 3] = [(0, 0), (1, 1), (1, 0)];
 
-/// One workload's pod counts, by node and by zone.
 #[derive(Clone, Debug, Default)]
 pub(super) struct WorkloadPodCounts {
-    /// Each node's 2-bit index into [`COMMON_POD_COUNTS`], stored as low and high bitmasks per 64 nodes. This is fast
-    /// because a decision reads hundreds of nodes, and most have at most one pod of the workload.
+    /// Each node's 2-bit index into [`COMMON_PER_NODE_POD_COUNTS`], stored as low and high bitmasks per 64 nodes. This
+    /// is fast because a decision reads hundreds of nodes, and most have at most one pod of the workload.
     common_count_indices: Vec<[u64; 2]>,
-    /// The counts of the nodes that `COMMON_POD_COUNTS` cannot represent, sorted by node.
+    /// The pod counts of the nodes that `COMMON_PER_NODE_POD_COUNTS` cannot represent, sorted by node.
     overflow_list: Vec<(NodeId, (u32, u32))>,
     /// Number of non-terminating pods in each zone.
     count_by_zone: Vec<u32>,
@@ -23,16 +22,14 @@ pub(super) struct WorkloadPodCounts {
 }
 
 impl WorkloadPodCounts {
-    /// The workload's (all, non-terminating) pod counts on a node.
     #[inline]
     pub(super) fn total_and_non_terminating_on(&self, node: NodeId) -> (u32, u32) {
         let (word, bit) = word_index_and_bit_mask(node);
         let [low, high] = self.common_count_indices.get(word).copied().unwrap_or_default();
         let mark = usize::from(low & bit != 0) + 2 * usize::from(high & bit != 0);
-        COMMON_POD_COUNTS.get(mark).copied().unwrap_or_else(|| self.counts_from_overflow_list(node))
+        COMMON_PER_NODE_POD_COUNTS.get(mark).copied().unwrap_or_else(|| self.counts_from_overflow_list(node))
     }
-    /// Groups the bitmask `node_mask` of block `block_index` by number of non-terminating pods, and calls `visit` with
-    /// each group and its number.
+    /// Groups the nodes in `node_mask` by their number of non-terminating pods, and calls `visit` with each group.
     #[inline]
     pub(super) fn group_nodes_by_pod_count(&self, block_index: usize, node_mask: u64, mut visit: impl FnMut(u64, u32)) {
         let [low, high] = self.common_count_indices.get(block_index).copied().unwrap_or_default();
@@ -43,7 +40,8 @@ impl WorkloadPodCounts {
             visit(node_mask & low & !high, 1);
         }
         if node_mask & low & high != 0 {
-            let first = self.overflow_list.partition_point(|(node, _)| node.index() < block_index * IDS_PER_WORD);
+            let first =
+                self.overflow_list.partition_point(|(node, _)| node.index() < block_index * IDS_PER_BITSET_WORD);
             let several = &self.overflow_list[first..first + (low & high).count_ones() as usize];
             for alike in several.chunk_by(|(_, (_, one)), (_, (_, other))| one == other) {
                 let part = node_mask & alike.iter().map(|(node, _)| word_index_and_bit_mask(*node).1).sum::<u64>();
@@ -57,11 +55,10 @@ impl WorkloadPodCounts {
     fn counts_from_overflow_list(&self, node: NodeId) -> (u32, u32) {
         self.search_overflow_list(node).map_or((0, 0), |place| self.overflow_list[place].1)
     }
-    /// The number of the workload's non-terminating pods in a zone.
     pub(super) fn count_in_zone(&self, zone: ZoneId) -> u32 {
         self.count_by_zone.get(zone.index()).copied().unwrap_or(0)
     }
-    /// The number of possible per-node pod counts: the highest so far, plus one for zero.
+    /// The number of possible values of a node's pod count: from zero to the highest count so far.
     pub(super) fn distinct_pod_count_values(&self) -> usize {
         self.max_pods_per_node as usize + 1
     }
@@ -83,8 +80,8 @@ impl WorkloadPodCounts {
     fn adjust_pod_counts(&mut self, node: NodeId, zone: ZoneId, total_delta: i32, non_terminating_delta: i32) {
         let before = self.total_and_non_terminating_on(node);
         let here = (before.0.saturating_add_signed(total_delta), before.1.saturating_add_signed(non_terminating_delta));
-        let mark = COMMON_POD_COUNTS.iter().position(|few| *few == here);
-        if mark.is_none() || !COMMON_POD_COUNTS.contains(&before) {
+        let mark = COMMON_PER_NODE_POD_COUNTS.iter().position(|few| *few == here);
+        if mark.is_none() || !COMMON_PER_NODE_POD_COUNTS.contains(&before) {
             match (self.search_overflow_list(node), mark) {
                 (Ok(place), Some(_)) => drop(self.overflow_list.remove(place)),
                 (Ok(place), None) => self.overflow_list[place].1 = here,
@@ -93,7 +90,11 @@ impl WorkloadPodCounts {
         }
         let (word, bit) = word_index_and_bit_mask(node);
         for (digit, bits) in get_or_grow(&mut self.common_count_indices, word).iter_mut().enumerate() {
-            *bits = if mark.unwrap_or(COMMON_POD_COUNTS.len()) >> digit & 1 == 1 { *bits | bit } else { *bits & !bit };
+            *bits = if mark.unwrap_or(COMMON_PER_NODE_POD_COUNTS.len()) >> digit & 1 == 1 {
+                *bits | bit
+            } else {
+                *bits & !bit
+            };
         }
         let in_zone = get_or_grow(&mut self.count_by_zone, zone.index());
         *in_zone = in_zone.saturating_add_signed(non_terminating_delta);

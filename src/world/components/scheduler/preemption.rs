@@ -16,12 +16,11 @@ use crate::world::store::{PodObject, Revision};
 
 /// The preemption search stops once it has found candidates on 10% of the nodes, and at least 100. Source:
 /// `pkg/scheduler/apis/config/v1/defaults.go` MinCandidateNodesPercentage, MinCandidateNodesAbsolute.
-const MIN_CANDIDATE_NODES_PERCENT: usize = 10;
-const MIN_CANDIDATE_NODES: usize = 100;
+const MIN_PREEMPTION_CANDIDATES_PERCENT: usize = 10;
+const MIN_PREEMPTION_CANDIDATES: usize = 100;
 /// Added to each victim's priority before summing, so that no term is negative: math.MaxInt32 + 1.
 const VICTIM_PRIORITY_OFFSET: u64 = 1 << 31;
 
-/// A node and the pods to preempt on it.
 #[derive(Clone, Debug)]
 pub(super) struct PreemptionCandidate {
     pub(super) node: NodeId,
@@ -47,7 +46,7 @@ pub(super) fn may_preempt(pod: PodId, nominated: Option<NodeId>, cursor: Revisio
 }
 
 /// Picks the cheapest preemption among `nodes`, which must pass every filter except capacity.
-pub(super) fn pick_candidate(
+pub(super) fn pick_preemption_target(
     pod: PodId,
     attempt: u32,
     mut nodes: Vec<NodeId>,
@@ -61,7 +60,7 @@ pub(super) fn pick_candidate(
     }
     let object = ctx.store.pods().now(pod);
     let draw = ctx.draw(Purpose::Preemption, ctx.store.pods().name(pod), u64::from(attempt)).below(nodes.len() as u64);
-    let enough = (nodes.len() * MIN_CANDIDATE_NODES_PERCENT / 100).max(MIN_CANDIDATE_NODES);
+    let enough = (nodes.len() * MIN_PREEMPTION_CANDIDATES_PERCENT / 100).max(MIN_PREEMPTION_CANDIDATES);
     nodes.rotate_left(draw as usize);
     let asked = &ctx.spec.apps[object.app];
     let candidates =

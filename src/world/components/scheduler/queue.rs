@@ -15,16 +15,16 @@ use crate::world::ids::PodId;
 
 /// Initial back-off after a failed scheduling attempt. It doubles with each attempt. Source:
 /// `DefaultPodInitialBackoffDuration`.
-const BACKOFF_INITIAL: Span = Span::secs(1);
+const SCHEDULE_BACKOFF_INITIAL: Span = Span::secs(1);
 /// Maximum back-off after a failed scheduling attempt. Source: `DefaultPodMaxBackoffDuration`.
-const BACKOFF_MAX: Span = Span::secs(10);
+const SCHEDULE_BACKOFF_MAX: Span = Span::secs(10);
 /// The back-off queue is flushed this often. Source: `flushBackoffQCompleted`.
-const BACKOFF_FLUSH_INTERVAL: Span = Span::secs(1);
+const BACKOFF_QUEUE_FLUSH_INTERVAL: Span = Span::secs(1);
 /// Interval at which long-unschedulable pods are moved back for a retry. Source: `flushUnschedulableQLeftover`.
 const UNSCHEDULABLE_FLUSH_INTERVAL: Span = Span::secs(30);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum QueueStage {
+enum PodQueueStage {
     Active,
     BackOff,
     Unschedulable,
@@ -34,8 +34,8 @@ enum QueueStage {
 
 #[derive(Clone, Copy, Debug)]
 struct QueuedPod {
-    stage: QueueStage,
-    rank: QueueRank,
+    stage: PodQueueStage,
+    rank: PodQueueRank,
     attempts: u32,
     /// When the pod's last attempt ended, or when it was first queued.
     waiting_since: Time,
@@ -45,19 +45,18 @@ struct QueuedPod {
 
 /// Orders pods for scheduling: highest priority first, then longest wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct QueueRank {
+struct PodQueueRank {
     priority: Reverse<u32>,
     first_queued: Time,
     pod: PodId,
 }
 
-/// The pods that are waiting to be scheduled.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SchedulingQueue {
     pods: BTreeMap<PodId, QueuedPod>,
-    active: BTreeSet<QueueRank>,
+    active: BTreeSet<PodQueueRank>,
     /// The pods in back-off that an idle scheduler takes early. Excludes those whose binding failed.
-    poppable_backoff: BTreeSet<QueueRank>,
+    poppable_backoff: BTreeSet<PodQueueRank>,
     /// Whether an idle scheduler takes pods before their back-off has expired.
     pops_from_backoff: bool,
 }
@@ -69,16 +68,15 @@ impl SchedulingQueue {
     pub(super) fn contains(&self, pod: PodId) -> bool {
         self.pods.contains_key(&pod)
     }
-    /// Adds a new unbound pod to the active queue.
     pub(super) fn add(&mut self, pod: PodId, priority: u32, now: Time) {
-        let rank = QueueRank { priority: Reverse(priority), first_queued: now, pod };
+        let rank = PodQueueRank { priority: Reverse(priority), first_queued: now, pod };
         let waiting =
-            QueuedPod { stage: QueueStage::Active, rank, attempts: 0, waiting_since: now, flush_at: Time::NEVER };
+            QueuedPod { stage: PodQueueStage::Active, rank, attempts: 0, waiting_since: now, flush_at: Time::NEVER };
         if self.pods.insert(pod, waiting).is_none() {
             self.active.insert(rank);
         }
     }
-    /// Removes a pod that was bound or deleted.
+    /// Removes a pod from the scheduling queue after it was bound or deleted.
     pub(super) fn remove(&mut self, pod: PodId) {
         if let Some(waiting) = self.pods.remove(&pod) {
             self.active.remove(&waiting.rank);
@@ -87,9 +85,9 @@ impl SchedulingQueue {
     }
     /// Takes the next pod to schedule. Also returns its attempt number, starting at 1.
     pub(super) fn pop(&mut self) -> Option<(PodId, u32)> {
-        let QueueRank { pod, .. } = self.active.pop_first().or_else(|| self.poppable_backoff.pop_first())?;
+        let PodQueueRank { pod, .. } = self.active.pop_first().or_else(|| self.poppable_backoff.pop_first())?;
         let waiting = self.pods.get_mut(&pod)?;
-        waiting.stage = QueueStage::InFlight;
+        waiting.stage = PodQueueStage::InFlight;
         waiting.attempts += 1;
         Some((pod, waiting.attempts))
     }
@@ -105,10 +103,10 @@ impl SchedulingQueue {
         let waiting = self.pods.get_mut(&pod)?;
         waiting.waiting_since = now;
         if after_error {
-            waiting.stage = QueueStage::BackOff;
-            waiting.flush_at = (now + waiting.backoff()).next_tick(Time::ZERO, BACKOFF_FLUSH_INTERVAL);
+            waiting.stage = PodQueueStage::BackOff;
+            waiting.flush_at = (now + waiting.backoff()).next_tick(Time::ZERO, BACKOFF_QUEUE_FLUSH_INTERVAL);
         } else {
-            waiting.stage = QueueStage::Unschedulable;
+            waiting.stage = PodQueueStage::Unschedulable;
             waiting.flush_at = (now + max_unschedulable).next_tick(Time::ZERO, UNSCHEDULABLE_FLUSH_INTERVAL);
         }
         Some(waiting.flush_at)
@@ -118,17 +116,17 @@ impl SchedulingQueue {
     pub(super) fn retry_unschedulable(&mut self, now: Time, may_help: impl Fn(PodId) -> bool) -> Vec<(PodId, Time)> {
         let mut backing_off = Vec::new();
         for (pod, waiting) in &mut self.pods {
-            if waiting.stage != QueueStage::Unschedulable || !may_help(*pod) {
+            if waiting.stage != PodQueueStage::Unschedulable || !may_help(*pod) {
                 continue;
             }
             let until = waiting.waiting_since + waiting.backoff();
             if until > now {
-                waiting.stage = QueueStage::BackOff;
-                waiting.flush_at = until.next_tick(Time::ZERO, BACKOFF_FLUSH_INTERVAL);
+                waiting.stage = PodQueueStage::BackOff;
+                waiting.flush_at = until.next_tick(Time::ZERO, BACKOFF_QUEUE_FLUSH_INTERVAL);
                 backing_off.push((*pod, waiting.flush_at));
                 self.poppable_backoff.extend(self.pops_from_backoff.then_some(waiting.rank));
             } else {
-                waiting.stage = QueueStage::Active;
+                waiting.stage = PodQueueStage::Active;
                 self.active.insert(waiting.rank);
             }
         }
@@ -138,19 +136,19 @@ impl SchedulingQueue {
     pub(super) fn activate_if_due(&mut self, pod: PodId, now: Time) {
         let Some(waiting) = self.pods.get_mut(&pod).filter(|waiting| waiting.flush_at == now) else { return };
         match waiting.stage {
-            QueueStage::BackOff | QueueStage::Unschedulable => {
-                waiting.stage = QueueStage::Active;
+            PodQueueStage::BackOff | PodQueueStage::Unschedulable => {
+                waiting.stage = PodQueueStage::Active;
                 waiting.flush_at = Time::NEVER;
                 self.poppable_backoff.remove(&waiting.rank);
                 self.active.insert(waiting.rank);
             }
-            QueueStage::Active | QueueStage::InFlight => {}
+            PodQueueStage::Active | PodQueueStage::InFlight => {}
         }
     }
 }
 
 impl QueuedPod {
     fn backoff(&self) -> Span {
-        (BACKOFF_INITIAL * (1 << self.attempts.saturating_sub(1).min(10))).min(BACKOFF_MAX)
+        (SCHEDULE_BACKOFF_INITIAL * (1 << self.attempts.saturating_sub(1).min(10))).min(SCHEDULE_BACKOFF_MAX)
     }
 }

@@ -3,14 +3,14 @@
 //! Based on the bit-sliced index of O'Neil and Quass, "Improved query performance with variant indexes", SIGMOD 1997.
 
 /// Bits per node score. The maximum score is 500: 100 for each of two resource plugins, and 100 at weight 3 for taints.
-const SCORE_BITS: usize = 9;
+const NODE_SCORE_BITS: usize = 9;
 
-/// The scores of 64 nodes. Each node is identified by one bit of a `u64`.
+/// The scheduler's scores of 64 nodes. Each node is identified by one bit of a `u64`.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct BlockScores {
     /// Bitmask of the feasible nodes. Infeasible nodes have no score.
     feasible_nodes: u64,
-    score_bit_slices: [u64; SCORE_BITS],
+    score_bit_slices: [u64; NODE_SCORE_BITS],
 }
 
 impl BlockScores {
@@ -24,7 +24,7 @@ impl BlockScores {
 
     pub(super) fn set_score(&mut self, node_bit: u64, score: Option<i32>) {
         debug_assert!(
-            score.is_none_or(|score| score >> SCORE_BITS == 0),
+            score.is_none_or(|score| score >> NODE_SCORE_BITS == 0),
             "the simulated scheduler computed a node score that is too large to store"
         );
         let with = |nodes: u64, inside: bool| nodes & !node_bit | (node_bit * u64::from(inside));

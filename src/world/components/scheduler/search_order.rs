@@ -10,7 +10,7 @@ use crate::base::id_set::{ids_in_bit_word, word_index_and_bit_mask};
 use crate::base::{IdSet, IdVec};
 use crate::world::ids::{NodeId, ZoneId};
 
-/// The existing nodes, in the scheduler's search order.
+/// The existing nodes in the order in which the scheduler searches them: round-robin over zones.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SearchOrder {
     zones: IdVec<ZoneId, ZoneNodes>,
@@ -19,12 +19,11 @@ pub(super) struct SearchOrder {
 
 #[derive(Clone, Debug, Default)]
 struct ZoneNodes {
-    /// The zone's nodes, sorted by id.
     nodes: Vec<NodeId>,
     set: IdSet<NodeId>,
 }
 
-/// A set of nodes in one zone, as a bitmask over the `word`-th block of 64 consecutive node ids.
+/// A set of nodes in one zone, as a bitmask over the `block_index`-th block of 64 consecutive node ids.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct NodeBitmask {
     pub(super) zone: ZoneId,
@@ -51,7 +50,7 @@ impl SearchOrder {
         self.zones.len()
     }
 
-    /// Adds a node to the order if `exists`, and removes it otherwise.
+    /// Adds a node to the scheduler's search order if `exists`, and removes it otherwise.
     pub(super) fn set_node(&mut self, node: NodeId, zone: ZoneId, exists: bool) {
         let ZoneNodes { nodes, set } = self.zones.entry(zone, ZoneNodes::default());
         set.set_membership(node, exists);
@@ -69,7 +68,7 @@ impl SearchOrder {
         turns.flat_map(|turn| self.zones.iter().filter_map(move |zone| zone.nodes.get(turn).copied()))
     }
 
-    /// Calls `visit` with the nodes at `positions` of the search order, zone by zone and in id order.
+    /// Calls `visit` with the nodes at `positions` of the scheduler's search order, zone by zone and in id order.
     #[inline]
     pub(super) fn for_each_block(&self, positions: Range<usize>, mut visit: impl FnMut(NodeBitmask)) {
         let (from, to) =
@@ -87,7 +86,7 @@ impl SearchOrder {
         }
     }
 
-    /// Converts a position in the search order to its round (the node's index within its zone) and zone.
+    /// Converts a position in the scheduler's node search order to the node's index within its zone, and that zone.
     fn round_and_zone_at_position(&self, position: usize) -> (usize, ZoneId) {
         if position == 0 || position >= self.len {
             return (position, ZoneId(0));
@@ -105,8 +104,8 @@ impl SearchOrder {
         }
     }
 
-    /// Picks the n-th node of `blocks` in search order from `start`, where `pick_index` maps the number of candidates
-    /// to n.
+    /// Picks the n-th node of `blocks` in the scheduler's search order from `start`. `pick_index` maps the number of
+    /// nodes to n.
     pub(super) fn pick_nth_node(
         &self,
         blocks: &mut Vec<NodeBitmask>,
@@ -116,7 +115,7 @@ impl SearchOrder {
         let count = |blocks: &[NodeBitmask], (round, zone): (usize, ZoneId)| -> usize {
             blocks
                 .iter()
-                .map(|some| self.nodes_searched_before(*some, round, zone))
+                .map(|some| self.nodes_before_position(*some, round, zone))
                 .filter(|bits| *bits != 0)
                 .map(|bits| bits.count_ones() as usize)
                 .sum()
@@ -139,7 +138,7 @@ impl SearchOrder {
             let is_before = left < before;
             blocks.retain_mut(|some| {
                 some.bits =
-                    self.nodes_searched_before(*some, round, middle.zone) ^ if is_before { 0 } else { some.bits };
+                    self.nodes_before_position(*some, round, middle.zone) ^ if is_before { 0 } else { some.bits };
                 some.bits != 0
             });
             left -= if is_before { 0 } else { before + 1 };
@@ -147,9 +146,9 @@ impl SearchOrder {
         blocks.first()?.nodes().nth(left)
     }
 
-    /// The bitmask of the nodes in `block` that precede `zone`'s node of round-robin pass `round` in search order.
+    /// The bitmask of the nodes in `block` that the scheduler searches before the `round`-th node of `zone`.
     #[inline]
-    fn nodes_searched_before(&self, block: NodeBitmask, round: usize, zone: ZoneId) -> u64 {
+    fn nodes_before_position(&self, block: NodeBitmask, round: usize, zone: ZoneId) -> u64 {
         let Some(first) = self.zones[block.zone].nodes.get(round + usize::from(block.zone < zone)) else {
             return block.bits;
         };

@@ -50,7 +50,6 @@ impl Harness {
         self.apply_to_store(Change::CreatePod { set });
         *self.fake.store.pods_of(app).last().expect("just created")
     }
-    /// Creates a pod and places it at once.
     fn create_and_place_pod(&mut self, app: AppId) -> Result<NodeId, Unschedulable> {
         let pod = self.create_pod(app);
         let node = self.schedulers.place(pod, &mut self.fake.ctx())?;

@@ -17,9 +17,9 @@ pub enum Filter {
     VolumeZone,
     /// The pod's local volume is on another node.
     VolumeNode,
-    /// Not enough CPU left to request.
+    /// The node has too little unrequested CPU for the pod.
     Cpu,
-    /// Not enough memory left to request.
+    /// The node has too little unrequested memory for the pod.
     Memory,
     /// The node has reached its maximum number of pods.
     Pods,
@@ -34,7 +34,6 @@ pub enum Filter {
 }
 
 impl Filter {
-    /// Every filter, in the scheduler's order.
     const ALL: [Filter; 12] = [
         Filter::Cordoned,
         Filter::Tainted,
@@ -73,7 +72,7 @@ impl Filter {
 /// filter that rejects it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Unschedulable {
-    /// The number of nodes considered.
+    /// The number of nodes that the scheduler considered for the pod.
     pub nodes: u32,
     /// The zone of the pod's volume, if it has one.
     pub volume: Option<ZoneId>,

@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 
-use super::harness::{Harness, set_on_sigterm, set_rate, spec_with_one_group};
+use super::harness::{Harness, set_on_sigterm, set_request_rate, spec_with_one_group};
 use crate::base::{Ratio, Span, scaled_proptest_case_count};
 use crate::engine::Dist;
 use crate::world::ids::AppId;
@@ -22,7 +22,7 @@ enum ClusterAction {
     NewPod(usize),
 }
 
-fn any_actions() -> impl Strategy<Value = Vec<(u64, ClusterAction)>> {
+fn any_cluster_actions() -> impl Strategy<Value = Vec<(u64, ClusterAction)>> {
     let endpoint = prop_oneof![Just(Endpoint::Absent), Just(Endpoint::Ready), Just(Endpoint::Terminating)];
     let act = prop_oneof![
         3 => (0..3_usize).prop_map(ClusterAction::Terminate),
@@ -38,7 +38,7 @@ fn any_actions() -> impl Strategy<Value = Vec<(u64, ClusterAction)>> {
     prop::collection::vec((0..1_500_u64, act), 1..30)
 }
 
-fn any_spec() -> impl Strategy<Value = Spec> {
+fn any_traffic_spec() -> impl Strategy<Value = Spec> {
     let connections = prop_oneof![
         Just(Connections::New),
         Just(Connections::KeptAlive { pool: 7 }),
@@ -62,29 +62,29 @@ fn any_spec() -> impl Strategy<Value = Spec> {
                 (group.0, group.1, group.2, group.3, group.4);
             it.arrivals = if group.5 { Arrivals::Constant } else { Arrivals::Poisson };
             it.retry_backoff = Span::millis(50);
-            set_rate(it, per_sec);
+            set_request_rate(it, per_sec);
         })
     })
 }
 
-fn apply_action(harness: &mut Harness, now: u64, action: ClusterAction) {
+fn apply_cluster_action(harness: &mut Harness, now: u64, action: ClusterAction) {
     let node = |harness: &Harness, i: usize| if i == 3 { harness.client_node } else { harness.workers[i] };
     match action {
         ClusterAction::Terminate(i) => {
             let pod = harness.pods[i];
-            harness.act_at(now, |traffic, ctx| traffic.sigterm(pod, ctx));
+            harness.call_traffic_at(now, |traffic, ctx| traffic.sigterm(pod, ctx));
         }
         ClusterAction::Kill(i) => {
             let pod = harness.pods[i];
-            harness.act_at(now, |traffic, ctx| traffic.sigkill(pod, ctx));
+            harness.call_traffic_at(now, |traffic, ctx| traffic.sigkill(pod, ctx));
         }
         ClusterAction::SetSandbox(i, there) => {
             let pod = harness.pods[i];
-            harness.act_at(now, |traffic, ctx| traffic.sandbox(pod, there, ctx));
+            harness.call_traffic_at(now, |traffic, ctx| traffic.sandbox(pod, there, ctx));
         }
         ClusterAction::Start(i) => {
             let pod = harness.pods[i];
-            harness.act_at(now, |traffic, ctx| {
+            harness.call_traffic_at(now, |traffic, ctx| {
                 traffic.sigkill(pod, ctx);
                 traffic.sandbox(pod, true, ctx);
                 traffic.container_started(pod, ctx);
@@ -106,15 +106,15 @@ proptest! {
     /// `Harness` also checks after each step that every client group's request outcomes add up to the number sent.
     #[test]
     fn every_request_is_accounted_for_after_any_sequence_of_events(
-        spec in any_spec(), acts in any_actions(), seed in any::<u64>()
+        spec in any_traffic_spec(), acts in any_cluster_actions(), seed in any::<u64>()
     ) {
         let mut scene = Harness::new(spec, seed, 3);
         let mut now = 0;
         for (gap, act) in acts {
             now += gap;
-            apply_action(&mut scene, now, act);
+            apply_cluster_action(&mut scene, now, act);
         }
-        let ledger = scene.finish(now + 5_000);
+        let ledger = scene.finish_run_at(now + 5_000);
         prop_assert!(ledger.is_balanced(), "{ledger:?}");
         prop_assert!(ledger.attempts >= ledger.sent);
         prop_assert!(ledger.expected_lost >= 0.0 && ledger.expected_lost.is_finite());

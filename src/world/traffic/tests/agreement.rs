@@ -1,13 +1,13 @@
 //! Checks that per-interval counts agree with individually simulated requests for the same cluster history.
 
-use super::harness::{Harness, at_ms, set_on_sigterm, set_rate, spec_with_one_group, use_keep_alive};
+use super::harness::{Harness, at_ms, set_on_sigterm, set_request_rate, spec_with_one_group, use_keep_alive};
 use crate::base::Span;
 use crate::engine::Dist;
 use crate::world::ids::AppId;
 use crate::world::messages::fact::Loss;
 use crate::world::spec::{Arrivals, Connections, OnSigterm, Settling, Spec};
 
-const SEEDS_PER_MODE: u32 = 300;
+const SEEDS_PER_TRAFFIC_MODE: u32 = 300;
 
 /// Returns the mean and variance, over `seeds`, of refused, reset, black-holed and sent requests.
 fn request_count_moments(spec: &Spec, seeds: std::ops::Range<u32>) -> [(f64, f64); 4] {
@@ -15,9 +15,9 @@ fn request_count_moments(spec: &Spec, seeds: std::ops::Range<u32>) -> [(f64, f64
     let count = f64::from(seeds.end - seeds.start);
     for seed in seeds {
         let mut scene = Harness::new(spec.clone(), u64::from(seed), 4);
-        scene.act_at(9_960, |traffic, ctx| traffic.processors_work(at_ms(10_300), ctx));
+        scene.call_traffic_at(9_960, |traffic, ctx| traffic.processors_work(at_ms(10_300), ctx));
         scene.delete_first_pod(400);
-        let ledger = scene.finish(12_000);
+        let ledger = scene.finish_run_at(12_000);
         let lost = [Loss::Refused, Loss::Reset, Loss::BlackHole].map(|loss| ledger.lost_by(loss));
         for (sum, value) in sums.iter_mut().zip([lost[0], lost[1], lost[2], ledger.sent]) {
             let value = value as f64;
@@ -27,15 +27,14 @@ fn request_count_moments(spec: &Spec, seeds: std::ops::Range<u32>) -> [(f64, f64
     sums.map(|(sum, squares)| (sum / count, (squares - sum * sum / count) / (count - 1.0)))
 }
 
-/// Asserts that both simulation modes agree in means and variances.
-fn assert_means_and_variances_agree(change: impl Fn(&mut Spec, &mut crate::world::spec::GroupSpec)) {
+fn assert_modes_match_mean_and_variance(change: impl Fn(&mut Spec, &mut crate::world::spec::GroupSpec)) {
     assert_simulation_modes_agree(true, change);
 }
 
 /// Asserts that both simulation modes agree in means only, for cases where per-interval counts have more variance. With
 /// evenly spaced arrivals, counts treat send times as independent. With a mostly busy pool, counts ignore that a
 /// connection carries one request at a time.
-fn assert_means_agree(change: impl Fn(&mut Spec, &mut crate::world::spec::GroupSpec)) {
+fn assert_mode_means_agree(change: impl Fn(&mut Spec, &mut crate::world::spec::GroupSpec)) {
     assert_simulation_modes_agree(false, change);
 }
 
@@ -46,39 +45,41 @@ fn assert_simulation_modes_agree(
     let spec = |settling| {
         spec_with_one_group(|spec, group| {
             set_on_sigterm(spec, OnSigterm::Exit);
-            set_rate(group, 400);
+            set_request_rate(group, 400);
             group.settling = settling;
             change(spec, group);
         })
     };
-    let counts = request_count_moments(&spec(Settling::Interval), 0..SEEDS_PER_MODE);
-    let calls = request_count_moments(&spec(Settling::PerRequest), SEEDS_PER_MODE..2 * SEEDS_PER_MODE);
+    let counts = request_count_moments(&spec(Settling::Interval), 0..SEEDS_PER_TRAFFIC_MODE);
+    let calls = request_count_moments(&spec(Settling::PerRequest), SEEDS_PER_TRAFFIC_MODE..2 * SEEDS_PER_TRAFFIC_MODE);
     for (place, (one, other)) in counts.into_iter().zip(calls).enumerate() {
-        let error = libm::sqrt((one.1 + other.1) / f64::from(SEEDS_PER_MODE));
+        let error = libm::sqrt((one.1 + other.1) / f64::from(SEEDS_PER_TRAFFIC_MODE));
         let z = (one.0 - other.0) / error.max(1e-9);
-        // With 24 comparisons of means across six settings, a limit of 3.5 standard errors gives one false alarm in 90.
+        // With 24 comparisons of means across six settings, a limit of 3.5 standard errors fails one run in 90 by
+        // chance.
         assert!(z.abs() < 3.5, "means of {place}: {one:?} against {other:?}, z = {z}");
         if !compare_variances {
             continue;
         }
-        // The relative variance of a Poisson sample's variance is (1/mean + 2)/(n-1). It is doubled for heavier tails.
+        // A Poisson sample's variance has relative variance (1/mean + 2)/(n-1). The tolerance doubles that for heavier
+        // tails.
         let ratio = one.1.max(0.05) / other.1.max(0.05);
         let of_one = |mean: f64| 1.0 / mean.max(0.05) + 2.0;
-        let wide = 3.5 * libm::sqrt(2.0 * (of_one(one.0) + of_one(other.0)) / f64::from(SEEDS_PER_MODE));
+        let wide = 3.5 * libm::sqrt(2.0 * (of_one(one.0) + of_one(other.0)) / f64::from(SEEDS_PER_TRAFFIC_MODE));
         assert!((libm::log(ratio)).abs() < wide, "variances of {place}: {one:?} against {other:?}");
     }
 }
 
 #[test]
 fn interval_and_per_request_modes_agree_for_new_connections() {
-    assert_means_and_variances_agree(|spec, _| {
+    assert_modes_match_mean_and_variance(|spec, _| {
         spec.apps[AppId(0)].latency = Dist::Exponential { base: Span::ZERO, mean: Span::millis(20) }
     });
 }
 
 #[test]
 fn interval_and_per_request_modes_agree_for_mru_pools() {
-    assert_means_and_variances_agree(|spec, group| {
+    assert_modes_match_mean_and_variance(|spec, group| {
         spec.apps[AppId(0)].latency = Dist::Exponential { base: Span::ZERO, mean: Span::millis(10) };
         group.connections = Connections::LastUsed;
         group.idempotent = false;
@@ -87,7 +88,7 @@ fn interval_and_per_request_modes_agree_for_mru_pools() {
 
 #[test]
 fn interval_and_per_request_modes_agree_for_mru_pools_with_even_arrivals() {
-    assert_means_agree(|spec, group| {
+    assert_mode_means_agree(|spec, group| {
         spec.apps[AppId(0)].latency = Dist::Uniform { low: Span::millis(2), high: Span::millis(12) };
         group.connections = Connections::LastUsed;
         group.arrivals = Arrivals::Constant;
@@ -102,8 +103,8 @@ fn interval_and_per_request_modes_agree_under_cpu_contention() {
         app.latency = Dist::Uniform { low: Span::millis(2), high: Span::millis(8) };
         app.latency_busy = Some(Dist::Uniform { low: Span::millis(15), high: Span::millis(60) });
     };
-    assert_means_and_variances_agree(|spec, _| busy(spec));
-    assert_means_agree(|spec, group| {
+    assert_modes_match_mean_and_variance(|spec, _| busy(spec));
+    assert_mode_means_agree(|spec, group| {
         busy(spec);
         (group.connections, group.idempotent) = (Connections::LastUsed, false);
     });
@@ -111,5 +112,5 @@ fn interval_and_per_request_modes_agree_under_cpu_contention() {
 
 #[test]
 fn interval_and_per_request_modes_agree_for_keep_alive_connections() {
-    assert_means_and_variances_agree(|_, group| use_keep_alive(group, false));
+    assert_modes_match_mean_and_variance(|_, group| use_keep_alive(group, false));
 }

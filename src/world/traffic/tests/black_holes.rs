@@ -1,6 +1,6 @@
 //! Tests of black holes, the stale conntrack entries that they leave, and streams.
 
-use super::harness::{Harness, set_on_sigterm, set_rate, spec_with_one_group, use_keep_alive};
+use super::harness::{Harness, set_on_sigterm, set_request_rate, spec_with_one_group, use_keep_alive};
 use crate::base::Span;
 use crate::world::ids::GroupId;
 use crate::world::messages::fact::Loss;
@@ -15,11 +15,11 @@ fn cut_network_link(harness: &mut Harness) {
     harness.sync_client_rules(48_000);
 }
 
-fn lost_so_far(harness: &mut Harness, millis: u64) -> (u64, u64) {
+fn lost_and_sent_counts(harness: &mut Harness, millis: u64) -> (u64, u64) {
     // A rate-change event makes the model count the requests sent so far, without changing anything else.
     harness.run_until(millis);
     let group = crate::world::traffic::TrafficEvent::RateTurns { group: GroupId(0) };
-    harness.act_at(millis, |traffic, ctx| traffic.step(group, ctx));
+    harness.call_traffic_at(millis, |traffic, ctx| traffic.step(group, ctx));
     let ledger = &harness.traffic.ledgers()[GroupId(0)];
     (ledger.lost_in_all(), ledger.sent)
 }
@@ -30,14 +30,14 @@ fn stale_conntrack_entries_fail_a_tenth_of_new_connections_after_a_black_hole() 
     // From 40 s to 70 s after the cut, 7 to 13% of all connections failed.
     let mut scene = Harness::new(spec_with_one_group(|_, _| {}), 5, 3);
     cut_network_link(&mut scene);
-    let before = lost_so_far(&mut scene, 50_000);
-    let after = lost_so_far(&mut scene, 80_000);
+    let before = lost_and_sent_counts(&mut scene, 50_000);
+    let after = lost_and_sent_counts(&mut scene, 80_000);
     let share = (after.0 - before.0) as f64 / (after.1 - before.1) as f64;
     assert!((0.07..=0.13).contains(&share), "{share}");
-    // The client cycles through its source ports in 31.4 s. Entries are hit for the third and last time 94 s after
-    // their creation, which ends the time at risk.
-    let ended = lost_so_far(&mut scene, 168_001).0;
-    let ledger = scene.finish(300_000);
+    // The client cycles through its source ports in 31.4 s. Stale conntrack entries are hit for the third and last time
+    // 94 s after their creation, which ends the time at risk.
+    let ended = lost_and_sent_counts(&mut scene, 168_001).0;
+    let ledger = scene.finish_run_at(300_000);
     assert_eq!(ledger.lost_in_all(), ended);
     assert_eq!(ledger.lost_in_all(), ledger.lost_by(Loss::BlackHole));
     assert!(ledger.exposed > Span::secs(132) && ledger.exposed < Span::millis(132_200), "{}", ledger.exposed);
@@ -47,14 +47,14 @@ fn stale_conntrack_entries_fail_a_tenth_of_new_connections_after_a_black_hole() 
 fn each_black_holed_keep_alive_connection_loses_one_request() {
     let spec = spec_with_one_group(|_, group| {
         use_keep_alive(group, true);
-        set_rate(group, 1_000);
+        set_request_rate(group, 1_000);
     });
     let mut scene = Harness::new(spec, 5, 3);
     let (pod, node) = (scene.pods[0], scene.workers[0]);
     scene.set_endpoint(pod, Endpoint::Absent);
     scene.sync_client_rules(9_000);
     scene.set_network_link(node, false, 10_000);
-    let ledger = scene.finish(60_000);
+    let ledger = scene.finish_run_at(60_000);
     // The black hole loses at most one request on each of the 20 pooled connections, plus a few in-flight requests.
     let lost = ledger.lost_by(Loss::BlackHole);
     assert!((1..=20 + 15).contains(&lost), "{lost}");
@@ -67,9 +67,9 @@ fn restoring_the_network_link_ends_the_losses() {
     let node = scene.workers[0];
     scene.set_network_link(node, false, 10_000);
     scene.set_network_link(node, true, 20_000);
-    let lost = lost_so_far(&mut scene, 20_001).0;
+    let lost = lost_and_sent_counts(&mut scene, 20_001).0;
     assert!(lost > 200, "{lost}");
-    let ledger = scene.finish(100_000);
+    let ledger = scene.finish_run_at(100_000);
     assert_eq!(ledger.lost_in_all(), lost);
 }
 
@@ -78,9 +78,9 @@ fn a_disconnected_client_loses_all_requests_and_a_powered_off_one_sends_none() {
     let mut scene = Harness::new(spec_with_one_group(|_, _| {}), 5, 3);
     let client = scene.client_node;
     scene.set_network_link(client, false, 10_000);
-    let unlinked = lost_so_far(&mut scene, 20_000);
+    let unlinked = lost_and_sent_counts(&mut scene, 20_000);
     scene.set_power(client, false, 20_000);
-    let ledger = scene.finish(30_000);
+    let ledger = scene.finish_run_at(30_000);
     assert!(unlinked.0 > 850, "{unlinked:?}");
     assert_eq!(ledger.sent, unlinked.1);
     assert_eq!(ledger.longest_outage, Span::secs(10));
@@ -96,8 +96,8 @@ fn streams_are_dropped_by_an_exit_but_reconnect_after_a_graceful_drain() {
         let mut scene = Harness::new(spec, 9, 4);
         scene.delete_first_pod(100);
         let pod = scene.pods[0];
-        scene.act_at(40_000, |traffic, ctx| traffic.sigkill(pod, ctx));
-        scene.finish(60_000)
+        scene.call_traffic_at(40_000, |traffic, ctx| traffic.sigkill(pod, ctx));
+        scene.finish_run_at(60_000)
     };
     let exit = run(OnSigterm::Exit);
     assert!((1..=25).contains(&exit.lost_by(Loss::StreamDropped)), "{exit:?}");

@@ -1,6 +1,6 @@
 //! Checks that simulation cost depends on the number of cluster changes and not on the request rate.
 
-use super::harness::{Harness, set_on_sigterm, set_rate, spec_with_one_group, use_keep_alive};
+use super::harness::{Harness, set_on_sigterm, set_request_rate, spec_with_one_group, use_keep_alive};
 use crate::base::{Rate, Ratio, Span};
 use crate::world::spec::{Arrivals, OnSigterm, RateStep, Wave};
 use crate::world::traffic::TrafficEvent;
@@ -10,14 +10,14 @@ fn the_event_count_does_not_grow_with_the_request_rate() {
     let steps = |per_sec| {
         let spec = spec_with_one_group(|spec, group| {
             set_on_sigterm(spec, OnSigterm::CloseIdle);
-            set_rate(group, per_sec);
+            set_request_rate(group, per_sec);
         });
         let mut scene = Harness::new(spec, 1, 4);
         scene.delete_first_pod(500);
         let new = scene.add_ready_pod(0, 20_000);
         scene.sync_client_rules(25_000);
         assert!(scene.traffic.serving(new) == crate::world::tables::serving::Serving::Open);
-        (scene.finish(600_000).sent, scene.events_processed)
+        (scene.finish_run_at(600_000).sent, scene.events_processed)
     };
     let (slow, fast) = (steps(100), steps(1_000_000));
     assert!(fast.1 <= slow.1, "{} events, {} at the low rate", fast.1, slow.1);
@@ -28,7 +28,7 @@ fn the_event_count_does_not_grow_with_the_request_rate() {
 fn an_unchanged_workload_schedules_no_events_at_any_request_rate() {
     for keeps in [false, true] {
         let spec = spec_with_one_group(|_, group| {
-            set_rate(group, 1_000_000);
+            set_request_rate(group, 1_000_000);
             if keeps {
                 use_keep_alive(group, false);
             }
@@ -36,9 +36,9 @@ fn an_unchanged_workload_schedules_no_events_at_any_request_rate() {
         let mut scene = Harness::new(spec, 1, 4);
         scene.run_until(3_600_000);
         assert_eq!((scene.events_processed, scene.fake.effects.queue.pushed()), (0, 0));
-        let ledger = scene.finish(3_600_000);
+        let ledger = scene.finish_run_at(3_600_000);
         assert_eq!((ledger.lost_in_all(), ledger.abandoned), (0, 0));
-        // Expect 1,000,000 requests per second times 5.5 ms in flight, within five standard deviations.
+        // Expect 5,500 requests in flight (1,000,000 per second for 5.5 ms each), within five standard deviations.
         assert!(ledger.in_flight.abs_diff(5_500) < 375, "{}", ledger.in_flight);
         assert_eq!(ledger.attempts, ledger.sent);
     }
@@ -48,7 +48,7 @@ fn an_unchanged_workload_schedules_no_events_at_any_request_rate() {
 fn requests_are_not_counted_until_a_change_affects_their_clients() {
     let mut scene = Harness::new(spec_with_one_group(|_, _| {}), 1, 4);
     let sent = |scene: &Harness| scene.traffic.ledgers().iter().map(|ledger| ledger.sent).sum::<u64>();
-    // A pod that has just started is not yet in any node's rules.
+    // A pod that has just started is in no node's kube-proxy rules, so it triggers no counting of requests.
     scene.add_ready_pod(0, 20_000);
     scene.run_until(30_000);
     assert_eq!(sent(&scene), 0);
@@ -64,9 +64,10 @@ fn a_rate_wave_takes_sixteen_events_per_period_and_a_rate_step_takes_one() {
         group.arrivals = Arrivals::Constant;
     });
     let mut scene = Harness::new(spec, 1, 4);
-    let ledger = scene.finish(16 * 60_000 - 1);
+    let ledger = scene.finish_run_at(16 * 60_000 - 1);
     assert_eq!(scene.events_processed, 15 + 1);
-    // Expect 90 s at 100 requests per second and the rest at 200. The tolerance covers the wave during the first 90 s.
+    // Expect 90 s at 100 requests per second and the rest at 200. The tolerance covers the rate's sine wave in the
+    // first 90 s.
     assert!(ledger.sent.abs_diff(100 * 90 + 200 * 870) < 1_500, "{}", ledger.sent);
 }
 

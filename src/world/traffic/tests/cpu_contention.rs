@@ -1,6 +1,6 @@
 //! Tests of hosts that share CPUs: how container runtime activity affects requests.
 
-use super::harness::{Harness, at_ms, set_on_sigterm, set_rate, spec_with_one_group};
+use super::harness::{Harness, at_ms, set_on_sigterm, set_request_rate, spec_with_one_group};
 use crate::base::Span;
 use crate::engine::Dist;
 use crate::world::ids::AppId;
@@ -19,7 +19,7 @@ fn contention_spec(contended_latency: Option<Dist>, change: impl FnOnce(&mut Spe
         let app = &mut spec.apps[AppId(0)];
         (app.latency, app.latency_busy, app.reaction) = (fixed_ms(5), contended_latency, fixed_ms(0));
         (group.arrivals, group.idempotent) = (Arrivals::Constant, false);
-        set_rate(group, 200);
+        set_request_rate(group, 200);
         change(spec, group);
     })
 }
@@ -31,10 +31,12 @@ fn mean_resets_and_refusals(spec: &Spec, contention_lead_ms: u64) -> (f64, f64) 
     for seed in 0..SEED_COUNT {
         let mut scene = Harness::new(spec.clone(), seed, 4);
         if contention_lead_ms > 0 {
-            scene.act_at(10_000 - contention_lead_ms, |traffic, ctx| traffic.processors_work(at_ms(10_400), ctx));
+            scene.call_traffic_at(10_000 - contention_lead_ms, |traffic, ctx| {
+                traffic.processors_work(at_ms(10_400), ctx)
+            });
         }
         scene.delete_first_pod(50);
-        let ledger = scene.finish(12_000);
+        let ledger = scene.finish_run_at(12_000);
         cut += ledger.lost_by(Loss::Reset);
         refused += ledger.lost_by(Loss::Refused);
     }
@@ -67,10 +69,10 @@ fn a_workload_on_dedicated_cpus_is_unaffected_by_contention() {
     let run = |works: bool| {
         let mut scene = Harness::new(spec.clone(), 3, 4);
         if works {
-            scene.act_at(9_000, |traffic, ctx| traffic.processors_work(at_ms(11_000), ctx));
+            scene.call_traffic_at(9_000, |traffic, ctx| traffic.processors_work(at_ms(11_000), ctx));
         }
         scene.delete_first_pod(400);
-        scene.finish(12_000)
+        scene.finish_run_at(12_000)
     };
     assert_eq!(run(false), run(true));
 }
@@ -78,9 +80,9 @@ fn a_workload_on_dedicated_cpus_is_unaffected_by_contention() {
 #[test]
 fn cpu_contention_ends_with_the_last_overlapping_busy_period() {
     let mut scene = Harness::new(contention_spec(Some(fixed_ms(50)), |_, _| {}), 1, 4);
-    scene.act_at(1_000, |traffic, ctx| traffic.processors_work(at_ms(2_000), ctx));
-    scene.act_at(1_500, |traffic, ctx| traffic.processors_work(at_ms(1_800), ctx));
-    scene.act_at(1_900, |traffic, ctx| traffic.processors_work(at_ms(2_500), ctx));
+    scene.call_traffic_at(1_000, |traffic, ctx| traffic.processors_work(at_ms(2_000), ctx));
+    scene.call_traffic_at(1_500, |traffic, ctx| traffic.processors_work(at_ms(1_800), ctx));
+    scene.call_traffic_at(1_900, |traffic, ctx| traffic.processors_work(at_ms(2_500), ctx));
     scene.run_until(2_499);
     assert!(scene.traffic.is_cpu_contended());
     scene.run_until(2_500);
@@ -94,11 +96,11 @@ fn a_graceful_exit_waits_for_the_slow_requests() {
     let exit = |works: bool| {
         let mut scene = Harness::new(spec.clone(), 5, 4);
         if works {
-            scene.act_at(9_800, |traffic, ctx| traffic.processors_work(at_ms(11_000), ctx));
+            scene.call_traffic_at(9_800, |traffic, ctx| traffic.processors_work(at_ms(11_000), ctx));
         }
         let pod = scene.pods[0];
         scene.set_endpoint(pod, Endpoint::Absent);
-        scene.act_at(10_000, |traffic, ctx| traffic.sigterm(pod, ctx));
+        scene.call_traffic_at(10_000, |traffic, ctx| traffic.sigterm(pod, ctx));
         while scene.traffic.serving(pod) == crate::world::tables::serving::Serving::Closing
             || scene.events_processed == 0
         {

@@ -41,7 +41,7 @@ pub(super) fn set_on_sigterm(spec: &mut Spec, on_sigterm: OnSigterm) {
     spec.apps.iter_mut().for_each(|app| app.on_sigterm = on_sigterm);
 }
 
-pub(super) fn set_rate(group: &mut GroupSpec, per_sec: u64) {
+pub(super) fn set_request_rate(group: &mut GroupSpec, per_sec: u64) {
     group.rate = Rate::per_sec(per_sec);
 }
 
@@ -50,7 +50,7 @@ pub(super) fn at_ms(millis: u64) -> Time {
 }
 
 impl Harness {
-    /// Creates `replicas` ready pods, one per worker, and a client node whose rules include all of them.
+    /// Creates `replicas` ready pods, one per worker, and a client node whose kube-proxy rules include all of them.
     pub(super) fn new(spec: Spec, seed: u64, replicas: usize) -> Harness {
         let mut fake = FakeCluster::new(spec, seed);
         let mut nodes: Vec<NodeId> = (0..=replicas).map(|_| add_node(&mut fake)).collect();
@@ -77,7 +77,7 @@ impl Harness {
             events_processed: 0,
         };
         let workers = scene.workers.clone();
-        scene.act_at(0, |traffic, ctx| {
+        scene.call_traffic_at(0, |traffic, ctx| {
             for (slot, node) in workers.into_iter().enumerate() {
                 traffic.name_node(node, Name::new("workers").part(slot as u64), Some(PoolId(0)), ctx);
             }
@@ -85,7 +85,7 @@ impl Harness {
         });
         scene
     }
-    pub(super) fn act_at(&mut self, millis: u64, act: impl FnOnce(&mut Traffic, &mut Ctx<'_>)) {
+    pub(super) fn call_traffic_at(&mut self, millis: u64, act: impl FnOnce(&mut Traffic, &mut Ctx<'_>)) {
         self.run_until(millis);
         act(&mut self.traffic, &mut self.fake.ctx());
         self.flush_effects();
@@ -104,7 +104,6 @@ impl Harness {
             assert!(ledger.is_balanced(), "{ledger:?}");
         }
     }
-    /// Processes all events up to `millis`.
     pub(super) fn run_until(&mut self, millis: u64) {
         while self.fake.effects.queue.next_time().is_some_and(|next| next <= at_ms(millis)) {
             let popped = self.fake.effects.queue.pop().expect("there is a next one");
@@ -119,7 +118,6 @@ impl Harness {
     pub(super) fn set_endpoint(&mut self, pod: PodId, endpoint: Endpoint) {
         apply_to_store(&mut self.fake, &Change::Endpoints { app: AppId(0), pods: vec![(pod, endpoint)] });
     }
-    /// Syncs the client node's rules with the EndpointSlices at `millis`.
     pub(super) fn sync_client_rules(&mut self, millis: u64) {
         self.sync_node_rules(self.client_node, millis);
     }
@@ -127,9 +125,9 @@ impl Harness {
         self.run_until(millis);
         let (from, to) = (self.fake.proxy_rules.revision(node), self.fake.store.revision());
         self.fake.proxy_rules.set(node, to);
-        self.act_at(millis, |traffic, ctx| traffic.rules_changed(node, from, to, ctx));
+        self.call_traffic_at(millis, |traffic, ctx| traffic.rules_changed(node, from, to, ctx));
     }
-    /// Adds a pod that is a ready endpoint but is not yet in any node's rules.
+    /// Adds a pod that is a ready endpoint but is not yet in any node's kube-proxy rules.
     pub(super) fn add_ready_pod(&mut self, worker: usize, millis: u64) -> PodId {
         self.run_until(millis);
         let pod = self.start_pod(SetId(0), worker, millis);
@@ -140,25 +138,24 @@ impl Harness {
     pub(super) fn start_pod(&mut self, set: SetId, worker: usize, millis: u64) -> PodId {
         self.run_until(millis);
         let pod = add_pod(&mut self.fake, set, self.workers[worker]);
-        self.act_at(millis, |traffic, ctx| {
+        self.call_traffic_at(millis, |traffic, ctx| {
             traffic.sandbox(pod, true, ctx);
             traffic.container_started(pod, ctx);
         });
         pod
     }
-    /// Cuts or restores a node's network link.
     pub(super) fn set_network_link(&mut self, node: NodeId, linked: bool, millis: u64) {
         self.run_until(millis);
         self.fake.net.host_mut(node).linked = linked;
-        self.act_at(millis, |traffic, ctx| traffic.host_changed(node, ctx));
+        self.call_traffic_at(millis, |traffic, ctx| traffic.host_changed(node, ctx));
     }
     pub(super) fn set_power(&mut self, node: NodeId, powered: bool, millis: u64) {
         self.run_until(millis);
         self.fake.net.host_mut(node).powered = powered;
-        self.act_at(millis, |traffic, ctx| traffic.host_changed(node, ctx));
+        self.call_traffic_at(millis, |traffic, ctx| traffic.host_changed(node, ctx));
     }
-    pub(super) fn finish(&mut self, millis: u64) -> Ledger {
-        self.act_at(millis, |traffic, ctx| traffic.finish(ctx));
+    pub(super) fn finish_run_at(&mut self, millis: u64) -> Ledger {
+        self.call_traffic_at(millis, |traffic, ctx| traffic.finish(ctx));
         self.traffic.ledgers()[GroupId(0)].clone()
     }
     /// Deletes the first pod at 10 s without a preStop hook. SIGTERM is immediate, the sandbox is removed 200 ms after
@@ -166,9 +163,9 @@ impl Harness {
     pub(super) fn delete_first_pod(&mut self, rule_update_lag_ms: u64) {
         let pod = self.pods[0];
         self.set_endpoint(pod, Endpoint::Absent);
-        self.act_at(10_000, |traffic, ctx| traffic.sigterm(pod, ctx));
+        self.call_traffic_at(10_000, |traffic, ctx| traffic.sigterm(pod, ctx));
         if rule_update_lag_ms > 205 {
-            self.act_at(10_205, |traffic, ctx| traffic.sandbox(pod, false, ctx));
+            self.call_traffic_at(10_205, |traffic, ctx| traffic.sandbox(pod, false, ctx));
         }
         self.sync_client_rules(10_000 + rule_update_lag_ms);
     }

@@ -1,6 +1,6 @@
 //! Tests of request queues and retries.
 
-use super::harness::{Harness, set_on_sigterm, set_rate, spec_with_one_group};
+use super::harness::{Harness, set_on_sigterm, set_request_rate, spec_with_one_group};
 use crate::base::{Ratio, Span};
 use crate::world::ids::AppId;
 use crate::world::messages::fact::Loss;
@@ -14,16 +14,17 @@ fn an_overloaded_workload_times_out_almost_every_request() {
             let app = &mut spec.apps[AppId(0)];
             (app.concurrency, app.latency) = (Some(2), fixed_ms(100));
             group.arrivals = Arrivals::Constant;
-            set_rate(group, per_sec);
+            set_request_rate(group, per_sec);
         });
         let mut scene = Harness::new(spec, 4, 1);
-        scene.finish(30_000)
+        scene.finish_run_at(30_000)
     };
-    // Capacity is 20 requests per second: two at a time, 100 ms each.
+    // The workload can serve 20 requests per second (two at a time, 100 ms each), so 19 fit and 40 overload it.
     let (easy, hard) = (run(19), run(40));
     assert_eq!(easy.lost_in_all(), 0);
     assert_eq!(hard.lost_in_all(), hard.lost_by(Loss::Overload));
-    // The queue grows until the wait reaches the client's timeout. From then on, every response is too late.
+    // The pod's request queue grows until the wait reaches the client's timeout. From then on, every response is too
+    // late.
     assert!(hard.ok < 120 && hard.lost_in_all() > 1_000, "{hard:?}");
 }
 
@@ -33,17 +34,17 @@ fn a_retry_reaches_a_healthy_pod_three_times_in_four() {
         let lost = |retries| {
             let spec = spec_with_one_group(|spec, group| {
                 set_on_sigterm(spec, OnSigterm::Exit);
-                set_rate(group, 2_000);
+                set_request_rate(group, 2_000);
                 (group.settling, group.retries, group.retry_backoff) = (settling, retries, Span::millis(10));
             });
             let mut scene = Harness::new(spec, 4, 4);
             scene.delete_first_pod(200);
-            let ledger = scene.finish(20_000);
+            let ledger = scene.finish_run_at(20_000);
             (ledger.lost_in_all(), ledger.attempts - ledger.sent)
         };
         let (once, twice) = (lost(0), lost(1));
-        // 2000/s x 200.5 ms / 4 = 100 failed attempts. 95% are retried before the rules change, and a quarter of those
-        // fail.
+        // 2000/s x 200.5 ms / 4 = 100 failed attempts. 95% are retried before kube-proxy updates, and a quarter of
+        // those fail.
         assert!(once.0.abs_diff(100) < 50 && once.1 == 0, "{settling:?} {once:?}");
         assert!(twice.0.abs_diff(24) < 25 && twice.1.abs_diff(100) < 50, "{settling:?} {twice:?}");
     }
@@ -53,12 +54,12 @@ fn a_retry_reaches_a_healthy_pod_three_times_in_four() {
 fn a_retry_budget_bounds_the_retries() {
     let spec = spec_with_one_group(|spec, group| {
         set_on_sigterm(spec, OnSigterm::Exit);
-        set_rate(group, 1_000);
+        set_request_rate(group, 1_000);
         (group.retries, group.retry_budget) = (3, Some(Ratio::from_ppm(1_000)));
     });
     let mut scene = Harness::new(spec, 4, 4);
     scene.delete_first_pod(200);
-    let ledger = scene.finish(12_000);
+    let ledger = scene.finish_run_at(12_000);
     assert!(ledger.attempts - ledger.sent <= 12, "{ledger:?}");
     assert!(ledger.lost_in_all() > 10);
 }
@@ -67,6 +68,6 @@ fn a_retry_budget_bounds_the_retries() {
 fn requests_slower_than_the_client_timeout_are_abandoned() {
     let spec = spec_with_one_group(|spec, _| spec.apps[AppId(0)].latency = fixed_ms(3_000));
     let mut scene = Harness::new(spec, 4, 2);
-    let ledger = scene.finish(10_000);
+    let ledger = scene.finish_run_at(10_000);
     assert_eq!((ledger.abandoned, ledger.exposed), (ledger.sent, Span::ZERO));
 }

@@ -1,6 +1,6 @@
 //! Checks the race between a listener closing and its endpoint's removal against a closed-form result.
 
-use super::harness::{Harness, set_on_sigterm, set_rate, spec_with_one_group};
+use super::harness::{Harness, set_on_sigterm, set_request_rate, spec_with_one_group};
 use crate::base::{Name, Span};
 use crate::engine::{Dist, Draws, normal_quantile};
 use crate::world::ids::AppId;
@@ -8,31 +8,31 @@ use crate::world::messages::fact::Loss;
 use crate::world::spec::OnSigterm;
 use crate::world::store::Endpoint;
 
-const MEAN_CLOSE_DELAY: Span = Span::millis(5_000);
-const MEAN_REMOVAL_DELAY: Span = Span::millis(15_000);
+const MEAN_LISTENER_CLOSE_DELAY: Span = Span::millis(5_000);
+const MEAN_ENDPOINT_REMOVAL_DELAY: Span = Span::millis(15_000);
 
 /// Returns the mean number of refused requests and the half-width of its 99.99% confidence interval. In each trial,
 /// with its own seed, the pod's exit and the rule update follow SIGTERM after independent exponential delays.
-fn simulated_refusals(trials: u64) -> (f64, f64) {
+fn simulated_refused_requests(trials: u64) -> (f64, f64) {
     let spec = spec_with_one_group(|spec, group| {
         set_on_sigterm(spec, OnSigterm::Exit);
         let app = &mut spec.apps[AppId(0)];
         (app.reaction, app.latency) =
-            (Dist::Exponential { base: Span::ZERO, mean: MEAN_CLOSE_DELAY }, Dist::Fixed(Span::ZERO));
-        set_rate(group, 2);
+            (Dist::Exponential { base: Span::ZERO, mean: MEAN_LISTENER_CLOSE_DELAY }, Dist::Fixed(Span::ZERO));
+        set_request_rate(group, 2);
     });
-    let removal = Dist::Exponential { base: Span::ZERO, mean: MEAN_REMOVAL_DELAY };
+    let removal = Dist::Exponential { base: Span::ZERO, mean: MEAN_ENDPOINT_REMOVAL_DELAY };
     let (mut sum, mut squares) = (0.0, 0.0);
     for trial in 0..trials {
         let mut scene = Harness::new(spec.clone(), trial, 2);
         let pod = scene.pods[0];
         scene.set_endpoint(pod, Endpoint::Absent);
-        scene.act_at(1_000, |traffic, ctx| traffic.sigterm(pod, ctx));
+        scene.call_traffic_at(1_000, |traffic, ctx| traffic.sigterm(pod, ctx));
         let lag = removal.sample(&mut Draws::new(trial, 1).at(0, Name::new("removal"), 0));
-        // `Harness` takes times in whole milliseconds.
+        // Round the lag to whole milliseconds, which `Harness` requires.
         let lag = (lag.as_nanos() + 500_000) / 1_000_000;
         scene.sync_client_rules(1_000 + lag);
-        let ledger = scene.finish(1_000 + lag);
+        let ledger = scene.finish_run_at(1_000 + lag);
         let refused = ledger.lost_by(Loss::Refused) as f64;
         sum += refused;
         squares += refused * refused;
@@ -43,24 +43,38 @@ fn simulated_refusals(trials: u64) -> (f64, f64) {
     (mean, normal_quantile(0.999_95) * deviation)
 }
 
-/// Returns the expected number of refused requests. The pod gets one request per second. The rule update comes after
-/// the close with probability c / (c + r), and then lags by an exponential time with rate r.
-fn expected_refusals() -> f64 {
-    let [c, r] = [MEAN_CLOSE_DELAY, MEAN_REMOVAL_DELAY].map(|mean| 1.0 / mean.as_secs_f64());
+/// Returns the expected number of refused requests, at one request per second to the pod. If c and r are the rates of
+/// the listener close and the kube-proxy update, the update comes last with probability c / (c + r), by 1 / r on
+/// average.
+fn expected_refused_requests() -> f64 {
+    let [c, r] = [MEAN_LISTENER_CLOSE_DELAY, MEAN_ENDPOINT_REMOVAL_DELAY].map(|mean| 1.0 / mean.as_secs_f64());
     c / (r * (c + r))
 }
 
 #[test]
 fn refusals_before_endpoint_removal_match_the_closed_form() {
-    let (mean, half) = simulated_refusals(40_000);
-    assert!((mean - expected_refusals()).abs() < half, "{} instead of {mean} +- {half}", expected_refusals());
-    assert!(half < 0.04 * expected_refusals(), "{half} is too wide");
+    let (mean, half) = simulated_refused_requests(40_000);
+    assert!(
+        (mean - expected_refused_requests()).abs() < half,
+        "{} instead of {mean} +- {half}",
+        expected_refused_requests()
+    );
+    assert!(half < 0.04 * expected_refused_requests(), "{half} is too wide");
 }
 
 #[test]
 #[ignore = "takes minutes: .ci/soak closed-forms"]
 fn refusals_over_a_million_trials_match_the_closed_form() {
-    let (mean, half) = simulated_refusals(1_000_000);
-    println!("refused requests: {:.4}, simulated {:.4} to {:.4}", expected_refusals(), mean - half, mean + half);
-    assert!((mean - expected_refusals()).abs() < half, "{} instead of {mean} +- {half}", expected_refusals());
+    let (mean, half) = simulated_refused_requests(1_000_000);
+    println!(
+        "refused requests: {:.4}, simulated {:.4} to {:.4}",
+        expected_refused_requests(),
+        mean - half,
+        mean + half
+    );
+    assert!(
+        (mean - expected_refused_requests()).abs() < half,
+        "{} instead of {mean} +- {half}",
+        expected_refused_requests()
+    );
 }

@@ -30,7 +30,7 @@ fn load_balancer_spec(policy: ExternalPolicy) -> ServiceBalancerSpec {
     }
 }
 
-fn with_external_clients(policy: ExternalPolicy) -> Harness {
+fn external_clients_harness(policy: ExternalPolicy) -> Harness {
     let spec = spec_with_one_group(|spec, group| {
         group.place = Place::Outside;
         group.arrivals = Arrivals::Constant;
@@ -39,10 +39,10 @@ fn with_external_clients(policy: ExternalPolicy) -> Harness {
     Harness::new(spec, 2, 2)
 }
 
-fn set_targets(harness: &mut Harness, millis: u64, targets: Vec<Target>) {
+fn set_lb_targets(harness: &mut Harness, millis: u64, targets: Vec<Target>) {
     harness.run_until(millis);
     *harness.fake.targets.of_mut(AppId(0)) = targets;
-    harness.act_at(millis, |traffic, ctx| traffic.targets_changed(AppId(0), ctx));
+    harness.call_traffic_at(millis, |traffic, ctx| traffic.targets_changed(AppId(0), ctx));
 }
 
 #[test]
@@ -55,9 +55,9 @@ fn a_service_without_endpoints_refuses_at_once() {
     scene.sync_client_rules(10_000);
     scene.set_endpoint(scene.pods[0], Endpoint::Ready);
     scene.sync_client_rules(12_000);
-    let ledger = scene.finish(20_000);
+    let ledger = scene.finish_run_at(20_000);
     assert_eq!(ledger.lost_by(Loss::NoEndpoint), 200);
-    // The 4 to 12 ms between the filter and nat commits lose up to two more requests.
+    // The 4 to 12 ms between kube-proxy's iptables filter and nat commits lose up to two more requests.
     assert!(ledger.lost_in_all() <= 202 && ledger.lost_by(Loss::BlackHole) + 200 == ledger.lost_in_all());
     assert_eq!(ledger.exposed, ledger.longest_outage);
     assert!((4..=12).contains(&(ledger.exposed - Span::secs(2)).as_nanos().div_ceil(1_000_000)), "{}", ledger.exposed);
@@ -72,7 +72,7 @@ fn only_newer_kube_proxies_fall_back_to_terminating_endpoints() {
         apply_to_store(&mut scene.fake, &Change::RegisterNode { node: client, version });
         scene.set_endpoint(scene.pods[0], Endpoint::Terminating);
         scene.sync_client_rules(10_000);
-        scene.finish(20_000).lost_by(Loss::NoEndpoint)
+        scene.finish_run_at(20_000).lost_by(Loss::NoEndpoint)
     };
     assert_eq!(lost(Version::new(1, 26, 0)), 0);
     assert!(lost(Version::new(1, 25, 16)) > 800);
@@ -80,45 +80,45 @@ fn only_newer_kube_proxies_fall_back_to_terminating_endpoints() {
 
 #[test]
 fn a_load_balancer_without_targets_loses_every_request() {
-    let mut scene = with_external_clients(ExternalPolicy::Cluster);
+    let mut scene = external_clients_harness(ExternalPolicy::Cluster);
     let node = scene.workers[0];
-    set_targets(&mut scene, 5_000, vec![Target::Node(node)]);
-    let ledger = scene.finish(10_000);
+    set_lb_targets(&mut scene, 5_000, vec![Target::Node(node)]);
+    let ledger = scene.finish_run_at(10_000);
     assert_eq!((ledger.lost_in_all(), ledger.lost_by(Loss::NoTarget)), (500, 500));
 }
 
 #[test]
 fn a_node_without_a_local_pod_drops_requests_under_the_local_policy() {
     let lost = |policy| {
-        let mut scene = with_external_clients(policy);
+        let mut scene = external_clients_harness(policy);
         let (bare, node) = (scene.client_node, scene.workers[0]);
-        set_targets(&mut scene, 0, vec![Target::Node(bare), Target::Node(node)]);
-        scene.finish(10_000).lost_by(Loss::BlackHole)
+        set_lb_targets(&mut scene, 0, vec![Target::Node(bare), Target::Node(node)]);
+        scene.finish_run_at(10_000).lost_by(Loss::BlackHole)
     };
     assert_eq!(lost(ExternalPolicy::Cluster), 0);
-    // Expect half of the 1000 requests, within five standard deviations.
+    // With `externalTrafficPolicy: Local`, expect to lose half of the 1000 requests, within five standard deviations.
     assert!(lost(ExternalPolicy::Local).abs_diff(500) < 80);
 }
 
 #[test]
 fn a_pod_target_needs_no_kube_proxy_rules() {
-    let mut scene = with_external_clients(ExternalPolicy::Cluster);
+    let mut scene = external_clients_harness(ExternalPolicy::Cluster);
     let pod = scene.pods[1];
-    set_targets(&mut scene, 0, vec![Target::Pod(pod)]);
+    set_lb_targets(&mut scene, 0, vec![Target::Pod(pod)]);
     for pod in scene.pods.clone() {
         scene.set_endpoint(pod, Endpoint::Absent);
     }
     scene.sync_client_rules(5_000);
-    assert_eq!(scene.finish(10_000).lost_in_all(), 0);
+    assert_eq!(scene.finish_run_at(10_000).lost_in_all(), 0);
 }
 
 #[test]
 fn an_unreachable_target_node_black_holes_its_share_of_requests() {
-    let mut scene = with_external_clients(ExternalPolicy::Cluster);
+    let mut scene = external_clients_harness(ExternalPolicy::Cluster);
     let (bare, node) = (scene.client_node, scene.workers[0]);
-    set_targets(&mut scene, 0, vec![Target::Node(bare), Target::Node(node)]);
+    set_lb_targets(&mut scene, 0, vec![Target::Node(bare), Target::Node(node)]);
     scene.set_network_link(bare, false, 10_000);
-    let ledger = scene.finish(20_000);
+    let ledger = scene.finish_run_at(20_000);
     assert!(ledger.lost_by(Loss::BlackHole).abs_diff(500) < 80, "{ledger:?}");
     assert_eq!(ledger.lost_in_all(), ledger.lost_by(Loss::BlackHole));
 }
@@ -136,9 +136,9 @@ fn in_cluster_clients_start_and_stop_with_their_pods() {
     let mut scene = Harness::new(spec, 2, 2);
     // The client pod listens from 10.5 s and is killed at 20.5 s. No requests are sent outside that period.
     let front = scene.start_pod(SetId(1), 0, 10_000);
-    scene.act_at(20_500, |traffic, ctx| traffic.sigkill(front, ctx));
-    let ledger = scene.finish(40_000);
+    scene.call_traffic_at(20_500, |traffic, ctx| traffic.sigkill(front, ctx));
+    let ledger = scene.finish_run_at(40_000);
     assert_eq!((ledger.sent, ledger.lost_in_all()), (1_000, 0));
-    // Requests sent in the last 5.5 ms before the kill are abandoned.
+    // Requests sent in the last 5.5 ms before the client pod is killed count as abandoned.
     assert!(ledger.abandoned <= 3 && ledger.in_flight == 0, "{ledger:?}");
 }

@@ -1,6 +1,6 @@
 //! Tests of the race between a pod stopping and its removal from the kube-proxy rules.
 
-use super::harness::{Harness, set_on_sigterm, set_rate, spec_with_one_group, use_keep_alive};
+use super::harness::{Harness, set_on_sigterm, set_request_rate, spec_with_one_group, use_keep_alive};
 use crate::base::Span;
 use crate::world::messages::effects::Notice;
 use crate::world::messages::fact::{Fact, Loss};
@@ -14,7 +14,7 @@ fn run_pod_deletion(
 ) -> (crate::world::traffic::Ledger, Harness) {
     let mut scene = Harness::new(spec, seed, 4);
     scene.delete_first_pod(rule_update_lag_ms);
-    let ledger = scene.finish(60_000);
+    let ledger = scene.finish_run_at(60_000);
     (ledger, scene)
 }
 
@@ -22,14 +22,14 @@ fn run_pod_deletion(
 fn an_exit_without_pre_stop_causes_refusals_resets_and_black_holes() {
     let spec = spec_with_one_group(|spec, group| {
         set_on_sigterm(spec, OnSigterm::Exit);
-        set_rate(group, 400);
+        set_request_rate(group, 400);
     });
     let mut lost = [0; 4];
     const SEED_COUNT: u64 = 100;
     for seed in 0..SEED_COUNT {
         let mut scene = Harness::new(spec.clone(), seed, 4);
         scene.delete_first_pod(1_000);
-        let ledger = scene.finish(11_000);
+        let ledger = scene.finish_run_at(11_000);
         for (sum, loss) in lost.iter_mut().zip([Loss::Refused, Loss::Reset, Loss::BlackHole, Loss::NoEndpoint]) {
             *sum += ledger.lost_by(loss);
         }
@@ -52,7 +52,7 @@ fn losses_grow_with_the_request_rate_and_the_endpoint_removal_lag() {
     let lost = |per_sec, lag| {
         let spec = spec_with_one_group(|spec, group| {
             set_on_sigterm(spec, OnSigterm::Exit);
-            set_rate(group, per_sec);
+            set_request_rate(group, per_sec);
         });
         run_pod_deletion(spec, 3, lag).0.expected_lost
     };
@@ -72,8 +72,8 @@ fn a_drain_after_endpoint_removal_puts_no_request_at_risk() {
         let pod = scene.pods[0];
         scene.set_endpoint(pod, Endpoint::Absent);
         scene.sync_client_rules(10_100);
-        scene.act_at(15_000, |traffic, ctx| traffic.sigterm(pod, ctx));
-        let ledger = scene.finish(60_000);
+        scene.call_traffic_at(15_000, |traffic, ctx| traffic.sigterm(pod, ctx));
+        let ledger = scene.finish_run_at(60_000);
         assert_eq!((ledger.lost_in_all(), ledger.exposed), (0, Span::ZERO), "{connections:?}");
         assert_eq!(ledger.expected_lost, 0.0);
         assert!(scene.notices.contains(&Notice::ContainerExited(pod)));
@@ -87,14 +87,14 @@ fn idempotent_keep_alive_requests_survive_the_idle_close_race() {
     let spec = spec_with_one_group(|spec, group| {
         set_on_sigterm(spec, OnSigterm::CloseIdle);
         use_keep_alive(group, true);
-        set_rate(group, 100_000);
+        set_request_rate(group, 100_000);
     });
     let mut scene = Harness::new(spec, 7, 4);
     let pod = scene.pods[0];
     scene.set_endpoint(pod, Endpoint::Absent);
     scene.sync_client_rules(10_000);
-    scene.act_at(15_000, |traffic, ctx| traffic.sigterm(pod, ctx));
-    let ledger = scene.finish(20_000);
+    scene.call_traffic_at(15_000, |traffic, ctx| traffic.sigterm(pod, ctx));
+    let ledger = scene.finish_run_at(20_000);
     assert_eq!((ledger.lost_in_all(), ledger.exposed), (0, Span::ZERO));
     assert_eq!(ledger.sent, ledger.attempts);
 }
@@ -105,7 +105,7 @@ fn non_idempotent_requests_lose_the_idle_close_race_for_one_network_delay() {
         spec_with_one_group(|spec, group| {
             set_on_sigterm(spec, OnSigterm::CloseIdle);
             use_keep_alive(group, false);
-            set_rate(group, per_sec);
+            set_request_rate(group, per_sec);
         })
     };
     let run = |per_sec, seed| {
@@ -113,15 +113,15 @@ fn non_idempotent_requests_lose_the_idle_close_race_for_one_network_delay() {
         let pod = scene.pods[0];
         scene.set_endpoint(pod, Endpoint::Absent);
         scene.sync_client_rules(10_000);
-        scene.act_at(15_000, |traffic, ctx| traffic.sigterm(pod, ctx));
-        scene.finish(20_000)
+        scene.call_traffic_at(15_000, |traffic, ctx| traffic.sigterm(pod, ctx));
+        scene.finish_run_at(20_000)
     };
     let mut lost = 0;
     let mut expected = 0.0;
     for seed in 0..40 {
         let ledger = run(100_000, seed);
         assert_eq!(ledger.lost_in_all(), ledger.lost_by(Loss::Reset));
-        // The time at risk is one network delay, or zero if no connection went to the pod.
+        // Requests are at risk for one network delay, or not at all if no connection went to the pod.
         assert!(ledger.exposed == Span::micros(500) || ledger.exposed.is_zero());
         lost += ledger.lost_in_all();
         expected += ledger.expected_lost;
@@ -136,7 +136,7 @@ fn expected_losses_equal_the_mean_over_seeds() {
     for keeps in [false, true] {
         let spec = spec_with_one_group(|spec, group| {
             set_on_sigterm(spec, OnSigterm::Exit);
-            set_rate(group, 300);
+            set_request_rate(group, 300);
             if keeps {
                 use_keep_alive(group, false);
             }
@@ -161,17 +161,17 @@ fn time_at_risk_does_not_depend_on_the_request_rate() {
     let exposed = |per_sec| {
         let spec = spec_with_one_group(|spec, group| {
             set_on_sigterm(spec, OnSigterm::Exit);
-            set_rate(group, per_sec);
+            set_request_rate(group, per_sec);
         });
         run_pod_deletion(spec, 3, 150).0.exposed
     };
-    // The time at risk runs from 5.5 ms before the exit until the rules are updated at 150 ms.
+    // Requests are at risk from 5.5 ms before the pod's exit until the kube-proxy rules are updated at 150 ms.
     assert_eq!(exposed(1), Span::micros(150_500));
     assert_eq!(exposed(1_000_000), exposed(1));
     let holed = |per_sec| {
         let spec = spec_with_one_group(|spec, group| {
             set_on_sigterm(spec, OnSigterm::Exit);
-            set_rate(group, per_sec);
+            set_request_rate(group, per_sec);
         });
         run_pod_deletion(spec, 3, 1_000).0.exposed
     };
@@ -184,11 +184,11 @@ fn a_graceful_exit_takes_longer_with_more_requests_in_flight() {
     let exit = |per_sec| {
         let spec = spec_with_one_group(|spec, group| {
             set_on_sigterm(spec, OnSigterm::CloseIdle);
-            set_rate(group, per_sec);
+            set_request_rate(group, per_sec);
         });
         let mut scene = Harness::new(spec, 3, 1);
         let pod = scene.pods[0];
-        scene.act_at(10_000, |traffic, ctx| traffic.sigterm(pod, ctx));
+        scene.call_traffic_at(10_000, |traffic, ctx| traffic.sigterm(pod, ctx));
         let mut now = 10_005;
         while !scene.notices.contains(&Notice::ContainerExited(pod)) {
             scene.run_until(now);
@@ -205,23 +205,24 @@ fn connections_between_the_filter_and_nat_commits_are_black_holed() {
     for settling in [Settling::Interval, Settling::PerRequest] {
         let spec = spec_with_one_group(|spec, group| {
             set_on_sigterm(spec, OnSigterm::Exit);
-            set_rate(group, 10_000);
+            set_request_rate(group, 10_000);
             group.settling = settling;
         });
         let mut scene = Harness::new(spec, 1, 1);
         let pod = scene.pods[0];
         scene.set_endpoint(pod, Endpoint::Absent);
         scene.sync_client_rules(1_000);
-        scene.act_at(1_000, |traffic, ctx| traffic.sigterm(pod, ctx));
+        scene.call_traffic_at(1_000, |traffic, ctx| traffic.sigterm(pod, ctx));
         scene.add_ready_pod(0, 1_200);
         scene.sync_client_rules(2_000);
-        let ledger = scene.finish(2_500);
-        // The 4 to 12 ms between the filter and nat commits black-hole 40 to 120 requests at 10,000 per second.
+        let ledger = scene.finish_run_at(2_500);
+        // The 4 to 12 ms between the iptables filter and nat commits black-hole 40 to 120 requests at 10,000 per
+        // second.
         let (hole, nobody) = (ledger.lost_by(Loss::BlackHole), ledger.lost_by(Loss::NoEndpoint));
         assert!((25..=150).contains(&hole) && (9_600..=10_400).contains(&nobody), "{settling:?}: {hole}, {nobody}");
-        // Adding a second endpoint loses nothing, because the nat table already forwards.
+        // Adding a second endpoint loses no request, because the iptables nat table already forwards.
         scene.add_ready_pod(0, 2_600);
         scene.sync_client_rules(3_000);
-        assert_eq!(scene.finish(3_500).lost_by(Loss::BlackHole), hole);
+        assert_eq!(scene.finish_run_at(3_500).lost_by(Loss::BlackHole), hole);
     }
 }

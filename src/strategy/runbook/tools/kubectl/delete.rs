@@ -10,13 +10,13 @@ use crate::strategy::machinery::parts::WATCHES;
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, ExitResult, PollSchedule, RunningCommand, StartResult, continue_as_running_command,
 };
-use crate::strategy::runbook::tools::arguments::{Arguments, UsageError};
+use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::world::ids::PodId;
 use crate::world::messages::command::Command;
 use crate::world::store::ApiError;
 
-/// The grace period of `--now`, and of `--grace-period=0` without `--force`.
-const SHORTEST_GRACE_PERIOD: Span = Span::secs(1);
+/// The pod grace period of `kubectl delete --now`, and of `--grace-period=0` without `--force`.
+const KUBECTL_NOW_GRACE_PERIOD: Span = Span::secs(1);
 
 #[derive(Debug)]
 pub(crate) struct DeleteCommand {
@@ -28,15 +28,15 @@ pub(crate) struct DeleteCommand {
     ignores_missing: bool,
 }
 
-pub(super) fn parse(arguments: &mut Arguments, namespace: String) -> Result<DeleteCommand, UsageError> {
+pub(super) fn parse_delete(arguments: &mut CommandArguments, namespace: String) -> Result<DeleteCommand, UsageError> {
     let given = span_from_seconds_flag(arguments.take_integer_flag("--grace-period")?);
-    let given = arguments.take_bool_flag(&["--now"])?.then_some(SHORTEST_GRACE_PERIOD).or(given);
+    let given = arguments.take_bool_flag(&["--now"])?.then_some(KUBECTL_NOW_GRACE_PERIOD).or(given);
     let grace = match (arguments.take_bool_flag(&["--force"])?, given) {
         (true, None | Some(Span::ZERO)) => Some(Span::ZERO),
         (true, Some(_)) => {
             return Err(UsageError::new("--force cannot have a grace period above 0", "remove one of the flags"));
         }
-        (false, given) => given.map(|grace| grace.max(SHORTEST_GRACE_PERIOD)),
+        (false, given) => given.map(|grace| grace.max(KUBECTL_NOW_GRACE_PERIOD)),
     };
     let waits = arguments.take_optional_bool(&["--wait"])?.unwrap_or(true);
     let timeout = arguments.take_duration_flag(&["--timeout"])?.filter(|timeout| !timeout.is_zero());
@@ -47,10 +47,10 @@ pub(super) fn parse(arguments: &mut Arguments, namespace: String) -> Result<Dele
 }
 
 /// The length of the random suffix in a pod's name. Source: kubernetes apiserver pkg/storage/names, `randomLength`.
-const GENERATED_SUFFIX_LENGTH: usize = 5;
+const POD_NAME_SUFFIX_LENGTH: usize = 5;
 
 fn has_generated_suffix(pod_name: &str) -> bool {
-    pod_name.rsplit_once('-').is_some_and(|(_, suffix)| suffix.len() == GENERATED_SUFFIX_LENGTH)
+    pod_name.rsplit_once('-').is_some_and(|(_, suffix)| suffix.len() == POD_NAME_SUFFIX_LENGTH)
 }
 
 impl DeleteCommand {
@@ -65,7 +65,7 @@ impl DeleteCommand {
         }
         // kubectl deletes the named pods that exist even if another named pod does not.
         let missing = self.selection.pods(context).err().filter(|_| !self.ignores_missing);
-        continue_as_running_command(RunningDelete {
+        continue_as_running_command(RunningPodDelete {
             grace_period: self.grace_period,
             to_await: if self.waits { pods.clone() } else { Vec::new() },
             to_delete: pods.into(),
@@ -77,19 +77,19 @@ impl DeleteCommand {
 }
 
 #[derive(Clone, Debug)]
-struct RunningDelete {
+struct RunningPodDelete {
     grace_period: Option<Span>,
     to_delete: VecDeque<PodId>,
     /// The ID of the request for the first pod in `to_delete`, once it is sent.
     request_id: Option<u32>,
-    /// The pods that must be gone before the command returns.
+    /// The pods that must be gone before `kubectl delete` returns.
     to_await: Vec<PodId>,
     poll_schedule: PollSchedule,
     /// The NotFound error to report if the command names a pod that does not exist.
     not_found_error: Option<CommandError>,
 }
 
-impl RunningCommand for RunningDelete {
+impl RunningCommand for RunningPodDelete {
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
         while let Some(&pod) = self.to_delete.front() {
             let order = *self

@@ -11,7 +11,7 @@ use crate::strategy::drain::{Drain, DrainError, DrainSettings, Drained, SkipWait
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, ExitResult, RunningCommand, StartResult, continue_as_running_command,
 };
-use crate::strategy::runbook::tools::arguments::{Arguments, UsageError};
+use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::command::Command;
 use crate::world::messages::fact::{StepPhase, Unit};
@@ -36,7 +36,7 @@ pub(crate) struct CordonOrDrainCommand {
     pub(super) drain: Option<DrainSettings>,
 }
 
-pub(super) fn parse(arguments: &mut Arguments, verb: &str) -> Result<CordonOrDrainCommand, UsageError> {
+pub(super) fn parse_drain(arguments: &mut CommandArguments, verb: &str) -> Result<CordonOrDrainCommand, UsageError> {
     let drain = (verb == "drain").then(|| drain_settings(arguments)).transpose()?;
     let operands = arguments.take_operands(1.., "the names of nodes")?;
     let nodes = operands.iter().map(|name| name.strip_prefix("node/").unwrap_or(name).to_owned()).collect_vec();
@@ -48,7 +48,7 @@ pub(super) fn span_from_seconds_flag(flag: Option<i32>) -> Option<Span> {
     u64::try_from(flag?).ok().map(Span::secs)
 }
 
-fn drain_settings(arguments: &mut Arguments) -> Result<DrainSettings, UsageError> {
+fn drain_settings(arguments: &mut CommandArguments) -> Result<DrainSettings, UsageError> {
     let skip_after = span_from_seconds_flag(arguments.take_integer_flag("--skip-wait-for-delete-timeout")?)
         .filter(|after| !after.is_zero());
     Ok(DrainSettings {
@@ -84,11 +84,11 @@ struct RunningCordonOrDrain {
     settings: Option<DrainSettings>,
     /// The nodes that are yet to be cordoned or uncordoned.
     to_patch: VecDeque<NodeId>,
-    /// The ID of the request for the first node in `to_patch`, once it is sent.
+    /// The ID of the cordon or uncordon request for the first node in `to_patch`, once it is sent.
     request_id: Option<u32>,
     to_drain: VecDeque<NodeId>,
     current: Option<NodeDrain>,
-    /// The first failed drain.
+    /// The error of the first node drain that failed.
     failure: Option<CommandError>,
 }
 
@@ -121,7 +121,7 @@ impl RunningCordonOrDrain {
             }
             if self.unschedulable {
                 context.enter_phase(Unit::Node(node), StepPhase::Cordoned);
-                // A request that times out may still be applied.
+                // Record the cordon before the response, because a request that times out may still be applied.
                 context.state.cordoned_by.insert(node, context.log_index);
             }
             let command = if self.unschedulable { Command::Cordon(node) } else { Command::Uncordon(node) };
@@ -143,7 +143,7 @@ struct NodeDrain {
     node: NodeId,
     settings: DrainSettings,
     drain: Drain,
-    /// The pods that are not known to be gone. `None` until the drain has listed them.
+    /// The pods to evict that are not known to be gone. `None` until the drain has listed them.
     pods: Option<Vec<PodId>>,
     /// Pods whose blocked eviction has already been printed. The real kubectl repeats the message at every retry.
     blocked: Vec<PodId>,

@@ -5,7 +5,7 @@ use crate::base::{Collect, DynSort, Id, Time};
 use crate::strategy::machinery::rollout::RolloutCounts;
 use crate::strategy::runbook::cluster::{DEFAULT_NAMESPACE, control_plane_nodes};
 use crate::strategy::runbook::context::{CommandContext, CommandError, ExitResult};
-use crate::strategy::runbook::tools::arguments::{Arguments, UsageError};
+use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::world::ids::{AppId, BudgetId, NodeId, PodId};
 use crate::world::messages::disturbance::MasterProcess;
 use crate::world::spec::BudgetRule;
@@ -29,16 +29,15 @@ pub(crate) struct GetCommand {
     has_header: bool,
 }
 
-/// One row of `kubectl get` output.
 struct TableRow {
     /// The object's namespace. Empty for a node.
     namespace: String,
     name: String,
-    /// The columns after the name.
+    /// The row's columns after the object's name.
     cells: Vec<String>,
 }
 
-pub(super) fn parse(arguments: &mut Arguments, namespace: String) -> Result<GetCommand, UsageError> {
+pub(super) fn parse_get(arguments: &mut CommandArguments, namespace: String) -> Result<GetCommand, UsageError> {
     let format = match arguments.take_flag_value(&["--output", "-o"])?.as_deref() {
         None => OutputFormat::Table,
         Some("wide") => OutputFormat::Wide,
@@ -56,7 +55,7 @@ pub(super) fn parse(arguments: &mut Arguments, namespace: String) -> Result<GetC
 impl GetCommand {
     pub(super) fn print(&self, context: &mut CommandContext<'_, '_, '_>) -> ExitResult {
         let resource = self.selection.resource;
-        let mut rows = self.rows(context)?;
+        let mut rows = self.table_rows(context)?;
         if self.selection.names.is_empty() {
             rows.dyn_sort_by(|one, other| (&one.namespace, &one.name).cmp(&(&other.namespace, &other.name)));
         }
@@ -91,7 +90,7 @@ impl GetCommand {
         }
     }
 
-    fn rows(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<TableRow>, CommandError> {
+    fn table_rows(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<TableRow>, CommandError> {
         let (selection, spec) = (&self.selection, context.actor_context.seen.spec);
         Ok(match selection.resource {
             ResourceKind::Node => {

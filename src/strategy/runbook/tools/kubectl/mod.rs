@@ -7,7 +7,7 @@ mod rollout;
 mod selection;
 mod wait;
 
-use super::arguments::{Arguments, UsageError};
+use super::arguments::{CommandArguments, UsageError};
 use crate::strategy::runbook::cluster::{DEFAULT_NAMESPACE, oldest_api_server_version};
 use crate::strategy::runbook::context::{CommandContext, StartResult};
 
@@ -15,24 +15,23 @@ use crate::strategy::runbook::context::{CommandContext, StartResult};
 pub(crate) enum KubectlCommand {
     Version,
     Get(get::GetCommand),
-    /// `cordon`, `uncordon` or `drain`.
     CordonOrDrain(Box<drain::CordonOrDrainCommand>),
     Delete(delete::DeleteCommand),
     Rollout(rollout::RolloutCommand),
     Wait(wait::WaitCommand),
 }
 
-pub(super) fn parse(arguments: &mut Arguments) -> Result<KubectlCommand, UsageError> {
+pub(super) fn parse_kubectl(arguments: &mut CommandArguments) -> Result<KubectlCommand, UsageError> {
     arguments.skip_flags_with_values(&["--context", "--kubeconfig"])?;
     let namespace = arguments.take_flag_value(&["--namespace", "-n"])?.unwrap_or_else(|| DEFAULT_NAMESPACE.to_owned());
     let verbs = ["get", "cordon", "uncordon", "drain", "delete", "rollout", "wait", "version"];
     Ok(match arguments.take_subcommand(&verbs)? {
         "version" => arguments.expect_end().map(|()| KubectlCommand::Version)?,
-        "get" => KubectlCommand::Get(get::parse(arguments, namespace)?),
-        "delete" => KubectlCommand::Delete(delete::parse(arguments, namespace)?),
-        "rollout" => KubectlCommand::Rollout(rollout::parse(arguments, namespace)?),
-        "wait" => KubectlCommand::Wait(wait::parse(arguments, namespace)?),
-        verb => KubectlCommand::CordonOrDrain(Box::new(drain::parse(arguments, verb)?)),
+        "get" => KubectlCommand::Get(get::parse_get(arguments, namespace)?),
+        "delete" => KubectlCommand::Delete(delete::parse_delete(arguments, namespace)?),
+        "rollout" => KubectlCommand::Rollout(rollout::parse_rollout(arguments, namespace)?),
+        "wait" => KubectlCommand::Wait(wait::parse_wait(arguments, namespace)?),
+        verb => KubectlCommand::CordonOrDrain(Box::new(drain::parse_drain(arguments, verb)?)),
     })
 }
 

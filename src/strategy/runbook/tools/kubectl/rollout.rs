@@ -12,7 +12,7 @@ use crate::strategy::machinery::rollout::{RolloutCounts, RolloutStatus, RolloutW
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, ExitResult, PollSchedule, RunningCommand, StartResult, continue_as_running_command,
 };
-use crate::strategy::runbook::tools::arguments::{Arguments, UsageError};
+use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::world::ids::AppId;
 use crate::world::messages::command::Command;
 use crate::world::spec::RolloutKind;
@@ -25,7 +25,7 @@ pub(crate) struct RolloutCommand {
     timeout: Option<Span>,
 }
 
-pub(super) fn parse(arguments: &mut Arguments, namespace: String) -> Result<RolloutCommand, UsageError> {
+pub(super) fn parse_rollout(arguments: &mut CommandArguments, namespace: String) -> Result<RolloutCommand, UsageError> {
     let restarts = arguments.take_subcommand(&["restart", "status"])? == "restart";
     let timeout = if restarts {
         None
@@ -80,7 +80,7 @@ struct RunningRolloutStatus {
     resource: ResourceKind,
     apps: VecDeque<AppId>,
     poll_schedule: PollSchedule,
-    /// The last progress that was printed.
+    /// The last rollout progress that `kubectl rollout status` printed.
     last_printed: Option<RolloutWait>,
 }
 

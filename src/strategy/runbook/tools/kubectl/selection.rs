@@ -1,9 +1,9 @@
 //! The objects that a kubectl command names, as in `pod web-0`, `deployment/web` or `pods -l app=web`.
 
 use crate::base::Collect;
-use crate::strategy::runbook::cluster::{is_visible_to_operator, visible_nodes};
+use crate::strategy::runbook::cluster::{is_listed_by_kubectl, kubectl_visible_nodes};
 use crate::strategy::runbook::context::{CommandContext, CommandError};
-use crate::strategy::runbook::tools::arguments::{Arguments, UsageError};
+use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::spec::{AppSpec, Keeper, WorkloadKind};
 
@@ -20,7 +20,6 @@ pub(super) enum ResourceKind {
     Pdb,
 }
 
-/// A resource's names in the Kubernetes API.
 struct ResourceNames {
     singular: &'static str,
     short: &'static str,
@@ -90,7 +89,7 @@ pub(super) struct ObjectSelection {
 impl ObjectSelection {
     /// Parses the label selector and the operands. The subcommand's own flags must already have been consumed.
     pub(super) fn parse(
-        arguments: &mut Arguments,
+        arguments: &mut CommandArguments,
         namespace: String,
         supported: &[ResourceKind],
     ) -> Result<ObjectSelection, UsageError> {
@@ -148,7 +147,7 @@ impl ObjectSelection {
 
     pub(super) fn nodes(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<NodeId>, CommandError> {
         if self.names.is_empty() {
-            Ok(visible_nodes(context.actor_context.seen).collect_vec())
+            Ok(kubectl_visible_nodes(context.actor_context.seen).collect_vec())
         } else {
             find_nodes(&self.names, context)
         }
@@ -166,7 +165,7 @@ impl ObjectSelection {
             .filter(|app| self.includes_namespace(context.namespace_of(*app)));
         let apps = apps.filter(matches).collect_vec();
         match self.workload.as_ref().filter(|_| apps.is_empty()) {
-            // The selector might match pod labels that are not simulated, so fail instead of selecting nothing.
+            // The label selector might match pod labels that are not simulated, so fail instead of selecting nothing.
             Some(name) => {
                 Err(CommandError::not_simulated(&format!("this namespace has no workload called \"{name}\""))
                     .with_fix("use the workload's name in the selector, and its namespace in -n"))
@@ -187,7 +186,7 @@ impl ObjectSelection {
     pub(super) fn pods(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<PodId>, CommandError> {
         let seen = context.actor_context.seen;
         let is_visible = |pod: &PodId| {
-            seen.pod(*pod).is_some_and(|pod| pod.node.is_none_or(|node| is_visible_to_operator(node, seen)))
+            seen.pod(*pod).is_some_and(|pod| pod.node.is_none_or(|node| is_listed_by_kubectl(node, seen)))
         };
         let pods = self.matching_workloads(context)?.into_iter().flat_map(|app| seen.store().pods_of(app)).copied();
         let is_called =
@@ -195,7 +194,7 @@ impl ObjectSelection {
         self.filter_by_names(pods.filter(is_visible).collect_vec(), is_called)
     }
 
-    /// Like [`ObjectSelection::pods`], but skips the names that no pod has.
+    /// Returns the selected pods like [`ObjectSelection::pods`], but skips the names that no pod has.
     pub(super) fn existing_pods(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<PodId>, CommandError> {
         let named = |name: &String| {
             ObjectSelection { names: vec![name.clone()], ..self.clone() }.pods(context).unwrap_or_default()
@@ -204,7 +203,6 @@ impl ObjectSelection {
     }
 }
 
-/// Looks up the nodes with the given names.
 pub(super) fn find_nodes(names: &[String], context: &CommandContext<'_, '_, '_>) -> Result<Vec<NodeId>, CommandError> {
     let find = |name: &String| {
         let node = context.state.nodes.find(name).filter(|node| context.actor_context.seen.node(*node).is_some());

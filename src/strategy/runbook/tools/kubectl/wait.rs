@@ -10,14 +10,14 @@ use crate::strategy::machinery::rollout::RolloutCounts;
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, ExitResult, PollSchedule, RunningCommand, StartResult, continue_as_running_command,
 };
-use crate::strategy::runbook::tools::arguments::{Arguments, UsageError};
+use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::reported::Reported;
 use crate::world::spec::RolloutKind;
 use crate::world::store::NodeReady;
 
 /// Default of `kubectl wait --timeout`.
-const DEFAULT_WAIT_TIMEOUT: Span = Span::secs(30);
+const KUBECTL_WAIT_DEFAULT_TIMEOUT: Span = Span::secs(30);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum WaitCondition {
@@ -35,7 +35,7 @@ pub(crate) struct WaitCommand {
     timeout: Span,
 }
 
-pub(super) fn parse(arguments: &mut Arguments, namespace: String) -> Result<WaitCommand, UsageError> {
+pub(super) fn parse_wait(arguments: &mut CommandArguments, namespace: String) -> Result<WaitCommand, UsageError> {
     let text = arguments.take_flag_value(&["--for"])?.unwrap_or_default();
     let (condition, resources): (WaitCondition, &[ResourceKind]) = match text.to_lowercase().trim_end_matches("=true") {
         "condition=ready" => (WaitCondition::Ready(NodeReady::True), &[ResourceKind::Node, ResourceKind::Pod]),
@@ -48,7 +48,7 @@ pub(super) fn parse(arguments: &mut Arguments, namespace: String) -> Result<Wait
             return Err(UsageError::unsupported(&format!("kubectl wait --for={text}"), &text, &supported));
         }
     };
-    let timeout = arguments.take_duration_flag(&["--timeout"])?.unwrap_or(DEFAULT_WAIT_TIMEOUT);
+    let timeout = arguments.take_duration_flag(&["--timeout"])?.unwrap_or(KUBECTL_WAIT_DEFAULT_TIMEOUT);
     let has_all = arguments.take_bool_flag(&["--all"])?;
     Ok(WaitCommand {
         selection: ObjectSelection::parse(arguments, namespace, resources)?.require_name_or_all(has_all)?,
@@ -60,23 +60,23 @@ pub(super) fn parse(arguments: &mut Arguments, namespace: String) -> Result<Wait
 impl WaitCommand {
     pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> StartResult {
         let (selection, condition) = (&self.selection, self.condition);
-        let objects: VecDeque<AwaitedObject> = match (condition, selection.resource) {
+        let objects: VecDeque<KubectlWaitObject> = match (condition, selection.resource) {
             (WaitCondition::Deleted, _) => {
-                selection.existing_pods(context)?.into_iter().map(AwaitedObject::Pod).collect()
+                selection.existing_pods(context)?.into_iter().map(KubectlWaitObject::Pod).collect()
             }
             (WaitCondition::Available, _) => {
-                selection.workloads(context)?.into_iter().map(AwaitedObject::Deployment).collect()
+                selection.workloads(context)?.into_iter().map(KubectlWaitObject::Deployment).collect()
             }
             (WaitCondition::Ready(_), ResourceKind::Node) => {
-                selection.nodes(context)?.into_iter().map(AwaitedObject::Node).collect()
+                selection.nodes(context)?.into_iter().map(KubectlWaitObject::Node).collect()
             }
-            (WaitCondition::Ready(_), _) => selection.pods(context)?.into_iter().map(AwaitedObject::Pod).collect(),
+            (WaitCondition::Ready(_), _) => selection.pods(context)?.into_iter().map(KubectlWaitObject::Pod).collect(),
         };
         if objects.is_empty() && condition != WaitCondition::Deleted {
             return Err(CommandError::new("error: no matching resources found"));
         }
         let watch = PollSchedule::new(context.actor_context.now(), WATCHES, Some(self.timeout));
-        continue_as_running_command(RunningWait {
+        continue_as_running_command(RunningKubectlWait {
             resource: selection.resource,
             objects,
             condition,
@@ -86,26 +86,26 @@ impl WaitCommand {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum AwaitedObject {
+enum KubectlWaitObject {
     Node(NodeId),
     Pod(PodId),
     Deployment(AppId),
 }
 
-impl AwaitedObject {
+impl KubectlWaitObject {
     fn name(self, context: &CommandContext<'_, '_, '_>) -> String {
         match self {
-            AwaitedObject::Node(node) => context.node_name(node).to_owned(),
-            AwaitedObject::Pod(pod) => context.pod_name(pod),
-            AwaitedObject::Deployment(app) => context.workload_name(app),
+            KubectlWaitObject::Node(node) => context.node_name(node).to_owned(),
+            KubectlWaitObject::Pod(pod) => context.pod_name(pod),
+            KubectlWaitObject::Deployment(app) => context.workload_name(app),
         }
     }
 
     /// Whether the object meets `condition`. `None` if it no longer exists.
-    fn meets(self, condition: WaitCondition, cluster_view: &Reported<'_>) -> Option<bool> {
+    fn meets_condition(self, condition: WaitCondition, cluster_view: &Reported<'_>) -> Option<bool> {
         Some(match self {
-            AwaitedObject::Node(node) => condition == WaitCondition::Ready(cluster_view.node(node)?.ready),
-            AwaitedObject::Pod(pod) => {
+            KubectlWaitObject::Node(node) => condition == WaitCondition::Ready(cluster_view.node(node)?.ready),
+            KubectlWaitObject::Pod(pod) => {
                 condition
                     == WaitCondition::Ready(if cluster_view.pod(pod)?.ready {
                         NodeReady::True
@@ -113,7 +113,7 @@ impl AwaitedObject {
                         NodeReady::False
                     })
             }
-            AwaitedObject::Deployment(app) => {
+            KubectlWaitObject::Deployment(app) => {
                 let (rollout, wanted) = (&cluster_view.spec.apps[app].rollout, cluster_view.pods_wanted(app));
                 let spare = if rollout.kind == RolloutKind::Recreate {
                     0
@@ -127,20 +127,20 @@ impl AwaitedObject {
 }
 
 #[derive(Clone, Debug)]
-struct RunningWait {
+struct RunningKubectlWait {
     resource: ResourceKind,
     /// The objects that have not met the condition yet. kubectl waits for them one after another.
-    objects: VecDeque<AwaitedObject>,
+    objects: VecDeque<KubectlWaitObject>,
     condition: WaitCondition,
     poll_schedule: PollSchedule,
 }
 
-impl RunningCommand for RunningWait {
+impl RunningCommand for RunningKubectlWait {
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
         let seen = context.actor_context.seen;
         while let Some(&object) = self.objects.front() {
             let name = object.name(context);
-            match if seen.api.is_ok() { object.meets(self.condition, seen) } else { Some(false) } {
+            match if seen.api.is_ok() { object.meets_condition(self.condition, seen) } else { Some(false) } {
                 None if self.condition != WaitCondition::Deleted => {
                     return Some(Err(self.resource.not_found_error(&name)));
                 }
@@ -154,7 +154,7 @@ impl RunningCommand for RunningWait {
                             CommandError::new(format!("error: {why}")).with_fix("wait with a longer --timeout")
                         ));
                     }
-                    if let AwaitedObject::Deployment(app) = object {
+                    if let KubectlWaitObject::Deployment(app) = object {
                         context.actor_context.until(RolloutCounts::count_pods_of(app, seen).next_available_at);
                     }
                     return None;

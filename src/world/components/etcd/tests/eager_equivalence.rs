@@ -3,12 +3,12 @@
 
 use proptest::prelude::*;
 
-use super::script::{ActionScript, any_config, any_membership_script, any_script};
+use super::script::{EtcdActionScript, any_etcd_test_config, any_fault_script, any_membership_script};
 use super::*;
 
 /// Runs a script and returns all emitted notices and trace events, sorted by time and then by text, and the number of
 /// events processed.
-fn run_and_record_outputs(setup: HarnessConfig, seed: u64, script: &ActionScript) -> (Vec<(Time, String)>, u64) {
+fn run_and_record_outputs(setup: HarnessConfig, seed: u64, script: &EtcdActionScript) -> (Vec<(Time, String)>, u64) {
     let mut lab = setup.build(seed);
     lab.run_script(script);
     let notices = lab.notices.iter().map(|(at, notice)| (*at, format!("{notice:?}")));
@@ -27,14 +27,14 @@ proptest! {
     // terms, on when members stop and resume serving, and on the outcome of every write.
     #[test]
     fn simulating_every_raft_message_gives_the_same_results_under_faults(
-        (setup, seed) in any_config(), script in any_script(40),
+        (setup, seed) in any_etcd_test_config(), script in any_fault_script(40),
     ) {
         assert_eager_mode_gives_same_results(setup, seed, &script)?;
     }
 
     #[test]
     fn simulating_every_raft_message_gives_the_same_results_as_members_change(
-        (setup, seed) in any_config(), script in any_membership_script(40)
+        (setup, seed) in any_etcd_test_config(), script in any_membership_script(40)
     ) {
         assert_eager_mode_gives_same_results(setup, seed, &script)?;
     }
@@ -43,7 +43,7 @@ proptest! {
 fn assert_eager_mode_gives_same_results(
     setup: HarnessConfig,
     seed: u64,
-    script: &ActionScript,
+    script: &EtcdActionScript,
 ) -> Result<(), TestCaseError> {
     let (usual, events) = run_and_record_outputs(setup, seed, script);
     let (eager, eager_events) =

@@ -1,7 +1,7 @@
 use super::*;
 
 /// Returns the sorted times, in seconds, from killing the leader until a new one is elected, for `seeds` seeds.
-fn election_times(setup: HarnessConfig, seeds: u64) -> Vec<f64> {
+fn election_durations_secs(setup: HarnessConfig, seeds: u64) -> Vec<f64> {
     let mut gaps: Vec<f64> = (0..seeds)
         .map(|seed| {
             let mut lab = setup.build(seed);
@@ -18,7 +18,7 @@ fn election_times(setup: HarnessConfig, seeds: u64) -> Vec<f64> {
 }
 
 fn assert_election_times(setup: HarnessConfig, [mean, p50, p90, p99]: [f64; 4]) {
-    let gaps = election_times(setup, 2_000);
+    let gaps = election_durations_secs(setup, 2_000);
     let quantile = |q: f64| gaps[((gaps.len() as f64 * q) as usize).min(gaps.len() - 1)];
     let ours = [gaps.iter().sum::<f64>() / gaps.len() as f64, quantile(0.5), quantile(0.9), quantile(0.99)];
     let near = ours.iter().zip([mean, p50, p90, p99]).all(|(ours, real)| (ours / real - 1.0).abs() < 0.15);

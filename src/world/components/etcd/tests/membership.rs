@@ -3,12 +3,12 @@
 
 use proptest::prelude::*;
 
-use super::script::{any_config, any_membership_script};
+use super::script::{any_etcd_test_config, any_membership_script};
 use super::*;
 use crate::world::messages::membership::Membership;
 
 /// The etcd version of Kubernetes 1.14, which does not support learners.
-const VERSION_WITHOUT_LEARNERS: Version = Version::new(3, 3, 10);
+const ETCD_VERSION_WITHOUT_LEARNERS: Version = Version::new(3, 3, 10);
 
 fn running_cluster(members: u32, version: Version) -> Harness {
     let mut lab = HarnessConfig::new(members, version).build(1);
@@ -93,7 +93,7 @@ fn only_one_learner_is_allowed_and_none_before_etcd_3_4() {
     assert_eq!(lab.change_membership(MemberChange::AddLearner(other), 2), Err(MemberRefusal::Pending));
     lab.run_for(Span::secs(1));
     assert_eq!(lab.change_membership(MemberChange::AddLearner(other), 3), Err(MemberRefusal::TooManyLearners));
-    let mut old = self::running_cluster(3, VERSION_WITHOUT_LEARNERS);
+    let mut old = self::running_cluster(3, ETCD_VERSION_WITHOUT_LEARNERS);
     let new = old.allocate_member_id();
     assert_eq!(old.change_membership(MemberChange::AddLearner(new), 1), Err(MemberRefusal::NoLearners));
     assert_eq!(old.change_membership(MemberChange::AddVoter(new), 2), Ok(()));
@@ -102,7 +102,7 @@ fn only_one_learner_is_allowed_and_none_before_etcd_3_4() {
 // To replace a failed member, it must be removed before the new one is added.
 #[test]
 fn a_voter_is_not_added_while_one_of_three_is_down_and_the_dead_one_may_be_removed() {
-    let mut lab = running_cluster(3, VERSION_WITHOUT_LEARNERS);
+    let mut lab = running_cluster(3, ETCD_VERSION_WITHOUT_LEARNERS);
     let dead = lab.follower();
     lab.send_signal(dead, Signal::Kill);
     lab.run_for(Span::secs(10));
@@ -141,7 +141,7 @@ fn a_membership_change_needs_peers_connected_for_five_seconds() {
 // with exactly 3 running.
 #[test]
 fn an_added_voter_that_never_starts_leaves_no_failure_tolerance() {
-    let mut lab = running_cluster(3, VERSION_WITHOUT_LEARNERS);
+    let mut lab = running_cluster(3, ETCD_VERSION_WITHOUT_LEARNERS);
     let new = lab.allocate_member_id();
     assert_eq!(lab.change_membership(MemberChange::AddVoter(new), 1), Ok(()));
     lab.run_for(Span::secs(1));
@@ -253,7 +253,7 @@ proptest! {
     // `Harness::collect_outputs` checks all Raft safety properties after every event.
     #[test]
     fn raft_safety_holds_under_any_membership_changes_and_the_cluster_recovers(
-        (setup, seed) in any_config(),
+        (setup, seed) in any_etcd_test_config(),
         script in any_membership_script(60),
     ) {
         let mut lab = setup.build(seed);

@@ -33,12 +33,10 @@ struct Harness {
     version: Version,
     notices: Vec<(Time, Notice)>,
     trace_events: Vec<(Time, Fact)>,
-    /// Number of etcd events processed so far.
     processed_events: u64,
     trace: Option<Vec<(Time, EtcdEvent)>>,
 }
 
-/// The parameters of the etcd cluster that a test builds.
 #[derive(Clone, Copy, Debug)]
 struct HarnessConfig {
     member_count: u32,
@@ -94,7 +92,6 @@ impl Harness {
         let law = self.etcd.check();
         assert_eq!(law, Ok(()), "at {now}: {:#?}", self.etcd);
     }
-    /// Processes all events up to and including time `at`.
     fn run_until(&mut self, at: Time) {
         while self.fake.effects.queue.next_time().is_some_and(|next| next <= at) {
             let Some(popped) = self.fake.effects.queue.pop() else { break };
@@ -195,7 +192,6 @@ impl Harness {
     }
 }
 
-/// Returns the time `ms` milliseconds after the start of the run.
 fn at_ms(ms: u64) -> Time {
     Time::ZERO + Span::millis(ms)
 }

@@ -1,7 +1,7 @@
 use crate::world::components::etcd::EtcdNotice;
 use proptest::prelude::*;
 
-use super::script::{any_config, any_script};
+use super::script::{any_etcd_test_config, any_fault_script};
 use super::*;
 use crate::world::components::etcd::{Ask, Broken};
 
@@ -13,8 +13,8 @@ proptest! {
     // `Harness::collect_outputs` checks all Raft safety properties after every event.
     #[test]
     fn raft_safety_holds_under_any_faults_and_the_cluster_recovers(
-        (setup, seed) in any_config(),
-        script in any_script(60),
+        (setup, seed) in any_etcd_test_config(),
+        script in any_fault_script(60),
     ) {
         let mut lab = setup.build(seed);
         lab.run_script(&script);
@@ -104,7 +104,7 @@ fn the_raft_safety_check_detects_logs_that_differ_before_a_common_entry() {
 #[test]
 fn the_raft_safety_check_detects_an_acknowledged_write_that_is_not_committed() {
     let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
-    lab.etcd.history.record_ack(2, 1);
+    lab.etcd.history.record_client_ack(2, 1);
     assert_eq!(lab.etcd.check(), Err(Broken::AcknowledgedIsStored { index: 2 }));
 }
 

@@ -13,16 +13,13 @@ pub(super) enum MemberAction {
     Disconnect,
     Reconnect,
     Write,
-    /// Adds a new member, either as a learner or directly as a voter.
-    Add {
-        learner: bool,
-    },
+    Add { learner: bool },
     Promote,
     Remove,
 }
 
 /// A list of test steps, each consisting of a pause in nanoseconds, a member index and an action.
-pub(super) type ActionScript = Vec<(u64, u32, MemberAction)>;
+pub(super) type EtcdActionScript = Vec<(u64, u32, MemberAction)>;
 
 fn any_fault_or_write() -> impl Strategy<Value = MemberAction> {
     prop_oneof![
@@ -35,7 +32,7 @@ fn any_fault_or_write() -> impl Strategy<Value = MemberAction> {
     ]
 }
 
-fn any_action() -> impl Strategy<Value = MemberAction> {
+fn any_member_action() -> impl Strategy<Value = MemberAction> {
     prop_oneof![
         8 => any_fault_or_write(),
         1 => any::<bool>().prop_map(|learner| MemberAction::Add { learner }),
@@ -45,19 +42,19 @@ fn any_action() -> impl Strategy<Value = MemberAction> {
 }
 
 /// Generates scripts of fewer than `length` steps that mix faults and writes with membership changes.
-pub(super) fn any_membership_script(length: usize) -> impl Strategy<Value = ActionScript> {
+pub(super) fn any_membership_script(length: usize) -> impl Strategy<Value = EtcdActionScript> {
     let pause = prop_oneof![2 => 1_u64..5_000_000, 2 => 1_u64..300_000_000, 3 => 1_u64..9_000_000_000];
-    prop::collection::vec((pause, 0_u32..7, any_action()), 1..length)
+    prop::collection::vec((pause, 0_u32..7, any_member_action()), 1..length)
 }
 
 /// Generates scripts of fewer than `length` faults and writes, with pauses that range from less than a network delay to
 /// more than an election timeout.
-pub(super) fn any_script(length: usize) -> impl Strategy<Value = ActionScript> {
+pub(super) fn any_fault_script(length: usize) -> impl Strategy<Value = EtcdActionScript> {
     let pause = prop_oneof![3 => 1_u64..5_000_000, 2 => 1_u64..300_000_000, 2 => 1_u64..4_000_000_000];
     prop::collection::vec((pause, 0_u32..7, any_fault_or_write()), 1..length)
 }
 
-pub(super) fn any_config() -> impl Strategy<Value = (HarnessConfig, u64)> {
+pub(super) fn any_etcd_test_config() -> impl Strategy<Value = (HarnessConfig, u64)> {
     let version = prop_oneof![Just(ETCD_WITH_PRE_VOTE), Just(ETCD_WITHOUT_PRE_VOTE)];
     let members = prop_oneof![Just(1_u32), Just(2), Just(3), Just(3), Just(4), Just(5)];
     (members, version, any::<bool>(), any::<u64>()).prop_map(|(members, version, spread, seed)| {
@@ -72,7 +69,7 @@ pub(super) fn any_config() -> impl Strategy<Value = (HarnessConfig, u64)> {
 
 impl Harness {
     /// Runs a script, then reconnects and restarts all members and waits for the cluster to recover.
-    pub(super) fn run_script(&mut self, script: &ActionScript) {
+    pub(super) fn run_script(&mut self, script: &EtcdActionScript) {
         self.run_until(at_ms(1_000));
         for (number, (pause, member, act)) in script.iter().enumerate() {
             self.run_for(Span::nanos(*pause));
@@ -111,8 +108,7 @@ impl Harness {
         // Ignore the result: a rejected membership change has no effect.
         let _ = self.change_membership(change, request);
     }
-    /// Asserts that every write in the script completed exactly once.
-    pub(super) fn assert_all_writes_completed(&self, script: &ActionScript) {
+    pub(super) fn assert_all_writes_completed(&self, script: &EtcdActionScript) {
         for (number, (_, _, act)) in script.iter().enumerate() {
             if matches!(act, MemberAction::Write) {
                 assert!(self.write_result(number as u32).is_some(), "request {number} never ended");

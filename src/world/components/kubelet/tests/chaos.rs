@@ -29,7 +29,7 @@ enum ChaosAction {
     PowerCycle,
 }
 
-fn any_action() -> impl Strategy<Value = ChaosAction> {
+fn any_chaos_action() -> impl Strategy<Value = ChaosAction> {
     prop_oneof![
         4 => (0_u32..2).prop_map(ChaosAction::Bind),
         3 => (0_usize..9).prop_map(ChaosAction::Delete),
@@ -89,7 +89,7 @@ fn apply_action(harness: &mut Harness, version: Version, action: ChaosAction) {
 }
 
 /// Whether any pod worker on the node is in a stage that waits for the container runtime, even if the kubelet is down.
-fn waits_for_runtime(harness: &Harness) -> bool {
+fn any_pod_waits_for_runtime(harness: &Harness) -> bool {
     let pods = &harness.kubelets.nodes[TEST_NODE_ID].pods;
     let stage = |pod: &PodId| harness.kubelets.workers.get(*pod).map(|worker| worker.stage);
     pods.iter().filter_map(stage).any(|stage| {
@@ -97,7 +97,6 @@ fn waits_for_runtime(harness: &Harness) -> bool {
     })
 }
 
-/// Returns the id of pod `pod_index` if its container is running.
 fn running_pod(harness: &Harness, pod_index: usize) -> Option<PodId> {
     let pod = PodId(pod_index as u32);
     harness.kubelets.workers.get(pod).filter(|worker| worker.process_running).map(|_| pod)
@@ -108,7 +107,7 @@ proptest! {
 
     #[test]
     fn pods_converge_to_the_api_state_after_any_sequence_of_faults(
-        steps in proptest::collection::vec((0_u64..30_000, any_action()), 1..30),
+        steps in proptest::collection::vec((0_u64..30_000, any_chaos_action()), 1..30),
         minor in prop_oneof![Just(14_u16), Just(20), Just(24), Just(32), Just(35)],
         on_sigterm in prop_oneof![Just(OnSigterm::Exit), Just(OnSigterm::Ignore)],
         startup in any::<bool>(),
@@ -152,7 +151,7 @@ proptest! {
     // per-step check is therefore skipped after a restart or power loss; the final check still applies.
     #[test]
     fn the_runtime_is_busy_while_a_pod_worker_waits_for_it_and_ends_idle(
-        steps in proptest::collection::vec((0_u64..3_000, any_action()), 1..30),
+        steps in proptest::collection::vec((0_u64..3_000, any_chaos_action()), 1..30),
         minor in prop_oneof![Just(20_u16), Just(32)],
     ) {
         let version = Version::new(1, minor, 2);
@@ -164,7 +163,7 @@ proptest! {
             apply_action(&mut bench, version, blow);
             bench.run_for(Span::millis(wait));
             let works = bench.kubelets.nodes[TEST_NODE_ID].runtime_busy_until > bench.fake.now;
-            prop_assert!(stopped || works || !waits_for_runtime(&bench), "{}", bench.now_secs());
+            prop_assert!(stopped || works || !any_pod_waits_for_runtime(&bench), "{}", bench.now_secs());
         }
         bench.injected_api_error = None;
         bench.with_kubelets(|kubelets, ctx| kubelets.served(TEST_NODE_ID, true, ctx));

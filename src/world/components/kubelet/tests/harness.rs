@@ -16,7 +16,7 @@ const TEST_APP_ID: AppId = AppId(0);
 
 /// A scheduled action of the workload's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum ProcessAction {
+enum AppProcessAction {
     Listen,
     Exit,
 }
@@ -25,12 +25,9 @@ pub(crate) struct Harness {
     pub(crate) fake: FakeCluster,
     pub(crate) kubelets: Kubelets,
     client: ClientId,
-    scheduled_actions: Vec<(Time, PodId, ProcessAction)>,
-    /// All trace events emitted so far, with their times.
+    scheduled_actions: Vec<(Time, PodId, AppProcessAction)>,
     pub(crate) trace_events: Vec<(Time, Fact)>,
-    /// All notices that the kubelet has sent to other components, with their times.
     pub(crate) notices: Vec<(Time, KubeletNotice)>,
-    /// All API writes that the kubelet has attempted, with their times.
     pub(crate) writes: Vec<(Time, Change)>,
     /// If set, the kubelet's API writes fail with this error.
     pub(crate) injected_api_error: Option<ApiError>,
@@ -88,7 +85,6 @@ impl Harness {
         self.deliver_watch_events();
         self.flush_effects();
     }
-    /// Creates a pod of the first workload and binds it to the node.
     pub(crate) fn bind_new_pod(&mut self) -> PodId {
         self.bind_new_pod_of(AppId(0))
     }
@@ -119,7 +115,6 @@ impl Harness {
         self.kubelets.serving_changed(pod, &mut self.fake.ctx());
         self.flush_effects();
     }
-    /// Makes the pod's container exit on its own.
     pub(crate) fn crash_container(&mut self, pod: PodId) {
         self.set_serving(pod, Serving::Refusing);
         self.kubelets.container_exited(pod, &mut self.fake.ctx());
@@ -148,7 +143,7 @@ impl Harness {
         posts.filter(|(_, ready)| std::mem::replace(&mut last, *ready) != *ready).collect()
     }
     /// Returns when the kubelet first asked to remove the Pod object, in seconds.
-    pub(crate) fn removal_time(&self, pod: PodId) -> f64 {
+    pub(crate) fn pod_removal_time_secs(&self, pod: PodId) -> f64 {
         let removal = self.writes.iter().find(|(_, change)| *change == Change::RemovePod { pod });
         removal.expect("the object was removed").0.secs_f64()
     }
@@ -176,10 +171,10 @@ impl Harness {
         self.fake.now = end;
     }
 
-    fn perform_action(&mut self, pod: PodId, action: ProcessAction) {
+    fn perform_action(&mut self, pod: PodId, action: AppProcessAction) {
         match action {
-            ProcessAction::Listen => self.set_serving(pod, Serving::Open),
-            ProcessAction::Exit => self.crash_container(pod),
+            AppProcessAction::Listen => self.set_serving(pod, Serving::Open),
+            AppProcessAction::Exit => self.crash_container(pod),
         }
     }
     /// Processes pending notices and API writes until none are left.
@@ -220,10 +215,10 @@ impl Harness {
         let app = &self.fake.spec.apps[TEST_APP_ID];
         match notice {
             KubeletNotice::ContainerStarted(pod) => {
-                self.scheduled_actions.push((self.fake.now + app.start_up.median(), pod, ProcessAction::Listen));
+                self.scheduled_actions.push((self.fake.now + app.start_up.median(), pod, AppProcessAction::Listen));
             }
             KubeletNotice::Sigterm(pod) if app.on_sigterm != OnSigterm::Ignore => {
-                self.scheduled_actions.push((self.fake.now + app.reaction.median(), pod, ProcessAction::Exit));
+                self.scheduled_actions.push((self.fake.now + app.reaction.median(), pod, AppProcessAction::Exit));
             }
             KubeletNotice::SandboxReady(pod) | KubeletNotice::Sigkill(pod) => {
                 self.scheduled_actions.retain(|(_, of, _)| *of != pod);

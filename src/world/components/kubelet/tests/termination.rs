@@ -74,7 +74,7 @@ fn pod_object_removal_waits_for_the_status_sync_only_up_to_1_26() {
         let deleted = bench.now_secs();
         bench.delete_pod(pod);
         bench.run_for(Span::secs(90));
-        (bench.readiness_changes(pod)[1].0 - deleted, bench.removal_time(pod) - deleted)
+        (bench.readiness_changes(pod)[1].0 - deleted, bench.pod_removal_time_secs(pod) - deleted)
     };
     let ends: Vec<_> = (0..20).map(|n| end(V1_20, n * 730)).collect();
     assert!(ends.iter().all(|(unready, gone)| (0.1..1.4).contains(unready) && (1.5..73.5).contains(gone)), "{ends:?}");
@@ -85,7 +85,7 @@ fn pod_object_removal_waits_for_the_status_sync_only_up_to_1_26() {
 
 /// Deletes 300 pods on a kubelet of `version`, and returns the seconds from each deletion to the removal of the Pod
 /// object.
-fn deletion_durations(version: Version) -> Vec<f64> {
+fn pod_deletion_durations(version: Version) -> Vec<f64> {
     let mut bench = Harness::new(version, |app| app.pre_stop = Span::ZERO);
     let last = |n| {
         let pod = bench.start_ready_pod();
@@ -93,7 +93,7 @@ fn deletion_durations(version: Version) -> Vec<f64> {
         let deleted = bench.now_secs();
         bench.delete_pod(pod);
         bench.run_for(Span::secs(90));
-        bench.removal_time(pod) - deleted
+        bench.pod_removal_time_secs(pod) - deleted
     };
     (0..300_u64).map(last).collect()
 }
@@ -107,13 +107,13 @@ fn deletion_durations(version: Version) -> Vec<f64> {
 /// least 10 s longer than others.
 #[test]
 fn one_pod_in_eight_waits_for_sandbox_garbage_collection_before_1_20_3() {
-    let faulty = deletion_durations(V1_20);
+    let faulty = pod_deletion_durations(V1_20);
     let slow = faulty.iter().filter(|lasted| **lasted > 13.5).count();
     assert!((22..=55).contains(&slow), "{slow} of 300");
     assert!(faulty.iter().all(|lasted| (2.0..73.5).contains(lasted)), "{faulty:?}");
     assert!(faulty.iter().any(|lasted| *lasted > 50.0), "{faulty:?}");
     for version in [Version::new(1, 19, 7), Version::new(1, 20, 3), Version::new(1, 26, 0)] {
-        let whole = deletion_durations(version);
+        let whole = pod_deletion_durations(version);
         assert!(whole.iter().all(|lasted| *lasted < 12.0), "{version}: {whole:?}");
     }
 }
@@ -132,8 +132,8 @@ fn a_garbage_collected_sandbox_lets_the_next_status_sync_remove_the_pod() {
         let deleted = bench.now_secs();
         bench.delete_pod(pod);
         bench.run_for(Span::secs(90));
-        let after = (bench.removal_time(pod) - begun) % 60.0;
-        if bench.removal_time(pod) - deleted > 13.5 {
+        let after = (bench.pod_removal_time_secs(pod) - begun) % 60.0;
+        if bench.pod_removal_time_secs(pod) - deleted > 13.5 {
             waited += 1;
             assert!((after - 10.0).abs() < 1e-6, "{after}");
         }
