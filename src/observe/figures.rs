@@ -394,7 +394,7 @@ impl Figures {
     /// Checks the workload's PodDisruptionBudgets after the upgrade has deleted one of its healthy pods.
     fn check_pdbs_after_delete(&mut self, pod: PodObject, store: &Store, demands: &[Demand], occurrence: First) {
         let app = pod.app;
-        // Skip the PDB check: an operator decides itself when to restart a pod, often behind a PDB that allows none.
+        // An operator checks for itself that it may restart a pod, often behind a PDB that allows no eviction.
         if self.pod_removals.last_operator_deletion_event == Some(occurrence.event) {
             return;
         }

@@ -263,7 +263,7 @@ struct ProbabilityEstimate {
 struct FaultRates<'a> {
     plan: &'a Scenario,
     period: Span,
-    /// How often each of the scenario's rate-based faults is expected to occur in `period`.
+    /// How often each of the scenario's faults is expected to occur in `period`; 0 if the fault is not rate-based.
     expected_arrivals: Vec<f64>,
 }
 

@@ -14,7 +14,7 @@ pub(super) struct WorkloadMatcher {
     /// The workload's kind. For pods whose owner is not in the input, this is the owner's kind.
     kinds: Vec<Pattern>,
     names: Vec<Pattern>,
-    /// Glob patterns, one of which must match the image repository of one of the workload's containers.
+    /// Glob patterns, one of which must match a container's image repository or its end. See [`image_matches_any`].
     images: Vec<Pattern>,
     /// The labels of the pod template, or of the first pod if the template is not in the input.
     labels: Option<LabelPatterns>,

@@ -10,7 +10,7 @@ use crate::import::output::tables::toml_string;
 use crate::import::syntax::pattern::Pattern;
 use crate::world::spec::{EVICTION_SETTINGS_SCHEMA, OPERATOR_SETTINGS_SCHEMA, REPLICATION_SETTINGS_SCHEMA};
 
-/// The variables that every `$(...)` expression in a product profile may use, besides those from its `lookup` table.
+/// Variables that every `$(...)` expression in a `[[workload]]` table may use, besides those from its `lookup` table.
 const PREDEFINED_EXPRESSION_VARIABLES: [&str; 4] = ["instance", "pod", "config", "classes"];
 /// The keys of a profile's `[[workload]]` table that are valid only together with a `replication` or `evictions` table.
 const KEYS_NEEDING_REPLICATION_OR_EVICTIONS: [&str; 15] = [

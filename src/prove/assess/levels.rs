@@ -22,7 +22,7 @@ pub struct Level {
     pub summary: String,
     /// The number of simulation runs with this number of faults.
     pub runs: u64,
-    /// Whether some fault injection times were skipped, as equivalent to others or because only every n-th was used.
+    /// Whether some fault injections were skipped, as equivalent to others or because only every n-th time was used.
     pub reduced: bool,
 }
 

@@ -22,7 +22,7 @@ use crate::statistics::{holm, paired};
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Figure {
-    /// The number of seeds on which the upgrade violates the scenario's limits or invariants.
+    /// The number of seeds on which the run violates the scenario's limits or invariants, or is undecided.
     Refuted,
     /// The number of seeds on which the upgrade completed.
     Completed,

@@ -17,7 +17,7 @@ use crate::world::ids::AppId;
 use crate::world::messages::fact::StepPhase;
 use crate::world::spec::Spec;
 
-/// About how many random fault injections are run to the end, to verify that skipping equivalent ones is safe.
+/// About how many random fault injections are run to the end, to cross-check skipping and early stopping.
 const FULL_RUN_INJECTION_SAMPLE_SIZE: u64 = 64;
 /// If there are at most this many fault injections, all are simulated, which takes only seconds.
 const MAX_EXHAUSTIVE_FAULT_INJECTIONS: u64 = 40_000;

@@ -178,7 +178,7 @@ pub(crate) struct RunForkGenerator<'a> {
     pub(crate) skipped_injections: u64,
     /// Fault injections so far that stand for a group of equivalent ones, whether or not they were yielded.
     pub(crate) representative_count: u64,
-    /// Only one in this many of the fault injections selected for simulation is yielded.
+    /// Only one in this many representative fault injections is yielded. The cross-check sample is not thinned.
     sampling_stride: u64,
 }
 

@@ -19,7 +19,7 @@ pub(super) const FAULT_SAMPLE_BATCH_PREFIX: &str = "screening/";
 /// faults. It follows the last version in `Course`.
 pub(in crate::prove) const SEARCH_VERSION_WITH_FAULT_SAMPLE: u32 = 4;
 
-/// Mean simulation events per fault-free run above which a sample of faults is tried before the full search. The
+/// Mean simulation events per fault-free run from which a sample of faults is tried before the full search. The
 /// default number of seeds then takes over a minute of CPU time. An estimate.
 const MIN_EVENTS_PER_RUN_TO_SAMPLE_FAULTS: u64 = 20_000;
 

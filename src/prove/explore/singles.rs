@@ -57,7 +57,7 @@ pub struct Alike {
     pub refuted: u64,
 }
 
-/// Injects each single fault at each candidate time. Returns a partial result if the time budget runs out.
+/// Injects single faults systematically, as `search_mode` selects. The result is partial if the time budget runs out.
 pub(in crate::prove) fn enumerate_single_faults(
     context: &SingleFaultContext<'_>,
     search_mode: Manner,

@@ -36,7 +36,7 @@ pub enum Failed {
         /// The seed of the run.
         seed: u64,
     },
-    /// The search was interrupted. The results of completed batches of runs are stored, so it can be resumed.
+    /// The search was interrupted. It can resume from the completed batches of runs that its [`Journal`] stored.
     #[error("the simulation was interrupted")]
     Stopped,
     /// The search's time budget ran out during a batch of runs.
@@ -254,7 +254,7 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         if self.work.stop.load(Ordering::Relaxed) { Err(self.cancellation_error()) } else { result }
     }
 
-    /// Whether an earlier poll found the search's time budget exhausted. Does not count as a poll.
+    /// Whether an earlier check found the search's time budget exhausted. Does not count as a time budget check.
     pub(in crate::prove) const fn has_timed_out(&self) -> bool {
         self.timed_out_at_check.is_some()
     }
