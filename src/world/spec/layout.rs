@@ -91,7 +91,7 @@ pub(crate) struct NodeLocation {
 /// A workload's scheduling constraints and initial pods.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct WorkloadLayout {
-    /// Index into each node's eligibility list, shared by workloads with the same node selector and tolerations.
+    /// Index into each node's `eligibility_by_class`, shared by workloads with the same node selector and tolerations.
     pub(crate) eligibility_class: usize,
     /// The pods tolerate `node.kubernetes.io/unschedulable`, so they can be scheduled on a cordoned node.
     pub(crate) tolerates_cordon: bool,

@@ -27,7 +27,7 @@ pub(crate) struct ReplicatedApp {
     pub(crate) app: AppId,
     /// The workloads whose pods hold data, starting with `app`.
     pub(crate) members: Vec<AppId>,
-    /// The workloads whose pods form the application's quorum, so a majority must be up. Empty if it needs no quorum.
+    /// The workloads whose pods vote, so a majority of those pods must be up. Empty if no majority is needed.
     pub(crate) voters: Vec<AppId>,
     /// The number of pods (members) that hold each piece of data. `None` means all of them.
     pub(crate) replication_factor: Option<u32>,

@@ -74,7 +74,7 @@ impl AddressCaches {
         AddressCaches { spec, clients: BTreeMap::new(), timer: None }
     }
 
-    /// Performs the client's DNS lookup if one is due, and recomputes its connection outcomes. It runs on `node`.
+    /// Performs the DNS lookup of a client on `node` if one is due, and recomputes the client's connection outcomes.
     pub(super) fn refresh_client_addresses(
         &mut self,
         client: &mut Client,

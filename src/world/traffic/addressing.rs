@@ -34,8 +34,7 @@ impl ClientAddressingState {
 }
 
 impl ClientGroup {
-    /// Recomputes the connection outcomes of a client on `node` that sends DNS queries or caches pod addresses from
-    /// DNS.
+    /// Recomputes the connection outcomes of a client on `node` that sends DNS queries or caches pod addresses.
     #[inline(never)]
     pub(super) fn recompute_dns_based_outcomes(
         &mut self,

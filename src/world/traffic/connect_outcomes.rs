@@ -253,7 +253,7 @@ impl ConnectOutcomes {
             }
             left -= share;
         }
-        // Rounding left the probabilities summing to slightly less than 1, so fall back to the last outcome.
+        // Rounding left the probabilities summing to just under 1, so use the last path or else the last failure.
         match (self.successes.last(), self.failures.last()) {
             (Some((path, _)), _) => Ok(*path),
             (None, Some((risk, _))) => Err(*risk),

@@ -112,7 +112,7 @@ pub(super) struct Client {
     /// computed.
     counted_conntrack_version: u64,
     contribution: ClientRequestOutcomes,
-    /// Requests sent by all clients when this client's connection pool was last updated. Used while it is reconnecting.
+    /// The group's `keep_alive_sent` when this client's connection pool was last updated. Used while the pool refills.
     sent_at_last_pool_update: (u64, f64),
 }
 

@@ -28,7 +28,7 @@ fn can_reach_concurrency_limit(app: AppId, spec: &Spec) -> bool {
             sent * (group.timeout.as_secs_f64() + longest)
         })
         .sum();
-    // Poisson arrivals are bursty, so add ten standard deviations to the mean number of requests in flight.
+    // Poisson arrivals are bursty. Requests in flight practically never exceed the mean plus ten standard deviations.
     f64::from(limit) < under_way + 10.0 * libm::sqrt(under_way) + 10.0
 }
 

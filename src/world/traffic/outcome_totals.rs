@@ -19,6 +19,7 @@ use crate::world::messages::fact::Loss;
 /// One client's probabilities of request success and loss, which are summed into `ClientOutcomeTotals`.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct ClientRequestOutcomes {
+    /// The distribution of the client's answered requests over pods, sorted.
     request_shares: Vec<PackedRequestShare>,
     /// The failure probabilities of the client's new connections. Empty if they change with each request or over time.
     failures: Vec<(LossRisk, f64)>,

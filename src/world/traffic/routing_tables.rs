@@ -379,8 +379,8 @@ impl RoutingTables {
     pub(super) fn last_sync_kept_destinations(&self, node: NodeId, app: AppId) -> bool {
         self.tracked_proxy_rules(node, app).is_some_and(|kept| kept.last_sync_kept_destinations)
     }
-    /// Returns the workloads, and their client groups, for which kube-proxy has committed iptables filter but not yet
-    /// nat rules.
+    /// Returns the workloads, and their client groups, for which the node's kube-proxy has committed the iptables
+    /// filter table but not yet the nat table.
     pub(super) fn changes_awaiting_nat_commit(&self, node: NodeId) -> ProxyRuleChanges {
         let mut apps = self.nodes.get(node).map_or_else(Vec::new, |rules| rules.awaiting_nat_commit.clone());
         apps.retain(|app| self.node_endpoint_view(node, *app).is_some_and(EndpointView::awaits_nat_commit));
