@@ -154,7 +154,7 @@ pub(super) struct WakeupSet {
 /// bits.
 const POD_BLOOM_FILTER_U64_WORDS: usize = 8;
 
-/// Returns a pod's word index and bit mask in the Bloom-style filter of pods whose deletion a drain or command awaits.
+/// Returns a pod's word index and bit mask in the Bloom-style filter of pods whose deletion a drain awaits.
 fn pod_filter_word_and_mask(pod: PodId) -> (usize, u64) {
     ((pod.0 / u64::BITS) as usize % POD_BLOOM_FILTER_U64_WORDS, 1 << (pod.0 % u64::BITS))
 }

@@ -108,7 +108,7 @@ impl World {
         }
     }
 
-    /// Resets the synthetic probes' test requests to `server` after the load balancer closed their connections.
+    /// Resets the synthetic probes' requests sent to `server` via the load balancer, which has closed its connections.
     pub(super) fn reset_synthetic_probes_via_lb(&mut self, server: MasterId) {
         self.reset_synthetic_probe_requests(server, |flight| flight.target.is_none());
     }

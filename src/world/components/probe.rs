@@ -104,7 +104,7 @@ impl Probes {
         self.in_flight_requests.get(&request.0).copied()
     }
 
-    /// Records that a synthetic probe's request reached `server`. `taken` says whether the API server is processing it.
+    /// Records that a synthetic probe's request is routed to `server`. `taken` is set once an API server accepts it.
     pub fn goes_to(&mut self, request: RequestId, server: MasterId, taken: bool) {
         if let Some(flight) = self.in_flight_requests.get_mut(&request.0) {
             flight.server = Some(server);

@@ -451,7 +451,7 @@ impl Election {
                 let term = self.candidates[leader].renewal_schedule;
                 term.map_or(self.record.last_renew_time, |term| term.last_renewal(ctx.now, retry))
             }
-            // Another process has just acquired the Lease, and `self.record` does not reflect that yet.
+            // A process has just written the Lease, and `self.record` does not reflect that yet.
             Some(_) | None if record != self.record.acquired_revision => ctx.now,
             Some(_) | None => self.record.last_renew_time,
         };

@@ -111,9 +111,9 @@ pub enum Disturbance {
     LoseEtcd,
     /// Restores etcd from its latest snapshot. Does nothing if there is no snapshot.
     RestoreEtcd,
-    /// Makes the upgrade tool's cluster health check always pass, or makes it accurate again.
+    /// Makes kOps-style cluster validation pass whenever the API is reachable, or makes it accurate again.
     Flatter {
-        /// Whether the upgrade tool's cluster health check falsely reports a healthy cluster.
+        /// Whether the upgrade tool's cluster validation falsely reports a healthy cluster.
         false_health: bool,
     },
     /// Restarts kube-proxy on a node. Its kernel rules remain.

@@ -283,7 +283,7 @@ pub enum Fact {
     ClientServed { client: ClientKind, served: bool },
     /// A client's request to the API failed.
     ApiFailed { error: ApiError },
-    /// A client's connection to an API server violated the Kubernetes version skew policy.
+    /// An API server and one of its clients, or another API server, violated the Kubernetes version skew policy.
     SkewBroken { master: MasterId, server: Version, client: Version },
     /// A control-plane component acquired its leader-election lease.
     LeaseTaken { component: Component, master: MasterId },

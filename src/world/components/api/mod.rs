@@ -122,7 +122,7 @@ pub enum ApiEvent {
     LivenessFails {
         /// The API server's control-plane node.
         master: MasterId,
-        /// The event is ignored if etcd's availability has changed or the API server's process has stopped since.
+        /// The event is ignored if etcd's availability has changed, or the API server got SIGTERM or exited, since.
         generation: u32,
     },
     /// An API server starts again after a liveness failure.

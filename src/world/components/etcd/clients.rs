@@ -66,7 +66,7 @@ impl Etcd {
         }
     }
 
-    /// Forwards a pending write to the leader, and schedules its timeout unless it will commit in time.
+    /// Forwards a pending write to its member's known leader, and schedules its timeout unless it will commit in time.
     fn forward_to_leader(&mut self, write_index: usize, ctx: &mut Ctx<'_>) {
         let origin = usize::from(self.pending_writes[write_index].receiving_member);
         let place = match self.members[origin].leader.map(usize::from) {

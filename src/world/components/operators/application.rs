@@ -124,7 +124,7 @@ impl ApplicationState {
     }
 
     /// Whether the quorum holds without `pod` and the members for which `stays_up` is false. Also true if the pod is
-    /// not a member or the application can never lose a member, since waiting cannot help.
+    /// not a member or the application cannot tolerate losing any member, since waiting cannot help.
     pub(super) fn quorum_holds_without(
         &self,
         pod: PodId,

@@ -99,7 +99,7 @@ impl Scheduler {
         }
     }
 
-    /// Applies the watch events between revisions `from` and `to`. Queues unbound pods only if `enqueue_unbound`.
+    /// Applies the watch events from revision `from` to `to`. `enqueue_unbound` is false while placing initial pods.
     pub(super) fn on_watch_events(
         &mut self,
         from: Revision,
