@@ -336,8 +336,8 @@ mod tests {
         let mut against = |what: &str, ours: BTreeMap<u64, f64>, theirs: &mut dyn FnMut(&mut ChaCha8Rng) -> u64| {
             let mut seen: BTreeMap<u64, (f64, f64)> = ours.into_iter().map(|(k, n)| (k, (n, 0.0))).collect();
             (0..SAMPLE_COUNT).for_each(|_| seen.entry(theirs(&mut generator)).or_default().1 += 1.0);
-            // Compare each bin with the mean of both histograms. A count's deviation from that mean has half its
-            // variance.
+            // Compare each bin with the mean of both histograms. A count's deviation from that mean has half the
+            // count's variance.
             assert_passes_chi_square(what, seen.values().map(|(one, other)| (*one, (one + other) / 2.0)), 0.5);
         };
         for mean in [2.5, 15.0, 1_000.0] {

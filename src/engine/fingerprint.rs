@@ -25,7 +25,7 @@ pub fn fingerprint() -> [u8; 16] {
     bytes
 }
 
-/// One call to each random sampler (for small and for large parameters), whose outputs the fingerprint hashes.
+/// Calls to every random sampler, whose outputs the fingerprint hashes. Some use both small and large parameters.
 const RANDOM_SAMPLERS: &[fn(&mut Draw) -> u64] = &[
     |draw| draw.bits() ^ draw.bits().rotate_left(1),
     |draw| draw.below(u64::MAX / 3 * 2),

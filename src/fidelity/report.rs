@@ -130,7 +130,7 @@ pub struct Figure {
     pub measured: Vec<Option<f64>>,
     /// For each value in `measured`, whether the statistical tests used it.
     pub judged: Vec<bool>,
-    /// The median of the metric's simulated values, over the runs in which the measured event happened.
+    /// The median of the metric's simulated values, over the simulated runs in which the metric's event happened.
     pub median: Option<f64>,
     /// The 5th percentile of the simulated values.
     pub low: Option<f64>,

@@ -31,7 +31,7 @@ pub(super) const ETCD_OUTAGE_LONG_LEASE_CASE: PublicCase = PublicCase {
     judge: judge_node_grace_40s_vs_50s,
 };
 
-/// A published incident: a 40 s etcd outage with the default leader election timings.
+/// A 40 s etcd outage with the default leader election timings. The expected result follows from Kubernetes' code.
 pub(super) const ETCD_OUTAGE_DEFAULT_LEASE_CASE: PublicCase = PublicCase {
     name: "etcd-cut-default-lease",
     about: "The API servers cannot reach etcd for 40 s, with default leader election timings (15, 10 and 2 s) and a 40 \
@@ -52,7 +52,7 @@ pub(super) const ETCD_OUTAGE_DEFAULT_LEASE_CASE: PublicCase = PublicCase {
     ..ETCD_OUTAGE_LONG_LEASE_CASE
 };
 
-/// A published incident in which only the clients behind the load balancer lose access to the API servers.
+/// Only the clients behind the load balancer lose access to the API servers.
 pub(super) const API_CLIENT_PARTITION_CASE: PublicCase = PublicCase {
     name: "client-cut",
     about: "Only the kubelets and other clients behind the load balancer lose access to the API servers for 40 s, with \

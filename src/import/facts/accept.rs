@@ -1,4 +1,4 @@
-//! Converts the findings that the user accepts in the facts file's `[accept]` table into the scenario's `accept` list.
+//! Converts the facts file's `[accept]` table (accepted findings and unsimulated input) into the `accept` list.
 
 use super::{FactsFile, did_you_mean_hint};
 use crate::base::Collect;

@@ -18,7 +18,7 @@ use super::syntax::pattern::Pattern;
 use super::syntax::tree::Location;
 use crate::config::nearest;
 
-/// The name of the facts file (user-supplied values that manifests lack), which is read automatically if present.
+/// The name of the facts file (user-supplied values), which is read automatically if it is among the input files.
 pub const FACTS_FILE: &str = "rollproof-facts.toml";
 
 /// A parsed facts file, in which users give values that manifests lack, as scenario keys and values.

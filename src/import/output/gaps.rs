@@ -111,7 +111,7 @@ fn strip_line_and_column(place: &str) -> &str {
     }
 }
 
-/// Returns the gaps (unsimulated input) of all warnings and tables, ordered by id and merged if they share an id.
+/// Returns the gaps (unsimulated input) of all warnings and tables, ordered by id. Duplicates merge into the first.
 pub(crate) fn collect_unsimulated(
     messages: &[Message],
     tables: &[ScenarioTable],

@@ -160,8 +160,8 @@ pub(crate) fn generate_data_planes(objects: &[Object<'_>], profiles: &Profiles) 
     let (mut seen, mut documents) = (BTreeSet::new(), Vec::new());
     for gateway in parents.filter(|gateway| seen.insert((gateway.object.namespace, gateway.object.name))) {
         let (Some((profile, controller)), at) = (gateway.controller, gateway.object.yaml) else { continue };
-        // Generate no proxies for a live Gateway (they may differ from the defaults) or one with a host name (it has a
-        // proxy).
+        // Generate no proxies for a live Gateway, whose proxies may differ from the defaults, or for a Gateway with a
+        // host name, which uses an existing proxy.
         let is_managed = at.get("metadata.uid").is_none()
             && at.items_at("spec.addresses").all(|address| address.text_at("type") != Some("Hostname"));
         if !is_managed || routers.find_gateway_proxy(&gateway).is_some() {
