@@ -11,8 +11,8 @@ use crate::scenario::Gap;
 /// The value of [`Reason::law`](super::outcome::Reason::law) for unsimulated input (a gap) that the user has not
 /// accepted.
 pub const GAP: &str = "gap";
-/// The value of [`Reason::law`](super::outcome::Reason::law) if, with `--strict`, the verdict depends on an assumed
-/// input value.
+/// The value of [`Reason::law`](super::outcome::Reason::law) if the verdict depends on an assumed input value, in a
+/// scenario that sets `strict` or is run with `--strict`.
 pub const ASSUMPTION: &str = "assumption";
 
 /// What a verdict does not cover, and what it takes for granted.

@@ -60,7 +60,7 @@ pub(crate) struct WorkloadStateAtStop {
     /// The first refused eviction of a pod that a PodDisruptionBudget protects. May be `None` although a PDB blocks,
     /// because some tools check PDBs without trying to evict.
     pub(crate) first_refused_eviction: Option<Heard>,
-    /// Whether a do-not-disrupt annotation, not necessarily this workload's, is blocking the upgrade tool.
+    /// Whether a `do-not-disrupt` or `safe-to-evict` annotation, not necessarily this workload's, blocks the upgrade.
     pub(crate) tool_awaits_annotation: bool,
     pub(crate) has_unready_pod: bool,
     /// An admission webhook that the workload serves rejects API writes.

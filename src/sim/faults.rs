@@ -231,8 +231,7 @@ impl FaultInjector {
         self.scripted_changes.push(change);
     }
 
-    /// Resamples the next injection times of randomly recurring faults from another seed. Other randomness is
-    /// unchanged.
+    /// Resamples the next injection times of randomly recurring faults from another seed. Other streams are unchanged.
     pub(super) fn reseed(&mut self, seed: u64, world: &mut World) {
         self.random_source = Draws::new(seed, Purpose::COUNT);
         self.resample_recurring_fault_times(world);

@@ -55,7 +55,7 @@ pub fn sweep(scenario: &Scenario, seeds: Range<u64>, jobs: usize) -> Result<Swee
     sweep_seeds_with(one, seeds, jobs)
 }
 
-/// The results of one seed's run that are summed when a scenario is run with many seeds.
+/// The results of one seed's run that are aggregated when a scenario is run with many seeds.
 struct SeedRunSummary {
     verdict: Verdict,
     events: u64,

@@ -27,9 +27,9 @@ pub struct Count {
 /// The conclusion of a sequential test of a failure rate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Decision {
-    /// The runs' failure rate is below the tested bound, and so acceptably low.
+    /// The runs' failure rate is acceptably low: below [`RateTest::bound`] or [`Sprt::unacceptable`].
     Below,
-    /// The runs' failure rate is above the tested bound.
+    /// The runs' failure rate is too high: above [`RateTest::bound`] or [`Sprt::acceptable`].
     Above,
 }
 

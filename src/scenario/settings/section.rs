@@ -149,6 +149,7 @@ pub(crate) struct PresetCatalog {
     pub(crate) description: &'static str,
     /// The presets. The first is the default.
     pub(crate) presets: &'static [&'static TableDefinition],
+    /// The source cited for the default preset.
     pub(crate) source: &'static str,
 }
 

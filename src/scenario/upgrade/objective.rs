@@ -139,7 +139,7 @@ static MAX_API_DEGRADED_TIME_SETTING: [Setting; 1] = [duration_setting(
     ZERO_DOWNTIME_DEFAULT_SOURCE,
 )];
 
-/// The keys of `[objective]` (the pass criteria) that apply only to runs without faults.
+/// The keys of `[objective]` (the pass criteria) that `[objective.faults.N]` does not have.
 pub(crate) static FAULT_FREE_OBJECTIVE_TABLE: TableDefinition = TableDefinition {
     entry: &define_scenario_table(
         "duration",
@@ -274,7 +274,7 @@ pub fn of_any_plan(plain: &Objective) -> Objective {
     Objective { max_lost: None, completion: Completion::MayStopSafely, ..plain.clone() }
 }
 
-/// Builds the pass criteria for runs with N faults from `[objective.faults.N]`, with defaults for omitted keys.
+/// Builds the pass criteria of `[objective.faults.N]`. Omitted keys get the defaults for runs with faults.
 fn objective_with_faults(
     ctx: &mut ReadContext<'_>,
     fault_count: u32,
@@ -324,8 +324,7 @@ pub fn objective_entries(objective: &Objective) -> [(&'static str, String); 6] {
 
 /// Builds the pass criteria from an `[objective]` table. `invariant_names` defaults to every invariant.
 fn objective_from_fields(fields: &TableValues, invariant_names: Option<Vec<&'static str>>) -> Objective {
-    // A lost request implies time at risk of dropping requests, so setting only `max_lost` lifts the limit on that
-    // time.
+    // A lost request implies time at risk of dropping requests, so setting only `max_lost` lifts `max_exposed`.
     let only_lost = fields.location_if_set("max_lost").is_some() && fields.location_if_set(EXPOSED_KEY).is_none();
     Objective {
         max_lost: fields.optional_setting_values("max_lost").map(|values| values.count("max_lost")),

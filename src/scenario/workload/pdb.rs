@@ -30,7 +30,7 @@ static PDB_SETTINGS: [Setting; 1] = [setting(
     "kubernetes KEP-3017",
 )];
 
-/// A PodDisruptionBudget's replica bound, unhealthy-pod eviction policy and normalized TOML lines.
+/// A PodDisruptionBudget's availability rule, unhealthy-pod eviction policy and lines in the resolved scenario.
 pub(crate) struct ParsedPdb {
     pub(crate) rule: BudgetRule,
     pub(crate) unhealthy_eviction: UnhealthyEviction,

@@ -27,8 +27,8 @@ pub(crate) fn read_time_at_risk_limit(ctx: &mut ReadContext<'_>, reader: &mut Re
     Some(TimeAtRiskLimit { max_duration: item.span()?, place: item.place() })
 }
 
-/// Collects each workload's limit on its time at risk of dropping requests. A limit below the scenario-wide
-/// `objective_limit` is an error, because it could never fail the upgrade.
+/// Collects each workload's limit on its time at risk of dropping requests. A limit below `objective_limit` is invalid:
+/// a workload that exceeds its own limit is judged by `[objective]`, so the lower limit could never fail the upgrade.
 pub(crate) fn collect_time_at_risk_limits(
     apps: &[ParsedApp<'_>],
     objective_limit: Option<Span>,

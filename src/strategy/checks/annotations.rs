@@ -13,13 +13,13 @@ use crate::world::spec::DoNotDisrupt;
 /// Autopilot Pods".
 const AUTOPILOT_EXTENDED_POD_RUN_TIME: Span = Span::mins(7 * 24 * 60);
 
-/// Which do-not-disrupt annotations on pods and nodes an upgrade tool honors, and when.
+/// Which `do-not-disrupt` or `safe-to-evict` annotations an upgrade tool honors, and when.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum HonoredAnnotations {
     Nothing,
     /// Karpenter drift without terminationGracePeriod skips a node if it or one of its pods is `do-not-disrupt`.
     KarpenterDrift,
-    /// Karpenter drift with terminationGracePeriod skips `do-not-disrupt` nodes. Such a pod only delays the drain.
+    /// Karpenter drift with terminationGracePeriod skips only annotated nodes. An annotated pod delays the drain.
     KarpenterDriftWithGrace,
     /// Karpenter expiration skips no node. A pod annotated `do-not-disrupt` delays the drain.
     KarpenterExpiration,

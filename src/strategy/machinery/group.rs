@@ -37,6 +37,7 @@ pub(super) struct GroupUpgrade {
     selected: Vec<NodeId>,
     initial_size: usize,
     pending: VecDeque<NodeId>,
+    /// Empty unless the node group is rolling back.
     rollback_reason: String,
     /// Nodes that the tool upgraded or removed from etcd before it was interrupted, each with the step to resume at.
     partly_upgraded: Vec<(NodeId, usize)>,
@@ -77,7 +78,7 @@ enum GroupState {
         rolls_back: bool,
     },
     PostUpgradeCheck(usize, RunningHealthCheck),
-    /// Removing the surge nodes, as the step with this index in `Stage::finish`.
+    /// Removing the surge nodes, as the step at this index of `Stage::finish`. `running` holds the current removal.
     RemovingSurgeNodes(usize),
     /// Aborting: node upgrades in progress finish, but no new ones start.
     Abort(GroupUpgradeAbortReason),

@@ -44,7 +44,7 @@ pub(super) struct GroupUpgradeContext<'a> {
     pub(super) surge_replacement_count: usize,
     /// Size of the group when its upgrade started.
     pub(super) group_size: usize,
-    /// Whether a control-plane node is being upgraded, so that others must wait at [`Step::QuorumGuard`].
+    /// Whether an unfinished control-plane node upgrade has passed [`Step::QuorumGuard`], so others must wait there.
     pub(super) is_quorum_guard_held: bool,
     /// Surge nodes that the upgrade tool launched but did not use before it was interrupted.
     pub(super) leftover_surge_nodes: &'a mut Vec<NodeId>,
@@ -82,8 +82,8 @@ enum NodeStepState {
     WaitingAtQuorumGuard,
     /// The step failed with this message, and the node is left as it is indefinitely (`Action::Hold`).
     HeldAfterFailure(String),
-    /// The step failed at `failed_at` and is retried every `interval`; with `awaits_cluster_change`, only after a
-    /// change.
+    /// The step failed at `failed_at` and is retried every `interval`. If `awaits_cluster_change` is set, a retry
+    /// waits for a cluster change.
     Retrying {
         failed_at: Time,
         interval: Span,

@@ -199,7 +199,7 @@ impl RunningCommand for SleepUntil {
 #[derive(Clone, Debug)]
 struct CommandAwaitingResponse {
     request_id: u32,
-    /// The output to print if the command's API request succeeds. May be empty.
+    /// The output to print if the command's request succeeds. May be empty.
     on_success: String,
     on_error: fn(crate::world::store::ApiError) -> CommandError,
 }
