@@ -393,7 +393,7 @@ fn every_run_option_has_an_env_var_in_each_command_that_shares_it() {
 #[test]
 fn every_alias_resolves_to_its_own_existing_name() {
     // The table is private, so its rows are read from the source: `(ShowArg, "NAME", &["ALIAS", ...]),`.
-    let (_, table) = include_str!("../../src/cli/aliases.rs").split_once("\nconst ALIASES").unwrap();
+    let (_, table) = include_str!("../../src/cli/aliases.rs").split_once("ALIASES: &[").unwrap();
     let rows: Vec<&str> = table.lines().skip(1).take_while(|line| *line != "];").collect();
     assert!(rows.len() > 30, "{rows:?}");
     let dir = WorkingDir::new();
