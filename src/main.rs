@@ -1,6 +1,6 @@
 //! Entry point of the `rollproof` binary. The implementation is in `cli`.
 
-/// Cloning and dropping a whole cluster per fault takes a seventh of the fault search's time with the system allocator.
+/// A faster allocator. With the system's, copying and freeing a cluster per fault takes 1/7 of the fault search.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

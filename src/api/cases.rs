@@ -78,11 +78,11 @@ pub fn apps(name: &str) -> BoxedStrategy<App> {
     let replicas = prop_oneof![6 => 2..=3_u32, 1 => Just(1)];
     (
         replicas,
-        readiness_probe_presence(),
+        any_has_readiness_probe(),
         prestop_and_grace_period_strategy(),
         sigterm_behaviors(),
         pdb_choices(),
-        client_traffic(),
+        traffic_and_latency(),
     )
         .prop_map(move |(replicas, ready, ending, on_sigterm, budget, (users, latency))| {
             let app = app.clone().replicas(replicas).on_sigterm(on_sigterm).traffic(users);
@@ -101,7 +101,7 @@ pub fn apps(name: &str) -> BoxedStrategy<App> {
         .boxed()
 }
 
-fn readiness_probe_presence() -> BoxedStrategy<bool> {
+fn any_has_readiness_probe() -> BoxedStrategy<bool> {
     prop_oneof![6 => Just(true), 1 => Just(false)].boxed()
 }
 
@@ -141,7 +141,7 @@ fn pdb_choices() -> BoxedStrategy<PdbChoice> {
 }
 
 /// Generates a group of clients and the workload's response latency.
-fn client_traffic() -> BoxedStrategy<(Traffic, Option<&'static str>)> {
+fn traffic_and_latency() -> BoxedStrategy<(Traffic, Option<&'static str>)> {
     let connections = prop_oneof![3 => Just("new"), 2 => Just("kept-alive")];
     let latency = prop_oneof![2 => Just(None), 1 => Just(Some("4s"))];
     (connections, latency, 10..=50_u32)
@@ -244,15 +244,15 @@ pub fn cases_of(builders: impl Strategy<Value = ScenarioBuilder> + 'static) -> B
 pub fn cases_with_faults(most: usize) -> BoxedStrategy<Case> {
     let faults = proptest::collection::vec(faults(), 0..=most);
     let under = |(plan, faults): (ScenarioBuilder, Vec<Fault>)| faults.into_iter().fold(plan, ScenarioBuilder::fault);
-    cases_of((scenario_builders(), faults).prop_map(under))
+    cases_of((any_scenario_builder(), faults).prop_map(under))
 }
 
 /// Generates fault-free test cases: any cluster and upgrade strategy, a workload `web`, and sometimes a workload `api`.
 pub fn cases() -> BoxedStrategy<Case> {
-    cases_of(scenario_builders())
+    cases_of(any_scenario_builder())
 }
 
-fn scenario_builders() -> BoxedStrategy<ScenarioBuilder> {
+fn any_scenario_builder() -> BoxedStrategy<ScenarioBuilder> {
     let second = prop_oneof![3 => Just(false), 1 => any::<bool>()];
     let builders = (clusters(), apps("web"), second, apps("api"), strategies());
     let build = |(cluster, web, second, api, strategy): (ScenarioBuilder, App, bool, App, &str)| {

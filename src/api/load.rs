@@ -54,7 +54,7 @@ impl Scenario {
         Ok(scenario)
     }
 
-    /// Parses the result of an import with the values of `--set` and `--strategy`. Findings point at the manifests.
+    /// Builds a scenario from imported manifests, applying `--set` and `--strategy`. Findings point at the manifests.
     pub(crate) fn from_import(
         imported: &Imported,
         overrides: &[String],

@@ -36,7 +36,7 @@ fn has_imported_workloads(scenario_table: &Table) -> bool {
     apps.entries.iter().any(|(_, app)| matches!(&app.kind, ValueKind::Table(app) if app.get("object").is_some()))
 }
 
-/// Rebuilds the case from a modified table. Returns `None` if that is not a valid scenario.
+/// Rebuilds a test case from a modified scenario TOML table. Returns `None` if that is not a valid scenario.
 fn case_with_scenario_table(case: &Case, table: Table) -> Option<Case> {
     let scenario = scenario::from_table(&case.scenario.name, table, &case.scenario.own).ok()?;
     Some(Case { scenario, seed: case.seed })

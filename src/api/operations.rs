@@ -11,7 +11,7 @@ use crate::{
     Variant,
 };
 
-/// The reason that a proof, a comparison, a verification or a search for advice produced no result.
+/// The error from `prove`, `compare`, `verify` or `advise` when it cannot produce a result.
 #[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Unanswered {
@@ -51,8 +51,8 @@ impl Scenario {
         self.run_with_observers(seed, Watch::default(), &|_, _, _| {}).map(|finished| finished.outcome)
     }
 
-    /// Like [`Scenario::run`], with optional tracing and cancellation. Calls `on_stage_progress` before each extra run
-    /// that tests a value assumed by the manifest import.
+    /// Simulates one seed like [`Scenario::run`], with optional tracing and cancellation. Values that the manifest
+    /// import had to assume are tested in extra runs; `on_stage_progress` is called before each.
     pub(crate) fn run_with_observers(
         &self,
         seed: u64,
@@ -80,7 +80,7 @@ impl Scenario {
         with_default_exec_options(|work| self.advise_with_exec_options(options, work))
     }
 
-    /// [`Scenario::advise`] with the caller's threads, progress display and time budget.
+    /// Searches for fixes, like [`Scenario::advise`], with the caller's threads, progress display and time budget.
     pub(crate) fn advise_with_exec_options(
         &self,
         options: &AdviseOptions,
@@ -121,7 +121,7 @@ impl Scenario {
         })
     }
 
-    /// [`Scenario::prove`] with the caller's search options, threads, progress display, time budget and journal.
+    /// Searches seeds and faults for a violation, like [`Scenario::prove`], with the caller's search and run options.
     pub(crate) fn prove_with_exec_options(
         &self,
         options: &ProveOptions,
@@ -160,8 +160,8 @@ impl Scenario {
         })
     }
 
-    /// [`Scenario::compare`] for a grid of variants, optionally ranked by their `risk` under one fault, with the
-    /// caller's threads, progress display and journal.
+    /// Ranks scenario variants, like [`Scenario::compare`], with the caller's threads, progress display and store of
+    /// completed runs. With `risk`, they are ranked by their risk under one injected fault.
     pub(crate) fn compare_with_exec_options(
         &self,
         variants: &[Variant],
@@ -180,7 +180,7 @@ impl Scenario {
     }
 }
 
-/// Calls `operation` with a `Work` that uses all CPU cores and has no progress reporting, cancellation or journal.
+/// Calls `operation` with default options: all CPU cores, and no progress reporting, cancellation or saved runs.
 pub(super) fn with_default_exec_options<T>(operation: impl FnOnce(&mut Work<'_>) -> T) -> T {
     let stop = AtomicBool::new(false);
     operation(&mut Work { jobs: 0, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal })

@@ -4,12 +4,12 @@ use crate::config::escaped;
 use crate::prove::baseline::{Accepted, Baseline, plan_of};
 use crate::{BaselineFile, Proof, Verdict};
 
-/// The result of checking a proof for regressions against the accepted result (the baseline).
+/// The result of checking a `prove` result for regressions against the previously accepted result (the baseline).
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct BaselineCheck {
-    /// `Refuted` if there is a regression, `Undecided` if a regression could be hidden, and `Holds` in all other cases.
-    /// If the baseline has no entry for the scenario and strategy, the verdict of the proof itself.
+    /// `Refuted` if the result is worse than the accepted one, `Undecided` if a regression could be hidden, else
+    /// `Holds`. If no result was accepted for this scenario and strategy, the new result's own verdict.
     pub verdict: Verdict,
     /// The ways in which the proof's result is worse than the accepted result (the baseline), one line each.
     pub regressions: Vec<String>,
@@ -73,8 +73,8 @@ impl BaselineFile {
         let verdict = match (regressions.is_empty(), proof.verdict) {
             (false, _) => Verdict::Refuted,
             (true, Verdict::Undecided) => Verdict::Undecided,
-            // Unsimulated input could hide a regression behind an already accepted failure, so the verdict is
-            // undecided.
+            // The verdict is undecided, because input that is not simulated could hide a regression behind a failure
+            // that was already accepted.
             (true, Verdict::Refuted) if has_gaps => Verdict::Undecided,
             (true, Verdict::Holds | Verdict::Refuted) => Verdict::Holds,
         };
@@ -105,8 +105,8 @@ impl BaselineFile {
         Ok(BaselineCheck { verdict, regressions, notes })
     }
 
-    /// The accepted result of `scenario_name`, if any. Fails if it was recorded with options other than
-    /// `proof_options`.
+    /// Returns the accepted `rollproof prove` result of `scenario_name`, if any. Fails if that result was recorded with
+    /// options other than `proof_options`.
     pub(crate) fn entry_with_same_proof_options(
         &self,
         scenario_name: &str,

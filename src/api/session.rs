@@ -98,8 +98,8 @@ impl Session {
             return Err(SessionError::Stuck(Box::new(command.clone())));
         }
         let text = if text.is_empty() || text.ends_with('\n') { text.to_owned() } else { format!("{text}\n") };
-        // Split the runbook into undo entries, each starting on a line where a statement begins and no earlier
-        // statement continues.
+        // Split the runbook into the pieces that `undo` removes. A piece starts on each line that begins a statement,
+        // unless an earlier statement continues on that line.
         let (mut starts, mut end) = (Vec::new(), 0);
         for statement in statement_ranges(&text).unwrap_or_default() {
             let line = text[..statement.start].rfind('\n').map_or(0, |newline| newline + 1);

@@ -30,7 +30,7 @@ pub enum VerificationMethod {
     Hash,
     /// The runs recorded in the proof certificate were simulated again and their results compared.
     RepeatedRuns,
-    /// The certificate is from an older simulation model, so the whole search was repeated and only verdicts compared.
+    /// The stored result is from an older simulation model, so the search was repeated and only verdicts were compared.
     NewProof,
 }
 
@@ -60,10 +60,10 @@ impl CertificateFile {
         self.verify_with(&Own::default())
     }
 
-    /// Like [`verify`](Self::verify), for a proof that used the custom invariants, strategies or faults in `own`.
+    /// Repeats the recorded runs, like [`verify`](Self::verify), with custom invariants, strategies or faults in `own`.
     ///
     /// # Errors
-    /// As `verify`.
+    /// Fails if this release cannot check the certificate, or if a run could not be completed.
     pub fn verify_with(&self, own: &Own) -> Result<Verification, SearchError> {
         let (scenario, options) =
             self.recorded_scenario_and_options(own).map_err(|why| SearchError::Mistaken(why.0))?;
@@ -80,8 +80,8 @@ impl CertificateFile {
         }
     }
 
-    /// Repeats one in `batch_stride` batches of the proof that [`Self::recorded_scenario_and_options`] returned.
-    /// Ignores the journal and the time budget of `work`.
+    /// Verifies a stored `prove` result by repeating one in `batch_stride` of its batches of runs. `scenario` and
+    /// `options` come from [`Self::recorded_scenario_and_options`]. Ignores the journal and time budget of `work`.
     pub(crate) fn verify_with_exec_options(
         &self,
         scenario: &Scenario,
@@ -93,8 +93,8 @@ impl CertificateFile {
         if let discrepancy @ Some(_) = certificate.forged(scenario) {
             return Ok(Verification { discrepancy, method: VerificationMethod::Hash, batches: 0, runs: 0 });
         }
-        // Expire the time budget after as many polls as the certificate records, so that an incomplete proof can be
-        // verified.
+        // To verify a search that ran out of time, make the time budget expire after as many checks as it did in the
+        // recorded search.
         let checks = AtomicU64::new(0);
         let over = &|| certificate.was_over(checks.fetch_add(1, Ordering::Relaxed));
         let Work { jobs, progress, stop, .. } = *work;
@@ -117,8 +117,8 @@ impl CertificateFile {
             (Some(batch), _) => {
                 Some(format!("running batch {batch} again gives a different result than the certificate records"))
             }
-            // All repeated batches match the certificate, so the run that cannot be reproduced is in a batch that was
-            // skipped.
+            // Only some batches of runs were repeated, and they all match the stored result. So the run that cannot be
+            // reproduced is in a skipped batch.
             (None, Err(Failed::Broken { why, .. })) if batch_stride > 1 => {
                 Some(format!("a run recorded in the certificate cannot be reproduced: {why}"))
             }

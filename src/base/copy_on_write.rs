@@ -1,5 +1,5 @@
-//! Copy-on-write state shared between clones of a simulation. A proof clones the simulation for each injected fault,
-//! and most clones finish before any node is added or removed.
+//! Copy-on-write state shared between clones of a simulation. `rollproof prove` clones the simulation for each injected
+//! fault, and most clones finish before any node is added or removed.
 
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;

@@ -208,7 +208,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_next_tick_is_never_before_now_and_less_than_a_period_away() {
+    fn next_periodic_tick_is_not_before_now_and_less_than_a_period_away() {
         let (phase, period) = (Time::from_nanos(7), Span::nanos(10));
         assert_eq!(Time::from_nanos(0).next_tick(phase, period), Time::from_nanos(7));
         assert_eq!(Time::from_nanos(7).next_tick(phase, period), Time::from_nanos(7));

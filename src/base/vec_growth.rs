@@ -14,7 +14,7 @@ const SHORT_VEC_GROWTH_ITEMS: usize = 8;
 #[inline]
 pub(crate) fn push_growing_in_large_steps<T>(items: &mut Vec<T>, item: T) {
     if items.len() == items.capacity() {
-        items.reserve(capacity_growth_for_len(items.len()));
+        items.reserve(vec_capacity_growth_for_len(items.len()));
     }
     items.push(item);
 }
@@ -23,7 +23,7 @@ pub(crate) fn push_growing_in_large_steps<T>(items: &mut Vec<T>, item: T) {
 #[inline]
 pub(crate) fn push_to_bounded_queue<T>(items: &mut VecDeque<T>, max_len: usize, item: T) {
     if items.len() == items.capacity() {
-        items.reserve(capacity_growth_for_len(items.len()).min(max_len - items.len()));
+        items.reserve(vec_capacity_growth_for_len(items.len()).min(max_len - items.len()));
     }
     items.push_back(item);
 }
@@ -38,7 +38,7 @@ pub(crate) fn push_growing_in_small_steps<T>(items: &mut Vec<T>, item: T) {
 }
 
 #[cold]
-fn capacity_growth_for_len(len: usize) -> usize {
+fn vec_capacity_growth_for_len(len: usize) -> usize {
     if FAST_GROWTH_VEC_LEN_RANGE.contains(&len) {
         FAST_GROWTH_VEC_LEN_RANGE.end.min(len * FAST_VEC_GROWTH_FACTOR) - len
     } else {

@@ -13,7 +13,7 @@ use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, CommandFactory, FromArgMatches};
 
-use super::args::{Args, Command, KUBE_CONTEXT_ENV_VAR, SET_OPTION_ENV_VAR, ScenarioArgs, switch_parser};
+use super::args::{Args, Command, KUBE_CONTEXT_ENV_VAR, SET_OPTION_ENV_VAR, ScenarioArgs, on_off_flag_parser};
 use crate::base::Collect;
 use crate::cli::input::plan::input_is_scenario;
 
@@ -48,14 +48,14 @@ pub(crate) struct UsageError {
 
 /// Parses the arguments and environment of this process.
 pub(crate) fn parse_cli_args() -> Result<ParsedArgs, UsageError> {
-    // `ROLLPROOF_CONTEXT` makes the input argument optional, so even the first pass must see it.
+    // `ROLLPROOF_CONTEXT` makes the input argument optional, so keep it in the parse that ignores all other variables.
     let has_context = std::env::var_os(KUBE_CONTEXT_ENV_VAR).is_some_and(|name| !name.is_empty());
     let is_kept = |arg: &Arg| has_context && arg.get_env() == Some(KUBE_CONTEXT_ENV_VAR.as_ref());
-    let first_pass = map_args(invoked_command(), &|arg| if is_kept(&arg) { arg } else { arg.env(None) });
+    let first_pass = map_args(clap_command_as_invoked(), &|arg| if is_kept(&arg) { arg } else { arg.env(None) });
     let typed = first_pass.try_get_matches().map_err(|error| {
         let error = match error.kind() {
             ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
-                let documented = map_args(invoked_command(), &|arg| arg.hide_env_values(true));
+                let documented = map_args(clap_command_as_invoked(), &|arg| arg.hide_env_values(true));
                 documented.try_get_matches().err().unwrap_or(error)
             }
             _ => error,
@@ -67,13 +67,13 @@ pub(crate) fn parse_cli_args() -> Result<ParsedArgs, UsageError> {
     let failed = |error| UsageError { error, env_vars_in_use: used.values().cloned().collect_vec() };
     let is_for_clap =
         |arg: &Arg| used.contains_key(arg.get_id().as_str()) && arg.get_env() != Some(SET_OPTION_ENV_VAR.as_ref());
-    let command = map_args(invoked_command(), &|arg| if is_for_clap(&arg) { arg } else { arg.env(None) });
+    let command = map_args(clap_command_as_invoked(), &|arg| if is_for_clap(&arg) { arg } else { arg.env(None) });
     let mut args = parse_args_with_clap_command(command, std::env::args_os()).map_err(failed)?;
     if let (Some(plan), Some(text)) = (scenario_args_mut(&mut args.command), std::env::var_os(SET_OPTION_ENV_VAR)) {
         let invalid =
             || failed(clap::Error::raw(ErrorKind::InvalidUtf8, format!("{SET_OPTION_ENV_VAR} is not valid UTF-8\n")));
         let mut overrides = split_overrides(text.to_str().ok_or_else(invalid)?);
-        // Overrides are applied after `--to`, so an override from the environment would otherwise beat the flag.
+        // With `--to`, drop any target version from `ROLLPROOF_SET`, which is applied later and would beat the flag.
         overrides.retain(|setting| !(given.contains("to") && sets_target_version(setting)));
         plan.overrides.splice(..0, overrides);
     }
@@ -90,7 +90,7 @@ pub(crate) fn parse_cli_args() -> Result<ParsedArgs, UsageError> {
 
 /// Returns the clap command, named as the user invoked it: `kubectl rollproof` if the executable is
 /// `kubectl-rollproof`.
-fn invoked_command() -> clap::Command {
+fn clap_command_as_invoked() -> clap::Command {
     let program = std::env::args_os().next().unwrap_or_default();
     let is_plugin = Path::new(&program).file_stem().is_some_and(|name| name == "kubectl-rollproof");
     if is_plugin { Args::command().bin_name("kubectl rollproof") } else { Args::command() }
@@ -133,7 +133,7 @@ fn env_vars_in_use(subcommand: Option<&str>, command_line_ids: &BTreeSet<&str>) 
         let (id, name) = (arg.get_id().as_str(), arg.get_env()?);
         let value = std::env::var_os(name).filter(|value| !value.is_empty())?;
         let is_switch = matches!(arg.get_action(), ArgAction::SetTrue);
-        let is_off = is_switch && matches!(switch_parser().parse_ref(&root, None, &value), Ok(false));
+        let is_off = is_switch && matches!(on_off_flag_parser().parse_ref(&root, None, &value), Ok(false));
         let is_overridden = command_line_ids.contains(id) && name != SET_OPTION_ENV_VAR
             || ENV_VARS_OVERRIDDEN_BY_FLAGS.iter().any(|(option, by)| *option == id && command_line_ids.contains(by));
         (!is_off && !is_overridden).then(|| (id.to_owned(), name.to_string_lossy().into_owned()))

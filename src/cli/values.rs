@@ -13,7 +13,7 @@ use rollproof::report::formats::{self, Format};
 
 use super::aliases::{self, AliasedArgument};
 
-/// Maximum number of shards for `--shard`. No proof has this many batches of runs to distribute.
+/// Maximum shard count for `--shard`. No `rollproof prove` search has this many batches of runs to distribute.
 const MAX_SHARD_COUNT: u32 = 10_000;
 
 pub(super) fn parse_run_format(name: &str) -> Result<&'static Format, String> {
@@ -41,7 +41,7 @@ fn parse_format_matching(name: &str, is_supported: impl Fn(&Format) -> bool) -> 
 /// can suggest the nearest one.
 pub(super) fn parse_invariant_name(term: &str) -> Result<String, Infallible> {
     let names = laws::CATALOG.iter().map(Law::name).collect_vec();
-    Ok(aliases::resolve_name_or_alias(AliasedArgument::ShowArg, term, &names).unwrap_or(term).to_owned())
+    Ok(aliases::resolve_name_or_alias(AliasedArgument::Show, term, &names).unwrap_or(term).to_owned())
 }
 
 pub(super) fn job_count_parser() -> RangedI64ValueParser<u32> {

@@ -10,9 +10,9 @@ use super::diagnostic::{Diagnostics, Place, Problem, Severity, code};
 use super::value::{Table, Value, ValueKind};
 use crate::base::Collect;
 
-/// A section of the file: the index of a top-level key and, optionally, of a table under it, such as one workload under
-/// `app` or one pool under `node_pool`.
-type TopKeyAndSubtableIndex = (usize, Option<usize>);
+/// A section of a TOML file: the index of a top-level key and, optionally, of a table under that key, such as one
+/// workload under `app`.
+type TomlSectionIndexes = (usize, Option<usize>);
 
 impl Diagnostics {
     /// Removes duplicate diagnostics, and errors that may only be consequences of other errors.
@@ -20,14 +20,14 @@ impl Diagnostics {
         let mut reported = self.reported.borrow_mut();
         let of_one_value = std::mem::take(&mut reported.malformed_value_indexes);
         let problems = &mut reported.problems;
-        // Only consistency errors can cascade: every other error is about a single value, key or name.
+        // Only errors about conflicting values can follow from another error. The rest concern one value, key or name.
         let may_follow = |(at, problem): (usize, &Problem)| {
             problem.code == code::VALUE
                 && problem.severity == Severity::Error
                 && of_one_value.binary_search(&at).is_err()
         };
         let may_follow = problems.iter().enumerate().map(may_follow).collect_vec();
-        let parts = if may_follow.contains(&true) { sections_by_location(root) } else { BTreeMap::new() };
+        let parts = if may_follow.contains(&true) { toml_sections_by_location(root) } else { BTreeMap::new() };
         let is_mistake = |(problem, follower): &(&Problem, &bool)| !**follower && problem.severity == Severity::Error;
         let mistakes =
             problems.iter().zip(&may_follow).filter(is_mistake).map(|(problem, _)| problem.place).collect_set();
@@ -44,20 +44,20 @@ impl Diagnostics {
 }
 
 /// Maps the location of each TOML key and value to the section of the file that contains it.
-fn sections_by_location(root: &Table) -> BTreeMap<Place, TopKeyAndSubtableIndex> {
+fn toml_sections_by_location(root: &Table) -> BTreeMap<Place, TomlSectionIndexes> {
     let mut parts = BTreeMap::new();
     for (top, (key, value)) in root.entries.iter().enumerate() {
         parts.insert(key.place, (top, None));
-        map_locations_to_section(value, (top, None), &mut parts);
+        map_locations_to_toml_section(value, (top, None), &mut parts);
     }
     parts
 }
 
 /// Maps the locations of a TOML value and of everything nested in it to their section of the file.
-fn map_locations_to_section(
+fn map_locations_to_toml_section(
     value: &Value,
-    section: TopKeyAndSubtableIndex,
-    section_by_location: &mut BTreeMap<Place, TopKeyAndSubtableIndex>,
+    section: TomlSectionIndexes,
+    section_by_location: &mut BTreeMap<Place, TomlSectionIndexes>,
 ) {
     section_by_location.insert(value.place, section);
     // A scalar value belongs to the same section of the TOML file as its enclosing table.
@@ -72,7 +72,7 @@ fn map_locations_to_section(
     };
     if let ValueKind::Array(items) = &value.kind {
         for (index, item) in items.iter().enumerate() {
-            map_locations_to_section(item, below(index, item), section_by_location);
+            map_locations_to_toml_section(item, below(index, item), section_by_location);
         }
     }
     if let ValueKind::Table(table) = &value.kind {
@@ -80,7 +80,7 @@ fn map_locations_to_section(
         for (index, (key, value)) in table.entries.iter().enumerate() {
             let section = below(index, value);
             section_by_location.insert(key.place, section);
-            map_locations_to_section(value, section, section_by_location);
+            map_locations_to_toml_section(value, section, section_by_location);
         }
     }
 }
@@ -89,8 +89,8 @@ fn map_locations_to_section(
 mod tests {
     use crate::config::{Diagnostics, Problem, Reader, Sources, code, parse};
 
-    /// Reports a consistency error for every pool in `text`, suppresses cascading errors, and returns the remaining
-    /// messages.
+    /// Reports a consistency error for every `pool` table in the TOML `text`. Returns the messages that remain after
+    /// errors caused by other errors are suppressed.
     fn unsuppressed_error_messages(text: &str) -> Vec<String> {
         let (mut sources, problems) = (Sources::new(), Diagnostics::new());
         let id = sources.add("plan.toml", text);

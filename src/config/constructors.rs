@@ -6,7 +6,7 @@ use crate::base::Span;
 use crate::config::quantity::LONGEST;
 use crate::config::{Entry, Kind, Resource, Setting};
 
-/// Builds the source text for a default that is our own estimate, from the reasoning behind it.
+/// Builds the citation for a setting's default value that is rollproof's own estimate, from the reasoning behind it.
 macro_rules! estimate {
     ($basis:literal) => {
         concat!("rollproof's estimate: ", $basis)
@@ -25,7 +25,7 @@ pub const fn setting(
     Setting { key, about, kind, default, unit: "", source }
 }
 
-pub(crate) const fn distribution_setting(
+pub(crate) const fn dist_setting(
     key: &'static str,
     default: &'static str,
     about: &'static str,
@@ -45,7 +45,7 @@ pub(crate) const fn duration_setting(
 }
 
 /// Defines a duration setting of at least one millisecond, for periods and timeouts.
-pub(crate) const fn nonzero_duration_setting(
+pub(crate) const fn interval_setting(
     key: &'static str,
     default: &'static str,
     about: &'static str,
@@ -76,10 +76,10 @@ pub(crate) const fn count_setting(
 }
 
 /// A unitless pod request below this many millicores or MiB gets a warning, because it probably means cores or GiB.
-pub(crate) const MIN_UNITLESS_POD_REQUEST: u64 = 10;
+pub(crate) const UNITLESS_POD_REQUEST_WARN_BELOW: u64 = 10;
 
 /// A unitless node capacity below this many millicores or MiB gets a warning, because it probably means cores or GiB.
-pub(crate) const MIN_UNITLESS_NODE_CAPACITY: u64 = 100;
+pub(crate) const UNITLESS_NODE_CAPACITY_WARN_BELOW: u64 = 100;
 
 /// Defines a CPU or memory setting. A number without a unit that is below `warn_below` gets a warning.
 pub(crate) const fn resource_setting(
@@ -96,7 +96,7 @@ pub(crate) const fn resource_setting(
 }
 
 /// Declares the settings of a plain scenario table, as opposed to those of a strategy or fault kind.
-pub(crate) const fn define_scenario_table(
+pub(crate) const fn define_table(
     name: &'static str,
     about: &'static str,
     settings: &'static [Setting],

@@ -178,7 +178,7 @@ impl Diagnostics {
 
     /// Returns whether any diagnostic is an error.
     pub fn has_errors(&self) -> bool {
-        // A diagnostic that was not stored because of the limit may have been an error.
+        // Count diagnostics that were dropped at the storage limit as errors, because they may have been errors.
         self.omitted_count.get() > 0
             || self.reported.borrow().problems.iter().any(|problem| problem.severity == Severity::Error)
     }
@@ -218,8 +218,8 @@ impl Diagnostics {
         !self.broken_syntax_offsets.borrow().is_empty()
     }
 
-    /// Returns whether `place` follows broken syntax. A key there may belong to another table, so it should not be
-    /// reported as unknown.
+    /// Returns whether `place` comes after a structural TOML syntax error. A key there may belong to another table, so
+    /// it should not be reported as unknown.
     pub(super) fn follows_broken_syntax(&self, place: Place) -> bool {
         let Place::At(source, span) = place else { return false };
         self.broken_syntax_offsets.borrow().iter().any(|&(damaged, from)| source == damaged && span.end >= from)

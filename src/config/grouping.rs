@@ -15,8 +15,8 @@ pub(super) fn group_similar_problems(problems: Vec<Problem>) -> Vec<DiagnosticGr
     for problem in problems {
         let words = format!(
             "{}\n{}",
-            mask_keys_in_message(&problem.message),
-            mask_keys_in_message(problem.help.as_deref().unwrap_or_default())
+            mask_toml_keys_in_diagnostic(&problem.message),
+            mask_toml_keys_in_diagnostic(problem.help.as_deref().unwrap_or_default())
         );
         let group = *known.entry((problem.severity, problem.code, words)).or_insert(groups.len());
         match groups.get_mut(group).filter(|_| problem.labels.is_empty()) {
@@ -28,7 +28,7 @@ pub(super) fn group_similar_problems(problems: Vec<Problem>) -> Vec<DiagnosticGr
 }
 
 /// Normalizes a message for grouping: masks the second segment of each key path, and removes quoted values and digits.
-fn mask_keys_in_message(message: &str) -> String {
+fn mask_toml_keys_in_diagnostic(message: &str) -> String {
     let mut shape = String::new();
     for (index, piece) in message.split('`').enumerate() {
         match (index % 2, piece.split_once(['.', '['])) {
@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_same_mistake_in_many_workloads_is_grouped_and_others_are_not() {
+    fn errors_are_grouped_only_if_they_are_the_same_mistake() {
         let told = |text: &str| Problem::error("E1", text, Place::Nowhere);
         let groups = group_similar_problems(vec![
             told("`app.a.grace`: `30` has no unit; write \"30s\""),

@@ -12,7 +12,7 @@ use crate::base::Collect;
 const MANUAL_WIDTH_COLUMNS: usize = 80;
 
 /// JSON Schema pattern for a duration: numbers with units, or `0`.
-const DURATION_PATTERN: &str = r"^\s*(0|([0-9]+(\.[0-9]+)?\s*[a-zµ]+\s*)+)$";
+const DURATION_REGEX: &str = r"^\s*(0|([0-9]+(\.[0-9]+)?\s*[a-zµ]+\s*)+)$";
 
 /// JSON Schema pattern for a CPU or memory quantity.
 const K8S_QUANTITY_PATTERN: &str = r"^\s*([0-9]+\.?[0-9]*|\.[0-9]+)([eE][0-9]+)?([KMGTPE]i|[numkMGTP])?\s*$";
@@ -50,7 +50,7 @@ fn setting_json_schema(setting: &Setting) -> Json {
 }
 
 fn json_schema_for_kind(kind: Kind) -> Json {
-    let duration = || json!({ "type": "string", "pattern": DURATION_PATTERN });
+    let duration = || json!({ "type": "string", "pattern": DURATION_REGEX });
     match kind {
         Kind::Duration { .. } => duration(),
         Kind::Count { min, max } => json!({ "type": "integer", "minimum": min, "maximum": max }),
@@ -116,7 +116,7 @@ pub fn manual(entry: &Entry) -> String {
     manual_within(entry, MANUAL_WIDTH_COLUMNS)
 }
 
-/// Like [`manual`], but wrapped to `columns` characters.
+/// Formats the manual of a strategy, fault kind or other item, like [`manual`], wrapped to `columns` characters.
 pub fn manual_within(entry: &Entry, columns: usize) -> String {
     let mut text = String::new();
     let push_paragraph = |text: &mut String, indent, words: &str| push_wrapped_paragraph(text, indent, columns, words);
@@ -175,15 +175,15 @@ fn capitalize(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::settings::tests::VALID_SETTINGS_ENTRY;
+    use super::super::settings::tests::VALID_TEST_CATALOG_ENTRY;
     use super::*;
     use crate::config::{Diagnostics, Reader, Sources, parse, read};
 
     #[test]
     fn the_manual_names_every_setting_with_default_range_unit_and_source() {
-        let text = manual(&VALID_SETTINGS_ENTRY);
+        let text = manual(&VALID_TEST_CATALOG_ENTRY);
         assert!(text.lines().all(|line| line.chars().count() <= MANUAL_WIDTH_COLUMNS), "{text}");
-        for setting in VALID_SETTINGS_ENTRY.settings {
+        for setting in VALID_TEST_CATALOG_ENTRY.settings {
             assert!(text.contains(&format!("  {} = {}\n", setting.key, setting.default)), "{text}");
         }
         let first = "  batch = 1
@@ -197,9 +197,9 @@ mod tests {
 
     #[test]
     fn the_schema_forbids_unknown_keys_and_lists_every_default() {
-        let schema = schema(&VALID_SETTINGS_ENTRY);
+        let schema = schema(&VALID_TEST_CATALOG_ENTRY);
         assert_eq!(schema["additionalProperties"], json!(false));
-        assert_eq!(schema["properties"].as_object().map(Map::len), Some(VALID_SETTINGS_ENTRY.settings.len()));
+        assert_eq!(schema["properties"].as_object().map(Map::len), Some(VALID_TEST_CATALOG_ENTRY.settings.len()));
         assert_eq!(schema["properties"]["batch"]["maximum"], json!(100));
         assert_eq!(schema["properties"]["order"]["enum"], json!(["oldest", "random"]));
         assert_eq!(schema["properties"]["boot"]["default"], json!({ "uniform": ["30s", "60s"] }));
@@ -207,17 +207,17 @@ mod tests {
 
     #[test]
     fn resolved_settings_printed_as_toml_parse_to_the_same_values() {
-        let lines = resolved(&VALID_SETTINGS_ENTRY.defaults());
+        let lines = resolved(&VALID_TEST_CATALOG_ENTRY.defaults());
         assert_eq!(lines[1], "drain_timeout = \"10m\"  # default: kubectl drain --help");
         let (mut sources, problems) = (Sources::new(), Diagnostics::new());
         let id = sources.add("x", &lines.join("\n"));
         let table = parse(&sources, id, &problems);
         let mut reader = Reader::new(&table, &problems);
-        let again = read(&VALID_SETTINGS_ENTRY, &mut reader);
+        let again = read(&VALID_TEST_CATALOG_ENTRY, &mut reader);
         reader.finish();
         assert!(problems.is_empty());
         let given = resolved(&again);
         assert_eq!(given[1], "drain_timeout = \"10m\"");
-        assert_eq!(given.len(), VALID_SETTINGS_ENTRY.settings.len());
+        assert_eq!(given.len(), VALID_TEST_CATALOG_ENTRY.settings.len());
     }
 }

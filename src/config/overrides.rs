@@ -9,7 +9,7 @@ use super::value::{Key, Table, Value, ValueKind};
 use super::wildcard;
 use crate::base::Collect;
 
-const MAX_KEY_PATH_SEGMENTS: usize = 32;
+const MAX_OVERRIDE_PATH_SEGMENTS: usize = 32;
 
 /// A parsed `--set` override: a key path and the value to assign to it.
 #[derive(Clone, Debug, PartialEq)]
@@ -173,7 +173,7 @@ fn entry_index_or_insert_table(table: &mut Table, key: &Key) -> usize {
 fn remove_mutually_exclusive_keys(table: &mut Table, path: &[&str], exclusive_key_groups: &[&[&str]]) {
     let Some((last, parents)) = path.split_last() else { return };
     for group in exclusive_key_groups {
-        // Mutually exclusive keys all have the same parent tables, so check the parents of only the key being set.
+        // Check whether the key being set is in this group of mutually exclusive keys, which share their parent tables.
         let belongs = group.iter().any(|member| {
             let mut steps = member.rsplit('.');
             steps.next() == Some(last)
@@ -215,7 +215,7 @@ fn parse_override_path(text: &str, id: SourceId) -> Result<(Vec<OverridePathSegm
             path.push(OverridePathSegment { key, is_index: true });
             at = close + 1 + leading_whitespace_len(&text[close + 1..]);
         }
-        if path.len() > MAX_KEY_PATH_SEGMENTS {
+        if path.len() > MAX_OVERRIDE_PATH_SEGMENTS {
             return Err(wrong(at, "the setting's path has more than 32 segments"));
         }
         match text[at..].bytes().next() {
@@ -321,7 +321,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wildcard_sets_every_existing_match_and_creates_none() {
+    fn a_wildcard_override_sets_every_match_and_creates_none() {
         let apps = ["app.api.traffic.users.rps=1", "app.worker.replicas=1"];
         let after = |argument: &str| app_toml_line_after_overrides(&[apps[0], apps[1], argument]);
         assert_eq!(after("app.*.pre_stop=5s").matches("pre_stop = \"5s\"").count(), 3);
@@ -351,13 +351,13 @@ mod tests {
     }
 
     #[test]
-    fn missing_tables_are_created_and_a_quoted_key_is_one_segment() {
+    fn overrides_create_missing_tables_and_do_not_split_quoted_keys() {
         let text = apply_overrides(&["app.\"my app\".traffic.rps=100", "app.'a.b'.x=true"]).expect("sound overrides");
         assert!(text.contains("\"my app\" = { traffic = { rps = 100 } }, \"a.b\" = { x = true }"), "{text}");
     }
 
     #[test]
-    fn setting_a_key_removes_its_mutually_exclusive_keys() {
+    fn an_override_removes_keys_that_conflict_with_its_key() {
         let min = "app = { web = { replicas = 3, pdb = { min_available = 1 } } }";
         assert_eq!(app_toml_line_after_overrides(&["app.web.pdb.min_available=1"]), min);
         assert_eq!(
@@ -365,8 +365,7 @@ mod tests {
             "app = { web = { replicas = 3, pdb = \"none\" } }"
         );
         assert_eq!(app_toml_line_after_overrides(&["app.web.pdb='none'", "app.web.pdb.min_available=1"]), min);
-        // The mutually exclusive keys are declared as `pdb.min_available` and `pdb.max_unavailable`, so both may
-        // coexist in other tables.
+        // `min_available` and `max_unavailable` are mutually exclusive only in a `pdb` table, so table `x` keeps both.
         assert!(
             app_toml_line_after_overrides(&["app.web.x.max_unavailable=1", "app.web.x.min_available=1"])
                 .contains("x = { max_unavailable = 1, min_")

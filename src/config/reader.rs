@@ -8,7 +8,7 @@ use super::value::{Key, Table};
 use crate::base::Collect;
 
 /// Maximum number of unknown keys per TOML table that get a "did you mean" suggestion.
-const MAX_KEY_SUGGESTIONS: usize = 50;
+const MAX_KEY_TYPO_SUGGESTIONS: usize = 50;
 
 /// Reads one table. Request every key that it may have, then call [`Reader::finish`] to report the remaining keys as
 /// unknown.
@@ -163,7 +163,7 @@ impl<'a> Reader<'a> {
             };
             let mut problem = Problem::error(code::UNKNOWN_KEY, message, key.place);
             suggested += 1;
-            if suggested <= MAX_KEY_SUGGESTIONS {
+            if suggested <= MAX_KEY_TYPO_SUGGESTIONS {
                 let meant = nearest(&key.name, self.known_keys.iter().copied());
                 misspelt.extend(meant);
                 problem = problem.help(self.unknown_key_help(meant));

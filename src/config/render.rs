@@ -17,7 +17,7 @@ const EXCERPT_WIDTH_COLUMNS: usize = 80;
 
 /// Bytes of a line considered on each side of a location. Enough to fill the terminal's width even with multi-byte
 /// characters.
-const EXCERPT_CONTEXT_BYTES: usize = 6 * EXCERPT_WIDTH_COLUMNS;
+const SOURCE_EXCERPT_CONTEXT_BYTES: usize = 6 * EXCERPT_WIDTH_COLUMNS;
 
 /// Renders up to [`SHOWN`] diagnostics in source order:
 ///
@@ -169,8 +169,9 @@ impl SourceLineExcerpt {
         let line_start = source.text[..start].rfind('\n').map_or(0, |newline| newline + 1);
         let line_end = source.text[start..].find('\n').map_or(source.text.len(), |length| start + length);
         // Skip the parts of the line that are far from the underlined range, since they would be truncated anyway.
-        let line_start = line_start.max(floor_char_boundary(&source.text, start.saturating_sub(EXCERPT_CONTEXT_BYTES)));
-        let line_end = line_end.min(floor_char_boundary(&source.text, start + EXCERPT_CONTEXT_BYTES));
+        let line_start =
+            line_start.max(floor_char_boundary(&source.text, start.saturating_sub(SOURCE_EXCERPT_CONTEXT_BYTES)));
+        let line_end = line_end.min(floor_char_boundary(&source.text, start + SOURCE_EXCERPT_CONTEXT_BYTES));
         let line = source.text[line_start..line_end].trim_end_matches('\r');
         let (from, to) = (start - line_start, span.end.saturating_sub(line_start));
         // Compute each character's printed form, to choose the visible range and position the underline.
@@ -194,7 +195,7 @@ impl SourceLineExcerpt {
 /// offset and printed form.
 fn truncate_line_around_range(chars_by_offset: &[(usize, String)], from: usize, to: usize) -> SourceLineExcerpt {
     const EXCERPT_GUTTER_COLUMNS: usize = 8;
-    const COLUMNS_BEFORE_UNDERLINE: usize = 30;
+    const EXCERPT_COLUMNS_BEFORE_UNDERLINE: usize = 30;
     let room = EXCERPT_WIDTH_COLUMNS - EXCERPT_GUTTER_COLUMNS - 2;
     let width = |cell: &(usize, String)| cell.1.chars().count();
     let first_marked = chars_by_offset.partition_point(|cell| cell.0 < from);
@@ -203,7 +204,7 @@ fn truncate_line_around_range(chars_by_offset: &[(usize, String)], from: usize, 
     if whole > room {
         let mut before = 0;
         first = first_marked;
-        while first > 0 && before + width(&chars_by_offset[first - 1]) <= COLUMNS_BEFORE_UNDERLINE {
+        while first > 0 && before + width(&chars_by_offset[first - 1]) <= EXCERPT_COLUMNS_BEFORE_UNDERLINE {
             first -= 1;
             before += width(&chars_by_offset[first]);
         }

@@ -34,7 +34,7 @@ impl Resource {
         }
     }
 
-    /// Returns help text for a small number without a unit, showing how to write each of its two likely meanings.
+    /// Returns help text for a small unitless CPU or memory value: how to write cores or millicores, or GiB or MiB.
     pub fn either(self, number: u64) -> String {
         match self {
             Resource::Cpu => format!("write \"{number}\" for whole cores, or \"{number}m\" for millicores"),

@@ -7,7 +7,7 @@ use std::str::FromStr;
 pub(crate) const HOSTNAME_LABEL: &str = "kubernetes.io/hostname";
 pub(crate) const ZONE_LABEL: &str = "topology.kubernetes.io/zone";
 /// The field that holds a node's name. Selectors treat it as a label.
-pub(crate) const NODE_NAME_FIELD: &str = "metadata.name";
+pub(crate) const NODE_NAME_SELECTOR_KEY: &str = "metadata.name";
 
 /// A label selector: a list of requirements that a set of labels must all meet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]

@@ -126,7 +126,7 @@ impl Kind {
         }
     }
 
-    /// Returns a fallback for an invalid declared default. The catalog tests ensure that it is never needed.
+    /// Returns the value to use if a setting's declared default is invalid. Tests ensure that this never happens.
     fn fallback_value(self) -> ParsedValue {
         match self {
             Kind::Duration { min, .. } => ParsedValue::Duration(min),
@@ -182,8 +182,8 @@ pub(super) struct SettingValue {
     pub(super) location: Option<Place>,
 }
 
-/// Reads all of the entry's settings from the table. Absent and invalid ones get their defaults. The caller must read
-/// any other keys and then finish the reader.
+/// Reads all settings that `entry` declares from a TOML table. Absent and invalid ones get their defaults. The caller
+/// must read any other keys and then finish the reader.
 pub fn read(entry: &'static Entry, reader: &mut Reader<'_>) -> Values {
     Values { entry, fields: entry.settings.iter().map(|setting| setting.read_value_or_default(reader)).collect_vec() }
 }
@@ -234,7 +234,7 @@ impl Entry {
         let snake = |key: &str| {
             !key.is_empty() && key.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'_')
         };
-        // Names may contain dots for version numbers, as in `kops-1.15`.
+        // Validate each dot-separated part of the name separately, because names such as `kops-1.15` contain versions.
         if !self.name.split('.').all(quantity::is_label) {
             mistakes.push(format!("`{}` is not a valid name", self.name));
         }
@@ -305,7 +305,7 @@ impl Values {
         dist, Dist, Dist, Dist::Fixed(Span::ZERO), |value| *value;
     }
 
-    /// Like [`read`], but reads only these keys. The other settings get their defaults.
+    /// Reads only the settings in `keys` from a TOML table, unlike [`read`]. The other settings get their defaults.
     pub(crate) fn read_listed_keys_else_defaults(
         entry: &'static Entry,
         keys: &[&str],
@@ -318,8 +318,8 @@ impl Values {
         Values { entry, fields: entry.settings.iter().map(field).collect_vec() }
     }
 
-    /// Returns the explicitly set values of `self`, and those of `base` for all other settings. Both must belong to the
-    /// same entry.
+    /// Merges two sets of settings: those set explicitly in `self` win, and the rest come from `base`. Both must belong
+    /// to the same strategy, fault kind or other item.
     pub(crate) fn with_unset_values_from(&self, base: &Values) -> Values {
         let fields =
             self.fields.iter().zip(&base.fields).map(|(own, base)| if own.location.is_some() { own } else { base });
@@ -361,7 +361,7 @@ pub(super) mod tests {
         Setting { key, about: "A thing that can be set.", kind, default, unit: "", source: "kubectl drain --help" }
     }
 
-    pub(in super::super) static VALID_SETTINGS_ENTRY: Entry = Entry {
+    pub(in super::super) static VALID_TEST_CATALOG_ENTRY: Entry = Entry {
         name: "rolling",
         about: "Replaces one node after another.",
         details: "It drains a node, replaces it, and waits until its successor is ready before it goes on with \
@@ -384,7 +384,7 @@ pub(super) mod tests {
         sources: &["kubernetes/kubectl pkg/drain/drain.go"],
     };
 
-    static INVALID_SETTINGS_ENTRY: Entry = Entry {
+    static INVALID_TEST_CATALOG_ENTRY: Entry = Entry {
         name: "Un sound",
         about: "",
         details: "",
@@ -399,8 +399,8 @@ pub(super) mod tests {
 
     #[test]
     fn every_default_parses_as_its_own_kind() {
-        assert_eq!(VALID_SETTINGS_ENTRY.mistakes(), Vec::<String>::new());
-        let values = VALID_SETTINGS_ENTRY.defaults();
+        assert_eq!(VALID_TEST_CATALOG_ENTRY.mistakes(), Vec::<String>::new());
+        let values = VALID_TEST_CATALOG_ENTRY.defaults();
         assert_eq!(values.count("batch"), 1);
         assert_eq!(values.span("drain_timeout"), Span::mins(10));
         assert_eq!(values.int_or_percent("surge"), IntOrPercent::Percent(25));
@@ -414,7 +414,7 @@ pub(super) mod tests {
 
     #[test]
     fn an_invalid_settings_definition_reports_all_of_its_mistakes() {
-        let said = INVALID_SETTINGS_ENTRY.mistakes().join("\n");
+        let said = INVALID_TEST_CATALOG_ENTRY.mistakes().join("\n");
         for wanted in [
             "is not a valid name",
             "lacks a description",
@@ -434,7 +434,7 @@ pub(super) mod tests {
         let id = sources.add("x", "batch = 0\norder = \"oldst\"\ndrain_timeout = \"90s\"\nsurg = 1\n");
         let table = parse(&sources, id, &problems);
         let mut reader = Reader::new(&table, &problems);
-        let values = read(&VALID_SETTINGS_ENTRY, &mut reader);
+        let values = read(&VALID_TEST_CATALOG_ENTRY, &mut reader);
         reader.finish();
         assert_eq!((values.count("batch"), values.choice("order")), (1, "oldest"));
         assert_eq!(values.span("drain_timeout"), Span::secs(90));
@@ -453,6 +453,6 @@ pub(super) mod tests {
     #[cfg(debug_assertions)]
     #[should_panic(expected = "declares no setting `bach`")]
     fn reading_an_undeclared_key_is_a_programming_error() {
-        VALID_SETTINGS_ENTRY.defaults().count("bach");
+        VALID_TEST_CATALOG_ENTRY.defaults().count("bach");
     }
 }

@@ -13,16 +13,16 @@ use super::value::truncate_with_ellipsis;
 use crate::base::{Collect, DynSort};
 
 /// Maximum number of duplicate keys whose first definition is located. Each one costs another parse.
-const MAX_DUPLICATE_KEYS_TO_LOCATE: usize = 16;
+const MAX_DUPLICATE_TOML_KEYS_TO_LOCATE: usize = 16;
 
-/// In TOML texts larger than this many bytes, only one duplicate key has its first definition located.
-const MAX_BYTES_TO_LOCATE_ALL_DUPLICATES: usize = 64 << 10;
+/// In TOML texts over this many bytes, only one duplicate-key error also points at the key's first definition.
+const MAX_TOML_BYTES_TO_LOCATE_ALL_DUP_KEYS: usize = 64 << 10;
 
 /// Maximum number of TOML lines with a key but no value that syntax error recovery skips.
 const MAX_VALUELESS_TOML_KEYS: usize = 64;
 
 /// Maximum number of bytes to scan backwards for the start of a line. Bounds the cost of many errors on one huge line.
-const MAX_LINE_LOOKBACK_BYTES: usize = 512;
+const MAX_LINE_START_SEARCH_BYTES: usize = 512;
 
 /// Maximum number of syntax errors examined within one TOML array.
 const MAX_ERRORS_PER_TOML_ARRAY: usize = 64;
@@ -42,7 +42,7 @@ struct SyntaxError {
     help: Option<String>,
     label: Option<(Range<usize>, &'static str)>,
     code: &'static str,
-    /// Whether the error breaks the structure, so that later keys may be lost or in the wrong table.
+    /// Whether the error breaks the TOML document's structure, so that later keys may be lost or in the wrong table.
     breaks_structure: bool,
     /// The zero-based line number.
     line: usize,
@@ -64,7 +64,8 @@ impl SyntaxErrors {
             counted = error.range.start;
             error.line = line;
         }
-        let mut traces = if text.len() > MAX_BYTES_TO_LOCATE_ALL_DUPLICATES { 1 } else { MAX_DUPLICATE_KEYS_TO_LOCATE };
+        let mut traces =
+            if text.len() > MAX_TOML_BYTES_TO_LOCATE_ALL_DUP_KEYS { 1 } else { MAX_DUPLICATE_TOML_KEYS_TO_LOCATE };
         for error in found.iter_mut().filter(|error| error.code == code::DUPLICATE) {
             if traces == 0 {
                 break;
@@ -122,8 +123,8 @@ impl SyntaxErrors {
 
 impl SyntaxError {
     fn from_parser_error(text: &str, error: &Error, open_bracket_offset: Option<usize>) -> SyntaxError {
-        // Only the TOML parser's error for an overlong key path has no span, and such paths are rejected before
-        // parsing.
+        // The fallback range is never used. The TOML parser omits the span only for an overlong key path, and such
+        // paths are rejected before parsing.
         let range = error.span().unwrap_or(text.len()..text.len());
         let start = floor_char_boundary(text, range.start);
         let range = start..floor_char_boundary(text, range.end).max(start);
@@ -175,8 +176,8 @@ impl SyntaxError {
                 "`{}` cannot be used as a table: it already has a value of type {kind}",
                 truncate_with_ellipsis(written)
             );
-        } else if self.message.starts_with("invalid ") && is_bare_word(written) {
-            // The parser guesses the type from the first letter, so it takes `three` for `true` and `none` for `nan`.
+        } else if self.message.starts_with("invalid ") && is_unquoted_word(written) {
+            // Reword the error: the TOML parser guesses a type from the first letter, so it takes `three` for `true`.
             self.breaks_structure = false;
             self.clarify_unquoted_value_error(written);
         } else if self.message.starts_with("invalid float") || self.message.starts_with("invalid integer") {
@@ -272,7 +273,7 @@ impl SyntaxError {
 
 /// Returns the text with every line that has a key but no value blanked out, because the parser stops at such lines.
 /// Keeps only those lines' errors in `errors`; parsing again finds the others. Returns `None` if there is no such line.
-pub(super) fn blank_lines_of_valueless_keys(text: &str, errors: &mut Vec<Error>) -> Option<String> {
+pub(super) fn blank_out_valueless_toml_keys(text: &str, errors: &mut Vec<Error>) -> Option<String> {
     let valueless = errors.iter().filter(|error| error.message().starts_with("key with no value"));
     let mut places = valueless.filter_map(Error::span).map(|span| span.start).collect_vec();
     places.dyn_sort();
@@ -309,8 +310,8 @@ pub(super) fn decode_toml_key(raw_key: &str) -> Option<String> {
     Some(key.get_ref().clone().into_owned())
 }
 
-/// Returns the span of key `name` in the table that contains the `PLACEHOLDER_TOML_KEY` placeholder at byte
-/// `duplicate_offset`.
+/// Returns the byte range of the first definition of the duplicate TOML key `name`. The duplicate, at byte
+/// `duplicate_offset`, must have been replaced by `PLACEHOLDER_TOML_KEY`.
 fn first_key_definition_range(root: &DeTable<'_>, duplicate_offset: usize, name: &str) -> Option<Range<usize>> {
     let mut tables = vec![root];
     let mut arrays = Vec::new();
@@ -334,14 +335,14 @@ fn first_key_definition_range(root: &DeTable<'_>, duplicate_offset: usize, name:
     None
 }
 
-/// Returns the last line of the text, limited to its final [`MAX_LINE_LOOKBACK_BYTES`] bytes.
+/// Returns the last line of the text, limited to its final [`MAX_LINE_START_SEARCH_BYTES`] bytes.
 fn last_line(text: &str) -> &str {
-    let near = &text[floor_char_boundary(text, text.len().saturating_sub(MAX_LINE_LOOKBACK_BYTES))..];
+    let near = &text[floor_char_boundary(text, text.len().saturating_sub(MAX_LINE_START_SEARCH_BYTES))..];
     near.rsplit('\n').next().unwrap_or(near)
 }
 
 /// Returns whether the text is a bare word: it starts with a letter and has no quotes.
-fn is_bare_word(text: &str) -> bool {
+fn is_unquoted_word(text: &str) -> bool {
     text.starts_with(|c: char| c.is_alphabetic()) && !text.contains(['"', '\''])
 }
 

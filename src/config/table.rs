@@ -22,7 +22,7 @@ pub fn parse(sources: &Sources, id: SourceId, problems: &Diagnostics) -> Table {
         return empty;
     }
     let (first, mut errors) = DeTable::parse_recoverable(text);
-    let patched = syntax::blank_lines_of_valueless_keys(text, &mut errors);
+    let patched = syntax::blank_out_valueless_toml_keys(text, &mut errors);
     let parsed = match &patched {
         Some(patched) => {
             let (second, more) = DeTable::parse_recoverable(patched);

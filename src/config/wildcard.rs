@@ -5,7 +5,7 @@ use super::overrides::{OverridePathSegment, name_field_of_toml_table};
 use super::value::{Key, Table, Value, ValueKind};
 use crate::base::Collect;
 
-const WILDCARD: char = '*';
+const WILDCARD_CHAR: char = '*';
 
 /// The concrete paths that `path` stands for in `root`. Everything up to the last wildcard must exist; the override
 /// creates the rest as usual.
@@ -13,7 +13,7 @@ pub(super) fn expand_wildcard_path(
     path: &[OverridePathSegment],
     root: &Table,
 ) -> Result<Vec<Vec<OverridePathSegment>>, Problem> {
-    let Some(last) = path.iter().rposition(|segment| segment.key.name.contains(WILDCARD)) else {
+    let Some(last) = path.iter().rposition(|segment| segment.key.name.contains(WILDCARD_CHAR)) else {
         return Ok(vec![path.to_vec()]);
     };
     let (pattern, rest) = path.split_at(last + 1);
@@ -67,10 +67,10 @@ fn segment_for_wildcard_match(pattern: &OverridePathSegment, name: String, is_in
 
 /// Whether `name` matches `pattern`, in which each `*` stands for any characters, including none.
 fn matches_wildcard(pattern: &str, name: &str) -> bool {
-    let Some((prefix, others)) = pattern.split_once(WILDCARD) else { return pattern == name };
-    let (middle, suffix) = others.rsplit_once(WILDCARD).unwrap_or(("", others));
+    let Some((prefix, others)) = pattern.split_once(WILDCARD_CHAR) else { return pattern == name };
+    let (middle, suffix) = others.rsplit_once(WILDCARD_CHAR).unwrap_or(("", others));
     let inner = name.strip_prefix(prefix).and_then(|rest| rest.strip_suffix(suffix));
-    let after = |rest| middle.split(WILDCARD).try_fold(rest, |rest: &str, part| Some(rest.split_once(part)?.1));
+    let after = |rest| middle.split(WILDCARD_CHAR).try_fold(rest, |rest: &str, part| Some(rest.split_once(part)?.1));
     inner.and_then(after).is_some()
 }
 

@@ -130,7 +130,7 @@ impl Draw {
     /// are marked. `marked` and `taken` are clamped to `total`.
     pub fn hypergeometric(&mut self, total: u64, marked: u64, taken: u64) -> u64 {
         let (marked, taken) = (marked.min(total), taken.min(total));
-        // Use the distribution's symmetries to reduce to the case taken <= marked <= total / 2.
+        // Use the hypergeometric distribution's symmetries to reduce to the case taken <= marked <= total / 2.
         if taken > total - taken {
             return marked - self.hypergeometric(total, marked, total - taken);
         }
@@ -171,7 +171,7 @@ impl Draw {
         let width = RATIO_OF_UNIFORMS_SCALE * deviation + RATIO_OF_UNIFORMS_OFFSET;
         let mode = libm::floor((sample + 1.0) * ((good + 1.0) / (all + 2.0)));
         let at_mode = log_pmf::ln_hypergeometric_pmf(mode, all, good, sample);
-        // The probability beyond 16 standard deviations is below floating-point precision.
+        // Cut off samples at 16 standard deviations; the probability beyond that is below floating-point precision.
         let end = (sample + 1.0).min(libm::floor(centre + 16.0 * deviation));
         loop {
             let u = self.open_unit();
@@ -217,12 +217,12 @@ mod tests {
     use crate::base::Name;
     use crate::engine::{Draws, normal};
 
-    const SAMPLE_COUNT: u64 = 40_000;
+    const SAMPLES_PER_DIST: u64 = 40_000;
 
     fn histogram_of_samples(sample: impl Fn(&mut Draw) -> u64) -> BTreeMap<u64, f64> {
         let draws = Draws::new(11, 1);
         let mut seen = BTreeMap::new();
-        for i in 0..SAMPLE_COUNT {
+        for i in 0..SAMPLES_PER_DIST {
             *seen.entry(sample(&mut draws.at(0, Name(1), i))).or_insert(0.0) += 1.0;
         }
         seen
@@ -254,7 +254,7 @@ mod tests {
     ) {
         let seen = histogram_of_samples(sample);
         assert!(seen.keys().all(|k| range.contains(k)), "{label}: outside of {range:?}");
-        let mass = |k: u64| SAMPLE_COUNT as f64 * libm::exp(log_pmf(k as f64));
+        let mass = |k: u64| SAMPLES_PER_DIST as f64 * libm::exp(log_pmf(k as f64));
         assert_passes_chi_square(label, range.map(|k| (seen.get(&k).copied().unwrap_or(0.0), mass(k))), 1.0);
     }
 
@@ -324,7 +324,7 @@ mod tests {
             });
             assert_passes_chi_square(
                 what,
-                (0..100).map(|cell| (seen.get(&cell).copied().unwrap_or(0.0), SAMPLE_COUNT as f64 / 100.0)),
+                (0..100).map(|cell| (seen.get(&cell).copied().unwrap_or(0.0), SAMPLES_PER_DIST as f64 / 100.0)),
                 1.0,
             );
         }
@@ -335,9 +335,9 @@ mod tests {
         let mut generator = ChaCha8Rng::seed_from_u64(4);
         let mut against = |what: &str, ours: BTreeMap<u64, f64>, theirs: &mut dyn FnMut(&mut ChaCha8Rng) -> u64| {
             let mut seen: BTreeMap<u64, (f64, f64)> = ours.into_iter().map(|(k, n)| (k, (n, 0.0))).collect();
-            (0..SAMPLE_COUNT).for_each(|_| seen.entry(theirs(&mut generator)).or_default().1 += 1.0);
-            // Compare each bin with the mean of both histograms. A count's deviation from that mean has half the
-            // count's variance.
+            (0..SAMPLES_PER_DIST).for_each(|_| seen.entry(theirs(&mut generator)).or_default().1 += 1.0);
+            // Chi-square test of two histograms: compare each count with the mean of both. Its deviation from that mean
+            // has half the count's variance, hence the factor 0.5.
             assert_passes_chi_square(what, seen.values().map(|(one, other)| (*one, (one + other) / 2.0)), 0.5);
         };
         for mean in [2.5, 15.0, 1_000.0] {
@@ -401,7 +401,7 @@ mod tests {
     }
 
     #[test]
-    fn samples_match_pinned_values() {
+    fn discrete_samples_match_golden_data() {
         let draws = Draws::new(2026, 4);
         let at = |i| draws.at(2, Name::new("counts"), i);
         assert_eq!([0, 1, 2].map(|i| at(i).poisson(3.0)), [4, 2, 1]);

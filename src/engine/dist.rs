@@ -180,18 +180,19 @@ impl PrecomputedDist {
 #[inline]
 fn scale_duration_by_exp<const N: usize>(span: Span, exponents: [f64; N]) -> [Span; N] {
     /// Largest result, in microseconds, for which the error of [`approx_exp`] stays below a tenth of
-    /// `ROUNDING_MARGIN_MICROS`.
-    const MAX_APPROX_EXP_MICROS: f64 = 1e6;
-    const ROUNDING_MARGIN_MICROS: f64 = 1e-3;
+    /// `ROUNDING_TIE_MARGIN_MICROS`.
+    const MAX_APPROX_EXP_RESULT_MICROS: f64 = 1e6;
+    const ROUNDING_TIE_MARGIN_MICROS: f64 = 1e-3;
     /// Adding 2^52 rounds a float to an integer, which can then be read from the low bits of the sum.
-    const FLOAT_ROUNDING_BIAS: f64 = (1_u64 << 52) as f64;
+    const FLOAT_TO_INT_ROUNDING_BIAS: f64 = (1_u64 << 52) as f64;
     let (mut spans, mut sure) = ([Span::ZERO; N], true);
     for (value, power) in spans.iter_mut().zip(exponents) {
         let micros = span.as_nanos() as f64 * 1e-3 * approx_exp(power);
         sure &= (power.abs() <= 4.0)
-            & (micros < MAX_APPROX_EXP_MICROS)
-            & ((micros - (micros + FLOAT_ROUNDING_BIAS - FLOAT_ROUNDING_BIAS)).abs() < 0.5 - ROUNDING_MARGIN_MICROS);
-        *value = Span::nanos(u64::from((micros + FLOAT_ROUNDING_BIAS).to_bits() as u32) * NANOS_PER_MICRO);
+            & (micros < MAX_APPROX_EXP_RESULT_MICROS)
+            & ((micros - (micros + FLOAT_TO_INT_ROUNDING_BIAS - FLOAT_TO_INT_ROUNDING_BIAS)).abs()
+                < 0.5 - ROUNDING_TIE_MARGIN_MICROS);
+        *value = Span::nanos(u64::from((micros + FLOAT_TO_INT_ROUNDING_BIAS).to_bits() as u32) * NANOS_PER_MICRO);
     }
     if sure { spans } else { exponents.map(|power| scale_duration(span, libm::exp(power))) }
 }
@@ -287,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn samples_match_pinned_values() {
+    fn duration_samples_match_golden_data() {
         let micros = |dist| draw_samples(dist, 4).iter().map(|span| span.as_nanos()).collect::<Vec<_>>();
         assert_eq!(micros(Dist::Fixed(Span::secs(40))), [40_000_000_000; 4]);
         assert_eq!(micros(UNIFORM_TEST_DIST), [1_008_595_376, 2_358_283_731, 1_182_501_611, 1_735_519_449]);
@@ -297,14 +298,15 @@ mod tests {
     }
 
     #[test]
-    fn each_quantile_splits_the_samples_in_its_proportion() {
-        const SAMPLE_COUNT: u64 = 100_000;
+    fn a_fraction_p_of_samples_is_at_or_below_the_p_quantile() {
+        const SAMPLES_PER_DIST: u64 = 100_000;
         for dist in [UNIFORM_TEST_DIST, EXPONENTIAL_TEST_DIST, LOG_NORMAL_TEST_DIST, WEIBULL_TEST_DIST] {
-            let samples = draw_samples(dist, SAMPLE_COUNT);
+            let samples = draw_samples(dist, SAMPLES_PER_DIST);
             for ppm in [10_000, 100_000, 250_000, 500_000, 750_000, 900_000, 990_000] {
                 let (share, quantile) = (f64::from(ppm) / 1e6, dist.quantile(Ratio::from_ppm(ppm)));
-                let below = samples.iter().filter(|&&sample| sample <= quantile).count() as f64 / SAMPLE_COUNT as f64;
-                let deviation = libm::sqrt(share * (1.0 - share) / SAMPLE_COUNT as f64);
+                let below =
+                    samples.iter().filter(|&&sample| sample <= quantile).count() as f64 / SAMPLES_PER_DIST as f64;
+                let deviation = libm::sqrt(share * (1.0 - share) / SAMPLES_PER_DIST as f64);
                 assert!((below - share).abs() < 4.5 * deviation, "{dist}: {below} below the quantile {share}");
             }
         }
@@ -325,14 +327,15 @@ mod tests {
     }
 
     #[test]
-    fn the_sample_average_matches_the_mean() {
-        const SAMPLE_COUNT: u64 = 100_000;
+    fn sample_average_matches_distribution_mean() {
+        const SAMPLES_PER_DIST: u64 = 100_000;
         for dist in [UNIFORM_TEST_DIST, EXPONENTIAL_TEST_DIST, LOG_NORMAL_TEST_DIST, WEIBULL_TEST_DIST] {
-            let samples: Vec<f64> = draw_samples(dist, SAMPLE_COUNT).iter().map(|span| span.as_secs_f64()).collect();
-            let mean = samples.iter().sum::<f64>() / SAMPLE_COUNT as f64;
-            let variance = samples.iter().map(|x| (x - mean) * (x - mean)).sum::<f64>() / SAMPLE_COUNT as f64;
+            let samples: Vec<f64> =
+                draw_samples(dist, SAMPLES_PER_DIST).iter().map(|span| span.as_secs_f64()).collect();
+            let mean = samples.iter().sum::<f64>() / SAMPLES_PER_DIST as f64;
+            let variance = samples.iter().map(|x| (x - mean) * (x - mean)).sum::<f64>() / SAMPLES_PER_DIST as f64;
             let error = mean - dist.mean().as_secs_f64();
-            assert!(error.abs() < 4.5 * libm::sqrt(variance / SAMPLE_COUNT as f64), "{dist}: off by {error} s");
+            assert!(error.abs() < 4.5 * libm::sqrt(variance / SAMPLES_PER_DIST as f64), "{dist}: off by {error} s");
         }
     }
 

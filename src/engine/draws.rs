@@ -18,7 +18,7 @@ const RNG_DOMAIN_SEPARATOR: &[u8; 24] = b"rollproof draws, keys v1";
 /// The SplitMix64 increment: the fractional part of the golden ratio, in 64 bits.
 const SPLITMIX64_INCREMENT: u64 = 0x9e37_79b9_7f4a_7c15;
 /// Size of a Philox key in 32-bit words, the unit of ChaCha's stream position.
-const CHACHA_WORDS_PER_KEY: u128 = 4;
+const CHACHA_WORDS_PER_PHILOX_KEY: u128 = 4;
 
 /// The source of all random values for one seed. It holds only keys and no generator state, so results do not depend on
 /// the order of calls.
@@ -89,7 +89,7 @@ impl Draws {
     #[cold]
     fn derive_uncached_key(&self, purpose_index: u16) -> PhiloxKey {
         let mut stream = key_generator_for_seed(self.seed);
-        stream.set_word_pos(u128::from(purpose_index) * CHACHA_WORDS_PER_KEY);
+        stream.set_word_pos(u128::from(purpose_index) * CHACHA_WORDS_PER_PHILOX_KEY);
         next_philox_key(&mut stream)
     }
 }
@@ -120,7 +120,7 @@ impl Draw {
     #[inline(never)]
     fn first_random_u64(&mut self) -> u64 {
         if let Some(key) = self.key.take() {
-            self.counter_or_output = philox::random_block(key, self.counter_or_output);
+            self.counter_or_output = philox::philox_random_block(key, self.counter_or_output);
         }
         self.counter_or_output[0]
     }
@@ -287,16 +287,16 @@ mod tests {
 
     #[test]
     fn normal_and_exponential_samples_have_the_expected_moments() {
-        const SAMPLE_COUNT: u64 = 100_000;
+        const NUM_RANDOM_SAMPLES: u64 = 100_000;
         let draws = Draws::new(5, 2);
         let moments = |f: &dyn Fn(u64) -> f64| {
             let mean_of =
-                |power: usize| (0..SAMPLE_COUNT).map(|i| [f(i); 4][..power].iter().product::<f64>()).sum::<f64>();
-            [1, 2, 3, 4].map(|power| mean_of(power) / SAMPLE_COUNT as f64)
+                |power: usize| (0..NUM_RANDOM_SAMPLES).map(|i| [f(i); 4][..power].iter().product::<f64>()).sum::<f64>();
+            [1, 2, 3, 4].map(|power| mean_of(power) / NUM_RANDOM_SAMPLES as f64)
         };
         let normal = moments(&|i| draws.at(0, Name(1), i).normal());
         let exponential = moments(&|i| draws.at(1, Name(1), i).exponential());
-        // Each tolerance is five standard errors, where one is sqrt(E x^2k - (E x^k)^2) / sqrt(100,000).
+        // Each tolerance is five standard errors of the k-th sample moment: 5 sqrt(E x^2k - (E x^k)^2) / sqrt(100,000).
         for (value, expected, error) in [
             (normal[0], 0.0, 0.016),
             (normal[1], 1.0, 0.023),
@@ -311,7 +311,7 @@ mod tests {
     }
 }
 
-/// Statistical tests across neighbouring keys, where a keyed generator is most likely to fail.
+/// Statistical tests that neighbouring RNG keys give independent values, the likeliest weakness of a keyed RNG.
 #[cfg(test)]
 mod independence {
     use super::*;
@@ -359,7 +359,7 @@ mod independence {
         }
     }
 
-    /// Runs the independence tests on `count` consecutive values of each key component, and on their combinations.
+    /// Tests that random values are independent over `count` consecutive values of each RNG key part and combination.
     fn assert_rng_keys_independent(count: u64) {
         let draws = Draws::new(1, 16);
         let purposes = Draws::new(3, 1 << 16);
@@ -408,10 +408,10 @@ mod independence {
     }
 
     #[test]
-    fn each_bit_of_a_key_flips_each_bit_of_the_value_half_the_time() {
-        const TRIALS_PER_KEY_BIT: u64 = 1024;
-        type KeyedGenerator = fn(u64, u64) -> u64;
-        let change: [(&str, KeyedGenerator); 4] = [
+    fn flipping_an_rng_key_bit_flips_each_output_bit_half_the_time() {
+        const TRIALS_PER_RNG_KEY_BIT: u64 = 1024;
+        type KeyedRandomFn = fn(u64, u64) -> u64;
+        let change: [(&str, KeyedRandomFn); 4] = [
             ("ordinal", |i, flip| Draws::new(1, 1).at(0, Name(3), i ^ flip).bits()),
             ("name", |i, flip| Draws::new(1, 1).at(0, Name(i ^ flip), 3).bits()),
             ("seed", |i, flip| Draws::new(i ^ flip, 1).at(0, Name(3), 3).bits()),
@@ -424,20 +424,20 @@ mod independence {
         for (what, value) in change {
             for bit in 0..64 {
                 let mut flipped = [0_u64; 64];
-                for i in 0..TRIALS_PER_KEY_BIT {
+                for i in 0..TRIALS_PER_RNG_KEY_BIT {
                     let flips = value(i, 0) ^ value(i, 1 << bit);
                     flipped.iter_mut().enumerate().for_each(|(to, n)| *n += flips >> to & 1);
                 }
-                // The tolerance of 104 is 6.5 standard deviations of a binomial(1024, 1/2), because 16,384 cells are
-                // tested.
-                let off = flipped.iter().map(|n| n.abs_diff(TRIALS_PER_KEY_BIT / 2)).max().unwrap_or(u64::MAX);
-                assert!(off < 104, "bit {bit} of the {what}: {off} of {TRIALS_PER_KEY_BIT} off the half");
+                // Allow the flip count to be 104 off: 6.5 standard deviations of a binomial(1024, 1/2), because 16,384
+                // pairs of input and output bits are tested.
+                let off = flipped.iter().map(|n| n.abs_diff(TRIALS_PER_RNG_KEY_BIT / 2)).max().unwrap_or(u64::MAX);
+                assert!(off < 104, "bit {bit} of the {what}: {off} of {TRIALS_PER_RNG_KEY_BIT} off the half");
             }
         }
     }
 
     #[test]
-    fn distinct_keys_give_distinct_random_values() {
+    fn distinct_rng_keys_give_distinct_random_values() {
         let mut seen = Vec::new();
         for seed in 0..8 {
             let draws = Draws::new(seed, 8);

@@ -16,7 +16,7 @@ pub fn fingerprint() -> [u8; 16] {
     for (purpose, kind) in (0..).zip(RANDOM_SAMPLERS) {
         for ordinal in 0..SAMPLES_PER_SAMPLER {
             let value = kind(&mut draws.at(purpose, Name(ordinal), ordinal));
-            state = philox::random_block(value, state);
+            state = philox::philox_random_block(value, state);
         }
     }
     let mut bytes = [0; 16];

@@ -14,7 +14,7 @@ const PHILOX_ROUND_KEY_INCREMENT: u64 = 0x9e37_79b9_7f4a_7c15;
 
 /// Returns the 128-bit pseudo-random block for `counter` under `key`.
 #[inline]
-pub(super) fn random_block(key: u64, counter: [u64; 2]) -> [u64; 2] {
+pub(super) fn philox_random_block(key: u64, counter: [u64; 2]) -> [u64; 2] {
     apply_philox_rounds::<PHILOX_ROUND_COUNT>(key, counter)
 }
 

@@ -36,7 +36,7 @@ const MAX_SORTED_EVENT_LIST_LEN: usize = 64;
 /// Maximum number of queued events that the fast insertion path shifts to make space for an event that is due soon.
 const MAX_ENTRIES_SHIFTED_ON_FAST_INSERT: usize = 8;
 /// An emptied bucket of the event queue is deallocated if its capacity exceeds this many entries.
-const MAX_EMPTY_BUCKET_CAPACITY: usize = 128;
+const MAX_EMPTY_QUEUE_BUCKET_CAPACITY: usize = 128;
 
 /// A priority queue of events, ordered by time and then by push order.
 ///
@@ -50,8 +50,8 @@ pub struct Queue<E> {
     earliest_head: usize,
     /// Entries up to and including this time go into the sorted list `earliest`; later ones go into `levels`.
     earliest_max_time: u64,
-    /// The reference time: an entry's level in the ladder queue is the highest digit in which its time differs from
-    /// this. Never later than `now`.
+    /// The base time of the ladder queue, never later than `now`. An event's level is the highest digit in which its
+    /// timestamp differs from this time.
     ladder_base_time: u64,
     /// The time of the last popped event, in nanoseconds.
     now: u64,
@@ -227,8 +227,8 @@ impl<E: Copy> Queue<E> {
         if self.earliest_head == 0 || self.earliest[near].time <= entry.time {
             return self.insert_or_spill_to_ladder(entry);
         }
-        // Most events are messages that are due before almost all pending events, so shift the few earlier entries into
-        // the slot of the last popped one.
+        // Most new events are due before almost all pending ones. So make space by shifting the few earlier events back
+        // by one, into the slot of the last popped event.
         self.earliest_head -= 1;
         let mut place = self.earliest_head;
         while self.earliest[place + 1].time <= entry.time {
@@ -241,8 +241,8 @@ impl<E: Copy> Queue<E> {
     fn insert_or_spill_to_ladder(&mut self, entry: QueuedEvent<E>) {
         if self.earliest.len() - self.earliest_head > MAX_SORTED_EVENT_LIST_LEN {
             self.spill_sorted_list_to_ladder(entry.time);
-            // Splitting the sorted list moved at least its last entry, which is later than the new one, into the
-            // unsorted buckets.
+            // After the sorted list was split, the new event may be later than its range. If so, the event goes into
+            // the unsorted buckets.
             return if entry.time > self.earliest_max_time {
                 self.insert_into_ladder(entry)
             } else {
@@ -333,7 +333,7 @@ impl<E: Copy> Queue<E> {
         self.ladder_min_time.unwrap_or_else(|| earliest_time(bucket))
     }
 
-    /// Removes and returns a bucket's entries, and updates the occupancy bit masks.
+    /// Removes and returns the events of one queue bucket, and marks the bucket as empty in the occupancy bit masks.
     fn take_bucket(&mut self, level: u32, bucket_digit: usize) -> Vec<QueuedEvent<E>> {
         let rung = &mut self.levels[level as usize];
         rung.occupied_buckets &= !(1 << bucket_digit);
@@ -343,9 +343,10 @@ impl<E: Copy> Queue<E> {
         mem::take(&mut rung.buckets[bucket_digit])
     }
 
-    /// Puts an emptied bucket's allocation back for reuse, unless its capacity exceeds `MAX_EMPTY_BUCKET_CAPACITY`.
+    /// Puts an emptied bucket's allocation back for reuse, unless its capacity exceeds
+    /// `MAX_EMPTY_QUEUE_BUCKET_CAPACITY`.
     fn recycle_bucket_allocation(&mut self, level: u32, digit: usize, mut bucket: Vec<QueuedEvent<E>>) {
-        if bucket.capacity() <= MAX_EMPTY_BUCKET_CAPACITY {
+        if bucket.capacity() <= MAX_EMPTY_QUEUE_BUCKET_CAPACITY {
             bucket.clear();
             self.levels[level as usize].buckets[digit] = bucket;
         }
@@ -356,13 +357,13 @@ impl<E: Copy> Queue<E> {
     fn refill_sorted_list_from_ladder(&mut self) {
         self.earliest_head = 0;
         self.earliest.clear();
-        if self.earliest.capacity() > MAX_EMPTY_BUCKET_CAPACITY {
+        if self.earliest.capacity() > MAX_EMPTY_QUEUE_BUCKET_CAPACITY {
             self.earliest = Vec::new();
         }
         loop {
             let (level, digit) = self.earliest_bucket_position();
             let bucket = self.take_bucket(level, digit);
-            // All entries of a level-0 bucket have the same time and are already in push order.
+            // Split a large bucket instead of sorting it. Level 0 needs neither: its events have equal times.
             if level > 0 && bucket.len() > MAX_QUEUE_BUCKET_LEN_TO_SORT {
                 self.redistribute_bucket(level, digit, bucket);
                 continue;
@@ -385,7 +386,7 @@ impl<E: Copy> Queue<E> {
         }
     }
 
-    /// Redistributes a large bucket's entries over the lower ladder levels, which must all be empty.
+    /// Spreads the events of a large queue bucket over the queue's lower (finer) levels, which must all be empty.
     fn redistribute_bucket(&mut self, level: u32, digit: usize, bucket: Vec<QueuedEvent<E>>) {
         self.ladder_base_time = self.ladder_min_time.take().unwrap_or_else(|| earliest_time(&bucket));
         for &entry in &bucket {
@@ -566,7 +567,7 @@ mod tests {
     }
 
     #[test]
-    fn the_sorted_list_stays_short_when_many_events_are_due_soon() {
+    fn the_queues_sorted_list_stays_short_when_many_events_are_due_soon() {
         let mut pair = QueueAndReference::new();
         pair.push_to_both(0);
         pair.pop_both_and_compare();
@@ -604,7 +605,7 @@ mod tests {
     }
 
     #[test]
-    fn an_entry_with_a_word_sized_event_takes_24_bytes() {
+    fn a_queue_entry_with_a_u64_event_takes_24_bytes() {
         assert_eq!(size_of::<QueuedEvent<u64>>(), 24);
     }
 

@@ -124,7 +124,7 @@ const LEADER_ROLES: [(&str, Target); 3] = [
 ];
 
 /// Label prefix that selects the node running a pod, as in `host-of:web-0`.
-const HOST_OF_POD_PREFIX: &str = "host-of:";
+const HOST_OF_POD_TARGET_PREFIX: &str = "host-of:";
 
 /// The name that selects the control plane's node group as a fault target.
 const CONTROL_PLANE_TARGET_NAME: &str = "masters";
@@ -153,7 +153,7 @@ impl Target {
                 .or_else(|| parse_leader_role(label))
                 .or_else(|| parse_node_target(label, spec))
                 .or_else(|| {
-                    parse_pod_target(label.strip_prefix(HOST_OF_POD_PREFIX)?, spec).and_then(host_node_target_of)
+                    parse_pod_target(label.strip_prefix(HOST_OF_POD_TARGET_PREFIX)?, spec).and_then(host_node_target_of)
                 }),
             Aim::Master => parse_control_plane_node(label, spec).or_else(|| parse_leader_role(label)),
             Aim::Pod => parse_pod_target(label, spec),
@@ -212,7 +212,7 @@ impl Target {
             Target::Api | Target::Plan | Target::Account | Target::Cluster => String::new(),
             Target::App(app) => spec.apps[*app].name.clone(),
             Target::Webhook(webhook) => spec.webhooks[*webhook].name.clone(),
-            Target::HostOf { app, ordinal } => format!("{HOST_OF_POD_PREFIX}{}-{ordinal}", spec.apps[*app].name),
+            Target::HostOf { app, ordinal } => format!("{HOST_OF_POD_TARGET_PREFIX}{}-{ordinal}", spec.apps[*app].name),
             Target::Zone(zone) => format!("zone-{}", zone.0 + 1),
             Target::Group(pool) => {
                 pool.map_or(CONTROL_PLANE_TARGET_NAME.to_owned(), |pool| spec.pools[pool].name.clone())
@@ -318,7 +318,7 @@ fn host_node_target_of(pod: Target) -> Option<Target> {
 }
 
 /// Returns the valid target labels that have no numeric suffix, such as node pool and workload names.
-fn target_names_without_number(target_type: Aim, spec: &Spec) -> Vec<String> {
+fn unnumbered_fault_target_names(target_type: Aim, spec: &Spec) -> Vec<String> {
     match target_type {
         Aim::Group => {
             spec.pools.iter().map(|pool| pool.name.clone()).chain([CONTROL_PLANE_TARGET_NAME.to_owned()]).collect_vec()
@@ -356,7 +356,7 @@ fn unknown_target_error(label: &str, aim: Aim, spec: &Spec) -> UnknownTarget {
         .map(|(name, _)| (*name).to_owned())
         .filter(|_| matches!(aim, Aim::Node | Aim::VolumeHost | Aim::Master));
     let samples = groups.iter().filter(|(_, _, count)| *count > 0).map(|(name, first, _)| format!("{name}-{first}"));
-    let known = samples.chain(roles).chain(target_names_without_number(aim, spec)).collect_vec();
+    let known = samples.chain(roles).chain(unnumbered_fault_target_names(aim, spec)).collect_vec();
     let stem = split_number_suffix(label).map_or(label, |(stem, _)| stem);
     let near = nearest(label, known.iter().map(String::as_str)).map(str::to_owned).or_else(|| {
         let (_, number) = split_number_suffix(label)?;

@@ -25,8 +25,8 @@ use crate::statistics::coverage::{Central, Dependence, Placed, coverage};
 use crate::statistics::quantiles::of_floats;
 use crate::statistics::{holm, ranks};
 
-/// Family-wise error rate: the highest probability of rejecting a correct model. It applies separately to the location
-/// tests and to the coverage tests.
+/// Family-wise error rate: the highest probability of rejecting a correct simulation model. It applies separately to
+/// the Mann-Whitney tests and to the tests of how many measured values fall in the simulated intervals.
 pub const FAMILY_ERROR: f64 = 0.01;
 
 /// Resolution of measured times, in milliseconds; smaller differences are ignored. A timer on a busy two-core host can
@@ -42,7 +42,7 @@ pub const RESOLUTION: i64 = 10;
 pub const RESOLUTION_OF_WATCHES: i64 = 50;
 
 /// Sentinel time for an event that never happened. It ranks after all real times.
-const NEVER_HAPPENED_SORT_KEY: i64 = i64::MAX / 4;
+const MISSING_EVENT_TIME_SORT_KEY: i64 = i64::MAX / 4;
 
 /// One measured value of a metric.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -67,8 +67,8 @@ pub struct Sample {
     pub aspect: Aspect,
     /// The model parameter that was calibrated from this metric, if any. Such a metric is not tested.
     pub fitted: Option<&'static str>,
-    /// The measured duration in seconds of the experiment's action, such as a drain. `None` unless it affects the limit
-    /// on this metric's simulated interquartile range.
+    /// The measured duration in seconds of the experiment's action, such as a drain. It is set only if it affects how
+    /// wide this metric's simulated interquartile range may be.
     pub act: Option<f64>,
     /// Measured values, in input order.
     pub measured: Vec<Measured>,
@@ -77,7 +77,7 @@ pub struct Sample {
 }
 
 impl Sample {
-    /// Returns the measured values to test: those from a lightly loaded host, and none for a calibration metric.
+    /// Returns the values measured on a lightly loaded host, or none if the metric was used to calibrate the model.
     fn measurements_to_compare(&self) -> impl Iterator<Item = &Measured> {
         self.measured.iter().filter(|value| value.judged && self.fitted.is_none())
     }
@@ -95,15 +95,15 @@ impl Sample {
 
 /// Converts a value to integer thousandths for ranking. An event that never happened ranks last.
 fn to_sortable_thousandths(value: Option<f64>) -> i64 {
-    value.map_or(NEVER_HAPPENED_SORT_KEY, |value| {
-        ((value * 1000.0).round() as i64).clamp(-NEVER_HAPPENED_SORT_KEY, NEVER_HAPPENED_SORT_KEY)
+    value.map_or(MISSING_EVENT_TIME_SORT_KEY, |value| {
+        ((value * 1000.0).round() as i64).clamp(-MISSING_EVENT_TIME_SORT_KEY, MISSING_EVENT_TIME_SORT_KEY)
     })
 }
 
 /// Tests whether the simulated values of each metric match the measured ones in location, spread and interval coverage.
 /// The results are in the order of `samples`.
 pub fn judge(samples: &[Sample]) -> Judgement {
-    let p_values = samples.par_iter().map(p_value_of_measured_shift).collect::<Vec<_>>();
+    let p_values = samples.par_iter().map(mann_whitney_p_value).collect::<Vec<_>>();
     let tested = p_values.iter().copied().flatten().collect_vec();
     let mut corrected = holm::adjusted(&tested).into_iter();
     let figures = samples.iter().zip(p_values).map(|(sample, p)| {
@@ -115,7 +115,7 @@ pub fn judge(samples: &[Sample]) -> Judgement {
 
 /// Returns the two-sided p-value of the Mann-Whitney test between the metric's measured and simulated values, or `None`
 /// if there are no values to test.
-fn p_value_of_measured_shift(sample: &Sample) -> Option<f64> {
+fn mann_whitney_p_value(sample: &Sample) -> Option<f64> {
     let few = sample.measurements_to_compare().map(|value| to_sortable_thousandths(value.value)).collect_vec();
     if few.is_empty() || sample.simulated.is_empty() {
         return None;
@@ -124,7 +124,7 @@ fn p_value_of_measured_shift(sample: &Sample) -> Option<f64> {
     let moved = |by: i64| -> Vec<i64> {
         let move_one = |value: &Option<f64>| match value {
             Some(_) => to_sortable_thousandths(*value) + by,
-            None => NEVER_HAPPENED_SORT_KEY,
+            None => MISSING_EVENT_TIME_SORT_KEY,
         };
         sample.simulated.iter().map(move_one).collect_vec()
     };
@@ -168,11 +168,11 @@ fn metric_summary_and_verdict(sample: &Sample, p_value: Option<f64>, corrected_p
     }
 }
 
-/// The central intervals of a metric's simulated distribution, in percent, in which measured values are counted.
+/// Sizes, in percent, of the central intervals of simulated values that measured values are checked against.
 const COVERAGE_INTERVAL_PERCENTS: [u32; 2] = [50, 90];
 
-/// Tests whether measured values fall in each central interval of the simulation as often as expected: first over all
-/// metrics, then for each category.
+/// Tests whether measured values fall in the central 50% and 90% intervals of the simulated values as often as
+/// expected: first over all metrics, then for each category of metric.
 fn all_interval_coverage_tests(samples: &[Sample]) -> Vec<Coverage> {
     let mut found = Vec::new();
     for percent in COVERAGE_INTERVAL_PERCENTS {
@@ -192,8 +192,8 @@ fn all_interval_coverage_tests(samples: &[Sample]) -> Vec<Coverage> {
 
 fn test_interval_coverage(samples: &[Sample], aspect: Option<Aspect>, percent: u32, share: Ratio) -> Option<Coverage> {
     let repetitions = samples.iter().flat_map(|sample| &sample.measured).map(|value| value.repetition + 1).max()?;
-    // For each real-cluster run, whether each value is in the simulated interval: exactly, and within the measurement
-    // resolution.
+    // For each real-cluster run, record whether each measured value is in the simulated interval. One list is exact,
+    // and the other allows for the measurement resolution.
     let mut placed = vec![(Vec::new(), Vec::new()); repetitions];
     for sample in samples.iter().filter(|sample| aspect.is_none_or(|aspect| sample.aspect == aspect)) {
         let mut simulated = sample.simulated.iter().map(|value| to_sortable_thousandths(*value)).collect_vec();

@@ -6,8 +6,8 @@ use std::fmt;
 
 use serde_json::{Map, Value};
 
-/// Highest load average of the measurement host at which a measurement is tested; measurements above it are only shown.
-/// The host has two cores, and the cluster slowed down from about three runnable processes per core.
+/// Highest load average of the measuring host at which a measurement is still compared with the simulation. Others are
+/// only shown. The host has two cores, and the cluster slowed from about three runnable processes per core.
 pub const LOAD_MAX: f64 = 6.0;
 
 /// One line of a measurement file: one run of an experiment on a real cluster.
@@ -28,7 +28,7 @@ pub struct Line {
 }
 
 impl Line {
-    /// Returns whether the host's load was low enough to compare this measurement with the simulation.
+    /// Returns whether the measuring host's load average was low enough to compare this run with the simulation.
     pub fn is_judged(&self) -> bool {
         self.load.is_none_or(|load| load <= LOAD_MAX)
     }
@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn a_repetition_may_be_a_float_and_a_json_array_is_reported_once() {
+    fn repetition_number_may_be_a_float_and_a_json_array_gives_one_error() {
         let lines = read("x", "{\"experiment\":\"a\",\"result\":{},\"rep\":2.0}").expect("it reads");
         assert_eq!(lines[0].rep, 2);
         let told = read("x", "[\n{},\n{}\n]").expect_err("no lines").to_string();

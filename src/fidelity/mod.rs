@@ -80,7 +80,7 @@ pub fn cases(lines: Vec<Line>) -> Result<Vec<Case>, Unreadable> {
     }
 }
 
-/// Like `cases`, but skips lines with an unknown experiment or parameter, and returns the reasons alongside the cases.
+/// Groups measurements by experiment configuration, like `cases`. Skips and reports unknown experiments or parameters.
 ///
 /// # Errors
 /// Returns an error for every line that is invalid.
@@ -138,8 +138,8 @@ fn experiment_setup_and_metrics(
         let names = CATALOG.iter().map(|experiment| experiment.name).collect_vec();
         let what = format!("unknown experiment \"{}\"", measurement.experiment);
         let problem = |help: String| vec![Problem::new(&measurement.place, what, help)];
-        // A near match is probably a typo, not an unsupported experiment. Make it an error, so the line is not skipped
-        // unnoticed.
+        // An experiment name close to a known one is probably a typo. Make it an error, so that the measurement is not
+        // skipped unnoticed as unsupported.
         return Err(match nearest(&measurement.experiment, names.iter().copied()) {
             Some(meant) => UnusableMeasurement::Invalid(problem(format!("did you mean \"{meant}\"?"))),
             None => UnusableMeasurement::UnknownExperimentOrParam(problem(format!(
@@ -182,8 +182,8 @@ pub fn compare(cases: &[Case], public: bool, work: Work<'_>) -> Result<Fidelity,
     Ok(build_fidelity_report(cases, &samples, judgement, work.seeds, public_cases))
 }
 
-/// Pairs the measured and simulated values of each metric of an experiment configuration, in the simulation's order of
-/// metrics.
+/// Pairs the real-cluster and simulated values of each metric of one experiment configuration. The metrics are in the
+/// order in which the simulation reports them.
 fn pair_measured_and_simulated(case: &Case, simulated: &[Rows], first_repetition: usize) -> Vec<Sample> {
     let mut names: Vec<&row::Row> = Vec::new();
     let mut seen = std::collections::BTreeSet::new();
@@ -222,8 +222,8 @@ fn pair_measured_and_simulated(case: &Case, simulated: &[Rows], first_repetition
     names.into_iter().map(sample).filter(|sample| !sample.measured.is_empty()).collect_vec()
 }
 
-/// Returns the longest measured duration of the experiment's action or of any of its steps, among the measured runs
-/// that are tested.
+/// Returns the longest measured duration of the experiment's action (such as a drain) or of any of its steps. Ignores
+/// measurements from an overloaded host.
 fn longest_measured_step_secs(case: &Case) -> Option<f64> {
     let judged = case.measurements.iter().zip(&case.measured_metrics).filter(|(line, _)| line.is_judged());
     let of_course = |row: &&row::Row| row.aspect == row::Aspect::Course && row.unit == row::Unit::Seconds;
@@ -307,8 +307,8 @@ fn repetition_from_measurement(measurement: &Line) -> Repetition {
     }
 }
 
-/// Returns the worse-fitting of the metric `row` and `worst`, the worst metric so far. Metrics that differ from the
-/// measurements rank worst, by smallest p-value, then those that vary too widely.
+/// Returns whichever metric matches the real cluster worse: `row`, or `worst` so far. Metrics that differ from the
+/// measurements rank worst, by smallest p-value. Next come metrics that vary too widely.
 fn worse_fitting_metric(worst: Option<(f64, String)>, case: &Case, row: &Figure) -> Option<(f64, String)> {
     let (rank, what) = match row.verdict {
         Verdict::Off => (row.p.unwrap_or(1.0), "differs significantly between simulation and measurement"),

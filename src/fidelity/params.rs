@@ -158,13 +158,14 @@ mod tests {
     use super::*;
     use crate::fidelity::line::read;
 
-    fn line_with_params(params: &str) -> Line {
+    fn measurement_with_params(params: &str) -> Line {
         read("x", &format!("{{\"experiment\":\"a\",\"params\":{params},\"result\":{{}}}}")).expect("it reads").remove(0)
     }
 
     #[test]
     fn unsupported_parameters_are_rejected_by_name() {
-        let line = line_with_params(r#"{"replicas": 0, "mode": "gentle", "secs": -1, "keepalive": 1, "repliccas": 3}"#);
+        let line =
+            measurement_with_params(r#"{"replicas": 0, "mode": "gentle", "secs": -1, "keepalive": 1, "repliccas": 3}"#);
         let params = Params::of(&line);
         params.count("replicas", 1, 1, 100);
         params.choice("mode", &["abrupt", "graceful"]);
@@ -186,7 +187,7 @@ mod tests {
 
     #[test]
     fn null_counts_as_absent_and_whole_floats_count_as_integers() {
-        let line = line_with_params(r#"{"prestop": null, "rps": 200.0, "secs": 0.5}"#);
+        let line = measurement_with_params(r#"{"prestop": null, "rps": 200.0, "secs": 0.5}"#);
         let params = Params::of(&line);
         assert_eq!(params.duration("prestop", Span::ZERO), Span::ZERO);
         assert_eq!((params.count("rps", 1, 1, 1000), params.duration("secs", Span::ZERO)), (200, Span::millis(500)));
@@ -195,8 +196,8 @@ mod tests {
     }
 
     #[test]
-    fn a_parameter_can_be_read_back_from_the_formatted_line() {
-        let formatted = format_params(&line_with_params(r#"{"etcd": "3.5.30", "version": "1.36.2"}"#).params);
+    fn a_parameter_can_be_read_back_from_a_formatted_param_list() {
+        let formatted = format_params(&measurement_with_params(r#"{"etcd": "3.5.30", "version": "1.36.2"}"#).params);
         assert_eq!(param_value_in_formatted_line(&formatted, "version"), Some("1.36.2"));
         assert_eq!(param_value_in_formatted_line(&formatted, "ver"), None);
     }

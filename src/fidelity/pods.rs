@@ -72,7 +72,7 @@ pub(super) fn append_pod_lifecycle_metrics(pods: &[PodLifecycleTimes], surge_pod
     let times = |of: fn(&PodLifecycleTimes) -> Option<f64>| pods.iter().filter_map(of);
     let deletions = || times(|pod| pod.deleting);
     rows.seconds(Aspect::Pods, "first deletion", least(deletions()));
-    // With a single deletion, this metric would duplicate "first deletion".
+    // Record the time of the last pod deletion only if there are several, or it would duplicate "first deletion".
     if deletions().count() > 1 {
         rows.seconds(Aspect::Pods, "last deletion", most(deletions()));
     }
@@ -82,7 +82,7 @@ pub(super) fn append_pod_lifecycle_metrics(pods: &[PodLifecycleTimes], surge_pod
     let between = |from: fn(&PodLifecycleTimes) -> Option<f64>,
                    to: fn(&PodLifecycleTimes) -> Option<f64>|
      -> Vec<f64> { pods.iter().filter_map(|pod| Some(to(pod)? - from(pod)?)).collect_vec() };
-    rows.middle_and_most(Aspect::Pods, "deleted to scheduled", &deletion_to_replacement_secs(pods, surge_pods));
+    rows.middle_and_most(Aspect::Pods, "deleted to scheduled", &pod_deletion_to_replacement_secs(pods, surge_pods));
     rows.middle_and_most(Aspect::Pods, "scheduled to ready", &between(|pod| pod.scheduled, |pod| pod.ready));
     rows.middle_and_most(Aspect::Pods, "ready to endpoint", &between(|pod| pod.ready, |pod| pod.ep_added));
     rows.middle_and_most(Aspect::Pods, "deleted to unready", &between(|pod| pod.deleting, |pod| pod.unready));
@@ -90,9 +90,9 @@ pub(super) fn append_pod_lifecycle_metrics(pods: &[PodLifecycleTimes], surge_pod
     rows.middle_and_most(Aspect::Pods, "deleted to gone", &between(|pod| pod.deleting, |pod| pod.gone));
 }
 
-/// Returns the time from each pod deletion until its replacement is bound. Pairs them in time order, after skipping the
-/// first `surge_pods` new pods.
-fn deletion_to_replacement_secs(pods: &[PodLifecycleTimes], surge_pods: usize) -> Vec<f64> {
+/// Returns the seconds from each pod's deletion until its replacement is bound to a node. Deletions and new pods are
+/// paired in time order, after skipping the first `surge_pods` new pods.
+fn pod_deletion_to_replacement_secs(pods: &[PodLifecycleTimes], surge_pods: usize) -> Vec<f64> {
     let sorted = |of: fn(&PodLifecycleTimes) -> Option<f64>| {
         let mut times = pods.iter().filter_map(of).collect_vec();
         times.sort_by(f64::total_cmp);
@@ -112,9 +112,9 @@ mod tests {
         let old = |deleting| PodLifecycleTimes { deleting: Some(deleting), ..PodLifecycleTimes::default() };
         let drained = [old(0.1), old(5.3), new(0.3), new(5.4)];
         let rounded = |found: Vec<f64>| found.into_iter().map(|x| (x * 1000.0).round()).collect::<Vec<_>>();
-        assert_eq!(rounded(deletion_to_replacement_secs(&drained, 0)), [200.0, 100.0]);
+        assert_eq!(rounded(pod_deletion_to_replacement_secs(&drained, 0)), [200.0, 100.0]);
         let rolled = [new(0.1), old(1.6), new(1.9), old(3.4)];
-        assert_eq!(rounded(deletion_to_replacement_secs(&rolled, 1)), [300.0]);
+        assert_eq!(rounded(pod_deletion_to_replacement_secs(&rolled, 1)), [300.0]);
     }
 
     #[test]

@@ -96,14 +96,16 @@ impl LostRequests {
     }
 }
 
-pub(super) fn append_measured_metrics(client_stats: &ClientRequestStats, rows: &mut Rows) {
+pub(super) fn append_measured_request_metrics(client_stats: &ClientRequestStats, rows: &mut Rows) {
     let mut lost = BTreeMap::<FailureKind, LostRequests>::new();
     for (name, &count) in client_stats.counts.iter().filter(|(name, _)| *name != "ok") {
         let (first, last) = (client_stats.first.get(name).copied(), client_stats.last.get(name).copied());
         lost.entry(FailureKind::from_result_name(name)).or_default().add(count, first, last);
     }
     append_request_outcome_metrics(client_stats.counts.get("ok").copied().unwrap_or_default(), &lost, rows);
-    rows.0.retain(|row| row.aspect != Aspect::Losses || row.value.is_none_or(|at| at >= -EARLY_LOSS_TOLERANCE_SECS));
+    rows.0.retain(|row| {
+        row.aspect != Aspect::Losses || row.value.is_none_or(|at| at >= -REQUEST_LOSS_TIME_TOLERANCE_SECS)
+    });
 }
 
 /// Removes the success and black-hole metrics if stale conntrack entries from the previous measured run may distort
@@ -120,14 +122,14 @@ pub(super) fn drop_stale_conntrack_metrics(measurement: &Line, rows: &mut Rows) 
 
 /// Losses up to this many seconds before the experiment's action may still be caused by it, because in-flight requests
 /// are cut and clocks differ.
-const EARLY_LOSS_TOLERANCE_SECS: f64 = 0.1;
+const REQUEST_LOSS_TIME_TOLERANCE_SECS: f64 = 0.1;
 
 /// Appends the request metrics of a simulated run, with times relative to `action_time`.
-pub(super) fn append_simulated_metrics(outcome: &Outcome, trace: &Trace, action_time: Time, rows: &mut Rows) {
+pub(super) fn append_simulated_request_metrics(outcome: &Outcome, trace: &Trace, action_time: Time, rows: &mut Rows) {
     let mut lost = BTreeMap::<FailureKind, LostRequests>::new();
     for record in &trace.records {
         if let Fact::RequestsLost { loss, count, since, .. } = record.fact {
-            let (first, last) = send_time_range(record, since, count);
+            let (first, last) = lost_requests_send_span(record, since, count);
             let from_act = |at: f64| Some(at - action_time.secs_f64());
             lost.entry(FailureKind::from_loss(loss)).or_default().add(count, from_act(first), from_act(last));
         }
@@ -142,7 +144,7 @@ pub(super) fn requests_lost_by_client_group(trace: &Trace, group_index: usize, a
         if let Fact::RequestsLost { group, count, since, .. } = record.fact
             && group.index() == group_index
         {
-            let (first, last) = send_time_range(record, since, count);
+            let (first, last) = lost_requests_send_span(record, since, count);
             lost.add(count, Some(first - action_time.secs_f64()), Some(last - action_time.secs_f64()));
         }
     }
@@ -151,7 +153,7 @@ pub(super) fn requests_lost_by_client_group(trace: &Trace, group_index: usize, a
 
 /// Estimates when the first and last of `count` lost requests were sent, assuming even spacing from `since` to the
 /// trace event `record`. A single request is placed in the middle.
-fn send_time_range(record: &Record, since: Time, count: u64) -> (f64, f64) {
+fn lost_requests_send_span(record: &Record, since: Time, count: u64) -> (f64, f64) {
     let (from, to) = (since.secs_f64(), record.at.secs_f64().max(since.secs_f64()));
     let gap = (to - from) / (count + 1) as f64;
     (from + gap, to - gap)
@@ -169,10 +171,10 @@ fn append_request_outcome_metrics(success_count: u64, lost: &BTreeMap<FailureKin
     }
 }
 
-/// The clients' load profile: a constant request rate that starts `CLIENT_LEAD_TIME` before the experiment's action.
+/// The clients' load profile: a constant request rate that starts `CLIENT_WARM_UP_DURATION` before the experiment's
+/// action.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct LoadProfile {
-    /// Requests per second.
     pub(super) rps: u64,
     /// The total time for which clients send.
     pub(super) duration: Span,
@@ -182,12 +184,12 @@ pub(super) struct LoadProfile {
 }
 
 /// How long before the experiment's action the measuring client starts sending.
-pub(super) const CLIENT_LEAD_TIME: Span = Span::secs(3);
+pub(super) const CLIENT_WARM_UP_DURATION: Span = Span::secs(3);
 
 impl LoadProfile {
     /// Returns the scenario overrides that make the simulated clients at `group_path` send this load.
     pub(super) fn client_group_overrides(&self, group_path: &str, action_time: Span) -> Vec<String> {
-        let from = action_time.saturating_sub(CLIENT_LEAD_TIME);
+        let from = action_time.saturating_sub(CLIENT_WARM_UP_DURATION);
         let (begin, end) = (from.as_nanos() / 1_000_000, (from + self.duration).as_nanos() / 1_000_000);
         let connections = self.uses_keep_alive.map(|kept| if kept { "kept-alive" } else { "new" });
         let mut overrides = vec![
@@ -212,7 +214,7 @@ mod tests {
         let text = r#"{"counts": {"eof": 2, "ok": 90, "reset": 3, "unreachable": 1}, "first": {"eof": 5.0, "ok": -3.0,
             "reset": 2.0, "unreachable": 7.0}, "last": {"eof": 5.5, "ok": 20.0, "reset": 4.0, "unreachable": 7.0}, "sent": 96}"#;
         let mut rows = Rows::default();
-        append_measured_metrics(&serde_json::from_str(text).expect("it reads"), &mut rows);
+        append_measured_request_metrics(&serde_json::from_str(text).expect("it reads"), &mut rows);
         let found = ["ok", "refused", "cut", "black hole"].map(|name| metric_value(&rows, name));
         assert_eq!(found, [Some(90.0), Some(0.0), Some(5.0), Some(1.0)]);
         let times =

@@ -130,7 +130,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn several_durations_give_two_metrics_and_a_single_duration_gives_one() {
+    fn durations_yield_median_and_max_metrics_but_one_duration_yields_one_metric() {
         let mut rows = Rows::default();
         rows.middle_and_most(Aspect::Pods, "gone", &[3.0, 1.0, 2.0004, 9.0]);
         rows.middle_and_most(Aspect::Pods, "unready", &[0.5]);

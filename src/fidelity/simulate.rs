@@ -82,7 +82,7 @@ pub(super) fn simulate_experiments(cases: &[Case], work: Work<'_>) -> Result<Vec
         if let Entry::Vacant(place) = simulated.entry((case.experiment.name, &case.plan)) {
             let scenario = experiment_scenario(case)?;
             let one = |seed| {
-                let rows = simulate_one_seed(case, &scenario, seed, work.stop);
+                let rows = simulate_experiment_seed(case, &scenario, seed, work.stop);
                 progress(done.fetch_add(1, Ordering::Relaxed) + 1, total);
                 rows
             };
@@ -96,24 +96,29 @@ pub(super) fn simulate_experiments(cases: &[Case], work: Work<'_>) -> Result<Vec
     Ok(samples)
 }
 
-fn measurement_location(case: &Case) -> String {
+fn first_measurement_location(case: &Case) -> String {
     case.measurements.first().map(|line| line.place.clone()).unwrap_or_default()
 }
 
 fn experiment_scenario(case: &Case) -> Result<Scenario, Failed> {
     let Plan { name, text, overrides, .. } = &case.plan;
     scenario::parse(name, text, overrides, None)
-        .map_err(|refused| Failed::NoScenario { place: measurement_location(case), why: refused.to_string() })
+        .map_err(|refused| Failed::NoScenario { place: first_measurement_location(case), why: refused.to_string() })
 }
 
-fn simulate_one_seed(case: &Case, scenario: &Scenario, seed: u64, stop: Option<&AtomicBool>) -> Result<Rows, Failed> {
+fn simulate_experiment_seed(
+    case: &Case,
+    scenario: &Scenario,
+    seed: u64,
+    stop: Option<&AtomicBool>,
+) -> Result<Rows, Failed> {
     match sim::run(scenario, seed, Watch { trace: true, stop, ..Watch::default() }) {
         Ok(finished) => Ok((case.experiment.simulated_metrics)(&finished, &case.plan)),
         Err(error @ sim::InternalError::NeverHealthy(_)) => {
-            Err(Failed::NoScenario { place: measurement_location(case), why: error.to_string() })
+            Err(Failed::NoScenario { place: first_measurement_location(case), why: error.to_string() })
         }
         Err(error @ sim::InternalError::Broken { .. }) => {
-            Err(Failed::Broken { place: measurement_location(case), why: error.to_string(), seed })
+            Err(Failed::Broken { place: first_measurement_location(case), why: error.to_string(), seed })
         }
         Err(sim::InternalError::Stopped { .. }) => Err(Failed::Stopped),
     }

@@ -26,7 +26,7 @@
 use super::row::{Unit, least, median, most};
 use crate::base::Collect;
 
-/// The maximum ratio of a metric's simulated interquartile range to its measured scale.
+/// The maximum ratio of a metric's simulated interquartile range to its scale, such as its measured median.
 pub const MULTIPLE: f64 = 1.5;
 
 /// Minimum scale for times, in seconds. Readiness probes, PLEG and kube-proxy's sync all have periods of 1 s.

@@ -1,4 +1,4 @@
-//! Writes the scenario's `[assumed]` table, which lists the assumed values whose effect on the verdict is tested.
+//! Writes the scenario's `[assumed]` table: guessed values that are later retested with more pessimistic ones.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -9,7 +9,7 @@ use crate::base::Collect;
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Sources, Value, ValueKind, parse};
 
-const ASSUMED_TABLE_HEADER_TEXT: &str = "
+const ASSUMPTIONS_TOML_TABLE_HEADER: &str = "
 # Assumptions that are tested with worse values. An entry stops applying once you
 # change the value above. If an assumed value is correct, delete its entry.
 [assumed]
@@ -17,8 +17,8 @@ const ASSUMED_TABLE_HEADER_TEXT: &str = "
 /// The scenario's default start-up time, which applies if the import writes no `start_up`.
 const DEFAULT_START_UP_TIME_TOML: &str = "start_up = { uniform = [\"500ms\", \"2s\"] }";
 const DEFAULT_CONNECTION_SETTINGS_TOML: &str = "connections = \"new\", idempotent = true";
-/// Pairs of a category in the scenario's `[assumed]` table and the workload key whose assumed value that category
-/// lists.
+/// Pairs of a category of assumed values and the workload setting that belongs to it. The categories are the keys of
+/// the scenario's `[assumed]` table.
 const ASSUMPTION_CATEGORY_AND_KEY_PAIRS: [(&str, &str); 10] = [
     ("catch-up", "replication.catch_up"),
     ("client-retry", "replication.client_retry"),
@@ -32,7 +32,7 @@ const ASSUMPTION_CATEGORY_AND_KEY_PAIRS: [(&str, &str); 10] = [
     ("start-up", "start_up"),
 ];
 
-/// The contents of `[assumed]`: quoted workload or node pool names, grouped by topic and then by assumed values.
+/// The values that the import had to assume: by topic and then by value, the quoted workload or node pool names.
 #[derive(Default)]
 struct AssumedValuesByTopic(BTreeMap<&'static str, BTreeMap<String, Vec<String>>>);
 
@@ -105,7 +105,7 @@ pub(super) fn render_assumptions_toml(tables: &[ScenarioTable]) -> String {
             entries.add_assumption("strategy", format_toml_assignment(name), None);
         }
     }
-    let mut text = if entries.0.is_empty() { String::new() } else { ASSUMED_TABLE_HEADER_TEXT.to_owned() };
+    let mut text = if entries.0.is_empty() { String::new() } else { ASSUMPTIONS_TOML_TABLE_HEADER.to_owned() };
     let entry = |(values, subjects): (&String, &Vec<String>)| match subjects.is_empty() {
         true => format!("{{ {values} }}"),
         false => format!("{{ {values}, of = {} }}", super::output::tables::toml_array(subjects.iter().cloned())),

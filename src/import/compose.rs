@@ -11,13 +11,13 @@ use super::apps::{
     scaling, webhooks, workloads,
 };
 use super::cluster::{self, Cluster, NodePool};
-use super::facts::FactsByWorkload;
+use super::facts::UserOverridesByWorkload;
 use super::fields;
 use super::message::{Message, code};
 use super::objects::Object;
 use super::objects::lookup::ObjectIndex;
 use super::output::tables::{Origin, ScenarioTable, Sourced, toml_string};
-use super::patch::{InspectInputFn, ResolvedInput};
+use super::patch::{ResolvedInput, ResolvedInputCallback};
 use super::profiles::Profiles;
 use super::profiles::products::DetectedProducts;
 use super::syntax::tree::YamlRef;
@@ -39,7 +39,7 @@ pub(super) struct ScenarioDraft {
     pub(super) version: Version,
 }
 
-/// The workloads and their related tables, before they are placed on nodes.
+/// The imported workloads with their Services, PDBs and webhooks, before node placement is imported.
 struct ConvertedWorkloads<'p, 'a> {
     apps: Vec<App<'a>>,
     services: Vec<services::Service<'a>>,
@@ -58,7 +58,7 @@ pub(super) fn build_scenario(
     plan: &UpgradeRequest<'_>,
     profiles: &Profiles,
     format_location: &dyn Fn(YamlRef<'_>) -> String,
-    inspect: InspectInputFn<'_>,
+    inspect: ResolvedInputCallback<'_>,
 ) -> ScenarioDraft {
     let mut cluster = cluster::read_cluster(objects);
     let lookup = ObjectIndex::new(objects);
@@ -148,7 +148,7 @@ fn convert_workloads<'p, 'a>(
         cloud: clouds::detect_cloud(lookup, plan.strategy),
     };
     let mut needs_pool = clients::import_clients_and_balancers(&mut apps, &services, &context, &mut general);
-    let facts = plan.facts.map(|facts| FactsByWorkload::new(facts, &apps, &mut messages));
+    let facts = plan.facts.map(|facts| UserOverridesByWorkload::new(facts, &apps, &mut messages));
     needs_pool |= facts.as_ref().is_some_and(|facts| facts.apply_client_overrides(&mut apps, &mut messages));
     fields::report_unsupported_fields(objects, &mut apps, &services, &mut general);
     apps.iter_mut().for_each(probes::import_probe_settings);
@@ -172,8 +172,8 @@ fn node_count(cluster: &Cluster) -> u32 {
     workers + cluster.control_plane.as_ref().map_or(0, |masters| masters.count.value)
 }
 
-/// Adds the scenario settings of each workload that depend on no other workload. `version` is the cluster's Kubernetes
-/// version, if known.
+/// Adds the scenario settings that each workload determines on its own, such as its requests and rollout strategy.
+/// `version` is the cluster's Kubernetes version, if known.
 fn add_per_workload_settings<'a>(apps: &mut [App<'a>], lookup: &ObjectIndex<'a>, version: Option<Version>) {
     for app in apps {
         write_workload_kind(app);

@@ -21,7 +21,7 @@ pub mod code {
     /// A live cluster did not list a kind that could change the verdict. The message's `place` is the kind, such as
     /// `Node` or `Cluster.postgresql.cnpg.io`.
     pub const DENIED: &str = "E0320";
-    /// A live cluster did not list a custom kind that cannot change the verdict.
+    /// A custom resource kind could not be listed from a live cluster. The kind cannot affect the simulation's result.
     pub const NOT_LISTED: &str = "E0321";
     /// kubectl, kustomize or helm is missing or failed.
     pub const PROGRAM: &str = "E0322";
@@ -80,8 +80,8 @@ impl fmt::Display for Message {
     }
 }
 
-/// Merges messages with the same text, except those about unrendered input, which the verdict lists separately.
-pub(super) fn merge_messages_except_not_rendered(messages: Vec<Message>) -> Vec<Message> {
+/// Merges messages with the same text. Those about unrendered templates stay separate, so that each is reported.
+pub(super) fn merge_messages_except_unrendered_input(messages: Vec<Message>) -> Vec<Message> {
     let (mut unrendered, others): (Vec<_>, Vec<_>) =
         messages.into_iter().partition(|message| message.code == code::NOT_RENDERED);
     unrendered.extend(merge_messages_with_same_text(others));
@@ -119,7 +119,7 @@ pub struct Unusable {
 }
 
 impl Unusable {
-    /// Converts the errors of a TOML file that accompanies the manifests.
+    /// Converts the parse errors of a user's TOML file, such as a product profile, into an import error.
     pub(super) fn from_diagnostics(sources: &Sources, problems: &Diagnostics) -> Unusable {
         let message = |record: Record| {
             let line = record.line.map(|line| format!(":{line}")).unwrap_or_default();

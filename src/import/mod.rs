@@ -59,7 +59,7 @@ use sources::read::filtered_sorted_objects;
 use syntax::tree::YamlRef;
 
 use crate::base::DynSort;
-use crate::world::spec::MAX_WORKLOAD_COUNT;
+use crate::world::spec::MAX_WORKLOADS_PER_SPEC;
 
 /// Parses a Kubernetes version such as `1.34`, `v1.34.2` or `v1.33.4-gke.100`.
 pub fn version(text: &str) -> Option<crate::base::Version> {
@@ -90,7 +90,7 @@ pub fn import(files: &Files, options: &Options) -> Result<Imported, Unusable> {
 fn import_with_inspector(
     files: &Files,
     options: &Options,
-    inspect: patch::InspectInputFn<'_>,
+    inspect: patch::ResolvedInputCallback<'_>,
 ) -> Result<Imported, Unusable> {
     let plan = upgrade_plan::parse_upgrade_options(options.to.as_deref(), options.strategy.as_deref());
     let mut plan = plan.map_err(|message| Unusable { messages: vec![message] })?;
@@ -134,7 +134,8 @@ fn import_with_inspector(
         messages.extend(checks::incomplete_dump::missing_kind_warnings(given));
     }
     messages.extend(composed.messages.iter().cloned());
-    let gaps = output::gaps::collect_unsimulated(&messages, &composed.tables, &files.file_names, &options.wanted);
+    let gaps =
+        output::gaps::collect_unsimulated_inputs(&messages, &composed.tables, &files.file_names, &options.wanted);
     if let Some(head) = composed.tables.first_mut() {
         messages.extend(files.facts.add_accepted_issue_ids(head, &gaps, &composed.workload_names));
     }
@@ -148,7 +149,7 @@ fn import_with_inspector(
         files,
         given,
         composed,
-        message::merge_messages_except_not_rendered(messages),
+        message::merge_messages_except_unrendered_input(messages),
         gaps,
     ))
 }
@@ -157,10 +158,10 @@ fn import_with_inspector(
 fn check_workload_count_limit(objects: &[objects::Object<'_>]) -> Result<(), Unusable> {
     let kinds = [objects::kinds::Kind::Deployment, objects::kinds::Kind::StatefulSet, objects::kinds::Kind::DaemonSet];
     let workloads = objects.iter().filter(|object| kinds.contains(&object.kind)).count();
-    if workloads <= MAX_WORKLOAD_COUNT {
+    if workloads <= MAX_WORKLOADS_PER_SPEC {
         return Ok(());
     }
-    let text = format!("the input has {workloads} workloads, but the limit is {MAX_WORKLOAD_COUNT}");
+    let text = format!("the input has {workloads} workloads, but the limit is {MAX_WORKLOADS_PER_SPEC}");
     let help = "select fewer with `rollproof import --namespace`, `--selector` or `--exclude`";
     Err(Unusable { messages: vec![Message::error(crate::config::code::TOO_MUCH, "", text).with_help(help)] })
 }

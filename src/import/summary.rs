@@ -103,7 +103,7 @@ pub(super) fn build_import_result(
 impl Imported {
     /// The messages that the scenario does not repeat in a `[[gap]]` table of unsimulated input.
     pub fn warnings(&self) -> impl Iterator<Item = &Message> {
-        self.messages.iter().filter(|message| gaps::gap_id_prefix_for_warning(message).is_none())
+        self.messages.iter().filter(|message| gaps::unsimulated_warning_id_prefix(message).is_none())
     }
 
     /// Summarizes the counts of objects, workloads, nodes, values and gaps (unsimulated input) in one line.

@@ -24,7 +24,7 @@ struct EventOrCommand<'a> {
     nodes: Vec<&'a str>,
 }
 
-/// Returns the message of the first check on events that the run does not meet.
+/// Checks that the run has the events that the lab requires. Returns the message of the first failed check.
 pub(super) fn first_failed_event_check(lab: &LabDefinition, run: &Finished) -> Option<String> {
     let all = events_and_commands(run);
     let times_of = |name: &str, node: Option<&String>| -> Vec<f64> {

@@ -65,7 +65,7 @@ pub(crate) struct LabDefinition {
 #[derive(Clone, Debug)]
 pub(crate) enum EditablePart {
     Everything,
-    /// Dotted paths, including everything nested under them. `*` stands for any one name.
+    /// The dotted key paths that a student may edit, with everything under them. `*` matches any one name.
     Keys(Vec<String>),
 }
 

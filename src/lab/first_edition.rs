@@ -26,7 +26,7 @@ pub enum Checked {
     Changed(Vec<String>),
     /// These questions are unanswered or answered incorrectly.
     Unanswered(Vec<&'static Question>),
-    /// The scenario fails the proof or another requirement of the lab. Holds the reason and any counterexample.
+    /// The simulated upgrade fails, or another lab requirement is unmet. Holds the reason and any counterexample.
     Fails(String, Option<Box<Counterexample>>),
 }
 
@@ -53,7 +53,7 @@ impl Lab {
         let scenario = |text: &str| FileSet::from([(SCENARIO_FILE.to_owned(), text.to_owned())]);
         let open = EditablePart::Keys(self.open.iter().map(|key| (*key).to_owned()).collect_vec());
         let with_synonyms = |question: &Question| {
-            let mut converted = question.to_current_format();
+            let mut converted = question.to_current_lab_format();
             let same = current.questions.iter().filter(|other| other.key == question.key);
             let same = same.filter(|other| other.answers.iter().any(|answer| answer == question.answer));
             converted.answers.extend(same.flat_map(|other| other.answers.clone()));
@@ -109,7 +109,7 @@ impl Lab {
 }
 
 impl Question {
-    fn to_current_format(&self) -> definition::Question {
+    fn to_current_lab_format(&self) -> definition::Question {
         let answers = vec![self.answer.to_owned()];
         definition::Question { key: self.key.to_owned(), text: self.asks.to_owned(), answers }
     }
@@ -121,7 +121,7 @@ impl From<&Checked> for LabGrade {
             Checked::Passed => LabGrade::Passed,
             Checked::Changed(keys) => LabGrade::LockedItemsChanged(keys.clone()),
             Checked::Unanswered(questions) => {
-                LabGrade::Unanswered(questions.iter().map(|one| one.to_current_format()).collect_vec())
+                LabGrade::Unanswered(questions.iter().map(|one| one.to_current_lab_format()).collect_vec())
             }
             Checked::Fails(why, found) => LabGrade::GoalMissed(MissedLabGoal {
                 reason: why.clone(),

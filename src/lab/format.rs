@@ -62,7 +62,7 @@ fn files_in_subfolder(files: &FileSet, folder: &str) -> FileSet {
     files.iter().filter_map(inside).collect_map()
 }
 
-/// Describes each file that is missing from the folder or does not belong in it.
+/// Describes each file that is missing from a lab's folder or does not belong in it.
 fn lab_file_layout_errors(lab: &LabDefinition) -> Vec<String> {
     let mut errors = Vec::new();
     if lab.instructions.trim().is_empty() {

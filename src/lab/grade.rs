@@ -19,7 +19,7 @@ use crate::sim::outcome::Verdict;
 use crate::sim::{self, Watch};
 
 /// Maximum number of seeds for a lab check. An exercise needs less confidence than a CI gate.
-const MAX_GRADING_SEEDS: u64 = 200;
+const MAX_LAB_GRADING_SEEDS: u64 = 200;
 /// The failure rate that a lab check rules out. A preStop hook that is slightly too short loses requests on about one
 /// seed in a hundred.
 const LAB_MAX_FAILURE_RATE: f64 = 0.015;
@@ -69,7 +69,7 @@ pub(crate) enum LabGradingError {
 /// Grades submissions, and simulates each distinct scenario of a lab only once.
 pub(crate) struct LabGrader<'a> {
     cancel_flag: &'a AtomicBool,
-    /// Whether to find the cause of a failed proof. It does not affect which submissions pass.
+    /// Whether to find out why a submission's simulated upgrade fails. It does not affect which submissions pass.
     explains_failures: bool,
     /// The result of each simulated scenario, by the lab's name, folder and edition, and the scenario's hash.
     cached_results: BTreeMap<(String, Option<PathBuf>, bool, String), Option<MissedLabGoal>>,
@@ -117,8 +117,8 @@ impl<'a> LabGrader<'a> {
             return Ok(known.clone());
         }
         let shortfall = match self.simulate_and_check_goal(lab, scenario) {
-            // The default advice for a cluster that never becomes healthy may name locked keys, so name the editable
-            // ones.
+            // The default advice for a cluster that never becomes healthy may name keys that the student must not
+            // change. Name the lab's editable keys instead.
             Err(Failed::Broken { why, never_healthy: true, .. }) => {
                 Some(format!("{why}. Choose another value for {}.", lab.editable_keys_and_files().join(" or ")).into())
             }
@@ -164,8 +164,8 @@ fn missed_goal_from_proof(proof: Proof) -> MissedLabGoal {
     let blamed =
         |finding: &Finding| finding.runbook.as_ref().map(|line| format!("{}: {}", line.location, line.command));
     MissedLabGoal {
-        // Prefer the counterexample's message: the proof's summary counts only injected faults, not the lab's own
-        // faults.
+        // Prefer the counterexample's message. The search's summary counts only the faults that the search injects, not
+        // those in the lab's scenario.
         reason: proof.counterexample.as_ref().map_or(proof.finding, |found| found.plans_own.message.clone()),
         runbook_command: proof.findings.iter().find_map(blamed),
         counterexample: proof.counterexample.map(Box::new),
@@ -173,7 +173,7 @@ fn missed_goal_from_proof(proof: Proof) -> MissedLabGoal {
     }
 }
 
-/// Runs the proof used to check a lab: a few seeds, with no faults except those in the scenario.
+/// Grades a lab's scenario by simulating it on a few seeds, with no faults except those in the scenario.
 ///
 /// # Errors
 /// Fails if a simulation run could not be completed, as for [`prove::prove`].
@@ -186,7 +186,7 @@ fn with_lab_proof_options<R>(stop: &AtomicBool, prove: impl FnOnce(&Ask, &mut Wo
         faults: 0,
         kinds: Vec::new(),
         laws: None,
-        seeds: MAX_GRADING_SEEDS,
+        seeds: MAX_LAB_GRADING_SEEDS,
         bound: LAB_MAX_FAILURE_RATE,
         confidence: GRADING_CONFIDENCE_LEVEL,
         statics: false,

@@ -45,7 +45,7 @@ pub use progress::{Progress, State};
 pub(crate) use review::LabWithDefects;
 pub(crate) use submission::LabSubmission;
 
-/// The first edition of a built-in lab.
+/// A built-in training exercise (a lab) in its first-edition format.
 #[derive(Debug)]
 pub struct Lab {
     /// The lab's identifier. Its scenario is named `lab-` followed by this slug.

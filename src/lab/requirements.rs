@@ -22,12 +22,12 @@ pub(super) fn first_unmet_requirement(
 ) -> Option<String> {
     let trace = run.trace.as_ref()?;
     check_nodes_upgraded(plan, trace)
-        .or_else(|| check_fault_injected(&run.outcome))
+        .or_else(|| check_lab_fault_not_avoided(&run.outcome))
         .or_else(|| check_etcd_observable(lab, &run.outcome))
         .or_else(|| check_pdbs_kept(start, plan))
         .or_else(|| check_prestop_fits_grace(plan))
         .or_else(|| check_workloads_kept(start, plan))
-        .or_else(|| check_starts_healthy(start, &run.outcome))
+        .or_else(|| check_cluster_starts_healthy(start, &run.outcome))
 }
 
 /// Rejects a solution that loses no requests because it removes a workload's pods or its clients.
@@ -41,14 +41,14 @@ fn check_workloads_kept(start: &Scenario, plan: &Scenario) -> Option<String> {
 }
 
 /// Rejects a solution whose cluster is unhealthy before the upgrade, which a verdict does not hold against the upgrade.
-fn check_starts_healthy(start: &Scenario, outcome: &Outcome) -> Option<String> {
+fn check_cluster_starts_healthy(start: &Scenario, outcome: &Outcome) -> Option<String> {
     let problem = outcome.existing_problems.last()?;
     (outcome.existing_problems.len() > sim::pre_upgrade_problems(start, LAB_TRACED_RUN_SEED).len())
         .then(|| format!("the cluster is unhealthy before the upgrade starts: {problem}"))
 }
 
 /// Rejects a solution that avoids the lab's fault instead of surviving it.
-fn check_fault_injected(outcome: &Outcome) -> Option<String> {
+fn check_lab_fault_not_avoided(outcome: &Outcome) -> Option<String> {
     let fault = outcome.never_struck.first()?;
     Some(format!(
         "the upgrade never reaches the injection point of the lab's fault ({fault}); it must survive that fault, \

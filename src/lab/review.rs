@@ -77,7 +77,7 @@ pub(crate) fn find_lab_defects(lab: &LabDefinition, stop: &AtomicBool) -> Result
     Ok(defects)
 }
 
-/// Describes what is wrong with the grade of the starting files, or with the errors that they gave instead.
+/// Says what is wrong with a lab's starting files, such as being invalid or already passing, if anything is.
 fn starting_files_defect(lab: &LabDefinition, graded: Result<LabGrade, String>) -> Option<String> {
     let violated = match graded {
         Err(errors) => return Some(format!("the starting files are invalid: {errors}")),

@@ -79,8 +79,8 @@ impl LabSubmission {
             self.scenario_from_manifests(lab)?
         };
         if lab.starting_files.contains_key(RUNBOOK_FILE) {
-            // Pass the bare file name: it is part of the scenario's hash, so with full paths identical runbooks could
-            // not share a cached proof.
+            // Pass the runbook's name without its directory. The name is part of the scenario's hash, so full paths
+            // would keep identical runbooks from sharing a cached grading result.
             let with_runbook = loaded.scenario.with_runbook(RUNBOOK_FILE, self.file_text(RUNBOOK_FILE));
             loaded.scenario = with_runbook.map_err(|refused| format!("{refused:#}"))?;
         }

@@ -12,7 +12,7 @@ pub(crate) struct QuorumAndLeaderHistory {
     pub(crate) without_quorum: Lasting,
     pub(crate) leaderless: Lasting,
     pub(crate) leader_changes: u64,
-    /// The trace event at which the fewest further members could fail. `None` if the application has no quorum rule.
+    /// The application's quorum state when it had the fewest spare members. `None` if it has no quorum rule.
     pub(crate) lowest_margin: Option<QuorumState>,
     pub(crate) first_quorum_loss: Option<QuorumState>,
 }

@@ -282,7 +282,7 @@ fn is_api_access_lost(trace: &Trace, record_index: usize) -> bool {
     matches!(trace.records[record_index].fact, Fact::ClientServed { served: false, .. })
 }
 
-/// Returns the index of the event that began the time at risk for the loss at index `loss_index`.
+/// Returns the trace index at which the requests lost at `loss_index` began to be at risk of being dropped.
 fn request_risk_start_index(trace: &Trace, loss_index: usize) -> Option<usize> {
     let Fact::RequestsLost { group, pod, loss, .. } = trace.records[loss_index].fact else { return None };
     trace.records[..loss_index].iter().rposition(|record| match record.fact {
@@ -385,8 +385,8 @@ fn pod_creation_event_id(trace: &Trace, created_pod: PodId) -> Option<u64> {
     found.map(|record| record.event)
 }
 
-/// Returns the index of the last active upgrade step on the chain's node before `before_index`. Changes that a
-/// controller detects on its own have no parent event that leads back to the step.
+/// Returns the index of the last upgrade step before `before_index` that changed the node in `subjects`. Needed because
+/// a change that a controller detects on its own has no parent event that leads back to the step.
 fn last_upgrade_step_index(subjects: &CausalChainSubjects, trace: &Trace, before_index: usize) -> Option<usize> {
     let is_own = |fact: &Fact| match *fact {
         Fact::StepBegan { unit: Unit::Node(node), phase, .. } => {

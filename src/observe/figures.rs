@@ -164,11 +164,11 @@ pub struct Figures {
     pub(crate) failovers: ControlPlaneFailovers,
     /// Injected faults and the pod failures that followed them.
     pub(crate) pod_removals: PodRemovalAttribution,
-    /// For each pod, the number of earlier pods that its replica has had during the run.
+    /// For each pod, how many times its replica had been replaced before this pod was created.
     replacement_counts: IdVec<PodId, u16>,
     /// Workloads whose number of healthy pods has changed since the upgrade last made progress.
     apps_with_health_change: Vec<AppId>,
-    /// The steps in progress, each with its index in `steps`.
+    /// The upgrade steps in progress: the node or node group of each, and its index in `steps`.
     steps_in_progress: Vec<(Unit, usize)>,
     /// For each workload, the indices of the PodDisruptionBudget requirements that apply to it. Built lazily.
     pdb_requirements_by_app: Option<Arc<IdVec<AppId, Vec<usize>>>>,
@@ -256,7 +256,7 @@ impl Figures {
         let first = First { at: heard.at, event: heard.event };
         self.identities.hear(heard, store);
         match heard.fact {
-            Fact::QuorumIs { up, voters } => self.record_quorum(up, voters, first),
+            Fact::QuorumIs { up, voters } => self.record_etcd_quorum(up, voters, first),
             Fact::MemberLeads { term, .. } => self.quorum.record_leader(term, heard.at),
             Fact::Restored { .. } => self.restores.push((heard.at, heard.fact)),
             Fact::MemberYields { .. } => self.quorum.leaderless.set(true, heard.at),
@@ -352,7 +352,7 @@ impl Figures {
         }
     }
 
-    fn record_quorum(&mut self, members_up: u32, voters: u32, occurrence: First) {
+    fn record_etcd_quorum(&mut self, members_up: u32, voters: u32, occurrence: First) {
         let margin = i64::from(members_up) - i64::from(voters / 2 + 1);
         self.quorum.margin = margin;
         self.quorum.margin_min = self.quorum.margin_min.min(margin);
@@ -394,7 +394,7 @@ impl Figures {
     /// Checks the workload's PodDisruptionBudgets after the upgrade has deleted one of its healthy pods.
     fn check_pdbs_after_delete(&mut self, pod: PodObject, store: &Store, demands: &[Demand], occurrence: First) {
         let app = pod.app;
-        // An operator checks for itself that it may restart a pod, often behind a PDB that allows no eviction.
+        // Skip the PDB check for an operator's deletion: it checks safety itself, and its PDB often allows no eviction.
         if self.pod_removals.last_operator_deletion_event == Some(occurrence.event) {
             return;
         }

@@ -61,12 +61,12 @@ pub(crate) struct WorkloadDowntime {
 
 impl WorkloadDowntime {
     /// Whether the pod that ended the downtime was running throughout, and had only been marked as not Ready.
-    pub(crate) fn had_running_pod(&self) -> bool {
+    pub(crate) fn pod_was_only_unready(&self) -> bool {
         let began_unready = matches!(self.start_event.fact, Fact::PodReady { .. });
         began_unready && matches!(self.recovery_stages[..], [(PodStartupStage::Readiness, _)])
     }
 
-    pub(crate) fn slowest_stage(&self) -> Option<(PodStartupStage, Span)> {
+    pub(crate) fn slowest_startup_stage(&self) -> Option<(PodStartupStage, Span)> {
         let starts = std::iter::once(self.start_event.at).chain(self.recovery_stages.iter().map(|(_, end)| end.at));
         let waits = self.recovery_stages.iter().zip(starts).map(|((stage, end), start)| (*stage, end.at.since(start)));
         waits.max_by_key(|(_, wait)| *wait)
@@ -118,8 +118,8 @@ pub(crate) struct ImpactTracker {
     pub(crate) workloads: BTreeMap<AppId, WorkloadImpact>,
     /// The pods whose eviction was refused and that have not been deleted since, each with the first refusal.
     pub(crate) refused_evictions: BTreeMap<PodId, Heard>,
-    /// The workload and symptom that each way of losing requests was attributed to when it arose. Lost requests are
-    /// reported later, when the pod may have changed.
+    /// The workload and symptom blamed for each kind of request failure, recorded when the failure began. The lost
+    /// requests are reported later, when the pod's state may have changed.
     attributed_failures: BTreeMap<RequestFailureKey, (AppId, RequestFailureSymptom)>,
     /// Whether a pod's process is running but not listening yet.
     is_starting: IdVec<PodId, bool>,
@@ -168,7 +168,7 @@ impl ImpactTracker {
             Fact::PodExited { pod } => *self.is_starting.entry(pod, false) = false,
             fact => {
                 if let Some((pod, stage)) = completed_startup_stage(fact) {
-                    self.note_startup_stage(pod, stage, trace_event, state);
+                    self.record_pod_startup_stage(pod, stage, trace_event, state);
                 }
             }
         }
@@ -261,7 +261,13 @@ impl ImpactTracker {
         }
     }
 
-    fn note_startup_stage(&mut self, pod: PodId, stage: PodStartupStage, trace_event: &Heard, state: RunState<'_>) {
+    fn record_pod_startup_stage(
+        &mut self,
+        pod: PodId,
+        stage: PodStartupStage,
+        trace_event: &Heard,
+        state: RunState<'_>,
+    ) {
         if matches!(stage, PodStartupStage::VolumesAndImage | PodStartupStage::ProcessStartup) {
             *self.is_starting.entry(pod, false) = stage == PodStartupStage::VolumesAndImage;
         }
@@ -284,7 +290,7 @@ fn completed_startup_stage(fact: Fact) -> Option<(PodId, PodStartupStage)> {
         Fact::PodStarted { pod } | Fact::PodRestarted { pod } => Some((pod, PodStartupStage::VolumesAndImage)),
         Fact::PodListens { pod } => Some((pod, PodStartupStage::ProcessStartup)),
         Fact::PodReady { pod, ready: true } => Some((pod, PodStartupStage::Readiness)),
-        // No other trace event, including any added later, is a step of a pod's start.
+        // All other trace events, including future kinds, complete no stage of a pod's start-up.
         _ => None,
     }
 }

@@ -27,7 +27,7 @@ pub enum Broken {
         pod: PodId,
         /// The node that the pod was first bound to.
         first: NodeId,
-        /// The node in the second binding.
+        /// The node to which the already bound pod was bound a second time.
         second: NodeId,
     },
     /// A pod changed state after its Pod object had been removed.

@@ -51,8 +51,8 @@ pub struct Objective {
 }
 
 impl Default for Objective {
-    /// Enables all invariants: no lost requests, no time at risk, no quorum loss, and the upgrade must complete. API
-    /// downtime is not limited.
+    /// Enables all invariants: no lost requests, no time at risk of dropping them, no quorum loss, and the upgrade must
+    /// complete. API downtime is not limited.
     fn default() -> Self {
         Objective {
             max_lost: Some(0),
@@ -467,7 +467,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn invariant_names_are_unique_and_the_default_objective_checks_all() {
+    fn invariant_names_are_unique_and_all_are_checked_by_default() {
         for law in CATALOG {
             assert_eq!(CATALOG.iter().filter(|other| other.name() == law.name()).count(), 1);
             assert_eq!(find(law.name()).map(|found| found.entry.about), Some(law.entry.about));
@@ -482,7 +482,7 @@ mod tests {
     }
 
     #[test]
-    fn a_safely_stopped_upgrade_violates_completion_only_if_it_is_required() {
+    fn a_safely_stopped_upgrade_fails_only_if_completion_is_required() {
         let figures = Figures::new(3, 1, [2].into_iter());
         let spec = crate::world::testkit::small_spec();
         let ending = Ending::Stalled("pdb web allows 0".to_owned());

@@ -124,7 +124,7 @@ impl Law {
     pub fn eventually(name: &str, holds: impl Fn(&Truth<'_>) -> bool + Send + Sync + 'static) -> Law {
         Law { name: name.into(), when: InvariantCheckTiming::Eventually, condition: Arc::new(holds) }
     }
-    /// Creates a coverage condition. A run in which it is never true is undecided.
+    /// Creates a condition that must be true at least once in a run. Otherwise the run's verdict is undecided.
     pub fn sometimes(name: &str, holds: impl Fn(&Truth<'_>) -> bool + Send + Sync + 'static) -> Law {
         Law { name: name.into(), when: InvariantCheckTiming::Sometimes, condition: Arc::new(holds) }
     }

@@ -40,8 +40,8 @@ impl Probed {
     pub fn hear(&mut self, of: (ProbeId, Option<MasterId>), sent: Time, ok: bool, took: Span) {
         let series = self.series.entry(of).or_default();
         match ok {
-            true => series.record_success(sent, took),
-            false => series.record_failure(sent, took),
+            true => series.record_probe_success(sent, took),
+            false => series.record_probe_failure(sent, took),
         }
     }
 
@@ -52,7 +52,7 @@ impl Probed {
 }
 
 impl Series {
-    fn record_success(&mut self, sent: Time, took: Span) {
+    fn record_probe_success(&mut self, sent: Time, took: Span) {
         self.ok += 1;
         self.slow += u64::from(took > SLOW_PROBE_THRESHOLD);
         self.slowest = self.slowest.max(took);
@@ -68,7 +68,7 @@ impl Series {
         self.last_success_at = Some(last.max(at));
     }
 
-    fn record_failure(&mut self, sent: Time, took: Span) {
+    fn record_probe_failure(&mut self, sent: Time, took: Span) {
         self.failed += 1;
         self.fail_after = self.fail_after.max(took);
         let (first, last) = self.failed_sent.unwrap_or((sent, sent));
@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn longest_gap_is_between_responses_and_failures_use_their_send_time() {
+    fn longest_probe_gap_ignores_failures_which_keep_their_send_time() {
         let (mut probed, of) = (Probed::default(), (ProbeId(0), None));
         probed.hear(of, at_millis(0), true, Span::millis(5));
         probed.hear(of, at_millis(20), true, Span::millis(5));

@@ -1,4 +1,4 @@
-//! Explains a long time at risk by an outage of a component that propagates pod status.
+//! Explains a long risk of dropped requests by the outage of a component that propagates pod status.
 //!
 //! Pod status flows from the kubelet through kube-controller-manager to kube-proxy and routers. A causal chain shows
 //! how the risk began, but not that one of these components was unavailable while it lasted.
@@ -10,11 +10,11 @@ use crate::world::messages::fact::Fact;
 use crate::world::store::{ApiError, Component};
 use crate::world::tables::watch::ClientKind;
 
-/// A component's outage is reported if it overlaps more than the time at risk divided by this number. Chosen so that a
-/// leader change (17 s) counts within the 100 s for which a lost node then goes unnoticed, but a reconnect does not.
+/// A component's outage is reported if it covers more than 1/N of the time at risk of dropping requests. A leader
+/// change (17 s) then counts within the 100 s for which a lost node goes unnoticed, but a reconnect does not.
 const MIN_OUTAGE_OVERLAP_DIVISOR: u64 = 10;
-/// Periods at risk that differ by no more than this count as equally long.
-const EQUAL_DURATION_TOLERANCE: Span = Span::millis(1);
+/// Two periods at risk of dropping requests count as equally long if they differ by no more than this.
+const EQUAL_RISK_DURATION_TOLERANCE: Span = Span::millis(1);
 
 /// The period between two trace events. `end_event_index` is `None` if it lasts until the run ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,7 +65,7 @@ impl PodStatusPropagator {
 }
 
 impl PropagationOutage {
-    /// Finds the outage that best explains the longest period at risk. Returns `None` if no outage overlaps it enough.
+    /// Finds the component outage that best explains the longest risk of dropped requests, if it overlaps enough.
     pub(crate) fn find_in(trace: &Trace) -> Option<PropagationOutage> {
         let (pod, exposure) = longest_request_risk_period(trace)?;
         let host = pod.and_then(|pod| *trace.hosts.get(pod)?);
@@ -74,8 +74,8 @@ impl PropagationOutage {
             .filter_map(|(who, absence)| {
                 let (back, shared) = (absence.end_event_index?, absence.overlap(exposure, trace));
                 let was_awaited = exposure.end_event_index.is_none_or(|end| back < end);
-                // A component on the pod's own node failed together with the pod. Report its outage only if the period
-                // at risk lasted until the component recovered.
+                // A component on the pod's own node fails together with the pod. Report its outage only if requests
+                // were at risk of being dropped until the component recovered.
                 let tells = shared * MIN_OUTAGE_OVERLAP_DIVISOR > exposure.duration(trace)
                     && (was_awaited || !who.runs_on(host));
                 tells.then_some(((was_awaited, shared), absence))
@@ -86,8 +86,8 @@ impl PropagationOutage {
     }
 }
 
-/// The longest period at risk, and its pod. A stale connection-tracking entry repeats a period when client ports are
-/// reused, so of nearly equal periods the first is returned.
+/// The longest period at risk of dropping requests, and its pod. Of nearly equal periods, the first is returned,
+/// because a stale conntrack entry repeats a period when client ports are reused.
 pub(crate) fn longest_request_risk_period(trace: &Trace) -> Option<(Option<PodId>, TracePeriod)> {
     let all = pair_into_periods(trace, |fact| match *fact {
         Fact::ExposureBegan { group, pod, loss } => Some(((group, pod, loss), true)),
@@ -96,7 +96,7 @@ pub(crate) fn longest_request_risk_period(trace: &Trace) -> Option<(Option<PodId
     });
     let longest = all.iter().map(|(_, stretch)| stretch.duration(trace)).max()?;
     let nearly_equal =
-        all.into_iter().filter(|(_, stretch)| stretch.duration(trace) + EQUAL_DURATION_TOLERANCE >= longest);
+        all.into_iter().filter(|(_, stretch)| stretch.duration(trace) + EQUAL_RISK_DURATION_TOLERANCE >= longest);
     nearly_equal.min_by_key(|(_, stretch)| stretch.start_event_index).map(|((_, pod, _), stretch)| (pod, stretch))
 }
 

@@ -23,7 +23,7 @@ fn workload_name(names: &Names, app: AppId) -> &str {
     names.apps.get(app).map_or("a workload", String::as_str)
 }
 
-fn unit_name(names: &Names, unit: Unit) -> String {
+fn upgrade_unit_name(names: &Names, unit: Unit) -> String {
     match unit {
         Unit::Node(id) => node_name(names, id).to_owned(),
         Unit::Pool(pool) => format!("node pool {}", pool.index() + 1),
@@ -299,9 +299,9 @@ pub fn fact(fact: &Fact, names: &Names) -> String {
             format!("{answering} of {in_rotation} API servers in rotation are responding")
         }
         Fact::ApiFailed { error } => format!("an API request failed: {}", error.name()),
-        Fact::StepBegan { unit: of, phase: into, .. } => describe_phase_start(&unit_name(names, of), into),
+        Fact::StepBegan { unit: of, phase: into, .. } => describe_phase_start(&upgrade_unit_name(names, of), into),
         Fact::StepEnded { unit: of, phase: left, .. } => {
-            format!("{}: {} phase ended", unit_name(names, of), left.name())
+            format!("{}: {} phase ended", upgrade_unit_name(names, of), left.name())
         }
         Fact::PlanEnded { actor, completed } => {
             // The agent with id 0 is the upgrade tool. All others are rollouts or background controllers.

@@ -34,7 +34,7 @@ pub const FAULTS_MAX: u32 = 4;
 /// The limit on seeds for each number of faults, which takes a few days to run.
 pub const SEEDS_MAX: u64 = 1_000_000_000;
 
-/// The limit on faults per hour. At higher rates, an upgrade of a few minutes sees more faults than a proof injects.
+/// The limit on faults per hour. Above it, an upgrade of a few minutes has more faults than a search injects.
 pub const RATE_MAX: f64 = 3_600.0;
 
 impl Default for Ask {

@@ -290,8 +290,8 @@ fn check_no_pdb(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     })
 }
 
-/// Applies a rule to each PodDisruptionBudget that can affect a drain. `applies` gets its allowed evictions and pod
-/// count.
+/// Runs a static check on each PodDisruptionBudget that can affect a drain. `applies` receives the PDB's allowed
+/// evictions and its pod count.
 fn check_pdbs(
     index: &ScenarioIndex<'_>,
     cause: Cause,

@@ -69,7 +69,7 @@ pub(super) fn chain_to_first_violation(finished: &Finished, reason: &Reason) -> 
     match (reason.law.as_str(), found) {
         (laws::ETCD_QUORUM, Some(last)) => explain_quorum_loss(trace, last),
         (_, Some(last)) => causal_chain(trace, last),
-        (laws::COMPLETION, None) => explain_blocker(finished),
+        (laws::COMPLETION, None) => explain_blocked_upgrade(finished),
         (_, None) => Vec::new(),
     }
 }
@@ -106,8 +106,8 @@ fn causal_chain_step(trace: &Trace, record_index: usize, depth: usize) -> Step {
     Step { depth, text, reference: reference(&record.fact) }
 }
 
-/// Explains the longest period at risk: which component that propagates pod status was down, why, and when the outage
-/// and the risk ended.
+/// Explains the longest period at risk of dropping requests. Says which component on the path of pod status updates was
+/// down and why, and when the outage and the risk ended.
 fn explain_longest_period_at_risk(
     trace: &Trace,
     PropagationOutage { risk_period: exposure, outage_period: absence }: PropagationOutage,
@@ -171,7 +171,7 @@ fn explain_quorum_loss(trace: &Trace, last_record_index: usize) -> Vec<Step> {
 }
 
 /// Explains what blocked an upgrade that did not complete.
-fn explain_blocker(finished: &Finished) -> Vec<Step> {
+fn explain_blocked_upgrade(finished: &Finished) -> Vec<Step> {
     let Some(trace) = &finished.trace else { return Vec::new() };
     let is_step = |place: &usize| matches!(trace.records[*place].fact, Fact::StepBegan { .. });
     let refused = last_refused_eviction(trace);

@@ -71,7 +71,7 @@ use crate::strategy::catalog::CATALOG;
 pub struct Patch {
     /// The paths of the changes that the patch makes, such as `app.web.pre_stop`.
     pub included: Vec<String>,
-    /// The changes that are left to make by hand.
+    /// The suggested fixes that this patch cannot make, which the user must apply by hand.
     pub manual: Vec<ManualChange>,
     /// What to check before the patch is merged.
     pub notes: Vec<Note>,
@@ -81,13 +81,13 @@ pub struct Patch {
     draft: PatchDraft,
 }
 
-/// A change that no patch can make.
+/// A suggested fix that the manifest patch cannot make, so the user must apply it by hand.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct ManualChange {
     /// The scenario key, as in [`Needed::path`].
     pub path: String,
-    /// The new value, as TOML.
+    /// The value to which the user should set the scenario key, as TOML.
     pub value: String,
     /// The instruction for making the change by hand. The wording may change between releases.
     pub instruction: String,
@@ -110,8 +110,8 @@ pub struct Verified {
     /// The result with only the patch applied.
     #[serde(flatten)]
     pub patch_only: Trial,
-    /// The result with the manual changes too. `None` if there are no manual changes, or if they do not apply to the
-    /// patched scenario.
+    /// The simulation result with the patch and the manual changes applied. `None` if there are no manual changes, or
+    /// if they do not apply to the patched scenario.
     pub with_manual: Option<Trial>,
 }
 
@@ -121,9 +121,9 @@ pub struct Verified {
 pub struct Trial {
     /// The verdict that [`review::run`], and thus `rollproof run`, reports for `seed`.
     pub verdict: Verdict,
-    /// The first seed that fails, or else 1.
+    /// The first seed on which the patched scenario fails, or 1 if it fails on none.
     pub seed: u64,
-    /// The results of the simulated scenario, aggregated over all seeds.
+    /// The results of simulating the patched scenario, aggregated over all seeds.
     #[serde(flatten)]
     pub figures: Came,
     /// The workloads that lose requests or are at risk of losing them.
@@ -139,12 +139,12 @@ pub struct Trial {
 }
 
 impl Patch {
-    /// Translates advice for `scenario`, which was imported from `files` with `options`.
+    /// Builds manifest patches from the fixes suggested for `scenario`, imported from `files` with `options`.
     ///
     /// # Errors
     /// If the files cannot be imported.
     pub fn new(advice: &Advice, scenario: &Scenario, files: &Files, options: &Options) -> Result<Patch, Unusable> {
-        let requests = advice.changes.iter().map(|change| patch_request(change.path.clone(), change)).collect_vec();
+        let requests = advice.changes.iter().map(|change| to_patch_request(change.path.clone(), change)).collect_vec();
         Ok(Patch::from_draft(advice, plan_patches(files, options, scenario.spec.control_plane.from, &requests)?))
     }
 
@@ -157,7 +157,7 @@ impl Patch {
         version: Version,
         path: impl Fn(&Needed) -> String,
     ) -> Patch {
-        let requests = advice.changes.iter().map(|change| patch_request(path(change), change)).collect_vec();
+        let requests = advice.changes.iter().map(|change| to_patch_request(path(change), change)).collect_vec();
         let next = format!("{}.{}", version.major, version.minor.saturating_add(1));
         let options = Options { to: Some(next), ..Options::default() };
         Patch::from_draft(advice, plan_patches(files, &options, version, &requests).unwrap_or_default())
@@ -170,8 +170,8 @@ impl Patch {
                 Some(Planned::Patched) => None,
                 Some(Planned::Manual(instruction)) => Some(instruction.clone()),
                 Some(Planned::NoMatchingField) | None => Some(
-                    operator_instruction(change, advice)
-                        .unwrap_or_else(|| manual_instruction(change, &advice.strategy)),
+                    operator_edit_instruction(change, advice)
+                        .unwrap_or_else(|| manual_change_instruction(change, &advice.strategy)),
                 ),
             };
             let (path, value) = (change.path.clone(), change.value.clone());
@@ -236,7 +236,7 @@ impl Patch {
     }
 }
 
-fn patch_request(path: String, change: &Needed) -> SettingChangeRequest {
+fn to_patch_request(path: String, change: &Needed) -> SettingChangeRequest {
     // An operator would undo a patch of its own objects, so request such a change with an empty path, which is never
     // patched.
     SettingChangeRequest {
@@ -246,7 +246,7 @@ fn patch_request(path: String, change: &Needed) -> SettingChangeRequest {
 }
 
 /// The instruction for a change to an operator's custom resource or webhook. The fix's summary names the field.
-fn operator_instruction(change: &Needed, advice: &Advice) -> Option<String> {
+fn operator_edit_instruction(change: &Needed, advice: &Advice) -> Option<String> {
     let is_operators = change.field == CUSTOM_RESOURCE_FIELD_PLACEHOLDER || change.path.starts_with("webhook.");
     let fix = advice.fixes.iter().find(|fix| is_operators && fix.paths.contains(&change.path))?;
     Some(format!("{}: configure {}.", fix.finding.object, fix.finding.fix))
@@ -277,11 +277,11 @@ impl SeedResult {
 }
 
 impl Trial {
-    /// Overrides the verdict of the advice, which came from an edited scenario, if the patched manifests give another
-    /// verdict.
+    /// Replaces the verdict in `advice` by this result for the patched manifests, if the two differ. The advice's own
+    /// verdict came from an edited scenario, not from the manifests.
     pub fn correct(&self, advice: &mut Advice) {
         advice.out_of_time |= self.figures.seeds < advice.after.seeds;
-        // If the search for advice ran out of time, it may have failed on a seed that was not simulated with the patch.
+        // Keep the verdict of a timed-out search for fixes: it may have failed on a seed not simulated with the patch.
         let has_other_seeds = advice.out_of_time
             && (advice.verdict == Verdict::Refuted || advice.after.failing > 0 && self.verdict == Verdict::Holds);
         if advice.verdict != self.verdict && !has_other_seeds {
@@ -332,8 +332,8 @@ impl Trial {
             catch_run_failure(seed, Vec::new, run).map(|it| it.outcome)
         };
         let mut failing = samples.iter().filter(|it| it.verdict != Verdict::Holds).collect_vec();
-        // A seed's failure may be due only to assumed infrastructure. In that case the next failing seed decides the
-        // verdict.
+        // Try refuted seeds first. If a seed fails only because of infrastructure that the import guessed, the next
+        // failing seed decides the verdict.
         failing.dyn_sort_by_key(|sample| (sample.verdict != Verdict::Refuted, sample.seed));
         let outcome = loop {
             let Some(sample) = failing.first() else { break reviewed(ENUMERATED_SEED)? };
@@ -365,7 +365,7 @@ impl Trial {
 }
 
 /// The instruction for applying a change by hand, if it concerns no Kubernetes object of the input.
-fn manual_instruction(change: &Needed, strategy: &str) -> String {
+fn manual_change_instruction(change: &Needed, strategy: &str) -> String {
     let value = change.value.trim_matches('"');
     let setting = |key: &str| {
         let mut entries = CATALOG.iter().map(|it| it.entry).collect_vec();

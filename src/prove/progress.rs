@@ -1,19 +1,19 @@
 //! Progress labels of the stages of a search over seeds and faults, for [`Work::progress`](super::Work::progress).
 
 /// The progress label while single faults are injected at each candidate moment of the upgrade.
-pub(super) const SINGLE_FAULTS_STAGE: &str = "injecting single faults";
+pub(super) const SINGLE_FAULT_PROGRESS_LABEL: &str = "injecting single faults";
 
 /// The progress label while a sample of the single faults is injected, before a large cluster's full search.
-pub(super) const FAULT_SCREENING_STAGE: &str = "injecting a sample of single faults";
+pub(super) const FAULT_SAMPLE_PROGRESS_LABEL: &str = "injecting a sample of single faults";
 
 /// The progress label while pairs of faults are injected.
-pub(super) const FAULT_PAIRS_STAGE: &str = "injecting fault pairs";
+pub(super) const FAULT_PAIR_PROGRESS_LABEL: &str = "injecting fault pairs";
 
 /// The stage that measures vulnerable windows: the periods of the upgrade in which a fault causes a violation.
-pub(super) const VULNERABLE_WINDOWS_STAGE: &str = "measuring vulnerable windows";
+pub(super) const RISK_WINDOWS_PROGRESS_LABEL: &str = "measuring vulnerable windows";
 
 /// The progress label while fixes for flaws (avoidable harm from faults) are tested.
-pub(super) const FIX_TESTING_STAGE: &str = "testing fixes";
+pub(super) const FIX_TEST_PROGRESS_LABEL: &str = "testing fixes";
 
 /// The prefix of the progress label of every search stage that simulates random seeds.
 const SAMPLING_STAGE_PREFIX: &str = "random runs";
@@ -27,7 +27,7 @@ pub(super) fn sampling_stage_name(fault_count: u32) -> String {
     }
 }
 
-/// Whether this search stage samples seeds. Such a stage may stop before it reaches the total that it reports.
+/// Whether this progress label is of a search stage that samples seeds. It may stop before its reported total.
 pub fn is_sampling(stage: &str) -> bool {
     stage.starts_with(SAMPLING_STAGE_PREFIX)
 }

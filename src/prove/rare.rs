@@ -20,20 +20,20 @@ use crate::fault::Trigger;
 use crate::observe::laws;
 use crate::scenario::Scenario;
 use crate::sim::outcome::{ScenarioId, Verdict};
-use crate::sim::{self, FixedFaultTimes, MODEL_VERSION, Simulation, Watch};
+use crate::sim::{self, FixedInjectionTimes, MODEL_VERSION, Simulation, Watch};
 use crate::statistics::Interval;
 use crate::statistics::binomial::clopper_pearson;
 use crate::statistics::splitting::{self, Passed, Rare, Replicate};
 use crate::world::ids::AppId;
 
-/// The most splitting levels for a workload's Ready pods. More would cost more runs than they save.
+/// The most Ready-pod thresholds for multilevel splitting (rare-event sampling). More cost more than they save.
 const MAX_SPLITTING_LEVELS: u32 = 12;
 /// The highest expected number of faults per upgrade for which each number of faults is sampled separately.
 const MAX_MEAN_FAULTS_FOR_COUNT_SAMPLING: f64 = 1.0;
 /// The highest number of faults per upgrade that is sampled. Higher numbers have a probability below 1e-14.
 const MAX_SAMPLED_FAULT_COUNT: u32 = 16;
-/// Higher fault counts are not sampled once their probability is below this share of the upper confidence limit of the
-/// estimate. That probability is added to the limit instead.
+/// Sampling stops when the probability of more faults per upgrade falls below this fraction of the estimate's upper
+/// confidence limit. That remaining probability is then added to the limit.
 const NEGLIGIBLE_PROBABILITY_SHARE: f64 = 0.01;
 /// The number of simulation runs between two progress reports.
 const RUNS_PER_BATCH: u64 = 512;
@@ -124,10 +124,10 @@ impl Distance {
     }
 }
 
-/// The run counts of one splitting level, or of one number of faults.
+/// Run counts of a rare-event estimate, for one number of faults or one threshold of multilevel splitting.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct LevelFigures {
-    /// A description of the splitting level or fault count, such as `ready pods: 1`.
+    /// A label for these runs: their number of faults or their distance from the rare event, such as `ready pods: 1`.
     pub what: String,
     /// The number of runs for this splitting level or number of faults, over all repetitions of the estimate.
     pub runs: u64,
@@ -139,7 +139,7 @@ pub struct LevelFigures {
 /// The estimated probability of a rare event.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct RareFound {
-    /// Version of this JSON format.
+    /// Version of the JSON format of this rare-event estimate.
     pub schema: u32,
     /// The scenario that was simulated.
     pub scenario: ScenarioId,
@@ -155,7 +155,7 @@ pub struct RareFound {
     pub interval: [f64; 2],
     /// The confidence level of the interval around the estimated probability.
     pub confidence: f64,
-    /// The number of independent repetitions of the estimate.
+    /// How many times the rare event's probability was estimated independently.
     pub replicates: u64,
     /// The run counts of each splitting level or number of faults.
     pub levels: Vec<LevelFigures>,
@@ -252,14 +252,14 @@ pub fn estimate(plan: &Scenario, ask: &RareAsk, work: &mut Work<'_>) -> Result<R
     Ok(RareEstimate { found: build_rare_event_result(plan, ask, figures), estimator })
 }
 
-/// A probability estimate, from sampling by fault count or from splitting.
-struct ProbabilityEstimate {
+/// A rare event's estimated probability, from sampling each number of faults or from multilevel splitting.
+struct RareEventProbability {
     probability: f64,
     interval: Interval,
     levels: Vec<LevelFigures>,
 }
 
-/// The rate-based faults of a scenario, over a period that covers its upgrade.
+/// The faults of a scenario that recur at random (`every`), with their expected counts during the upgrade.
 struct FaultRates<'a> {
     plan: &'a Scenario,
     period: Span,
@@ -274,8 +274,8 @@ impl<'a> FaultRates<'a> {
         let watch = Watch { stop: Some(runner.stop_flag()), ..Watch::default() };
         let length =
             Span::nanos(to_nanos(catch_run_failure(1, Vec::new, || sim::run(&quiet, 1, watch))?.outcome.sim_seconds));
-        // Extend the period: other seeds take an estimated 10% longer, and a fault can delay the upgrade. Any period
-        // gives an unbiased estimate, because later faults arrive at random as usual.
+        // Pad the period in which faults are sampled: other seeds take an estimated 10% longer, and a fault can delay
+        // the upgrade. The estimate is unbiased for any period, because later faults still arrive at random.
         let delay = plan.faults.iter().filter_map(|fault| fault.lasting).max().unwrap_or_default();
         let period = (length * 11 / 10 + delay).min(plan.spec.horizon);
         let arrivals = plan.faults.iter().map(|fault| match fault.trigger {
@@ -304,7 +304,7 @@ impl<'a> FaultRates<'a> {
         times.dyn_sort();
         let reached = catch_run_failure(seed, Vec::new, || {
             let mut run = Simulation::new(self.plan, seed, false)?;
-            run.set_fixed_fault_arrivals(FixedFaultTimes { until: Time::ZERO + self.period, times });
+            run.set_fixed_injection_times(FixedInjectionTimes { until: Time::ZERO + self.period, times });
             run.reach(self.plan, |run| distance.smallest_reached_in_run(run) == 0)
         })?;
         reached.ok_or(Failed::Limit { events: self.plan.limits.events, seed })
@@ -315,9 +315,9 @@ fn estimate_by_fault_count(
     rates: &FaultRates<'_>,
     request: &RareAsk,
     runner: &BatchRunner<'_, '_>,
-) -> Result<ProbabilityEstimate, Failed> {
+) -> Result<RareEventProbability, Failed> {
     let mut figures =
-        ProbabilityEstimate { probability: 0.0, interval: Interval { low: 0.0, high: 0.0 }, levels: Vec::new() };
+        RareEventProbability { probability: 0.0, interval: Interval { low: 0.0, high: 0.0 }, levels: Vec::new() };
     let weight = |faults| poisson_pmf(rates.expected_faults(), faults);
     let (most, stop, mut risk) =
         (request.effort.saturating_mul(request.replicates), runner.stop_flag(), 1.0 - request.confidence);
@@ -338,10 +338,10 @@ fn estimate_by_fault_count(
             }
         }
         figures.levels.push(LevelFigures { what: count_phrase(faults, "fault"), runs, reached });
-        // Too few runs are sampled to bound the probability without faults tightly, so include that case only if the
-        // rare event occurred in it. The report states this limitation.
+        // Count the fault-free runs only if the rare event occurred in one of them: there are too few of them to give a
+        // tight upper bound on its probability. The report states this limitation.
         if faults > 0 || reached > 0 {
-            // Halve the error probability for each successive confidence interval, so that all hold simultaneously.
+            // Halve the significance level for each fault count's confidence interval, so that all hold simultaneously.
             risk /= 2.0;
             let share = clopper_pearson(reached, runs, 1.0 - risk);
             figures.probability += weight(faults) * reached as f64 / runs as f64;
@@ -361,7 +361,7 @@ fn estimate_by_splitting(
     plan: &Scenario,
     request: &RareAsk,
     runner: &BatchRunner<'_, '_>,
-) -> Result<ProbabilityEstimate, Failed> {
+) -> Result<RareEventProbability, Failed> {
     let levels = splitting_level_distances(request.distance.for_healthy_cluster(plan));
     let course = MultilevelSplittingModel {
         plan,
@@ -388,7 +388,7 @@ fn estimate_by_splitting(
         reached: passed.reached,
     };
     let levels = course.level_thresholds.iter().zip(&estimate.levels).map(figures).collect_vec();
-    Ok(ProbabilityEstimate { probability: estimate.mean, interval: estimate.interval, levels })
+    Ok(RareEventProbability { probability: estimate.mean, interval: estimate.interval, levels })
 }
 
 /// The distances of the splitting levels, in descending order from below `healthy_distance` to 0.
@@ -397,8 +397,8 @@ fn splitting_level_distances(healthy_distance: u32) -> Vec<u32> {
     (1..=count).map(|level| healthy_distance - healthy_distance * level / count.max(1)).collect_vec()
 }
 
-fn build_rare_event_result(plan: &Scenario, request: &RareAsk, estimated: ProbabilityEstimate) -> RareFound {
-    let ProbabilityEstimate { probability, interval: Interval { low, high }, levels } = estimated;
+fn build_rare_event_result(plan: &Scenario, request: &RareAsk, estimated: RareEventProbability) -> RareFound {
+    let RareEventProbability { probability, interval: Interval { low, high }, levels } = estimated;
     RareFound {
         schema: 1,
         scenario: ScenarioId { name: plan.name.clone(), hash: plan.hash.clone() },

@@ -1,5 +1,5 @@
-//! The result of a proof. `rollproof prove` prints it as JSON, field by field. Field names are stable; new fields may
-//! be added.
+//! The result of a proof (a search over seeds and faults), which `rollproof prove` prints as JSON, field by field.
+//! Field names are stable; new fields may be added.
 
 use std::collections::BTreeMap;
 
@@ -27,21 +27,21 @@ use crate::statistics::{Interval, sequential::Count};
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Proof {
-    /// The version of the proof's JSON format.
+    /// The version of the JSON format in which this result of `rollproof prove` is printed.
     pub schema: u32,
     /// The scenario that was tested.
     pub scenario: ScenarioId,
     /// Version of the simulation model.
     pub model_version: String,
-    /// Fingerprint of the random samplers, as 32 hexadecimal digits.
+    /// Fingerprint of the simulator's random number samplers, as 32 hexadecimal digits.
     pub samplers: String,
-    /// The strategy's name.
+    /// The name of the upgrade strategy that was tested.
     pub strategy: String,
-    /// The overall verdict.
+    /// The overall verdict of the search over seeds and faults: whether the upgrade plan is safe.
     pub verdict: Verdict,
-    /// The result in one sentence.
+    /// A one-sentence summary of the result of the search over seeds and faults.
     pub finding: String,
-    /// The verdict without faults, with one fault, with two, and so on.
+    /// One verdict for each number of injected faults per run: none, one, two, and so on.
     pub levels: Vec<Level>,
     /// If the plan is refuted without faults, the problems in a run that shows it, worst first.
     pub findings: Vec<crate::sim::findings::Finding>,
@@ -68,32 +68,32 @@ pub struct Proof {
     pub objectives: Vec<HeldTo>,
     /// The delays that add up to the worst-case outage after one node fails.
     pub outage: Vec<Term>,
-    /// The worst-case outage after one node fails, in seconds: the sum of the `outage` delays.
+    /// The worst-case outage after one node fails, in seconds: the sum of the delays in the `outage` field.
     pub outage_s: f64,
     /// The findings of the scenario's static checks, which do not affect the verdict.
     pub checks: Vec<Finding>,
-    /// The stages of the search, in order.
+    /// The stages of the search over seeds and faults, such as single faults and pairs of faults, in order.
     pub stages: Vec<Stage>,
-    /// Whether the search of a large cluster ended because a sample of the single faults refuted the plan. The flaws
-    /// and residual risks may then be incomplete.
+    /// Whether the search of a large cluster ended early, because a sample of single faults already showed the upgrade
+    /// to be unsafe. The lists of avoidable and unavoidable harm from faults may then be incomplete.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub stopped_after_screening: bool,
-    /// Whether the search began with a screening sample of the single faults. The proof certificate records this.
+    /// Whether the search first tried a sample of the single faults. The stored proof certificate records this.
     #[serde(skip)]
     pub(super) was_screened: bool,
-    /// The smallest run found that refutes the plan.
+    /// The smallest simulation run found that shows the upgrade plan to be unsafe.
     pub counterexample: Option<Counterexample>,
     /// The probability that an upgrade fails, if a rate of faults per hour was given.
     pub weighed: Option<Weighed>,
-    /// Hash of all runs' digests, 32 hexadecimal digits.
+    /// One hash over the digests of all simulation runs of the search, as 32 hexadecimal digits.
     pub digest: String,
-    /// The number of time budget checks that passed before the budget ran out, if it did. Used for the proof
-    /// certificate.
+    /// If the search ran out of time, the number of time limit checks that passed first. The stored proof certificate
+    /// records it, so that verification stops at the same point.
     #[serde(skip)]
     pub over_after: Option<u64>,
     /// The result of each batch of runs, in order, for the stored certificate. The JSON has only the result of
     /// validating the search's shortcuts (early stopping and skipping equivalent faults).
-    #[serde(rename = "shortcuts", serialize_with = "super::explore::shortcuts::serialize_cross_check")]
+    #[serde(rename = "shortcuts", serialize_with = "super::explore::shortcuts::serialize_early_stop_check")]
     pub batches: Vec<(String, Tally)>,
     /// The flaws and residual risks (avoidable and unavoidable harm from faults) of each batch that found some, for a
     /// proof certificate.
@@ -106,7 +106,7 @@ impl Proof {
     /// value), each with a description. Empty for other verdicts.
     pub fn open_questions(&self) -> impl Iterator<Item = (&'static str, String)> {
         let limits = self.undecided.iter().map(|why| (LIMIT, why.clone()));
-        limits.chain(self.caveats.reasons_against_passing().filter(|_| self.verdict == Verdict::Undecided))
+        limits.chain(self.caveats.caveats_preventing_a_pass().filter(|_| self.verdict == Verdict::Undecided))
     }
 }
 
@@ -127,20 +127,20 @@ pub struct Scope {
     pub bound: f64,
     /// The confidence level at which the fraction of failing runs is tested against `bound`.
     pub confidence: f64,
-    /// The seed of the runs in which faults were enumerated.
+    /// The random seed shared by the runs that inject faults systematically rather than at random.
     pub enumerated_seed: u64,
     /// Whether the scenario's static checks, which need no simulation, were run.
     pub static_checks: bool,
     /// Whether faults were injected at every candidate moment of the upgrade, including equivalent ones.
     pub every_placement: bool,
-    /// Whether the search was to stop after the first batch that refutes the plan.
+    /// Whether the search was asked to stop after the first batch of runs that shows the upgrade to be unsafe.
     pub fail_fast: bool,
 }
 
 /// The time at risk of dropping requests that a combination of fault kinds causes without and with the upgrade.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct QuietDay {
-    /// The fault kinds, joined by a plus sign.
+    /// The names of the injected fault kinds, joined by a plus sign.
     pub faults: String,
     /// The longest time at risk of dropping requests when the faults occur without an upgrade, in seconds.
     pub exposed_s: f64,
@@ -175,11 +175,11 @@ impl QuietDay {
 /// The pass criteria that the upgrade plan is checked against with a given number of faults.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct HeldTo {
-    /// The number of injected faults.
+    /// The number of injected faults per run to which these pass criteria apply.
     pub faults: u32,
     /// Whether the scenario sets these pass criteria itself, rather than using the defaults.
     pub own: bool,
-    /// The pass criteria in words.
+    /// The pass criteria for the upgrade, as human-readable text.
     pub says: Vec<String>,
 }
 
@@ -194,7 +194,7 @@ pub enum Method {
 }
 
 impl Method {
-    /// The method's name in reports.
+    /// The name that reports use for this way of choosing simulation runs.
     pub const fn name(self) -> &'static str {
         match self {
             Method::Enumerated => "enumerated",
@@ -221,15 +221,15 @@ pub struct Stage {
     /// The fault injections that were skipped as equivalent to others. `None` if every injection was run to the end.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub alike: Option<Alike>,
-    /// For pairs of faults, the number of injections of the first fault that were run.
+    /// In a search over pairs of faults, the number of choices for the first fault that were simulated.
     pub firsts: Option<u64>,
     /// Whether this stage of the search finished.
     pub complete: bool,
     /// Whether the sequential test found the failure rate `below` or `above` the acceptable bound. `None` if neither.
     pub decision: Option<&'static str>,
-    /// The confidence interval of the failure rate. It is valid regardless of when sampling stopped.
+    /// The confidence interval of the fraction of runs that fail. It is valid regardless of when sampling stopped.
     pub rate: Option<[f64; 2]>,
-    /// The totals of the stage's runs.
+    /// Totals, such as run counts and lost requests, over the simulation runs of this search stage.
     #[serde(flatten)]
     pub tally: Tally,
 }
@@ -254,8 +254,8 @@ impl Stage {
         }
     }
 
-    /// The stage for the runs that measured when the upgrade is vulnerable to a fault. Used only if those runs are the
-    /// first to refute the plan.
+    /// Builds the search stage for the runs that measured during which periods a fault breaks the upgrade. Used only if
+    /// those runs are the first to show that the upgrade is unsafe.
     pub(super) fn from_vulnerable_window_runs(tally: Tally, aimed: u64) -> Stage {
         Stage { rate: None, ..Stage::sampled(Sampled { faults: 1, tally, decision: None }, aimed, 0.5) }
     }

@@ -53,7 +53,7 @@ impl Severity {
 
 pub(super) type AcceptedFindings = BTreeSet<(AppId, Severity)>;
 
-/// Reads the ids of findings in `accept`. A subject is `NAMESPACE/NAME` or the name of a workload in the scenario.
+/// Reads the finding ids in the scenario's `accept` list. Each names a workload, as `NAMESPACE/NAME` or by name.
 pub(super) fn read_accepted_findings(
     ctx: &ReadContext<'_>,
     accept: &[Item<'_>],
@@ -120,7 +120,7 @@ fn remove_eviction_blockers(spec: &mut Spec, layout: &mut ClusterLayout, apps: &
         (spec.apps[app].local_data, spec.apps[app].keeper) = (false, Keeper::Controller);
         if let Some(index) = layout.operators.application_index.get(&app) {
             let application = &mut layout.operators.applications[*index];
-            // Per-node storage pods are simulated as a DaemonSet, which drains skip unless it has a per-node PDB.
+            // Keep a per-node PDB for node storage pods: they are simulated as a DaemonSet, which drains would skip.
             let per_node = application.node_storage.as_ref().filter(|_| application.pdb != OperatorPdbPolicy::None);
             application.pdb =
                 per_node.map_or(OperatorPdbPolicy::None, |_| OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::Allow));

@@ -156,7 +156,7 @@ impl AssumptionTopic {
 
 /// One entry of the scenario's `[assumed]` table: values that the import guessed, and where they apply.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct AssumedValues {
+pub(crate) struct AssumedValuesEntry {
     pub(crate) topic: AssumptionTopic,
     /// Each key with its assumed value, as TOML.
     pub(crate) values: Vec<(&'static str, String)>,
@@ -184,7 +184,7 @@ fn child_table_mut<'t>(parent: &'t mut Table, key: &str) -> Option<&'t mut Table
     as_table_mut(parent.get_mut(key)?)
 }
 
-/// The named tables in `parent.key`.
+/// The sub-tables of the TOML table `key` in `parent`, each with its name.
 fn named_child_tables_mut<'t>(
     parent: &'t mut Table,
     key: &'static str,
@@ -234,7 +234,7 @@ pub(super) fn is_strategy_assumed(root: &mut Table) -> bool {
 }
 
 /// Reads `[assumed]`, in the order of [`AssumptionTopic::ALL`].
-pub(super) fn read_assumptions(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec<AssumedValues> {
+pub(super) fn read_assumptions(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec<AssumedValuesEntry> {
     let Some(mut reader) = item.table() else { return Vec::new() };
     ctx.resolved_toml.write_table_header("[assumed]");
     let mut all = Vec::new();
@@ -247,7 +247,7 @@ pub(super) fn read_assumptions(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Ve
     all
 }
 
-fn read_assumption(topic: AssumptionTopic, mut reader: Reader<'_>) -> AssumedValues {
+fn read_assumption(topic: AssumptionTopic, mut reader: Reader<'_>) -> AssumedValuesEntry {
     let values =
         topic.scenario_keys().iter().filter_map(|key| Some((*key, printed_value(reader.required(key).value()?))));
     let values = values.collect_vec();
@@ -262,7 +262,7 @@ fn read_assumption(topic: AssumptionTopic, mut reader: Reader<'_>) -> AssumedVal
             .collect_vec(),
     };
     reader.finish();
-    AssumedValues { topic, values, applies_to: of }
+    AssumedValuesEntry { topic, values, applies_to: of }
 }
 
 /// Describes a kind of assumed value, for the JSON Schema.

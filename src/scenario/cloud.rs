@@ -2,7 +2,7 @@
 
 use crate::config::{Table, ValueKind};
 use crate::strategy::entry::ManagedProvider;
-use crate::strategy::runbook::{KOPS_RELEASE_SETTING_KEY, RUNBOOK_STRATEGY};
+use crate::strategy::runbook::{KOPS_RELEASE_KEY, RUNBOOK_STRATEGY};
 
 /// The key in `[cluster.control_plane]` that names the provider.
 pub(crate) const MANAGED_CONTROL_PLANE_KEY: &str = "managed";
@@ -38,7 +38,7 @@ fn strategy_string_setting<'t>(root: &'t Table, key: &str) -> Option<&'t str> {
 
 /// Whether the strategy is a kOps one, or a runbook that names a kOps release. Either implies a kOps cluster.
 pub(crate) fn uses_kops_strategy(root: &Table) -> bool {
-    let release = strategy_string_setting(root, KOPS_RELEASE_SETTING_KEY)
+    let release = strategy_string_setting(root, KOPS_RELEASE_KEY)
         .filter(|_| strategy_name(root) == Some(RUNBOOK_STRATEGY.entry.name));
     release.or(strategy_name(root)).is_some_and(|name| name.starts_with("kops"))
 }
@@ -90,7 +90,7 @@ impl Cloud {
     }
 }
 
-/// The provider that a scenario names, for the defaults that are chosen before its `[cluster]` is read.
+/// The provider in `cluster.control_plane.managed`, read early because defaults depend on it.
 fn control_plane_provider_in(root: &Table) -> Option<ManagedProvider> {
     let mut table = root;
     for key in ["cluster", "control_plane"] {

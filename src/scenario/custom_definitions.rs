@@ -42,7 +42,7 @@ impl Own {
     pub fn new() -> Own {
         Own::default()
     }
-    /// Adds an invariant that is always checked, regardless of the scenario's objective.
+    /// Adds a custom invariant that is always checked, whichever invariants the scenario's pass criteria list.
     pub fn law(mut self, law: Law) -> Own {
         self.invariants.push(law);
         self

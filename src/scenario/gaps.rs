@@ -16,7 +16,7 @@ use crate::config::{Item, Problem, Reader, code, nearest};
 pub struct Gap {
     /// Identifies input that could not be simulated. Pass it to `--accept` to ignore that input. Need not be unique.
     pub id: String,
-    /// What was not simulated.
+    /// A description of the part of the input that could not be simulated.
     pub message: String,
     /// How to change the input so that it can be simulated.
     pub fix: String,
@@ -77,8 +77,8 @@ fn validate_accepted_gap_or_finding<'a>(
     if known_ids.contains(id) || super::Severity::split_finding_id(id).is_some() {
         return Some(id);
     }
-    // Only warn about an `operator:` id that is not in the input: built-in support for that operator may now simulate a
-    // custom resource that was unsimulated when the user accepted the id.
+    // An unknown `operator:` id in `accept` gets a warning, not an error. The user may have accepted that operator's
+    // custom resource as unsimulated before the simulator supported it.
     if id.starts_with("operator:") && nearest(id, known_ids.iter().copied()).is_none() {
         let message = format!("`{id}` is not a gap of this input, so accepting it has no effect");
         ctx.problems.report(Problem::warning(code::UNKNOWN_CHOICE, message, item.place()).help("remove the id"));

@@ -12,13 +12,13 @@ use crate::base::Collect;
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Key, Override, Place, Table, Value, ValueKind};
 use crate::strategy::entry::ManagedProvider;
-use crate::strategy::runbook::{KOPS_RELEASE_SETTING_KEY, KOPS_SPEC_SETTING_KEYS, RUNBOOK_STRATEGY};
+use crate::strategy::runbook::{KOPS_RELEASE_KEY, KOPS_SPEC_SETTING_KEYS, RUNBOOK_STRATEGY};
 
 /// The settings of the kOps strategies that a runbook keeps, in the order of [`KOPS_SPEC_SETTING_KEYS`].
 const KOPS_STRATEGY_KEYS: [&str; 2] = ["max_surge", "max_unavailable"];
 
 /// The strategy that an import assumes if its input names no provider and no upgrade tool.
-const IMPORT_FALLBACK_STRATEGY_NAME: &str = "eks-managed";
+const FALLBACK_STRATEGY: &str = "eks-managed";
 
 const MANAGED_CONTROL_PLANE_KEY_PATH: [&str; 3] = ["cluster", "control_plane", cloud::MANAGED_CONTROL_PLANE_KEY];
 
@@ -51,7 +51,7 @@ pub(super) fn apply_common_cloud_provider(base: &Scenario, variants: &mut [&mut 
     let Some(host) = common_cloud_provider(variants.iter().filter_map(|root| provider(root)), own) else {
         return Vec::new();
     };
-    // If the scenario and a variant have a self-hosted control plane, keep it for every strategy that supports one.
+    // If the base scenario and at least one variant are self-hosted, keep a self-hosted control plane where possible.
     let stays_self_hosted = own.is_none() && variants.iter().any(|root| !is_portable(root) && provider(root).is_none());
     let mut notes = BTreeSet::new();
     for root in variants.iter_mut().filter(|root| is_portable(root) && !sets_managed_control_plane_key(root)) {
@@ -90,9 +90,8 @@ fn set_managed_provider_if_unset(root: &mut Table, strategy_name: &str) {
 /// Before a runbook replaces the strategy `old_strategy`, stores in the scenario what that strategy implies about the
 /// cluster: that kOps created it, or that a provider manages its control plane.
 pub(super) fn preserve_kops_and_managed_settings(root: &mut Table, old_strategy: &str, custom_catalog: &Own) {
-    let is_guess = old_strategy == IMPORT_FALLBACK_STRATEGY_NAME
-        && assumed::is_strategy_assumed(root)
-        && !has_explicit_node_list(root);
+    let is_guess =
+        old_strategy == FALLBACK_STRATEGY && assumed::is_strategy_assumed(root) && !any_pool_lists_its_nodes(root);
     if !is_guess && custom_catalog.find_strategy(old_strategy).is_ok_and(|strategy| strategy.hides_etcd) {
         set_managed_provider_if_unset(root, old_strategy);
     }
@@ -103,16 +102,14 @@ pub(super) fn preserve_kops_and_managed_settings(root: &mut Table, old_strategy:
                 KOPS_SPEC_SETTING_KEYS[index].clone_into(&mut key.name);
             }
         }
-        if table.get(KOPS_RELEASE_SETTING_KEY).is_none() {
-            table
-                .entries
-                .push((toml_key(KOPS_RELEASE_SETTING_KEY, Place::Nowhere), toml_string(old_strategy, Place::Nowhere)));
+        if table.get(KOPS_RELEASE_KEY).is_none() {
+            table.entries.push((toml_key(KOPS_RELEASE_KEY, Place::Nowhere), toml_string(old_strategy, Place::Nowhere)));
         }
     }
 }
 
 /// Whether a node pool lists its real nodes.
-fn has_explicit_node_list(root: &Table) -> bool {
+fn any_pool_lists_its_nodes(root: &Table) -> bool {
     let Some(Value { kind: ValueKind::Array(pools), .. }) = root.get("node_pool") else { return false };
     pools.iter().any(|pool| matches!(&pool.kind, ValueKind::Table(pool) if pool.get("nodes").is_some()))
 }

@@ -66,7 +66,7 @@ pub struct Scenario {
     pub presets: Vec<String>,
     pub(super) resolved_toml: String,
     pool_strategies: Option<PoolStrategies>,
-    /// The parsed `strategy.commands`.
+    /// The runbook (a script of upgrade commands) parsed from `strategy.commands`, if there is one.
     pub(super) runbook: Option<Arc<Runbook>>,
     control_plane_hosting: ControlPlaneHosting,
     /// The simulated controller that removes the nodes that a node group's zone rebalancing selects.
@@ -88,7 +88,7 @@ pub struct Scenario {
     /// Input that the import could not simulate.
     pub gaps: Vec<super::Gap>,
     /// The values that the import chose and the user has not set since.
-    pub(crate) assumed: Vec<assumed::AssumedValues>,
+    pub(crate) assumed: Vec<assumed::AssumedValuesEntry>,
     /// Whether the verdict becomes `undecided` if the upgrade passes only when an assumed value is right.
     pub(crate) strict: bool,
 }
@@ -126,8 +126,8 @@ fn insert_or_replace_key(table: &mut Table, key: &str, value: ValueKind) {
 }
 
 impl Scenario {
-    /// The faults that fire at a percentage of the upgrade, by ascending index in `faults`. Skips any fault whose
-    /// trigger a caller has changed.
+    /// The index in `faults` and the percentage of each fault that fires at a percentage of the upgrade, in index
+    /// order. Skips a fault whose trigger was changed after loading.
     pub(crate) fn fault_progress_triggers(&self) -> impl Iterator<Item = (usize, Ratio)> {
         let is_unchanged = |index: usize| {
             self.faults.get(index).is_some_and(|spec| fault::is_upgrade_percentage_trigger(spec.trigger))
@@ -140,7 +140,7 @@ impl Scenario {
     pub(crate) fn build_upgrade_tool(&self) -> Box<dyn Actor> {
         let per_pool = self.pool_strategies.as_ref().and_then(|pools| pools.build_pool_upgrade_tool(&self.strategy));
         let tool =
-            per_pool.or_else(|| self.runbook_actor()).unwrap_or_else(|| self.strategy.build_single_version_actor());
+            per_pool.or_else(|| self.runbook_actor()).unwrap_or_else(|| self.strategy.build_single_version_upgrader());
         self.strategy.repeat_for_each_version(match self.control_plane_hosting {
             ControlPlaneHosting::SelfHosted | ControlPlaneHosting::UpgradedByStrategy(_) => tool,
             ControlPlaneHosting::UpgradedBeforeStrategy(_) if self.strategy.entry.target == Target::Ignored => {
@@ -335,7 +335,7 @@ fn parse_scenario_source(
 /// The texts that a scenario's table was read from.
 pub(super) struct ScenarioSources<'a> {
     pub(super) sources: Sources,
-    /// The scenario file among `sources`; all other sources are overrides.
+    /// The id of the scenario file in `sources`. Every other TOML text there is an override.
     pub(super) file: SourceId,
     /// The name of a scenario that does not set `name`.
     pub(super) default_name: &'a str,

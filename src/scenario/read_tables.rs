@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::accepted::{self, AcceptedFindings};
-use super::assumed::{self, AssumedValues};
+use super::assumed::{self, AssumedValuesEntry};
 use super::cloud::{self, Cloud};
 use super::context::{ReadContext, SCHEMA, toml_string_literal};
 use super::gaps::{self, Gap};
@@ -51,7 +51,7 @@ pub(super) struct ScenarioParts {
     pub(super) concurrent_actors: Vec<Beside>,
     pub(super) faults: fault::ParsedFaults,
     pub(super) prices: Vec<(PoolId, f64)>,
-    pub(super) objectives: objective::ObjectivesByFaultCount,
+    pub(super) objectives: objective::PassCriteriaByFaultCount,
     pub(super) limits: Limits,
     pub(super) presets: Vec<String>,
     pub(super) verdict_settings: VerdictSettings,
@@ -62,7 +62,7 @@ pub(super) struct ScenarioParts {
 pub(super) struct VerdictSettings {
     pub(super) strict: bool,
     pub(super) gaps: Vec<Gap>,
-    pub(super) assumed: Vec<AssumedValues>,
+    pub(super) assumed: Vec<AssumedValuesEntry>,
 }
 
 /// The nodes, workloads and time limits of a scenario, without the objects that refer to workloads.
@@ -206,7 +206,7 @@ impl<'a> ReadContext<'a> {
         plane
     }
 
-    /// Sets the intermediate versions in the cluster and in the strategy.
+    /// Sets the intermediate Kubernetes versions that the upgrade passes through, in the cluster and the strategy.
     fn resolve_intermediate_versions(
         &self,
         cluster: &mut cluster::ParsedCluster,
@@ -222,7 +222,7 @@ impl<'a> ReadContext<'a> {
         }
         let walked = strategy.hops.control_plane_versions(self, plane.from, plane.to, target);
         plane.hops = intermediate_versions::pair_with_etcd_versions(plane, &walked, of_kubernetes);
-        // With a managed control plane, the provider is responsible for upgrading etcd.
+        // Check the etcd upgrade only if the control plane is self-hosted. Otherwise the provider upgrades etcd.
         if !plane.managed {
             intermediate_versions::check_etcd_upgrade(self, plane, target);
         }

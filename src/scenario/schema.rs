@@ -12,10 +12,10 @@ use super::platform::pool::{MAX_NODE_PRICE_PER_HOUR, PRICE_PER_HOUR_KEY};
 use super::platform::pool_records::{CLOUD_SETTINGS_TABLE, INSTANCE_PRESETS, NODE_GROUP_PRESETS, NODE_POOL_TABLE};
 use super::settings::section::{PresetCatalog, TableDefinition};
 use super::upgrade::objective::{
-    FAULT_FREE_OBJECTIVE_TABLE, MAX_OBJECTIVE_FAULT_COUNT, OBJECTIVE_TABLE, SIMULATION_LIMITS_TABLE,
+    FAULT_FREE_OBJECTIVE_TABLE, MAX_FAULTS_WITH_PASS_CRITERIA, PASS_CRITERIA_TABLE, SIMULATION_LIMITS_TABLE,
 };
 use super::upgrade::probe::{
-    LOAD_BALANCER_TARGET_KEYWORD, PROBE_EACH_MEMBER_KEYWORD, PROBE_KINDS_BY_NAME, SYNTHETIC_PROBE_TABLE,
+    LOAD_BALANCER_TARGET_KEYWORD, PROBE_ALL_CONTROL_PLANES_KEYWORD, PROBE_KINDS_BY_NAME, SYNTHETIC_PROBE_TABLE,
 };
 use super::workload::app_records::{
     CONTAINER_PROBE_TABLE, HPA_TABLE, INGRESS_CONTROLLER_PRESETS, RELEASE_DEFECT_TABLE, SIDECAR_TABLE, VOLUME_TABLE,
@@ -141,7 +141,7 @@ fn preset_key_json_schema(presets: &PresetCatalog, other_choices: &[&str]) -> Js
 fn keyword_or_table_schema(words: &[&str], mut table: Json) -> Json {
     let keys = table.as_object_mut().and_then(|table| table.remove("oneOf"));
     set_schema_keyword(&mut table, "type", json!(["string", "object"]));
-    // Editors take their completions from `anyOf`. Its empty schema `{}` keeps a table valid too.
+    // List the keywords in `anyOf`, which editors use for completion. The empty schema `{}` keeps tables valid.
     set_schema_keyword(&mut table, "anyOf", json!([{ "enum": words }, {}]));
     set_schema_keyword(&mut table, "if", json!({ "type": "string" }));
     set_schema_keyword(&mut table, "then", json!({ "enum": words }));
@@ -481,7 +481,7 @@ fn probe_table_schema() -> Json {
     let kinds = PROBE_KINDS_BY_NAME.map(|(name, _)| name);
     let target = json!({
         "type": "string",
-        "pattern": format!("^({PROBE_EACH_MEMBER_KEYWORD}|{LOAD_BALANCER_TARGET_KEYWORD}|master-[1-9][0-9]*)$"),
+        "pattern": format!("^({PROBE_ALL_CONTROL_PLANES_KEYWORD}|{LOAD_BALANCER_TARGET_KEYWORD}|master-[1-9][0-9]*)$"),
         "description": "Target of the synthetic probe: all control-plane nodes (each-member), one of them (such as \
             master-1), or the API load balancer (load-balancer).",
     });
@@ -500,13 +500,17 @@ fn probe_table_schema() -> Json {
 fn objective_schema() -> Json {
     let names = crate::observe::laws::CATALOG.iter().map(crate::observe::laws::Law::name).collect_vec();
     let laws = json!({ "type": "array", "items": { "type": "string", "enum": names } });
-    let with_faults = section_json_schema(&OBJECTIVE_TABLE, &[("laws", laws.clone())], &[]);
+    let with_faults = section_json_schema(&PASS_CRITERIA_TABLE, &[("laws", laws.clone())], &[]);
     let faults = json!({
         "type": "object",
         "description": "Downtime limits for runs with injected faults, keyed by the number of faults.",
-        "propertyNames": { "pattern": format!("^[1-{MAX_OBJECTIVE_FAULT_COUNT}]$") },
+        "propertyNames": { "pattern": format!("^[1-{MAX_FAULTS_WITH_PASS_CRITERIA}]$") },
         "additionalProperties": with_faults,
     });
     let max_duration = section_json_schema(&FAULT_FREE_OBJECTIVE_TABLE, &[], &[])["properties"]["max_duration"].clone();
-    section_json_schema(&OBJECTIVE_TABLE, &[("max_duration", max_duration), ("laws", laws), ("faults", faults)], &[])
+    section_json_schema(
+        &PASS_CRITERIA_TABLE,
+        &[("max_duration", max_duration), ("laws", laws), ("faults", faults)],
+        &[],
+    )
 }

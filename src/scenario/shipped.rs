@@ -12,7 +12,7 @@ pub struct Shipped {
 }
 
 impl Shipped {
-    /// The name without its directory.
+    /// The built-in scenario's name without its directory, such as `no-pre-stop` for `flaws/no-pre-stop`.
     pub fn short(&self) -> &'static str {
         self.name.rsplit('/').next().unwrap_or(self.name)
     }

@@ -65,7 +65,7 @@ fn every_setting_definition_is_valid() {
         &network_records::LAMEDUCK_PERIOD_TABLE,
         &network_records::DNS_QUERIES_TABLE,
         &network_records::CLIENT_ADDRESS_CACHE_TABLE,
-        &objective::OBJECTIVE_TABLE,
+        &objective::PASS_CRITERIA_TABLE,
         &objective::SIMULATION_LIMITS_TABLE,
         &probe::SYNTHETIC_PROBE_TABLE,
     ]

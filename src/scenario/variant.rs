@@ -67,14 +67,14 @@ fn strategy_name(value: &Value) -> Option<(&str, Place)> {
     Some((text, name.place))
 }
 
-/// Removes the variants from a valid scenario's table and returns them.
+/// Removes the `[[variant]]` tables (named sets of overrides) from a valid scenario's TOML and returns them.
 pub(super) fn take_variant_tables(root: &mut Table) -> Vec<VariantTable> {
     let Some(at) = root.entries.iter().position(|(key, _)| key.name == VARIANT_TABLE_KEY) else { return Vec::new() };
     let ValueKind::Array(items) = root.entries.remove(at).1.kind else { return Vec::new() };
-    items.iter().filter_map(parse_variant).collect_vec()
+    items.iter().filter_map(parse_variant_table).collect_vec()
 }
 
-fn parse_variant(item: &Value) -> Option<VariantTable> {
+fn parse_variant_table(item: &Value) -> Option<VariantTable> {
     let ValueKind::Table(table) = &item.kind else { return None };
     let ValueKind::String(name) = &table.get("name")?.kind else { return None };
     let strategy = table.get("strategy").and_then(strategy_name).map(|(name, place)| (name.to_owned(), place));

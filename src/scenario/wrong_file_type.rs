@@ -19,19 +19,19 @@ const TOP_LEVEL_TABLE_KEYS: [&str; 12] = [
     "actor",
 ];
 
-/// The errors to report instead of `parse_errors` if the first source has content but no scenario key.
+/// Returns errors to replace `parse_errors` if the input file is not a scenario: it has text but no scenario key.
 pub(super) fn errors_if_not_a_scenario(sources: &Sources, parse_errors: &Diagnostics) -> Option<Diagnostics> {
     let file = SourceId(0);
     let mut lines = sources.text(file).lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
-    if lines.clone().next().is_none() || lines.any(has_scenario_key) {
+    if lines.clone().next().is_none() || lines.any(starts_with_scenario_key) {
         return None;
     }
     let text = "the file is not a scenario: it has no `schema` key and no table such as `[cluster]`";
     let help = "pass a scenario or Kubernetes manifests; `rollproof init` writes a scenario to start from";
     let problems = Diagnostics::new();
     problems.report(Problem::error(code::MISSING, text, Place::Whole(file)).help(help));
-    // Keep encoding and size errors: they quote no text from the file, and without a position they get no source
-    // excerpt.
+    // Still report encoding and size errors, because they cannot leak the file's contents. Their position is removed so
+    // that no source excerpt is printed.
     for problem in
         parse_errors.sorted().into_iter().filter(|problem| matches!(problem.code, code::ENCODING | code::TOO_MUCH))
     {
@@ -42,7 +42,7 @@ pub(super) fn errors_if_not_a_scenario(sources: &Sources, parse_errors: &Diagnos
 
 /// Whether a line of text starts with a top-level scenario key. Checks raw text, so that a scenario with syntax errors
 /// is still recognized.
-fn has_scenario_key(line: &str) -> bool {
+fn starts_with_scenario_key(line: &str) -> bool {
     const WHITESPACE_AND_QUOTE_CHARS: [char; 4] = [' ', '\t', '"', '\''];
     let start = line.trim_start_matches('[').trim_start_matches(WHITESPACE_AND_QUOTE_CHARS);
     let (key, rest) = start.split_at(start.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(start.len()));

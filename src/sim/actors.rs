@@ -39,8 +39,8 @@ struct ActorRunner {
     commands_before_restart: u32,
     client: ClientId,
     wait: Wait,
-    /// Whether this tool or controller polls for any cluster change, and none has occurred since it last acted. Only
-    /// the first change can bring its wake-up forward.
+    /// Whether this tool or controller is still waiting for the first cluster change, of any kind, since it last acted.
+    /// Later changes cannot wake it any sooner.
     polls_any_change: bool,
     /// Generation of the current wake-up timer. Timers of older generations are ignored.
     timer_generation: u32,
@@ -74,7 +74,7 @@ pub(super) struct ActorRunners {
 impl ActorRunners {
     pub(super) fn new(scenario: &Scenario, world: &mut World) -> ActorRunners {
         let mut drivers = ActorRunners {
-            must_reach_target_version: end_state::requires_target_version(scenario),
+            must_reach_target_version: end_state::must_upgrade_to_target_version(scenario),
             ..ActorRunners::default()
         };
         drivers.zone_rebalancer = Some(scenario.rebalancing.clone());
@@ -123,7 +123,7 @@ impl ActorRunners {
         self.runners.first()?.result.as_ref()
     }
 
-    pub(super) fn ended_at(&self) -> Option<Time> {
+    pub(super) fn upgrade_ended_at(&self) -> Option<Time> {
         self.runners.first()?.ended_at
     }
 
@@ -141,7 +141,7 @@ impl ActorRunners {
     }
 
     /// Whether the upgrade tool or a rollout has a timer set or a command awaiting a response.
-    pub(super) fn has_pending_wakeup(&self) -> bool {
+    pub(super) fn tool_or_rollout_has_wakeup(&self) -> bool {
         let mut plan = self.runners.iter().filter(|driver| driver.background_name.is_none());
         plan.any(|driver| driver.wakeup_at.is_some() || driver.pending_commands > 0)
     }
@@ -189,7 +189,7 @@ impl ActorRunners {
         alive.into_iter().flat_map(|driver| &driver.wait_reasons).flat_map(NotYet::each)
     }
 
-    /// How PodDisruptionBudgets block an eviction that the upgrade tool was last waiting for, if they do.
+    /// How PodDisruptionBudgets block the eviction that the upgrade tool last waited for. `None` if they do not.
     pub(super) fn pdb_block_of_last_wait(&self) -> Option<PdbBlock> {
         self.wait_reasons().find_map(|reason| match reason {
             NotYet::BudgetSpent { .. } => Some(PdbBlock::Exhausted),
@@ -367,7 +367,7 @@ fn describe_webhook_rejection(refusing: &Refusing, world: &World) -> String {
     format!("admission webhook {} (failurePolicy: Fail) rejects {operation} {resource}: {why}", spec.name)
 }
 
-/// The maximum number of node groups whose failed instance launches are named in a blocked upgrade's message.
+/// A blocked upgrade's message lists failed instance launches for at most this many node groups.
 const MAX_NODE_GROUPS_IN_MESSAGE: usize = 2;
 
 /// Appends the root causes that the blocker message `blocker_message` does not mention yet: a Pending pod, an exceeded
@@ -413,8 +413,8 @@ fn describe_first_pending_pod(apps: impl Iterator<Item = AppId>, world: &World) 
     Some(format!("pod {} is Pending: {why}", world.store().pod_label(pod, world.spec())))
 }
 
-/// A ", because ..." clause about the first Pending pod that shares a PodDisruptionBudget with `app`, or an empty
-/// string.
+/// Returns ", because ..." to explain the first Pending pod under one of `app`'s PodDisruptionBudgets. Empty if there
+/// is no such pod.
 fn pending_pod_message_clause(app: AppId, world: &World) -> String {
     let budgets = world.store().budgets_of(app).iter();
     let apps = budgets.flat_map(|budget| world.spec().budgets[budget.index()].apps.iter().copied());

@@ -87,7 +87,7 @@ impl Caveats {
         self.gaps.iter().filter(|gap| !gap.accepted)
     }
 
-    /// Why the verdict cannot be `holds`, in a few words; `None` if it can.
+    /// Why unsimulated input or assumed values keep the upgrade from passing, in a few words. `None` if they do not.
     pub fn objection(&self) -> Option<String> {
         match (self.open_gaps().count(), self.strict_assumption_warnings().count()) {
             (0, 0) => None,
@@ -101,13 +101,13 @@ impl Caveats {
     }
 
     /// The final verdict: the `simulated` verdict, adjusted for unsimulated input and assumed values.
-    pub(crate) fn adjusted_verdict(&self, simulated: Verdict) -> Verdict {
+    pub(crate) fn caveat_adjusted_verdict(&self, simulated: Verdict) -> Verdict {
         if simulated == Verdict::Holds && self.objection().is_some() { Verdict::Undecided } else { simulated }
     }
 
-    /// [`GAP`] or [`ASSUMPTION`] and a description, for each piece of unsimulated input or assumed value that keeps the
-    /// verdict from being `holds`.
-    pub(crate) fn reasons_against_passing(&self) -> impl Iterator<Item = (&'static str, String)> {
+    /// Describes each unsimulated input ([`GAP`]) and assumed value ([`ASSUMPTION`]) that keeps the upgrade from
+    /// passing. Each description is paired with the matching constant.
+    pub(crate) fn caveats_preventing_a_pass(&self) -> impl Iterator<Item = (&'static str, String)> {
         let gaps = self.open_gaps().map(|gap| (GAP, gap.warning_text()));
         gaps.chain(self.strict_assumption_warnings().map(|warning| (ASSUMPTION, warning)))
     }

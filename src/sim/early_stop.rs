@@ -44,8 +44,8 @@ impl Calm {
         if scenario.runbook().is_some() {
             return Ok(None);
         }
-        // Stopping early compares cluster states, which omit the leaders and replication lag of replicated
-        // applications.
+        // Never stop early with replicated applications: the comparison with the fault-free run ignores their leaders
+        // and replication lag.
         let has_hidden_state = !scenario.layout.operators.is_empty();
         if sums
             || has_hidden_state
@@ -71,7 +71,7 @@ impl Calm {
         Ok(clean.then_some(Calm { health_at_phase_start: phases, final_world: end }))
     }
 
-    fn is_recovered_at_phase(&self, started_phase: &Begun, run: &Simulation) -> bool {
+    fn matches_fault_free_at_phase(&self, started_phase: &Begun, run: &Simulation) -> bool {
         let same = |(unit, phase, _): &&(PlanUnit, StepPhase, ClusterHealth)| {
             Some(*unit) == started_phase.unit && *phase == started_phase.phase
         };
@@ -117,9 +117,9 @@ impl Simulation {
             let goes_on = |(first, at): (PlanUnit, Time), unit| first != unit || at < now;
             for (unit, begun) in begun.iter().filter_map(|begun| Some((begun.unit?, begun))) {
                 match since {
-                    _ if !over || !fault_free_health.is_recovered_at_phase(begun, &self) => since = None,
+                    _ if !over || !fault_free_health.matches_fault_free_at_phase(begun, &self) => since = None,
                     None => since = Some((unit, now)),
-                    // The upgrade has reached a later step, and the cluster still matches the fault-free run.
+                    // Stop early: the upgrade is at a later step and the cluster still matches the fault-free run.
                     Some(step) if goes_on(step, unit) => return self.stop_run_early(scenario),
                     Some(_) => {}
                 }
@@ -141,12 +141,12 @@ impl Simulation {
         }
         let events = self.event_count;
         self.advance(scenario, at + Span::nanos(1))?;
-        // Require that only the injection ran, because another event at the same instant may have given the fault a
-        // target.
+        // The fault has no effect only if its injection was the sole event processed. Another event at the same instant
+        // could have created the fault's target.
         Ok(self.event_count == events + 1 && !self.has_active_faults(fault_free_health))
     }
 
-    /// Ends the run now and evaluates it. `None` if the partial run is inconclusive.
+    /// Ends the run now and evaluates it. `None` if only a complete run can decide whether the upgrade passes.
     fn stop_run_early(mut self, scenario: &Scenario) -> Result<Option<(Finished, bool)>, InternalError> {
         self.end_run_at(self.world.now())?;
         let ended = self.finish(scenario, &Ending::Completed, SimulationLimitReached::None)?;
@@ -158,10 +158,10 @@ impl Simulation {
         Ok(told.then_some((ended, true)))
     }
 
-    /// Whether the faults can still affect the run. A repair without effect does not count. Stale conntrack entries do,
-    /// because they drop requests once source ports are reused.
+    /// Whether the injected faults can still affect the run: an injection, an effective repair or a conntrack change is
+    /// pending. Stale conntrack entries drop requests once source ports are reused.
     fn has_active_faults(&self, fault_free_health: &Calm) -> bool {
-        self.faults.has_effective_fault_events(|mends| {
+        self.faults.has_pending_non_noop_fault_event(|mends| {
             self.world.fault_has_no_further_effect(mends, &fault_free_health.final_world)
         }) || self.world.traffic().has_pending_conntrack_changes(self.world.now())
     }

@@ -17,7 +17,7 @@ const MAX_NODE_GROUPS_IN_MESSAGE: usize = 3;
 const SECONDS_PER_HOUR: f64 = 3600.0;
 
 /// Whether the scenario's strategy is meant to bring the nodes to the target version.
-pub(super) fn requires_target_version(scenario: &Scenario) -> bool {
+pub(super) fn must_upgrade_to_target_version(scenario: &Scenario) -> bool {
     let plane = &scenario.spec.control_plane;
     match scenario.strategy.entry.target {
         Target::Needed => true,
@@ -32,8 +32,8 @@ struct GroupNodeCounts {
     outdated: u64,
 }
 
-/// The node groups that the upgrade covers and that still have nodes below the target version. `None` is the control
-/// plane, which is covered once one of its nodes is upgraded.
+/// Counts the nodes of each upgraded node group that still has nodes below the target version. The key `None` is the
+/// control plane, which counts only once one of its nodes is upgraded.
 fn outdated_node_groups(world: &World) -> BTreeMap<Option<PoolId>, GroupNodeCounts> {
     let (spec, plane) = (world.spec(), &world.spec().control_plane);
     let running = || world.cloud().instances().iter().filter(|instance| instance.running);
@@ -115,8 +115,8 @@ fn upgrade_tool_phase_spans(figures: &Figures) -> impl Iterator<Item = &StepSpan
     figures.steps.iter().filter(|step| step.actor.index() == 0)
 }
 
-/// The duration of the rollback that the upgrade tool finished with at `end`. `None` if there was no rollback or it did
-/// not finish.
+/// The duration of the upgrade's rollback. `None` unless a rollback finished at `end`, the time at which the upgrade
+/// tool ended.
 pub(super) fn rollback_duration(figures: &Figures, end: Time) -> Option<Span> {
     let rollbacks = || upgrade_tool_phase_spans(figures).filter(|step| step.phase == StepPhase::Rollback);
     let is_finished = rollbacks().all(|step| step.end.is_some()) && rollbacks().any(|step| step.end == Some(end));

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::end_state;
-use super::evidence::{self, EvidenceByWorkload};
+use super::evidence::{self, ProblemsByWorkload};
 use super::outcome::*;
 use super::runbook::{self, RunbookFailureCause};
 use super::simulation::{Simulation, SimulationLimitReached};
@@ -33,7 +33,7 @@ pub(super) fn build_outcome(
     trace: Option<&Trace>,
 ) -> Outcome {
     let requests = collect_request_statistics(run);
-    let workloads = evidence::collect_workload_evidence(run, ending);
+    let workloads = evidence::collect_workload_problems(run, ending);
     let mut reasons = violated_invariants(scenario, run, ending, &requests, &workloads, trace);
     let mut open = Vec::new();
     for (law, shown) in run.custom_invariants.shown(run.world.now()) {
@@ -44,14 +44,14 @@ pub(super) fn build_outcome(
     }
     let upgrade = upgrade_summary(scenario, run, ending);
     reasons.extend(max_duration_violation(scenario, run, ending, &upgrade));
-    open.extend(reason_for_reached_limit(scenario, run, ending, limit));
+    open.extend(simulation_limit_reason(scenario, run, ending, limit));
     let verdict = match (reasons.is_empty(), open.is_empty()) {
         (false, _) => Verdict::Refuted,
         (true, false) => Verdict::Undecided,
         (true, true) => Verdict::Holds,
     };
     reasons.extend(open);
-    let (now, ended_at, figures) = (run.world.now(), run.actors.ended_at(), &run.statistics);
+    let (now, ended_at, figures) = (run.world.now(), run.actors.upgrade_ended_at(), &run.statistics);
     let scaled_to_zero = scenario.spec.apps.iter().filter(|app| app.replicas == 0);
     Outcome {
         schema: 1,
@@ -116,8 +116,8 @@ fn restore_statistics_from_event(fact: &(Time, Fact)) -> RestoreFigures {
     }
 }
 
-/// The label of requests that go to the API's load balancer.
-const LOAD_BALANCER_TARGET_LABEL: &str = "load-balancer";
+/// The target name under which results are reported for synthetic probes of the API server's load balancer.
+const API_LB_PROBE_TARGET_LABEL: &str = "load-balancer";
 
 fn collect_probe_statistics(run: &Simulation) -> BTreeMap<String, BTreeMap<String, ProbeFigures>> {
     let seconds = |times: (Time, Time)| [times.0.secs_f64(), times.1.secs_f64()];
@@ -139,7 +139,7 @@ fn collect_probe_statistics(run: &Simulation) -> BTreeMap<String, BTreeMap<Strin
     let spec = run.world.spec();
     let of_probe = |(probe, asked): (ProbeId, &PlaneProbeSpec)| {
         let label = |target: Option<MasterId>| {
-            target.map_or(LOAD_BALANCER_TARGET_LABEL.to_owned(), |master| format!("master-{}", master.index() + 1))
+            target.map_or(API_LB_PROBE_TARGET_LABEL.to_owned(), |master| format!("master-{}", master.index() + 1))
         };
         let targets = asked.targets(spec.control_plane.replicas).into_iter();
         (asked.name.clone(), targets.map(|target| (label(target), series(probe, target))).collect_map())
@@ -160,7 +160,7 @@ fn violated_invariants(
     run: &Simulation,
     ending: &Ending,
     requests: &Requests,
-    workloads: &EvidenceByWorkload,
+    workloads: &ProblemsByWorkload,
     trace: Option<&Trace>,
 ) -> Vec<Reason> {
     let now = run.world.now();
@@ -183,7 +183,7 @@ fn violated_invariants(
     };
     let mut reasons = asked
         .filter_map(|law| judge(law).map(|breach| (law, breach)))
-        .filter(|(law, _)| law.name() != laws::AVAILABILITY || !evidence::is_unavailability_accepted(scenario, run))
+        .filter(|(law, _)| law.name() != laws::AVAILABILITY || !evidence::are_all_final_outages_accepted(scenario, run))
         .map(|(law, breach)| violation_to_reason(law.name(), breach, trace))
         .collect_vec();
     if reasons.iter().any(|reason| reason.law == laws::NO_LOSS) {
@@ -194,7 +194,7 @@ fn violated_invariants(
 }
 
 /// The simulation limit (time or events) that the run reached, if any.
-fn reason_for_reached_limit(
+fn simulation_limit_reason(
     scenario: &Scenario,
     run: &Simulation,
     ending: &Ending,
@@ -348,10 +348,10 @@ fn upgrade_summary(scenario: &Scenario, run: &Simulation, ending: &Ending) -> Up
     };
     let remarks = run.actors.log_messages().into_iter().map(|(at, text)| Remark { at_s: at.secs_f64(), text });
     let pdb_block = blocker.as_deref().and_then(|blocker| classify_pdb_block(run, blocker));
-    let rollback = run.actors.ended_at().and_then(|end| end_state::rollback_duration(&run.statistics, end));
+    let rollback = run.actors.upgrade_ended_at().and_then(|end| end_state::rollback_duration(&run.statistics, end));
     let window = run.actors.maintenance_window();
     let runbook = run.actors.runbook().filter(|_| !run.totals_only);
-    let is_behind = result != UpgradeResult::Completed && end_state::requires_target_version(scenario);
+    let is_behind = result != UpgradeResult::Completed && end_state::must_upgrade_to_target_version(scenario);
     Upgrade {
         result,
         seconds: upgrade_duration(scenario, run, ending).as_secs_f64(),
@@ -364,7 +364,7 @@ fn upgrade_summary(scenario: &Scenario, run: &Simulation, ending: &Ending) -> Up
         remarks: remarks.collect_vec(),
         commands: runbook.map(runbook::command_results).unwrap_or_default(),
         pdb_block,
-        runbook_stop: runbook.and_then(RunbookFailureCause::of_run),
+        runbook_stop: runbook.and_then(RunbookFailureCause::from_runbook),
     }
 }
 
@@ -377,7 +377,7 @@ fn upgrade_duration(scenario: &Scenario, run: &Simulation, ending: &Ending) -> S
     end.since(Time::ZERO + scenario.strategy.start())
 }
 
-/// The violation of `objective.max_duration`, if any. The limit is checked with the completion invariant.
+/// Reports an upgrade that took longer than `objective.max_duration`, if the `completion` invariant is enabled.
 fn max_duration_violation(scenario: &Scenario, run: &Simulation, ending: &Ending, upgrade: &Upgrade) -> Option<Reason> {
     let is_checked =
         scenario.objective.laws.contains(&laws::COMPLETION) && !std::ptr::eq(scenario.strategy.entry, &NONE);
@@ -395,7 +395,7 @@ fn max_duration_violation(scenario: &Scenario, run: &Simulation, ending: &Ending
     })
 }
 
-/// How PodDisruptionBudgets blocked an upgrade that ended with this blocker, if they did.
+/// How PodDisruptionBudgets blocked the upgrade, if they did. `blocker_message` says why it did not complete.
 fn classify_pdb_block(run: &Simulation, blocker_message: &str) -> Option<PdbBlock> {
     // An upgrade tool that fails immediately never waits for an eviction, so only its error message shows the PDB
     // problem.

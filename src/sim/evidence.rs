@@ -22,7 +22,7 @@ const MIN_OUTAGE_DURATION: Span = Span::secs(5);
 
 /// The problems observed for one workload during a run, such as lost requests, downtime and blocked evictions.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct WorkloadEvidence {
+pub(crate) struct ObservedWorkloadProblems {
     /// How long requests could fail because of this workload.
     pub(crate) time_at_risk: Span,
     pub(crate) lost_requests: u64,
@@ -44,7 +44,7 @@ pub(crate) struct WorkloadEvidence {
     pub(crate) delayed_queries: DelayedDnsQueryTime,
 }
 
-/// The time in which stale conntrack entries delayed queries to a DNS server, which its clients tolerate.
+/// How long stale conntrack entries delayed queries to a DNS server. DNS clients tolerate this delay.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct DelayedDnsQueryTime {
     pub(crate) total: Span,
@@ -69,28 +69,28 @@ pub(crate) struct WorkloadStateAtStop {
     pub(crate) webhook_denies_evictions: bool,
 }
 
-impl WorkloadEvidence {
+impl ObservedWorkloadProblems {
     pub(crate) fn request_failure_severity(&self) -> Option<Severity> {
         let severity = if self.had_outage || self.quorum_loss.is_some() { Severity::Outage } else { Severity::Errors };
         (self.lost_requests > 0 || !self.time_at_risk.is_zero()).then_some(severity)
     }
 
     /// Whether the scenario tolerates the workload's request failures, because of their severity or their duration.
-    pub(crate) fn is_harm_accepted(&self, scenario: &Scenario, app: AppId, severity: Severity) -> bool {
+    pub(crate) fn accepts_request_failure(&self, scenario: &Scenario, app: AppId, severity: Severity) -> bool {
         let is_within = |limit: &Span| self.ready_pods_if_unavailable.is_none() && self.time_at_risk <= *limit;
         scenario.accepts_finding(app, severity) || scenario.time_at_risk_limits().get(&app).is_some_and(is_within)
     }
 }
 
 /// The problems observed during a run, by workload. Workloads with nothing to report are omitted.
-pub(crate) type EvidenceByWorkload = BTreeMap<AppId, WorkloadEvidence>;
+pub(crate) type ProblemsByWorkload = BTreeMap<AppId, ObservedWorkloadProblems>;
 
-/// Collects the problems observed for each workload. Empty for a run that does not attribute harm to workloads.
-pub(super) fn collect_workload_evidence(run: &Simulation, ending: &Ending) -> EvidenceByWorkload {
-    let Some(harms) = &run.impact_tracker else { return EvidenceByWorkload::new() };
+/// Collects the problems observed for each workload. Empty if the run tracks no per-workload request failures.
+pub(super) fn collect_workload_problems(run: &Simulation, ending: &Ending) -> ProblemsByWorkload {
+    let Some(harms) = &run.impact_tracker else { return ProblemsByWorkload::new() };
     let (world, spec) = (&run.world, run.world.spec());
-    let mut all: EvidenceByWorkload =
-        harms.workloads.iter().map(|(app, harm)| (*app, evidence_from_impact(world, *app, harm))).collect_map();
+    let mut all: ProblemsByWorkload =
+        harms.workloads.iter().map(|(app, harm)| (*app, observed_workload_problems(world, *app, harm))).collect_map();
     for (app, _) in availability::down(&run.statistics, spec) {
         all.entry(app).or_default().ready_pods_if_unavailable = Some(run.statistics.apps[app].healthy);
     }
@@ -120,7 +120,7 @@ pub(super) fn collect_workload_evidence(run: &Simulation, ending: &Ending) -> Ev
     all
 }
 
-fn evidence_from_impact(world: &World, app: AppId, harm: &WorkloadImpact) -> WorkloadEvidence {
+fn observed_workload_problems(world: &World, app: AppId, harm: &WorkloadImpact) -> ObservedWorkloadProblems {
     let now = world.now();
     let mut symptoms = harm.symptoms.iter().collect_vec();
     symptoms.sort_by_cached_key(|(_, effect)| std::cmp::Reverse(effect.at_risk.total(now)));
@@ -132,7 +132,7 @@ fn evidence_from_impact(world: &World, app: AppId, harm: &WorkloadImpact) -> Wor
     let has_no_backend = [RequestFailureSymptom::NoEndpoints, RequestFailureSymptom::NoHealthyTargets]
         .iter()
         .any(|it| harm.symptoms.contains_key(it));
-    WorkloadEvidence {
+    ObservedWorkloadProblems {
         time_at_risk: at_risk,
         lost_requests: harm.symptoms.values().map(|effect| effect.lost).sum(),
         had_outage: has_no_backend || at_risk >= MIN_OUTAGE_DURATION && harm.client_groups.iter().any(fails_completely),
@@ -140,11 +140,11 @@ fn evidence_from_impact(world: &World, app: AppId, harm: &WorkloadImpact) -> Wor
         client_groups_at_risk: harm.client_groups.iter().copied().collect_vec(),
         downtime: harm.longest_downtime(now),
         pdb_violation: harm.pdb_violation,
-        ..WorkloadEvidence::default()
+        ..ObservedWorkloadProblems::default()
     }
 }
 
-fn record_delayed_dns_queries(run: &Simulation, all: &mut EvidenceByWorkload) {
+fn record_delayed_dns_queries(run: &Simulation, all: &mut ProblemsByWorkload) {
     let (world, now) = (&run.world, run.world.now());
     let mut by_server: BTreeMap<AppId, Vec<Covered>> = BTreeMap::new();
     for &group in world.store().layout().network.addressing.keys() {
@@ -162,7 +162,7 @@ fn record_delayed_dns_queries(run: &Simulation, all: &mut EvidenceByWorkload) {
     }
 }
 
-fn record_workload_states_at_stop(run: &Simulation, evidence_by_workload: &mut EvidenceByWorkload) {
+fn record_workload_states_at_stop(run: &Simulation, evidence_by_workload: &mut ProblemsByWorkload) {
     let (world, store, spec) = (&run.world, run.world.store(), run.world.spec());
     let awaits_drain = |pod: &PodId| {
         let node = store.pods().now(*pod).node.map(|node| &world.cloud().instances()[node]);
@@ -202,19 +202,19 @@ pub(super) struct UnacceptedRequestLosses {
     pub(super) time_at_risk: Span,
 }
 
-/// The lost requests and time at risk of all workloads, except those whose problems the user has accepted. `total_lost`
-/// is the total of lost requests.
+/// Sums the lost requests and the time at risk of losing requests, except for workloads whose problems the user has
+/// accepted. `total_lost` counts the lost requests of all workloads.
 pub(super) fn unaccepted_request_losses(
     scenario: &Scenario,
     run: &Simulation,
-    workloads: &EvidenceByWorkload,
+    workloads: &ProblemsByWorkload,
     total_lost: u64,
 ) -> UnacceptedRequestLosses {
     let now = run.world.now();
     let is_accepted = |app: &AppId| {
         let evidence = workloads.get(app);
         evidence.is_some_and(|it| {
-            it.request_failure_severity().is_some_and(|severity| it.is_harm_accepted(scenario, *app, severity))
+            it.request_failure_severity().is_some_and(|severity| it.accepts_request_failure(scenario, *app, severity))
         })
     };
     let Some(harms) = run.impact_tracker.as_ref().filter(|_| workloads.keys().any(is_accepted)) else {
@@ -229,6 +229,6 @@ pub(super) fn unaccepted_request_losses(
 }
 
 /// Whether the user has accepted the outage of every workload that is unavailable at the end of the run.
-pub(super) fn is_unavailability_accepted(scenario: &Scenario, run: &Simulation) -> bool {
+pub(super) fn are_all_final_outages_accepted(scenario: &Scenario, run: &Simulation) -> bool {
     availability::down(&run.statistics, &scenario.spec).all(|(app, _)| scenario.accepts_finding(app, Severity::Outage))
 }

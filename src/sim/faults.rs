@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use super::node_positions::{current_replica_in_slot_of, nodes_by_group_position};
+use super::node_positions::{current_control_plane_replica, nodes_by_group_position};
 use super::outcome::FiredFault;
 use super::progress::UpgradeProgress;
 use crate::base::{Collect, Id, Name, Ratio, Span, Time};
@@ -38,17 +38,16 @@ pub(super) struct FaultInjector {
     random_streams: Vec<FaultTimeRandomStream>,
     /// Number of scheduled fault injections and repairs. Randomly recurring faults never end, so they are not counted.
     scheduled_count: u32,
-    /// The time of the latest fault injection or repair.
     last_activity_at: Time,
     /// Scheduled changes to the cluster that belong to no fault. Their ids count down from `u32::MAX`.
-    scripted_changes: Vec<ScriptedChange>,
+    scripted_changes: Vec<ScriptedClusterChange>,
     /// Predetermined injection times that replace the random ones of recurring faults at the start of the run.
-    fixed_times: Option<Arc<FixedFaultTimes>>,
+    fixed_times: Option<Arc<FixedInjectionTimes>>,
 }
 
 /// A change other than a fault that a control run (a run without the upgrade) makes to the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ScriptedChange {
+pub(crate) enum ScriptedClusterChange {
     ApplyDisturbance(Disturbance),
     /// Connects all load-balanced API clients to this API server.
     MoveClientsToApiServer(MasterId),
@@ -57,7 +56,7 @@ pub(crate) enum ScriptedChange {
 /// Predetermined times for all injections of randomly recurring faults before `until`. Later injections are random as
 /// usual.
 #[derive(Clone, Debug)]
-pub(crate) struct FixedFaultTimes {
+pub(crate) struct FixedInjectionTimes {
     pub(crate) until: Time,
     /// The time of each injection and the index of its fault in the scenario, in time order.
     pub(crate) times: Vec<(Time, usize)>,
@@ -74,7 +73,6 @@ struct FaultTimeRandomStream {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum FaultState {
-    /// The fault is waiting for its trigger, such as an upgrade phase.
     AwaitingTrigger,
     /// The fault is scheduled for the given time. Queued events for any other time are ignored.
     Scheduled(Time),
@@ -117,7 +115,7 @@ impl FaultInjector {
         self.specs.iter().map(|spec| fault_label(spec, world)).collect_vec()
     }
 
-    /// The fraction of the upgrade's progress at which a fault fires, if that is its trigger.
+    /// The upgrade progress, as a fraction, that triggers this fault. `None` if it has another kind of trigger.
     fn trigger_progress_fraction(&self, fault_index: usize) -> Option<Ratio> {
         self.progress_triggers
             .binary_search_by_key(&fault_index, |(fault, _)| *fault)
@@ -162,8 +160,10 @@ impl FaultInjector {
 
     /// Adds a fault that fires at `at`, or on its own trigger if `at` is `None`.
     pub(super) fn add_fault(&mut self, fault: FaultSpec, at: Option<Time>, world: &mut World) {
-        self.random_streams
-            .push(FaultTimeRandomStream { name: random_stream_name(&self.specs, &fault, world), sample_count: 0 });
+        self.random_streams.push(FaultTimeRandomStream {
+            name: fault_random_stream_name(&self.specs, &fault, world),
+            sample_count: 0,
+        });
         self.specs = self.specs.iter().cloned().chain([fault]).collect();
         self.states.push(FaultState::AwaitingTrigger);
         self.first_injection_and_count.push(None);
@@ -220,13 +220,13 @@ impl FaultInjector {
 
     /// Sets predetermined injection times for randomly recurring faults early in the run. Call it before the run
     /// starts.
-    pub(super) fn set_fixed_arrivals(&mut self, arrivals: FixedFaultTimes, world: &mut World) {
+    pub(super) fn set_fixed_injection_times(&mut self, arrivals: FixedInjectionTimes, world: &mut World) {
         self.fixed_times = Some(Arc::new(arrivals));
         self.resample_recurring_fault_times(world);
     }
 
-    /// Schedules a change to the cluster at `at` that is not reported as a fault.
-    pub(super) fn schedule_scripted_change(&mut self, at: Time, change: ScriptedChange, world: &mut World) {
+    /// Schedules a cluster change for time `at`. Reports do not list the change as an injected fault.
+    pub(super) fn schedule_scripted_change(&mut self, at: Time, change: ScriptedClusterChange, world: &mut World) {
         world.effects().queue.push(at, Event::Fault(FaultId(u32::MAX - self.scripted_changes.len() as u32)));
         self.scripted_changes.push(change);
     }
@@ -246,12 +246,12 @@ impl FaultInjector {
     }
 
     /// Whether a fault injection or repair is still scheduled, not counting randomly recurring faults.
-    pub(super) fn has_scheduled_fault_events(&self) -> bool {
+    pub(super) fn has_pending_inject_or_repair(&self) -> bool {
         self.scheduled_count > 0
     }
 
     /// Whether a fault injection or repair is still scheduled, ignoring repairs for which `is_noop_repair` is true.
-    pub(super) fn has_effective_fault_events(&self, is_noop_repair: impl Fn(Disturbance) -> bool) -> bool {
+    pub(super) fn has_pending_non_noop_fault_event(&self, is_noop_repair: impl Fn(Disturbance) -> bool) -> bool {
         let past = |state: &&FaultState| matches!(state, FaultState::Injected(Some(mends)) if is_noop_repair(*mends));
         self.scheduled_count > 0 && self.states.iter().filter(past).count() < self.scheduled_count as usize
     }
@@ -295,7 +295,7 @@ impl FaultInjector {
             if self.states[index] == FaultState::AwaitingTrigger
                 && let Trigger::Phase { unit: wanted, phase: at, offset } = self.specs[index].trigger
                 && phase == at
-                && is_unit_named_by_trigger(wanted, unit, world)
+                && fault_trigger_matches_target(wanted, unit, world)
                 && self.trigger_progress_fraction(index).is_none()
             {
                 self.schedule_injection(index, event.at + offset, world);
@@ -307,8 +307,8 @@ impl FaultInjector {
     pub(super) fn inject_fault(&mut self, fault: FaultId, world: &mut World) -> Option<Disturbance> {
         if let Some(change) = self.scripted_changes.get((u32::MAX - fault.0) as usize) {
             match *change {
-                ScriptedChange::ApplyDisturbance(disturbance) => world.disturb(disturbance),
-                ScriptedChange::MoveClientsToApiServer(master) => world.pin_clients_to_api_server(master),
+                ScriptedClusterChange::ApplyDisturbance(disturbance) => world.disturb(disturbance),
+                ScriptedClusterChange::MoveClientsToApiServer(master) => world.pin_clients_to_api_server(master),
             }
             return None;
         }
@@ -364,14 +364,14 @@ fn fault_label(spec: &FaultSpec, world: &World) -> String {
 
 fn fault_arrival_random_streams(specs: &[FaultSpec], world: &World) -> Vec<FaultTimeRandomStream> {
     let clock = |(index, spec)| FaultTimeRandomStream {
-        name: random_stream_name(&specs[..index], spec, world),
+        name: fault_random_stream_name(&specs[..index], spec, world),
         sample_count: 0,
     };
     specs.iter().enumerate().map(clock).collect_vec()
 }
 
 /// Names a fault's random stream. Faults with the same kind and target get an ordinal, so that they are independent.
-fn random_stream_name(earlier_faults: &[FaultSpec], spec: &FaultSpec, world: &World) -> Name {
+fn fault_random_stream_name(earlier_faults: &[FaultSpec], spec: &FaultSpec, world: &World) -> Name {
     let alike = |other: &&FaultSpec| other.kind.entry.name == spec.kind.entry.name && other.target == spec.target;
     let name = Name::new(spec.kind.entry.name).with(Name::new(&spec.target.label(world.spec())));
     match earlier_faults.iter().filter(alike).count() {
@@ -381,7 +381,7 @@ fn random_stream_name(earlier_faults: &[FaultSpec], spec: &FaultSpec, world: &Wo
 }
 
 /// Whether `unit` is the node position or node group that a fault trigger names.
-fn is_unit_named_by_trigger(wanted: PlanUnit, unit: Unit, world: &World) -> bool {
+fn fault_trigger_matches_target(wanted: PlanUnit, unit: Unit, world: &World) -> bool {
     match (wanted, unit) {
         (PlanUnit::Master(master), Unit::Node(node)) => world.cloud().instances()[node].master == Some(master),
         (PlanUnit::Machine { pool, slot }, Unit::Node(node)) => {
@@ -414,7 +414,7 @@ fn resolve_fault_target(target: Target, target_kind: Aim, world: &World) -> Opti
     };
     let holder = |component| world.store().lease(component).0.holder.map(|(holder, _)| master(holder));
     match target {
-        Target::Master(of) => Some(master(current_replica_in_slot_of(world, of))),
+        Target::Master(of) => Some(master(current_control_plane_replica(world, of))),
         Target::Machine { pool, slot } => {
             nodes_by_group_position(world, Some(pool)).get(slot as usize)?.map(Victim::Node)
         }

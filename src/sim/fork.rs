@@ -1,7 +1,7 @@
 //! Forking of runs. A run is paused at the start of an upgrade phase or before a given time, and each clone continues
 //! with its own faults. A fork is byte-identical to a run that had the same fault from the start.
 
-use super::faults::{FixedFaultTimes, ScriptedChange};
+use super::faults::{FixedInjectionTimes, ScriptedClusterChange};
 use super::simulation::{Finished, InternalError, Simulation, Watch};
 use crate::base::Time;
 use crate::fault::{FaultSpec, PlanUnit};
@@ -14,8 +14,8 @@ use crate::world::messages::fact::{StepPhase, Unit};
 pub struct Begun {
     /// The start time of the phase, at which the run is paused.
     pub at: Time,
-    /// The node position or node group that started the phase. `None` for a surge node, which no fault trigger can
-    /// name.
+    /// The node (by its position in its group) or node group on which the upgrade phase started. `None` for a surge
+    /// node, because a fault's trigger cannot refer to one.
     pub unit: Option<PlanUnit>,
     /// The upgrade phase that started.
     pub phase: StepPhase,
@@ -43,7 +43,7 @@ impl Simulation {
         loop {
             let next = self.world.effects().queue.next_time().unwrap_or(Time::NEVER);
             let over = next == Time::NEVER || next > Time::ZERO + scenario.spec.horizon;
-            if over || self.event_count >= scenario.limits.events || self.upgrade_end_before(next).is_some() {
+            if over || self.event_count >= scenario.limits.events || self.upgrade_end_before_event(next).is_some() {
                 return Ok(Held::Ended);
             }
             if next >= until {
@@ -60,11 +60,11 @@ impl Simulation {
         }
     }
 
-    /// The upgrade phases from index `first_index` on, except those that repeat an earlier phase of the same node or
-    /// node group. A runbook's repeats are kept, without a unit, because each is a different command.
+    /// Returns the upgrade phases from `first_index` on, without repeats on the same node or node group. For a runbook,
+    /// each repeat is a different command, so it is kept with `unit` set to `None`.
     fn upgrade_phases_started_since(&self, first_index: usize) -> Vec<Begun> {
         let steps = &self.statistics.steps;
-        let of = |step: &crate::observe::figures::StepSpan| (self.fault_trigger_unit_of(step.unit), step.phase);
+        let of = |step: &crate::observe::figures::StepSpan| (self.to_fault_trigger_position(step.unit), step.phase);
         let keeps_repeats = self.actors.runbook().is_some();
         let begun = |index: usize| {
             let (unit, phase) = of(&steps[index]);
@@ -77,7 +77,7 @@ impl Simulation {
     }
 
     /// Converts a node or node group to the position by which fault triggers name it. `None` for a surge node.
-    fn fault_trigger_unit_of(&self, unit: Unit) -> Option<PlanUnit> {
+    fn to_fault_trigger_position(&self, unit: Unit) -> Option<PlanUnit> {
         let node = match unit {
             Unit::Pool(pool) => return Some(PlanUnit::Pool(pool)),
             Unit::Masters => return Some(PlanUnit::Masters),
@@ -110,7 +110,7 @@ impl Simulation {
             let next = self.world.effects().queue.next_time().unwrap_or(Time::NEVER);
             if next == Time::NEVER
                 || next > Time::ZERO + scenario.spec.horizon
-                || self.upgrade_end_before(next).is_some()
+                || self.upgrade_end_before_event(next).is_some()
             {
                 return Ok(Some(false));
             }
@@ -129,12 +129,12 @@ impl Simulation {
 
     /// Sets predetermined injection times for randomly recurring faults early in the run. Call it before the run
     /// starts.
-    pub(crate) fn set_fixed_fault_arrivals(&mut self, arrivals: FixedFaultTimes) {
-        self.faults.set_fixed_arrivals(arrivals, &mut self.world);
+    pub(crate) fn set_fixed_injection_times(&mut self, arrivals: FixedInjectionTimes) {
+        self.faults.set_fixed_injection_times(arrivals, &mut self.world);
     }
 
-    /// Schedules a change to the cluster at `at` that is not reported as a fault.
-    pub(crate) fn schedule_scripted_change(&mut self, at: Time, change: ScriptedChange) {
+    /// Schedules a cluster change for time `at`. Reports do not list the change as an injected fault.
+    pub(crate) fn schedule_scripted_change(&mut self, at: Time, change: ScriptedClusterChange) {
         self.faults.schedule_scripted_change(at, change, &mut self.world);
     }
 
@@ -168,9 +168,9 @@ impl Simulation {
         self.world.effects().queue.pushed()
     }
 
-    /// Adds a fault to a run that is paused just before `at`, ordered as if it had been added when
-    /// [`scheduled_event_count`](Simulation::scheduled_event_count) returned `scheduled_event_count`. Many faults can
-    /// thus share the run up to `at`.
+    /// Adds a fault to a run that is paused just before `at`, so that many faults can share the run up to `at`. Among
+    /// simultaneous events, the fault is ordered as if it had been queued when
+    /// [`scheduled_event_count`](Simulation::scheduled_event_count) returned `scheduled_event_count`.
     pub(crate) fn add_backdated_fault(&mut self, scheduled_event_count: u64, fault: FaultSpec, at: Time) {
         self.faults.add_backdated_fault(scheduled_event_count, fault, at, &mut self.world);
     }
@@ -178,7 +178,7 @@ impl Simulation {
     /// Clones a simulation that has not started, for a scenario that differs only in its simulated time limit.
     pub(crate) fn with_time_limit_of(&self, scenario: &Scenario) -> Simulation {
         let mut run = self.clone();
-        run.world.replace_spec_for_time_limit(scenario.spec.clone());
+        run.world.set_spec_with_new_time_limit(scenario.spec.clone());
         run
     }
 

@@ -16,15 +16,15 @@ const FAILOVER_ATTRIBUTION_WINDOW: Span = Span::secs(60);
 
 /// How long one workload's clients were disrupted. Each figure is the highest among its groups of clients.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct ClientHarm {
+pub(crate) struct ClientDisruption {
     pub(crate) time_at_risk: Span,
     pub(crate) longest_outage: Span,
 }
 
-impl ClientHarm {
-    /// Raises the time at risk and the longest outage to those of `other`, where those are higher.
-    pub(crate) fn merge_max(&mut self, other: ClientHarm) {
-        *self = ClientHarm {
+impl ClientDisruption {
+    /// Keeps the longer time at risk of losing requests, and the longer outage, of `self` and `other`.
+    pub(crate) fn keep_longer_times(&mut self, other: ClientDisruption) {
+        *self = ClientDisruption {
             time_at_risk: self.time_at_risk.max(other.time_at_risk),
             longest_outage: self.longest_outage.max(other.longest_outage),
         };
@@ -35,7 +35,7 @@ impl ClientHarm {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct RunClientImpact {
     /// The workloads whose clients were at risk of losing requests or had an outage.
-    pub(crate) workloads: BTreeMap<AppId, ClientHarm>,
+    pub(crate) workloads: BTreeMap<AppId, ClientDisruption>,
     /// End of the last period in which client requests could have been dropped.
     pub(crate) at_risk_until: Time,
     /// The leader failovers and API reconnections that began while the control plane was being upgraded.
@@ -47,41 +47,41 @@ pub(crate) struct RunClientImpact {
 impl Simulation {
     /// Attributes a group of clients' request failures to the workload that they call, or to cluster DNS if it was
     /// down.
-    fn attribute_harm_to_workloads(
+    fn add_client_failures_by_workload(
         &self,
         group: GroupId,
-        mut harm: ClientHarm,
-        workloads: &mut BTreeMap<AppId, ClientHarm>,
+        mut harm: ClientDisruption,
+        workloads: &mut BTreeMap<AppId, ClientDisruption>,
     ) {
         let (spec, servers) = (self.world.spec(), &self.world.store().layout().network.dns_apps);
         let called = spec.groups[group].app;
         let outages = || self.world.traffic().dns_outages_of(group, spec, self.world.now());
         if let Some((&dns, longest)) = servers.first().zip(outages().max()).filter(|_| !servers.contains(&called)) {
-            let of_dns = ClientHarm {
+            let of_dns = ClientDisruption {
                 time_at_risk: harm.time_at_risk.min(outages().sum()),
                 longest_outage: harm.longest_outage.min(longest),
             };
-            workloads.entry(dns).or_default().merge_max(of_dns);
+            workloads.entry(dns).or_default().keep_longer_times(of_dns);
             harm.time_at_risk -= of_dns.time_at_risk;
             harm.longest_outage = if harm.longest_outage > longest { harm.longest_outage } else { Span::ZERO };
         }
-        if harm != ClientHarm::default() {
-            workloads.entry(called).or_default().merge_max(harm);
+        if harm != ClientDisruption::default() {
+            workloads.entry(called).or_default().keep_longer_times(harm);
         }
     }
 
-    /// Collects the harm to clients in a run that has ended, with the failovers and faults that may explain it.
+    /// Collects a finished run's request failures and outages, with the failovers and faults that may explain them.
     pub(super) fn collect_client_impact(&self) -> RunClientImpact {
         let now = self.world.now();
-        let mut workloads: BTreeMap<AppId, ClientHarm> = BTreeMap::new();
+        let mut workloads: BTreeMap<AppId, ClientDisruption> = BTreeMap::new();
         for (group, ledger) in self.world.traffic().ledgers().entries() {
-            let harm = ClientHarm { time_at_risk: ledger.exposed, longest_outage: ledger.longest_outage };
-            if harm != ClientHarm::default() {
-                self.attribute_harm_to_workloads(group, harm, &mut workloads);
+            let harm = ClientDisruption { time_at_risk: ledger.exposed, longest_outage: ledger.longest_outage };
+            if harm != ClientDisruption::default() {
+                self.add_client_failures_by_workload(group, harm, &mut workloads);
             }
         }
-        // If no workload was harmed, a totals-only run does not need the failovers and faults that could explain the
-        // harm.
+        // If no workload's clients were disrupted, a run that computes only totals can skip the failovers and faults,
+        // which serve only to explain disruptions.
         if self.totals_only && workloads.is_empty() {
             return RunClientImpact::default();
         }

@@ -24,7 +24,7 @@ pub mod sweep;
 mod tests;
 
 pub use early_stop::Calm;
-pub(crate) use faults::{FixedFaultTimes, ScriptedChange};
+pub(crate) use faults::{FixedInjectionTimes, ScriptedClusterChange};
 pub use fork::{Begun, Held};
 pub use outcome::Outcome;
 pub(crate) use pre_upgrade_problems::pre_upgrade_problems;
@@ -33,5 +33,5 @@ pub(crate) use simulation::{OutcomeDetailLevel, run_with_detail_level};
 pub(crate) use state::RecoveryCheckGranularity;
 pub use sweep::{Sweep, sweep};
 
-/// Version of the simulation model. The same version, scenario and seed always give the same digest.
+/// Version of the simulation model. The same version, scenario and seed always give the same trace hash.
 pub const MODEL_VERSION: &str = "12";

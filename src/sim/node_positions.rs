@@ -22,7 +22,7 @@ pub(super) fn nodes_by_group_position(world: &World, group: Option<PoolId>) -> V
             None => {}
         }
     }
-    // There may be more added nodes than vacated positions, so those with the most pods come first.
+    // Added nodes may outnumber the terminated nodes that they stand in for, so prefer those with the most pods.
     added.dyn_sort_by_key(|node| Reverse(world.store().pods_on(*node).len()));
     let is_vacated = |node: &&mut NodeId| !instances[**node].running && !world.is_powered(**node);
     for (occupant, node) in positions.iter_mut().flatten().filter(is_vacated).zip(added) {
@@ -31,8 +31,8 @@ pub(super) fn nodes_by_group_position(world: &World, group: Option<PoolId>) -> V
     positions
 }
 
-/// The control-plane replica at the position that `master` had at the start of the run.
-pub(super) fn current_replica_in_slot_of(world: &World, master: MasterId) -> MasterId {
+/// The control-plane replica that now stands in for `master`: `master` itself, or its replacement.
+pub(super) fn current_control_plane_replica(world: &World, master: MasterId) -> MasterId {
     let instances = world.cloud().instances();
     if instances[world.machine_of(master)].running {
         return master;

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::caveats::{ASSUMPTION, Caveats, GAP};
-use super::evidence::EvidenceByWorkload;
+use super::evidence::ProblemsByWorkload;
 use super::findings::{Finding, ObjectName};
 use super::runbook::{CommandResult, RunbookFailureCause};
 use crate::world::messages::fact::Loss;
@@ -56,7 +56,7 @@ pub struct Outcome {
     /// simulation of the upgrade completed.
     pub safe_workloads: Vec<ObjectName>,
     #[serde(skip)]
-    pub(crate) workloads: EvidenceByWorkload,
+    pub(crate) workloads: ProblemsByWorkload,
     /// The gaps and assumptions that limit the verdict.
     #[serde(flatten)]
     pub caveats: Caveats,

@@ -35,7 +35,7 @@ impl UpgradeProgress {
             return false;
         };
         let Some(is_pending) = self.is_node_pending.get_mut(node.index()) else { return false };
-        // kOps reports the launch of a surge node as a transition of a detached node, which is drained much later.
+        // A surge launch is not progress: kOps reports it on the detached old node, which is drained much later.
         let instance = &world.cloud().instances()[node];
         let is_surging = matches!(trace_event, Fact::StepBegan { .. }) && instance.detached && instance.running;
         let advances = !is_surging && std::mem::take(is_pending);
@@ -43,7 +43,6 @@ impl UpgradeProgress {
         advances
     }
 
-    /// Whether the upgrade has processed at least `worker_fraction` of the worker nodes.
     pub(super) fn has_processed_worker_fraction(&self, worker_fraction: Ratio) -> bool {
         self.processed_workers * u64::from(Ratio::ONE.ppm()) >= self.total_workers * u64::from(worker_fraction.ppm())
     }

@@ -24,16 +24,16 @@ pub(super) struct TraceRecorder {
 }
 
 /// Interval between samples of the etcd logs. They grow with every write, but charts need no finer resolution.
-const ETCD_SAMPLE_INTERVAL: Span = Span::secs(1);
+const ETCD_LOG_SAMPLE_INTERVAL: Span = Span::secs(1);
 
 /// In a run with more nodes than this and more than [`DETAILED_TRACE_MAX_PODS`] pods, routine kube-proxy syncs are not
 /// recorded. Their number is nodes times endpoint changes, which takes gigabytes at 1,000 nodes.
 const DETAILED_TRACE_MAX_NODES: usize = 256;
-/// The HTML report's replay shows each kube-proxy's routing rules only in runs with at most this many pods.
+/// The HTML report shows each kube-proxy's routing rules only for runs with at most this many pods.
 const DETAILED_TRACE_MAX_PODS: usize = 3_000;
 
-/// Whether to leave the trace events of one simulation event out of the trace: in a large cluster, a kube-proxy sync
-/// that does not itself start or end a risk to requests.
+/// Whether these trace events are only kube-proxy syncs in a large cluster, and so are left out of the trace. Such a
+/// sync neither starts nor ends a risk of losing requests.
 pub(super) fn is_routine_kube_proxy_sync(trace_events: &[Fact], world: &World) -> bool {
     world.cloud().instances().len() > DETAILED_TRACE_MAX_NODES
         && world.store().pods().len() > DETAILED_TRACE_MAX_PODS
@@ -64,7 +64,7 @@ impl TraceRecorder {
         if now < self.next_etcd_sample_at {
             return;
         }
-        self.next_etcd_sample_at = now + ETCD_SAMPLE_INTERVAL;
+        self.next_etcd_sample_at = now + ETCD_LOG_SAMPLE_INTERVAL;
         let logs = etcd.logs(now).collect_vec();
         if self.etcd_log_samples.last().is_none_or(|(_, before)| *before != logs) {
             self.etcd_log_samples.push((now, logs));

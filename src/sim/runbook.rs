@@ -73,7 +73,7 @@ pub(crate) struct RunbookFailureCause {
 }
 
 impl RunbookFailureCause {
-    pub(super) fn of_run(run: &RunbookRun) -> Option<RunbookFailureCause> {
+    pub(super) fn from_runbook(run: &RunbookRun) -> Option<RunbookFailureCause> {
         let stop = run.failure()?;
         let (fix, drain) = (stop.failure.fix.clone(), stop.failure.drain.as_deref().copied());
         Some(RunbookFailureCause { command_index: stop.command_index, fix, drain })
@@ -109,8 +109,8 @@ impl CommandResult {
 }
 
 impl Upgrade {
-    /// The last disruptive command that had started at `at_s`. An outage usually begins after the command that causes
-    /// it has returned, so the command that is running then, such as a `sleep`, would explain nothing.
+    /// The last disruptive runbook command that started before `at_s`. The command running at `at_s`, such as a
+    /// `sleep`, is often not the cause: an outage usually begins after the responsible command has returned.
     pub(crate) fn runbook_line_at(&self, at_s: f64) -> Option<RunbookLine> {
         let started = &self.commands[..self.commands.partition_point(|command| command.start_s < at_s)];
         started.iter().rfind(|command| command.is_disruptive).map(CommandResult::runbook_line)
@@ -156,7 +156,7 @@ pub struct ClusterStatus {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct EtcdStatus {
-    /// The number of voting members.
+    /// The number of voting etcd members.
     pub members: u32,
     /// The number of voting members that are running and connected.
     pub up: u32,

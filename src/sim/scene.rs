@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::node_positions::{current_replica_in_slot_of, nodes_by_group_position};
+use super::node_positions::{current_control_plane_replica, nodes_by_group_position};
 use super::simulation::Simulation;
 use crate::base::{DynSort, Id, IdVec};
 use crate::fault::Target;
@@ -14,7 +14,7 @@ use crate::world::store::{Component, NodeReady};
 
 /// Cap on the number of Ready peers (pods or nodes) when fault targets are compared for equivalence: a workload with
 /// two other Ready pods keeps serving.
-pub(super) const MAX_COUNTED_READY_PEERS: u32 = 2;
+pub(super) const READY_PEER_POD_OR_NODE_CAP: u32 = 2;
 
 /// The upgrade status of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -31,25 +31,25 @@ pub enum Progress {
 /// Pod and worker counts are capped at two.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Situation {
-    /// A worker node.
+    /// The fault's target is a worker node.
     Machine {
-        /// The node's pool.
+        /// The node pool of the worker node that a fault would target.
         group: PoolId,
         /// Number of other Ready nodes in the same pool and zone.
         neighbours: u32,
-        /// The node's upgrade status.
+        /// The upgrade status of the node that a fault would target.
         progress: Progress,
         /// The fewest Ready pods that any workload on this node has on other nodes.
         elsewhere: u32,
-        /// The workloads on this node that have the fewest Ready pods on other nodes, each as the id of its class of
-        /// equivalent workloads.
+        /// Equivalence class IDs of this node's least redundant workloads: those with the fewest Ready pods on other
+        /// nodes.
         apps: Vec<u32>,
     },
-    /// A workload's pod.
+    /// The fault's target is a pod of a workload.
     Pod {
         /// The id that the pod's workload shares with all workloads that behave equivalently.
         app: u32,
-        /// Whether the pod is Ready.
+        /// Whether the pod that a fault would target is Ready.
         ready: bool,
         /// Number of other Ready pods of the workload.
         elsewhere: u32,
@@ -60,13 +60,13 @@ pub enum Situation {
     },
     /// A workload: the id that it shares with all equivalent workloads, and its number of Ready pods.
     App(u32, u32),
-    /// A control-plane node.
+    /// The fault's target is a control-plane node.
     Master {
-        /// The node's upgrade status.
+        /// The upgrade status of the node that a fault would target.
         progress: Progress,
         /// Whether the node hosts the etcd leader, the active controller manager and the active scheduler.
         leads: [bool; 3],
-        /// Number of other etcd members that are serving.
+        /// Number of serving etcd members, not counting the one on the targeted control-plane node.
         others: u32,
     },
     /// A fault target that is unique or absent, and so has no state to compare with other targets.
@@ -148,7 +148,7 @@ impl Scene<'_> {
             .iter()
             .filter(|came| **came != Progress::Ahead)
             .count() as u32;
-        all.saturating_sub(touched).min(MAX_COUNTED_READY_PEERS)
+        all.saturating_sub(touched).min(READY_PEER_POD_OR_NODE_CAP)
     }
 
     /// The current state of a fault target.
@@ -160,10 +160,10 @@ impl Scene<'_> {
                 pod.map_or(Situation::Alone, |pod| self.classify_pod_state(*pod))
             }
             Target::App(app) => {
-                Situation::App(self.equivalence_class_ids[app], self.ready_pods[app].min(MAX_COUNTED_READY_PEERS))
+                Situation::App(self.equivalence_class_ids[app], self.ready_pods[app].min(READY_PEER_POD_OR_NODE_CAP))
             }
             Target::Master(master) => {
-                self.classify_control_plane_node(current_replica_in_slot_of(&self.run.world, master))
+                self.classify_control_plane_node(current_control_plane_replica(&self.run.world, master))
             }
             Target::EtcdLeader
             | Target::ControllerManagerLeader
@@ -184,11 +184,11 @@ impl Scene<'_> {
         pods.iter().map(|pod| self.run.world.store().pods().app(*pod)).collect::<Vec<_>>()
     }
 
-    /// Returns an equivalence class ID, by workload and leader role, for a member of a replicated application, whose
-    /// loss depends on its role and on its peers' data. `None` for other pods.
-    fn replica_role_class_id(&self, pod: PodId) -> Option<u32> {
+    /// Returns an ID that a replicated application's pods share if they have the same workload and role (leader or
+    /// not). The effect of losing such a pod depends on its role and its peers' data. `None` for other pods.
+    fn leader_or_follower_class_id(&self, pod: PodId) -> Option<u32> {
         let store = self.run.world.store();
-        let is_leader = store.application_status(store.pods().app(pod))?.leader == Some(pod);
+        let is_leader = store.replicated_app_status(store.pods().app(pod))?.leader == Some(pod);
         Some(u32::MAX - 2 * store.pods().app(pod).0 - u32::from(is_leader))
     }
 
@@ -197,13 +197,13 @@ impl Scene<'_> {
         let host = object.node.map(|node| &self.run.world.cloud().instances()[node]);
         let elsewhere = self.ready_pods[object.app] - u32::from(object.is_healthy());
         Situation::Pod {
-            app: self.replica_role_class_id(pod).unwrap_or(self.equivalence_class_ids[object.app]),
+            app: self.leader_or_follower_class_id(pod).unwrap_or(self.equivalence_class_ids[object.app]),
             ready: object.is_healthy(),
-            elsewhere: elsewhere.min(MAX_COUNTED_READY_PEERS),
+            elsewhere: elsewhere.min(READY_PEER_POD_OR_NODE_CAP),
             progress: host.map_or(Progress::Ahead, |host| self.progress.status_of(host.pool, host.slot)),
             neighbours: match (self.run.world.spec().apps[object.app].volume.is_some(), object.node) {
-                (true, Some(node)) => self.ready_peer_count_in_zone(node),
-                _ => MAX_COUNTED_READY_PEERS,
+                (true, Some(node)) => self.other_ready_nodes_in_pool_zone(node),
+                _ => READY_PEER_POD_OR_NODE_CAP,
             },
         }
     }
@@ -217,26 +217,27 @@ impl Scene<'_> {
             *here.entry(object.app).or_default() += u32::from(object.is_healthy());
         }
         let elsewhere = |(app, here): (&AppId, &u32)| {
-            ((self.ready_pods[*app] - here).min(MAX_COUNTED_READY_PEERS), self.equivalence_class_ids[*app])
+            ((self.ready_pods[*app] - here).min(READY_PEER_POD_OR_NODE_CAP), self.equivalence_class_ids[*app])
         };
         let all = here.iter().filter(|(_, here)| **here > 0).map(elsewhere).collect::<Vec<_>>();
-        let fewest = all.iter().map(|(elsewhere, _)| *elsewhere).min().unwrap_or(MAX_COUNTED_READY_PEERS);
+        let fewest = all.iter().map(|(elsewhere, _)| *elsewhere).min().unwrap_or(READY_PEER_POD_OR_NODE_CAP);
         let mut apps = all.into_iter().filter(|(count, _)| *count == fewest).map(|(_, app)| app).collect::<Vec<_>>();
-        apps.extend(store.pods_on(*node).iter().filter_map(|pod| self.replica_role_class_id(*pod)));
+        apps.extend(store.pods_on(*node).iter().filter_map(|pod| self.leader_or_follower_class_id(*pod)));
         apps.dyn_sort();
         apps.dedup();
-        let (progress, neighbours) = (self.progress.status_of(Some(pool), slot), self.ready_peer_count_in_zone(*node));
+        let (progress, neighbours) =
+            (self.progress.status_of(Some(pool), slot), self.other_ready_nodes_in_pool_zone(*node));
         Situation::Machine { group: pool, neighbours, progress, elsewhere: fewest, apps }
     }
 
-    /// The number of other Ready nodes in the same pool and zone, capped at `MAX_COUNTED_READY_PEERS`.
-    fn ready_peer_count_in_zone(&self, node: NodeId) -> u32 {
+    /// The number of other Ready nodes in the same pool and zone, capped at `READY_PEER_POD_OR_NODE_CAP`.
+    fn other_ready_nodes_in_pool_zone(&self, node: NodeId) -> u32 {
         let instances = self.run.world.cloud().instances();
         let place = |node: NodeId| (instances[node].pool, instances[node].zone);
         self.ready_nodes_by_pool_zone
             .get(&place(node))
             .map_or(0, |ready| ready.saturating_sub(1))
-            .min(MAX_COUNTED_READY_PEERS)
+            .min(READY_PEER_POD_OR_NODE_CAP)
     }
 
     fn classify_control_plane_node(&self, master: MasterId) -> Situation {
@@ -268,7 +269,7 @@ pub fn likeness(spec: &Spec) -> IdVec<AppId, u32> {
     let number = |app: AppId| {
         let mut own = spec.apps[app].clone();
         own.name.clear();
-        own.replicas = own.replicas.min(MAX_COUNTED_READY_PEERS + 1);
+        own.replicas = own.replicas.min(READY_PEER_POD_OR_NODE_CAP + 1);
         (own.cpu, own.memory) = (0, 0);
         let next = known.len() as u32;
         *known.entry(format!("{own:?} {:?} {:?}", budgets[app], clients[app])).or_insert(next)

@@ -78,7 +78,7 @@ pub enum InternalError {
     /// A simulator self-check failed. This is a bug in the simulator.
     #[error("simulator self-check failed: {broken} (seed {seed})")]
     Broken {
-        /// The self-check that failed.
+        /// The simulator's internal consistency check that failed.
         broken: Broken,
         /// The seed that reproduces the failure.
         seed: u64,
@@ -102,13 +102,12 @@ pub(super) enum SimulationLimitReached {
 #[derive(Clone, Debug)]
 pub struct Simulation {
     pub(super) world: World,
-    /// Descriptions of the problems that the cluster had before the upgrade.
     pub(super) existing_problems: Arc<[String]>,
     pub(super) actors: ActorRunners,
     pub(super) faults: FaultInjector,
     pub(super) statistics: Figures,
-    /// The harm attributed to each workload. `None` if only totals are needed, unless the verdict depends on which
-    /// workload is harmed.
+    /// Tracks request failures and outages per workload. `None` if the run needs only totals and its verdict does not
+    /// depend on which workload is affected.
     pub(super) impact_tracker: Option<Box<ImpactTracker>>,
     accepts_findings: bool,
     pub(super) custom_invariants: Watched,
@@ -118,9 +117,9 @@ pub struct Simulation {
     pdb_requirements: Arc<[Demand]>,
     /// An upgrade that only waits for a cluster change counts as stalled after this long without progress.
     stall_timeout: Span,
-    /// Whether to compute only the totals that `rollproof prove` aggregates across runs.
+    /// Whether to compute only the totals that `rollproof prove` (a search over seeds and faults) aggregates.
     pub(super) totals_only: bool,
-    name_hashes: Arc<DigestNameHashes>,
+    name_hashes: Arc<ObjectNameHashes>,
     pub(super) event_count: u64,
     pub(super) seed: u64,
     /// The current instant and the number of events processed at it, to detect infinite loops.
@@ -129,7 +128,7 @@ pub struct Simulation {
 
 /// Precomputed hashes of the scenario's object names, for the digest (the hash of a run's trace events).
 #[derive(Clone, Debug)]
-struct DigestNameHashes {
+struct ObjectNameHashes {
     apps: IdVec<AppId, Name>,
     groups: IdVec<GroupId, Name>,
     pools: IdVec<PoolId, Name>,
@@ -137,7 +136,7 @@ struct DigestNameHashes {
 }
 
 /// Resolves object IDs to stable names for the run's digest (the hash of its trace events).
-struct DigestNameResolver<'a>(&'a World, &'a DigestNameHashes);
+struct DigestNameResolver<'a>(&'a World, &'a ObjectNameHashes);
 
 impl Named for DigestNameResolver<'_> {
     fn pod(&self, pod: PodId) -> Name {
@@ -178,7 +177,7 @@ pub fn run(scenario: &Scenario, seed: u64, watch: Watch<'_>) -> Result<Finished,
 pub(crate) enum OutcomeDetailLevel {
     /// Only the verdict and the aggregate statistics.
     Totals,
-    /// The verdict, the aggregate statistics and the per-workload evidence from which problems are reported.
+    /// The verdict, the aggregate statistics and the problems observed for each workload.
     Findings,
 }
 
@@ -214,7 +213,7 @@ impl Simulation {
         figures.identities = Identities::begin(world.store(), &spec);
         let group =
             |group: &crate::world::spec::GroupSpec| Name::new(&spec.apps[group.app].name).with(Name::new(&group.name));
-        let names = DigestNameHashes {
+        let names = ObjectNameHashes {
             apps: spec.apps.iter().map(|app| Name::new(&app.name)).collect(),
             groups: spec.groups.iter().map(group).collect(),
             pools: spec.pools.iter().map(|pool| Name::new(&pool.name)).collect(),
@@ -243,14 +242,14 @@ impl Simulation {
         };
         // Pass the trace events that describe the initial state to the observers.
         let pushed = simulation.world.effects().queue.pushed();
-        simulation.notify_observers(NO_EVENT_ID, pushed)?;
+        simulation.update_stats_and_trace(NO_EVENT_ID, pushed)?;
         simulation.check_custom_invariants(NO_EVENT_ID);
         Ok(simulation)
     }
 
     /// Omits the results that `rollproof prove` does not aggregate: latencies, requests in flight at the end,
     /// per-workload statistics and upgrade steps.
-    pub(crate) fn with_outcome_totals_only(mut self) -> Simulation {
+    pub(crate) fn with_summary_statistics_only(mut self) -> Simulation {
         self.totals_only = true;
         self.with_outcome_detail(OutcomeDetailLevel::Totals)
     }
@@ -273,7 +272,7 @@ impl Simulation {
         loop {
             let next = self.world.effects().queue.next_time().unwrap_or(Time::NEVER);
             if ending.is_none()
-                && let Some((at, found)) = self.upgrade_end_before(next)
+                && let Some((at, found)) = self.upgrade_end_before_event(next)
             {
                 end = at + scenario.spec.tail;
                 ending = Some((at, found));
@@ -332,7 +331,7 @@ impl Simulation {
     /// When and how the upgrade ended, if it does so before the event at `next_event_time`. Unrelated events, such as
     /// client traffic, do not affect the time of a stall.
     #[inline]
-    pub(super) fn upgrade_end_before(&mut self, next_event_time: Time) -> Option<(Time, Ending)> {
+    pub(super) fn upgrade_end_before_event(&mut self, next_event_time: Time) -> Option<(Time, Ending)> {
         let goes_on = self.actors.upgrade_result().is_none()
             && next_event_time <= self.statistics.last_progress + self.stall_timeout;
         if goes_on { None } else { self.detect_upgrade_end_or_stall(next_event_time) }
@@ -351,8 +350,8 @@ impl Simulation {
             if self.actors.has_background_work_pending() { MAX_BACKGROUND_CONTROLLER_CYCLE } else { Span::ZERO };
         let given_up =
             self.statistics.last_progress.max(self.faults.last_injection_or_repair_at()) + self.stall_timeout + others;
-        let waits = !self.actors.has_pending_wakeup()
-            && !self.faults.has_scheduled_fault_events()
+        let waits = !self.actors.tool_or_rollout_has_wakeup()
+            && !self.faults.has_pending_inject_or_repair()
             && self.actors.has_upgrade_tool();
         (waits && next_event_time > given_up)
             .then(|| (now.max(given_up), Ending::Stalled(self.actors.describe_upgrade_blocker(&self.world))))
@@ -367,7 +366,7 @@ impl Simulation {
         if let Some(outside) = self.world.step(popped) {
             self.handle_actor_or_fault_event(outside);
         }
-        if self.world.has_unreported_changes() {
+        if self.world.has_changes_unseen_by_tools() {
             let changes = self.world.take_changes();
             if changes.is_something() {
                 self.actors.on_cluster_change(&changes, &mut self.world);
@@ -376,7 +375,7 @@ impl Simulation {
         if self.recorder.is_none() && self.world.effects().facts.is_empty() {
             return Ok(());
         }
-        self.notify_observers(seq, pushed)
+        self.update_stats_and_trace(seq, pushed)
     }
 
     #[inline(never)]
@@ -412,7 +411,7 @@ impl Simulation {
 
     /// Passes the trace events of one simulation event to the observers that collect statistics and record the run.
     #[inline]
-    fn notify_observers(&mut self, event: u64, scheduled_before: u64) -> Result<(), InternalError> {
+    fn update_stats_and_trace(&mut self, event: u64, scheduled_before: u64) -> Result<(), InternalError> {
         let now = self.world.now();
         let scheduled = self.world.effects().queue.pushed();
         if let Some(recorder) = &mut self.recorder {
@@ -469,7 +468,7 @@ impl Simulation {
         let at = if at == Time::NEVER { self.world.now() } else { at };
         let pushed = self.world.effects().queue.pushed();
         self.world.finish(at);
-        self.notify_observers(NO_EVENT_ID, pushed)?;
+        self.update_stats_and_trace(NO_EVENT_ID, pushed)?;
         self.world.etcd().check().map_err(|broken| self.self_check_error(Broken::Raft(broken.to_string())))?;
         for (group, ledger) in self.world.traffic().ledgers().entries() {
             let accounted = ledger.ok + ledger.lost_in_all() + ledger.abandoned + ledger.in_flight;

@@ -1,6 +1,6 @@
 //! A summary of cluster health without object names, used to detect that a run has recovered from a fault.
 
-use super::scene::{MAX_COUNTED_READY_PEERS, Progress};
+use super::scene::{Progress, READY_PEER_POD_OR_NODE_CAP};
 use super::simulation::Simulation;
 use crate::world::ids::{AppId, NodeId};
 use crate::world::store::{Component, NodeReady};
@@ -8,10 +8,10 @@ use crate::world::store::{Component, NodeReady};
 /// How closely the pods must match those of the fault-free run for a run to count as recovered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RecoveryCheckGranularity {
-    /// Each workload has the same Ready pod counts per node, on nodes with the same upgrade status.
+    /// Recovery requires the fault-free run's Ready pod counts per node, on nodes with the same upgrade status.
     PodsPerNode,
-    /// No workload has fewer Ready pods or less redundancy. Used for large clusters, where some pods always land on
-    /// other nodes after a fault, just as they do with another seed.
+    /// Recovered means that no workload has fewer Ready pods or less redundancy than in the fault-free run. Used for
+    /// large clusters, where a fault always moves some pods to other nodes, as another seed would.
     WorkloadRedundancy,
 }
 
@@ -42,8 +42,8 @@ enum WorkloadHealth {
 /// For each node that hosts a workload: its upgrade status and the workload's Ready pods on it. Sorted.
 type PodsPerNode = Vec<(Progress, u32)>;
 
-/// A workload's Ready pods, and how many remain (capped at `MAX_COUNTED_READY_PEERS`) after losing any one node that
-/// has yet to be upgraded.
+/// A workload's Ready pod count, now and after the loss of any one node that still awaits its upgrade. The second count
+/// is capped at `READY_PEER_POD_OR_NODE_CAP`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct WorkloadRedundancy {
     ready_pods: u32,
@@ -56,7 +56,7 @@ impl WorkloadRedundancy {
         let at_stake = hosts.iter().filter(|(came, _)| *came != Progress::Behind).map(|(_, pods)| *pods).max();
         WorkloadRedundancy {
             ready_pods: ready,
-            ready_after_node_loss: MAX_COUNTED_READY_PEERS.min(ready - at_stake.unwrap_or(0)),
+            ready_after_node_loss: READY_PEER_POD_OR_NODE_CAP.min(ready - at_stake.unwrap_or(0)),
         }
     }
 

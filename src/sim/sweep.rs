@@ -39,7 +39,7 @@ pub struct Sweep {
 pub struct Failed {
     /// The seed of the failed run.
     pub seed: u64,
-    /// The error or panic message.
+    /// The simulator's error or panic message for this seed.
     pub why: String,
 }
 

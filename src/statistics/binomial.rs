@@ -116,7 +116,7 @@ mod tests {
 
     #[test]
     fn a_95_percent_interval_almost_never_covers_under_927_of_1000_trials() {
-        // Summed independently, term by term: P(X <= 926) = 0.000648 and P(X <= 927) = 0.001006.
+        // The expected binomial tails were summed term by term: P(X <= 926) = 0.000648, P(X <= 927) = 0.001006.
         assert_eq!(fewest(1_000, 0.95, 0.001), 927);
         assert_close(at_most(926, 1_000, 0.95), 6.476_167_4e-4, 1e-7);
         assert_close(at_most(927, 1_000, 0.95), 1.005_977_3e-3, 1e-7);
@@ -137,7 +137,7 @@ mod tests {
     #[test]
     fn clopper_pearson_stays_accurate_for_a_million_trials() {
         let interval = clopper_pearson(20_000, 1_000_000, 0.9999);
-        // By the normal approximation, the half-width is 3.8906 standard errors of 1.4e-4.
+        // By the normal approximation, the confidence interval's half-width is 3.8906 standard errors of 1.4e-4 each.
         assert_close(interval.width(), 2.0 * 3.890_6 * 1.4e-4, 1e-3);
         assert!(interval.contains(0.02));
     }

@@ -84,7 +84,7 @@ mod tests {
 
     #[test]
     fn hoeffding_needs_738_samples_for_a_5_percent_half_width_at_95_percent_confidence() {
-        // The half-width is at most 0.05 for n >= ln(40) / (2 x 0.0025) = 737.8, which matches the UPPAAL manual.
+        // Hoeffding's half-width is at most 0.05 for n >= ln(40) / (2 x 0.0025) = 737.8, as in the UPPAAL manual.
         let half = |n: usize| mean_of(vec![0.5; n]).hoeffding(0.95).width() / 2.0;
         assert!(half(738) <= 0.05 && half(737) > 0.05);
     }
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_sample_gives_the_widest_interval() {
+    fn an_empty_sample_gives_the_widest_mean_interval() {
         assert_eq!(Mean::default().hoeffding(0.9), Interval { low: 0.0, high: 1.0 });
         assert_eq!(mean_of([0.4]).empirical_bernstein(0.9), Interval { low: 0.0, high: 1.0 });
     }

@@ -10,9 +10,9 @@ use crate::base::Ratio;
 /// falls inside it.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Central<T> {
-    /// The inclusive lower bound of the interval.
+    /// The inclusive lower bound of the prediction interval.
     pub low: T,
-    /// The inclusive upper bound of the interval.
+    /// The inclusive upper bound of the prediction interval.
     pub high: T,
     /// Lower and upper bounds on the probability that a new value falls inside the interval. They differ because of
     /// possible ties at the endpoints.
@@ -34,7 +34,7 @@ impl<T: Ord + Copy> Central<T> {
         let inside =
             ascending.partition_point(|value| *value <= high) - ascending.partition_point(|value| *value < low);
         let slots = (ascending.len() + 1) as f64;
-        // A new value that ties with an endpoint could rank on either side of it, so only bounds can be given.
+        // A new value equal to an endpoint may rank on either side, so compute bounds on its chance of being inside.
         let least = inside.saturating_sub(1) as f64 / slots;
         let most = (inside + 1) as f64 / slots;
         Some(Central { low, high, chance: (least, most) })
@@ -108,14 +108,14 @@ mod tests {
     use super::*;
     use crate::statistics::binomial;
 
-    fn trials_with_coverage(inside: usize, outside: usize, nominal_coverage: f64) -> Vec<Placed> {
+    fn interval_coverage_trials(inside: usize, outside: usize, nominal_coverage: f64) -> Vec<Placed> {
         let one = |inside| Placed { inside, chance: (nominal_coverage, nominal_coverage) };
         (0..inside).map(|_| one(true)).chain((0..outside).map(|_| one(false))).collect()
     }
 
     #[test]
     fn coverage_test_is_binomial_for_equal_probabilities() {
-        let tails = coverage(&[trials_with_coverage(15, 5, 0.9)], Dependence::Independent);
+        let tails = coverage(&[interval_coverage_trials(15, 5, 0.9)], Dependence::Independent);
         assert!((tails.low - binomial::at_most(15, 20, 0.9)).abs() < 1e-12);
         assert!((tails.high - binomial::at_least(15, 20, 0.9)).abs() < 1e-12);
     }
@@ -131,18 +131,18 @@ mod tests {
 
     #[test]
     fn both_overcoverage_and_undercoverage_are_detected() {
-        assert!(coverage(&[trials_with_coverage(60, 40, 0.9)], Dependence::Independent).low < 1e-9);
-        assert!(coverage(&[trials_with_coverage(300, 0, 0.9)], Dependence::Independent).high < 1e-13);
-        assert!(coverage(&[trials_with_coverage(270, 30, 0.9)], Dependence::Independent).two_sided() > 0.5);
+        assert!(coverage(&[interval_coverage_trials(60, 40, 0.9)], Dependence::Independent).low < 1e-9);
+        assert!(coverage(&[interval_coverage_trials(300, 0, 0.9)], Dependence::Independent).high < 1e-13);
+        assert!(coverage(&[interval_coverage_trials(270, 30, 0.9)], Dependence::Independent).two_sided() > 0.5);
     }
 
     #[test]
-    fn coverage_test_uses_one_value_from_each_dependent_repetition() {
-        let same = vec![trials_with_coverage(0, 10, 0.9); 3];
+    fn interval_coverage_test_uses_one_value_per_dependent_repetition() {
+        let same = vec![interval_coverage_trials(0, 10, 0.9); 3];
         let once = coverage(&same, Dependence::OneOfEach);
         assert!((once.low - 0.001).abs() < 1e-12, "three values, not thirty");
-        let turns = vec![trials_with_coverage(1, 1, 0.9), Vec::new(), trials_with_coverage(1, 1, 0.9)];
-        // The test picks value 1 of the first repetition (inside) and value 2 of the next non-empty one (outside).
+        let turns = vec![interval_coverage_trials(1, 1, 0.9), Vec::new(), interval_coverage_trials(1, 1, 0.9)];
+        // The coverage test picks value 1 of repetition 1 (inside its interval) and value 2 of repetition 3 (outside).
         assert!((coverage(&turns, Dependence::OneOfEach).low - 0.19).abs() < 1e-12);
         assert_eq!(coverage(&[], Dependence::OneOfEach), Tails::CERTAIN);
     }
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn constant_values_are_always_inside_the_interval() {
+    fn a_constant_sample_lies_inside_its_central_interval() {
         let central = Central::of(&[0_u32; 1_000], Ratio::from_ppm(900_000)).expect("there are values");
         assert!(central.contains(0) && !central.contains(1));
         assert!(central.chance.0 > 0.997 && central.chance.1 == 1.0, "{central:?}");

@@ -39,7 +39,7 @@ mod tests {
 
     #[test]
     fn holm_rejects_no_hypothesis_after_the_first_unrejected_one() {
-        // At the 1% level, 0.001 x 3 is rejected. 0.006 x 2 is not, so the procedure stops and 0.009 x 1 is not either.
+        // Holm multiplies the sorted p-values by 3, 2 and 1. Only 0.003 is below 1%; the procedure stops at 0.012.
         assert_eq!(refused(&[0.009, 0.001, 0.006], 0.01), [false, true, false]);
     }
 

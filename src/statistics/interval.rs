@@ -3,9 +3,9 @@
 /// A closed confidence interval. The confidence level is chosen when the interval is computed and is not stored.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Interval {
-    /// The inclusive lower bound.
+    /// The inclusive lower bound of the confidence interval.
     pub low: f64,
-    /// The inclusive upper bound.
+    /// The inclusive upper bound of the confidence interval.
     pub high: f64,
 }
 
@@ -20,7 +20,6 @@ impl Interval {
         self.high - self.low
     }
 
-    /// Clamps both bounds to `[0, 1]`.
     pub(super) fn clamp_to_unit(self) -> Interval {
         Interval { low: self.low.clamp(0.0, 1.0), high: self.high.clamp(0.0, 1.0) }
     }

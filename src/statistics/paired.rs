@@ -42,7 +42,7 @@ pub fn signed_rank(differences: &[i64]) -> Tails {
         return signed_rank_normal_tails(&ranks, positive);
     }
     let most: usize = ranks.iter().sum();
-    // Track probabilities, halved for each rank, instead of counts, which would overflow.
+    // Count rank sums as probabilities (halved at each rank), because integer counts would overflow.
     let mut weights = vec![0.0; most + 1];
     weights[0] = 1.0;
     let mut reached = 0;
@@ -152,9 +152,9 @@ mod tests {
     }
 
     #[test]
-    fn critical_values_are_those_of_wilcoxons_table() {
-        // At the two-sided 5% level, the null hypothesis is rejected for T = 8 but not 9 when n = 10, and for T = 52
-        // but not 53 when n = 20.
+    fn signed_rank_critical_values_match_wilcoxons_table() {
+        // At the two-sided 5% level, the signed-rank test rejects a rank sum of 8 but not 9 for 10 differences, and of
+        // 52 but not 53 for 20 differences.
         let with_rank_sum = |n: i64, mut negative: i64| {
             let mut differences: Vec<i64> = (1..=n).collect();
             for difference in differences.iter_mut().rev() {
@@ -181,8 +181,8 @@ mod tests {
 
     #[test]
     fn the_median_confidence_interval_matches_the_published_table() {
-        // The 95% interval spans the 2nd to 9th values for n = 10 and the 6th to 15th for n = 20. Five values are too
-        // few.
+        // The median's 95% confidence interval spans the 2nd to 9th of 10 values, and the 6th to 15th of 20. Five
+        // values are too few for an interval.
         let ten: Vec<i64> = (1..=10).collect();
         assert_eq!(median_interval(&ten, 0.95), Some((2, 9)));
         let twenty: Vec<i64> = (1..=20).rev().collect();

@@ -44,12 +44,12 @@ fn permutation_test<T: Ord + Copy>(
     if smaller_sample.is_empty() || larger_sample.is_empty() {
         return Tails::CERTAIN;
     }
-    let (ranks, of_few) = mid_ranks(smaller_sample, larger_sample);
+    let (ranks, of_few) = tie_average_ranks(smaller_sample, larger_sample);
     let count = ranks.len();
     let scores: Vec<usize> = ranks.iter().map(|rank| score(*rank, count)).collect();
     let observed: usize = of_few.iter().map(|rank| score(*rank, count)).sum();
     let total: usize = scores.iter().sum();
-    // The two samples' scores add up to a fixed total, so compute the distribution for the smaller sample.
+    // Either sample's rank score sum determines the other's, so compute the distribution for the smaller sample.
     let tails = match smaller_sample.len() <= larger_sample.len() {
         true => subset_sum_tails(&scores, smaller_sample.len(), observed),
         false => {
@@ -62,7 +62,7 @@ fn permutation_test<T: Ord + Copy>(
 
 /// Returns the doubled mid-ranks of the pooled sample in ascending order, and those of `smaller_sample` alone. Ranks
 /// start at 1.
-fn mid_ranks<T: Ord + Copy>(smaller_sample: &[T], larger_sample: &[T]) -> (Vec<usize>, Vec<usize>) {
+fn tie_average_ranks<T: Ord + Copy>(smaller_sample: &[T], larger_sample: &[T]) -> (Vec<usize>, Vec<usize>) {
     let mut pooled: Vec<(T, bool)> = smaller_sample.iter().map(|value| (*value, true)).collect();
     pooled.extend(larger_sample.iter().map(|value| (*value, false)));
     pooled.sort_unstable();
@@ -149,9 +149,13 @@ fn greatest_common_divisor(one: usize, other: usize) -> usize {
 mod tests {
     use super::*;
 
-    /// Computes both tail probabilities of the score sum by brute-force enumeration of all subsets.
-    fn brute_force_tails(smaller_sample: &[u32], larger_sample: &[u32], score: fn(usize, usize) -> usize) -> Tails {
-        let (ranks, of_few) = mid_ranks(smaller_sample, larger_sample);
+    /// Computes a rank test's two one-sided p-values by enumerating every subset of the pooled ranks.
+    fn brute_force_rank_p_values(
+        smaller_sample: &[u32],
+        larger_sample: &[u32],
+        score: fn(usize, usize) -> usize,
+    ) -> Tails {
+        let (ranks, of_few) = tie_average_ranks(smaller_sample, larger_sample);
         let count = ranks.len();
         let observed: usize = of_few.iter().map(|rank| score(*rank, count)).sum();
         let (mut low, mut high, mut all) = (0.0, 0.0, 0.0);
@@ -196,10 +200,10 @@ mod tests {
             for kinds in [2, 4, 1_000] {
                 let (few, many) = (sample_values(n, kinds, salt), sample_values(m, kinds, salt + 1_000));
                 let what = format!("{few:?} against {many:?}");
-                assert_close(location(&few, &many), brute_force_tails(&few, &many, |rank, _| rank), &what);
+                assert_close(location(&few, &many), brute_force_rank_p_values(&few, &many, |rank, _| rank), &what);
                 assert_close(
                     dispersion(&few, &many),
-                    brute_force_tails(&few, &many, |rank, n| rank.abs_diff(n + 1)),
+                    brute_force_rank_p_values(&few, &many, |rank, n| rank.abs_diff(n + 1)),
                     &what,
                 );
             }
@@ -210,7 +214,7 @@ mod tests {
     fn the_fft_method_matches_plain_dynamic_programming() {
         for (n, m, kinds) in [(16, 60, 9), (30, 30, 50), (40, 45, 1_000_000), (3, 150, 1_000_000), (40, 90, 5)] {
             let (few, many) = (sample_values(n, kinds, 5), sample_values(m, kinds, 6));
-            let (ranks, of_few) = mid_ranks(&few, &many);
+            let (ranks, of_few) = tie_average_ranks(&few, &many);
             let theirs = Tails::from_weights(of_few.iter().sum(), &count_subset_sums(&ranks, n));
             assert_close(location(&few, &many), theirs, &format!("{n} against {m}"));
         }
@@ -256,7 +260,7 @@ mod tests {
     fn rank_tests_give_accurate_tiny_p_values() {
         let many: Vec<u32> = (10..1_010).collect();
         let tails = location(&[1, 2], &many);
-        // Only one of the C(1002, 2) = 501,501 subsets is this extreme.
+        // The p-value is 1 / 501,501: only one of the C(1002, 2) possible pairs of ranks is this extreme.
         assert!((tails.low * 501_501.0 - 1.0).abs() < 1e-6, "{tails:?}");
         assert!((tails.high - 1.0).abs() < 1e-12);
         let sixteen: Vec<u32> = (2_000..2_016).collect();

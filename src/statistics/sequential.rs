@@ -10,9 +10,8 @@ use super::{Interval, beta, binomial};
 /// Both parameters of the Jeffreys prior, Beta(0.5, 0.5), over the failure rate.
 const JEFFREYS_PRIOR: f64 = 0.5;
 
-/// The mixture weight given to a failure rate of zero when testing that the rate is below the bound. The value is our
-/// choice: any weight keeps the test valid. When no run fails, this one costs `ln(10 / 9) / bound`, about `0.11 /
-/// bound`, extra runs.
+/// The prior weight of a zero failure rate in the sequential test that the rate is below a bound. Our choice: any
+/// weight keeps the test valid. If no run fails, 0.9 costs `ln(10 / 9) / bound` (about `0.11 / bound`) extra runs.
 const ZERO_FAILURE_RATE_WEIGHT: f64 = 0.9;
 
 /// The number of runs and of failures so far, counted in seed order.
@@ -20,7 +19,7 @@ const ZERO_FAILURE_RATE_WEIGHT: f64 = 0.9;
 pub struct Count {
     /// Number of runs that failed.
     pub failed: u64,
-    /// Total number of runs.
+    /// Number of simulation runs counted so far, passed or failed.
     pub runs: u64,
 }
 
@@ -34,7 +33,7 @@ pub enum Decision {
 }
 
 impl Count {
-    /// Records the outcome of one run.
+    /// Counts one simulation run, as failed or passed.
     pub fn push(&mut self, failed: bool) {
         self.runs += 1;
         self.failed += u64::from(failed);
@@ -123,7 +122,7 @@ impl RateTest {
             - libm::log(part(JEFFREYS_PRIOR, JEFFREYS_PRIOR));
         match on {
             Decision::Above => spread,
-            // After any failure, the mixture component for a rate of zero has likelihood zero.
+            // Once a run has failed, a failure rate of zero is impossible, so omit that term of the mixture.
             Decision::Below if count.failed > 0 => spread + libm::log(1.0 - ZERO_FAILURE_RATE_WEIGHT),
             Decision::Below => {
                 let zero = libm::log(ZERO_FAILURE_RATE_WEIGHT) - count.runs as f64 * libm::log1p(-self.bound);
@@ -140,7 +139,7 @@ impl RateTest {
 /// Clopper-Pearson interval, which is valid only for a fixed sample size.
 pub fn confidence_sequence(count: Count, confidence: f64) -> Interval {
     let enough = -libm::log(1.0 - confidence);
-    // The mixture likelihood ratio is convex in the rate and has its minimum at the observed rate.
+    // Bisect on each side of the observed failure rate, where the convex likelihood ratio has its minimum.
     let observed = if count.runs == 0 { 0.5 } else { count.failed as f64 / count.runs as f64 };
     let refuted = |rate: f64| log_mixture_likelihood_ratio(count, rate) >= enough;
     let low = binomial::bisect(|rate| rate >= observed || !refuted(rate));
@@ -174,7 +173,7 @@ mod tests {
 
     /// Returns the number of runs until `decide` reaches a decision, and that decision. Every `failure_period`-th run
     /// fails; with a `failure_period` of 0, none does.
-    fn run_until_decision(decide: impl Fn(Count) -> Option<Decision>, failure_period: u64) -> (u64, Decision) {
+    fn run_until_test_decides(decide: impl Fn(Count) -> Option<Decision>, failure_period: u64) -> (u64, Decision) {
         let mut count = Count::default();
         loop {
             count.push(failure_period > 0 && (count.runs + 1).is_multiple_of(failure_period));
@@ -186,32 +185,32 @@ mod tests {
 
     #[test]
     fn the_sprt_stops_where_walds_formulas_predict() {
-        // The last column is the number of passing runs needed to accept, such as ln(19) / ln(0.9999 / 0.999) in the
-        // first case.
+        // The last column is the number of passing runs after which the test accepts the failure rate. In the first
+        // case it is ln(19) / ln(0.9999 / 0.999).
         for (acceptable, unacceptable, risk, green) in
             [(1e-4, 1e-3, 0.05, 3_270), (1e-4, 1e-3, 0.01, 5_103), (1e-3, 1e-2, 0.01, 508), (1e-4, 3e-4, 0.05, 14_719)]
         {
             let test = Sprt { acceptable, unacceptable, risk };
-            let (runs, decision) = run_until_decision(|count| test.decide(count), 0);
+            let (runs, decision) = run_until_test_decides(|count| test.decide(count), 0);
             assert!(runs.abs_diff(green) <= 1, "{runs} instead of {green}");
             assert_eq!(decision, Decision::Below);
         }
         let test = Sprt { acceptable: 1e-4, unacceptable: 1e-3, risk: 0.05 };
-        assert_eq!(run_until_decision(|count| test.decide(count), 10), (20, Decision::Above));
+        assert_eq!(run_until_test_decides(|count| test.decide(count), 10), (20, Decision::Above));
     }
 
     #[test]
     fn with_no_failures_the_betting_test_needs_barely_more_runs_than_a_fixed_test() {
         let test = RateTest { bound: 1e-3, risk: 0.05 };
-        let (runs, decision) = run_until_decision(|count| test.decide(count), 0);
+        let (runs, decision) = run_until_test_decides(|count| test.decide(count), 0);
         assert_eq!(decision, Decision::Below);
-        // A fixed-size test would need ln(20) / -ln(0.999) = 2,994.2 runs.
+        // The sequential test needs barely more than a fixed-size test's ln(20) / -ln(0.999) = 2,994.2 runs.
         assert!((2_995..3_150).contains(&runs), "{runs}");
-        assert_eq!(run_until_decision(|count| test.decide(count), 50).1, Decision::Above);
+        assert_eq!(run_until_test_decides(|count| test.decide(count), 50).1, Decision::Above);
     }
 
-    /// Returns the expected value of the test martingale after 12 runs with true failure rate `rate`.
-    fn expected_martingale(test: RateTest, rate: f64, decision: Decision) -> f64 {
+    /// Returns the expected value of the failure-rate test's martingale after 12 runs that fail at rate `rate`.
+    fn expected_rate_martingale(test: RateTest, rate: f64, decision: Decision) -> f64 {
         let runs = 12;
         let weighed = |failed: u64| {
             let chance = crate::engine::ln_binomial_mass(failed as f64, runs as f64, rate);
@@ -224,24 +223,24 @@ mod tests {
     fn the_rate_test_statistic_is_a_martingale_at_the_rate_bound() {
         let test = RateTest { bound: 0.2, risk: 0.05 };
         for on in [Decision::Below, Decision::Above] {
-            let mean = expected_martingale(test, 0.2, on);
+            let mean = expected_rate_martingale(test, 0.2, on);
             assert!((mean - 1.0).abs() < 1e-12, "{on:?}: {mean}");
         }
     }
 
     #[test]
-    fn the_test_statistic_is_a_supermartingale_under_the_null_hypothesis() {
+    fn the_failure_rate_statistic_is_a_supermartingale_under_the_null_hypothesis() {
         let test = RateTest { bound: 0.2, risk: 0.05 };
         for (on, rate) in [(Decision::Below, 0.3), (Decision::Above, 0.1)] {
-            let mean = expected_martingale(test, rate, on);
+            let mean = expected_rate_martingale(test, rate, on);
             assert!(mean < 1.0, "{on:?}: {mean}");
         }
     }
 
     #[test]
     fn rate_test_errors_stay_nominal_when_checked_after_every_run() {
-        // When the true rate equals the bound, both decisions are wrong. At most 2 x 5% of the 1,000 sequences should
-        // reach one; the 99.9% upper limit of that count is 130.
+        // The true failure rate equals the bound, so any decision is wrong. At most 2 x 5% of the 1,000 sequences
+        // should reach a decision; the 99.9% upper confidence limit of that count is 130.
         let test = RateTest { bound: 0.05, risk: 0.05 };
         let draws = Draws::new(8, 1);
         let wrong = (0..1_000_u64).filter(|sequence| {

@@ -19,7 +19,7 @@ pub trait Rare {
     type State: Clone;
     /// The error returned when a run cannot be started or completed.
     type Error;
-    /// Returns the number of levels. Reaching the last level is the rare event.
+    /// Returns the number of importance-splitting levels. Reaching the last level is the rare event.
     fn levels(&self) -> usize;
     /// Creates the initial state of a run from a random seed.
     ///
@@ -34,7 +34,7 @@ pub trait Rare {
     fn reach(&self, state: &mut Self::State, level: usize, seed: u64) -> Result<bool, Self::Error>;
 }
 
-/// How many runs attempted one splitting level, and how many reached it.
+/// How many runs attempted and reached one level (an intermediate step towards a rare event).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Passed {
     /// Number of runs that attempted this importance-splitting level.
@@ -111,7 +111,7 @@ pub fn estimate(replicates: &[Replicate], levels: usize, confidence: f64) -> Est
             (sum.runs, sum.reached) = (sum.runs + level.runs, sum.reached + level.reached);
         }
     }
-    // If no replicate hit the rare event, the variance is zero, so bound each level's success fraction instead.
+    // If no run reached the rare event, the variance is zero. Multiply the levels' upper confidence limits instead.
     let each = 1.0 - (1.0 - confidence) / levels.max(1) as f64;
     let limit = || sums.iter().map(|level| upper_limit(level.reached, level.runs, each)).product();
     let interval =
@@ -134,7 +134,7 @@ mod tests {
     impl RandomWalk {
         /// Returns the exact probability of reaching `upper_bound` (n), by the gambler's ruin formula `((q/p) - 1) /
         /// ((q/p)^n - 1)`.
-        fn exact_probability(&self) -> f64 {
+        fn chance_of_upper_bound(&self) -> f64 {
             let odds = (1.0 - self.up_probability) / self.up_probability;
             (odds - 1.0) / (libm::pow(odds, self.upper_bound as f64) - 1.0)
         }
@@ -159,15 +159,15 @@ mod tests {
         }
     }
 
-    fn run_splitting_replicates(walk: &RandomWalk, effort: u64, count: u64) -> Vec<Replicate> {
+    fn run_rare_event_replicates(walk: &RandomWalk, effort: u64, count: u64) -> Vec<Replicate> {
         (1..=count).map(|seed| replicate(walk, effort, seed).expect("a walk ends")).collect()
     }
 
     #[test]
     fn a_one_in_ten_million_event_is_estimated_with_a_few_thousand_runs() {
         let walk = RandomWalk { up_probability: 0.3, upper_bound: 21, level_spacing: 2 };
-        let found = estimate(&run_splitting_replicates(&walk, 500, 40), walk.levels(), 0.9999);
-        let known = walk.exact_probability();
+        let found = estimate(&run_rare_event_replicates(&walk, 500, 40), walk.levels(), 0.9999);
+        let known = walk.chance_of_upper_bound();
         assert!(known < 3e-8 && found.interval.contains(known), "{known} {found:?}");
         assert!(found.interval.width() < known, "{known} {found:?}");
     }
@@ -175,25 +175,25 @@ mod tests {
     #[test]
     fn with_no_rare_event_observed_the_upper_limit_exceeds_the_true_probability() {
         let walk = RandomWalk { up_probability: 0.1, upper_bound: 13, level_spacing: 6 };
-        let found = estimate(&run_splitting_replicates(&walk, 100, 10), walk.levels(), 0.95);
+        let found = estimate(&run_rare_event_replicates(&walk, 100, 10), walk.levels(), 0.95);
         assert_eq!((found.mean, found.interval.low), (0.0, 0.0));
-        assert!((walk.exact_probability()..0.004).contains(&found.interval.high), "{found:?}");
+        assert!((walk.chance_of_upper_bound()..0.004).contains(&found.interval.high), "{found:?}");
     }
 
     #[test]
-    fn the_estimate_is_unbiased_even_when_most_replicates_have_no_hits() {
+    fn the_rare_event_estimate_is_unbiased_even_if_most_replicates_miss_it() {
         let walk = RandomWalk { up_probability: 0.35, upper_bound: 7, level_spacing: 3 };
-        let found = estimate(&run_splitting_replicates(&walk, 4, 40_000), walk.levels(), 0.9999);
-        assert!(found.interval.contains(walk.exact_probability()), "{} {found:?}", walk.exact_probability());
+        let found = estimate(&run_rare_event_replicates(&walk, 4, 40_000), walk.levels(), 0.9999);
+        assert!(found.interval.contains(walk.chance_of_upper_bound()), "{} {found:?}", walk.chance_of_upper_bound());
     }
 
     #[test]
-    fn splitting_intervals_achieve_about_their_nominal_coverage() {
+    fn rare_event_intervals_achieve_about_their_nominal_coverage() {
         let walk = RandomWalk { up_probability: 0.35, upper_bound: 9, level_spacing: 2 };
         let covers = |seed: u64| {
             let all: Vec<Replicate> =
                 (0..20).map(|one| replicate(&walk, 100, seed * 1_000 + one).expect("a walk ends")).collect();
-            estimate(&all, walk.levels(), 0.95).interval.contains(walk.exact_probability())
+            estimate(&all, walk.levels(), 0.95).interval.contains(walk.chance_of_upper_bound())
         };
         let covered = (1..=300).filter(|seed| covers(*seed)).count();
         // With 95% coverage, 285 of 300 intervals should contain the true value; fewer than 271 has probability 1e-4.

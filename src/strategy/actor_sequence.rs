@@ -6,7 +6,7 @@ use crate::base::Collect;
 use crate::world::messages::command::Answer;
 use crate::world::messages::reported::Reported;
 
-/// The currently running one of several upgrade tools that run one after another.
+/// Runs several upgrade tools one after another, and holds the one that is currently running.
 #[derive(Clone, Debug)]
 pub(super) struct ActorSequence {
     pub(super) actor: Box<dyn Actor>,

@@ -75,7 +75,7 @@ pub struct StrategyEntry {
 pub enum Target {
     /// Upgrades the cluster to the target version, and has nothing to do if the cluster is already there.
     Needed,
-    /// Upgrades the cluster to the target version, but is also useful when the version does not change.
+    /// The strategy upgrades to the target version, but is also useful when the version does not change.
     Welcome,
     /// The strategy does not change the Kubernetes version.
     Ignored,

@@ -28,7 +28,7 @@ impl ManagedProvider {
     }
 }
 
-/// An upgrade tool that may touch only the workers.
+/// Wraps an upgrade tool so that it upgrades only worker nodes, not the control plane.
 #[derive(Clone, Debug)]
 pub(crate) struct WorkersOnlyTool {
     sequence: ActorSequence,
@@ -37,7 +37,7 @@ pub(crate) struct WorkersOnlyTool {
 }
 
 impl WorkersOnlyTool {
-    /// Runs `tool` and leaves the control plane at its version.
+    /// Wraps the upgrade tool `tool` so that it upgrades only the workers. The control plane keeps its version.
     pub(crate) fn new(tool: Box<dyn Actor>) -> WorkersOnlyTool {
         WorkersOnlyTool { sequence: ActorSequence::new(tool), pending_worker_tool: None }
     }

@@ -14,14 +14,14 @@ use super::{Actor, StrategyEntry};
 use crate::config::Values;
 use crate::world::ids::PoolId;
 
-/// A strategy that upgrades each node pool separately.
+/// An upgrade strategy whose settings can differ between node pools.
 #[derive(Debug)]
 pub(crate) struct PerPoolUpgradeTool {
     pub(crate) strategy: &'static StrategyEntry,
     /// The settings that may differ between pools. The others apply to the whole cluster.
     pub(crate) per_pool_setting_keys: &'static [&'static str],
     family: CompatibleToolFamily,
-    implementation: ToolImplementation,
+    implementation: UpgradeToolImplementation,
 }
 
 /// A family of upgrade tools. Tools in the same family can upgrade different node pools of one cluster.
@@ -37,7 +37,7 @@ enum CompatibleToolFamily {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum ToolImplementation {
+enum UpgradeToolImplementation {
     StagedPlan(fn(&Values) -> Run),
     Kops(KopsReleaseBehavior),
 }
@@ -72,7 +72,7 @@ const fn plan_based_tool(
         strategy,
         per_pool_setting_keys: per_pool_keys,
         family,
-        implementation: ToolImplementation::StagedPlan(build_run),
+        implementation: UpgradeToolImplementation::StagedPlan(build_run),
     }
 }
 
@@ -81,7 +81,7 @@ const fn kops_tool(strategy: &'static StrategyEntry, release: KopsReleaseBehavio
         strategy,
         per_pool_setting_keys: KOPS_PER_POOL_SETTING_KEYS,
         family: CompatibleToolFamily::Standalone,
-        implementation: ToolImplementation::Kops(release),
+        implementation: UpgradeToolImplementation::Kops(release),
     }
 }
 
@@ -94,103 +94,103 @@ pub(crate) static PER_POOL_UPGRADE_TOOLS: &[PerPoolUpgradeTool] = &[
     plan_based_tool(
         &eks_managed::EKS_MANAGED,
         CompatibleToolFamily::Eks,
-        |it| Run::new(eks_managed::build_upgrade_plan(it, true)),
+        |it| Run::new(eks_managed::eks_managed_upgrade_plan(it, true)),
         EKS_PER_POOL_SETTING_KEYS,
     ),
     plan_based_tool(
         &eks_managed::EKS_MANAGED_MINIMAL,
         CompatibleToolFamily::Eks,
-        |it| Run::new(eks_managed::build_upgrade_plan(it, false)),
+        |it| Run::new(eks_managed::eks_managed_upgrade_plan(it, false)),
         EKS_PER_POOL_SETTING_KEYS,
     ),
     plan_based_tool(
         &eks_auto::EKS_AUTO,
         CompatibleToolFamily::Eks,
-        eks_auto::build_auto_mode_run,
+        eks_auto::eks_auto_mode_upgrade_tool,
         &["budget", "termination_grace_period", "command_timeout"],
     ),
     plan_based_tool(
         &eksctl::EKSCTL,
         CompatibleToolFamily::Eks,
-        eksctl::build_eksctl_run,
+        eksctl::eksctl_upgrade_tool,
         &["parallel", "drain_timeout", "max_grace_period", "disable_eviction"],
     ),
     plan_based_tool(
         &gke_surge::GKE_SURGE,
         CompatibleToolFamily::Gke,
-        |it| Run::new(gke_surge::build_upgrade_plan(it)),
+        |it| Run::new(gke_surge::gke_surge_upgrade_plan(it)),
         &["max_surge", "max_unavailable", "drain_limit", "node_timeout"],
     ),
     plan_based_tool(
         &gke_blue_green::GKE_BLUE_GREEN,
         CompatibleToolFamily::Gke,
-        |it| Run::new(gke_blue_green::build_upgrade_plan(it)),
+        |it| Run::new(gke_blue_green::gke_blue_green_plan(it)),
         &["batch", "batch_soak_duration", "node_pool_soak_duration", "drain_limit", "node_timeout"],
     ),
     plan_based_tool(
         &gke_autopilot::GKE_AUTOPILOT,
         CompatibleToolFamily::Gke,
-        gke_autopilot::build_autopilot_run,
+        gke_autopilot::gke_autopilot_upgrade_tool,
         &["nodes_at_once", "spot", "drain_limit"],
     ),
     plan_based_tool(
         &aks::AKS_ROLLING,
         CompatibleToolFamily::Aks,
-        |it| Run::new(aks::rolling_upgrade_plan(it)),
+        |it| Run::new(aks::aks_rolling_upgrade_plan(it)),
         AKS_PER_POOL_SETTING_KEYS,
     ),
     plan_based_tool(
         &aks::AKS_BLUE_GREEN,
         CompatibleToolFamily::Aks,
-        |it| Run::new(aks::blue_green_plan(it)),
+        |it| Run::new(aks::aks_blue_green_plan(it)),
         &["drain_batch_size", "drain_timeout", "batch_soak_duration", "final_soak_duration"],
     ),
     plan_based_tool(
         &aks_auto_upgrade::AKS_AUTO_UPGRADE,
         CompatibleToolFamily::Standalone,
-        |it| Run::new(aks_auto_upgrade::build_upgrade_plan(it)),
+        |it| Run::new(aks_auto_upgrade::aks_auto_upgrade_plan(it)),
         AKS_PER_POOL_SETTING_KEYS,
     ),
     plan_based_tool(
         &karpenter_drift::KARPENTER_DRIFT,
         CompatibleToolFamily::Karpenter,
-        karpenter_drift::build_node_drift_run,
+        karpenter_drift::karpenter_drift_tool,
         &["budget", "scheduled_budget", "schedule", "duration", "termination_grace_period", "command_timeout"],
     ),
     plan_based_tool(
         &karpenter_expiration::KARPENTER_EXPIRATION,
         CompatibleToolFamily::Karpenter,
-        karpenter_expiration::build_expiration_run,
+        karpenter_expiration::karpenter_expiration_tool,
         &["of_one_age", "termination_grace_period"],
     ),
     plan_based_tool(
         &cluster_api::CLUSTER_API,
         CompatibleToolFamily::Standalone,
-        |it| Run::new(cluster_api::build_upgrade_plan(it)),
+        |it| Run::new(cluster_api::cluster_api_upgrade_plan(it)),
         &["max_surge", "max_unavailable", "min_ready_seconds", "node_drain_timeout"],
     ),
     plan_based_tool(
         &gardener_mcm::GARDENER_MCM,
         CompatibleToolFamily::Standalone,
-        |it| Run::new(gardener_mcm::build_upgrade_plan(it)),
+        |it| Run::new(gardener_mcm::gardener_upgrade_plan(it)),
         &["max_surge", "max_unavailable", "machine_creation_timeout", "machine_drain_timeout", "max_evict_retries"],
     ),
     plan_based_tool(
         &kubeadm::KUBEADM,
         CompatibleToolFamily::Standalone,
-        |it| Run::new(kubeadm::build_upgrade_plan(it)),
+        |it| Run::new(kubeadm::kubeadm_upgrade_plan(it)),
         &["workers_at_once", "drain_timeout"],
     ),
     plan_based_tool(
         &kubeone::KUBEONE,
         CompatibleToolFamily::Standalone,
-        |it| Run::new(kubeone::build_upgrade_plan(it)),
+        |it| Run::new(kubeone::kubeone_upgrade_plan(it)),
         &["max_surge", "max_unavailable"],
     ),
     plan_based_tool(
         &openshift_mco::OPENSHIFT_MCO,
         CompatibleToolFamily::Standalone,
-        |it| Run::new(openshift_mco::build_upgrade_plan(it)),
+        |it| Run::new(openshift_mco::openshift_upgrade_plan(it)),
         &["max_unavailable"],
     ),
 ];
@@ -216,20 +216,23 @@ impl PerPoolUpgradeTool {
     pub(crate) fn can_combine_with(&self, other: &PerPoolUpgradeTool) -> bool {
         let is_related = other.family == CompatibleToolFamily::Karpenter
             || other.family == self.family && self.family != CompatibleToolFamily::Standalone;
-        self.name() == other.name() || is_related && matches!(self.implementation, ToolImplementation::StagedPlan(_))
+        self.name() == other.name()
+            || is_related && matches!(self.implementation, UpgradeToolImplementation::StagedPlan(_))
     }
 
     /// Builds this strategy's upgrade tool with per-pool overrides. The strategy must
     /// [accept](PerPoolUpgradeTool::can_combine_with) the tool of each of `pools`.
     pub(crate) fn build_actor(&self, values: &Values, pools: &[PoolStrategy]) -> Box<dyn Actor> {
         match self.implementation {
-            ToolImplementation::Kops(release) => {
+            UpgradeToolImplementation::Kops(release) => {
                 kops::build_with_pool_overrides(values, release, pools.iter().map(|own| (own.pool, &own.values)))
             }
-            ToolImplementation::StagedPlan(build) => {
+            UpgradeToolImplementation::StagedPlan(build) => {
                 let add = |run: Run, own: &PoolStrategy| match own.tool.implementation {
-                    ToolImplementation::StagedPlan(build) => run.with_pool_override(own.pool, &build(&own.values)),
-                    ToolImplementation::Kops(_) => run,
+                    UpgradeToolImplementation::StagedPlan(build) => {
+                        run.with_pool_override(own.pool, &build(&own.values))
+                    }
+                    UpgradeToolImplementation::Kops(_) => run,
                 };
                 Box::new(pools.iter().fold(build(values), add))
             }

@@ -16,8 +16,8 @@ use crate::world::messages::command::{Answer, Command};
 use crate::world::messages::fact::{StepPhase, Unit};
 use crate::world::messages::reported::{Reported, Sight};
 
-/// Delay before a drain that failed is started again. Estimate.
-const DRAIN_RETRY_DELAY: Span = Span::secs(10);
+/// Delay before zone rebalancing restarts a node drain that failed. Estimate.
+const NODE_DRAIN_RETRY_DELAY: Span = Span::secs(10);
 
 /// The controller that drains and terminates the nodes that zone rebalancing removes.
 #[derive(Clone, Debug)]
@@ -87,7 +87,7 @@ impl NodeRemoval {
         }
         let RemovalState::Draining(drain) = &mut self.state else { return false };
         let Some(drained) = drain.step(turn) else { return false };
-        self.state = RemovalState::DrainScheduled(now + DRAIN_RETRY_DELAY);
+        self.state = RemovalState::DrainScheduled(now + NODE_DRAIN_RETRY_DELAY);
         drained.errors.is_empty()
     }
 

@@ -61,8 +61,8 @@ pub(crate) const DELETE_EMPTYDIR_DATA_SETTING: Setting = Setting {
              nodes\", does not use this flag",
 };
 
-/// Returns the drain settings for the strategy's `kubectl drain` flags, or `None` if it does not run that command.
-/// Tools that call the drain library set every flag, and a script that sends evictions itself applies no filters.
+/// Returns the drain settings from the strategy's `kubectl drain` flags, or `None` if it does not run that command.
+/// Examples of `None` are tools that call the drain library and scripts that send evictions themselves.
 pub fn typed_drain(values: &Values) -> Option<DrainSettings> {
     let has = |key| values.entry().settings.iter().any(|setting| setting.key == key);
     let by_script = has(DRAIN_METHOD_SETTING.key) && values.choice(DRAIN_METHOD_SETTING.key) == "requests";

@@ -62,7 +62,7 @@ impl<'a, 'r> Turn<'a, 'r> {
     pub fn answer(&self, order: u32) -> Option<Result<(), ApiError>> {
         self.command_results.iter().find(|answer| answer.order == order).map(|answer| answer.result)
     }
-    /// Whether this call has a response to any command with an ID in `from..=to`.
+    /// Whether the upgrade tool or controller has just received a response to a command with an ID in `from..=to`.
     pub fn answers_any(&self, from: u32, to: u32) -> bool {
         self.command_results.iter().any(|answer| (from..=to).contains(&answer.order))
     }
@@ -75,8 +75,8 @@ impl<'a, 'r> Turn<'a, 'r> {
             None
         }
     }
-    /// Runs `says` and returns the wake-up conditions and reasons for waiting that it registers, as the `Part` of one
-    /// subtask (such as a drain). Conditions and reasons registered earlier are unchanged.
+    /// Runs `says` and returns the wake-up conditions and reasons for waiting that it registers. The returned `Part`
+    /// describes one subtask, such as a drain. Anything registered before this call is unchanged.
     pub fn apart(&mut self, says: impl FnOnce(&mut Self)) -> Part {
         let (wait, blocked) = (std::mem::take(&mut self.wait), std::mem::take(&mut self.orders.blocked));
         says(self);
@@ -97,8 +97,8 @@ impl<'a, 'r> Turn<'a, 'r> {
         self.wait = turn.wait;
         result
     }
-    /// Registers the cached wake-up conditions and reasons for waiting of a subtask, such as a drain. None may have
-    /// fired yet.
+    /// Registers a subtask's (such as a drain's) cached wake-up conditions and reasons for waiting. The caller must
+    /// ensure that none of the conditions has been met yet.
     #[inline]
     pub fn part(&mut self, part: &Part) {
         self.until(part.alarm().unwrap_or(Time::NEVER));
@@ -119,7 +119,7 @@ impl<'a, 'r> Turn<'a, 'r> {
     pub fn end(&mut self, unit: Unit, phase: StepPhase) {
         self.orders.end(unit, phase);
     }
-    /// Records that `unit` leaves its `current` phase and enters the `next` one, even if both are the same.
+    /// Records that `unit` (such as a node) leaves upgrade phase `current` and enters `next`, even if they are equal.
     pub(crate) fn change_phase(&mut self, unit: Unit, current: &mut Option<StepPhase>, next: Option<StepPhase>) {
         if let Some(left) = std::mem::replace(current, next) {
             self.end(unit, left);

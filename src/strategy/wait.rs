@@ -6,7 +6,7 @@ use crate::base::{Span, Time};
 use crate::world::ids::PodId;
 use crate::world::messages::reported::{Changes, Sight};
 
-/// The simulated clock's resolution, added to `now` to find the first poll time strictly after it.
+/// The simulated clock's resolution. Adding it to `now` finds the first poll time strictly after `now`.
 const SIMULATED_CLOCK_RESOLUTION: Span = Span::nanos(1);
 
 /// The schedule of a polling loop. Each scheduled poll time is called a tick.
@@ -24,11 +24,11 @@ pub struct Poll {
 pub struct Wait {
     /// Time at which the upgrade tool or controller is called even if nothing has changed.
     pub alarm: Option<Time>,
-    /// Polling loops, each with the state that it watches. After that state changes, the actor is called at the loop's
-    /// next tick. Other ticks are skipped, because the real tool would see nothing new.
+    /// The upgrade tool's or controller's polling loops, each with the cluster state that it watches. The tool is
+    /// called only at the first poll after that state changes, because other polls would see nothing new.
     pub polls: Vec<(Poll, Sight)>,
-    /// Cached wake-up conditions of subtasks, such as drains, that have not fired since the upgrade tool's previous
-    /// call.
+    /// Cached wake-up conditions of the upgrade tool's subtasks, such as drains. None of the conditions has been met
+    /// since the tool's previous call.
     pub parts: Vec<Part>,
 }
 
@@ -155,7 +155,7 @@ pub(super) struct WakeupSet {
 const POD_BLOOM_FILTER_U64_WORDS: usize = 8;
 
 /// Returns a pod's word index and bit mask in the Bloom-style filter of pods whose deletion a drain awaits.
-fn pod_filter_word_and_mask(pod: PodId) -> (usize, u64) {
+fn pod_bloom_filter_word_and_mask(pod: PodId) -> (usize, u64) {
     ((pod.0 / u64::BITS) as usize % POD_BLOOM_FILTER_U64_WORDS, 1 << (pod.0 % u64::BITS))
 }
 
@@ -183,7 +183,7 @@ impl WakeupSet {
     pub(super) fn wake_on_change(&mut self, poll: Poll, watched_changes: Sight) {
         match watched_changes {
             Sight::End(pod) => {
-                let (word, bit) = pod_filter_word_and_mask(pod);
+                let (word, bit) = pod_bloom_filter_word_and_mask(pod);
                 self.pod_bloom_filter[word] |= bit;
                 self.pod_deletion_polls.push((pod, poll));
             }
@@ -219,7 +219,7 @@ impl Part {
         let passes = |(word, bit): (usize, u64)| self.0.pod_bloom_filter[word] & bit != 0;
         changes.api
             || !self.0.other_polls.is_empty()
-            || changes.ended.iter().any(|pod| passes(pod_filter_word_and_mask(*pod)))
+            || changes.ended.iter().any(|pod| passes(pod_bloom_filter_word_and_mask(*pod)))
     }
 
     /// Returns the time at which this subtask (such as a drain) must run even if nothing in the cluster has changed.

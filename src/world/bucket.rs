@@ -8,7 +8,6 @@ use crate::base::{Span, Time};
 pub struct Bucket {
     /// Time to refill one token. Zero means no limit.
     refill_interval: Span,
-    /// Capacity of the bucket, in tokens.
     burst: u32,
     /// When the bucket will be full again.
     full_at: Time,

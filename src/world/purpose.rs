@@ -26,7 +26,7 @@ purposes! {
     ElectionTimeout,
     /// Which API server the load balancer picks for a new connection.
     ServerPick,
-    /// Client back-off and jitter.
+    /// Jitter of retry back-offs, such as for API reconnects and kubelet pod worker retries.
     Backoff,
     /// Delay from a commit until a watcher receives the event.
     WatchDelay,
@@ -72,9 +72,9 @@ purposes! {
     VolumeAttach,
     /// Time from kubelet start until the node is registered and Ready.
     NodeJoin,
-    /// Arrivals of client requests.
+    /// The number and send times of client requests.
     Arrivals,
-    /// Outcomes of client requests.
+    /// Whether each client request is answered or lost.
     Outcomes,
     /// How long a terminating pod takes to finish its in-flight requests.
     InFlight,
@@ -92,9 +92,9 @@ purposes! {
     ExitReport,
     /// A synthetic probe's overhead for starting a request and for recording its result.
     ProbeOverhead,
-    /// An operator's arbitrary choices, such as the time of the first poll or the next node to upgrade.
+    /// Arbitrary choices of an upgrade tool or controller, such as its first poll time or the next node to upgrade.
     Operator,
-    /// Time from the start of an operator's command until its first request.
+    /// Time from the start of an upgrade tool's command until its first request.
     CommandTime,
     /// Metric samples and polling times of a progressive delivery analysis.
     Analysis,

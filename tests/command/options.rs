@@ -392,13 +392,13 @@ fn every_run_option_has_an_env_var_in_each_command_that_shares_it() {
 
 #[test]
 fn every_alias_resolves_to_its_own_existing_name() {
-    // The table is private, so its rows are read from the source: `(ShowArg, "NAME", &["ALIAS", ...]),`.
+    // The table is private, so its rows are read from the source: `(Show, "NAME", &["ALIAS", ...]),`.
     let (_, table) = include_str!("../../src/cli/aliases.rs").split_once("ALIASES: &[").unwrap();
     let rows: Vec<&str> = table.lines().skip(1).take_while(|line| *line != "];").collect();
     assert!(rows.len() > 30, "{rows:?}");
     let dir = WorkingDir::new();
     for row in rows {
-        let command = row.trim().strip_prefix('(').unwrap().split_once("Arg, ").unwrap().0.to_lowercase();
+        let command = row.trim().strip_prefix('(').unwrap().split_once(", ").unwrap().0.to_lowercase();
         let names: Vec<&str> = row.split('"').skip(1).step_by(2).collect();
         let real = dir.run(&format!("{command} {}", names[0]), &[]);
         // A note on stderr would mean that the name is not exactly an existing one.

@@ -59,7 +59,7 @@ fn small_cluster_steps() -> Vec<Step> {
 /// The outcome of an upgrade that completes without losing requests.
 pub(crate) fn passing_outcome() -> Outcome {
     let sent = 1_204_331;
-    let mut outcome = super::base_outcome();
+    let mut outcome = super::empty_outcome();
     outcome.schema = 1;
     outcome.scenario = ScenarioId { name: "book-ch18".to_owned(), hash: "3f9a52c07be14d88".to_owned() };
     outcome.model_version = "1".to_owned();

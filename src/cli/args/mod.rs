@@ -48,12 +48,12 @@ pub(crate) struct Args {
     pub(crate) color: ColorMode,
 
     /// Print only the verdict and errors
-    #[arg(short, long, global = true, conflicts_with = "verbose", value_parser = switch_parser())]
+    #[arg(short, long, global = true, conflicts_with = "verbose", value_parser = on_off_flag_parser())]
     #[arg(env = "ROLLPROOF_QUIET", help_heading = GLOBAL_HEADING)]
     pub(crate) quiet: bool,
 
     /// Print more detail about the run on stderr
-    #[arg(short, long, global = true, value_parser = switch_parser())]
+    #[arg(short, long, global = true, value_parser = on_off_flag_parser())]
     #[arg(env = "ROLLPROOF_VERBOSE", help_heading = GLOBAL_HEADING)]
     pub(crate) verbose: bool,
 }
@@ -240,29 +240,29 @@ pub(crate) enum ColorMode {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum ListCategory {
     /// Cluster upgrade tools and procedures
-    #[value(aliases = aliases::category_aliases("strategies"))]
+    #[value(aliases = aliases::list_category_aliases("strategies"))]
     Strategies,
     /// Built-in scenarios, and those in ./scenarios
-    #[value(aliases = aliases::category_aliases("scenarios"))]
+    #[value(aliases = aliases::list_category_aliases("scenarios"))]
     Scenarios,
     /// Workload rollout tools, such as Argo Rollouts
-    #[value(aliases = aliases::category_aliases("rollouts"))]
+    #[value(aliases = aliases::list_category_aliases("rollouts"))]
     Rollouts,
     /// Failures that can be injected during an upgrade
-    #[value(aliases = aliases::category_aliases("faults"))]
+    #[value(aliases = aliases::list_category_aliases("faults"))]
     Faults,
     /// Other automation, such as autoscalers and node repair
-    #[value(aliases = aliases::category_aliases("actors"))]
+    #[value(aliases = aliases::list_category_aliases("actors"))]
     Actors,
     /// Properties an upgrade must preserve (alias: laws)
-    #[value(name = "invariants", aliases = aliases::category_aliases("invariants"))]
+    #[value(name = "invariants", aliases = aliases::list_category_aliases("invariants"))]
     Laws,
     /// Report formats for --write
-    #[value(aliases = aliases::category_aliases("formats"))]
+    #[value(aliases = aliases::list_category_aliases("formats"))]
     Formats,
 }
 
 /// Value parser for an on/off option, whose variable may be `1`, `true`, `yes`, `on` or their opposites.
-pub(crate) fn switch_parser() -> BoolishValueParser {
+pub(crate) fn on_off_flag_parser() -> BoolishValueParser {
     BoolishValueParser::new()
 }

@@ -8,7 +8,7 @@ use rollproof::prove::ask::{FAULTS_MAX, SEEDS_MAX};
 use rollproof::report::compare_formats::ComparisonFormat;
 use rollproof::report::formats::Format;
 
-use super::{KUBE_CONTEXT_ENV_VAR, SET_OPTION_ENV_VAR, switch_parser};
+use super::{KUBE_CONTEXT_ENV_VAR, SET_OPTION_ENV_VAR, on_off_flag_parser};
 use crate::cli::values;
 
 pub(super) const SCENARIO_HEADING: &str = "Scenario options";
@@ -31,7 +31,7 @@ pub(crate) struct ManifestSources {
     pub(crate) context: Option<String>,
 
     /// Render each directory that is a kustomization or a Helm chart with your kustomize or helm; never enables plugins
-    #[arg(long, env = "ROLLPROOF_RENDER", value_parser = switch_parser(), help_heading = INPUT_HEADING)]
+    #[arg(long, env = "ROLLPROOF_RENDER", value_parser = on_off_flag_parser(), help_heading = INPUT_HEADING)]
     pub(crate) render: bool,
 
     /// TOML file with request rates, start-up times and other facts that replace assumptions about the manifests (see
@@ -93,7 +93,7 @@ pub(crate) struct ScenarioArgs {
     pub(crate) accept: Vec<String>,
 
     /// Exit 3 (UNDECIDED) if the verdict depends on a value that the input does not give
-    #[arg(long, env = "ROLLPROOF_STRICT", value_parser = switch_parser(), help_heading = VERDICT_HEADING)]
+    #[arg(long, env = "ROLLPROOF_STRICT", value_parser = on_off_flag_parser(), help_heading = VERDICT_HEADING)]
     pub(crate) strict: bool,
 }
 
@@ -122,7 +122,7 @@ pub(crate) struct RunArgs {
     pub(crate) out: PathBuf,
 
     /// Print the result without writing any files
-    #[arg(long, conflicts_with = "write", value_parser = switch_parser())]
+    #[arg(long, conflicts_with = "write", value_parser = on_off_flag_parser())]
     #[arg(env = "ROLLPROOF_NO_OUT", help_heading = FILE_HEADING)]
     pub(crate) no_out: bool,
 }

@@ -35,7 +35,7 @@ pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &m
     if !plan.warnings.is_empty() {
         terminal.print_note(&format!("{:#}", plan.warnings));
     }
-    // Reject output paths that already exist before starting the search.
+    // Fail before the search for fixes starts if the `--apply` or `--patch` output path already exists.
     options.apply.iter().chain(&options.patch).try_for_each(|path| init::check_not_exists(path))?;
     let manifests = source.as_manifests();
     if options.patch.is_some() && manifests.is_none() {
@@ -81,8 +81,8 @@ struct AdviceJsonOutput<'a> {
     patch: Option<&'a Delivery<'a>>,
 }
 
-/// Writes the files and prints the result. The verdict is for the written patch, or else for the scenario with all
-/// suggested changes.
+/// Writes the suggested fixes to files and prints them. The verdict is for the manifest patch if one is written, or
+/// else for the scenario with all suggested changes.
 fn write_fixes_and_print_advice(
     args: &Args,
     options: &AdviseArgs,
@@ -153,7 +153,7 @@ fn fixed_scenario_text(source: &ScenarioSource, advice: &Advice) -> String {
     original.map_or_else(|| advice.document.clone(), |text| fixed_scenario::of_file(&text, advice))
 }
 
-/// The next step after a refuted run: the `advise` command for the same input.
+/// Returns the `rollproof advise` command for the same input, which is suggested after a failed simulation run.
 pub(crate) fn suggested_advise_command_line(scenario_args: &crate::cli::args::ScenarioArgs) -> Vec<String> {
     let mut words = ["rollproof", "advise"].map(str::to_owned).to_vec();
     words.extend(crate::cli::input::plan::input_and_override_args(scenario_args));
@@ -165,8 +165,8 @@ pub(crate) fn suggested_advise_command_line(scenario_args: &crate::cli::args::Sc
     words
 }
 
-/// Suggests fixes for a refuted run, tested on its seed. Returns nothing for a run of more than `SHORT_RUN` events, to
-/// avoid a long wait. Errors are ignored, because the result is already final.
+/// Suggests fixes for a failed simulation run, tested on its seed. Returns nothing for a run of more than `SHORT_RUN`
+/// events, to avoid a long wait. Errors are ignored, because the run's verdict is already final.
 pub(crate) fn suggest_fixes(scenario: &Scenario, seed: u64, events: u64, terminal: &Terminal) -> Vec<String> {
     if events > SHORT_RUN {
         return Vec::new();

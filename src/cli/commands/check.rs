@@ -21,7 +21,7 @@ pub(crate) fn run_check_command(args: &Args, check: &CheckArgs, terminal: &mut T
         terminal.print_note(&format!("{:#}", plan.warnings));
     }
     grid::expand(&plan, &Request::default()).map_err(super::compare::invalid_scenario_failure)?;
-    // One seed is enough: whether the pods fit on the nodes hardly depends on the seed.
+    // Check that the pods fit on the nodes by setting up a simulation. One seed is enough, as the seed hardly matters.
     sim::Simulation::new(&plan, 1, false).map_err(|error| single_run_error_to_failure(&error, 1))?;
     if check.resolved {
         terminal.print(scenario::resolved(&plan))?;
@@ -43,7 +43,7 @@ pub(crate) fn run_check_command(args: &Args, check: &CheckArgs, terminal: &mut T
     Ok(Exit::Success)
 }
 
-/// The first line of the output, which counts the warnings (printed on stderr) and the findings (printed below it).
+/// Returns the headline of `rollproof check`, which counts the input warnings and the risky settings (findings).
 fn warning_count_summary(warning_count: usize, finding_count: usize) -> String {
     let counts = [(warning_count, "warning"), (finding_count, "finding")];
     let some = counts.into_iter().filter(|(count, _)| *count > 0);
@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn headline_counts_warnings_and_findings() {
+    fn check_summary_counts_warnings_and_findings() {
         assert_eq!(warning_count_summary(0, 0), "no problems found");
         assert_eq!(warning_count_summary(0, 1), "valid scenario, with 1 finding");
         assert_eq!(warning_count_summary(2, 3), "valid scenario, with 2 warnings and 3 findings");

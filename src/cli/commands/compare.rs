@@ -30,7 +30,7 @@ use crate::cli::storage::journal::FileJournal;
 use crate::cli::storage::shard::{self, MergedShards};
 
 /// The subdirectory of a comparison's results that holds each variant's scenario file.
-const VARIANTS_DIR: &str = "variants";
+const VARIANT_TOML_DIR: &str = "variants";
 
 struct ScenarioAndVariants {
     base: Scenario,
@@ -39,11 +39,11 @@ struct ScenarioAndVariants {
 }
 
 pub(crate) fn run_compare_command(args: &Args, flags: &CompareArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
-    compare_resuming_shards(args, flags, None, terminal)
+    run_compare_with_shard_results(args, flags, None, terminal)
 }
 
 /// Runs `rollproof compare`, reusing the runs in `shards`, which separate `--shard` processes computed.
-pub(crate) fn compare_resuming_shards(
+pub(crate) fn run_compare_with_shard_results(
     args: &Args,
     flags: &CompareArgs,
     shards: Option<MergedShards<Drawn>>,
@@ -85,7 +85,7 @@ pub(crate) fn compare_resuming_shards(
     found.settings.clone_from(&flags.plan.overrides);
     found.command = reproduce_command(flags);
     let written = journal.ensure_writes_succeeded().and(folder).and_then(|folder| {
-        write_reports(&folder, &found, flags)?;
+        write_compare_reports(&folder, &found, flags)?;
         index::update_results_index(&flags.out)?;
         let paths = flags.write.iter().map(|format| folder.path().join(format.file));
         for path in std::iter::once(folder.path().to_owned()).chain(paths) {
@@ -141,7 +141,7 @@ fn run_with_progress_and_journal<R>(
     run(&mut Work { jobs, progress: &progress, stop, over: &|| false, journal }).map_err(Failure::from)
 }
 
-/// Identifies a comparison by everything that its runs depend on, as one line of JSON.
+/// Returns one line of JSON with everything that the runs of `rollproof compare` depend on, to identify the command.
 fn comparison_identity_json(base: &Scenario, variants: &[Variant], flags: &CompareArgs) -> String {
     let plans = variants.iter().map(|variant| (variant.name.as_str(), variant.plan.hash.as_str())).collect_vec();
     let mut question = json!({
@@ -186,17 +186,17 @@ fn load_variants(flags: &CompareArgs, terminal: &Terminal) -> Result<ScenarioAnd
     let source = ScenarioSource::resolve(&flags.plan, terminal)?;
     let mut request = Request::default();
     (request.strategies, request.vary, request.load) = (flags.strategies.clone(), flags.vary.clone(), flags.plan.load);
-    // `--load` applies to the variants' own request rates, and `--strategies` takes precedence over `--strategy`.
+    // Drop `--load` from the base scenario, as it scales each variant's own rates. `--strategies` beats `--strategy`.
     let strategy = flags.plan.strategy.clone().filter(|_| flags.strategies.is_empty());
     let mut plan = ScenarioArgs { load: None, strategy, ..flags.plan.clone() };
-    // A single runbook with `--vary` is the strategy of every variant. Otherwise each runbook is a variant.
+    // Make each runbook a variant to compare, unless one runbook is given with `--vary` and without `--strategies`.
     if !flags.strategies.is_empty() || plan.runbook.len() > 1 || flags.vary.is_empty() {
         request.runbooks =
             plan.runbook.drain(..).map(|path| runbook::read_file_or_builtin(&path)).collect::<Result<_, _>>()?;
         request.strategies.retain(|name| request.runbooks.is_empty() || name != RUNBOOK_STRATEGY.entry.name);
     }
     let base = source.scenario(&plan).or_else(|failure| {
-        // Set the strategy's `--set` overrides aside and retry: they may be meant for the strategy of a variant.
+        // Load the scenario again without `--set strategy.*` overrides, which may be meant for a variant's strategy.
         (request.strategy_settings, plan.overrides) =
             plan.overrides.drain(..).partition(|it| is_strategy_setting_override(it));
         match request.strategy_settings.is_empty() {
@@ -230,8 +230,8 @@ fn is_strategy_setting_override(override_text: &str) -> bool {
 
 fn variants_recorded_in_shards(shards: &MergedShards<Drawn>) -> Result<ScenarioAndVariants, Failure> {
     let (base, plans) = shards.base_scenario_and_variants()?;
-    // Shards of earlier releases do not record how the variants were derived, but their options list the variant names.
-    let question: serde_json::Value = serde_json::from_str(shards.request_key_json()).unwrap_or_default();
+    // Take the variant names from the options of the `--shard` results, because older releases record them only there.
+    let question: serde_json::Value = serde_json::from_str(shards.command_identity_json()).unwrap_or_default();
     let name = |index: usize| question["plans"][index][0].as_str().unwrap_or_default().to_owned();
     let variants = plans.iter().enumerate().map(|(index, plan)| Variant { name: name(index), plan: plan.clone() });
     Ok(ScenarioAndVariants {
@@ -242,7 +242,7 @@ fn variants_recorded_in_shards(shards: &MergedShards<Drawn>) -> Result<ScenarioA
 }
 
 /// Writes the comparison's result files. `result.json` comes last, so that it exists only if all other files do.
-fn write_reports(folder: &OutputDir, comparison: &Comparison, flags: &CompareArgs) -> Result<(), Failure> {
+fn write_compare_reports(folder: &OutputDir, comparison: &Comparison, flags: &CompareArgs) -> Result<(), Failure> {
     let defect = |error: DrawError| Failure::Internal { message: error.to_string(), seed: None };
     let chart = |name: &str, svg: Result<String, DrawError>, png: Result<Vec<u8>, DrawError>| {
         folder.write(&format!("{name}.svg"), svg.map_err(defect)?.as_bytes())?;
@@ -257,7 +257,7 @@ fn write_reports(folder: &OutputDir, comparison: &Comparison, flags: &CompareArg
     if let Some(pictures) = Pictures::of_comparison(comparison) {
         chart("sweep", pictures.svg(), pictures.png())?;
     }
-    let variants = OutputDir::create_subdir(folder.path(), VARIANTS_DIR)?;
+    let variants = OutputDir::create_subdir(folder.path(), VARIANT_TOML_DIR)?;
     for (index, row) in comparison.rows.iter().enumerate() {
         variants.write(&format!("{:02}-{}.toml", index + 1, scenario_slug(&row.label)), row.document.as_bytes())?;
     }

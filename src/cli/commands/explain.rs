@@ -57,7 +57,7 @@ pub(crate) fn run_explain_command(
     let mut reasons = finished.outcome.reasons.clone();
     // Skip caveats (input that is not simulated, assumed values), because they have no chain of events to explain.
     reasons.retain(|reason| !reason.is_caveat());
-    // A counterexample has a short time limit, so reaching it is irrelevant if an invariant was also violated.
+    // If an invariant was violated, omit the "time limit reached" reason: a saved failing run has a short time limit.
     if reasons.iter().any(|reason| reason.law != LIMIT) {
         reasons.retain(|reason| reason.law != LIMIT);
     }

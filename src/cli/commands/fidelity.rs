@@ -54,7 +54,7 @@ pub(crate) fn run_fidelity_command(
     let found = fidelity::compare(&cases, public, work).map_err(simulation_error_to_cli_failure)?;
     drop(progress);
     let written = OutputDir::create_subdir(&options.out, "fidelity").and_then(|folder| {
-        write_reports(&folder, &found)?;
+        write_fidelity_files(&folder, &found)?;
         terminal.print_note(&format!("written: {}", escaped(&folder.path().to_string_lossy())));
         Ok(())
     });
@@ -69,7 +69,7 @@ pub(crate) fn run_fidelity_command(
 
 /// Reads the measurements in `files`, or the built-in ones if `files` is empty.
 fn read_measurements(files: &[std::path::PathBuf]) -> Result<Vec<Line>, Unreadable> {
-    let given = files.iter().map(|path| (path_string(path), read_file(path)));
+    let given = files.iter().map(|path| (path_lossy_string(path), read_file(path)));
     let own = fidelity::bundled().map(|(name, text)| (name.to_owned(), Ok(text.to_owned())));
     let texts: Vec<(String, Result<String, Problem>)> =
         if files.is_empty() { own.collect_vec() } else { given.collect_vec() };
@@ -83,13 +83,17 @@ fn read_measurements(files: &[std::path::PathBuf]) -> Result<Vec<Line>, Unreadab
     if problems.is_empty() { Ok(lines) } else { Err(Unreadable(problems)) }
 }
 
-fn path_string(path: &Path) -> String {
+fn path_lossy_string(path: &Path) -> String {
     path.to_string_lossy().into_owned()
 }
 
 fn read_file(path: &Path) -> Result<String, Problem> {
     let problem = |what: String| {
-        Problem::new(&path_string(path), what, "pass a readable file of measurements, with one JSON object per line")
+        Problem::new(
+            &path_lossy_string(path),
+            what,
+            "pass a readable file of measurements, with one JSON object per line",
+        )
     };
     read_text(path).map_err(problem)
 }
@@ -111,7 +115,7 @@ fn simulation_error_to_cli_failure(failed: Failed) -> Failure {
 }
 
 /// Writes the charts and reports. `result.json` comes last, so that it exists only if all other files do.
-fn write_reports(folder: &OutputDir, found: &Found) -> Result<(), Failure> {
+fn write_fidelity_files(folder: &OutputDir, found: &Found) -> Result<(), Failure> {
     let defect = |error: fidelity_plot::DrawError| Failure::Internal { message: error.to_string(), seed: None };
     for family in &found.families {
         let svg = fidelity_plot::svg(family).map_err(defect)?;

@@ -13,12 +13,12 @@ use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::{OutputDir, path_is_taken};
 
 /// The starter scenario, with the most commonly changed keys. `tests/command/cli.rs` checks the claims in its comments.
-const STARTER_SCENARIO: &str = include_str!("first.toml");
+const STARTER_SCENARIO_TOML: &str = include_str!("first.toml");
 
 /// Writes or prints the starter scenario, and suggests the next command.
 pub(crate) fn run_init_command(options: &InitArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let text = match &options.from {
-        None => STARTER_SCENARIO,
+        None => STARTER_SCENARIO_TOML,
         Some(name) => match shipped::find(name) {
             Some(one) => one.text,
             None => {

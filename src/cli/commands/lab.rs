@@ -10,7 +10,7 @@ use super::{lab_start, lab_status};
 use crate::cli::args::{Args, LabAction, LabArgs, OutputFormat};
 use crate::cli::exit::{Exit, Failure, search_error_to_failure};
 use crate::cli::input::lab_folder;
-use crate::cli::input::student_dir::{self, ClaimedLabIdentity, HINT_COUNT_FILE};
+use crate::cli::input::student_dir::{self, ClaimedLabIdentity, LAB_HINT_COUNT_FILE};
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::OutputDir;
 
@@ -73,7 +73,7 @@ fn grade_student_dir(
         }
     };
     terminal.print(&match format {
-        OutputFormat::Text => lab_text::render_grade(&lab, &grade, dir, terminal.color_and_width()),
+        OutputFormat::Text => lab_text::render_lab_grade(&lab, &grade, dir, terminal.color_and_width()),
         OutputFormat::Json => json::render(&lab_json::lab_grade_json(&lab, &grade)),
     })?;
     Ok(if grade.passed() { Exit::Success } else { Exit::CheckFailed })
@@ -126,7 +126,7 @@ fn show_hint(
         (OutputFormat::Text, None) => "This lab has no hints.\n".to_owned(),
         (OutputFormat::Json, _) => json::render(&lab_json::hint((number, total), hint.as_deref().unwrap_or_default())),
     })?;
-    OutputDir::from_path_unchecked(dir).write(HINT_COUNT_FILE, format!("{number}\n").as_bytes())
+    OutputDir::from_path_unchecked(dir).write(LAB_HINT_COUNT_FILE, format!("{number}\n").as_bytes())
 }
 
 /// Tests the labs and prints their reference solutions. Exits 1 if any lab has a defect.
@@ -143,7 +143,7 @@ fn show_solutions(lab_argument: Option<&Path>, format: OutputFormat, terminal: &
         reviewed.push(LabWithDefects { lab, defects });
     }
     terminal.print(&match format {
-        OutputFormat::Text => lab_text::render_solutions(&reviewed, terminal.color_and_width()),
+        OutputFormat::Text => lab_text::render_lab_solutions(&reviewed, terminal.color_and_width()),
         OutputFormat::Json => json::render(&lab_json::lab_solutions_json(&reviewed)),
     })?;
     Ok(if reviewed.iter().all(|one| one.defects.is_empty()) { Exit::Success } else { Exit::CheckFailed })

@@ -69,7 +69,7 @@ pub(super) fn set_up_student_dirs(
     }
 }
 
-/// Finds the files that `dir` lacks. A student's work is never overwritten.
+/// Finds the starting files of a lab exercise that the student's directory `dir` lacks. Existing work is kept.
 fn plan_student_dir_setup(dir: PathBuf, lab: &LabDefinition) -> Result<StudentDirSetup, Failure> {
     let claim = ClaimedLabIdentity::read(&dir)?;
     if let Some(other) = claim.as_ref().filter(|claim| claim.lab != lab.name) {

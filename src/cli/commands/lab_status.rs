@@ -22,7 +22,7 @@ use crate::cli::input::student_dir::{self, ClaimedLabIdentity};
 use crate::cli::output::progress::CountProgress;
 use crate::cli::output::terminal::Terminal;
 
-/// How many levels below a student's directory are searched for labs.
+/// Maximum number of directory levels below a student's directory that are searched for lab exercises.
 const MAX_LAB_SEARCH_DEPTH: usize = 8;
 /// The extensions of submissions that must be extracted before they can be graded.
 const ARCHIVE_EXTENSIONS: [&str; 6] = ["zip", "tar", "gz", "tgz", "7z", "rar"];
@@ -35,8 +35,8 @@ enum SubmissionSearchResult {
     Ungradable(PathBuf, String),
 }
 
-/// Prints the status of the labs in `dir`, which is the directory of one lab, one student or a whole class.
-/// `arguments` name the teacher's own labs.
+/// Prints the status of the lab exercises in `dir`, the directory of one exercise, one student or a whole class.
+/// `arguments` name the teacher's custom exercises.
 pub(super) fn print_class_progress(
     dir: &Path,
     arguments: &[PathBuf],
@@ -71,7 +71,7 @@ pub(super) fn print_class_progress(
     })
 }
 
-/// Finds the labs under `class_dir`. Every subdirectory and archive in it yields at least one result.
+/// Finds students' lab exercises under `class_dir`. Every subdirectory and archive yields at least one result.
 fn find_student_submissions(class_dir: &Path) -> Result<Vec<SubmissionSearchResult>, Failure> {
     if ClaimedLabIdentity::read(class_dir).is_ok_and(|claim| claim.is_some()) {
         return Ok(vec![SubmissionSearchResult::LabDir(class_dir.to_owned())]);
@@ -90,7 +90,7 @@ fn find_student_submissions(class_dir: &Path) -> Result<Vec<SubmissionSearchResu
     Ok(found)
 }
 
-/// Searches `depth_left` levels below `path`. `visited` keeps symbolic links from leading to a directory twice.
+/// Finds students' lab exercises up to `depth_left` levels below `path`. `visited` prevents repeats through symlinks.
 fn collect_submissions_under(
     path: &Path,
     depth_left: usize,
@@ -135,7 +135,7 @@ fn looks_like_lab(dir: &Path) -> bool {
         || student_dir::find_misnamed_file(dir, SCENARIO_FILE).is_some()
 }
 
-/// The row for `student_path`, which lies in the class directory `class_dir`, before its lab is known.
+/// Returns an ungraded row of the class progress table for `student_path`, which lies in `class_dir`.
 fn ungraded_status_row(class_dir: &Path, student_path: &Path) -> StudentProgressRow {
     let inner = student_path.strip_prefix(class_dir).unwrap_or(student_path);
     let names = inner.iter().map(|part| part.to_string_lossy().into_owned()).collect_vec();
@@ -150,7 +150,7 @@ fn ungraded_status_row(class_dir: &Path, student_path: &Path) -> StudentProgress
     StudentProgressRow { progress, name: None, title: String::new(), first_edition: false, problem: None }
 }
 
-/// Grades one directory. A problem with it is recorded in its row, and does not stop the other checks.
+/// Grades one student's lab exercise. An invalid directory is noted in its status row and stops no other grading.
 fn grade_into_status_row(
     mut row: StudentProgressRow,
     folder: &Path,

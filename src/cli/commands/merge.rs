@@ -8,17 +8,17 @@ use crate::base::Collect;
 use rollproof::report::formats::reproduce;
 use rollproof::report::safe::escaped;
 
-use super::compare::compare_resuming_shards;
-use super::prove::prove_resuming_shards;
+use super::compare::run_compare_with_shard_results;
+use super::prove::run_prove_with_shard_results;
 use crate::cli::args::{Args, Command, MergeArgs};
 use crate::cli::environment::parse_args_ignoring_env;
 use crate::cli::exit::{Exit, Failure};
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::shard::{
-    self, CompletedShard, MergedShards, SHARD_METADATA_FILE, describe_request_difference,
+    self, CompletedShard, MergedShards, SHARD_METADATA_FILE, describe_shard_options_difference,
 };
 
-/// Checks that the shards are complete and belong together, then resumes their command from their results.
+/// Checks that the results of all `--shard` processes are present and match, then resumes their command from them.
 pub(crate) fn run_merge_command(args: &Args, options: &MergeArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let parts = shard::find_completed_shards(&options.parts)?;
     let Some(first) = parts.first() else {
@@ -39,15 +39,17 @@ pub(crate) fn run_merge_command(args: &Args, options: &MergeArgs, terminal: &mut
     words.extend(["--out".to_owned(), options.out.to_string_lossy().into_owned()]);
     words.extend(options.jobs.map(|jobs| format!("--jobs={jobs}")));
     match parse_args_ignoring_env(words).map(|stored| stored.command) {
-        Ok(Command::Prove(prove)) => prove_resuming_shards(args, &prove, Some(MergedShards::merge(&parts)?), terminal),
+        Ok(Command::Prove(prove)) => {
+            run_prove_with_shard_results(args, &prove, Some(MergedShards::merge(&parts)?), terminal)
+        }
         Ok(Command::Compare(compare)) => {
-            compare_resuming_shards(args, &compare, Some(MergedShards::merge(&parts)?), terminal)
+            run_compare_with_shard_results(args, &compare, Some(MergedShards::merge(&parts)?), terminal)
         }
         Ok(_) | Err(_) => Err(shard::damaged_shard_error(&first.folder.join(SHARD_METADATA_FILE))),
     }
 }
 
-/// If any shards are missing, an error message that lists them and gives the command to run the first missing shard.
+/// If a `--shard` process's results are missing, returns an error listing those shards and how to run the first.
 fn missing_shards_error(parts: &[CompletedShard]) -> Option<String> {
     let first = parts.first()?;
     let there = parts.iter().map(|part| part.metadata.part).collect_set();
@@ -67,7 +69,7 @@ fn missing_shards_error(parts: &[CompletedShard]) -> Option<String> {
 fn shard_mismatch_message(first: &CompletedShard, other: &CompletedShard) -> String {
     let why = match first.request_key == other.request_key {
         true => format!("the total shard counts differ ({} and {})", first.metadata.of, other.metadata.of),
-        false => describe_request_difference(&first.request_key, &other.request_key),
+        false => describe_shard_options_difference(&first.request_key, &other.request_key),
     };
     format!(
         "error: cannot merge shards `{}` and `{}`: {why}\n  help: all shards must use the same scenario, options, \

@@ -28,7 +28,7 @@ const KUSTOMIZATION_FILE_NAMES: [&str; 3] = ["kustomization.yaml", "kustomizatio
 const KUSTOMIZE_FIELDS_AFTER_COMPONENTS: [&str; 6] =
     ["namePrefix", "nameSuffix", "patches", "replicas", "replacements", "transformers"];
 
-fn patched_import_failure(error: &dyn std::fmt::Display) -> Failure {
+fn patched_manifest_import_error(error: &dyn std::fmt::Display) -> Failure {
     Failure::Internal { message: format!("the patched manifests cannot be imported: {error}"), seed: None }
 }
 
@@ -38,7 +38,8 @@ pub(crate) fn patch_from_advice(
     scenario: &Scenario,
     manifests: &ImportedManifests,
 ) -> Result<Patch, Failure> {
-    Patch::new(advice, scenario, &manifests.files, &manifests.options).map_err(|error| patched_import_failure(&error))
+    Patch::new(advice, scenario, &manifests.files, &manifests.options)
+        .map_err(|error| patched_manifest_import_error(&error))
 }
 
 pub(crate) fn simulate_patched_manifests(
@@ -48,24 +49,24 @@ pub(crate) fn simulate_patched_manifests(
     seeds: u64,
     work: &mut Work<'_>,
 ) -> Result<Verified, Failure> {
-    let imported = patch.import(&manifests.options).map_err(|it| patched_import_failure(&it))?;
+    let imported = patch.import(&manifests.options).map_err(|it| patched_manifest_import_error(&it))?;
     let mut scenario_args = scenario_args.clone();
     // Drop `--set` overrides of keys that the patch changes, because they describe the manifests before the patch.
     let is_patched =
         |set: &String| set.split_once('=').is_some_and(|(path, _)| patch.included.iter().any(|it| it == path.trim()));
     scenario_args.overrides.retain(|set| !is_patched(set));
-    // Set the `--accept` ids aside: the patch may remove the unsimulated input they name, which would make them
-    // unknown.
+    // Remove the `--accept` ids for now. Each names input that is not simulated, and would be an unknown id if the
+    // patch removes that input.
     let accept = std::mem::take(&mut scenario_args.accept);
     let source = ScenarioSource::Manifests(Box::new(ImportedManifests {
         imported,
         files: Default::default(),
         options: manifests.options.clone(),
     }));
-    let patched = source.scenario(&scenario_args).map_err(|it| patched_import_failure(&it))?;
+    let patched = source.scenario(&scenario_args).map_err(|it| patched_manifest_import_error(&it))?;
     let still_open = |id: &String| patched.gaps.iter().any(|gap| gap.id == *id);
     let accept = accept.into_iter().filter(still_open).collect_vec();
-    let patched = patched.accepting(&accept).map_err(|it| patched_import_failure(&it))?;
+    let patched = patched.accepting(&accept).map_err(|it| patched_manifest_import_error(&it))?;
     patch.verify(&patched, seeds, work).map_err(search_error_to_failure)
 }
 

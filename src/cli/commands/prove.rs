@@ -39,11 +39,11 @@ const COUNTEREXAMPLE_FILE: &str = "counterexample.toml";
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 pub(crate) fn run_prove_command(args: &Args, options: &ProveArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
-    prove_resuming_shards(args, options, None, terminal)
+    run_prove_with_shard_results(args, options, None, terminal)
 }
 
 /// Runs `rollproof prove`, reusing the runs in `merged_shards`, which separate `--shard` processes computed.
-pub(crate) fn prove_resuming_shards(
+pub(crate) fn run_prove_with_shard_results(
     args: &Args,
     options: &ProveArgs,
     merged_shards: Option<MergedShards<StoredRunBatch>>,
@@ -88,7 +88,7 @@ pub(crate) fn prove_resuming_shards(
     if let Some(mtbf) = options.mtbf {
         proof.risks.assume(FailureRate::MtbfS(mtbf.as_secs_f64()));
     }
-    // Suggest fixes only for a counterexample without faults. Otherwise the fix depends on the fault.
+    // Suggest fixes only if the failing run had no injected faults, because a fix would otherwise depend on the fault.
     if let Some(found) = proof.counterexample.as_ref().filter(|found| found.faults == 0) {
         let tally = &proof.stages[0].tally;
         let of_one = tally.events / tally.runs.max(1);
@@ -113,7 +113,7 @@ pub(crate) fn prove_resuming_shards(
     Ok(judged.exit)
 }
 
-/// Writes the result directory, and returns the command that replays its counterexample.
+/// Writes the result directory of `rollproof prove`, and returns the command that replays the failing run found.
 fn write_result_dir(
     folder: &OutputDir,
     scenario: &Scenario,
@@ -130,7 +130,7 @@ fn write_result_dir(
     };
     write_extra_formats(folder, &options.write, Found::Proof(proof), origin)?;
     let plain = Style { color: false, command: replay_command(folder, proof) };
-    write_reports(folder, proof, &plain)?;
+    write_proof_reports(folder, proof, &plain)?;
     index::update_results_index(&options.out)?;
     terminal.print_note(&format!("written: {}", escaped(&folder.path().to_string_lossy())));
     Ok(plain.command)
@@ -144,7 +144,7 @@ fn unknown_name_failure(error: &dyn std::fmt::Display, suggestion: Option<&str>,
     Failure::Input(format!("error: {}\n  help: {help}", escaped(&error.to_string())))
 }
 
-/// Resolves the names and sets of `--kinds`.
+/// Resolves the values of `--kinds`, each a fault kind or a named set of them, to fault kinds.
 pub(crate) fn parse_fault_kinds(names: &[String]) -> Result<Vec<&'static FaultEntry>, Failure> {
     ask::kinds(names).map_err(|error| unknown_name_failure(&error, error.nearest, "faults"))
 }
@@ -216,7 +216,7 @@ fn run_proof_search(
     let progress = StageProgress::new(terminal.shows_progress());
     let stages = ProofProgressTotals::for_proof(request);
     let told = |what: &str, done, of| {
-        let (what, done, of) = stages.progress_with_expected_total(what, done, of);
+        let (what, done, of) = stages.progress_with_expected_run_total(what, done, of);
         progress.set_stage_progress(what, done, of);
     };
     let journal = &mut RefutationNotifyingJournal { journal, progress_bar: &progress };
@@ -225,7 +225,7 @@ fn run_proof_search(
     let jobs = options.jobs.unwrap_or_default() as usize;
     let (stop, done) = (AtomicBool::new(false), AtomicBool::new(false));
     std::thread::scope(|scope| {
-        // Runs poll a single stop flag, which this thread sets on Ctrl-C or when the time budget expires.
+        // Simulation runs poll a single stop flag. This thread sets it on Ctrl-C or when the wall-clock budget expires.
         scope.spawn(|| {
             while !done.load(Ordering::Relaxed) {
                 stop.fetch_or(interrupt.is_set() || over(), Ordering::Relaxed);
@@ -252,7 +252,7 @@ fn replay_command(folder: &OutputDir, proof: &Proof) -> Vec<String> {
     ["rollproof", "run", &file.to_string_lossy(), "--seed", &found.seed.to_string()].map(str::to_owned).to_vec()
 }
 
-/// The command that repeats this proof. `scenario_args` holds the arguments that select the scenario.
+/// Returns the `rollproof prove` command that repeats this search. `scenario_args` select the scenario.
 fn prove_command_line(scenario_args: &[String], options: &ProveArgs) -> Vec<String> {
     let mut words = vec!["rollproof".to_owned(), "prove".to_owned()];
     words.extend_from_slice(scenario_args);
@@ -281,7 +281,7 @@ fn prove_command_line(scenario_args: &[String], options: &ProveArgs) -> Vec<Stri
 
 /// Writes the counterexample, report and charts. `result.json` comes last, so that it exists only if all other files
 /// do.
-fn write_reports(folder: &OutputDir, proof: &Proof, style: &Style) -> Result<(), Failure> {
+fn write_proof_reports(folder: &OutputDir, proof: &Proof, style: &Style) -> Result<(), Failure> {
     if let Some(found) = &proof.counterexample {
         folder.write(COUNTEREXAMPLE_FILE, found.scenario.as_bytes())?;
     }

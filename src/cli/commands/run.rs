@@ -20,7 +20,7 @@ use crate::cli::storage::files::{OutputDir, write_extra_formats};
 use crate::cli::storage::index;
 
 /// Above this many pods, tracing is off unless `--write` is given. At about 2 KB per pod, a trace would take gigabytes.
-const MAX_TRACED_PODS: u64 = 500_000;
+const MAX_PODS_FOR_TRACING: u64 = 500_000;
 
 pub(crate) fn simulate_and_report_one_seed(
     args: &Args,
@@ -44,9 +44,9 @@ pub(crate) fn simulate_and_report_one_seed(
         ));
     }
     let pods: u64 = plan.spec.apps.iter().map(|app| u64::from(app.replicas)).sum();
-    let trace = pods <= MAX_TRACED_PODS || !run.write.is_empty();
+    let trace = pods <= MAX_PODS_FOR_TRACING || !run.write.is_empty();
     if !trace {
-        let most = rollproof::report::figures::count(MAX_TRACED_PODS);
+        let most = rollproof::report::figures::count(MAX_PODS_FOR_TRACING);
         terminal.print_note(&format!(
             "note: event tracing is off above {most} pods, so the report has no causal chains or charts"
         ));
@@ -95,7 +95,7 @@ fn write_result_dir(
     let command = run_command_line(&words, run.seed);
     let origin = Origin { path: &plan::scenario_path_for_reports(&run.plan, &folder), command: &reproduce(&command) };
     write_extra_formats(&folder, &run.write, Found::Run(&finished.outcome, finished.trace.as_ref()), origin)?;
-    write_reports(&folder, finished, &scenario::document(scenario))?;
+    write_run_reports(&folder, finished, &scenario::document(scenario))?;
     index::update_results_index(&run.out)?;
     terminal.print_note(&format!("written: {}", escape_for_terminal(&folder.path().to_string_lossy())));
     Ok(command)
@@ -119,7 +119,7 @@ pub(crate) fn single_run_error_to_failure(error: &sim::InternalError, seed: u64)
 }
 
 /// Writes the scenario, report and timeline. `result.json` comes last, so that it exists only if all other files do.
-fn write_reports(folder: &OutputDir, finished: &sim::Finished, document: &str) -> Result<(), Failure> {
+fn write_run_reports(folder: &OutputDir, finished: &sim::Finished, document: &str) -> Result<(), Failure> {
     folder.write(plan::SAVED_SCENARIO_FILE, document.as_bytes())?;
     let (outcome, trace) = (&finished.outcome, finished.trace.as_ref());
     // The report's command refers to the saved scenario, so it still works if the result directory is moved.

@@ -28,7 +28,7 @@ pub(crate) fn run_verify_command(args: &Args, options: &VerifyArgs, terminal: &m
     let progress = StageProgress::new(terminal.shows_progress());
     let stages = ProofProgressTotals::for_proof(&ask);
     let shown = |what: &str, done, of| {
-        let (what, done, of) = stages.progress_with_expected_total(what, done, of);
+        let (what, done, of) = stages.progress_with_expected_run_total(what, done, of);
         progress.set_stage_progress(what, done, of);
     };
     let (jobs, stop) = (options.jobs.unwrap_or_default() as usize, terminal.interrupt().flag());

@@ -61,7 +61,7 @@ pub(crate) fn labs_named_by(argument: &Path) -> Result<Vec<LabDefinition>, Failu
     ensure_distinct_lab_names(&labs).map(|()| labs)
 }
 
-/// Like [`labs_named_by`], for an argument that must name exactly one lab.
+/// Returns the lab exercise that `argument` names, like [`labs_named_by`], but fails unless it names exactly one.
 pub(crate) fn single_lab_named_by(argument: &Path) -> Result<LabDefinition, Failure> {
     let several = |_| path_error(argument, "names several labs", "pass one lab number or one lab folder");
     <[LabDefinition; 1]>::try_from(labs_named_by(argument)?).map(|[lab]| lab).map_err(several)

@@ -19,7 +19,7 @@ pub(crate) fn manifest_input(paths: Vec<PathBuf>, sources: &ManifestSources) -> 
     input
 }
 
-/// Reads all sources, and prints the ClusterRole for any kinds that the cluster denied.
+/// Reads all manifests. If the live cluster denies access to some kinds, prints a ClusterRole that grants it.
 pub(crate) fn read_manifest_files(input: &Input, mut stdin: &[u8], terminal: &Terminal) -> Result<Files, Failure> {
     if input.render && !input.has_renderable_path() {
         terminal.print_note("note: --render has no effect, because no argument is a kustomization or a Helm chart");
@@ -48,7 +48,7 @@ pub(crate) fn manifest_read_failure(error: &Unusable, terminal: &Terminal) -> Fa
     }
 }
 
-/// The options that select these sources in another command.
+/// Returns the command-line options, such as `--context`, that make another command read the same manifests.
 pub(crate) fn sources_as_cli_args(sources: &ManifestSources) -> Vec<String> {
     let context = sources.context.iter().flat_map(|name| ["--context".to_owned(), name.clone()]);
     let option = |name: &str, path: &PathBuf| [name.to_owned(), path.to_string_lossy().into_owned()];

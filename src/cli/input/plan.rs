@@ -201,7 +201,7 @@ impl ScenarioSource {
     }
 }
 
-/// If `path` is also the name of a built-in scenario, the `scenarios/NAME.toml` form that still selects that scenario.
+/// If `path` is also a built-in scenario's name, returns `scenarios/NAME.toml`, which still selects that scenario.
 fn path_of_same_named_builtin(path: &Path) -> Option<String> {
     shipped::find(path.to_str()?).map(|one| format!("scenarios/{}.toml", one.name))
 }
@@ -227,13 +227,13 @@ fn input_is_manifests(scenario_args: &ScenarioArgs) -> bool {
 
 /// Whether `path` is a file of Kubernetes manifests, judged by its extension or else by its first 64 KiB.
 fn file_contains_manifests(path: &Path) -> bool {
-    const CONTENT_SNIFF_BYTES: u64 = 64 << 10;
+    const MANIFEST_SNIFF_BYTES: u64 = 64 << 10;
     match path.extension().map(|ending| ending.to_string_lossy().to_lowercase()).as_deref() {
         Some("toml") => false,
         Some("yaml" | "yml" | "json") => path.is_file(),
         Some(_) | None if path.is_file() => {
             let mut begin = Vec::new();
-            let read = File::open(path).and_then(|file| file.take(CONTENT_SNIFF_BYTES).read_to_end(&mut begin));
+            let read = File::open(path).and_then(|file| file.take(MANIFEST_SNIFF_BYTES).read_to_end(&mut begin));
             read.is_ok() && is_manifests(&begin)
         }
         Some(_) | None => false,
@@ -251,14 +251,14 @@ pub(crate) fn scenario_args_to_reproduce(scenario_args: &ScenarioArgs, folder: &
     input_and_override_args(scenario_args)
 }
 
-/// The file that reports name as the source of the result. For standard input or a live cluster, it is the saved
-/// scenario.
+/// Returns the input path that reports show. For standard input or a live cluster, this is the copy of the scenario in
+/// the result directory.
 pub(crate) fn scenario_path_for_reports(scenario_args: &ScenarioArgs, folder: &OutputDir) -> String {
     let named = scenario_args.scenario.clone().filter(|_| !reads_from_stdin(scenario_args));
     named.unwrap_or_else(|| folder.path().join(SAVED_SCENARIO_FILE)).to_string_lossy().into_owned()
 }
 
-/// The arguments and options that select the input.
+/// Returns the command-line arguments that select the scenario file, manifests or live cluster to read.
 fn input_selection_cli_args(scenario_args: &ScenarioArgs) -> Vec<String> {
     input_paths(scenario_args)
         .map(|path| path.to_string_lossy().into_owned())
@@ -266,7 +266,7 @@ fn input_selection_cli_args(scenario_args: &ScenarioArgs) -> Vec<String> {
         .collect_vec()
 }
 
-/// Reconstructs the arguments that select the input and override its settings.
+/// Reconstructs the command-line arguments that select the scenario or manifests and override their settings.
 pub(crate) fn input_and_override_args(scenario_args: &ScenarioArgs) -> Vec<String> {
     let mut words = input_selection_cli_args(scenario_args);
     if let Some(to) = &scenario_args.to {

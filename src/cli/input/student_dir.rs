@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::lab_folder::{self, all_or_errors, file_name, path_error, read_lab_file, sorted_visible_paths};
 use crate::cli::exit::Failure;
 
-pub(crate) const HINT_COUNT_FILE: &str = ".hints";
+pub(crate) const LAB_HINT_COUNT_FILE: &str = ".hints";
 
 const RUN_LAB_START_HINT: &str = "run `rollproof lab start N DIR` to create the lab's missing files";
 
@@ -64,7 +64,7 @@ impl ClaimedLabIdentity {
         let current = builtin::find_lab_by_name(&self.lab).filter(|_| self.folder.is_none())?;
         let number = current.number?;
         match lab::find(number).filter(|_| self.is_first_edition) {
-            // Use the older lab definition only if its starting scenario differs from the current one.
+            // Use the lab exercise's older definition only if its starting scenario differs from the current one.
             Some(first) if current.starting_files.get(SCENARIO_FILE).is_none_or(|start| start != first.start) => {
                 Some(first.to_numbered_definition(number))
             }
@@ -72,8 +72,8 @@ impl ClaimedLabIdentity {
         }
     }
 
-    /// Returns the version of `lab` that the student's directory was created from, or `None` if the directory
-    /// identifies a different lab.
+    /// Returns the version of the exercise `lab` that the student's directory was created from, or `None` if the
+    /// directory holds a different exercise.
     pub(crate) fn definition_if_same_lab(&self, lab: &LabDefinition) -> Option<LabDefinition> {
         match lab.folder {
             _ if self.lab != lab.name => None,
@@ -126,7 +126,7 @@ pub(crate) fn unidentified_lab_failure(dir: &Path) -> Failure {
     }
 }
 
-/// Reads the files that the lab defines. A missing answers file counts as blank.
+/// Reads a student's files for a lab exercise from `dir`. A missing answers file counts as blank.
 pub(crate) fn read_submission(dir: &Path, lab: &LabDefinition) -> Result<LabSubmission, Failure> {
     let has_answers = !lab.questions.is_empty()
         && (dir.join(LAB_ANSWERS_FILE).exists() || find_misnamed_file(dir, LAB_ANSWERS_FILE).is_some());
@@ -166,6 +166,6 @@ pub(crate) fn extra_manifests_and_scripts(dir: &Path, lab: &LabDefinition) -> Ve
 }
 
 pub(crate) fn hints_used(dir: &Path, lab: &LabDefinition) -> usize {
-    let count = read_lab_file(&dir.join(HINT_COUNT_FILE), "").ok().and_then(|count| count.trim().parse().ok());
+    let count = read_lab_file(&dir.join(LAB_HINT_COUNT_FILE), "").ok().and_then(|count| count.trim().parse().ok());
     count.unwrap_or(0).min(lab.hints.len())
 }

@@ -62,7 +62,7 @@ struct ProgressStageState {
     started_at: Duration,
     last_update_at: Duration,
     eta_estimator: EtaEstimator,
-    /// An early result to show below the bar, such as that the scenario is already refuted.
+    /// An early result to show below the progress bar, such as that a failing run has already been found.
     early_result: Option<String>,
 }
 

@@ -15,7 +15,7 @@ pub(crate) struct ProofProgressTotals {
 }
 
 impl ProofProgressTotals {
-    /// Finds by binary search how many passing runs the sequential test needs for the requested bound and confidence.
+    /// Finds by binary search how many passing runs show a failure rate below the bound at the requested confidence.
     pub(crate) fn for_proof(request: &Ask) -> ProofProgressTotals {
         if request.faults_per_hour.is_some() {
             return ProofProgressTotals { passing_runs_needed: 0 };
@@ -32,8 +32,8 @@ impl ProofProgressTotals {
         ProofProgressTotals { passing_runs_needed: high }
     }
 
-    /// Adjusts a progress update: the total of a random-seed stage becomes the number of runs expected for a verdict.
-    pub(crate) fn progress_with_expected_total<'w>(
+    /// Returns a progress update. While random seeds are sampled, its total is the run count needed for a verdict.
+    pub(crate) fn progress_with_expected_run_total<'w>(
         &self,
         stage_name: &'w str,
         done: u64,
@@ -42,14 +42,14 @@ impl ProofProgressTotals {
         match (progress::is_sampling(stage_name), self.passing_runs_needed) {
             (false, _) => (stage_name, done, total),
             (true, 0) => (stage_name, done, 0),
-            // The last batch of runs may overshoot the expected number of runs.
+            // Cap the progress count, because the last batch of runs may overshoot the expected number of runs.
             (true, enough) => (stage_name, done.min(enough), enough),
         }
     }
 }
 
-/// Wraps the store of a proof's completed runs, and shows a message below the progress bar as soon as a stored run
-/// refutes the scenario.
+/// Wraps the store of the runs that `rollproof prove` has completed. Shows a message below the progress bar as soon as
+/// a stored run refutes the scenario.
 pub(crate) struct RefutationNotifyingJournal<'a> {
     pub(crate) journal: &'a mut dyn Journal,
     pub(crate) progress_bar: &'a StageProgress,
@@ -123,10 +123,10 @@ mod tests {
         let totals = ProofProgressTotals::for_proof(&ask);
         for done in 0..=90 {
             for name in ["random runs with 1 fault", "random runs with 2 faults", "random runs without faults"] {
-                assert_eq!(totals.progress_with_expected_total(name, done, 90), (name, done.min(needed), needed));
+                assert_eq!(totals.progress_with_expected_run_total(name, done, 90), (name, done.min(needed), needed));
             }
             for name in ["injecting fault pairs", "injecting single faults"] {
-                assert_eq!(totals.progress_with_expected_total(name, done, 90), (name, done, 90));
+                assert_eq!(totals.progress_with_expected_run_total(name, done, 90), (name, done, 90));
             }
         }
     }

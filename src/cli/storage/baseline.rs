@@ -23,7 +23,7 @@ pub(crate) struct BaselineOutcome {
     pub(crate) exit: Exit,
 }
 
-/// Checks that the baseline file is usable before starting a proof, which may take hours.
+/// Checks that the baseline (a file of accepted results) is usable before `rollproof prove` searches for hours.
 ///
 /// # Errors
 /// If the file cannot be read or written, or its entry for this scenario was recorded with different options.
@@ -57,13 +57,13 @@ pub(crate) fn compare_with_baseline(file: &Path, proof: &Proof) -> Result<Baseli
     Ok(BaselineOutcome { lines: regressions.chain(checked.notes).collect_vec(), exit: checked.verdict.into() })
 }
 
-/// Saves a proof's result in the baseline file as the accepted result.
+/// Saves the result of `rollproof prove` in the baseline file, as the result that later ones are compared with.
 ///
 /// # Errors
 /// If the file cannot be read or written.
 pub(crate) fn update_baseline(file: &Path, proof: &Proof) -> Result<BaselineOutcome, Failure> {
     let folder = parent_dir(file);
-    // Hold the lock until the function returns, so that concurrent proofs do not lose each other's updates.
+    // Lock the file of accepted results until the function returns, so that concurrent `prove` commands lose no update.
     let _held = lock_baseline(file).map_err(|error| Failure::write_failed(file, &error))?;
     let mut baseline = if file.exists() { read_baseline(file)? } else { BaselineFile::default() };
     let line = match Accepted::of(proof).unfinished {

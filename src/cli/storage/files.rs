@@ -10,7 +10,7 @@ use rollproof::report::formats::{Format, Found, Origin};
 use crate::cli::exit::Failure;
 
 /// Maximum length in bytes of a directory name derived from a scenario name.
-const SLUG_MAX_LEN: usize = 60;
+const MAX_DIR_SLUG_BYTES: usize = 60;
 
 /// An output directory whose files are written atomically.
 #[derive(Debug)]
@@ -128,7 +128,7 @@ impl OutputDir {
         let temp = self.path.join(format!(".{name}.{}.tmp", std::process::id()));
         let create = || OpenOptions::new().write(true).create_new(true).open(&temp);
         let file = match create() {
-            // The temporary file was left behind by a killed process that had the same PID.
+            // Replace an existing temporary file: it was left behind by a killed process that had the same PID.
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
                 fs::remove_file(&temp).and_then(|()| create())
             }
@@ -193,7 +193,7 @@ fn sync_folder(_: &Path) -> io::Result<()> {
 pub(crate) fn scenario_slug(name: &str) -> String {
     let mut slug = String::new();
     for c in name.chars() {
-        if slug.len() >= SLUG_MAX_LEN {
+        if slug.len() >= MAX_DIR_SLUG_BYTES {
             break;
         }
         if c.is_ascii_alphanumeric() {
@@ -309,6 +309,6 @@ mod tests {
             ["../../etc/passwd", "\u{1b}[31m", "", "..", "NUL", "Größe 3", "a\u{202e}b", "com1"].map(scenario_slug);
         let tame = ["etc-passwd", "31m", "scenario", "scenario", "nul-scenario", "gr-e-3", "a-b", "com1-scenario"];
         assert_eq!(slugs, tame);
-        assert_eq!(scenario_slug(&"x".repeat(500)).len(), SLUG_MAX_LEN);
+        assert_eq!(scenario_slug(&"x".repeat(500)).len(), MAX_DIR_SLUG_BYTES);
     }
 }

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::cli::exit::{Failure, JOURNAL_FILE};
 
-/// A proof's completed batches of runs or a comparison's runs, kept in an append-only file for resuming.
+/// An append-only file of completed simulation runs, from which an interrupted `prove` or `compare` resumes.
 pub(crate) struct FileJournal<T> {
     completed: BTreeMap<String, T>,
     /// Results that other processes (shards) computed and that are being merged, by name.
@@ -28,7 +28,7 @@ pub(crate) struct FileJournal<T> {
 }
 
 impl<T: DeserializeOwned + Serialize> FileJournal<T> {
-    /// Opens or creates the journal in `folder`. `request_key` is one line that identifies the request.
+    /// Opens or creates the file of completed runs in `folder`. `request_key` is one line that identifies the search.
     ///
     /// # Errors
     /// If `must_be_writable` is set and the file cannot be written.
@@ -58,10 +58,10 @@ impl<T: DeserializeOwned + Serialize> FileJournal<T> {
         }
     }
 
-    /// Checks that all writes have succeeded so far.
+    /// Checks that all writes to the file of completed runs have succeeded so far.
     ///
     /// # Errors
-    /// The error that stopped journaling.
+    /// The error that stopped the writes.
     pub(crate) fn ensure_writes_succeeded(&self) -> Result<(), Failure> {
         self.file.as_ref().map(drop).map_err(Failure::clone)
     }
@@ -76,7 +76,7 @@ impl<T: DeserializeOwned + Serialize> FileJournal<T> {
         Ok(())
     }
 
-    /// Adds the results that shards of the same proof or comparison computed, so that lookups find them.
+    /// Adds the runs that `--shard` processes computed for the same command, so that they are not simulated again.
     pub(crate) fn set_shard_results(&mut self, shard_results: BTreeMap<String, T>) {
         self.shard_results = shard_results;
     }
@@ -135,8 +135,8 @@ fn append_journal_entry(mut file: &File, name: &str, entry: &impl Serialize) -> 
     file.flush()
 }
 
-/// Opens the journal for appending, truncated to `valid_len` bytes. Writes `request` as the first line if that leaves
-/// it empty.
+/// Opens the file of completed runs for appending, truncated to `valid_len` bytes. If the file is then empty, writes
+/// `request`, which identifies the search, as its first line.
 fn open_journal_truncated(path: &Path, valid_len: usize, request: &str) -> std::io::Result<File> {
     let mut file = OpenOptions::new().create(true).truncate(false).write(true).open(path)?;
     file.set_len(valid_len as u64)?;
@@ -158,7 +158,7 @@ impl Journal for FileJournal<StoredRunBatch> {
     fn known(&self, batch: &str) -> Option<Tally> {
         let joined = || {
             let stored = self.shard_results.get(batch)?;
-            // A failed write loses nothing, because the shard that computed these results still has them.
+            // Ignore a failed write, because the `--shard` process that computed these results has its own copy.
             let _ = self.file.as_ref().map(|(file, _)| append_journal_entry(file, batch, stored));
             Some(stored)
         };
@@ -179,7 +179,7 @@ impl Journal for FileJournal<StoredRunBatch> {
 }
 
 impl Journal for FileJournal<Drawn> {
-    /// A comparison stores individual runs, so it never has a stored batch of runs.
+    /// Always returns `None`, because `rollproof compare` stores individual runs and never batches of runs.
     fn known(&self, _: &str) -> Option<Tally> {
         None
     }
@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn different_options_start_an_empty_journal() {
+    fn different_proof_options_start_an_empty_journal() {
         let folder = tempfile::tempdir().expect("there is room");
         append_journal_batch(folder.path(), 1);
         let other = FileJournal::<StoredRunBatch>::open(Ok(folder.path()), "{\"faults\":2}", true).expect("it opens");

@@ -21,10 +21,10 @@ use crate::cli::exit::{Exit, Failure};
 use crate::cli::output::terminal::Terminal;
 
 pub(crate) const SHARD_METADATA_FILE: &str = "part.json";
-/// Maximum depth of a shard's directory below `--out`.
+/// Maximum depth, below `--out`, of the result directory of a `--shard` process.
 const MAX_SHARD_DIR_DEPTH: usize = 2;
 
-/// Metadata of a shard: its number, the shard count, and the command and scenarios that it ran.
+/// Metadata of one `--shard` process: its number, the shard count, and the command and scenarios that it ran.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct ShardMetadata {
     pub(crate) part: u32,
@@ -32,10 +32,10 @@ pub(crate) struct ShardMetadata {
     /// The original command without `--shard` and `--out`. Empty in shards of earlier releases.
     #[serde(default)]
     pub(crate) words: Vec<String>,
-    /// A proof's scenario, or a comparison's base scenario followed by its variants.
+    /// The scenario of `rollproof prove`, or the base scenario of `rollproof compare` followed by its variants.
     #[serde(default)]
     pub(crate) plans: Vec<StoredScenario>,
-    /// How a comparison's variants were derived. Absent for a proof and in shards of earlier releases.
+    /// The settings and values that gave the variants of `rollproof compare`. Absent for `prove` and in older releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) grid: Option<Grid>,
 }
@@ -53,7 +53,7 @@ pub(crate) struct StoredScenario {
     /// The name for a scenario without a `name` key. Adding that key to the TOML would change the scenario's hash.
     name: String,
     toml: String,
-    /// The `FILE:LINE` of each workload in the original input. Empty in shards of earlier releases.
+    /// The `FILE:LINE` of each workload in the original input. Empty in the `--shard` output of earlier releases.
     #[serde(default)]
     locations: BTreeMap<String, String>,
 }
@@ -77,7 +77,7 @@ impl StoredScenario {
 pub(crate) struct CompletedShard {
     pub(crate) folder: PathBuf,
     pub(crate) metadata: ShardMetadata,
-    /// Everything that the shard's results depend on, as one line of JSON.
+    /// One line of JSON with everything that the results of this `--shard` process depend on.
     pub(crate) request_key: String,
 }
 
@@ -88,7 +88,7 @@ pub(crate) fn dir_name_with_shard_suffix(name: String, shard: Option<Part>) -> S
     }
 }
 
-/// Finishes a shard and reports it. The metadata file is written last, so that it exists only for a complete shard.
+/// Saves the metadata of a finished `--shard` process and reports it. The file is written last, to mark completion.
 pub(crate) fn finish_shard(
     folder: &OutputDir,
     metadata: &ShardMetadata,
@@ -164,12 +164,12 @@ impl<T: DeserializeOwned> MergedShards<T> {
 }
 
 impl<T> MergedShards<T> {
-    /// Returns the line of JSON that identifies the proof or comparison that the shards belong to.
-    pub(crate) fn request_key_json(&self) -> &str {
+    /// Returns the line of JSON that identifies the `prove` or `compare` command that was split with `--shard`.
+    pub(crate) fn command_identity_json(&self) -> &str {
         &self.request_key
     }
 
-    /// The settings and values from which a comparison's variants were derived, if the shards record them.
+    /// The settings and values that gave the variants of `rollproof compare`, if the `--shard` results record them.
     pub(crate) const fn comparison_variant_grid(&self) -> Option<&Grid> {
         self.grid.as_ref()
     }
@@ -180,14 +180,14 @@ impl<T> MergedShards<T> {
         Ok((first.clone(), others))
     }
 
-    /// Returns the shards' results for the proof or comparison that `request_key` identifies. Results from an earlier
-    /// release are dropped, to be computed again.
+    /// Returns the runs that `--shard` processes computed for the `prove` or `compare` command that `request_key`
+    /// identifies. Results from an earlier release are dropped, to be computed again.
     pub(crate) fn into_results(self, request_key: &str, terminal: &Terminal) -> Result<BTreeMap<String, T>, Failure> {
         if self.request_key == request_key {
             return Ok(self.results);
         }
         if let Some(ProgramAndModelVersion { model, program }) =
-            stored_version_if_only_older(&self.request_key, request_key)
+            shard_version_if_older_but_same_args(&self.request_key, request_key)
         {
             let program = program.map(|number| number.to_string()).join(".");
             terminal.print_note(&format!(
@@ -201,7 +201,7 @@ impl<T> MergedShards<T> {
             "error: shard `{}` was created by a different version of rollproof: {}\n  help: merge the shards with \
              that version, or run them again with this version",
             escaped(&self.folder.to_string_lossy()),
-            describe_request_difference(&self.request_key, request_key)
+            describe_shard_options_difference(&self.request_key, request_key)
         )))
     }
 }
@@ -214,9 +214,9 @@ struct ProgramAndModelVersion {
     program: [u32; 3],
 }
 
-/// Returns the rollproof version that wrote a shard's options `stored_request`, if it is older than the running version
-/// and all other JSON fields equal those of `current_request`.
-fn stored_version_if_only_older(stored_request: &str, current_request: &str) -> Option<ProgramAndModelVersion> {
+/// Returns the rollproof version that wrote a `--shard` result, if that version is older than the running one. The
+/// shard's JSON options, `stored_request`, must equal `current_request` apart from the version.
+fn shard_version_if_older_but_same_args(stored_request: &str, current_request: &str) -> Option<ProgramAndModelVersion> {
     let split = |request: &str| {
         let mut fields = serde_json::from_str::<Map<String, Value>>(request).ok()?;
         let model = fields.remove("model")?.as_str()?.parse().ok()?;
@@ -231,9 +231,9 @@ fn stored_version_if_only_older(stored_request: &str, current_request: &str) -> 
     (release < own_release && request == own_request).then_some(release)
 }
 
-/// Describes how the options of two shards differ, given the line of JSON that identifies each shard's proof or
-/// comparison.
-pub(crate) fn describe_request_difference(first_json: &str, second_json: &str) -> String {
+/// Describes how the options of two `--shard` processes differ. Each argument is the line of JSON that identifies one
+/// process's `prove` or `compare` command.
+pub(crate) fn describe_shard_options_difference(first_json: &str, second_json: &str) -> String {
     let [first_json, second_json] =
         [first_json, second_json].map(|text| serde_json::from_str::<Map<String, Value>>(text).unwrap_or_default());
     if first_json.contains_key("plans") != second_json.contains_key("plans") {

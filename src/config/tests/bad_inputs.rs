@@ -9,12 +9,12 @@ fn diagnostics_for_toml(text: &str) -> Vec<String> {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     if let Some(id) = sources.add_bytes("plan.toml".to_owned(), text.as_bytes(), &problems) {
         let root = parse(&sources, id, &problems);
-        read_test_schema(&root, &problems);
+        read_with_test_schema(&root, &problems);
     }
     format_problems(&sources, &problems)
 }
 
-fn read_test_schema(root: &Table, problems: &Diagnostics) {
+fn read_with_test_schema(root: &Table, problems: &Diagnostics) {
     let mut form = Reader::new(root, problems);
     if let Some(mut cluster) = form.required("cluster").table() {
         let _ = cluster.optional("version").version();
@@ -330,7 +330,7 @@ fn parse_on_a_small_stack(text: String) -> String {
         let (mut sources, problems) = (Sources::new(), Diagnostics::new());
         let id = sources.add("plan.toml", &text);
         let root = parse(&sources, id, &problems);
-        read_test_schema(&root, &problems);
+        read_with_test_schema(&root, &problems);
         let _ = (root.fingerprint(), printed::printed(&root));
         render(&sources, &problems)
     };
@@ -342,21 +342,21 @@ fn parse_on_a_small_stack(text: String) -> String {
 fn deeply_nested_input_is_an_error_not_a_stack_overflow() {
     let deep =
         |at: usize| format!("plan.toml:1:{at}: error[E0106]: tables and arrays are nested deeper than 64 levels");
-    const EXCESSIVE_NESTING_DEPTH: usize = 100_000;
+    const EXCESSIVE_TOML_NESTING_DEPTH: usize = 100_000;
     for (text, said) in [
         (format!("a = {}", "[".repeat(81)), deep(5 + 64)),
-        (format!("a = {}", "[".repeat(EXCESSIVE_NESTING_DEPTH)), deep(5 + 64)),
-        (format!("a = {}", "{a=".repeat(EXCESSIVE_NESTING_DEPTH)), deep(5 + 3 * 64)),
-        (format!("{}a = 1", "a.".repeat(EXCESSIVE_NESTING_DEPTH)), deep(2 + 2 * 64)),
-        (format!("[{}a]\nb = 1", "a.".repeat(EXCESSIVE_NESTING_DEPTH)), deep(3 + 2 * 63)),
-        (format!("a = {}1", "+-".repeat(EXCESSIVE_NESTING_DEPTH / 2)), "plan.toml:1:6: error[E0103]: ".to_owned()),
-        (format!("a = {}", "1".repeat(EXCESSIVE_NESTING_DEPTH)), "plan.toml:1:5: error[E0105]: `1111".to_owned()),
+        (format!("a = {}", "[".repeat(EXCESSIVE_TOML_NESTING_DEPTH)), deep(5 + 64)),
+        (format!("a = {}", "{a=".repeat(EXCESSIVE_TOML_NESTING_DEPTH)), deep(5 + 3 * 64)),
+        (format!("{}a = 1", "a.".repeat(EXCESSIVE_TOML_NESTING_DEPTH)), deep(2 + 2 * 64)),
+        (format!("[{}a]\nb = 1", "a.".repeat(EXCESSIVE_TOML_NESTING_DEPTH)), deep(3 + 2 * 63)),
+        (format!("a = {}1", "+-".repeat(EXCESSIVE_TOML_NESTING_DEPTH / 2)), "plan.toml:1:6: error[E0103]: ".to_owned()),
+        (format!("a = {}", "1".repeat(EXCESSIVE_TOML_NESTING_DEPTH)), "plan.toml:1:5: error[E0105]: `1111".to_owned()),
         (
-            format!("a = [{}", "1,".repeat(EXCESSIVE_NESTING_DEPTH)),
+            format!("a = [{}", "1,".repeat(EXCESSIVE_TOML_NESTING_DEPTH)),
             "plan.toml:1:5: error[E0103]: `[` is never closed".to_owned(),
         ),
         (
-            format!("{}a = 1", "[a]\n".repeat(EXCESSIVE_NESTING_DEPTH / 10)),
+            format!("{}a = 1", "[a]\n".repeat(EXCESSIVE_TOML_NESTING_DEPTH / 10)),
             "plan.toml:2:2: error[E0104]: duplicate key `a`".to_owned(),
         ),
     ] {
@@ -368,7 +368,7 @@ fn deeply_nested_input_is_an_error_not_a_stack_overflow() {
 
 #[test]
 fn input_at_every_nesting_limit_is_dropped_without_a_stack_overflow() {
-    // Dotted keys inside braces nest deeply with fewer brackets than the TOML parser's own limit of 80.
+    // Use dotted keys inside braces to nest deeply while staying below the TOML parser's own limit of 80 brackets.
     let levels = |n: usize| format!("{}1{}", "{ a.b.c = ".repeat(n), " }".repeat(n));
     let text = format!("a = {}\na = {}\n", levels(20), levels(20));
     assert!(parse_on_a_small_stack(text).contains("duplicate key `a`"));

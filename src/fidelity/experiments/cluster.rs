@@ -2,7 +2,7 @@
 
 use super::super::line::Line;
 use super::super::params::Params;
-use super::super::requests::{CLIENT_LEAD_TIME, ClientRequestStats, LoadProfile};
+use super::super::requests::{CLIENT_WARM_UP_DURATION, ClientRequestStats, LoadProfile};
 use super::EXPERIMENT_ACTION_TIME;
 use crate::base::{Span, Time, Version};
 
@@ -13,7 +13,7 @@ pub(super) fn time_until_experiment_action() -> Span {
 
 /// Returns an override that ends the run once `time_after_action` has passed since the experiment's action (its signal,
 /// cordon or restart).
-pub(super) fn time_limit_override(time_after_action: Span) -> String {
+pub(super) fn run_time_limit_override(time_after_action: Span) -> String {
     format!("limits.horizon=\"{}ms\"", whole_millis(time_until_experiment_action() + time_after_action))
 }
 
@@ -23,7 +23,7 @@ pub(super) fn time_limit_override(time_after_action: Span) -> String {
 ///   server, which in this version waits for such clients.
 /// - A restarted kubelet renews its Lease after 3 s.
 /// - containerd 2.1 takes longer than 1.6 to remove a sandbox.
-/// - The workload responds more slowly while containers start and stop (`K8S_1_36_LATENCY_OVERRIDE`).
+/// - The workload responds more slowly while containers start and stop (`K8S_1_36_APP_LATENCY_OVERRIDE`).
 ///
 /// The last two were calibrated from the rollout metrics "deleted to unready" and "cut".
 const K8S_1_36_SCENARIO_OVERRIDES: [&str; 3] = [
@@ -31,17 +31,17 @@ const K8S_1_36_SCENARIO_OVERRIDES: [&str; 3] = [
     "cluster.timings.kubelet_start=\"3s\"",
     "cluster.timings.sandbox_removal={uniform=[\"150ms\",\"400ms\"]}",
 ];
-const K8S_1_36_LATENCY_OVERRIDE: &str = "app.web.latency_busy={uniform=[\"30ms\",\"190ms\"]}";
+const K8S_1_36_APP_LATENCY_OVERRIDE: &str = "app.web.latency_busy={uniform=[\"30ms\",\"190ms\"]}";
 
 /// Whether the measurement is from Kubernetes 1.34 or 1.36. Measurements from the 1.20.2 cluster have no `version`.
-fn is_recent_cluster(params: &Params<'_>) -> bool {
+fn is_k8s_1_34_or_1_36(params: &Params<'_>) -> bool {
     params.has("version")
 }
 
 /// Returns an override that slows the drain commands, as measured on the Kubernetes 1.36.2 cluster. Calibrated from the
 /// drain metric "first deletion".
 pub(super) fn drain_command_time_override(params: &Params<'_>) -> Option<String> {
-    is_recent_cluster(params).then(|| "strategy.command_time={uniform=[\"40ms\",\"80ms\"]}".to_owned())
+    is_k8s_1_34_or_1_36(params).then(|| "strategy.command_time={uniform=[\"40ms\",\"80ms\"]}".to_owned())
 }
 
 /// Returns overrides for the measured Kubernetes and etcd versions. The scenario's versions apply if none are given.
@@ -57,11 +57,11 @@ pub(in crate::fidelity) fn version_overrides(params: &Params<'_>) -> Vec<String>
             Err(error) => params.reject_text(key, text, &error.to_string()),
         }
     }
-    if is_recent_cluster(params) {
+    if is_k8s_1_34_or_1_36(params) {
         overrides.extend(K8S_1_36_SCENARIO_OVERRIDES.map(str::to_owned));
     }
-    // Validated but otherwise ignored: both kube-proxy modes program the same rules at the same rate, and a simulated
-    // run always starts with an empty conntrack table.
+    // The kube-proxy mode and conntrack flush parameters are validated but ignored. Both modes program the same rules
+    // at the same rate, and a simulated run always starts with an empty conntrack table.
     params.choice("proxy", &["iptables", "nftables"]);
     params.flag("ctflush", false);
     overrides
@@ -84,8 +84,8 @@ pub(super) fn workload_overrides(params: &Params<'_>) -> Vec<String> {
     // A zero-length preStop hook is nearly the same as none, and measurements with `prestop` 0 had no hook.
     let pre_stop = params.duration("prestop", Span::ZERO);
     overrides.push(format!("app.web.pre_stop=\"{}ms\"", whole_millis(pre_stop)));
-    if is_recent_cluster(params) {
-        overrides.push(K8S_1_36_LATENCY_OVERRIDE.to_owned());
+    if is_k8s_1_34_or_1_36(params) {
+        overrides.push(K8S_1_36_APP_LATENCY_OVERRIDE.to_owned());
     }
     if params.choice("sleep", &["exec", "native"]) == "native" {
         overrides.push("app.web.pre_stop_kind=\"sleep\"".to_owned());
@@ -119,8 +119,8 @@ pub(super) fn pdb_toml(params: &Params<'_>) -> Option<String> {
     Some(format!("{{{key}={quote}{amount}{quote}}}"))
 }
 
-/// Returns the clients' overrides and load profile. Clients start sending [`CLIENT_LEAD_TIME`] before the experiment's
-/// action.
+/// Returns the clients' overrides and load profile. Clients start sending [`CLIENT_WARM_UP_DURATION`] before the
+/// experiment's action.
 pub(super) fn client_overrides_and_load(params: &Params<'_>, measurement: &Line) -> (Vec<String>, LoadProfile) {
     let rps = params.count("rps", 100, 1, 10_000);
     let kept = params.has("keepalive").then(|| params.flag("keepalive", true));
@@ -128,14 +128,14 @@ pub(super) fn client_overrides_and_load(params: &Params<'_>, measurement: &Line)
     let sent =
         measurement.result.get("load").and_then(|load| serde_json::from_value::<ClientRequestStats>(load.clone()).ok());
     let lasting = sent.map_or(Span::ZERO, |load| Span::millis(load.sent.min(1_000_000_000) * 1000 / rps));
-    let lasting = params.duration("secs", lasting).max(CLIENT_LEAD_TIME + Span::secs(1));
+    let lasting = params.duration("secs", lasting).max(CLIENT_WARM_UP_DURATION + Span::secs(1));
     let sending = LoadProfile { rps, duration: lasting, uses_keep_alive: kept };
     (sending.client_group_overrides("app.web.traffic.load", time_until_experiment_action()), sending)
 }
 
 /// Returns how long after the experiment's action the clients stop sending.
 pub(super) fn client_stop_time(load_profile: &LoadProfile) -> Span {
-    load_profile.duration.saturating_sub(CLIENT_LEAD_TIME)
+    load_profile.duration.saturating_sub(CLIENT_WARM_UP_DURATION)
 }
 
 pub(super) fn whole_millis(span: Span) -> u64 {

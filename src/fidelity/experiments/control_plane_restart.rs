@@ -5,7 +5,7 @@ use serde::Deserialize;
 
 use super::super::line::{Line, Problem};
 use super::super::params::Params;
-use super::super::requests::{self, CLIENT_LEAD_TIME, ClientRequestStats};
+use super::super::requests::{self, CLIENT_WARM_UP_DURATION, ClientRequestStats};
 use super::super::row::{Aspect, Rows, least, most};
 use super::{EXPERIMENT_ACTION_TIME, Experiment, Plan, cluster, result_field};
 use crate::base::{Collect, Span, Time};
@@ -33,9 +33,9 @@ pub static EXPERIMENT: Experiment = Experiment {
 
 const CONTROL_PLANE_NODE_COUNT: u32 = 3;
 /// A failed write sent up to this many seconds before a node's restart is attributed to that restart.
-const PRE_RESTART_FAILURE_WINDOW_SECS: f64 = 1.0;
+const PRE_RESTART_FAILED_WRITE_WINDOW_SECS: f64 = 1.0;
 /// Latency in seconds above which a write to the Kubernetes API counts as slow.
-const SLOW_API_WRITE_SECS: f64 = 0.5;
+const SLOW_API_WRITE_LATENCY_SECS: f64 = 0.5;
 
 fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
     let (clients, sending) = cluster::client_overrides_and_load(params, measurement);
@@ -49,7 +49,7 @@ fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
     // per node.
     let end = (down.max(exit * (1 + u64::from(staged))) + pause) * u64::from(CONTROL_PLANE_NODE_COUNT);
     let (from, until) = (
-        cluster::time_until_experiment_action().saturating_sub(CLIENT_LEAD_TIME),
+        cluster::time_until_experiment_action().saturating_sub(CLIENT_WARM_UP_DURATION),
         cluster::time_until_experiment_action() + end,
     );
     overrides.extend([
@@ -64,7 +64,7 @@ fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
             cluster::whole_millis(from),
             cluster::whole_millis(until)
         ),
-        cluster::time_limit_override((end + Span::secs(10)).max(cluster::client_stop_time(&sending))),
+        cluster::run_time_limit_override((end + Span::secs(10)).max(cluster::client_stop_time(&sending))),
         "limits.tail=\"10m\"".to_owned(),
     ]);
     Plan { name: "masters", text: include_str!("../../../scenarios/measured/masters.toml"), overrides, step }
@@ -84,7 +84,7 @@ struct NodeRestartTiming {
 }
 
 impl NodeRestartTiming {
-    /// Returns the seconds until the node's API server exited, or `down` if it had to be killed.
+    /// Returns the seconds until the node's API server exited or, if it had to be killed, the node's downtime.
     fn api_server_exit_secs(&self) -> f64 {
         self.exited.get("api").copied().unwrap_or(self.down)
     }
@@ -93,7 +93,7 @@ impl NodeRestartTiming {
 fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
     let mut rows = Rows::default();
     if let Some(load) = result_field::<ClientRequestStats>(measurement, "load")? {
-        requests::append_measured_metrics(&load, &mut rows);
+        requests::append_measured_request_metrics(&load, &mut rows);
     }
     for (key, name) in [
         ("api_sent", API_WRITES_SENT_METRIC),
@@ -110,11 +110,11 @@ fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
         let begins = exits.as_ref().map(|exits| exits.iter().map(|restart| restart.at).collect_vec());
         append_failed_write_metrics(
             &failed,
-            &begins.unwrap_or_else(|| evenly_spaced_restart_times(restart_interval_secs(measurement))),
+            &begins.unwrap_or_else(|| evenly_spaced_restart_times(node_restart_interval_secs(measurement))),
             &mut rows,
         );
-        // Compare exit times only for staged shutdowns. When all processes stop together, a third of API servers exit
-        // quickly, a third after 20 s and a third never, so a single value is not meaningful.
+        // Compare API server exit times only if etcd was stopped last (`staged`). When all processes stop together, a
+        // third of API servers exit quickly, a third after 20 s and a third never, so a single value is not meaningful.
         if measurement.params.contains_key("staged") {
             for (restart_index, exits) in exits.iter().flatten().enumerate() {
                 rows.seconds(
@@ -139,7 +139,7 @@ const API_WRITES_SLOW_METRIC: &str = "API writes slow";
 const ETCD_LEADER_RESTARTS_METRIC: &str = "turns of the etcd leader";
 
 /// Returns the seconds between the starts of consecutive node restarts. The parameters have already been validated.
-fn restart_interval_secs(measurement: &Line) -> f64 {
+fn node_restart_interval_secs(measurement: &Line) -> f64 {
     let seconds =
         |key: &str, default: f64| measurement.params.get(key).and_then(serde_json::Value::as_f64).unwrap_or(default);
     seconds("down", 10.0) + seconds("interval", 12.0)
@@ -159,13 +159,14 @@ fn api_server_exit_metric_name(restart_index: usize) -> String {
 fn append_failed_write_metrics(failed: &[FailedApiWrite], restart_starts: &[f64], rows: &mut Rows) {
     for (restart_index, begin) in restart_starts.iter().enumerate() {
         // Failed writes after the last restart are attributed to that restart.
-        let end =
-            restart_starts.get(restart_index + 1).map_or(f64::INFINITY, |next| next - PRE_RESTART_FAILURE_WINDOW_SECS);
+        let end = restart_starts
+            .get(restart_index + 1)
+            .map_or(f64::INFINITY, |next| next - PRE_RESTART_FAILED_WRITE_WINDOW_SECS);
         let sent = || {
             let within = failed
                 .iter()
                 .map(|(sent, _)| *sent)
-                .filter(|sent| (begin - PRE_RESTART_FAILURE_WINDOW_SECS..end).contains(sent));
+                .filter(|sent| (begin - PRE_RESTART_FAILED_WRITE_WINDOW_SECS..end).contains(sent));
             within.map(|sent| sent - begin)
         };
         let of = format!("m{}: ", restart_index + 1);
@@ -179,14 +180,14 @@ fn append_failed_write_metrics(failed: &[FailedApiWrite], restart_starts: &[f64]
 fn simulated_metrics(finished: &Finished, plan: &Plan) -> Rows {
     let mut rows = Rows::default();
     let Some(trace) = &finished.trace else { return rows };
-    requests::append_simulated_metrics(&finished.outcome, trace, EXPERIMENT_ACTION_TIME, &mut rows);
+    requests::append_simulated_request_metrics(&finished.outcome, trace, EXPERIMENT_ACTION_TIME, &mut rows);
     let (mut sent, mut slow, mut failed) = (0, 0, Vec::<FailedApiWrite>::new());
     for record in &trace.records {
         if let Fact::Probed { sent: at, result, took, .. } = record.fact {
             let took = took.as_secs_f64();
             sent += 1;
             match result {
-                Ok(()) => slow += u64::from(took > SLOW_API_WRITE_SECS),
+                Ok(()) => slow += u64::from(took > SLOW_API_WRITE_LATENCY_SECS),
                 Err(_) => failed.push((at.secs_f64() - EXPERIMENT_ACTION_TIME.secs_f64(), took)),
             }
         }

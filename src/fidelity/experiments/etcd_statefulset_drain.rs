@@ -9,7 +9,7 @@ use crate::base::{Collect, Span};
 use crate::sim::Finished;
 use crate::world::messages::fact::Fact;
 
-/// The `etcdset` experiment, which drains the nodes of two members of a replicated application.
+/// The `etcdset` experiment, which drains two nodes of a three-member etcd StatefulSet at once.
 pub static EXPERIMENT: Experiment = Experiment {
     name: "etcdset",
     about: "Drain two nodes of a three-member etcd StatefulSet at once, with and without a PodDisruptionBudget.",
@@ -24,7 +24,7 @@ pub static EXPERIMENT: Experiment = Experiment {
 };
 
 /// The shortest interval between successful etcd writes that counts as an outage, in seconds: the client's timeout.
-const MIN_WRITE_OUTAGE_SECS: f64 = 1.0;
+const MIN_ETCD_WRITE_OUTAGE_SECS: f64 = 1.0;
 
 /// Measurement parameters that only record how the experiment was set up. The simulated scenario has the same fixed
 /// values.
@@ -73,7 +73,7 @@ fn scenario_for_measurement(params: &Params<'_>, _: &Line) -> Plan {
 fn measured_metrics(line: &Line) -> Result<Rows, Problem> {
     let mut rows = Rows::default();
     if let (Some(gap), Some(failed)) = (result_field(line, "gap_secs")?, result_field(line, "failed")?) {
-        append_write_metrics(gap, failed, &mut rows);
+        append_etcd_write_metrics(gap, failed, &mut rows);
     }
     if let Some(drains) = result_field::<Vec<DrainStats>>(line, "steps")? {
         append_drain_metrics(&drains, drains.iter().filter_map(|drain| drain.retries429).sum(), &mut rows);
@@ -84,17 +84,17 @@ fn measured_metrics(line: &Line) -> Result<Rows, Problem> {
 fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
     let mut rows = Rows::default();
     let Some(trace) = &finished.trace else { return rows };
-    append_write_metrics(finished.outcome.requests.longest_outage_s, finished.outcome.requests.lost, &mut rows);
+    append_etcd_write_metrics(finished.outcome.requests.longest_outage_s, finished.outcome.requests.lost, &mut rows);
     let drains = drain::simulated_drains(finished, trace).iter().map(|it| it.stats).collect_vec();
-    // The drains overlap, so per-drain counts would include the other drain's refused evictions. Count them once for
-    // the whole run.
+    // Count refused evictions once for the whole run. The two drains overlap, so a count per drain would include the
+    // other drain's refusals.
     let refused = trace.records.iter().filter(|record| matches!(record.fact, Fact::EvictionRefused { .. })).count();
     append_drain_metrics(&drains, refused as u64, &mut rows);
     rows
 }
 
-fn append_write_metrics(longest_gap_secs: f64, failed: u64, rows: &mut Rows) {
-    rows.seconds(Aspect::Writes, "outage", Some(longest_gap_secs).filter(|gap| *gap >= MIN_WRITE_OUTAGE_SECS));
+fn append_etcd_write_metrics(longest_gap_secs: f64, failed: u64, rows: &mut Rows) {
+    rows.seconds(Aspect::Writes, "outage", Some(longest_gap_secs).filter(|gap| *gap >= MIN_ETCD_WRITE_OUTAGE_SECS));
     rows.count(Aspect::Writes, "writes failed", failed);
 }
 

@@ -35,7 +35,7 @@ fn scenario_for_measurement(params: &Params<'_>, _: &Line) -> Plan {
     let at = cluster::whole_millis(cluster::time_until_experiment_action());
     let fault =
         format!("fault=[{{kind=\"{kind}\",target=\"{target}\",at=\"{at}ms\",signal=\"{signal}\",lasting=\"never\"}}]");
-    let overrides = vec![fault, cluster::time_limit_override(MAX_LEADER_FAILOVER_TIME)];
+    let overrides = vec![fault, cluster::run_time_limit_override(MAX_LEADER_FAILOVER_TIME)];
     let text = include_str!("../../../scenarios/measured/leasekill.toml");
     Plan { name: "leasekill", text, overrides, ..Plan::default() }
 }

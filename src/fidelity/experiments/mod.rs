@@ -47,7 +47,7 @@ pub struct Experiment {
     /// Metrics that were used to calibrate the model, each with the parameter that it set. These metrics are excluded
     /// from the verdict.
     pub fitted: &'static [(&'static str, &'static str)],
-    /// Like `fitted`, metrics used to calibrate the model, but only for measurements that name a Kubernetes version.
+    /// Metrics used to calibrate the model, like `fitted`, but only for measurements that name a Kubernetes version.
     pub fitted_on_1_36: &'static [(&'static str, &'static str)],
 }
 
@@ -83,7 +83,7 @@ pub fn find(name: &str) -> Option<&'static Experiment> {
     CATALOG.iter().find(|experiment| experiment.name == name).copied()
 }
 
-/// Returns a problem if a measured result has a likely misspelling of a missing key, or none of the compared keys.
+/// Returns an error if a measurement's `result` has a likely misspelled key, or no key that the experiment compares.
 pub(super) fn check_result_keys(experiment: &Experiment, measurement: &Line) -> Option<Problem> {
     let known = experiment.compared_result_keys;
     let (given, missing): (Vec<&str>, Vec<&str>) = known.iter().partition(|key| measurement.result.contains_key(**key));

@@ -26,14 +26,16 @@ pub static EXPERIMENT: Experiment = Experiment {
 };
 
 /// Minimum simulated time after the node's network link fails. It exceeds the node monitor grace period.
-const MIN_TIME_AFTER_LINK_FAILURE: Span = Span::secs(75);
+const MIN_RUN_TIME_AFTER_NODE_LINK_DOWN: Span = Span::secs(75);
 const ENDPOINT_CHANGE_METRICS: [&str; 2] = ["first endpoint change", "second endpoint change"];
 
 fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
     let (clients, sending) = cluster::client_overrides_and_load(params, measurement);
     let mut overrides = cluster::workload_overrides(params);
     overrides.extend(clients);
-    overrides.push(cluster::time_limit_override(cluster::client_stop_time(&sending).max(MIN_TIME_AFTER_LINK_FAILURE)));
+    overrides.push(cluster::run_time_limit_override(
+        cluster::client_stop_time(&sending).max(MIN_RUN_TIME_AFTER_NODE_LINK_DOWN),
+    ));
     let text = include_str!("../../../scenarios/measured/nodekill.toml");
     Plan { name: "nodekill", text, overrides, ..Plan::default() }
 }
@@ -41,7 +43,7 @@ fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
 fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
     let mut rows = Rows::default();
     if let Some(load) = result_field::<ClientRequestStats>(measurement, "load")? {
-        requests::append_measured_metrics(&load, &mut rows);
+        requests::append_measured_request_metrics(&load, &mut rows);
     }
     if measurement.result.contains_key("notready") {
         rows.seconds(Aspect::Course, "node not ready", result_field(measurement, "notready")?);
@@ -72,7 +74,7 @@ fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
 fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
     let mut rows = Rows::default();
     let Some(trace) = &finished.trace else { return rows };
-    requests::append_simulated_metrics(&finished.outcome, trace, EXPERIMENT_ACTION_TIME, &mut rows);
+    requests::append_simulated_request_metrics(&finished.outcome, trace, EXPERIMENT_ACTION_TIME, &mut rows);
     let unknown = |fact: &Fact| matches!(fact, Fact::NodeReadyIs { ready: NodeReady::Unknown, .. });
     rows.seconds(Aspect::Course, "node not ready", trace_event_secs(trace, unknown).next());
     let left = |fact: &Fact| matches!(fact, Fact::EndpointSet { endpoint: Endpoint::Absent, .. });

@@ -42,7 +42,7 @@ fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
     let (clients, sending) = cluster::client_overrides_and_load(params, measurement);
     let mut overrides = cluster::workload_overrides(params);
     overrides.extend(clients);
-    overrides.push(cluster::time_limit_override(cluster::client_stop_time(&sending) + MAX_POD_TERMINATION_TIME));
+    overrides.push(cluster::run_time_limit_override(cluster::client_stop_time(&sending) + MAX_POD_TERMINATION_TIME));
     Plan {
         name: "rollout",
         text: include_str!("../../../scenarios/measured/rollout.toml"),
@@ -54,7 +54,7 @@ fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
 fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
     let mut rows = Rows::default();
     if let Some(load) = result_field::<ClientRequestStats>(measurement, "load")? {
-        requests::append_measured_metrics(&load, &mut rows);
+        requests::append_measured_request_metrics(&load, &mut rows);
     }
     if let Some(seconds) = result_field(measurement, "rollout_secs")? {
         rows.seconds(Aspect::Course, "rollout complete", Some(seconds));
@@ -72,7 +72,7 @@ fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
 fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
     let mut rows = Rows::default();
     let Some(trace) = &finished.trace else { return rows };
-    requests::append_simulated_metrics(&finished.outcome, trace, EXPERIMENT_ACTION_TIME, &mut rows);
+    requests::append_simulated_request_metrics(&finished.outcome, trace, EXPERIMENT_ACTION_TIME, &mut rows);
     let times = pods::simulated_pod_times(trace, EXPERIMENT_ACTION_TIME);
     let complete = most(times.iter().flat_map(|pod| [pod.deleting, pod.ready]).flatten());
     rows.seconds(Aspect::Course, "rollout complete", complete);

@@ -51,10 +51,10 @@ fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
         },
     };
     overrides.push(format!("strategy.nodes=\"{nodes}\""));
-    // The run ends `limits.tail` after the drain. Make that long enough for the client to finish sending.
+    // A run ends `limits.tail` after the drain. Set that delay long enough for the client to finish sending requests.
     let tail = cluster::whole_millis(cluster::client_stop_time(&sending));
     overrides.push(format!("limits.tail=\"{tail}ms\""));
-    overrides.push(cluster::time_limit_override(cluster::client_stop_time(&sending) + MAX_POD_TERMINATION_TIME));
+    overrides.push(cluster::run_time_limit_override(cluster::client_stop_time(&sending) + MAX_POD_TERMINATION_TIME));
     Plan {
         name: "drainone",
         text: include_str!("../../../scenarios/measured/drainone.toml"),
@@ -66,7 +66,7 @@ fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
 fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
     let mut rows = Rows::default();
     if let Some(load) = result_field::<ClientRequestStats>(measurement, "load")? {
-        requests::append_measured_metrics(&load, &mut rows);
+        requests::append_measured_request_metrics(&load, &mut rows);
     }
     if let Some(drain) = result_field::<DrainStats>(measurement, "drain")? {
         drain.append_metrics("", &mut rows);
@@ -81,7 +81,7 @@ fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
 fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
     let mut rows = Rows::default();
     let Some(trace) = &finished.trace else { return rows };
-    requests::append_simulated_metrics(&finished.outcome, trace, EXPERIMENT_ACTION_TIME, &mut rows);
+    requests::append_simulated_request_metrics(&finished.outcome, trace, EXPERIMENT_ACTION_TIME, &mut rows);
     if let Some(drained) = drain::simulated_drains(finished, trace).first() {
         drained.stats.append_metrics("", &mut rows);
     }

@@ -51,7 +51,8 @@ fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
     overrides.push(format!("strategy.worker_down=\"{}ms\"", cluster::whole_millis(down)));
     let tail = cluster::whole_millis(cluster::client_stop_time(&sending));
     overrides.push(format!("limits.tail=\"{tail}ms\""));
-    overrides.push(cluster::time_limit_override(cluster::client_stop_time(&sending) + MAX_POD_TERMINATION_TIME * 3));
+    overrides
+        .push(cluster::run_time_limit_override(cluster::client_stop_time(&sending) + MAX_POD_TERMINATION_TIME * 3));
     let text = include_str!("../../../scenarios/measured/upgradeworkers.toml");
     Plan { name: "upgradeworkers", text, overrides, ..Plan::default() }
 }
@@ -59,7 +60,7 @@ fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
 fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
     let mut rows = Rows::default();
     if let Some(load) = result_field::<ClientRequestStats>(measurement, "load")? {
-        requests::append_measured_metrics(&load, &mut rows);
+        requests::append_measured_request_metrics(&load, &mut rows);
     }
     if let Some(seconds) = result_field(measurement, "secs")? {
         rows.seconds(Aspect::Course, "whole upgrade", Some(seconds));
@@ -84,7 +85,7 @@ fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
 fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
     let mut rows = Rows::default();
     let Some(trace) = &finished.trace else { return rows };
-    requests::append_simulated_metrics(&finished.outcome, trace, EXPERIMENT_ACTION_TIME, &mut rows);
+    requests::append_simulated_request_metrics(&finished.outcome, trace, EXPERIMENT_ACTION_TIME, &mut rows);
     let steps = &finished.outcome.upgrade.steps;
     let end = steps.iter().map(|step| step.end_s).try_fold(0.0_f64, |last, end| Some(last.max(end?)));
     rows.seconds(Aspect::Course, "whole upgrade", end.map(|end| end - EXPERIMENT_ACTION_TIME.secs_f64()));

@@ -1,7 +1,7 @@
 //! Reproduces published incidents in which the API servers lose access to etcd for 40 s, or clients lose access to the
 //! API servers.
 
-use super::trace_search::{first_event_secs, first_fault_secs, trace_records};
+use super::trace_search::{first_event_time_secs, first_fault_time_secs, trace_records};
 use super::{Judged, PublicCase, Sample, Variant};
 use crate::base::Collect;
 use crate::sim::Finished;
@@ -52,7 +52,7 @@ pub(super) const ETCD_OUTAGE_DEFAULT_LEASE_CASE: PublicCase = PublicCase {
     ..ETCD_OUTAGE_LONG_LEASE_CASE
 };
 
-/// Only the clients behind the load balancer lose access to the API servers.
+/// A validation case in which only the clients behind the load balancer lose access to the API servers.
 pub(super) const API_CLIENT_PARTITION_CASE: PublicCase = PublicCase {
     name: "client-cut",
     about: "Only the kubelets and other clients behind the load balancer lose access to the API servers for 40 s, with \
@@ -81,8 +81,8 @@ fn unready_node_and_lease_loss_metrics(finished: &Finished) -> Vec<f64> {
         _ => None,
     });
     let lost = lost.collect_set();
-    let from = first_fault_secs(finished);
-    let exit = first_event_secs(finished, from, |fact| {
+    let from = first_fault_time_secs(finished);
+    let exit = first_event_time_secs(finished, from, |fact| {
         matches!(fact, Fact::LeaseLost { component: Component::ControllerManager, .. })
     });
     vec![lost.len() as f64, exit - from]

@@ -22,7 +22,7 @@ pub(super) const AWS_ALB_ROLLING_RESTART_CASE: PublicCase = PublicCase {
         Variant { name: "25 s", overrides: &["app.web.pre_stop=\"25s\""] },
     ],
     seeds: 10,
-    figures: loss_and_outage_metrics,
+    figures: request_loss_and_outage_metrics,
     judge: judge_short_vs_long_prestop,
 };
 
@@ -35,14 +35,14 @@ pub(super) const AWS_NLB_ROLLING_RESTART_CASE: PublicCase = PublicCase {
     assumed: "the simulation assumes that two replicas with readiness gates serve 20 requests per second",
     scenario: LB_POD_RESTART_SCENARIO,
     variants: &[
-        Variant { name: "60 s", overrides: &[NLB_IP_OVERRIDE, "app.web.pre_stop=\"60s\""] },
-        Variant { name: "150 s", overrides: &[NLB_IP_OVERRIDE, "app.web.pre_stop=\"150s\""] },
+        Variant { name: "60 s", overrides: &[NLB_IP_PRESET_OVERRIDE, "app.web.pre_stop=\"60s\""] },
+        Variant { name: "150 s", overrides: &[NLB_IP_PRESET_OVERRIDE, "app.web.pre_stop=\"150s\""] },
     ],
     seeds: 10,
-    figures: loss_and_outage_metrics,
+    figures: request_loss_and_outage_metrics,
     judge: judge_short_vs_long_prestop,
 };
-const NLB_IP_OVERRIDE: &str = "app.web.load_balancer={ preset = \"nlb-ip\", readiness_gate = true }";
+const NLB_IP_PRESET_OVERRIDE: &str = "app.web.load_balancer={ preset = \"nlb-ip\", readiness_gate = true }";
 
 /// Replacement of the only pod behind a Google Cloud Application Load Balancer (GKE Ingress).
 pub(super) const GKE_INGRESS_POD_REPLACEMENT_CASE: PublicCase = PublicCase {
@@ -61,7 +61,7 @@ pub(super) const GKE_INGRESS_POD_REPLACEMENT_CASE: PublicCase = PublicCase {
         ],
     }],
     seeds: 10,
-    figures: loss_and_outage_metrics,
+    figures: request_loss_and_outage_metrics,
     judge: |samples| {
         judge_within_factor_two(&samples[0], OUTAGE_SECS_METRIC_INDEX, 15.0, 20.0, "of HTTP 502 responses")
     },
@@ -86,9 +86,9 @@ pub(super) const GCP_PASSTHROUGH_NLB_CASE: PublicCase = PublicCase {
         ],
     }],
     seeds: 10,
-    figures: loss_and_outage_metrics,
+    figures: request_loss_and_outage_metrics,
     judge: |samples| {
-        judge_within_factor_two(&samples[0], SECS_AT_RISK_METRIC_INDEX, 17.0, 17.0, "of connection failures")
+        judge_within_factor_two(&samples[0], SECS_AT_LOSS_RISK_METRIC_INDEX, 17.0, 17.0, "of connection failures")
     },
 };
 
@@ -114,20 +114,20 @@ pub(super) const AZURE_LB_NODE_DRAIN_CASE: PublicCase = PublicCase {
         ],
     }],
     seeds: 10,
-    figures: loss_and_outage_metrics,
+    figures: request_loss_and_outage_metrics,
     judge: |samples| {
         judge_within_factor_two(&samples[0], CLIENT_FAILURES_METRIC_INDEX, 13.0, 13.0, "of failed requests")
     },
 };
 
 const LOST_REQUESTS_METRIC_INDEX: usize = 0;
-const SECS_AT_RISK_METRIC_INDEX: usize = 1;
+const SECS_AT_LOSS_RISK_METRIC_INDEX: usize = 1;
 const OUTAGE_SECS_METRIC_INDEX: usize = 2;
 const CLIENT_FAILURES_METRIC_INDEX: usize = 3;
 
 /// Returns the requests lost, the seconds at risk of dropping requests, the longest total outage in seconds, and the
 /// failures that a client sending one request per second would count.
-fn loss_and_outage_metrics(finished: &Finished) -> Vec<f64> {
+fn request_loss_and_outage_metrics(finished: &Finished) -> Vec<f64> {
     let requests = &finished.outcome.requests;
     let missed = requests.lost as f64 / requests.sent.max(1) as f64 * finished.outcome.sim_seconds;
     vec![requests.lost as f64, requests.exposed_s, requests.longest_outage_s, missed]
@@ -143,7 +143,7 @@ fn judge_short_vs_long_prestop(samples: &[Sample]) -> Judged {
              across all runs",
             short.variant,
             short.median(LOST_REQUESTS_METRIC_INDEX),
-            short.median(SECS_AT_RISK_METRIC_INDEX),
+            short.median(SECS_AT_LOSS_RISK_METRIC_INDEX),
             long.variant,
             long.total(LOST_REQUESTS_METRIC_INDEX)
         ),
@@ -178,7 +178,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_median_twice_the_reported_value_passes_and_a_larger_one_fails() {
+    fn a_simulated_median_over_twice_the_published_value_fails() {
         let sample = |value| Sample { variant: "plain", runs: vec![vec![value]] };
         assert!(judge_within_factor_two(&sample(26.0), LOST_REQUESTS_METRIC_INDEX, 13.0, 13.0, "").fits);
         assert!(!judge_within_factor_two(&sample(27.0), LOST_REQUESTS_METRIC_INDEX, 13.0, 13.0, "").fits);

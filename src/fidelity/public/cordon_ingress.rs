@@ -1,6 +1,6 @@
 //! Reproduces a published incident: an operator cordons every ingress node without draining it.
 
-use super::trace_search::{last_event_secs, trace_records};
+use super::trace_search::{last_event_time_secs, trace_records};
 use super::{Judged, PublicCase, Sample, Variant};
 use crate::sim::Finished;
 use crate::world::messages::fact::{Fact, Loss};
@@ -35,7 +35,8 @@ pub(super) const CORDONED_INGRESS_NODES_CASE: PublicCase = PublicCase {
 /// the end of the run, the longest outage in seconds, and the number of requests lost.
 fn outage_after_cordon_metrics(finished: &Finished) -> Vec<f64> {
     let requests = &finished.outcome.requests;
-    let cordoned = last_event_secs(finished, |fact| matches!(fact, Fact::NodeCordoned { unschedulable: true, .. }));
+    let cordoned =
+        last_event_time_secs(finished, |fact| matches!(fact, Fact::NodeCordoned { unschedulable: true, .. }));
     // Count only requests lost because the load balancer had no target. In-flight requests are also cut when a single
     // node is deregistered, even if other nodes remain.
     let unserved = trace_records(finished).iter().filter_map(|record| match record.fact {

@@ -1,21 +1,21 @@
 //! Reproduces one author's published measurements of node drains on GKE, at one request per second.
 
-use super::trace_search::{belongs_to_workload, first_event_secs, request_loss_events};
+use super::trace_search::{belongs_to_workload, first_event_time_secs, request_loss_events};
 use super::{Judged, PublicCase, Sample, Variant};
 use crate::base::Collect;
 use crate::sim::Finished;
 use crate::world::messages::fact::Fact;
 
-const SCENARIO_PATH_AND_TOML: (&str, &str) =
+const GKE_DRAIN_SCENARIO_FILE: (&str, &str) =
     ("public/drain-table.toml", include_str!("../../../scenarios/public/drain-table.toml"));
 const GKE_DRAIN_MEASUREMENTS_SOURCE: &str =
     "one author's measurements of node drains on GKE, with one request per second and a single run per configuration";
 /// Length of the observation window in seconds: the author sent 33 requests per drain, one per second.
 const DRAIN_OBSERVATION_SECS: f64 = 33.0;
 /// Maximum endpoint propagation delay in seconds: kube-proxy's sync interval, plus the time for an update to reach it.
-const MAX_ENDPOINT_LAG_SECS: f64 = 11.0;
+const MAX_ENDPOINT_PROPAGATION_SECS: f64 = 11.0;
 
-/// Draining the node that runs the only replica.
+/// Reproduces a published measurement of failed requests when the node with the only replica is drained.
 pub(super) const DRAIN_ONLY_REPLICA_CASE: PublicCase = PublicCase {
     name: "drain-one-replica",
     about: "The node that runs the only replica is drained while a client sends one request per second",
@@ -23,7 +23,7 @@ pub(super) const DRAIN_ONLY_REPLICA_CASE: PublicCase = PublicCase {
     source: GKE_DRAIN_MEASUREMENTS_SOURCE,
     assumed: "the simulation assumes an image pull time of 8 to 15 s and a readiness probe period of 10 s. These \
          determine the number of failed requests, so half to twice the reported number is accepted",
-    scenario: SCENARIO_PATH_AND_TOML,
+    scenario: GKE_DRAIN_SCENARIO_FILE,
     variants: &[Variant {
         name: "one",
         overrides: &[
@@ -70,7 +70,7 @@ pub(super) const DRAIN_WITH_PRESTOP_CASE: PublicCase = PublicCase {
 fn failures_after_deletion_metrics(finished: &Finished) -> Vec<f64> {
     let Some(trace) = &finished.trace else { return vec![f64::NAN; 4] };
     let is_web = |pod| belongs_to_workload(trace, pod, "web");
-    let begin = first_event_secs(finished, 0.0, |fact| matches!(fact, Fact::PodDeleting { pod } if is_web(*pod)));
+    let begin = first_event_time_secs(finished, 0.0, |fact| matches!(fact, Fact::PodDeleting { pod } if is_web(*pod)));
     let found = request_loss_events(finished, "web")
         .map(|(since, at, count)| (since.secs_f64() - begin, at.secs_f64() - begin, count));
     let here = found.filter(|(since, ..)| (0.0..DRAIN_OBSERVATION_SECS).contains(since)).collect_vec();
@@ -110,11 +110,11 @@ fn judge_brief_loss_without_prestop(samples: &[Sample]) -> Judged {
     Judged {
         simulated: describe_failed_requests(sample),
         fits: sample.total(0) > 0.0
-            && latest <= MAX_ENDPOINT_LAG_SECS
+            && latest <= MAX_ENDPOINT_PROPAGATION_SECS
             && sample.range(0).1 < DRAIN_OBSERVATION_SECS / 2.0,
         why: format!(
             "at least one request fails across all runs, fewer than half fail in any run, and none fails more than \
-             {MAX_ENDPOINT_LAG_SECS:.0} s after the pod is deleted"
+             {MAX_ENDPOINT_PROPAGATION_SECS:.0} s after the pod is deleted"
         ),
     }
 }

@@ -1,18 +1,18 @@
 //! Reproduces a published incident: kubelets stay connected to an unresponsive control-plane node, in versions without
 //! HTTP/2 pings.
 
-use super::trace_search::{first_fault_secs, last_event_secs, trace_records};
-use super::{Judged, PublicCase, SINGLE_DEFAULT_VARIANT, Sample};
+use super::trace_search::{first_fault_time_secs, last_event_time_secs, trace_records};
+use super::{Judged, PublicCase, Sample, UNMODIFIED_SCENARIO_VARIANTS};
 use crate::base::Collect;
 use crate::sim::Finished;
 use crate::world::messages::fact::Fact;
 use crate::world::store::NodeReady;
 
-const WORKER_NODE_COUNT: f64 = 30.0;
+const HUNG_API_CASE_WORKERS: f64 = 30.0;
 /// Accepted range for the fraction of workers that become NotReady, averaged over all runs.
-const NOT_READY_NODE_FRACTION_RANGE: (f64, f64) = (0.2, 0.45);
+const ACCEPTED_NOT_READY_NODE_FRACTIONS: (f64, f64) = (0.2, 0.45);
 /// Accepted range for the minutes until the last worker is Ready again.
-const NODE_RECOVERY_MINUTES_RANGE: (f64, f64) = (13.0, 17.0);
+const ACCEPTED_NODE_RECOVERY_MINUTES: (f64, f64) = (13.0, 17.0);
 
 /// When one of three API servers hangs, about a third of the workers are NotReady for about 15 minutes.
 pub(super) const HUNG_API_SERVER_CASE: PublicCase = PublicCase {
@@ -24,7 +24,7 @@ pub(super) const HUNG_API_SERVER_CASE: PublicCase = PublicCase {
     source: "kubernetes-incubator/kube-aws issue 598, kubernetes PR 52176, kubernetes/kops issue 4946",
     assumed: "",
     scenario: ("public/pinned-master.toml", include_str!("../../../scenarios/public/pinned-master.toml")),
-    variants: SINGLE_DEFAULT_VARIANT,
+    variants: UNMODIFIED_SCENARIO_VARIANTS,
     seeds: 20,
     figures: not_ready_worker_metrics,
     judge: compare_with_published_report,
@@ -39,8 +39,8 @@ fn not_ready_worker_metrics(finished: &Finished) -> Vec<f64> {
         _ => None,
     });
     let lost = lost.collect_set();
-    let back = last_event_secs(finished, |fact| matches!(fact, Fact::NodeReadyIs { ready: NodeReady::True, .. }));
-    vec![lost.len() as f64 / WORKER_NODE_COUNT, (back - first_fault_secs(finished)) / 60.0]
+    let back = last_event_time_secs(finished, |fact| matches!(fact, Fact::NodeReadyIs { ready: NodeReady::True, .. }));
+    vec![lost.len() as f64 / HUNG_API_CASE_WORKERS, (back - first_fault_time_secs(finished)) / 60.0]
 }
 
 fn compare_with_published_report(samples: &[Sample]) -> Judged {
@@ -55,15 +55,15 @@ fn compare_with_published_report(samples: &[Sample]) -> Judged {
             least * 100.0,
             most * 100.0
         ),
-        fits: (NOT_READY_NODE_FRACTION_RANGE.0..=NOT_READY_NODE_FRACTION_RANGE.1).contains(&share)
-            && sample.all_within(1, NODE_RECOVERY_MINUTES_RANGE.0, NODE_RECOVERY_MINUTES_RANGE.1),
+        fits: (ACCEPTED_NOT_READY_NODE_FRACTIONS.0..=ACCEPTED_NOT_READY_NODE_FRACTIONS.1).contains(&share)
+            && sample.all_within(1, ACCEPTED_NODE_RECOVERY_MINUTES.0, ACCEPTED_NODE_RECOVERY_MINUTES.1),
         why: format!(
             "on average {:.0} to {:.0}% of worker nodes become NotReady, and in every run they recover after {:.0} \
              to {:.0} min",
-            NOT_READY_NODE_FRACTION_RANGE.0 * 100.0,
-            NOT_READY_NODE_FRACTION_RANGE.1 * 100.0,
-            NODE_RECOVERY_MINUTES_RANGE.0,
-            NODE_RECOVERY_MINUTES_RANGE.1
+            ACCEPTED_NOT_READY_NODE_FRACTIONS.0 * 100.0,
+            ACCEPTED_NOT_READY_NODE_FRACTIONS.1 * 100.0,
+            ACCEPTED_NODE_RECOVERY_MINUTES.0,
+            ACCEPTED_NODE_RECOVERY_MINUTES.1
         ),
     }
 }

@@ -2,14 +2,14 @@
 //! replaced in turn. The process exits immediately on SIGTERM.
 
 use super::trace_search::trace_records;
-use super::{Judged, PublicCase, SINGLE_DEFAULT_VARIANT, Sample};
+use super::{Judged, PublicCase, Sample, UNMODIFIED_SCENARIO_VARIANTS};
 use crate::sim::Finished;
 use crate::world::messages::fact::{Fact, Loss};
 
 /// Accepted range for the fraction of requests that fail with a connection reset.
-const TCP_RESET_FRACTION_RANGE: (f64, f64) = (0.000_1, 0.000_5);
-/// Connections per pod, inferred from the reported resets, and the factor by which simulated resets may differ.
-const CONNECTIONS_PER_POD_AND_TOLERANCE: (f64, f64) = (52.0, 2.0);
+const ACCEPTED_TCP_RESET_FRACTIONS: (f64, f64) = (0.000_1, 0.000_5);
+/// The published report's connections per pod (inferred from resets), and the allowed error factor for resets.
+const CONNECTIONS_PER_POD_AND_RESET_FACTOR: (f64, f64) = (52.0, 2.0);
 
 /// Exiting immediately on SIGTERM resets about 52 keep-alive connections per pod.
 pub(super) const KEEP_ALIVE_RESET_ON_EXIT_CASE: PublicCase = PublicCase {
@@ -21,7 +21,7 @@ pub(super) const KEEP_ALIVE_RESET_ON_EXIT_CASE: PublicCase = PublicCase {
     assumed: "the published test used 104 closed-loop connections (27 ms latency), but the simulated load is \
               open-loop, so the second pod to terminate holds more than half of the connections",
     scenario: ("public/keep-alive-exit.toml", include_str!("../../../scenarios/public/keep-alive-exit.toml")),
-    variants: SINGLE_DEFAULT_VARIANT,
+    variants: UNMODIFIED_SCENARIO_VARIANTS,
     seeds: 20,
     figures: connection_reset_metrics,
     judge: compare_with_published_report,
@@ -40,7 +40,7 @@ fn compare_with_published_report(samples: &[Sample]) -> Judged {
     let sample = &samples[0];
     let share = sample.total(1) / sample.total(0);
     let each = sample.total(1) / sample.total(3);
-    let ((low, high), (connections, factor)) = (TCP_RESET_FRACTION_RANGE, CONNECTIONS_PER_POD_AND_TOLERANCE);
+    let ((low, high), (connections, factor)) = (ACCEPTED_TCP_RESET_FRACTIONS, CONNECTIONS_PER_POD_AND_RESET_FACTOR);
     Judged {
         simulated: format!(
             "{:.0} connection resets (median) in {:.0} requests ({:.4}%), {each:.0} per terminated pod; another \

@@ -28,7 +28,7 @@ pub use sample::Sample;
 
 /// All published reports that the simulator is checked against, in report order.
 pub static PUBLIC: &[&PublicCase] = &[
-    &node_loss::TIMEOUT_EVICTION_CASE,
+    &node_loss::POD_EVICTION_TIMEOUT_CASE,
     &node_loss::TAINT_EVICTION_CASE,
     &node_loss::TAINT_EVICTION_1_32_CASE,
     &sandbox_crash::POD_SANDBOX_CRASH_CASE,
@@ -147,5 +147,5 @@ impl PublicCase {
     }
 }
 
-/// The variant list for a published report whose scenario runs unmodified.
-const SINGLE_DEFAULT_VARIANT: &[Variant] = &[Variant { name: "plain", overrides: &[] }];
+/// A single configuration without overrides, for reproducing a published report with an unmodified scenario.
+const UNMODIFIED_SCENARIO_VARIANTS: &[Variant] = &[Variant { name: "plain", overrides: &[] }];

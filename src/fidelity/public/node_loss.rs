@@ -1,36 +1,36 @@
 //! Reproduces published reports in which the node that runs the only replica loses power. The pod is evicted by timeout
 //! up to Kubernetes 1.12, by taint from 1.13, and ten seconds later from 1.32.
 
-use super::trace_search::{belongs_to_workload, first_event_secs, first_fault_secs};
-use super::{Judged, PublicCase, SINGLE_DEFAULT_VARIANT, Sample, Variant};
+use super::trace_search::{belongs_to_workload, first_event_time_secs, first_fault_time_secs};
+use super::{Judged, PublicCase, Sample, UNMODIFIED_SCENARIO_VARIANTS, Variant};
 use crate::sim::Finished;
 use crate::world::messages::fact::Fact;
 
-const SCENARIO_PATH_AND_TOML: (&str, &str) =
+const NODE_LOSS_SCENARIO_FILE: (&str, &str) =
     ("public/node-loss.toml", include_str!("../../../scenarios/public/node-loss.toml"));
 const NODE_FAILURE_OUTAGE_SOURCE: &str =
     "Vayghan et al., arXiv 1901.04946, node failure with the default configuration (outage 300.852 s)";
 const POD_STARTUP_ASSUMPTION: &str = "the simulation assumes that the replacement pod's image is already on its \
     node and that its process starts listening within 2 s";
 /// Fraction by which each run's outage may fall outside the expected range.
-const OUTAGE_TOLERANCE_FRACTION: f64 = 0.05;
+const OUTAGE_DURATION_ERROR_FRACTION: f64 = 0.05;
 
-/// Eviction after `--pod-eviction-timeout`, up to Kubernetes 1.12.
-pub(super) const TIMEOUT_EVICTION_CASE: PublicCase = PublicCase {
+/// Reproduces the outage after a node loses power, with eviction by `--pod-eviction-timeout` (up to 1.12).
+pub(super) const POD_EVICTION_TIMEOUT_CASE: PublicCase = PublicCase {
     name: "node-loss-timeout",
     about: "The node that runs the only replica loses power, and the pod is evicted after --pod-eviction-timeout \
          (Kubernetes 1.12)",
     expected: "a 300.9 s outage after a node fails: 5 min from its last heartbeat until eviction, plus pod startup",
     source: NODE_FAILURE_OUTAGE_SOURCE,
     assumed: POD_STARTUP_ASSUMPTION,
-    scenario: SCENARIO_PATH_AND_TOML,
-    variants: SINGLE_DEFAULT_VARIANT,
+    scenario: NODE_LOSS_SCENARIO_FILE,
+    variants: UNMODIFIED_SCENARIO_VARIANTS,
     seeds: 20,
     figures: pod_replacement_time_metrics,
     judge: |samples| compare_with_published_outage(samples, 300.9, 300.9),
 };
 
-/// Taint-based eviction, from Kubernetes 1.13.
+/// Reproduces the outage after a node loses power, with taint-based eviction (Kubernetes 1.13 and later).
 pub(super) const TAINT_EVICTION_CASE: PublicCase = PublicCase {
     name: "node-loss-taint",
     about: "The node that runs the only replica loses power, and a NoExecute taint evicts the pod when its toleration \
@@ -43,10 +43,10 @@ pub(super) const TAINT_EVICTION_CASE: PublicCase = PublicCase {
         overrides: &["cluster.version.from=\"1.31.2\"", "cluster.version.to=\"1.31.2\""],
     }],
     judge: |samples| compare_with_published_outage(samples, 340.0, 350.0),
-    ..TIMEOUT_EVICTION_CASE
+    ..POD_EVICTION_TIMEOUT_CASE
 };
 
-/// Taint-based eviction with the 50 s node monitor grace period of Kubernetes 1.32 and later.
+/// Reproduces the outage after a node loses power, with the 50 s node monitor grace period of Kubernetes 1.32.
 pub(super) const TAINT_EVICTION_1_32_CASE: PublicCase = PublicCase {
     name: "node-loss-taint-1.32",
     about: "The node that runs the only replica loses power, with the longer node monitor grace period of \
@@ -59,14 +59,14 @@ pub(super) const TAINT_EVICTION_1_32_CASE: PublicCase = PublicCase {
         overrides: &["cluster.version.from=\"1.32.2\"", "cluster.version.to=\"1.32.2\""],
     }],
     judge: |samples| compare_with_published_outage(samples, 350.0, 360.0),
-    ..TIMEOUT_EVICTION_CASE
+    ..POD_EVICTION_TIMEOUT_CASE
 };
 
 /// Returns the seconds from the power loss until a replacement pod is Ready.
 fn pod_replacement_time_metrics(finished: &Finished) -> Vec<f64> {
     let Some(trace) = &finished.trace else { return vec![f64::NAN] };
-    let from = first_fault_secs(finished);
-    let back = first_event_secs(
+    let from = first_fault_time_secs(finished);
+    let back = first_event_time_secs(
         finished,
         from,
         |fact| matches!(fact, Fact::PodReady { pod, ready: true } if belongs_to_workload(trace, *pod, "video")),
@@ -75,8 +75,10 @@ fn pod_replacement_time_metrics(finished: &Finished) -> Vec<f64> {
 }
 
 fn compare_with_published_outage(samples: &[Sample], min_outage_secs: f64, max_outage_secs: f64) -> Judged {
-    let (least, most) =
-        (min_outage_secs * (1.0 - OUTAGE_TOLERANCE_FRACTION), max_outage_secs * (1.0 + OUTAGE_TOLERANCE_FRACTION));
+    let (least, most) = (
+        min_outage_secs * (1.0 - OUTAGE_DURATION_ERROR_FRACTION),
+        max_outage_secs * (1.0 + OUTAGE_DURATION_ERROR_FRACTION),
+    );
     let sample = &samples[0];
     let (median, (shortest, longest)) = (sample.median(0), sample.range(0));
     Judged {

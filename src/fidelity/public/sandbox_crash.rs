@@ -1,11 +1,11 @@
 //! Reproduces a published report: a pod's sandbox crashes, and its process ignores SIGTERM.
 
-use super::trace_search::{first_event_secs, first_fault_secs};
-use super::{Judged, PublicCase, SINGLE_DEFAULT_VARIANT, Sample};
+use super::trace_search::{first_event_time_secs, first_fault_time_secs};
+use super::{Judged, PublicCase, Sample, UNMODIFIED_SCENARIO_VARIANTS};
 use crate::sim::Finished;
 use crate::world::messages::fact::Fact;
 
-/// The reported outage and the deviation allowed in each run, both in seconds.
+/// The published outage duration after a pod sandbox crash, and how far a simulated run may deviate, in seconds.
 const REPORTED_OUTAGE_AND_TOLERANCE_SECS: (f64, f64) = (32.0, 3.0);
 
 /// A sandbox crash causes a 32 s outage, most of it the termination grace period.
@@ -19,7 +19,7 @@ pub(super) const POD_SANDBOX_CRASH_CASE: PublicCase = PublicCase {
     assumed: "the simulation assumes that the process ignores SIGTERM, as the length of the reported outage suggests, \
               and that its image is already on the node",
     scenario: ("public/sandbox-crash.toml", include_str!("../../../scenarios/public/sandbox-crash.toml")),
-    variants: SINGLE_DEFAULT_VARIANT,
+    variants: UNMODIFIED_SCENARIO_VARIANTS,
     seeds: 20,
     figures: crash_recovery_time_metrics,
     judge: compare_with_published_report,
@@ -27,9 +27,9 @@ pub(super) const POD_SANDBOX_CRASH_CASE: PublicCase = PublicCase {
 
 /// Returns the seconds from the crash until the pod becomes unready, and until it is Ready again.
 fn crash_recovery_time_metrics(finished: &Finished) -> Vec<f64> {
-    let from = first_fault_secs(finished);
-    let unready = first_event_secs(finished, from, |fact| matches!(fact, Fact::PodReady { ready: false, .. }));
-    let ready = first_event_secs(finished, unready, |fact| matches!(fact, Fact::PodReady { ready: true, .. }));
+    let from = first_fault_time_secs(finished);
+    let unready = first_event_time_secs(finished, from, |fact| matches!(fact, Fact::PodReady { ready: false, .. }));
+    let ready = first_event_time_secs(finished, unready, |fact| matches!(fact, Fact::PodReady { ready: true, .. }));
     vec![unready - from, ready - from]
 }
 

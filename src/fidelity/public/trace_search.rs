@@ -12,20 +12,20 @@ pub(super) fn trace_records(finished: &Finished) -> &[Record] {
 }
 
 /// Returns the time in seconds of the first matching trace event at or after `from`, or NaN if there is none.
-pub(super) fn first_event_secs(finished: &Finished, from: f64, is_match: impl Fn(&Fact) -> bool) -> f64 {
+pub(super) fn first_event_time_secs(finished: &Finished, from: f64, is_match: impl Fn(&Fact) -> bool) -> f64 {
     let found = trace_records(finished).iter().find(|record| record.at.secs_f64() >= from && is_match(&record.fact));
     found.map_or(f64::NAN, |record| record.at.secs_f64())
 }
 
 /// Returns the time in seconds of the last matching trace event, or NaN if there is none.
-pub(super) fn last_event_secs(finished: &Finished, is_match: impl Fn(&Fact) -> bool) -> f64 {
+pub(super) fn last_event_time_secs(finished: &Finished, is_match: impl Fn(&Fact) -> bool) -> f64 {
     let found = trace_records(finished).iter().rev().find(|record| is_match(&record.fact));
     found.map_or(f64::NAN, |record| record.at.secs_f64())
 }
 
 /// Returns the time in seconds at which the first fault was injected, or NaN if none was.
-pub(super) fn first_fault_secs(finished: &Finished) -> f64 {
-    first_event_secs(finished, 0.0, |fact| matches!(fact, Fact::FaultStruck { .. }))
+pub(super) fn first_fault_time_secs(finished: &Finished) -> f64 {
+    first_event_time_secs(finished, 0.0, |fact| matches!(fact, Fact::FaultStruck { .. }))
 }
 
 pub(super) fn belongs_to_workload(trace: &Trace, pod: PodId, app: &str) -> bool {

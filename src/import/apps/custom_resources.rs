@@ -6,7 +6,7 @@ use super::App;
 use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
-use crate::import::output::gaps::{Gap, UnsimulatedPart};
+use crate::import::output::gaps::{Gap, UnsimulatedKind};
 use crate::import::syntax::tree::YamlRef;
 
 /// Custom resource fields that operators use for a pod count.
@@ -18,7 +18,7 @@ const OPERATOR_POD_TEMPLATE_FIELDS: [&str; 4] = ["nodeSets", "podSpec", "podTemp
 /// `template.spec.containers`, but not the patterns of policy engines, which also mention containers.
 const MAX_POD_FIELD_SEARCH_DEPTH: usize = 3;
 /// API groups in which `replicas` counts nodes instead of pods.
-const MACHINE_API_GROUPS: [&str; 3] = ["cluster.x-k8s.io/", "machine.openshift.io/", "machine.sapcloud.io/"];
+const NODE_MACHINE_API_GROUPS: [&str; 3] = ["cluster.x-k8s.io/", "machine.openshift.io/", "machine.sapcloud.io/"];
 
 /// Reports as not simulated each unknown custom resource that declares pods and owns no imported workload.
 pub(crate) fn unsimulated_operator_reports(objects: &[Object<'_>], apps: &[App<'_>]) -> Vec<Gap> {
@@ -33,10 +33,10 @@ pub(crate) fn unsimulated_operator_reports(objects: &[Object<'_>], apps: &[App<'
             object.display_name()
         );
         let fix = "read the cluster with --context NAME, which includes the objects that the operator creates";
-        Some(Gap::for_object(UnsimulatedPart::OperatorPods, object, message, fix).with_location(at.location()))
+        Some(Gap::for_object(UnsimulatedKind::OperatorPods, object, message, fix).with_location(at.location()))
     };
     let is_unknown = |it: &&Object<'_>| {
-        it.kind == Kind::Other && !MACHINE_API_GROUPS.iter().any(|group| it.api_version.contains(group))
+        it.kind == Kind::Other && !NODE_MACHINE_API_GROUPS.iter().any(|group| it.api_version.contains(group))
     };
     objects
         .iter()
@@ -60,7 +60,7 @@ fn find_field_declaring_pods(yaml: YamlRef<'_>, max_depth: usize) -> Option<Yaml
         yaml.map_entries().any(|(key, value)| OPERATOR_POD_COUNT_FIELDS.contains(&key) && value.as_int() == Some(0));
     fields
         .find_map(|(key, value)| {
-            // Rook has a `count` for each component, next to the settings of its pods.
+            // Also treat `count` as a pod count at the depth where Rook puts it, next to each component's pod settings.
             let is_count = OPERATOR_POD_COUNT_FIELDS.contains(&key)
                 || key == "count" && max_depth == MAX_POD_FIELD_SEARCH_DEPTH - 2;
             let declares = is_count && value.as_int() > Some(0)

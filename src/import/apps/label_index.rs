@@ -40,7 +40,7 @@ impl<'a> WorkloadLabelIndex<'a> {
         self.namespaces.get(namespace).map_or(&[], |namespace| &namespace.workload_indexes)
     }
 
-    /// A superset of the workloads in `namespace` that have a pod which `selector` matches, in ascending order.
+    /// Returns the sorted indices of the workloads in `namespace` that `selector` may match. Some may not match.
     pub(super) fn candidate_workload_indices(&self, namespace: &str, selector: &Selector) -> Vec<usize> {
         let Some(namespace) = self.namespaces.get(namespace) else { return Vec::new() };
         let lists_of = |rule: &LabelRequirement| {

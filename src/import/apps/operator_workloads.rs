@@ -13,7 +13,7 @@ const OPERATOR_POD_COUNT_PATHS: [&str; 5] =
     ["spec.replicas", "spec.instances", "spec.nodes", "spec.size", "spec.nodeCount"];
 
 /// `spec` fields that suggest that an operator creates pods for a resource: requests, storage, an image or a template.
-const OPERATOR_POD_RELATED_FIELDS: [&str; 13] = [
+const POD_CREATING_CR_SPEC_FIELDS: [&str; 13] = [
     "resources",
     "storage",
     "image",
@@ -34,7 +34,7 @@ pub(crate) fn is_operator_workload(object: &Object<'_>) -> bool {
     let spec = object.yaml.field("spec");
     object.kind == Kind::Other
         && declared_pod_count(object).is_some()
-        && spec.is_some_and(|spec| OPERATOR_POD_RELATED_FIELDS.iter().any(|mark| spec.field(mark).is_some()))
+        && spec.is_some_and(|spec| POD_CREATING_CR_SPEC_FIELDS.iter().any(|mark| spec.field(mark).is_some()))
 }
 
 fn declared_pod_count(object: &Object<'_>) -> Option<Sourced<u32>> {

@@ -7,7 +7,7 @@ use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
-use crate::import::output::gaps::{Gap, UnsimulatedPart};
+use crate::import::output::gaps::{Gap, UnsimulatedKind};
 use crate::import::output::naming::UniqueNameAllocator;
 use crate::import::output::tables::{Origin, ScenarioTable, toml_int_or_percent, toml_string};
 use crate::import::syntax::tree::YamlRef;
@@ -15,7 +15,7 @@ use crate::import::syntax::tree::YamlRef;
 const MIN_AVAILABLE_KEY: &str = "min_available";
 const MAX_UNAVAILABLE_KEY: &str = "max_unavailable";
 
-/// The `minAvailable` or `maxUnavailable` of a PodDisruptionBudget, as a key and value of a scenario.
+/// A PodDisruptionBudget's `minAvailable` or `maxUnavailable`, as a TOML key and value for the scenario file.
 #[derive(Clone, Debug)]
 struct PdbLimit {
     key: &'static str,
@@ -103,7 +103,7 @@ fn pdb_missing_namespace_report(pdb: &Object<'_>, apps: &[App<'_>]) -> Option<Ga
         pdb.display_name(),
         app.object.display_name()
     );
-    Some(Gap::for_object(UnsimulatedPart::Field("namespace"), pdb, message, "set `metadata.namespace` on both objects"))
+    Some(Gap::for_object(UnsimulatedKind::Field("namespace"), pdb, message, "set `metadata.namespace` on both objects"))
 }
 
 /// Returns the limit to simulate for a PodDisruptionBudget, or the reason why it cannot be simulated.
@@ -114,7 +114,7 @@ fn pdb_limit_to_simulate(
 ) -> Result<PdbLimit, Gap> {
     let gap = |field, problem: &str, fix| {
         Gap::for_object(
-            UnsimulatedPart::Field(field),
+            UnsimulatedKind::Field(field),
             pdb,
             format!("{} is not simulated: it {problem}", pdb.display_name()),
             fix,
@@ -123,7 +123,7 @@ fn pdb_limit_to_simulate(
     let rule = PdbLimit::from_pdb(pdb)
         .map_err(|problem| gap("minAvailable", problem, "set exactly one of minAvailable and maxUnavailable"))?;
     match selected_workloads {
-        // An operator may relabel its pods during a drain, and a scenario cannot give part of a workload its own PDB.
+        // Convert a PDB for some pods into one for the whole workload. Skip owned PDBs: operators may relabel pods.
         [(index, SelectedPodCount::Some(count))]
             if pdb.owner_kind_and_name().is_none() && !apps[*index].table.has_key("pdb") =>
         {

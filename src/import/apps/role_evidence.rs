@@ -16,11 +16,11 @@ struct StatefulProductMarkers {
     role: WorkloadRole,
     /// A description such as "a data store", for the comment in the scenario.
     description: &'static str,
-    /// Words in the names of the products' images, programs and workloads, separated by spaces.
+    /// Space-separated words that identify these stateful products in an image, program or workload name.
     name_keywords: &'static str,
-    /// The products' default ports that other servers rarely use. Source: each product's default configuration.
+    /// Default ports of these stateful products that other servers rarely use. Source: their default configurations.
     ports: &'static [u64],
-    /// Environment variables that only the products' servers need, not their clients.
+    /// Environment variables that only the servers of these stateful products need, not their clients.
     env_vars: &'static [&'static str],
 }
 
@@ -61,67 +61,67 @@ const REQUEST_SERVING_CONTROLLER_KEYWORDS: &str = "ingress gateway admission web
 const BLOCK_DEVICE_VOLUME_SOURCES: [&str; 6] =
     ["awsElasticBlockStore", "gcePersistentDisk", "azureDisk", "iscsi", "rbd", "fc"];
 
-struct InferredRole {
+struct InferredWorkloadRole {
     role: WorkloadRole,
     reason: String,
 }
 
-impl InferredRole {
-    fn new(role: WorkloadRole, reason: impl Into<String>) -> InferredRole {
-        InferredRole { role, reason: reason.into() }
+impl InferredWorkloadRole {
+    fn new(role: WorkloadRole, reason: impl Into<String>) -> InferredWorkloadRole {
+        InferredWorkloadRole { role, reason: reason.into() }
     }
 }
 
-/// Sets the `role` key of each workload that may not be stateless. Call this after autoscalers and simulated clients
-/// have been added.
+/// Sets the inferred `role`, such as data store or webhook, of each workload that may not be stateless. Call this after
+/// autoscalers and simulated clients have been added.
 pub(crate) fn add_inferred_workload_roles(apps: &mut [App<'_>], services: &[Service<'_>], lookup: &ObjectIndex<'_>) {
     let mut purposes: Vec<Vec<PortPurpose>> = vec![Vec::new(); apps.len()];
     for service in services {
         service.apps.iter().for_each(|index| purposes[*index].push(service.purpose));
     }
     for (app, purposes) in apps.iter_mut().zip(purposes) {
-        if let Some(InferredRole { role, reason }) = infer_role(app, &purposes, lookup) {
+        if let Some(InferredWorkloadRole { role, reason }) = infer_role(app, &purposes, lookup) {
             app.table.add_assumed("role", toml_string(role.name()), reason);
         }
     }
 }
 
-/// Returns the workload's role, or `None` if it appears stateless. `purposes` are the kinds of client of the Services
-/// that select the workload.
-fn infer_role(app: &App<'_>, purposes: &[PortPurpose], lookup: &ObjectIndex<'_>) -> Option<InferredRole> {
+/// Infers a workload's role, such as data store or webhook, or returns `None` if it appears stateless. `purposes` says
+/// which kinds of client call the workload's Services.
+fn infer_role(app: &App<'_>, purposes: &[PortPurpose], lookup: &ObjectIndex<'_>) -> Option<InferredWorkloadRole> {
     if app.workload_kind == WorkloadKind::DaemonSet {
-        return Some(InferredRole::new(WorkloadRole::AddOn, "a DaemonSet runs one pod on each node"));
+        return Some(InferredWorkloadRole::new(WorkloadRole::AddOn, "a DaemonSet runs one pod on each node"));
     }
     let is_served = purposes.iter().any(|purpose| *purpose != PortPurpose::Monitoring);
     let infrastructure = || {
         if purposes.contains(&PortPurpose::Webhook) {
-            Some(InferredRole::new(WorkloadRole::Webhook, "the API server calls its Service as a webhook"))
+            Some(InferredWorkloadRole::new(WorkloadRole::Webhook, "the API server calls its Service as a webhook"))
         } else if purposes.contains(&PortPurpose::AggregatedApi) {
-            Some(InferredRole::new(WorkloadRole::AddOn, "it serves an aggregated API"))
+            Some(InferredWorkloadRole::new(WorkloadRole::AddOn, "it serves an aggregated API"))
         } else {
             (app.object.namespace == "kube-system")
-                .then(|| InferredRole::new(WorkloadRole::AddOn, "it runs in kube-system"))
+                .then(|| InferredWorkloadRole::new(WorkloadRole::AddOn, "it runs in kube-system"))
         }
     };
     role_from_stateful_product(app)
-        .or_else(|| role_from_storage(app, lookup))
+        .or_else(|| role_from_pod_storage(app, lookup))
         .or_else(|| {
             reason_cannot_run_two_replicas(app, is_served)
-                .map(|reason| InferredRole::new(WorkloadRole::Singleton, reason))
+                .map(|reason| InferredWorkloadRole::new(WorkloadRole::Singleton, reason))
         })
         .or_else(infrastructure)
 }
 
 /// Finds a stateful product in any container, or else in the workload's name. Images are the strongest evidence.
-fn role_from_stateful_product(app: &App<'_>) -> Option<InferredRole> {
+fn role_from_stateful_product(app: &App<'_>) -> Option<InferredWorkloadRole> {
     let is_own = |container: &YamlRef<'_>| {
         !name_contains_listed_word(image_name(*container), STATELESS_HELPER_NAME_KEYWORDS)
             && !name_contains_listed_word(container.text_at("name").unwrap_or_default(), STATELESS_HELPER_NAME_KEYWORDS)
     };
     let containers = app.containers().filter(is_own);
-    let by_image = |container: YamlRef<'_>| role_from_product_name(product_name_from_image(container), "the image");
+    let by_image = |container: YamlRef<'_>| workload_role_from_product(product_name_from_image(container), "the image");
     let by_program = |container: YamlRef<'_>| {
-        role_from_product_name(container.items_at("command").next()?.text()?.rsplit('/').next()?, "the command")
+        workload_role_from_product(container.items_at("command").next()?.text()?.rsplit('/').next()?, "the command")
     };
     let by_setting = |container: YamlRef<'_>| {
         STATEFUL_PRODUCTS.iter().find_map(|products| role_from_port_or_env(container, products))
@@ -129,11 +129,11 @@ fn role_from_stateful_product(app: &App<'_>) -> Option<InferredRole> {
     let by_kind = || {
         let is_custom = app.object.kind == Kind::Other;
         is_custom.then(|| {
-            role_from_product_name(app.object.kind_name, "the kind")
-                .or_else(|| role_from_product_name(app.object.api_group(), "the API group"))
+            workload_role_from_product(app.object.kind_name, "the kind")
+                .or_else(|| workload_role_from_product(app.object.api_group(), "the API group"))
         })?
     };
-    let by_name = || containers.clone().next().and_then(|_| role_from_product_name(app.object.name, "the name"));
+    let by_name = || containers.clone().next().and_then(|_| workload_role_from_product(app.object.name, "the name"));
     (containers.clone().find_map(by_image))
         .or_else(|| containers.clone().find_map(by_program))
         .or_else(|| containers.clone().find_map(by_setting))
@@ -151,7 +151,7 @@ fn product_name_from_image(container: YamlRef<'_>) -> &str {
 
 /// Infers a workload's role if `name` is that of a stateful product, such as a database. `name_source` says where the
 /// name was found, such as "the image".
-fn role_from_product_name(name: &str, name_source: &str) -> Option<InferredRole> {
+fn workload_role_from_product(name: &str, name_source: &str) -> Option<InferredWorkloadRole> {
     if name_contains_listed_word(name, STATELESS_HELPER_NAME_KEYWORDS) {
         return None;
     }
@@ -161,29 +161,29 @@ fn role_from_product_name(name: &str, name_source: &str) -> Option<InferredRole>
     let products = known.or_else(|| {
         STATEFUL_PRODUCTS.iter().find(|products| products.role == WorkloadRole::DataStore && is_database())
     })?;
-    Some(InferredRole::new(products.role, format!("{name_source} `{name}` indicates {}", products.description)))
+    Some(InferredWorkloadRole::new(products.role, format!("{name_source} `{name}` indicates {}", products.description)))
 }
 
 /// Infers a workload's role if the container has a port or an environment variable typical of one of the stateful
 /// `products`.
-fn role_from_port_or_env(container: YamlRef<'_>, products: &StatefulProductMarkers) -> Option<InferredRole> {
+fn role_from_port_or_env(container: YamlRef<'_>, products: &StatefulProductMarkers) -> Option<InferredWorkloadRole> {
     let is_metrics = |port: &YamlRef<'_>| port.text_at("name").is_some_and(|name| name.contains("metrics"));
     let ports = container.items_at("ports").filter(|port| !is_metrics(port));
     let port = ports.filter_map(|port| port.u64_at("containerPort")).find(|port| products.ports.contains(port));
     let mut variables = container.items_at("env").filter_map(|variable| variable.text_at("name"));
     let variable = variables.find(|name| products.env_vars.contains(name)).map(|name| format!("the variable {name}"));
     let found = port.map(|port| format!("port {port}")).or(variable)?;
-    Some(InferredRole::new(products.role, format!("{found} indicates {}", products.description)))
+    Some(InferredWorkloadRole::new(products.role, format!("{found} indicates {}", products.description)))
 }
 
 /// Infers a workload's role if it is a StatefulSet or mounts a volume that only one node can write to.
-fn role_from_storage(app: &App<'_>, lookup: &ObjectIndex<'_>) -> Option<InferredRole> {
+fn role_from_pod_storage(app: &App<'_>, lookup: &ObjectIndex<'_>) -> Option<InferredWorkloadRole> {
     if app.workload_kind == WorkloadKind::StatefulSet {
         let reason = match app.object.yaml.items_at("spec.volumeClaimTemplates").next() {
             Some(_) => "each pod has its own PersistentVolumeClaim",
             None => "its pods have stable identities, so they may not be interchangeable",
         };
-        return Some(InferredRole::new(WorkloadRole::DataStore, reason));
+        return Some(InferredWorkloadRole::new(WorkloadRole::DataStore, reason));
     }
     let is_exclusive = |name: &str| {
         let is_shared = |mode: YamlRef<'_>| matches!(mode.text(), Some("ReadWriteMany" | "ReadOnlyMany"));
@@ -195,7 +195,7 @@ fn role_from_storage(app: &App<'_>, lookup: &ObjectIndex<'_>) -> Option<Inferred
             || BLOCK_DEVICE_VOLUME_SOURCES.iter().any(|source| volume.field(source).is_some())
     });
     let role = if app.replicas.value > 1 { WorkloadRole::DataStore } else { WorkloadRole::Singleton };
-    has_disk.then(|| InferredRole::new(role, "it mounts a ReadWriteOnce volume"))
+    has_disk.then(|| InferredWorkloadRole::new(role, "it mounts a ReadWriteOnce volume"))
 }
 
 /// Explains why a workload with one replica may be unable to run two replicas. `is_behind_service` is true if a Service
@@ -226,7 +226,7 @@ fn reason_cannot_run_two_replicas(app: &App<'_>, is_behind_service: bool) -> Opt
         format!("runs `{name}`, whose replicas share no state by default")
     } else if election == Some(false) || election.is_none() && is_controller {
         "appears to be a controller without leader election".to_owned()
-    } else if election.is_none() && !is_behind_service && !client_exemptions::is_add_on(app) {
+    } else if election.is_none() && !is_behind_service && !client_exemptions::is_system_add_on(app) {
         "no Service or leader election to show that a second one is safe".to_owned()
     } else {
         return None;

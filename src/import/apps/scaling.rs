@@ -59,7 +59,7 @@ pub(crate) fn apply_autoscalers(
 
 fn is_scale_target(scaler: &Object<'_>, app: &App<'_>) -> bool {
     let target = |field| scaler.yaml.get("spec.scaleTargetRef")?.text_at(field);
-    // A workload that is known only from its pods has their direct owner's kind, so its kind is not compared.
+    // Skip the kind check for a workload known only from its pods: only the kind of their direct owner is known.
     let has_kind = app.object.kind == Kind::Pod || target("kind").unwrap_or("Deployment") == app.object.kind_name;
     app.object.namespace == scaler.namespace && target("name") == Some(app.object.name) && has_kind
 }
@@ -89,7 +89,7 @@ fn apply_autoscaler(app: &mut App<'_>, scaler: &Object<'_>, metrics_server_name:
         return Err(format!("`{name}` is not scaling; the replica count stays at {}", app.replicas.value));
     }
     if !is_live {
-        // Without CPU requests, an autoscaler enforces its bounds but never scales down.
+        // Start at the autoscaler's minimum. Without CPU requests it never scales down, so keep a higher replica count.
         if !lacks_requests || app.replicas.value < min {
             app.replicas = at_min;
         }

@@ -126,7 +126,7 @@ fn assign_pods_to_workloads<'a>(objects: &[Object<'a>], apps: &mut [App<'a>]) ->
             continue;
         }
         let (kind, name) = pod.owner_kind_and_name().unwrap_or(("", pod.name));
-        // Selectors may overlap, so try the owner first. A ReplicaSet is named after its Deployment, plus a hash.
+        // Selectors may overlap, so match a pod by owner first. A ReplicaSet's name is its Deployment's plus a hash.
         let deployment = name.rsplit_once('-').filter(|_| kind == "ReplicaSet").map(|(name, _)| ("Deployment", name));
         let mut owners = [(kind, name)].into_iter().chain(deployment);
         let owner = owners.find_map(|(kind, name)| by_name.get(&(pod.namespace, kind, name)).copied());

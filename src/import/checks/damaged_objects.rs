@@ -45,7 +45,7 @@ pub(crate) fn check_api_version_kind_and_name(file: &FlattenedObjects<'_>, files
     });
     let objects = file.objects.iter().filter_map(|object| {
         let place = || files.format_location(object.yaml);
-        if is_nameless(object) {
+        if lacks_required_name(object) {
             let text = format!("this `{}` object has no `metadata.name`", object.kind_name);
             return Some((
                 object.yaml,
@@ -96,7 +96,7 @@ fn starts_with_lowercase(text: &str) -> bool {
 }
 
 /// Whether an object lacks a name that it needs. Configuration files such as a kubeconfig have none.
-fn is_nameless(object: &Object<'_>) -> bool {
+fn lacks_required_name(object: &Object<'_>) -> bool {
     if !object.name.is_empty() || object.yaml.get("metadata.generateName").is_some() {
         return false;
     }
@@ -215,7 +215,7 @@ fn pod_spec_containers<'a>(object: &Object<'a>) -> impl Iterator<Item = YamlRef<
     object.yaml.items_at(if object.kind == Kind::Pod { "spec.containers" } else { "spec.template.spec.containers" })
 }
 
-/// The last scalar or empty collection in a tree.
+/// Returns the last scalar or empty collection in a YAML tree.
 fn last_leaf_value(yaml: YamlRef<'_>) -> YamlRef<'_> {
     let last = match yaml.node.value {
         YamlValue::Scalar { .. } => None,
@@ -225,7 +225,7 @@ fn last_leaf_value(yaml: YamlRef<'_>) -> YamlRef<'_> {
     last.map_or(yaml, last_leaf_value)
 }
 
-/// Whether an object omits fields that a strategic merge patch typically leaves to its base.
+/// Whether an object looks like a strategic merge patch, because it lacks fields such as a selector or an image.
 fn looks_like_merge_patch(object: &Object<'_>) -> bool {
     let lacks_selector = object.yaml.get("spec.selector").is_none();
     if !is_workload_kind(object.kind) {

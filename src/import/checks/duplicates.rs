@@ -68,7 +68,7 @@ fn conflicting_definition_error(first: &Object<'_>, second: &Object<'_>, files: 
 
 /// Whether two objects with the same identity agree, regardless of format, key order and quoting.
 fn is_same_definition(a: &Object<'_>, b: &Object<'_>) -> bool {
-    // Ignore what copies may omit: `apiVersion` and `kind` in a typed list, and the default namespace.
+    // Ignore fields that a duplicate may omit: `apiVersion` and `kind` in a typed list, and the default namespace.
     let same_metadata = match (a.yaml.field("metadata"), b.yaml.field("metadata")) {
         (Some(a), Some(b)) => have_equal_fields(a, b, &["namespace"]),
         (a, b) => a.is_none() && b.is_none(),

@@ -25,8 +25,8 @@ pub(crate) fn missing_kind_warnings(objects: &[Object<'_>]) -> Vec<Message> {
     let warning = |text: String, help: &str| Message::warning(code::DOUBTFUL, "", text).with_help(help);
     let mut found = Vec::new();
 
-    // Every cluster has APIServices and PriorityClasses, but only the `--print-command` export has them along with
-    // pods. That export also includes PDBs, so missing PDBs then mean that the cluster has none.
+    // Only the export from `--print-command` has APIServices and PriorityClasses along with pods. That export always
+    // asks for PDBs, so if it contains none, the cluster has none.
     let is_full_export = [Kind::ApiService, Kind::PriorityClass].iter().all(|kind| kinds.contains(kind));
     let has_live_pods = of_kind(Kind::Pod).any(|pod| pod.yaml.get("status.phase").is_some());
     if has_live_pods && !kinds.contains(&Kind::Pdb) && !is_full_export {

@@ -12,7 +12,7 @@ pub(crate) fn ensure_single_cluster(objects: &mut Vec<Object<'_>>, files: &Files
     let is_definition = |object: &Object<'_>| {
         matches!(
             object.kind,
-            Kind::KopsCluster | Kind::CapiCluster | Kind::Eksctl | Kind::KindClusterConfig | Kind::TerraformCluster
+            Kind::KopsCluster | Kind::CapiCluster | Kind::Eksctl | Kind::LocalKindConfig | Kind::TerraformCluster
         )
     };
     let all = objects.iter().filter(|object| is_definition(object)).copied().collect_vec();
@@ -31,7 +31,7 @@ pub(crate) fn ensure_single_cluster(objects: &mut Vec<Object<'_>>, files: &Files
     }
     let plane = first.yaml.text_at("spec.controlPlaneRef.name");
     objects.retain(|object| match object.kind {
-        Kind::KopsCluster | Kind::CapiCluster | Kind::Eksctl | Kind::KindClusterConfig | Kind::TerraformCluster => {
+        Kind::KopsCluster | Kind::CapiCluster | Kind::Eksctl | Kind::LocalKindConfig | Kind::TerraformCluster => {
             object.yaml.location() == first.yaml.location() && object.name == first.name
         }
         Kind::KopsInstanceGroup => {

@@ -3,7 +3,7 @@
 //!
 //! Source: kubernetes `pkg/apis/core/validation/validation.go`, `validateSleepAction`.
 
-use crate::import::apps::lifecycle::termination::DEFAULT_GRACE_SECONDS;
+use crate::import::apps::lifecycle::termination::DEFAULT_GRACE_PERIOD_SECONDS;
 use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, is_workload_kind};
@@ -21,7 +21,7 @@ pub(crate) fn check_sleep_within_grace_period(objects: &[Object<'_>], files: &Fi
         let Some(pod) = object.yaml.get(if object.kind == Kind::Pod { "spec" } else { "spec.template.spec" }) else {
             continue;
         };
-        let grace = pod.u64_at("terminationGracePeriodSeconds").unwrap_or(DEFAULT_GRACE_SECONDS);
+        let grace = pod.u64_at("terminationGracePeriodSeconds").unwrap_or(DEFAULT_GRACE_PERIOD_SECONDS);
         for container in pod.items_at("containers").chain(pod.items_at("initContainers")) {
             for hook in ["preStop", "postStart"] {
                 let Some(at) = container.field("lifecycle").and_then(|it| it.field(hook)?.field("sleep")) else {

@@ -35,7 +35,7 @@ enum ExpectedFieldType {
 }
 
 impl ExpectedFieldType {
-    /// The type of a field of a workload, pod, PodDisruptionBudget, Service, autoscaler, quota or Node.
+    /// Returns the value type expected for a Kubernetes field name such as `replicas`, or `None` if it is unchecked.
     fn for_field_name(key: &str) -> Option<ExpectedFieldType> {
         Some(match key {
             "replicas"
@@ -146,8 +146,8 @@ struct InvalidValue<'a> {
     expected: ExpectedFieldType,
 }
 
-/// Reports each unreadable value as an error, except for two forms of unrendered input, which get one warning per file:
-/// an object with a quoted `{{ }}` action is removed, and a `$VARIABLE` in `replicas` leaves the count to be assumed.
+/// Reports each unparsable field value as an error. Unrendered templates get one warning per file instead: an object
+/// with a quoted `{{ }}` is removed, and a `$VARIABLE` in `replicas` is replaced by an assumed count.
 pub(crate) fn check_field_value_types(objects: &mut Vec<Object<'_>>, files: &Files) -> Vec<Message> {
     let (mut messages, mut unrendered_files) = (Vec::new(), BTreeSet::new());
     objects.retain(|object| {
@@ -193,7 +193,7 @@ fn find_invalid_values<'a>(object: &Object<'a>) -> Vec<InvalidValue<'a>> {
     } else if is_keda {
         |key| matches!(key, "minReplicaCount" | "maxReplicaCount").then_some(ExpectedFieldType::Count)
     } else if is_operator_workload(object) {
-        // The schema of a custom resource is unknown, but operators reuse the `resources` field of a container.
+        // A custom resource's schema is unknown, so check only its container-style `cpu` and `memory` fields.
         |key| matches!(key, "cpu" | "memory").then(|| ExpectedFieldType::for_resource_name(key))
     } else {
         return found;

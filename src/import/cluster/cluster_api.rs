@@ -21,7 +21,7 @@ pub(super) fn read_capi_cluster(objects: &[Object<'_>]) -> Cluster {
         cluster.name =
             Some(Sourced::from_input(object.name.to_owned(), at.get("metadata.name").unwrap_or(at).location()));
         if let Some(topology) = at.get("spec.topology") {
-            record_lowest_version(&mut cluster, topology.field("version"));
+            record_lowest_k8s_version(&mut cluster, topology.field("version"));
             cluster.control_plane = read_control_plane_nodes(topology.get("controlPlane"));
             let groups =
                 topology.items_at("workers.machineDeployments").chain(topology.items_at("workers.machinePools"));
@@ -31,7 +31,7 @@ pub(super) fn read_capi_cluster(objects: &[Object<'_>]) -> Cluster {
         }
     }
     for plane in of(Kind::CapiControlPlane) {
-        record_lowest_version(&mut cluster, plane.yaml.get("spec.version"));
+        record_lowest_k8s_version(&mut cluster, plane.yaml.get("spec.version"));
         // Managed control planes (EKS, GKE, AKS) have no `replicas`; KubeadmControlPlane and similar kinds do.
         cluster.control_plane = cluster.control_plane.or(read_control_plane_nodes(plane.yaml.get("spec")));
         let config = plane.yaml.get("spec.kubeadmConfigSpec.clusterConfiguration");
@@ -46,7 +46,7 @@ pub(super) fn read_capi_cluster(objects: &[Object<'_>]) -> Cluster {
         }));
     }
     for group in of(Kind::CapiMachineGroup) {
-        record_lowest_version(&mut cluster, group.yaml.get("spec.template.spec.version"));
+        record_lowest_k8s_version(&mut cluster, group.yaml.get("spec.template.spec.version"));
         let mut pool = read_capi_node_pool(group.yaml.get("spec").unwrap_or(group.yaml), group.name, &mut names);
         read_instance_type(&mut pool, group, objects);
         cluster.pools.push(pool);
@@ -66,7 +66,7 @@ fn cluster_api_strategy() -> UpgradeTool {
 
 /// Lowers the cluster's version to the one at `version_field`. The upgrade starts from the lowest version of any
 /// component.
-fn record_lowest_version(cluster: &mut Cluster, version_field: Option<YamlRef<'_>>) {
+fn record_lowest_k8s_version(cluster: &mut Cluster, version_field: Option<YamlRef<'_>>) {
     let Some(version_field) = version_field else { return };
     let Some((found, _)) = version_field.text().and_then(parse_version_and_has_patch) else {
         return cluster.unsupported_fields.push(unsubstituted_variable_report("version", version_field.location()));

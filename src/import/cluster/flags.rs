@@ -4,13 +4,13 @@ use super::Cluster;
 use crate::base::Collect;
 use crate::import::output::tables::{UnsupportedField, toml_string};
 use crate::import::syntax::tree::{Location, YamlRef};
-use crate::world::spec::CONTROLLER_LIMIT_MAX;
+use crate::world::spec::MAX_CONTROLLER_FLAG_VALUE;
 
 /// The name of the controller manager's container, and its keys in kubeadm and kOps configurations.
-const CONTROLLER_MANAGER_NAMES: [&str; 3] = ["kube-controller-manager", "controllerManager", "kubeControllerManager"];
+const CONTROLLER_MANAGER_ALIASES: [&str; 3] = ["kube-controller-manager", "controllerManager", "kubeControllerManager"];
 
 /// The controller manager's rate and concurrency flags. Their scenario keys have underscores in place of hyphens.
-const RATE_LIMIT_FLAGS: [&str; 8] = [
+const CONTROLLER_LIMIT_FLAGS: [&str; 8] = [
     "kube-api-qps",
     "kube-api-burst",
     "concurrent-deployment-syncs",
@@ -36,10 +36,10 @@ const COMPONENT_DURATION_FLAGS: [(&str, &str, &str); 11] = [
     ("leader-election-timeout", "etcd.election", ""),
 ];
 
-/// Records one flag of `component`, if the scenario has a key for it.
-fn record_component_flag(cluster: &mut Cluster, component: &str, name: &str, value: &str, location: Location) {
+/// Copies one flag of a control-plane component into the cluster's settings, if the simulator models that flag.
+fn record_control_plane_flag(cluster: &mut Cluster, component: &str, name: &str, value: &str, location: Location) {
     // Check the component, because kube-scheduler has rate limit flags with the same names as the controller manager.
-    if CONTROLLER_MANAGER_NAMES.contains(&component) && RATE_LIMIT_FLAGS.contains(&name) {
+    if CONTROLLER_MANAGER_ALIASES.contains(&component) && CONTROLLER_LIMIT_FLAGS.contains(&name) {
         record_rate_limit_flag(cluster, name, value.trim(), location);
     } else {
         record_duration_flag(cluster, name, value.trim(), location);
@@ -51,7 +51,7 @@ fn record_rate_limit_flag(cluster: &mut Cluster, name: &str, value: &str, locati
     match value.parse::<f64>().ok().filter(|number| *number >= 1.0) {
         Some(number) => {
             let key = format!("control_plane.controllers.{}", name.replace('-', "_"));
-            cluster.add_cluster_table_key(&key, (number as u64).min(CONTROLLER_LIMIT_MAX), location);
+            cluster.add_cluster_table_key(&key, (number as u64).min(MAX_CONTROLLER_FLAG_VALUE), location);
         }
         None => {
             let reason = "only numbers of 1 or more are supported, so the default is simulated".to_owned();
@@ -79,7 +79,7 @@ pub(super) fn read_control_plane_args(cluster: &mut Cluster, container: YamlRef<
         let Some(text) = word.text().and_then(|text| text.strip_prefix("--")) else { continue };
         let next = || words.get(index + 1).and_then(|next| next.text()).unwrap_or_default();
         let (name, value) = text.split_once('=').unwrap_or_else(|| (text, next()));
-        record_component_flag(cluster, component, name, value, word.location());
+        record_control_plane_flag(cluster, component, name, value, word.location());
     }
 }
 
@@ -87,11 +87,11 @@ pub(super) fn read_control_plane_args(cluster: &mut Cluster, container: YamlRef<
 pub(super) fn read_extra_args(cluster: &mut Cluster, configuration: YamlRef<'_>, component: &str) {
     let Some(args) = configuration.get(component).and_then(|at| at.field("extraArgs")) else { return };
     for (name, value) in args.map_entries() {
-        record_component_flag(cluster, component, name, value.text().unwrap_or_default(), value.location());
+        record_control_plane_flag(cluster, component, name, value.text().unwrap_or_default(), value.location());
     }
     for pair in args.list_items() {
         if let (Some(name), Some(value)) = (pair.text_at("name"), pair.text_at("value")) {
-            record_component_flag(cluster, component, name, value, pair.location());
+            record_control_plane_flag(cluster, component, name, value, pair.location());
         }
     }
 }
@@ -106,6 +106,6 @@ pub(super) fn read_kops_component_flags(cluster: &mut Cluster, component: &str, 
             }
             flag_name.push(c.to_ascii_lowercase());
         }
-        record_component_flag(cluster, component, &flag_name, value.text().unwrap_or_default(), value.location());
+        record_control_plane_flag(cluster, component, &flag_name, value.text().unwrap_or_default(), value.location());
     }
 }

@@ -16,12 +16,11 @@ use crate::import::syntax::tree::{Location, YamlRef};
 const ASSUMED_NODE_ZONE_COUNT: usize = 3;
 /// The number of control-plane nodes if only a static pod's manifest is known. An estimate.
 const ASSUMED_CONTROL_PLANE_NODES: u32 = 3;
-/// The kubelet's default for `maxPods`.
 const KUBELET_DEFAULT_MAX_PODS: u32 = 110;
-/// A node's capacity is assumed to be this multiple of the busiest node's load, so that its size blocks no drain.
+/// An inferred node's capacity, as a multiple of the busiest node's load. The headroom lets every drain finish.
 const NODE_CAPACITY_HEADROOM_FACTOR: u32 = 2;
 
-const NO_NODES_SIZING_REASON: &str = "the input has no Nodes; sized for twice the pods of the busiest node";
+const INFERRED_NODE_SIZING_REASON: &str = "the input has no Nodes; sized for twice the pods of the busiest node";
 
 /// A node that is known only from the pods that run on it.
 struct InferredNode<'a> {
@@ -89,7 +88,7 @@ fn assumed_node_capacity(
     default_capacity: u32,
 ) -> Option<Sourced<u32>> {
     let needed = hosts.iter().map(usage_of_node).max()?.saturating_mul(NODE_CAPACITY_HEADROOM_FACTOR);
-    (needed > default_capacity).then(|| Sourced::assumed(needed, NO_NODES_SIZING_REASON))
+    (needed > default_capacity).then(|| Sourced::assumed(needed, INFERRED_NODE_SIZING_REASON))
 }
 
 fn assumed_zone_count(hosts: &[InferredNode<'_>]) -> Sourced<u32> {

@@ -14,9 +14,7 @@ struct InstanceCapacity {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct AllocatableSize {
-    /// Allocatable CPU in millicores.
     pub(crate) millicores: u32,
-    /// Allocatable memory in MiB.
     pub(crate) memory_mib: u32,
 }
 
@@ -37,13 +35,13 @@ pub(crate) fn allocatable_of_instance_type(name: &str) -> Option<AllocatableSize
     let cpu = capacity.cores * 1000 - node_reserved_millicores(capacity.cores);
     Some(AllocatableSize {
         millicores: cpu,
-        memory_mib: capacity.memory_mib.saturating_sub(kept + EVICTION_THRESHOLD_MIB).max(256),
+        memory_mib: capacity.memory_mib.saturating_sub(kept + MEMORY_EVICTION_THRESHOLD_MIB).max(256),
     })
 }
 
 /// The kubelet's default `memory.available` eviction threshold, in MiB. Source: kubernetes
 /// `pkg/kubelet/apis/config/v1beta1/defaults_linux.go`.
-const EVICTION_THRESHOLD_MIB: u32 = 100;
+const MEMORY_EVICTION_THRESHOLD_MIB: u32 = 100;
 
 /// Millicores reserved on a node: 6% of the first core, 1% of the second, 0.5% of the next two, 0.25% of the rest.
 /// Source: awslabs/amazon-eks-ami `files/bootstrap.sh`, after GKE's "Plan node sizes".

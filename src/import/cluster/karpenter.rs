@@ -59,7 +59,7 @@ pub(crate) fn apply_node_pool_settings(pools: &mut [NodePool], objects: &[Object
         let budgets = karpenter_budgets::read_disruption_budgets(definition, nodes, parts.len() > 1);
         let limits = definition
             .and_then(|at| at.get("spec.limits"))
-            .filter(|limits| limits_may_block_replacement(*limits, &parts));
+            .filter(|limits| limits_may_block_replacement_node(*limits, &parts));
         for pool in &mut parts {
             pool.upgrade_tool.iter_mut().for_each(|tool| tool.setting_lines.clone_from(&budgets.lines));
             let grace = definition.and_then(|at| at.get("spec.template.spec.terminationGracePeriod"));
@@ -78,8 +78,8 @@ pub(crate) fn apply_node_pool_settings(pools: &mut [NodePool], objects: &[Object
             reason: reason.to_owned(),
             location: at.location(),
         }) {
-            // Without Node objects the pool's size is only a guess, so the NodePool's `limits` are listed as not
-            // simulated but do not affect the verdict.
+            // Treat the NodePool's `limits` as a possible upgrade failure only if the input has its Nodes. Otherwise
+            // the pool's size is a guess, so the limits are only listed as not simulated.
             Some(lost) if !first.nodes.is_empty() => {
                 first.report_unsimulated_setting(
                     lost,
@@ -93,7 +93,7 @@ pub(crate) fn apply_node_pool_settings(pools: &mut [NodePool], objects: &[Object
 
 /// Whether a NodePool's limits could block a replacement node. CPU and memory limits cannot block one if they allow
 /// twice the current nodes.
-fn limits_may_block_replacement(limits: YamlRef<'_>, derived_pools: &[&mut NodePool]) -> bool {
+fn limits_may_block_replacement_node(limits: YamlRef<'_>, derived_pools: &[&mut NodePool]) -> bool {
     let (cpu, memory) = parse_millicores_and_mib(Some(limits));
     let needed = |size: fn(&NodePool) -> Option<u32>| -> u64 {
         let of_pool = |pool: &NodePool| Some(2 * u64::from(pool.count.as_ref()?.value) * u64::from(size(pool)?));

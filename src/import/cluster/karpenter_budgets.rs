@@ -13,7 +13,7 @@ const DEFAULT_NODE_DISRUPTION_BUDGET: IntOrPercent = IntOrPercent::Percent(10);
 const UNLIMITED_DISRUPTION_BUDGET: IntOrPercent = IntOrPercent::Percent(100);
 const ONE_DAY: Span = Span::mins(24 * 60);
 
-/// The strategy settings for one NodePool, and the disruption budgets that they cannot express.
+/// The upgrade settings derived from a Karpenter NodePool's disruption budgets, and the budgets not simulated.
 #[derive(Default)]
 pub(super) struct DisruptionSettings {
     pub(super) lines: Vec<TomlLine>,

@@ -8,21 +8,23 @@ use crate::import::output::tables::Sourced;
 use crate::import::syntax::versions::version_from_image_tag;
 
 /// The allocatable millicores of a kind node on a small host. An estimate.
-const KIND_NODE_MILLICORES: u32 = 1000;
+const KIND_CLUSTER_NODE_MILLICORES: u32 = 1000;
 /// The allocatable MiB of a kind node on a small host. An estimate.
-const KIND_NODE_MEMORY_MIB: u32 = 2000;
+const KIND_CLUSTER_NODE_MEMORY_MIB: u32 = 2000;
 
 pub(super) fn read_kind_cluster(objects: &[Object<'_>]) -> Cluster {
     let mut cluster = Cluster::default();
-    let Some(object) = objects.iter().find(|object| object.kind == Kind::KindClusterConfig) else { return cluster };
+    let Some(object) = objects.iter().find(|object| object.kind == Kind::LocalKindConfig) else { return cluster };
     let nodes = object.yaml.items_at("nodes").collect_vec();
     let of =
         |role: &str| nodes.iter().filter(|node| node.text_at("role").unwrap_or("control-plane") == role).count() as u32;
     let (masters, workers) = (of("control-plane").max(1), of("worker"));
     let spot = object.yaml.get("nodes").unwrap_or(object.yaml).location();
     let reason = "kind nodes share one host, whose size is not in the input";
-    let (cpu, memory) =
-        (Sourced::assumed(KIND_NODE_MILLICORES, reason), Sourced::assumed(KIND_NODE_MEMORY_MIB, reason));
+    let (cpu, memory) = (
+        Sourced::assumed(KIND_CLUSTER_NODE_MILLICORES, reason),
+        Sourced::assumed(KIND_CLUSTER_NODE_MEMORY_MIB, reason),
+    );
     let schedulable =
         (workers == 0).then_some(ControlPlaneAllocatable { location: spot, millicores: cpu, memory_mib: memory });
     cluster.control_plane = Some(ControlPlaneNodes {

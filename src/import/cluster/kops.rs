@@ -91,7 +91,7 @@ fn read_kops_cluster_spec(cluster: &mut Cluster, object: &Object<'_>) {
     let preset = match balancer {
         Some(balancer) if balancer.text_at("class") == Some("Network") => "\"nlb\"",
         Some(_) => "\"elb-classic\"",
-        // Without a load balancer, clients find the control-plane nodes through DNS.
+        // Without an API server load balancer, API clients find the control-plane nodes through DNS.
         None => "\"none\"",
     };
     cluster.add_cluster_table_key(

@@ -68,7 +68,6 @@ pub(super) struct ControlPlaneAllocatable {
     /// The location in the input that shows that the node runs workloads.
     pub(super) location: Location,
     pub(super) millicores: Sourced<u32>,
-    /// Allocatable memory in MiB.
     pub(super) memory_mib: Sourced<u32>,
 }
 
@@ -94,7 +93,7 @@ pub(super) struct NodePool {
     /// The labels that all the pool's nodes share, or `None` if they are unknown.
     pub(super) labels: Option<Vec<(String, String)>>,
     pub(super) taints: Vec<Taint>,
-    /// The pool's nodes that the input names.
+    /// The nodes of this pool that are known by name from the imported Kubernetes objects.
     pub(super) nodes: Vec<LiveNode>,
     /// The location of a Node, if all the pool's nodes are labeled as excluded from external load balancers.
     pub(super) lb_exclusion_location: Option<Location>,

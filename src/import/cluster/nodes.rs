@@ -7,7 +7,7 @@ use super::{
     Cluster, ControlPlaneAllocatable, ControlPlaneNodes, NodePool, Taint, is_static_pod, provider, to_owned_pairs,
 };
 use crate::base::{Collect, Version};
-use crate::config::selector::{HOSTNAME_LABEL, NODE_NAME_FIELD};
+use crate::config::selector::{HOSTNAME_LABEL, NODE_NAME_SELECTOR_KEY};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::node_selector_terms;
 use crate::import::objects::{Labels, Object};
@@ -24,7 +24,7 @@ const CONTROL_PLANE_LABELS: [&str; 4] = [
     "node.kubernetes.io/microk8s-controlplane",
 ];
 
-/// A node that the input names.
+/// A node of a live cluster, known from its Node object or only by its name.
 #[derive(Clone, Debug)]
 pub(crate) struct LiveNode {
     pub(crate) name: String,
@@ -174,7 +174,7 @@ fn node_labels_selected_by_pods(objects: &[Object<'_>]) -> BTreeSet<String> {
     });
     let mut keys = BTreeSet::new();
     pods.flat_map(node_selector_terms).for_each(|term| keys.extend(term.keys().map(str::to_owned)));
-    keys.retain(|key| key != HOSTNAME_LABEL && key != NODE_NAME_FIELD && !key.ends_with("/zone"));
+    keys.retain(|key| key != HOSTNAME_LABEL && key != NODE_NAME_SELECTOR_KEY && !key.ends_with("/zone"));
     keys
 }
 
@@ -221,12 +221,12 @@ struct PoolGroupingKey<'a> {
     name: Option<&'a str>,
     instance_type: Option<&'a str>,
     taints: Vec<Taint>,
-    /// The values of the labels that pods select.
+    /// The node's values for the labels that pods use to select nodes.
     selected_label_values: Vec<Option<&'a str>>,
 }
 
-/// Groups nodes by the pool that their provider names, or else by what they have in common. A replacement node has only
-/// the labels that its pool shares. Karpenter launches whatever pods select, so its pools are split by those labels.
+/// Groups nodes by their provider's pool name, or else by shared properties such as instance type. Karpenter pools are
+/// also split by the labels that pods select, because a replacement node has only its pool's common labels.
 fn group_into_pools(nodes: &[NodeObject<'_>], selected_label_keys: &BTreeSet<String>) -> Vec<NodePool> {
     let mut groups: BTreeMap<PoolGroupingKey<'_>, Vec<&NodeObject<'_>>> = BTreeMap::new();
     for node in nodes {

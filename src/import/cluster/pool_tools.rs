@@ -10,7 +10,6 @@ const PER_POOL_ONLY_SETTINGS: [&str; 2] = ["drain_and_terminate", "node_drain_ti
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct DetectedAndChosenStrategy<'o> {
-    /// The upgrade strategy detected from the input.
     pub(crate) detected: &'static str,
     /// The upgrade strategy to simulate. `--strategy` overrides the detected one, except for node pools that use a
     /// different tool.

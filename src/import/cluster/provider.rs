@@ -42,7 +42,7 @@ const UPGRADE_TOOL_BY_LABEL_PREFIX: [(&str, &str, &str); 6] = [
     ("kubeadm.alpha.kubernetes.io/", "kubeadm", "the nodes have kubeadm annotations"),
 ];
 
-/// Prefixes of the node names that providers generate.
+/// Node name prefixes of cloud providers, each with the upgrade strategy that it suggests and the reason.
 const UPGRADE_TOOL_BY_NODE_NAME_PREFIX: [(&str, &str, &str); 3] = [
     ("gk3-", "gke-autopilot", "the node names are those of GKE Autopilot"),
     ("gke-", "gke-surge", "the node names are those of GKE"),

@@ -22,7 +22,7 @@ pub(super) fn read_cluster_from_static_pods(objects: &[Object<'_>]) -> Cluster {
                     cluster.version = Some(Sourced::from_input(version, at.location()));
                 }
                 (Some("etcd"), Some(version), Some(at))
-                    if version.major >= MIN_ETCD_MAJOR_VERSION
+                    if version.major >= MIN_PLAUSIBLE_ETCD_MAJOR
                         && !cluster.settings.iter().any(|row| row.key == "etcd.version.from") =>
                 {
                     cluster.add_cluster_table_key(
@@ -42,9 +42,9 @@ pub(super) fn read_cluster_from_static_pods(objects: &[Object<'_>]) -> Cluster {
     cluster
 }
 
-/// The lowest major version of etcd. An etcd image tag below it is the distribution's Kubernetes version, not etcd's.
-const MIN_ETCD_MAJOR_VERSION: u16 = 2;
-/// The control plane's components. A static pod is named after its component, and its mirror pod also after its node.
+/// The lowest plausible etcd major version. A lower etcd image tag is the distribution's Kubernetes version.
+const MIN_PLAUSIBLE_ETCD_MAJOR: u16 = 2;
+/// The names of the control-plane components, which are used to recognize their static pods by name.
 const CONTROL_PLANE_COMPONENTS: [&str; 4] = ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd"];
 /// Programs other than control-plane components that installers run as static pods.
 const NON_CONTROL_PLANE_STATIC_PODS: [&str; 2] = ["kube-proxy", "kube-vip"];
@@ -53,18 +53,18 @@ fn is_named_after_component(pod: &Object<'_>, component: &str) -> bool {
     pod.name.strip_prefix(component).is_some_and(|rest| rest.is_empty() || rest.starts_with('-'))
 }
 
-fn is_system_pod(object: &Object<'_>, components: &[&str]) -> bool {
+fn is_pod_of_components(object: &Object<'_>, components: &[&str]) -> bool {
     object.kind == Kind::Pod
         && object.namespace == "kube-system"
         && components.iter().any(|it| is_named_after_component(object, it))
 }
 
 fn is_control_plane_pod(object: &Object<'_>) -> bool {
-    is_system_pod(object, &CONTROL_PLANE_COMPONENTS) && is_static_pod(object)
+    is_pod_of_components(object, &CONTROL_PLANE_COMPONENTS) && is_static_pod(object)
 }
 
 fn is_api_server(object: &Object<'_>) -> bool {
-    is_system_pod(object, &["kube-apiserver"]) && is_static_pod(object)
+    is_pod_of_components(object, &["kube-apiserver"]) && is_static_pod(object)
 }
 
 /// Whether the input has an API server's static pod, which no managed control plane shows.
@@ -84,8 +84,8 @@ pub(super) fn api_server_nodes<'a>(objects: &[Object<'a>]) -> BTreeSet<&'a str> 
 pub(crate) fn is_static_pod(pod: &Object<'_>) -> bool {
     let is_from_file = matches!(pod.annotation("kubernetes.io/config.source"), Some("file" | "http"));
     let is_well_known = || {
-        let is_system =
-            is_system_pod(pod, &CONTROL_PLANE_COMPONENTS) || is_system_pod(pod, &NON_CONTROL_PLANE_STATIC_PODS);
+        let is_system = is_pod_of_components(pod, &CONTROL_PLANE_COMPONENTS)
+            || is_pod_of_components(pod, &NON_CONTROL_PLANE_STATIC_PODS);
         is_system && pod.yaml.is_true_at("spec.hostNetwork")
     };
     let by_owner = pod.owner_kind_and_name().map_or_else(is_well_known, |(kind, _)| kind == "Node");

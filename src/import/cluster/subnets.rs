@@ -61,7 +61,7 @@ pub(super) enum AddressesPerNode {
     NodeAndPods(Option<u32>),
 }
 
-/// A node group's use of an address range.
+/// An IP address range that a node group uses, and the number of addresses that each node takes from it.
 #[derive(Clone, Debug)]
 pub(super) struct NodeGroupSubnet {
     pub(super) range: AddressRange,

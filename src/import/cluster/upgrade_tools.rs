@@ -102,8 +102,8 @@ pub(super) fn apply_pool_definitions(cluster: &mut Cluster, definitions: &[NodeP
     }
 }
 
-/// Whether `definition` defines the live node pool. Cluster API nodes name their MachineSet, which has the name of its
-/// definition between a prefix and a hash.
+/// Whether `definition` defines the node pool `live`. For Cluster API, the live name is that of a MachineSet, so it
+/// only has to contain the defined name.
 fn is_definition_of_live_pool(definition: &NodePool, live: &NodePool) -> bool {
     let (Some(defined), Some(group)) = (&definition.node_group_name, &live.node_group_name) else { return false };
     defined == group
@@ -125,8 +125,8 @@ pub(super) fn strategy_of_largest_pool(pools: &[NodePool]) -> Option<UpgradeTool
     Some(UpgradeTool { name: tool.name.clone(), setting_lines: Vec::new() })
 }
 
-/// Replaces managed-provider strategies in a cluster with a self-hosted control plane, whatever its node labels
-/// suggest.
+/// Replaces the upgrade strategies of managed Kubernetes services that were inferred from node labels. Used for a
+/// cluster whose control plane is self-hosted.
 pub(super) fn replace_cloud_managed_strategies(cluster: &mut Cluster) {
     let is_managed = |name: &str| catalog::find(name).is_ok_and(|strategy| strategy.hides_etcd);
     for pool in &mut cluster.pools {

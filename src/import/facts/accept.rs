@@ -7,7 +7,7 @@ use crate::import::message::Message;
 use crate::import::output::gaps::ReportedGap;
 use crate::import::output::tables::{ScenarioTable, toml_string};
 
-/// The id prefixes of the findings that can be accepted.
+/// The id prefixes of the reported upgrade problems (findings) that a user can mark as accepted.
 const ACCEPTABLE_FINDING_ID_PREFIXES: [&str; 3] = ["blocks", "outage", "errors"];
 
 impl FactsFile {
@@ -31,8 +31,8 @@ impl FactsFile {
                 lines += &format!("  {},  # {}\n", toml_string(&entry.id), escaped(&entry.reason));
                 continue;
             }
-            // Suggest a finding's id as a correction only if it has the same prefix as the `[accept]` entry. Otherwise
-            // the entry may name unsimulated input that has since been fixed.
+            // For an unmatched `[accept]` id, suggest only problem ids with the same prefix. An id with another prefix
+            // may name unsimulated input that has since been fixed.
             let kind = entry.id.split(':').next();
             let is_finding =
                 |id: &str| ACCEPTABLE_FINDING_ID_PREFIXES.iter().any(|kind| id.split(':').next() == Some(kind));

@@ -1,6 +1,6 @@
 //! Applies user-supplied request rates and connection handling (from the facts file) to a workload's simulated clients.
 
-use super::workloads::{FactsByWorkload, ResolvedWorkloadFacts, kind_and_namespaced_name};
+use super::workloads::{ResolvedWorkloadOverrides, UserOverridesByWorkload, kind_and_namespaced_name};
 use crate::base::Collect;
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Sources, ValueKind, parse};
@@ -99,7 +99,7 @@ impl ClientGroup {
     }
 }
 
-impl FactsByWorkload<'_> {
+impl UserOverridesByWorkload<'_> {
     /// Changes, adds and removes groups of simulated clients as the facts file (`rollproof-facts.toml` by default)
     /// says. Returns whether any group runs in the `clients` node pool.
     pub(crate) fn apply_client_overrides(&self, apps: &mut [App<'_>], messages: &mut Vec<Message>) -> bool {
@@ -147,7 +147,7 @@ impl FactsByWorkload<'_> {
 /// Returns the workload's groups of simulated clients with the user-supplied overrides applied.
 fn client_groups_with_overrides(
     app: &App<'_>,
-    entry: &ResolvedWorkloadFacts<'_>,
+    entry: &ResolvedWorkloadOverrides<'_>,
     apps: &[App<'_>],
 ) -> Vec<ClientGroup> {
     let mut groups = app.table.lines.iter().filter_map(ClientGroup::from_toml_line).collect_vec();

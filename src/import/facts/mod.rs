@@ -10,7 +10,7 @@ mod workloads;
 
 use std::path::{Path, PathBuf};
 
-pub(super) use workloads::FactsByWorkload;
+pub(super) use workloads::UserOverridesByWorkload;
 
 use super::message::{Message, Unusable, code};
 use super::output::tables::{ScenarioTable, TomlLine};

@@ -16,7 +16,7 @@ const FACTS_SCHEMA_VERSION: u32 = 1;
 /// The value that disables a limit, such as the maximum upgrade duration, in the facts file's `[objective]` table.
 const NO_LIMIT_KEYWORD: &str = "any";
 
-/// The values that a key of the facts file (user-supplied workload settings) accepts: a subset of a scenario's.
+/// The type of value that a key accepts in the facts file (user-supplied workload settings).
 #[derive(Clone, Copy, Debug)]
 enum ValueType {
     Choice(&'static [&'static str]),
@@ -35,38 +35,38 @@ enum ValueType {
     OrUnlimited(&'static ValueType),
 }
 
-const DURATION_TYPE: ValueType = ValueType::Duration { min: Span::ZERO };
-const POSITIVE_DURATION_TYPE: ValueType = ValueType::Duration { min: Span::millis(1) };
-const COUNT_LIMIT_TYPE: ValueType = ValueType::OrUnlimited(&ValueType::Count { max: i64::MAX as u64 });
+const DURATION_VALUE_TYPE: ValueType = ValueType::Duration { min: Span::ZERO };
+const POSITIVE_DURATION_VALUE_TYPE: ValueType = ValueType::Duration { min: Span::millis(1) };
+const COUNT_OR_UNLIMITED_TYPE: ValueType = ValueType::OrUnlimited(&ValueType::Count { max: i64::MAX as u64 });
 
-const START_AND_STOP_SETTING_TYPES: &[(&str, ValueType)] = &[
+const POD_LIFECYCLE_SETTING_TYPES: &[(&str, ValueType)] = &[
     ("role", ValueType::Role),
     ("start_up", ValueType::Distribution),
     ("on_sigterm", ValueType::Choice(&["exit", "close-idle", "drain", "ignore"])),
-    ("pre_stop", DURATION_TYPE),
+    ("pre_stop", DURATION_VALUE_TYPE),
     ("latency", ValueType::Distribution),
     ("image_pull", ValueType::Distribution),
-    ("max_exposed", DURATION_TYPE),
+    ("max_exposed", DURATION_VALUE_TYPE),
 ];
 const CLIENT_SETTING_TYPES: &[(&str, ValueType)] = &[
     ("rps", ValueType::Rate),
     ("connections", ValueType::Choice(&["new", "keep-alive", "kept-alive"])),
     ("idempotent", ValueType::Bool),
     ("retries", ValueType::Count { max: 100 }),
-    ("timeout", POSITIVE_DURATION_TYPE),
+    ("timeout", POSITIVE_DURATION_VALUE_TYPE),
 ];
 const OBJECTIVE_SETTING_TYPES: &[(&str, ValueType)] = &[
     ("completion", ValueType::Choice(&["must-complete", "may-stop-safely"])),
-    ("max_lost", COUNT_LIMIT_TYPE),
-    ("max_exposed", ValueType::OrUnlimited(&DURATION_TYPE)),
-    ("quorum_breaks", COUNT_LIMIT_TYPE),
-    ("max_api_gap", ValueType::OrUnlimited(&DURATION_TYPE)),
-    ("max_api_degraded", ValueType::OrUnlimited(&DURATION_TYPE)),
+    ("max_lost", COUNT_OR_UNLIMITED_TYPE),
+    ("max_exposed", ValueType::OrUnlimited(&DURATION_VALUE_TYPE)),
+    ("quorum_breaks", COUNT_OR_UNLIMITED_TYPE),
+    ("max_api_gap", ValueType::OrUnlimited(&DURATION_VALUE_TYPE)),
+    ("max_api_degraded", ValueType::OrUnlimited(&DURATION_VALUE_TYPE)),
     ("laws", ValueType::Invariants),
 ];
-/// The upgrade limits that are valid in `[objective]` but not in `[objective.faults.N]`.
+/// The limits on an upgrade that users may set only in `[objective]`, not in its `[objective.faults.N]` tables.
 const TOP_LEVEL_OBJECTIVE_KEYS: &[(&str, ValueType)] =
-    &[("max_duration", ValueType::OrUnlimited(&POSITIVE_DURATION_TYPE))];
+    &[("max_duration", ValueType::OrUnlimited(&POSITIVE_DURATION_VALUE_TYPE))];
 
 impl ValueType {
     fn report_type_mismatch(self, item: &Item<'_>) {
@@ -164,7 +164,7 @@ impl FactsParser<'_> {
     fn parse_workload(&self, key: &Key, item: &Item<'_>) -> Option<WorkloadOverrides> {
         let name = self.parse_workload_ref(key)?;
         let mut reader = item.table()?;
-        let mut process = self.parse_keys_to_toml_lines(&mut reader, START_AND_STOP_SETTING_TYPES);
+        let mut process = self.parse_keys_to_toml_lines(&mut reader, POD_LIFECYCLE_SETTING_TYPES);
         process.extend(reader.optional("replication").table().into_iter().flat_map(|it| self.parse_replication(it)));
         let clients = self.parse_client_settings(&mut reader, &[]);
         let caller = |(key, item): &(&Key, Item<'_>)| {

@@ -10,14 +10,14 @@ use crate::import::message::{Message, code};
 use crate::import::output::tables::{Origin, TomlLine};
 
 /// The entries of a facts file (user-supplied values) that name a workload of the input.
-pub(crate) struct FactsByWorkload<'f> {
+pub(crate) struct UserOverridesByWorkload<'f> {
     pub(super) facts: &'f FactsFile,
     /// The user-supplied values (facts) for each workload, by workload index.
-    pub(super) entries: BTreeMap<usize, ResolvedWorkloadFacts<'f>>,
+    pub(super) entries: BTreeMap<usize, ResolvedWorkloadOverrides<'f>>,
 }
 
 /// The values that the user's facts file gives for one workload.
-pub(super) struct ResolvedWorkloadFacts<'f> {
+pub(super) struct ResolvedWorkloadOverrides<'f> {
     pub(super) overrides: &'f WorkloadOverrides,
     /// The scenario keys and values for each caller, by the index of the calling workload.
     pub(super) callers: BTreeMap<usize, &'f [TomlLine]>,
@@ -26,7 +26,7 @@ pub(super) struct ResolvedWorkloadFacts<'f> {
 /// Resolves workload names in the user's facts file, and reports those that do not identify exactly one workload.
 struct WorkloadNameResolver<'r> {
     facts: &'r FactsFile,
-    /// The indexes of the workloads, by their names with and without the kind.
+    /// Maps `NAMESPACE/NAME` and `KIND NAMESPACE/NAME` to the indexes of the workloads with that name.
     indexes: BTreeMap<String, Vec<usize>>,
     messages: &'r mut Vec<Message>,
 }
@@ -71,8 +71,12 @@ pub(super) fn kind_and_namespaced_name(app: &App<'_>) -> String {
     format!("{} {}/{}", app.object.kind_name, app.object.namespace, app.object.name)
 }
 
-impl<'f> FactsByWorkload<'f> {
-    pub(crate) fn new(facts: &'f FactsFile, apps: &[App<'_>], messages: &mut Vec<Message>) -> FactsByWorkload<'f> {
+impl<'f> UserOverridesByWorkload<'f> {
+    pub(crate) fn new(
+        facts: &'f FactsFile,
+        apps: &[App<'_>],
+        messages: &mut Vec<Message>,
+    ) -> UserOverridesByWorkload<'f> {
         let mut resolver = WorkloadNameResolver { facts, indexes: BTreeMap::new(), messages };
         for (index, app) in apps.iter().enumerate() {
             for name in [format!("{}/{}", app.object.namespace, app.object.name), kind_and_namespaced_name(app)] {
@@ -87,9 +91,9 @@ impl<'f> FactsByWorkload<'f> {
                 let index = resolver.resolve_workload_index(&caller.name, apps, &callers);
                 callers.extend(index.map(|index| (index, caller.lines.as_slice())));
             }
-            entries.insert(index, ResolvedWorkloadFacts { overrides: own, callers });
+            entries.insert(index, ResolvedWorkloadOverrides { overrides: own, callers });
         }
-        FactsByWorkload { facts, entries }
+        UserOverridesByWorkload { facts, entries }
     }
 
     /// Overrides workloads' start-up and shutdown behaviour with the user-supplied values from the facts file.
@@ -100,8 +104,8 @@ impl<'f> FactsByWorkload<'f> {
                 let existing = app.table.lines.iter().position(|row| row.key == fact.key);
                 let is_assumed = existing.is_some_and(|at| matches!(app.table.lines[at].origin, Origin::Guessed(_)));
                 match existing {
-                    // A user-supplied `pre_stop` replaces only an assumed duration. Otherwise it would hide that the
-                    // manifest's hook was changed or removed.
+                    // A `pre_stop` duration from the user may only replace an estimate. Replacing a known duration
+                    // would hide that the manifest's preStop hook was changed or removed.
                     _ if fact.key == "pre_stop" && !is_assumed => {
                         let text = format!(
                             "`pre_stop` is not used, because {} has no preStop hook of unknown duration",

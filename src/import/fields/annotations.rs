@@ -1,9 +1,9 @@
-//! Annotations of cloud load balancers, node autoscalers and service meshes.
+//! Rules for importing the annotations of cloud load balancers, node autoscalers and service meshes.
 //!
-//! Under a known prefix, an annotation without a rule is unclassified. Annotations with any other prefix are ignored.
+//! An annotation with a known prefix but no rule is treated as an unknown field. Other prefixes are ignored.
 
 use super::rule::{
-    FieldRule, Schema, irrelevant_fields, prefixed_keys_rule, simulated_fields, unclassified_fields,
+    FieldRule, FieldRuleSet, irrelevant_fields, prefixed_keys_rule, simulated_fields, unclassified_fields,
     unsupported_harmless_fields, unsupported_risky_fields,
 };
 
@@ -12,14 +12,14 @@ const OTHER_ANNOTATIONS_RULE: FieldRule =
 
 const SET_LOAD_BALANCER_HINT: &str = "set `load_balancer` in the imported scenario";
 
-pub(super) const POD_ANNOTATION_RULES: Schema = &[
+pub(super) const POD_ANNOTATION_RULES: FieldRuleSet = &[
     simulated_fields("karpenter.sh/do-not-disrupt cluster-autoscaler.kubernetes.io/safe-to-evict"),
     unsupported_risky_fields(
         "karpenter.sh/do-not-evict",
         "older versions of Karpenter do not replace a node that runs such a pod",
         "replace the annotation with `karpenter.sh/do-not-disrupt`, which is simulated",
     )
-    .only_when(|field| field.is_enabled()),
+    .report_only_when(|field| field.is_enabled()),
     irrelevant_fields("cluster-autoscaler.kubernetes.io/*", "it affects only scaling, not the drains of an upgrade"),
     simulated_fields(
         "sidecar.istio.io/inject sidecar.istio.io/nativeSidecar *linkerd.io/proxy-enable-native-sidecar \
@@ -50,12 +50,12 @@ pub(super) const POD_ANNOTATION_RULES: Schema = &[
         "requests pass through an injected sidecar that may stop before the application",
         "describe the sidecar with `sidecar` in the imported scenario",
     )
-    .only_when(|field| field.is_enabled()),
+    .report_only_when(|field| field.is_enabled()),
     unclassified_fields("karpenter.sh/* sidecar.istio.io/* config.alpha.linkerd.io/* config.beta.linkerd.io/*"),
     OTHER_ANNOTATIONS_RULE,
 ];
 
-pub(super) const NODE_ANNOTATION_RULES: Schema = &[
+pub(super) const NODE_ANNOTATION_RULES: FieldRuleSet = &[
     simulated_fields("karpenter.sh/do-not-disrupt"),
     irrelevant_fields(
         "karpenter.sh/do-not-consolidate cluster-autoscaler.kubernetes.io/*",
@@ -70,7 +70,7 @@ pub(super) const NODE_ANNOTATION_RULES: Schema = &[
     OTHER_ANNOTATIONS_RULE,
 ];
 
-pub(super) const NAMESPACE_ANNOTATION_RULES: Schema = &[
+pub(super) const NAMESPACE_ANNOTATION_RULES: FieldRuleSet = &[
     unsupported_risky_fields(
         "openshift.io/node-selector scheduler.alpha.kubernetes.io/node-selector",
         "admission adds this node selector to every pod in the namespace",
@@ -79,7 +79,7 @@ pub(super) const NAMESPACE_ANNOTATION_RULES: Schema = &[
     OTHER_ANNOTATIONS_RULE,
 ];
 
-pub(super) const SERVICE_ANNOTATION_RULES: Schema = &[
+pub(super) const SERVICE_ANNOTATION_RULES: FieldRuleSet = &[
     prefixed_keys_rule("service.beta.kubernetes.io/aws-load-balancer-*", AWS_LB_ANNOTATION_RULES),
     prefixed_keys_rule("service.beta.kubernetes.io/azure-*", AZURE_LB_ANNOTATION_RULES),
     prefixed_keys_rule("alb.ingress.kubernetes.io/*", ALB_ANNOTATION_RULES),
@@ -88,7 +88,7 @@ pub(super) const SERVICE_ANNOTATION_RULES: Schema = &[
         "service.kubernetes.io/topology-mode service.kubernetes.io/topology-aware-hints",
         "the real Service prefers endpoints in the client's zone",
     )
-    .only_when(|field| field.is_one_of(&["Auto", "auto"])),
+    .report_only_when(|field| field.is_one_of(&["Auto", "auto"])),
     unsupported_harmless_fields(
         "networking.gke.io/weighted-load-balancing",
         "the simulated load balancer gives each healthy node the same weight",
@@ -96,7 +96,7 @@ pub(super) const SERVICE_ANNOTATION_RULES: Schema = &[
     OTHER_ANNOTATIONS_RULE,
 ];
 
-pub(super) const INGRESS_ANNOTATION_RULES: Schema = &[
+pub(super) const INGRESS_ANNOTATION_RULES: FieldRuleSet = &[
     prefixed_keys_rule("alb.ingress.kubernetes.io/*", ALB_ANNOTATION_RULES),
     unsupported_harmless_fields(
         "nginx.ingress.kubernetes.io/proxy-next-upstream* nginx.ingress.kubernetes.io/service-upstream",
@@ -107,7 +107,7 @@ pub(super) const INGRESS_ANNOTATION_RULES: Schema = &[
 
 /// Rules for the `aws-load-balancer-*` annotations of a Service. Sources: cloud-provider-aws and
 /// aws-load-balancer-controller.
-const AWS_LB_ANNOTATION_RULES: Schema = &[
+const AWS_LB_ANNOTATION_RULES: FieldRuleSet = &[
     simulated_fields(
         "connection-draining-* healthcheck-healthy-threshold healthcheck-interval healthcheck-timeout \
          healthcheck-unhealthy-threshold nlb-target-type target-group-attributes type",
@@ -130,7 +130,7 @@ const AWS_LB_ANNOTATION_RULES: Schema = &[
     ),
 ];
 
-const AZURE_LB_ANNOTATION_RULES: Schema = &[
+const AZURE_LB_ANNOTATION_RULES: FieldRuleSet = &[
     simulated_fields("load-balancer-health-probe-interval load-balancer-health-probe-num-of-probe"),
     unsupported_harmless_fields(
         "load-balancer-health-probe-*",
@@ -144,7 +144,7 @@ const AZURE_LB_ANNOTATION_RULES: Schema = &[
     ),
 ];
 
-const ALB_ANNOTATION_RULES: Schema = &[
+const ALB_ANNOTATION_RULES: FieldRuleSet = &[
     simulated_fields(
         "healthcheck-interval-seconds healthcheck-timeout-seconds healthy-threshold-count target-group-attributes \
          target-type unhealthy-threshold-count",

@@ -1,13 +1,15 @@
 //! Field classification rules that many Kubernetes kinds share: type and object metadata, and label selectors.
 
-use super::rule::{FieldRule, Schema, irrelevant_fields, nested_fields, simulated_fields, unsupported_risky_fields};
+use super::rule::{
+    FieldRule, FieldRuleSet, irrelevant_fields, nested_fields, simulated_fields, unsupported_risky_fields,
+};
 
 pub(super) const TYPE_META_RULE: FieldRule = simulated_fields("apiVersion kind");
 
 pub(super) const IDENTITY_METADATA_RULE: FieldRule =
     simulated_fields("name namespace labels ownerReferences uid creationTimestamp selfLink");
 
-pub(super) const BOOKKEEPING_METADATA_RULE: FieldRule = irrelevant_fields(
+pub(super) const API_BOOKKEEPING_METADATA_RULE: FieldRule = irrelevant_fields(
     "clusterName deletionGracePeriodSeconds generateName generation initializers managedFields resourceVersion",
     "bookkeeping of the API server",
 );
@@ -18,21 +20,21 @@ pub(super) const DELETION_METADATA_RULE: FieldRule =
 /// The field rule for `metadata` of kinds whose annotations need no rules of their own.
 pub(super) const COMMON_METADATA_RULE: FieldRule = nested_fields(
     "metadata",
-    &[IDENTITY_METADATA_RULE, BOOKKEEPING_METADATA_RULE, DELETION_METADATA_RULE, simulated_fields("annotations")],
+    &[IDENTITY_METADATA_RULE, API_BOOKKEEPING_METADATA_RULE, DELETION_METADATA_RULE, simulated_fields("annotations")],
 );
 
 pub(super) const IGNORED_STATUS_FIELD_RULE: FieldRule =
     irrelevant_fields("status", "a controller derives it from what is simulated");
 
-pub(super) const SELECTOR_REQUIREMENT_FIELD_RULES: Schema = &[
+pub(super) const SELECTOR_REQUIREMENT_FIELD_RULES: FieldRuleSet = &[
     simulated_fields("key values"),
     unsupported_risky_fields(
         "operator",
         "Kubernetes has no such operator",
         "use `In`, `NotIn`, `Exists` or `DoesNotExist`",
     )
-    .only_when(|field| !field.is_one_of(&["In", "NotIn", "Exists", "DoesNotExist", "Gt", "Lt"])),
+    .report_only_when(|field| !field.is_one_of(&["In", "NotIn", "Exists", "DoesNotExist", "Gt", "Lt"])),
 ];
 
-pub(super) const LABEL_SELECTOR_FIELD_RULES: Schema =
+pub(super) const LABEL_SELECTOR_FIELD_RULES: FieldRuleSet =
     &[simulated_fields("matchLabels"), nested_fields("matchExpressions", SELECTOR_REQUIREMENT_FIELD_RULES)];

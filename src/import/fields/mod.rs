@@ -20,11 +20,11 @@ use super::apps::{App, WorkloadKind};
 use super::cluster::is_static_pod;
 use super::objects::kinds::Kind;
 use super::objects::{Object, is_workload_kind};
-use super::output::gaps::{Gap, UnsimulatedPart};
+use super::output::gaps::{Gap, UnsimulatedKind};
 use super::output::tables::ScenarioTable;
 use super::syntax::tree::{Location, YamlRef, YamlValue};
 use crate::base::Collect;
-use rule::{FieldHandling, InputField, Schema, rules_for_key};
+use rule::{FieldHandling, FieldRuleSet, InputField, field_rules_for_key};
 
 const UNKNOWN_FIELD_MESSAGE: &str = "rollproof does not know this field";
 const UNKNOWN_FIELD_FIX_HINT: &str = "check the field's spelling and indentation";
@@ -60,7 +60,7 @@ pub(super) fn report_unsupported_fields<'a>(
     }
     let backends = services.iter().map(|it| ((it.object.namespace, it.object.name), &it.apps)).collect_map();
     let drained = nodes_with_pods_to_evict(objects);
-    // An Argo Rollout with `workloadRef` has no pod template, so it is not among `apps`.
+    // Also check Argo Rollouts with `workloadRef`. They have no pod template, so they are not among `apps`.
     let is_left = |it: &&Object<'_>| it.yaml.get("spec.workloadRef").is_some() && it.kind == Kind::Deployment;
     for object in objects.iter().filter(|object| !is_workload_kind(object.kind) || is_left(object)) {
         let selected = backends.get(&(object.namespace, object.name)).filter(|_| object.kind == Kind::Service);
@@ -92,13 +92,13 @@ fn is_removed_by_drain(pod: &Object<'_>) -> bool {
     !stays && pod.yaml.get("spec.nodeName").is_some()
 }
 
-/// How an object is used, which decides whether its unsupported fields could hide a violation.
+/// How a Kubernetes object is used. Decides whether ignoring its unsupported fields could hide an upgrade failure.
 #[derive(Clone, Copy, Debug)]
 struct ObjectUsageFlags {
     /// Whether the pods that the object runs or selects belong to DaemonSets, which a drain does not move.
     is_for_daemon_set: bool,
-    /// False for a workload without replicas, a Service without clients and a Node without pods to evict. Their known
-    /// fields cannot hide a violation.
+    /// False for a workload without replicas, a Service without clients and a Node without pods to evict. Ignoring a
+    /// known field of such an object cannot hide an upgrade failure.
     is_active: bool,
 }
 
@@ -107,7 +107,7 @@ struct UnsupportedFieldReport<'a> {
     /// The keys that lead to the field, from the object's root.
     path: Vec<&'a str>,
     effect: &'static str,
-    /// The suggested fix if ignoring the field could hide a violation, or `None` if the field is only listed.
+    /// The suggested fix if ignoring the field could hide an upgrade failure. `None` if ignoring it is harmless.
     fix: Option<&'static str>,
     location: Location,
 }
@@ -136,12 +136,12 @@ struct FieldWalker<'a> {
 }
 
 impl<'a> FieldWalker<'a> {
-    fn visit_fields(&mut self, yaml: YamlRef<'a>, schema: Schema) {
+    fn visit_fields(&mut self, yaml: YamlRef<'a>, schema: FieldRuleSet) {
         yaml.list_items().for_each(|item| self.visit_fields(item, schema));
         for (key, yaml) in yaml.map_entries().filter(|(_, yaml)| !is_null_or_empty(*yaml)) {
             self.path.push(key);
             let field = InputField { yaml, object: self.object, is_for_daemon_set: self.usage.is_for_daemon_set };
-            let rules = rules_for_key(schema, key);
+            let rules = field_rules_for_key(schema, key);
             if rules.is_empty() {
                 self.descend_or_report_field(FieldHandling::Unclassified, yaml);
             }
@@ -171,8 +171,8 @@ impl<'a> FieldWalker<'a> {
         });
     }
 
-    /// Whether an unknown field here could hide a violation, which is assumed in a pod template, PodDisruptionBudget,
-    /// Service or Node.
+    /// Whether an unknown field at the current path could hide an upgrade failure. This is assumed in a Pod, pod
+    /// template, PodDisruptionBudget, Service or Node.
     fn unknown_field_may_hide_violation(&self) -> bool {
         matches!(self.object.kind, Kind::Pod | Kind::Pdb | Kind::Service | Kind::Node)
             || self.path.starts_with(&["spec", "template"])
@@ -201,7 +201,7 @@ fn record_unsupported_fields(
             Some(fix) if seen.insert(key.to_owned()) => {
                 let message = format!("`{name}` of {} is not simulated: {}", object.display_name(), field.effect);
                 table.unsimulated_inputs.push(
-                    Gap::for_object(UnsimulatedPart::Field(key), object, message, fix).with_location(field.location),
+                    Gap::for_object(UnsimulatedKind::Field(key), object, message, fix).with_location(field.location),
                 );
             }
             None if seen.insert(name.clone()) => table.add_unsupported_field(&name, field.effect, field.location),

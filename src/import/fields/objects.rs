@@ -1,19 +1,19 @@
 //! Classifies the fields of each imported Kubernetes kind other than Pod as simulated, irrelevant or unsupported.
 
 use super::common::{
-    BOOKKEEPING_METADATA_RULE, COMMON_METADATA_RULE, DELETION_METADATA_RULE, IDENTITY_METADATA_RULE,
+    API_BOOKKEEPING_METADATA_RULE, COMMON_METADATA_RULE, DELETION_METADATA_RULE, IDENTITY_METADATA_RULE,
     IGNORED_STATUS_FIELD_RULE, LABEL_SELECTOR_FIELD_RULES, TYPE_META_RULE,
 };
 use super::rule::{
-    FieldRule, InputField, Schema, irrelevant_fields, nested_fields, simulated_fields, unsupported_harmless_fields,
-    unsupported_risky_fields,
+    FieldRule, FieldRuleSet, InputField, irrelevant_fields, nested_fields, simulated_fields,
+    unsupported_harmless_fields, unsupported_risky_fields,
 };
 use super::{annotations, pod};
 use crate::import::objects::kinds::Kind;
 
 /// Returns the field rules for a kind. `None` for third-party kinds, whose importers report unsupported fields
 /// themselves.
-pub(super) fn field_rules_for_kind(kind: Kind, name: &str) -> Option<Schema> {
+pub(super) fn field_rules_for_kind(kind: Kind, name: &str) -> Option<FieldRuleSet> {
     Some(match kind {
         Kind::Deployment if name != "Deployment" => ROLLOUT_AND_DEPLOYMENT_CONFIG_RULES,
         Kind::Deployment | Kind::ReplicaSet => DEPLOYMENT_FIELD_RULES,
@@ -53,7 +53,7 @@ pub(super) fn field_rules_for_kind(kind: Kind, name: &str) -> Option<Schema> {
         | Kind::TerraformPool
         | Kind::KarpenterNodePool
         | Kind::Kubeadm
-        | Kind::KindClusterConfig
+        | Kind::LocalKindConfig
         | Kind::Irrelevant
         | Kind::ManifestGenerator
         | Kind::KnownCustomResource
@@ -66,12 +66,12 @@ const REVISION_HISTORY_FIELD_RULE: FieldRule =
     irrelevant_fields("revisionHistoryLimit rollbackTo templateGeneration", "it concerns old revisions");
 const PAUSED_FIELD_RULE: FieldRule =
     unsupported_harmless_fields("paused", "rollouts of this workload are simulated as if it were not paused")
-        .only_when(|it| it.is_enabled());
-const UPDATE_STRATEGY_FIELD_RULES: Schema =
+        .report_only_when(|it| it.is_enabled());
+const UPDATE_STRATEGY_FIELD_RULES: FieldRuleSet =
     &[simulated_fields("type"), nested_fields("rollingUpdate", &[simulated_fields("maxSurge maxUnavailable")])];
 
 /// Field rules for Deployment, and for ReplicaSet and ReplicationController, which have a subset of its fields.
-const DEPLOYMENT_FIELD_RULES: Schema = &[
+const DEPLOYMENT_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
     simulated_fields("status"),
@@ -88,7 +88,7 @@ const DEPLOYMENT_FIELD_RULES: Schema = &[
 ];
 
 /// Field rules for an Argo Rollout or an OpenShift DeploymentConfig.
-const ROLLOUT_AND_DEPLOYMENT_CONFIG_RULES: Schema = &[
+const ROLLOUT_AND_DEPLOYMENT_CONFIG_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
     simulated_fields("status"),
@@ -112,7 +112,7 @@ const ROLLOUT_AND_DEPLOYMENT_CONFIG_RULES: Schema = &[
     ),
 ];
 
-const STATEFUL_SET_FIELD_RULES: Schema = &[
+const STATEFUL_SET_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
     simulated_fields("status"),
@@ -133,9 +133,9 @@ const STATEFUL_SET_FIELD_RULES: Schema = &[
     ),
 ];
 
-const STATEFUL_SET_ROLLING_UPDATE_FIELD_RULES: Schema = &[simulated_fields("partition maxUnavailable")];
+const STATEFUL_SET_ROLLING_UPDATE_FIELD_RULES: FieldRuleSet = &[simulated_fields("partition maxUnavailable")];
 
-const DAEMON_SET_FIELD_RULES: Schema = &[
+const DAEMON_SET_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
     IGNORED_STATUS_FIELD_RULE,
@@ -150,7 +150,7 @@ const DAEMON_SET_FIELD_RULES: Schema = &[
     ),
 ];
 
-const JOB_FIELD_RULES: Schema = &[
+const JOB_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
     simulated_fields("status"),
@@ -169,7 +169,7 @@ const JOB_FIELD_RULES: Schema = &[
     ),
 ];
 
-const PDB_FIELD_RULES: Schema = &[
+const PDB_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
     IGNORED_STATUS_FIELD_RULE,
@@ -183,18 +183,18 @@ const PDB_FIELD_RULES: Schema = &[
                 "the eviction API may refuse to evict unready pods under a policy that it does not know",
                 "use `IfHealthyBudget` or `AlwaysAllow`",
             )
-            .only_when(|field| !field.is_one_of(&["IfHealthyBudget", "AlwaysAllow"])),
+            .report_only_when(|field| !field.is_one_of(&["IfHealthyBudget", "AlwaysAllow"])),
         ],
     ),
 ];
 
-const SERVICE_FIELD_RULES: Schema = &[
+const SERVICE_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     nested_fields(
         "metadata",
         &[
             IDENTITY_METADATA_RULE,
-            BOOKKEEPING_METADATA_RULE,
+            API_BOOKKEEPING_METADATA_RULE,
             DELETION_METADATA_RULE,
             nested_fields("annotations", annotations::SERVICE_ANNOTATION_RULES),
         ],
@@ -203,7 +203,7 @@ const SERVICE_FIELD_RULES: Schema = &[
     nested_fields("spec", SERVICE_SPEC_FIELD_RULES),
 ];
 
-const SERVICE_SPEC_FIELD_RULES: Schema = &[
+const SERVICE_SPEC_FIELD_RULES: FieldRuleSet = &[
     simulated_fields("externalName externalTrafficPolicy loadBalancerClass selector type"),
     nested_fields(
         "ports",
@@ -216,12 +216,12 @@ const SERVICE_SPEC_FIELD_RULES: Schema = &[
         "clusterIP",
         "only gRPC clients that name this headless Service are simulated as keeping pod addresses",
     )
-    .only_when(is_headless),
+    .report_only_when(is_headless),
     unsupported_harmless_fields(
         "sessionAffinity",
         "to approximate clients that stay on one pod, set `connections = \"kept-alive\"`",
     )
-    .only_when(|field| !field.is_one_of(&["None"])),
+    .report_only_when(|field| !field.is_one_of(&["None"])),
     unsupported_harmless_fields(
         "topologyKeys trafficDistribution",
         "the real Service prefers endpoints that are close to the client",
@@ -236,14 +236,14 @@ const SERVICE_SPEC_FIELD_RULES: Schema = &[
         "in-cluster requests fail whenever the client's node has no Ready pod of the Service",
         "use the `Cluster` policy, or run the pods as a DaemonSet",
     )
-    .only_when(|field| field.belongs_to_pod_moved_by_drain() && !field.is_one_of(&["Cluster"])),
-    // A headless Service publishes unready pods so that the members of a StatefulSet can find each other.
+    .report_only_when(|field| field.belongs_to_pod_moved_by_drain() && !field.is_one_of(&["Cluster"])),
+    // Do not report a headless Service: it publishes unready pods so that StatefulSet members find each other.
     unsupported_risky_fields(
         "publishNotReadyAddresses",
         "the Service sends requests to pods that are still starting or already stopping",
         "publish unready pods only through a separate headless Service",
     )
-    .only_when(|field| field.is_enabled() && !is_headless(field)),
+    .report_only_when(|field| field.is_enabled() && !is_headless(field)),
     irrelevant_fields(
         "allocateLoadBalancerNodePorts clusterIPs healthCheckNodePort ipFamilies ipFamily ipFamilyPolicy \
          loadBalancerIP loadBalancerSourceRanges sessionAffinityConfig",
@@ -255,13 +255,13 @@ fn is_headless(field: &InputField<'_>) -> bool {
     field.object.yaml.text_at("spec.clusterIP") == Some("None")
 }
 
-const INGRESS_FIELD_RULES: Schema = &[
+const INGRESS_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     nested_fields(
         "metadata",
         &[
             IDENTITY_METADATA_RULE,
-            BOOKKEEPING_METADATA_RULE,
+            API_BOOKKEEPING_METADATA_RULE,
             DELETION_METADATA_RULE,
             nested_fields("annotations", annotations::INGRESS_ANNOTATION_RULES),
         ],
@@ -273,7 +273,7 @@ const INGRESS_FIELD_RULES: Schema = &[
     ),
 ];
 
-const HPA_FIELD_RULES: Schema = &[
+const HPA_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
     IGNORED_STATUS_FIELD_RULE,
@@ -286,7 +286,7 @@ const HPA_FIELD_RULES: Schema = &[
     ),
 ];
 
-const WEBHOOK_CONFIGURATION_FIELD_RULES: Schema = &[
+const WEBHOOK_CONFIGURATION_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
     nested_fields(
@@ -304,20 +304,20 @@ const WEBHOOK_CONFIGURATION_FIELD_RULES: Schema = &[
     ),
 ];
 
-const WEBHOOK_RULE_FIELD_RULES: Schema = &[
+const WEBHOOK_RULE_FIELD_RULES: FieldRuleSet = &[
     simulated_fields("apiGroups operations scope"),
-    // Only a webhook for evictions alone is reported as a risk. A general policy engine lists evictions among many
+    // Report only a webhook that matches nothing but evictions. A general policy engine lists evictions among many
     // other resources.
     unsupported_risky_fields(
         "resources",
         "this webhook exists to refuse or delay evictions, but the simulated one allows them all",
         "check that this admission webhook does not deny the evictions of a node drain",
     )
-    .only_when(|field| field.yaml.list_items().all(|resource| resource.text() == Some("pods/eviction"))),
+    .report_only_when(|field| field.yaml.list_items().all(|resource| resource.text() == Some("pods/eviction"))),
     irrelevant_fields("apiVersions", "the resources that an upgrade writes have one version"),
 ];
 
-const API_SERVICE_FIELD_RULES: Schema = &[
+const API_SERVICE_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
     IGNORED_STATUS_FIELD_RULE,
@@ -333,20 +333,20 @@ const API_SERVICE_FIELD_RULES: Schema = &[
     ),
 ];
 
-const PRIORITY_CLASS_FIELD_RULES: Schema = &[
+const PRIORITY_CLASS_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
     simulated_fields("globalDefault preemptionPolicy value"),
     irrelevant_fields("description", "documentation"),
 ];
 
-const NODE_FIELD_RULES: Schema = &[
+const NODE_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     nested_fields(
         "metadata",
         &[
             IDENTITY_METADATA_RULE,
-            BOOKKEEPING_METADATA_RULE,
+            API_BOOKKEEPING_METADATA_RULE,
             DELETION_METADATA_RULE,
             nested_fields("annotations", annotations::NODE_ANNOTATION_RULES),
         ],
@@ -373,7 +373,7 @@ const NODE_FIELD_RULES: Schema = &[
                 "the node is not Ready, so a drain may wait forever for its pods to stop",
                 "repair or remove the node",
             )
-            .only_when(is_ready_condition_not_true),
+            .report_only_when(is_ready_condition_not_true),
             irrelevant_fields("*", "addresses, cached images and other reports of the kubelet"),
         ],
     ),
@@ -383,7 +383,7 @@ fn is_ready_condition_not_true(conditions: &InputField<'_>) -> bool {
     conditions.yaml.list_items().any(|it| it.text_at("type") == Some("Ready") && it.text_at("status") != Some("True"))
 }
 
-const PERSISTENT_VOLUME_CLAIM_FIELD_RULES: Schema = &[
+const PERSISTENT_VOLUME_CLAIM_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
     IGNORED_STATUS_FIELD_RULE,
@@ -399,7 +399,7 @@ const PERSISTENT_VOLUME_CLAIM_FIELD_RULES: Schema = &[
     ),
 ];
 
-const PERSISTENT_VOLUME_FIELD_RULES: Schema = &[
+const PERSISTENT_VOLUME_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
     IGNORED_STATUS_FIELD_RULE,
@@ -421,7 +421,7 @@ const PERSISTENT_VOLUME_FIELD_RULES: Schema = &[
     ),
 ];
 
-const STORAGE_CLASS_FIELD_RULES: Schema = &[
+const STORAGE_CLASS_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
     simulated_fields("provisioner"),
@@ -431,13 +431,13 @@ const STORAGE_CLASS_FIELD_RULES: Schema = &[
     ),
 ];
 
-const NAMESPACE_FIELD_RULES: Schema = &[
+const NAMESPACE_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     nested_fields(
         "metadata",
         &[
             IDENTITY_METADATA_RULE,
-            BOOKKEEPING_METADATA_RULE,
+            API_BOOKKEEPING_METADATA_RULE,
             DELETION_METADATA_RULE,
             nested_fields("annotations", annotations::NAMESPACE_ANNOTATION_RULES),
         ],
@@ -445,25 +445,25 @@ const NAMESPACE_FIELD_RULES: Schema = &[
     irrelevant_fields("spec status", "they concern the deletion of the namespace"),
 ];
 
-const LIMIT_RANGE_FIELD_RULES: Schema = &[
+const LIMIT_RANGE_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
     nested_fields("spec", &[nested_fields("limits", LIMIT_RANGE_ITEM_FIELD_RULES)]),
 ];
 
-const LIMIT_RANGE_ITEM_FIELD_RULES: Schema = &[
+const LIMIT_RANGE_ITEM_FIELD_RULES: FieldRuleSet = &[
     simulated_fields("default defaultRequest max min type"),
     irrelevant_fields("maxLimitRequestRatio", "it applies to a replacement pod as it did to the original"),
 ];
 
-const RESOURCE_QUOTA_FIELD_RULES: Schema = &[
+const RESOURCE_QUOTA_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
     simulated_fields("status"),
     nested_fields("spec", &[simulated_fields("hard scopeSelector scopes")]),
 ];
 
-const CONFIG_MAP_FIELD_RULES: Schema = &[
+const CONFIG_MAP_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
     simulated_fields("data"),

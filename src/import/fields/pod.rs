@@ -2,18 +2,19 @@
 
 use super::annotations;
 use super::common::{
-    BOOKKEEPING_METADATA_RULE, IDENTITY_METADATA_RULE, LABEL_SELECTOR_FIELD_RULES, SELECTOR_REQUIREMENT_FIELD_RULES,
-    TYPE_META_RULE,
+    API_BOOKKEEPING_METADATA_RULE, IDENTITY_METADATA_RULE, LABEL_SELECTOR_FIELD_RULES,
+    SELECTOR_REQUIREMENT_FIELD_RULES, TYPE_META_RULE,
 };
 use super::rule::{
-    FieldRule, Schema, irrelevant_fields, nested_fields, simulated_fields, unsupported_harmless_fields,
+    FieldRule, FieldRuleSet, irrelevant_fields, nested_fields, simulated_fields, unsupported_harmless_fields,
     unsupported_risky_fields,
 };
 use crate::import::syntax::tree::YamlRef;
 
-pub(super) const POD_FIELD_RULES: Schema =
+pub(super) const POD_FIELD_RULES: FieldRuleSet =
     &[TYPE_META_RULE, POD_METADATA_RULE, nested_fields("spec", POD_SPEC_FIELD_RULES), simulated_fields("status")];
-pub(super) const POD_TEMPLATE_FIELD_RULES: Schema = &[POD_METADATA_RULE, nested_fields("spec", POD_SPEC_FIELD_RULES)];
+pub(super) const POD_TEMPLATE_FIELD_RULES: FieldRuleSet =
+    &[POD_METADATA_RULE, nested_fields("spec", POD_SPEC_FIELD_RULES)];
 
 /// How long pods tolerate unready and unreachable nodes by default, in seconds. Source: kubernetes
 /// `plugin/pkg/admission/defaulttolerationseconds`.
@@ -26,7 +27,7 @@ const POD_METADATA_RULE: FieldRule = nested_fields(
     "metadata",
     &[
         IDENTITY_METADATA_RULE,
-        BOOKKEEPING_METADATA_RULE,
+        API_BOOKKEEPING_METADATA_RULE,
         simulated_fields("deletionTimestamp"),
         nested_fields("annotations", annotations::POD_ANNOTATION_RULES),
         unsupported_risky_fields(
@@ -34,13 +35,13 @@ const POD_METADATA_RULE: FieldRule = nested_fields(
             "a drain waits until a controller removes the finalizer from the evicted pod",
             "check that the controller removes it promptly",
         )
-        .only_when(|field| {
+        .report_only_when(|field| {
             field.belongs_to_pod_moved_by_drain() && field.yaml.list_items().any(|it| !is_job_tracking_finalizer(it))
         }),
     ],
 );
 
-const POD_SPEC_FIELD_RULES: Schema = &[
+const POD_SPEC_FIELD_RULES: FieldRuleSet = &[
     simulated_fields(
         "hostNetwork nodeName nodeSelector overhead preemptionPolicy priorityClassName terminationGracePeriodSeconds",
     ),
@@ -54,7 +55,7 @@ const POD_SPEC_FIELD_RULES: Schema = &[
         "initContainers",
         "init containers delay pod startup by an unknown time; add that time to `start_up`",
     )
-    .only_when(|field| {
+    .report_only_when(|field| {
         field.belongs_to_pod_moved_by_drain()
             && field.yaml.list_items().any(|it| it.text_at("restartPolicy") != Some("Always"))
     }),
@@ -63,25 +64,25 @@ const POD_SPEC_FIELD_RULES: Schema = &[
         "a replacement pod is not Ready until a controller sets the gate's condition",
         "add the controller's delay to `start_up` in the imported scenario",
     )
-    .only_when(|field| !field.yaml.list_items().all(is_load_balancer_gate)),
+    .report_only_when(|field| !field.yaml.list_items().all(is_load_balancer_gate)),
     unsupported_risky_fields(
         "resourceClaims",
         "a replacement pod needs a node with a free device",
         NODE_SELECTOR_FIX_HINT,
     )
-    .only_when(|field| field.belongs_to_pod_moved_by_drain()),
+    .report_only_when(|field| field.belongs_to_pod_moved_by_drain()),
     unsupported_risky_fields(
         "runtimeClassName",
         "the RuntimeClass can restrict the pods to some nodes and add to their requests",
         NODE_SELECTOR_FIX_HINT,
     )
-    .only_when(|field| field.belongs_to_pod_moved_by_drain()),
+    .report_only_when(|field| field.belongs_to_pod_moved_by_drain()),
     unsupported_risky_fields(
         "schedulerName",
         "another scheduler places the pods, by rules that are not known",
         NODE_SELECTOR_FIX_HINT,
     )
-    .only_when(|field| field.belongs_to_pod_moved_by_drain() && !field.is_one_of(&["default-scheduler"])),
+    .report_only_when(|field| field.belongs_to_pod_moved_by_drain() && !field.is_one_of(&["default-scheduler"])),
     unsupported_risky_fields(
         "schedulingGates",
         "a replacement pod stays Pending until a controller removes the gate",
@@ -102,7 +103,7 @@ const POD_SPEC_FIELD_RULES: Schema = &[
     ),
 ];
 
-const CONTAINER_FIELD_RULES: Schema = &[
+const CONTAINER_FIELD_RULES: FieldRuleSet = &[
     simulated_fields("args command env envFrom image name restartPolicy"),
     nested_fields("lifecycle", LIFECYCLE_FIELD_RULES),
     nested_fields("livenessProbe readinessProbe startupProbe", PROBE_FIELD_RULES),
@@ -118,7 +119,7 @@ const CONTAINER_FIELD_RULES: Schema = &[
         "imagePullPolicy",
         "with `Never`, the pods start only on nodes that already have the image",
     )
-    .only_when(|field| field.is_one_of(&["Never"])),
+    .report_only_when(|field| field.is_one_of(&["Never"])),
     irrelevant_fields("resizePolicy restartPolicyRules", "they apply with or without an upgrade"),
     irrelevant_fields(
         "securityContext stdin stdinOnce terminationMessagePath terminationMessagePolicy tty volumeDevices \
@@ -127,7 +128,7 @@ const CONTAINER_FIELD_RULES: Schema = &[
     ),
 ];
 
-const LIFECYCLE_FIELD_RULES: Schema = &[
+const LIFECYCLE_FIELD_RULES: FieldRuleSet = &[
     nested_fields("preStop", &[simulated_fields("exec httpGet sleep tcpSocket")]),
     unsupported_harmless_fields(
         "postStart",
@@ -136,18 +137,18 @@ const LIFECYCLE_FIELD_RULES: Schema = &[
     simulated_fields("stopSignal"),
 ];
 
-const PROBE_FIELD_RULES: Schema = &[
+const PROBE_FIELD_RULES: FieldRuleSet = &[
     simulated_fields("failureThreshold initialDelaySeconds periodSeconds successThreshold timeoutSeconds"),
     irrelevant_fields("exec grpc httpGet tcpSocket", "every kind of probe passes once the process serves"),
     irrelevant_fields("terminationGracePeriodSeconds", "it applies to restarts, not to evictions"),
 ];
 
-const CONTAINER_RESOURCES_FIELD_RULES: Schema = &[
+const CONTAINER_RESOURCES_FIELD_RULES: FieldRuleSet = &[
     nested_fields("limits requests", RESOURCE_LIST_FIELD_RULES),
     irrelevant_fields("claims", "the pod's `resourceClaims` is reported"),
 ];
 
-const RESOURCE_LIST_FIELD_RULES: Schema = &[
+const RESOURCE_LIST_FIELD_RULES: FieldRuleSet = &[
     simulated_fields("cpu memory"),
     unsupported_harmless_fields("ephemeral-storage", "every node is assumed to have enough ephemeral storage"),
     unsupported_risky_fields(
@@ -155,10 +156,10 @@ const RESOURCE_LIST_FIELD_RULES: Schema = &[
         "a replacement pod needs a node with enough of this resource",
         NODE_SELECTOR_FIX_HINT,
     )
-    .only_when(|field| field.belongs_to_pod_moved_by_drain() && !field.is_one_of(&["0"])),
+    .report_only_when(|field| field.belongs_to_pod_moved_by_drain() && !field.is_one_of(&["0"])),
 ];
 
-const AFFINITY_FIELD_RULES: Schema = &[
+const AFFINITY_FIELD_RULES: FieldRuleSet = &[
     nested_fields(
         "nodeAffinity",
         &[
@@ -197,34 +198,34 @@ const AFFINITY_FIELD_RULES: Schema = &[
 const REQUIRED_AFFINITY_TERMS_KEY: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 const PREFERRED_AFFINITY_TERMS_KEY: &str = "preferredDuringSchedulingIgnoredDuringExecution";
 
-const POD_AFFINITY_TERM_FIELD_RULES: Schema = &[
+const POD_AFFINITY_TERM_FIELD_RULES: FieldRuleSet = &[
     simulated_fields("matchLabelKeys mismatchLabelKeys namespaces topologyKey"),
     nested_fields("labelSelector namespaceSelector", LABEL_SELECTOR_FIELD_RULES),
 ];
 
-const SPREAD_CONSTRAINT_FIELD_RULES: Schema = &[
+const SPREAD_CONSTRAINT_FIELD_RULES: FieldRuleSet = &[
     simulated_fields(
         "matchLabelKeys maxSkew minDomains nodeAffinityPolicy nodeTaintsPolicy topologyKey whenUnsatisfiable",
     ),
     nested_fields("labelSelector", LABEL_SELECTOR_FIELD_RULES),
 ];
 
-const TOLERATION_FIELD_RULES: Schema = &[
+const TOLERATION_FIELD_RULES: FieldRuleSet = &[
     simulated_fields("effect key value"),
     unsupported_risky_fields(
         "operator",
         "only `Equal` and `Exists` are simulated",
         "set `tolerations` in the imported scenario",
     )
-    .only_when(|field| !field.is_one_of(&["Equal", "Exists"])),
+    .report_only_when(|field| !field.is_one_of(&["Equal", "Exists"])),
     unsupported_harmless_fields(
         "tolerationSeconds",
         "all pods share one value; set it with `cluster.control_plane.controllers.toleration`",
     )
-    .only_when(|field| field.yaml.as_int() != Some(DEFAULT_TOLERATION_SECONDS)),
+    .report_only_when(|field| field.yaml.as_int() != Some(DEFAULT_TOLERATION_SECONDS)),
 ];
 
-const VOLUME_FIELD_RULES: Schema = &[
+const VOLUME_FIELD_RULES: FieldRuleSet = &[
     simulated_fields("emptyDir hostPath name persistentVolumeClaim"),
     unsupported_harmless_fields(
         "csi ephemeral",
@@ -236,7 +237,7 @@ const VOLUME_FIELD_RULES: Schema = &[
         "a replacement pod waits until the disk is detached from the old node, and may be limited to its zone",
         "mount the disk through a PersistentVolumeClaim",
     )
-    .only_when(|field| field.belongs_to_pod_moved_by_drain()),
+    .report_only_when(|field| field.belongs_to_pod_moved_by_drain()),
     irrelevant_fields("configMap downwardAPI gitRepo image projected secret", "the kubelet creates it on any node"),
     irrelevant_fields("azureFile cephfs glusterfs nfs quobyte", "any number of nodes can mount it at once"),
 ];

@@ -5,7 +5,7 @@ use crate::import::objects::Object;
 use crate::import::syntax::tree::YamlRef;
 
 /// The rules for the fields of one API type, or for the keys of a map such as `annotations`.
-pub(super) type Schema = &'static [FieldRule];
+pub(super) type FieldRuleSet = &'static [FieldRule];
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum FieldHandling {
@@ -14,13 +14,13 @@ pub(super) enum FieldHandling {
     /// Neither the field nor anything below it can change the outcome of an upgrade.
     Irrelevant,
     /// The field's children have their own rules. For a list, the rules apply to each item.
-    Nested(Schema),
+    Nested(FieldRuleSet),
     /// The rest of the key after the matched prefix is looked up in the contained field rules.
-    NestedAfterPrefix(Schema),
-    /// The field is not simulated, but does not affect the verdict, because ignoring it is conservative or an assumed
-    /// value covers it.
+    NestedAfterPrefix(FieldRuleSet),
+    /// The field is not simulated, but cannot hide an upgrade failure: ignoring it is conservative, or an assumed value
+    /// covers it.
     UnsupportedHarmless { effect: &'static str },
-    /// The field is unsupported, and ignoring it could hide a violation.
+    /// The field is not simulated, and ignoring it could hide an upgrade failure.
     UnsupportedRisky { effect: &'static str, fix: &'static str },
     /// The field is treated as unknown. Used for annotation prefixes under which unrecognized keys must not be ignored.
     Unclassified,
@@ -65,7 +65,7 @@ impl FieldRule {
     }
 
     /// Makes the rule report an unsupported field only if `applies` returns true.
-    pub(super) const fn only_when(self, applies: fn(&InputField<'_>) -> bool) -> FieldRule {
+    pub(super) const fn report_only_when(self, applies: fn(&InputField<'_>) -> bool) -> FieldRule {
         FieldRule { should_report: applies, ..self }
     }
 
@@ -82,14 +82,14 @@ impl FieldRule {
 }
 
 /// Returns each rule that names the field `key`, or else the first whose pattern matches. Empty if there is none.
-pub(super) fn rules_for_key(schema: Schema, key: &str) -> Vec<&'static FieldRule> {
+pub(super) fn field_rules_for_key(schema: FieldRuleSet, key: &str) -> Vec<&'static FieldRule> {
     let mut rules = schema.iter().filter(|rule| rule.field_names().any(|name| name == key)).collect_vec();
     if rules.is_empty() {
         rules.extend(schema.iter().find(|rule| rule.matches_wildcard_name(key)));
     }
     match rules[..] {
         [FieldRule { field_patterns: names, handling: FieldHandling::NestedAfterPrefix(rest), .. }] => {
-            rules_for_key(rest, &key[names.len() - 1..])
+            field_rules_for_key(rest, &key[names.len() - 1..])
         }
         _ => rules,
     }
@@ -105,12 +105,12 @@ pub(super) const fn irrelevant_fields(names: &'static str, reason: &'static str)
     FieldRule::new(names, FieldHandling::Irrelevant)
 }
 
-pub(super) const fn nested_fields(names: &'static str, schema: Schema) -> FieldRule {
+pub(super) const fn nested_fields(names: &'static str, schema: FieldRuleSet) -> FieldRule {
     FieldRule::new(names, FieldHandling::Nested(schema))
 }
 
 /// Classifies the keys with a prefix by looking up the rest in `schema`. `pattern` is the prefix followed by `*`.
-pub(super) const fn prefixed_keys_rule(pattern: &'static str, schema: Schema) -> FieldRule {
+pub(super) const fn prefixed_keys_rule(pattern: &'static str, schema: FieldRuleSet) -> FieldRule {
     FieldRule::new(pattern, FieldHandling::NestedAfterPrefix(schema))
 }
 

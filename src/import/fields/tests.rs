@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use super::objects::field_rules_for_kind;
-use super::rule::{FieldHandling, Schema, rules_for_key};
+use super::rule::{FieldHandling, FieldRuleSet, field_rules_for_key};
 use crate::import::objects::kinds::Kind;
 
 const KUBERNETES_API_FIELD_LISTING: &str = include_str!("api_fields.txt");
 
-/// The words after `line_prefix` in each line of the Kubernetes API field listing that starts with it.
+/// Finds the Kubernetes API field listing's lines that start with `line_prefix`, and returns their other words.
 fn api_listing_line_words(line_prefix: &str) -> impl Iterator<Item = Vec<&'static str>> {
     KUBERNETES_API_FIELD_LISTING
         .lines()
@@ -16,11 +16,11 @@ fn api_listing_line_words(line_prefix: &str) -> impl Iterator<Item = Vec<&'stati
 }
 
 /// Returns the field paths below a Kubernetes API type that have no rule in `schema`.
-fn unclassified_field_paths(types: &BTreeMap<&str, Vec<&str>>, type_name: &str, schema: Schema) -> Vec<String> {
+fn unclassified_field_paths(types: &BTreeMap<&str, Vec<&str>>, type_name: &str, schema: FieldRuleSet) -> Vec<String> {
     let mut paths = Vec::new();
     for field in &types[type_name] {
         let (key, of_type) = field.split_once('=').map_or((*field, None), |(key, type_name)| (key, Some(type_name)));
-        let rules = rules_for_key(schema, key);
+        let rules = field_rules_for_key(schema, key);
         paths.extend(rules.is_empty().then(|| key.to_owned()));
         for rule in rules {
             if let (FieldHandling::Nested(inner), Some(type_name)) = (rule.handling, of_type) {

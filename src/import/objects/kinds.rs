@@ -58,7 +58,7 @@ pub(crate) enum Kind {
     TerraformPool,
     KarpenterNodePool,
     Kubeadm,
-    KindClusterConfig,
+    LocalKindConfig,
     /// A kind that is known not to affect upgrades.
     Irrelevant,
     /// A resource from which a tool generates other objects, such as a Flux HelmRelease.
@@ -136,8 +136,8 @@ impl Kind {
             | ("kustomize.toolkit.fluxcd.io", "Kustomization")
             | ("argoproj.io", "Application" | "ApplicationSet") => Kind::ManifestGenerator,
             _ if is_chart_or_template_installer(group, kind) => Kind::ManifestGenerator,
-            ("kind.x-k8s.io", "Cluster") => Kind::KindClusterConfig,
-            _ if is_irrelevant_to_upgrades(group, kind) => Kind::Irrelevant,
+            ("kind.x-k8s.io", "Cluster") => Kind::LocalKindConfig,
+            _ if is_kind_irrelevant_to_upgrades(group, kind) => Kind::Irrelevant,
             _ => Kind::Other,
         }
     }
@@ -162,7 +162,7 @@ impl Kind {
             | Kind::TerraformPool
             | Kind::KarpenterNodePool
             | Kind::Kubeadm
-            | Kind::KindClusterConfig => true,
+            | Kind::LocalKindConfig => true,
             Kind::Pdb
             | Kind::Service
             | Kind::Ingress
@@ -227,7 +227,7 @@ impl Kind {
             | Kind::TerraformPool
             | Kind::KarpenterNodePool
             | Kind::Kubeadm
-            | Kind::KindClusterConfig => "read",
+            | Kind::LocalKindConfig => "read",
             Kind::Job => "read only if it has active pods",
             Kind::CronJob => "skipped: schedules are not simulated",
             Kind::Quota => "limits on pods, CPU and memory of a namespace",
@@ -285,7 +285,7 @@ const IRRELEVANT_KINDS: [(&str, &str); 35] = [
     ("source.toolkit.fluxcd.io", "*"),
 ];
 
-fn is_irrelevant_to_upgrades(group: &str, kind: &str) -> bool {
+fn is_kind_irrelevant_to_upgrades(group: &str, kind: &str) -> bool {
     IRRELEVANT_KINDS.iter().any(|(name, kinds)| *name == group && kinds.split(' ').any(|it| it == "*" || it == kind))
 }
 

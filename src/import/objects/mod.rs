@@ -43,11 +43,11 @@ impl<'a> Object<'a> {
     pub(super) fn identity(&self) -> ObjectId<'a> {
         let kops_cluster = || self.yaml.get("metadata.labels")?.field("kops.k8s.io/cluster")?.text();
         let scope = if self.kind == Kind::KopsInstanceGroup {
-            // Instance groups of different kOps clusters reuse names.
+            // Include the kOps cluster in the identity, because different clusters reuse instance group names.
             kops_cluster().unwrap_or_default()
         } else if matches!(self.kind, Kind::Other | Kind::KnownCustomResource | Kind::Irrelevant | Kind::RoutingConfig)
         {
-            // Unrelated API groups reuse kind names such as `Cluster`.
+            // Include the API group in the identity, because unrelated groups reuse kind names such as `Cluster`.
             self.api_group()
         } else {
             ""
@@ -169,7 +169,7 @@ impl<'a> FlattenedObjects<'a> {
     }
 
     /// Whether the documents contain an object or a list of objects, which may be empty.
-    pub(super) fn is_manifest(&self) -> bool {
+    pub(super) fn has_object_or_list(&self) -> bool {
         self.has_list || !self.objects.is_empty()
     }
 
@@ -190,8 +190,8 @@ impl<'a> FlattenedObjects<'a> {
         }
         let header = api.or(list_item_type.map(|(api, _)| api)).zip(word.or(list_item_type.map(|(_, word)| word)));
         let Some((api, word)) = header.or_else(|| type_from_self_link(yaml)) else {
-            // Old kubectl versions print lists without `apiVersion` and `kind`. kubectl prints `kind: List` last, so a
-            // list with only `apiVersion` is truncated.
+            // Treat `items` without `apiVersion` and `kind` as a list, as old kubectl versions print it. A list that
+            // lacks only `kind` is truncated, because kubectl prints `kind: List` last.
             match api.is_none() && word.is_none() && yaml.field("items").is_some() {
                 true => yaml.items_at("items").for_each(|item| self.add_object_or_list(item, None)),
                 false => self.untyped_documents.push(yaml),

@@ -41,7 +41,7 @@ impl Selector {
     }
 }
 
-pub(crate) const NODE_AFFINITY_TERMS_PATH: &str =
+pub(crate) const NODE_AFFINITY_PATH: &str =
     "affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms";
 
 /// Combines `nodeSelector` and required node affinity into selectors of which a node must match one. Empty if every
@@ -53,7 +53,7 @@ pub(crate) fn node_selector_terms(pod: YamlRef<'_>) -> Vec<Selector> {
         selector.add_match_expressions(term.items_at("matchExpressions").chain(term.items_at("matchFields")));
         selector
     };
-    let mut terms = pod.items_at(NODE_AFFINITY_TERMS_PATH).map(term).collect_vec();
+    let mut terms = pod.items_at(NODE_AFFINITY_PATH).map(term).collect_vec();
     if terms.is_empty() && !labels.is_empty() {
         terms.push(labels);
     }

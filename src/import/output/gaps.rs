@@ -15,9 +15,9 @@ use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, Wanted};
 use crate::import::syntax::tree::Location;
 
-/// What a gap (unsimulated input) in a Kubernetes object is about. Determines the prefix of the gap's id.
+/// The part of a Kubernetes object that is not simulated. Determines the id prefix of the report about it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum UnsimulatedPart<'a> {
+pub(crate) enum UnsimulatedKind<'a> {
     Field(&'a str),
     /// A custom resource whose pods are not in the input.
     OperatorPods,
@@ -30,7 +30,7 @@ pub(crate) enum UnsimulatedPart<'a> {
     },
 }
 
-const NO_PODS_GAP_ID_PREFIX: &str = "no-pods";
+const NO_PODS_REPORT_ID_PREFIX: &str = "no-pods";
 
 /// A part of the input that is not simulated and could hide a violation. `L` is its location: a [`Location`] while the
 /// scenario is built, and an optional `FILE:LINE` in the output.
@@ -47,7 +47,7 @@ pub(crate) type ReportedGap = Gap<Option<String>>;
 
 impl Gap {
     /// Creates a gap (unsimulated input) located at the start of `object`.
-    pub(crate) fn for_object(subject: UnsimulatedPart<'_>, object: &Object<'_>, message: String, fix: &str) -> Gap {
+    pub(crate) fn for_object(subject: UnsimulatedKind<'_>, object: &Object<'_>, message: String, fix: &str) -> Gap {
         let name = if object.kind == Kind::Node {
             "nodes".to_owned()
         } else if matches!(object.kind, Kind::Namespace | Kind::WebhookConfig) {
@@ -56,11 +56,11 @@ impl Gap {
             format!("{}/{}", object.namespace, object.name)
         };
         let id = match subject {
-            UnsimulatedPart::Field(field) => format!("field:{name}:{field}"),
-            UnsimulatedPart::OperatorPods => format!("operator:{name}:{}", object.kind_name),
-            UnsimulatedPart::GatewayProxies => format!("gateway:{name}"),
-            UnsimulatedPart::PodlessService { namespace, service } => {
-                format!("{NO_PODS_GAP_ID_PREFIX}:{namespace}/{service}")
+            UnsimulatedKind::Field(field) => format!("field:{name}:{field}"),
+            UnsimulatedKind::OperatorPods => format!("operator:{name}:{}", object.kind_name),
+            UnsimulatedKind::GatewayProxies => format!("gateway:{name}"),
+            UnsimulatedKind::PodlessService { namespace, service } => {
+                format!("{NO_PODS_REPORT_ID_PREFIX}:{namespace}/{service}")
             }
         };
         Gap { id: replace_shell_special_chars(&id), message, fix: fix.to_owned(), location: object.yaml.location() }
@@ -79,7 +79,7 @@ impl Gap {
 }
 
 /// Returns the prefix of the gap's id if the warning is also reported as a gap (unsimulated input).
-pub(crate) fn gap_id_prefix_for_warning(message: &Message) -> Option<&'static str> {
+pub(crate) fn unsimulated_warning_id_prefix(message: &Message) -> Option<&'static str> {
     match message.code {
         code::NOT_RENDERED => Some("unrendered"),
         code::TERRAFORM => Some("terraform"),
@@ -88,12 +88,12 @@ pub(crate) fn gap_id_prefix_for_warning(message: &Message) -> Option<&'static st
     }
 }
 
-fn gap_from_warning(message: &Message) -> Option<ReportedGap> {
+fn warning_as_unsimulated(message: &Message) -> Option<ReportedGap> {
     let subject = strip_line_and_column(&message.place);
     Some(Gap {
         id: replace_shell_special_chars(&format!(
             "{}:{}",
-            gap_id_prefix_for_warning(message)?,
+            unsimulated_warning_id_prefix(message)?,
             subject.trim_start_matches("./").trim_end_matches('/')
         )),
         message: message.text.clone(),
@@ -112,14 +112,14 @@ fn strip_line_and_column(place: &str) -> &str {
 }
 
 /// Returns the gaps (unsimulated input) of all warnings and tables, ordered by id. Duplicates merge into the first.
-pub(crate) fn collect_unsimulated(
+pub(crate) fn collect_unsimulated_inputs(
     messages: &[Message],
     tables: &[ScenarioTable],
     file_names: &[String],
     filters: &Wanted,
 ) -> Vec<ReportedGap> {
     // `--selector` omits workloads on purpose but keeps their Services, so do not report those as having no pods.
-    let is_wanted = |gap: &&Gap| filters.selector.is_none() || !gap.id.starts_with(NO_PODS_GAP_ID_PREFIX);
+    let is_wanted = |gap: &&Gap| filters.selector.is_none() || !gap.id.starts_with(NO_PODS_REPORT_ID_PREFIX);
     let in_objects = tables.iter().flat_map(|table| &table.unsimulated_inputs).filter(is_wanted).cloned();
     let located = |Gap { id, message, fix, location }| Gap {
         id,
@@ -128,7 +128,7 @@ pub(crate) fn collect_unsimulated(
         location: Some(format_location(location, file_names)),
     };
     let mut by_id: BTreeMap<String, (ReportedGap, usize)> = BTreeMap::new();
-    for gap in messages.iter().filter_map(gap_from_warning).chain(in_objects.map(located)) {
+    for gap in messages.iter().filter_map(warning_as_unsimulated).chain(in_objects.map(located)) {
         by_id.entry(gap.id.clone()).and_modify(|(_, more)| *more += 1).or_insert((gap, 0));
     }
     let merged = |(gap, more): (ReportedGap, usize)| match more {

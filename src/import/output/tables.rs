@@ -16,7 +16,7 @@ pub enum Origin {
     Taken(Location),
     /// Assumed for this reason, because the input does not specify it.
     Guessed(String),
-    /// Set by this command-line option.
+    /// The value was set by the command-line option that this variant holds.
     Asked(&'static str),
 }
 
@@ -46,7 +46,6 @@ impl<T> Sourced<T> {
 /// One `key = value` line of a scenario table, with its origin.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct TomlLine {
-    /// The TOML key, which may be dotted.
     pub(crate) key: String,
     pub(crate) value: String,
     pub(crate) origin: Origin,
@@ -68,8 +67,7 @@ pub(crate) struct ScenarioTable {
     pub(crate) object: Option<String>,
     pub(crate) lines: Vec<TomlLine>,
     pub(crate) unsupported_fields: Vec<UnsupportedField>,
-    /// Unsimulated input that could hide a violation, unlike the merely listed unsupported fields. Written at the end
-    /// of the scenario.
+    /// Input that is not simulated and could hide an upgrade failure. It is listed at the end of the scenario file.
     pub(crate) unsimulated_inputs: Vec<Gap>,
     /// An explanation and a suggested TOML line, both written as comments.
     pub(crate) hint: Option<(String, String)>,

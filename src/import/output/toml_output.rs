@@ -9,7 +9,7 @@ use crate::import::syntax::tree::Location;
 /// The maximum width of a TOML line with a trailing comment. If it would be wider, the comment goes above the value.
 const MAX_TOML_LINE_WIDTH: usize = 110;
 
-/// The smallest request, in millicores or MiB, that a scenario accepts without a warning about the missing unit.
+/// The smallest CPU (millicores) or memory (MiB) request that a scenario accepts without a missing-unit warning.
 const MIN_UNITLESS_RESOURCE_REQUEST: u32 = 10;
 
 /// The header of a scenario file, which explains the comments that give each value's origin.

@@ -15,7 +15,7 @@ use crate::import::objects::selector::Selector;
 use crate::import::syntax::tree::YamlRef;
 
 /// The first minor version that enables `unhealthyPodEvictionPolicy` by default. Source: KEP-3017.
-const EVICTION_POLICY_SINCE_K8S_MINOR: u16 = 27;
+const UNHEALTHY_EVICTION_SINCE_K8S_MINOR: u16 = 27;
 /// The first minor version that enables `topologySpreadConstraints` by default. Source: KEP-895.
 const TOPOLOGY_SPREAD_SINCE_K8S_MINOR: u16 = 18;
 /// The first minor version that enables `nodeTaintsPolicy` by default. Source: kubernetes.io, Pod Topology Spread
@@ -180,7 +180,7 @@ impl<'a> PatchPlanner<'_, 'a> {
     /// Fails if the cluster's Kubernetes version is too old to support one of `fields`.
     fn check_cluster_supports_fields(&self, fields: &FieldValues) -> Result<(), ManualChangeReason> {
         let minors = [
-            ("unhealthyPodEvictionPolicy", EVICTION_POLICY_SINCE_K8S_MINOR),
+            ("unhealthyPodEvictionPolicy", UNHEALTHY_EVICTION_SINCE_K8S_MINOR),
             ("nodeTaintsPolicy", TAINTS_POLICY_SINCE_K8S_MINOR),
         ];
         let mut needed = minors.into_iter().filter(|(name, _)| fields.iter().any(|(field, _)| field == name));

@@ -8,7 +8,7 @@ use super::planner::{ManualChangeReason, PatchPlanner, PlannedEdits, WorkloadWit
 use crate::base::Collect;
 use crate::import::apps::network::balancers::{
     ALB_ANNOTATION_PREFIX, ALB_HEALTH_CHECK_ANNOTATIONS, AWS_HEALTH_CHECK_ANNOTATIONS, AWS_LB_ANNOTATION_PREFIX,
-    AZURE_LB_ANNOTATION_PREFIX, GKE_HEALTH_CHECK_FIELDS, READINESS_GATE_LABELS, find_gke_backend_config,
+    AWS_READINESS_GATE_LABELS, AZURE_LB_ANNOTATION_PREFIX, GKE_HEALTH_CHECK_FIELDS, find_gke_backend_config,
 };
 use crate::import::apps::network::routes::collect_backend_service_names;
 use crate::import::objects::Object;
@@ -180,7 +180,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         &self,
         subject: &WorkloadWithServices<'_, 'a>,
     ) -> Result<PlannedEdits<'a>, ManualChangeReason> {
-        let (workload, [controller_label, auto_mode_label]) = (subject.app.object, READINESS_GATE_LABELS);
+        let (workload, [controller_label, auto_mode_label]) = (subject.app.object, AWS_READINESS_GATE_LABELS);
         let is_auto_mode = |object: &Object<'_>| {
             let class = object.yaml.text_at("spec.loadBalancerClass").or(object.yaml.text_at("spec.controller"));
             class.is_some_and(|class| class.starts_with("eks.amazonaws.com/"))

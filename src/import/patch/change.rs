@@ -6,7 +6,7 @@ use super::yaml::Yaml;
 use crate::base::Collect;
 use crate::config::quantity::span;
 
-/// A new value for a key of an imported scenario.
+/// A request to change one setting of an imported scenario, for which a Kubernetes patch should be planned.
 #[derive(Clone, Debug)]
 pub(crate) struct SettingChangeRequest {
     /// The dotted scenario key to change, such as `app.web.pre_stop`.

@@ -27,8 +27,8 @@ impl<'a> PatchPlanner<'_, 'a> {
     }
 }
 
-/// The Corefile with this `lameduck` in its `health` plugin. `None` unless exactly one line starts that plugin, and any
-/// block of it spans several lines.
+/// Returns the Corefile with `lameduck` set to `seconds` in its `health` plugin. `None` unless exactly one line starts
+/// that plugin. Also `None` if the plugin has a block on a single line.
 fn corefile_with_lameduck(corefile: &str, seconds: u64) -> Option<String> {
     let code = |line: &'_ str| line.split('#').next().unwrap_or_default().trim_end().to_owned();
     let starts_with = |line: &str, word: &str| code(line).split_whitespace().next() == Some(word);

@@ -5,7 +5,7 @@ use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::syntax::tree::{YamlNode, YamlRef, YamlValue};
 
-/// API groups whose merge keys both kustomize and the API server know. A merge patch replaces the lists of other kinds.
+/// API groups that support strategic merge patches in both kustomize and kubectl. Other groups' lists are replaced.
 const MERGE_PATCH_API_GROUPS: [&str; 4] = ["", "apps", "autoscaling", "policy"];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -13,8 +13,8 @@ enum PathStep {
     Key(String),
     /// An element of `containers`, which a merge patch identifies by its name.
     Container(usize),
-    /// An element of a list other than `containers`. kustomize and kubectl merge such lists differently, so editing it
-    /// needs a JSON patch.
+    /// The index of an element in a list other than `containers`. Editing the element needs a JSON patch, because
+    /// kustomize and kubectl merge such lists differently.
     Index(usize),
     Append,
 }

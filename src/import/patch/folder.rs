@@ -20,7 +20,7 @@ pub(crate) const APPLY_SCRIPT_FILE_NAME: &str = "apply.sh";
 pub(crate) struct PatchFile {
     pub(crate) name: String,
     pub(crate) text: String,
-    /// The kind and name of the object.
+    /// The kind and name of the Kubernetes object that this file patches or creates.
     pub(crate) title: String,
     /// The arguments with which kubectl applies the file. The file's path comes after these arguments.
     pub(crate) kubectl_args: Vec<String>,
@@ -85,7 +85,7 @@ fn build_patch_file(edited: &EditedObject<'_>, name_is_unique: bool, names: &mut
     kubectl.extend(merge_patch.is_none().then(|| "--type=json".to_owned()));
     kubectl.push("--patch-file".to_owned());
     let text = match merge_patch {
-        Some(fields) => with_object_header(object, fields).render(),
+        Some(fields) => with_object_identity(object, fields).render(),
         None => {
             format_yaml_comment(&format!("JSON patch (RFC 6902) for {}.", object.display_name()), 0)
                 + "\n"
@@ -96,7 +96,7 @@ fn build_patch_file(edited: &EditedObject<'_>, name_is_unique: bool, names: &mut
     PatchFile { name, text, title, kubectl_args: kubectl, restarts_pods, kustomize_entry: Some(Yaml::Map(entry)) }
 }
 
-/// The object's type as kubectl names it. A merge patch is valid only for the API version that it names.
+/// Returns the object's resource type for kubectl, with the API version where a merge patch depends on it.
 fn kubectl_resource_type(edited: &EditedObject<'_>) -> String {
     let (object, kind) = (&edited.object, edited.object.kind_name.to_lowercase());
     match object.api_version.split_once('/') {
@@ -118,7 +118,7 @@ fn kustomize_patch_target(object: &Object<'_>, name_is_unique: bool) -> Yaml {
 }
 
 /// Adds the fields that identify the object to a merge patch.
-fn with_object_header(object: &Object<'_>, fields: Vec<CommentedEntry>) -> Yaml {
+fn with_object_identity(object: &Object<'_>, fields: Vec<CommentedEntry>) -> Yaml {
     let mut metadata = vec![CommentedEntry::new("name", object.name)];
     metadata.extend(object.yaml.text_at("metadata.namespace").map(|name| CommentedEntry::new("namespace", name)));
     let mut rest = Vec::new();

@@ -35,15 +35,15 @@ pub(super) struct ResolvedInput<'r, 'a> {
     pub(super) object_index: &'r ObjectIndex<'a>,
     pub(super) apps: &'r [App<'a>],
     pub(super) services: &'r [Service<'a>],
-    /// The scenario's `[[budget]]` tables, for PodDisruptionBudgets that cover several workloads, or a workload that
-    /// already has one.
+    /// The scenario's `[[budget]]` tables. Each is a PodDisruptionBudget that covers several workloads, or is an
+    /// additional one for a workload.
     pub(super) shared_pdb_tables: &'r [ScenarioTable],
     /// The Kubernetes version before the upgrade.
     pub(super) current_version: Version,
 }
 
-/// A callback that receives the resolved objects once during an import.
-pub(super) type InspectInputFn<'f> = &'f mut dyn FnMut(&ResolvedInput<'_, '_>);
+/// A callback that an import calls once with the Kubernetes objects, workloads and Services that it found.
+pub(super) type ResolvedInputCallback<'f> = &'f mut dyn FnMut(&ResolvedInput<'_, '_>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum PatchOutcome {

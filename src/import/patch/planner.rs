@@ -15,7 +15,7 @@ use crate::import::output::naming::to_dns_label;
 use crate::import::output::tables::Origin;
 use crate::import::syntax::tree::YamlRef;
 
-/// Labels and annotations that tools put on the objects that they deploy, each with the note for a patched object.
+/// Labels and annotations of deployment tools such as Helm, each with the warning to show when patching an object.
 const DEPLOY_TOOL_MARKERS: [(&[&str], &str); 2] = [
     (
         &["meta.helm.sh/release-name", "helm.sh/chart"],
@@ -30,7 +30,7 @@ const DEPLOY_TOOL_MARKERS: [(&[&str], &str); 2] = [
 /// Why a patch cannot make a change, as one or more sentences.
 pub(super) type ManualChangeReason = String;
 
-/// The edits, new PodDisruptionBudget and notes for one change. They are applied together or not at all.
+/// The manifest edits, new PDB and review notes for one recommended change. All are applied, or none.
 #[derive(Debug, Default)]
 pub(super) struct PlannedEdits<'a> {
     pub(super) edits: Vec<(Object<'a>, Edit)>,

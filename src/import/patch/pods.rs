@@ -9,7 +9,7 @@ use crate::import::apps::App;
 use crate::import::apps::lifecycle::hooks::{self, PreStopEffect};
 use crate::import::apps::lifecycle::mesh;
 use crate::import::apps::lifecycle::termination::{
-    DEFAULT_GRACE_SECONDS, SLEEP_ACTION_SINCE_K8S_MINOR, serving_containers,
+    DEFAULT_GRACE_PERIOD_SECONDS, SLEEP_ACTION_SINCE_K8S_MINOR, serving_containers,
 };
 use crate::import::syntax::tree::YamlRef;
 
@@ -17,7 +17,7 @@ use crate::import::syntax::tree::YamlRef;
 const ENVOY_GATEWAY_SHUTDOWN_PATH: &str = "/shutdown/ready";
 
 /// The least time that a container gets to shut down after its preStop hook, in seconds; an estimate.
-const POD_SHUTDOWN_MARGIN_SECONDS: u64 = 5;
+const SHUTDOWN_AFTER_PRE_STOP_SECONDS: u64 = 5;
 /// The first Kubernetes minor version that enables native sidecars by default. Source: KEP-753.
 const NATIVE_SIDECAR_SINCE_K8S_MINOR: u16 = 29;
 /// Parts of the names of images that contain neither a shell nor `sleep`.
@@ -84,7 +84,7 @@ struct PreStopHookEdits {
     edits: Vec<Edit>,
     /// Seconds of sleep inserted before the hook's other commands. The grace period must grow by as much.
     inserted_sleep_seconds: u64,
-    /// Whether the hook starts to depend on the image's `sleep` program.
+    /// Whether the edits make the preStop hook depend on a `sleep` program in the container image.
     needs_sleep_binary: bool,
 }
 
@@ -92,7 +92,7 @@ impl<'a> PatchPlanner<'_, 'a> {
     fn current_grace_period(&self, app: &App<'a>) -> u64 {
         self.object_with_planned_edits(&app.object)
             .u64_at("spec.template.spec.terminationGracePeriodSeconds")
-            .unwrap_or(DEFAULT_GRACE_SECONDS)
+            .unwrap_or(DEFAULT_GRACE_PERIOD_SECONDS)
     }
 
     /// Raises the termination grace period to at least `seconds`.
@@ -112,9 +112,9 @@ impl<'a> PatchPlanner<'_, 'a> {
         let app = subject.app;
         let hooks = subject.serving_containers().into_iter().map(|server| self.pre_stop_sleep_edits(server, seconds));
         let hooks: Vec<PreStopHookEdits> = hooks.collect::<Result<_, _>>()?;
-        let before = app.pod_spec.u64_at("terminationGracePeriodSeconds").unwrap_or(DEFAULT_GRACE_SECONDS);
+        let before = app.pod_spec.u64_at("terminationGracePeriodSeconds").unwrap_or(DEFAULT_GRACE_PERIOD_SECONDS);
         let inserted = hooks.iter().map(|hook| hook.inserted_sleep_seconds).max().filter(|inserted| *inserted > 0);
-        let grace = inserted.map_or(0, |inserted| before + inserted).max(seconds + POD_SHUTDOWN_MARGIN_SECONDS);
+        let grace = inserted.map_or(0, |inserted| before + inserted).max(seconds + SHUTDOWN_AFTER_PRE_STOP_SECONDS);
         let note = hooks.iter().any(|hook| hook.needs_sleep_binary).then_some(
             "the preStop hook runs `sleep` in the container. Check that the image has it; distroless and scratch \
              images do not, and the hook then has no effect.",
@@ -214,7 +214,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         Ok(PlannedEdits::for_object(object, [edit]).with_note(note))
     }
 
-    /// Gives each server that has a liveness probe a startup probe with the same check.
+    /// Plans a startup probe for each serving container that has a liveness probe, using the same check.
     pub(super) fn plan_startup_probe(
         &self,
         subject: &WorkloadWithServices<'_, 'a>,
@@ -282,7 +282,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         };
         Ok(PlannedEdits::for_object(
             app.object,
-            self.raise_grace_period(app, seconds + POD_SHUTDOWN_MARGIN_SECONDS).into_iter().chain([edit]),
+            self.raise_grace_period(app, seconds + SHUTDOWN_AFTER_PRE_STOP_SECONDS).into_iter().chain([edit]),
         ))
     }
 }
@@ -291,8 +291,8 @@ fn pod_annotation_path(name: &str) -> FieldPath {
     FieldPath::new("spec.template.metadata.annotations").with_key_appended(name)
 }
 
-/// Makes a hook of the form `sh -c SCRIPT` sleep first. A sleep at the script's end could run after the server has
-/// stopped.
+/// Inserts a sleep at the start of a preStop hook of the form `sh -c SCRIPT`. At the end of the script, the sleep could
+/// run after the server has stopped.
 fn prepend_sleep_to_hook(server: ServingContainer<'_>, hook: YamlRef<'_>, seconds: u64) -> Option<PreStopHookEdits> {
     let slept = match hooks::analyze_pre_stop_hook(hook) {
         PreStopEffect::Sleeps { millis, .. } => millis / 1000,

@@ -10,12 +10,12 @@ use crate::import::objects::{Labels, Object, labels_at};
 use crate::import::syntax::tree::YamlRef;
 
 /// Parts of the names of labels whose values change with each release or rollout; an estimate.
-const PER_RELEASE_LABEL_PARTS: [&str; 8] =
+const PER_RELEASE_LABEL_KEY_PARTS: [&str; 8] =
     ["version", "chart", "hash", "revision", "commit", "build", "-uid", "checksum"];
 
 /// Whether a pod label is likely to keep its value in the next release.
 pub(crate) fn is_label_stable_across_releases(key: &str) -> bool {
-    !PER_RELEASE_LABEL_PARTS.iter().any(|part| key.contains(part))
+    !PER_RELEASE_LABEL_KEY_PARTS.iter().any(|part| key.contains(part))
 }
 
 struct SelectorBuilder<'a> {

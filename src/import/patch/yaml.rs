@@ -105,8 +105,8 @@ impl Yaml {
         }
     }
 
-    /// Writes the value at column `indent`. `list_markers` are the list markers that end at that column on its first
-    /// line.
+    /// Writes the value as block-style YAML at column `indent`. `list_markers` holds the `- ` prefixes to write just
+    /// before that column on the first line.
     fn write_indented(&self, text: &mut String, indent: usize, list_markers: &str) {
         let dashes_of = |index: usize| if index == 0 { list_markers } else { "" };
         match self {

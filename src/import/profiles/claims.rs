@@ -13,7 +13,7 @@ use crate::import::syntax::tree::{Location, YamlRef};
 pub(super) struct StorageSystemPvcs<'a> {
     pub(super) count: u64,
     pub(super) mounting_workloads: BTreeSet<usize>,
-    /// The volumes' StorageClasses, as far as they are in the input.
+    /// The StorageClasses of the storage system's PersistentVolumeClaims, except those missing from the input.
     pub(super) classes: Vec<Object<'a>>,
     /// The location of one of the PersistentVolumeClaims in the input.
     pub(super) example_location: Option<Location>,
@@ -48,8 +48,8 @@ impl<'a> StorageSystemPvcs<'a> {
         claims
     }
 
-    /// Returns whether the storage system provides a claim, and if so records its StorageClass. A claim that relies on
-    /// an unknown default class counts, because a storage system usually installs the default.
+    /// Returns whether the storage system provisions the PVC `claim`, and if so records its StorageClass. A PVC with an
+    /// unknown default class counts, because a storage system usually installs the default class.
     fn record_pvc_if_provisioner_matches(
         &mut self,
         claim: YamlRef<'_>,

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::expression::{ExprValue, ExprVariables, Expression};
 use super::manifest::{self, YamlTemplate};
-use super::query::{NamedQueries, ObjectQuery};
+use super::query::{NamedObjectQueries, ObjectQuery};
 use super::{Profile, Profiles};
 use crate::base::{Collect, DynSort};
 use crate::config::{Item, Place, Problem, Reader, Sources, TextSpan, code};
@@ -21,7 +21,7 @@ pub(super) struct OperatorCreationRule {
     pub(super) owner_queries: Vec<ObjectQuery>,
     /// An expression that selects a list in the owner object. The manifest is generated once for each list item.
     for_each_item: Option<Expression>,
-    lookups: NamedQueries,
+    lookups: NamedObjectQueries,
     manifest: Vec<YamlTemplate>,
 }
 
@@ -29,7 +29,7 @@ impl OperatorCreationRule {
     pub(super) fn parse(mut reader: Reader<'_>, sources: &Sources) -> OperatorCreationRule {
         let from = ObjectQuery::parse_all(&reader.required("from"));
         let mut names = Vec::new();
-        let lookups = NamedQueries::parse(&reader.optional("lookup"), &mut names);
+        let lookups = NamedObjectQueries::parse(&reader.optional("lookup"), &mut names);
         let each = reader.optional("each");
         let parsed = each.string().map(|text| Expression::parse(text, &names));
         let each = parsed.and_then(|parsed| parsed.map_or_else(|problem| each.report_invalid(&problem), Some));
@@ -103,17 +103,17 @@ fn with_owner_reference(mut node: YamlNode, owner: &Object<'_>) -> YamlNode {
     node
 }
 
-struct ExistingPods<'a>(BTreeMap<&'a str, Vec<(Kind, Labels<'a>)>>);
+struct InputPodsByNamespace<'a>(BTreeMap<&'a str, Vec<(Kind, Labels<'a>)>>);
 
-impl<'a> ExistingPods<'a> {
-    fn new(objects: &[Object<'a>], namespaces: &BTreeSet<&str>) -> ExistingPods<'a> {
+impl<'a> InputPodsByNamespace<'a> {
+    fn new(objects: &[Object<'a>], namespaces: &BTreeSet<&str>) -> InputPodsByNamespace<'a> {
         let mut all: BTreeMap<&str, Vec<_>> = BTreeMap::new();
         let workloads = objects.iter().filter(|it| is_workload_kind(it.kind) && it.kind != Kind::Job);
         for object in workloads.filter(|it| namespaces.contains(it.namespace)) {
             let path = if object.kind == Kind::Pod { "metadata.labels" } else { "spec.template.metadata.labels" };
             all.entry(object.namespace).or_default().push((object.kind, labels_at(object.yaml, path)));
         }
-        ExistingPods(all)
+        InputPodsByNamespace(all)
     }
 
     /// Whether the input already has pods that the operator-created workload `created` selects. For a DaemonSet, bare
@@ -175,7 +175,7 @@ pub(crate) fn merge_operator_objects<'a>(objects: &[Object<'a>], created: &'a [D
     if created.is_empty() {
         return all;
     }
-    let pods = ExistingPods::new(objects, &created.iter().map(|object| object.namespace).collect_set());
+    let pods = InputPodsByNamespace::new(objects, &created.iter().map(|object| object.namespace).collect_set());
     let mut known = objects.iter().map(Object::identity).collect_set();
     for mut object in created {
         if object.name.is_empty() || pods.has_pods_of_workload(&object) || !known.insert(object.identity()) {

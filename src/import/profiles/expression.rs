@@ -66,7 +66,7 @@ impl<'a> ExprVariables<'a> {
         self.bindings.push((name.to_owned(), values.into_iter().collect_vec()));
     }
 
-    /// All values at a path. There can be several, because a path leads through every item of a list.
+    /// Returns all values at a field path. There can be several, because a path can match every item of a list.
     fn values_at(&self, path: &[String]) -> Vec<ExprValue<'a>> {
         let mut found = Vec::new();
         let Some((_, values)) = self.bindings.iter().rfind(|(name, _)| Some(name) == path.first()) else {

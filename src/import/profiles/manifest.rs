@@ -82,8 +82,8 @@ impl YamlTemplate {
         }
     }
 
-    /// Builds the value as if it were written at `origin`, the object that it is created for. Returns `None` if a
-    /// condition fails or an expression has no value. Such items and entries are left out of lists and mappings.
+    /// Evaluates the template into YAML with the source location `origin`. Returns `None` if a condition fails or an
+    /// expression has no value. List items and mapping entries that yield `None` are omitted.
     pub(super) fn instantiate(&self, scope: &ExprVariables<'_>, origin: Location) -> Option<YamlNode> {
         let value = match self {
             YamlTemplate::Scalar(template) => match template.evaluate(scope)? {

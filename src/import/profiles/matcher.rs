@@ -11,12 +11,12 @@ use crate::import::syntax::tree::YamlRef;
 /// anything.
 #[derive(Clone, Debug)]
 pub(super) struct WorkloadMatcher {
-    /// The workload's kind. For pods whose owner is not in the input, this is the owner's kind.
+    /// Patterns for the workload's kind. Pods whose owner is not in the input are matched by the owner's kind.
     kinds: Vec<Pattern>,
     names: Vec<Pattern>,
     /// Glob patterns, one of which must match a container's image repository or its end. See [`image_matches_any`].
     images: Vec<Pattern>,
-    /// The labels of the pod template, or of the first pod if the template is not in the input.
+    /// Patterns that must match the pod template's labels, or the first pod's if the template is not in the input.
     labels: Option<LabelPatterns>,
 }
 

@@ -14,7 +14,7 @@ use crate::import::syntax::tree::YamlNode;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct NetworkRule {
     pub(crate) shutdown: Option<GracefulShutdownRule>,
-    /// The `router` preset of a proxy that serves Gateways.
+    /// The built-in proxy model (nginx or Envoy) to simulate if the workload is a proxy that serves Gateways.
     pub(crate) router: Option<RouterPreset>,
     pub(crate) role: Option<NetworkRole>,
     /// The setting that makes a CNI plugin replace kube-proxy.
@@ -72,7 +72,7 @@ pub(crate) struct L2AndGatewaySettings {
 /// `[l2]`: how a product announces the addresses of LoadBalancer Services. Paths are dotted field paths in a policy.
 #[derive(Clone, Debug)]
 pub(crate) struct L2Announcer {
-    /// The scenario's `l2_announcement` preset.
+    /// The name of the built-in model of layer 2 announcements to simulate (scenario key `l2_announcement`).
     pub(crate) preset: String,
     /// The kind of the policy objects that enable layer 2 announcements.
     pub(crate) policy_kind: String,
@@ -94,7 +94,7 @@ pub(crate) struct L2Announcer {
     pub(crate) feature_min_versions: Vec<(String, Version)>,
 }
 
-/// The keys of a ConfigMap that set the timing of a leader election, and their defaults.
+/// The ConfigMap keys for a leader election's lease duration and renew deadline, each with its default value.
 #[derive(Clone, Debug)]
 pub(crate) struct LeaseSettings {
     pub(crate) config_map: String,
@@ -115,8 +115,8 @@ pub(crate) struct GatewayController {
     pub(crate) manifests: Vec<YamlNode>,
     /// The namespace to assume for the Gateway controller if the input does not show it.
     pub(crate) default_namespace: String,
-    /// Pairs of a field in a Gateway's parameter object and the generated object's field that it sets, each as
-    /// `Kind.path`.
+    /// Which fields to copy from a Gateway's parameter objects into the generated objects. Each pair is a source and a
+    /// destination, written as `Kind.path`.
     pub(crate) parameter_mappings: Vec<(String, String)>,
     /// Fields of the parameter objects that change the data plane in a way that the import cannot simulate.
     pub(crate) unsupported_fields: Vec<String>,

@@ -2,13 +2,13 @@
 
 use super::expression::{Expression, ExpressionTemplate};
 use super::matcher::{LabelPatterns, parse_glob_patterns};
-use super::query::{NamedQueries, ObjectQuery};
+use super::query::{NamedObjectQueries, ObjectQuery};
 use crate::base::Collect;
 use crate::config::printed::{printed_key, printed_value};
 use crate::config::{Entry, Item, Problem, Reader, Setting, Values, code};
 use crate::import::output::tables::toml_string;
 use crate::import::syntax::pattern::Pattern;
-use crate::world::spec::{EVICTION_SETTINGS_SCHEMA, OPERATOR_SETTINGS_SCHEMA, REPLICATION_SETTINGS_SCHEMA};
+use crate::world::spec::{EVICTION_WEBHOOK_SCHEMA, OPERATOR_SETTINGS_SCHEMA, REPLICATION_SETTINGS_SCHEMA};
 
 /// Variables that every `$(...)` expression in a `[[workload]]` table may use, besides those from its `lookup` table.
 const PREDEFINED_EXPRESSION_VARIABLES: [&str; 4] = ["instance", "pod", "config", "classes"];
@@ -53,7 +53,7 @@ pub(super) struct OperatorRule {
     pub(super) needs_leader_service: bool,
     /// The custom resource that configures the application.
     pub(super) custom_resource: Option<ObjectQuery>,
-    pub(super) lookups: NamedQueries,
+    pub(super) lookups: NamedObjectQueries,
     /// Name patterns of the PodDisruptionBudgets that the operator manages, which the `operator.pdb` setting models.
     pub(super) pdb_name_patterns: Vec<ExpressionTemplate>,
     pub(super) storage_provisioner: Option<StorageProvisioner>,
@@ -61,10 +61,10 @@ pub(super) struct OperatorRule {
     pub(super) eviction_webhook_pods: Option<LabelPatterns>,
     /// The rule's unconditional settings, followed by its conditional `[[workload.when]]` tables. Later entries
     /// override earlier ones.
-    pub(super) conditional_settings: Vec<ConditionalSettings>,
+    pub(super) conditional_settings: Vec<ConditionalProfileSettings>,
 }
 
-/// A pod label that shows a member's role.
+/// A pod label that marks a member of a replicated application as its leader or as a follower.
 #[derive(Clone, Debug)]
 pub(super) struct RoleLabel {
     pub(super) key: String,
@@ -81,7 +81,7 @@ pub(super) struct StorageProvisioner {
 
 /// Scenario settings of a product profile that apply if all conditions hold.
 #[derive(Clone, Debug)]
-pub(super) struct ConditionalSettings {
+pub(super) struct ConditionalProfileSettings {
     pub(super) conditions: Vec<Expression>,
     pub(super) assignments: Vec<KeyAssignment>,
     /// Keys of `replication` whose values follow from the product's design, so they are not treated as uncertain
@@ -93,7 +93,7 @@ pub(super) struct ConditionalSettings {
 /// A scenario key that a product profile sets, and its value.
 #[derive(Clone, Debug)]
 pub(super) struct KeyAssignment {
-    /// The dotted key, such as `replication.copies`.
+    /// The dotted name of the scenario setting to assign, such as `replication.copies`.
     pub(super) key: String,
     pub(super) value: AssignedValue,
 }
@@ -132,12 +132,12 @@ impl OperatorRule {
         }
         let mut names = PREDEFINED_EXPRESSION_VARIABLES.to_vec();
         let resource = ObjectQuery::parse(&reader.optional("resource"), &names);
-        let lookups = NamedQueries::parse(&reader.optional("lookup"), &mut names);
+        let lookups = NamedObjectQueries::parse(&reader.optional("lookup"), &mut names);
         let mut evictions_of = None;
-        let mut cases = vec![ConditionalSettings::parse(reader, Vec::new(), &names, Some(&mut evictions_of))];
+        let mut cases = vec![ConditionalProfileSettings::parse(reader, Vec::new(), &names, Some(&mut evictions_of))];
         for mut reader in reader.optional("when").tables() {
             let conditions = parse_string_or_list(&reader.required("if"), |text| Expression::parse(text, &names));
-            cases.push(ConditionalSettings::parse(&mut reader, conditions, &names, None));
+            cases.push(ConditionalProfileSettings::parse(&mut reader, conditions, &names, None));
             reader.finish();
         }
         let rule = OperatorRule {
@@ -205,7 +205,7 @@ impl StorageProvisioner {
     }
 }
 
-impl ConditionalSettings {
+impl ConditionalProfileSettings {
     /// Parses the scenario settings in a profile's `[[workload]]` table or in one of its conditional `when` tables.
     /// `evictions_of` receives `evictions.of`, which a `when` table cannot have.
     fn parse(
@@ -213,7 +213,7 @@ impl ConditionalSettings {
         conditions: Vec<Expression>,
         variables: &[&str],
         evictions_of: Option<&mut Option<LabelPatterns>>,
-    ) -> ConditionalSettings {
+    ) -> ConditionalProfileSettings {
         let mut assignments = Vec::new();
         if let Some(table) = reader.optional("replication").table() {
             assignments.extend(parse_assignments(&REPLICATION_SETTINGS_SCHEMA, table, variables));
@@ -229,7 +229,7 @@ impl ConditionalSettings {
             if let Some(of) = evictions_of {
                 *of = LabelPatterns::parse(&table.required("of"));
             }
-            assignments.extend(parse_assignments(&EVICTION_SETTINGS_SCHEMA, table, variables));
+            assignments.extend(parse_assignments(&EVICTION_WEBHOOK_SCHEMA, table, variables));
         }
         let known = parse_string_or_list(&reader.optional("known"), |key| {
             let is_setting = REPLICATION_SETTINGS_SCHEMA.settings.iter().any(|setting| setting.key == key);
@@ -241,12 +241,17 @@ impl ConditionalSettings {
             let [field, message, fix] = texts.map(str::to_owned);
             UnsimulatedFeatureNote { field, message, fix }
         });
-        ConditionalSettings { conditions, assignments, certain_replication_keys: known, unsimulated_feature: gap }
+        ConditionalProfileSettings {
+            conditions,
+            assignments,
+            certain_replication_keys: known,
+            unsimulated_feature: gap,
+        }
     }
 }
 
-/// Parses the settings that `entry` defines from the TOML `table`. Literals are validated now, and `$(...)` expressions
-/// when they are evaluated.
+/// Parses a product profile's `table` of scenario settings, whose valid keys are in `entry`. Literals are validated
+/// now, and `$(...)` expressions when they are evaluated.
 fn parse_assignments(entry: &'static Entry, mut table: Reader<'_>, variables: &[&str]) -> Vec<KeyAssignment> {
     let (mut assignments, mut literals) = (Vec::new(), Vec::new());
     for setting in entry.settings {

@@ -16,7 +16,7 @@ use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::objects::{Object, ObjectId};
-use crate::import::output::gaps::{Gap, UnsimulatedPart};
+use crate::import::output::gaps::{Gap, UnsimulatedKind};
 use crate::import::output::tables::{Origin, ScenarioTable, toml_array, toml_string};
 use crate::import::syntax::pattern::Pattern;
 use crate::import::syntax::tree::YamlRef;
@@ -167,7 +167,7 @@ impl ProductInstance<'_> {
                 if keys.value("replication.min_in_sync").is_none() {
                     let message = format!("`voters` of the profile `{}` matches no workload", self.profile.name);
                     let (subject, fix) =
-                        (UnsimulatedPart::Field("replication.voters"), "correct `voters`, or add the voting workloads");
+                        (UnsimulatedKind::Field("replication.voters"), "correct `voters`, or add the voting workloads");
                     keys.unsimulated_inputs.push(Gap::for_object(subject, &apps[first].object, message, fix));
                 }
             }
@@ -302,7 +302,7 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
         objects.iter().filter(is_plain).copied().collect_vec()
     }
 
-    /// Writes the `replication` and `operator` keys. Call this after autoscalers have been applied.
+    /// Adds each detected product's replication and operator settings to its workloads. Apply autoscalers first.
     pub(crate) fn add_replication_settings(&self, apps: &mut [App<'_>]) {
         for ConfiguredProduct { installation, settings: keys } in &self.products {
             let first = installation.workload_indices[0];
@@ -315,7 +315,7 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
                 let message = format!("{} is autoscaled, so its replication is not simulated", object.display_name());
                 let fix = "remove its autoscaler from the input, to simulate a fixed number of members";
                 apps[first].table.unsimulated_inputs.push(Gap::for_object(
-                    UnsimulatedPart::Field("replication"),
+                    UnsimulatedKind::Field("replication"),
                     &object,
                     message,
                     fix,
@@ -356,8 +356,8 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
         }
     }
 
-    /// Adds `evictions` settings to the `[[webhook]]` tables that a product profile describes, and removes the report
-    /// in `cluster` that they are not simulated. Reports a described webhook that is missing from the input.
+    /// Adds each product's eviction webhook settings to its `[[webhook]]` table, and stops reporting that webhook in
+    /// `cluster` as not simulated. Reports a product's webhook that is missing from the input.
     pub(crate) fn add_eviction_webhook_settings(
         &self,
         webhooks: &mut [ScenarioTable],
@@ -380,7 +380,7 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
                 let message = format!("the eviction webhook of {} is not in the input", server.object.display_name());
                 let fix = "add its ValidatingWebhookConfiguration and Service";
                 server.table.unsimulated_inputs.push(Gap::for_object(
-                    UnsimulatedPart::Field("evictions"),
+                    UnsimulatedKind::Field("evictions"),
                     &server.object,
                     message,
                     fix,

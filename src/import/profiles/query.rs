@@ -48,8 +48,8 @@ impl ObjectQuery {
         self.filter.as_ref().map_or(Some("*".to_owned()), |filter| filter.render(scope))
     }
 
-    /// The matching objects in `namespace`, or in all namespaces if it is `None`. An object without a namespace of its
-    /// own is in every one.
+    /// Returns the objects that match the query in `namespace`, or in all namespaces if it is `None`. An object without
+    /// a namespace matches in every namespace.
     pub(super) fn find_matching_objects<'a>(
         &self,
         index: &ObjectIndex<'a>,
@@ -73,17 +73,17 @@ impl ObjectQuery {
 
 /// A product profile's `lookup` table: named queries that let expressions refer to other objects in the same namespace.
 #[derive(Clone, Debug, Default)]
-pub(super) struct NamedQueries(Vec<(String, ObjectQuery)>);
+pub(super) struct NamedObjectQueries(Vec<(String, ObjectQuery)>);
 
-impl NamedQueries {
+impl NamedObjectQueries {
     /// Parses a profile's `lookup` table, and adds the variable names that it defines to `variables`.
-    pub(super) fn parse<'t>(item: &Item<'t>, variables: &mut Vec<&'t str>) -> NamedQueries {
+    pub(super) fn parse<'t>(item: &Item<'t>, variables: &mut Vec<&'t str>) -> NamedObjectQueries {
         let mut lookups = Vec::new();
         for (key, item) in item.entries() {
             lookups.extend(ObjectQuery::parse(&item, variables).map(|query| (key.name.clone(), query)));
             variables.push(&key.name);
         }
-        NamedQueries(lookups)
+        NamedObjectQueries(lookups)
     }
 
     /// Runs the object queries, and adds each result to `scope` as a variable with the query's name.

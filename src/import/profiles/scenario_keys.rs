@@ -5,13 +5,13 @@ use super::expression::{ExprValue, ExprVariables};
 use super::operator_rule::{AssignedValue, KeyAssignment, OperatorRule};
 use crate::config::{Diagnostics, Entry, Kind, Reader, Setting, Sources, Values, parse};
 use crate::import::objects::Object;
-use crate::import::output::gaps::{Gap, UnsimulatedPart};
+use crate::import::output::gaps::{Gap, UnsimulatedKind};
 use crate::import::output::tables::{Origin, TomlLine, toml_string};
 use crate::import::syntax::tree::Location;
 use crate::world::spec::REPLICATION_SETTINGS_SCHEMA;
 
-/// Prefixes of the `operator` keys that are set on every workload of an application, not only on its main workload.
-const KEY_PREFIXES_SET_ON_ALL_WORKLOADS: [&str; 2] = ["operator.resource", "operator.fields."];
+/// Prefixes of the operator settings that are copied to every workload of an application, not only its main one.
+const SHARED_OPERATOR_KEY_PREFIXES: [&str; 2] = ["operator.resource", "operator.fields."];
 
 /// The `replication`, `operator` and `evictions` settings of one installed product, and its unsimulated features.
 #[derive(Debug, Default)]
@@ -21,7 +21,7 @@ pub(super) struct ProductSettings {
 }
 
 impl ProductSettings {
-    /// Collects the settings of each case in `rule` whose conditions hold. `workload` is the product's main workload.
+    /// Collects the settings of the product profile's `rule` whose conditions hold. `workload` is the main workload.
     pub(super) fn from_matching_cases(
         profile: &Profile,
         rule: &OperatorRule,
@@ -56,7 +56,7 @@ impl ProductSettings {
             }
             keys.unsimulated_inputs.extend(case.unsimulated_feature.iter().map(|gap| {
                 let message = format!("{}: {}", workload.display_name(), gap.message);
-                Gap::for_object(UnsimulatedPart::Field(&gap.field), workload, message, &gap.fix)
+                Gap::for_object(UnsimulatedKind::Field(&gap.field), workload, message, &gap.fix)
             }));
         }
         if rule.is_replicated {
@@ -65,8 +65,8 @@ impl ProductSettings {
         keys
     }
 
-    /// Sets unspecified replication timings to their defaults explicitly, so that their effect on the verdict is tested
-    /// like that of other assumed values.
+    /// Writes out the defaults of unset replication timings, such as the failover time. They are then checked like
+    /// other assumed values, to see whether worse values change the simulation's result.
     fn add_default_timings(&mut self, origin: &Origin) {
         let has_leader = self.value("replication.leader") == Some("true");
         let switches = self.value("replication.switchover").is_some_and(|value| value != "\"never\"");
@@ -96,7 +96,7 @@ impl ProductSettings {
         self.lines.retain(|row| row.key != key);
     }
 
-    /// The value of a dotted key, as TOML.
+    /// Returns the TOML value of a product setting with a dotted key such as `replication.leader`.
     pub(super) fn value(&self, key: &str) -> Option<&str> {
         self.lines.iter().find(|row| row.key == key).map(|row| row.value.as_str())
     }
@@ -108,7 +108,7 @@ impl ProductSettings {
     /// The keys that a product profile adds to a workload's `[app.NAME]` table. If an application has several
     /// workloads, only the main one gets all `replication` and `operator` keys.
     pub(super) fn workload_toml_lines(&self, is_main_workload: bool) -> impl Iterator<Item = TomlLine> {
-        let prefixes = if is_main_workload { ["replication.", "operator."] } else { KEY_PREFIXES_SET_ON_ALL_WORKLOADS };
+        let prefixes = if is_main_workload { ["replication.", "operator."] } else { SHARED_OPERATOR_KEY_PREFIXES };
         prefixes.into_iter().flat_map(|prefix| self.rows_with_prefix(prefix))
     }
 
@@ -142,7 +142,7 @@ fn setting_value_as_toml_if_valid(
 fn unreadable_value_report(key: &str, found: &ExprValue<'_>, profile: &Profile, workload: &Object<'_>) -> Gap {
     let message = format!("the value that the profile `{}` reads for `{key}` is not valid", profile.name);
     let gap = Gap::for_object(
-        UnsimulatedPart::Field(key),
+        UnsimulatedKind::Field(key),
         workload,
         message,
         "correct the value, or the profile's expression",

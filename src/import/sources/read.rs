@@ -133,7 +133,7 @@ impl Files {
         }
         self.messages.extend(errors);
         if self.documents.is_empty() {
-            // With nothing else to import, unrendered input is the reason for the failure.
+            // There is nothing else to import, so turn the warnings about unrendered templates into errors.
             let unrendered = self.messages.iter_mut().filter(|message| message.code == code::NOT_RENDERED);
             unrendered.for_each(|message| message.is_error = true);
         }
@@ -340,7 +340,7 @@ impl Files {
             self.documents.push(Document { file_index: file, node });
         }
         let documents = &self.documents[first..];
-        if !FlattenedObjects::from_documents(documents).is_manifest()
+        if !FlattenedObjects::from_documents(documents).has_object_or_list()
             && known_kustomizations == self.kustomizations.len()
         {
             if !named_by_user && !is_empty {

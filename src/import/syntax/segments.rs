@@ -163,7 +163,7 @@ pub(crate) fn blank_out_log_lines(text: &str) -> Option<String> {
     })
 }
 
-/// Whether a line is a sentence that a program printed. Shorter lines may be the remains of a key and its value.
+/// Whether a line is a program's log message. A line of under three words may be damaged YAML, so it is not.
 fn is_log_message(line: &str) -> bool {
     const MIN_WORDS_IN_LOG_MESSAGE: usize = 3;
     if !line.starts_with(char::is_alphabetic) || line.split_whitespace().count() < MIN_WORDS_IN_LOG_MESSAGE {

@@ -80,7 +80,7 @@ pub(crate) fn gitops_resource_warning(document: &YamlNode, place: &str) -> Optio
             "Argo CD Application",
             "render the objects with `argocd app manifests NAME`, or read the live cluster with --context",
         ),
-        // Warn only without a `uid`: an exported resource has already deployed its objects, or never will.
+        // Warn only if the resource has no `uid`. One exported from a cluster has deployed its objects, or never will.
         (group, kind)
             if is_chart_or_template_installer(group, kind) && document.child("metadata")?.child("uid").is_none() =>
         {

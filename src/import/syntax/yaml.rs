@@ -20,7 +20,7 @@ const ALIAS_COPY_BYTES_PER_INPUT_BYTE: usize = 200;
 const MIN_ALIAS_COPY_BUDGET_BYTES: usize = 256 << 10;
 /// The upper limit on bytes that YAML aliases may copy, however long the text is (estimate).
 const MAX_ALIAS_COPY_BYTES: usize = 128 << 20;
-/// Bytes that may be parsed again to skip comments that have no space before them: a few seconds of work (estimate).
+/// The limit on YAML bytes that are reparsed to skip comments with no leading space: seconds of work (estimate).
 const MAX_REPARSED_YAML_BYTES: usize = 128 << 20;
 
 /// The maximum number of entries in one list or mapping, not counting objects in a list. Real manifests have a few
@@ -45,7 +45,7 @@ pub(crate) enum YamlParseError {
         message: String,
         offset: usize,
     },
-    /// A mapping or list is used as a key, which is how the parser sees an unrendered `{{ }}` template action.
+    /// An unrendered `{{ }}` template action. The YAML parser sees it as a mapping or list that is used as a key.
     UnrenderedTemplate {
         offset: usize,
     },
@@ -77,7 +77,7 @@ pub(crate) struct DuplicateKey {
     /// The duplicate key, or `None` if it may be a secret: in `{password:hunter2}`, the missing space makes the value
     /// part of the key.
     pub(crate) key: Option<String>,
-    /// The line of the second occurrence.
+    /// The line on which the duplicate mapping key occurs for the second time.
     pub(crate) line: u32,
 }
 
@@ -165,7 +165,7 @@ pub(crate) struct YamlTreeBuilder<'t> {
 struct OpenYamlCollection {
     line: u32,
     anchor_id: usize,
-    /// The key state of a mapping. `None` for a list.
+    /// For a mapping, whether the parser expects a key or a key's value next. `None` for a list.
     key: Option<MappingKeyState>,
     items: Vec<YamlNode>,
     entries: Vec<(Box<str>, YamlNode)>,
@@ -395,7 +395,7 @@ struct AliasCopyBudget {
 }
 
 impl AliasCopyBudget {
-    /// Copies a tree, or returns `None` if it exceeds the remaining budget.
+    /// Copies a YAML tree for an alias. `None` if that exceeds the limit on values or bytes that aliases may copy.
     fn copy_node_within_budget(&mut self, node: &YamlNode) -> Option<YamlNode> {
         self.remaining_values = self.remaining_values.checked_sub(1)?;
         self.remaining_bytes = self.remaining_bytes.checked_sub(size_of::<YamlNode>())?;

@@ -1,7 +1,7 @@
-//! Extends the search for advice to flaws: avoidable harm that one injected fault reveals.
+//! Extends the search for fixes to avoidable harm that one injected fault causes.
 //!
-//! A full proof finds the flaws. Their problems then join the search, which tests each candidate against every
-//! injection point of the fault kinds involved. Another full proof confirms the result.
+//! A full search over seeds and faults finds that harm. Each candidate fix is then tested by injecting the fault kinds
+//! involved at every candidate time. A second full search confirms the result.
 
 use serde::Serialize;
 
@@ -17,7 +17,7 @@ use crate::prove::stored::batch::Failed;
 use crate::sim::outcome::Verdict;
 
 /// The most full fault searches to run after the first. Each can reveal avoidable harm that earlier problems hid.
-const MAX_FOLLOW_UP_PROOFS: usize = 4;
+const MAX_FOLLOW_UP_FAULT_SEARCHES: usize = 4;
 
 /// The results of the default search over seeds and faults, with one fault per run.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -51,8 +51,9 @@ impl FixSearch<'_, '_, '_, '_> {
         let ask = Ask { statics: false, ..Ask::default() };
         let mut proof = self.prove_with_one_fault(state, &ask)?;
         let flaws_before = StoredRisk::from_risks(&proof.risks.flaws);
-        let mut problems = flaws::diagnose_flaws(&state.scenario, &ask, &proof, self.trial_runner.runner.stop_flag())?;
-        for _ in 0..MAX_FOLLOW_UP_PROOFS {
+        let mut problems =
+            flaws::diagnose_fault_harms(&state.scenario, &ask, &proof, self.trial_runner.runner.stop_flag())?;
+        for _ in 0..MAX_FOLLOW_UP_FAULT_SEARCHES {
             if problems.is_empty() || self.is_out_of_time() {
                 break;
             }
@@ -64,13 +65,14 @@ impl FixSearch<'_, '_, '_, '_> {
             let mut flawed = MultiSeedResults { problems: state.problems.clone(), ..MultiSeedResults::default() };
             flawed.add_problems(problems.iter().cloned());
             let improved =
-                self.apply_remedies_until_done(TestedScenarioChanges { problems: flawed.problems, ..state.clone() })?;
+                self.apply_fixes_until_none_left(TestedScenarioChanges { problems: flawed.problems, ..state.clone() })?;
             if improved.scenario.hash == state.scenario.hash || !improved.normal_start.failing_seeds.is_empty() {
                 break;
             }
             *state = improved;
             proof = self.prove_with_one_fault(state, &ask)?;
-            problems = flaws::diagnose_flaws(&state.scenario, &ask, &proof, self.trial_runner.runner.stop_flag())?;
+            problems =
+                flaws::diagnose_fault_harms(&state.scenario, &ask, &proof, self.trial_runner.runner.stop_flag())?;
         }
         self.fault_kinds.clear();
         let results = WithFaults {
@@ -85,20 +87,20 @@ impl FixSearch<'_, '_, '_, '_> {
 
     fn prove_with_one_fault(&self, state: &TestedScenarioChanges, request: &Ask) -> Result<Proof, Failed> {
         self.trial_runner.runner.report_progress("proving with one fault", 0, 0);
-        flaws::run_nested_proof_for_flaws(&state.scenario, request, self.trial_runner.runner.work_for_nested_search())
+        flaws::run_nested_fault_search(&state.scenario, request, self.trial_runner.runner.work_for_nested_search())
     }
 
-    /// The problems that injecting the fault kinds under test causes in a scenario with candidate fixes.
+    /// Injects the fault kinds that fixes must tolerate into `plan`, and returns the problems that they cause.
     pub(super) fn problems_under_faults(&self, plan: &crate::scenario::Scenario) -> Result<Vec<Problem>, Failed> {
         if self.fault_kinds.is_empty() {
             return Ok(Vec::new());
         }
         let ask = flaws::quick_proof_options(self.fault_kinds.clone());
-        let proof = flaws::run_nested_proof_for_flaws(plan, &ask, self.trial_runner.runner.work_for_nested_search())?;
-        flaws::diagnose_flaws(plan, &ask, &proof, self.trial_runner.runner.stop_flag())
+        let proof = flaws::run_nested_fault_search(plan, &ask, self.trial_runner.runner.work_for_nested_search())?;
+        flaws::diagnose_fault_harms(plan, &ask, &proof, self.trial_runner.runner.stop_flag())
     }
 
-    /// Adds the results of the proof with one injected fault to advice that passes without faults.
+    /// Adds the results of the search with one injected fault to advice that already passes without faults.
     pub(super) fn add_single_fault_proof_results(
         &self,
         advice: &mut Advice,

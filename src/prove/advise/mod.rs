@@ -18,15 +18,15 @@ pub use result::{Advice, Came, Fix, Needed, Remains};
 
 use super::explore::search::ENUMERATED_SEED;
 use super::findings::ProblemSubject;
-use super::remedies::{Cause, Change};
+use super::remedies::{Cause, SettingChange};
 use super::review::{self, AssumptionReview, ProgressAndCancellation};
 use super::stored::batch::{BatchRunner, Failed, Work, catch_run_failure};
 use crate::base::Collect;
 use crate::scenario::assumed::AssumptionTopic;
 use crate::scenario::{self, ObjectName, Scenario, Severity};
 use crate::sim;
-use search::{FixSearch, RemedyStep, TestedScenarioChanges};
-use trials::{CandidateFixRunner, MultiSeedResults, none_if_never_healthy};
+use search::{FixSearch, ScenarioFixStep, TestedScenarioChanges};
+use trials::{CandidateFixRunner, MultiSeedResults, none_if_cluster_never_healthy};
 
 /// The options for `advise`, which searches for changes that make an upgrade safe.
 #[derive(Clone, Debug)]
@@ -58,10 +58,10 @@ const MIN_FIX_CONFIRMATION_SEEDS: u64 = 8;
 /// One in this many of the seeds that confirm the advice is also run with slow pod start-ups.
 const SLOW_START_SEED_STRIDE: usize = 4;
 /// The number of seeds that run between two checks for new problems while the advice is confirmed.
-const SEEDS_PER_BATCH: usize = 16;
+const SEEDS_PER_CONFIRM_BATCH: usize = 16;
 /// The most times that the search for fixes resumes because a confirming seed shows a new problem.
 const MAX_FIX_SEARCH_RESUMPTIONS: usize = 3;
-/// The most failing seeds that are added to the search for fixes each time that it resumes.
+/// The most failing seeds that are added to the search for fixes after each failed attempt to confirm the fixes.
 const MAX_SEEDS_ADDED_PER_FIX_SEARCH_RETRY: usize = 2;
 
 /// Searches for changes with which the scenario holds. Once [`Work::over`] is true, it returns the best result that it
@@ -109,14 +109,14 @@ pub fn advise(plan: &Scenario, asked: &Question, work: &mut Work<'_>) -> Result<
     let monitor = ProgressAndCancellation::new(stop, runner.work_for_nested_search().progress);
     advice.caveats =
         catch_run_failure(ENUMERATED_SEED, Vec::new, || review.caveats(&advised, advice.verdict, monitor))?;
-    advice.verdict = advice.caveats.adjusted_verdict(advice.verdict);
+    advice.verdict = advice.caveats.caveat_adjusted_verdict(advice.verdict);
     advice.existing_problems = sim::pre_upgrade_problems(&basis, ENUMERATED_SEED);
     advice.document = changed.as_ref().map(scenario::document).unwrap_or_default();
     Ok(advice)
 }
 
-/// Like [`advise`], but on one seed only and without testing worse values for assumed settings. `None` if the scenario
-/// holds on that seed.
+/// Searches for scenario changes that make the upgrade safe, like [`advise`], but on one seed and without testing worse
+/// values for assumed settings. `None` if the scenario already passes on that seed.
 ///
 /// # Errors
 /// As [`advise`].
@@ -137,8 +137,8 @@ struct FixConfirmationResults {
 }
 
 impl FixSearch<'_, '_, '_, '_> {
-    /// Improves the scenario and confirms the result on `all_seeds` seeds. A seed that shows a new problem joins the
-    /// search, and `unchanged` is then simulated on it too.
+    /// Finds scenario changes that make the upgrade pass, and confirms them on `all_seeds`. A seed that shows a new
+    /// problem joins the search, and the original scenario (`unchanged`) is then simulated on it too.
     fn find_and_confirm_changes(
         &mut self,
         unchanged: &mut TestedScenarioChanges,
@@ -146,8 +146,8 @@ impl FixSearch<'_, '_, '_, '_> {
     ) -> Result<(TestedScenarioChanges, FixConfirmationResults), Failed> {
         let (mut state, mut resumptions) = (unchanged.clone(), 0);
         loop {
-            state = self.apply_remedies_until_done(state)?;
-            state = self.without_regressions(unchanged, state)?;
+            state = self.apply_fixes_until_none_left(state)?;
+            state = self.drop_regressing_changes(unchanged, state)?;
             let (confirmed, new_seeds) =
                 self.confirm_on_unused_seeds(&state, all_seeds, resumptions < MAX_FIX_SEARCH_RESUMPTIONS)?;
             if new_seeds.is_empty() {
@@ -156,7 +156,7 @@ impl FixSearch<'_, '_, '_, '_> {
             resumptions += 1;
             // With few seeds, also fix similar workloads. Fixing only the workloads that failed on those seeds would
             // leave no unused seed to confirm the result.
-            self.fixes_similar_workloads |= all_seeds.len() <= 2 * SEEDS_PER_BATCH
+            self.fixes_similar_workloads |= all_seeds.len() <= 2 * SEEDS_PER_CONFIRM_BATCH
                 && self.trial_runner.weighted_events_per_run() > SHORT_RUN / MAX_INITIAL_ADVICE_SEEDS;
             self.seeds.extend(new_seeds);
             *unchanged = self.simulate_original_scenario()?;
@@ -167,7 +167,7 @@ impl FixSearch<'_, '_, '_, '_> {
     }
 
     /// Withdraws the changes that newly violate a cluster-wide invariant or newly block a drain.
-    fn without_regressions(
+    fn drop_regressing_changes(
         &mut self,
         unchanged: &TestedScenarioChanges,
         state: TestedScenarioChanges,
@@ -184,7 +184,7 @@ impl FixSearch<'_, '_, '_, '_> {
         if is_no_worse(&state) {
             return Ok(state);
         }
-        self.add_acceptable_steps(
+        self.add_fix_steps_that_pass(
             unchanged.clone(),
             &state.steps,
             &is_no_worse,
@@ -205,7 +205,7 @@ impl FixSearch<'_, '_, '_, '_> {
         let rest = all_seeds.iter().copied().filter(|seed| !self.seeds.contains(seed)).collect_vec();
         let slow_runs = if state.slow_start_plan.is_some() { rest.len() / SLOW_START_SEED_STRIDE } else { 0 };
         self.trial_runner.runner.report_progress("confirming on more seeds", 0, (rest.len() + slow_runs) as u64);
-        for seeds in rest.chunks(SEEDS_PER_BATCH).take_while(|_| !self.is_out_of_time()) {
+        for seeds in rest.chunks(SEEDS_PER_CONFIRM_BATCH).take_while(|_| !self.is_out_of_time()) {
             let slow_seeds =
                 &seeds[..state.slow_start_plan.as_ref().map_or(0, |_| seeds.len() / SLOW_START_SEED_STRIDE)];
             let slow_plan = state.slow_start_plan.as_ref().unwrap_or(&state.scenario);
@@ -236,20 +236,20 @@ impl FixSearch<'_, '_, '_, '_> {
         Ok((confirmed, Vec::new()))
     }
 
-    /// Simulates the advice without each change, and stores the results in `needed`. One set of runs leaves a key out
-    /// for all workloads at once.
+    /// Measures each advised change's effect by simulating without it, and stores the results in `needed`. One set of
+    /// runs omits a scenario key for all workloads at once.
     fn measure_without_each_change(&self, state: &TestedScenarioChanges, needed: &mut [Needed]) -> Result<(), Failed> {
         let changes = search::effective_changes(&state.steps);
         let mut without: BTreeMap<String, Came> = BTreeMap::new();
         let keys = changes.iter().map(|change| change.setting.key).collect_set();
         for key in keys.into_iter().take_while(|_| !self.is_out_of_time()) {
-            let mut steps: Vec<RemedyStep> = state.steps.clone();
+            let mut steps: Vec<ScenarioFixStep> = state.steps.clone();
             steps.iter_mut().for_each(|step| step.changes.retain(|change| change.setting.key != key));
             let Some(tried) = self.evaluate_candidate(steps, &state.unfixed_drain_blockers)? else { continue };
             for step in &state.steps {
                 let of_key = step.changes.iter().filter(|change| change.setting.key == key);
-                without.extend(of_key.map(|change: &Change| {
-                    (change.path(), result::results_for_problem_subject(&step.subject, &tried))
+                without.extend(of_key.map(|change: &SettingChange| {
+                    (change.path(), result::fix_results_for_problem(&step.subject, &tried))
                 }));
             }
         }
@@ -272,8 +272,9 @@ impl FixSearch<'_, '_, '_, '_> {
             return Ok(Vec::new());
         };
         let worse = worse.without_eviction_blockers(&state.unfixed_drain_blockers.keys().copied().collect_set());
-        let [tried] = none_if_never_healthy(self.trial_runner.run_scenarios_on_seeds([(&worse, &self.seeds[..])]))?
-            .unwrap_or_default();
+        let [tried] =
+            none_if_cluster_never_healthy(self.trial_runner.run_scenarios_on_seeds([(&worse, &self.seeds[..])]))?
+                .unwrap_or_default();
         let is_cut = |cause: &Cause| matches!(cause, Cause::CutConnections | Cause::IgnoresSigterm);
         let cut = tried
             .problems

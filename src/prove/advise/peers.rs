@@ -1,8 +1,8 @@
-//! Extends a workload's problem to the workloads that are configured like it.
+//! Assumes that a workload's problem also affects the workloads with the same configuration.
 //!
 //! Some problems need bad timing, such as the eviction of both replicas of a workload without a PodDisruptionBudget. A
-//! small cluster is simulated on enough seeds to show them for every workload. In a large cluster, each of the few
-//! seeds shows them for other workloads, so fixing only those would leave advice that fails on the next seed.
+//! small cluster runs on enough seeds to show them for every workload. A large cluster runs on few seeds, and each seed
+//! affects different workloads. Fixing only those workloads would fail on the next seed.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use crate::base::Collect;
 use crate::prove::findings::{Problem, ProblemSubject};
 use crate::prove::remedies::ScenarioIndex;
 use crate::scenario::Severity;
-use crate::sim::evidence::WorkloadEvidence;
+use crate::sim::evidence::ObservedWorkloadProblems;
 use crate::sim::scene::likeness;
 use crate::world::ids::AppId;
 
@@ -44,7 +44,7 @@ pub(super) fn problems_inferred_from_peers(
         let is_exposed = index.has_clients(app) && !plan.accepts_finding(app, example.severity);
         (is_exposed && plan.workload_role(app) == plan.workload_role(observed_in) && !observed.contains_key(&subject))
             .then(|| ProblemInferredFromPeer {
-                problem: Problem { subject, evidence: WorkloadEvidence::default(), ..example.clone() },
+                problem: Problem { subject, evidence: ObservedWorkloadProblems::default(), ..example.clone() },
                 observed_in,
             })
     };
@@ -75,7 +75,7 @@ mod tests {
         let plan = scenario::parse("peers", &text, &[], None).unwrap_or_else(|refused| panic!("{refused:#}"));
         let harmed = plan.spec.apps.ids().find(|app| plan.spec.apps[*app].name == "harmed").unwrap();
         let peers = |severity| {
-            let (subject, evidence) = (ProblemSubject::Workload(harmed), WorkloadEvidence::default());
+            let (subject, evidence) = (ProblemSubject::Workload(harmed), ObservedWorkloadProblems::default());
             let problem = Problem {
                 subject,
                 severity,

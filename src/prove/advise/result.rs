@@ -9,7 +9,7 @@ use super::search::{self, FixSearch, TestedScenarioChanges};
 use super::trials::MultiSeedResults;
 use crate::base::{Collect, DynSort};
 use crate::prove::findings::{self, Problem, ProblemSubject};
-use crate::prove::remedies::{self, Change, ScenarioIndex};
+use crate::prove::remedies::{self, ScenarioIndex, SettingChange};
 use crate::prove::stored::batch::Failed;
 use crate::scenario::{ObjectName, Scenario};
 use crate::sim::MODEL_VERSION;
@@ -149,8 +149,8 @@ impl Advice {
     }
 }
 
-/// The results of a candidate fix for one workload or invariant, with slow start-ups if those fail more often.
-pub(super) fn results_for_problem_subject(subject: &ProblemSubject, state: &TestedScenarioChanges) -> Came {
+/// A candidate fix's results for one workload or invariant. Uses the slow-start runs if more of those fail.
+pub(super) fn fix_results_for_problem(subject: &ProblemSubject, state: &TestedScenarioChanges) -> Came {
     let of = |tried: &MultiSeedResults| {
         let evidence = tried.problems.get(subject).map(|problem| &problem.evidence);
         Came {
@@ -164,7 +164,7 @@ pub(super) fn results_for_problem_subject(subject: &ProblemSubject, state: &Test
     if slow.failing > usual.failing { slow } else { usual }
 }
 
-fn advised_change(change: &Change) -> Needed {
+fn advised_change(change: &SettingChange) -> Needed {
     Needed {
         path: change.path(),
         of: change.workload().unwrap_or(&change.table).to_owned(),
@@ -238,7 +238,7 @@ impl FixSearch<'_, '_, '_, '_> {
         })
     }
 
-    /// The changes in effect, by problem and as one list, each ordered worst problem first.
+    /// Returns the advised changes twice: grouped by problem, and as a flat list. The worst problem is first in both.
     fn fixes_and_changes(
         &self,
         original_scenario: &Scenario,
@@ -250,7 +250,7 @@ impl FixSearch<'_, '_, '_, '_> {
         let mut paths: BTreeMap<&ProblemSubject, Vec<String>> = BTreeMap::new();
         for step in &state.steps {
             let known = paths.entry(&step.subject).or_default();
-            let new = step.changes.iter().map(Change::path).filter(|it| !known.contains(it)).collect_vec();
+            let new = step.changes.iter().map(SettingChange::path).filter(|it| !known.contains(it)).collect_vec();
             known.extend(new);
         }
         let fix = |(subject, paths): (&ProblemSubject, Vec<String>)| {

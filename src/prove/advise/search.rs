@@ -8,26 +8,26 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::peers::{self, ProblemInferredFromPeer};
-use super::trials::{CandidateFixRunner, MultiSeedResults, none_if_never_healthy, with_slow_start};
+use super::trials::{CandidateFixRunner, MultiSeedResults, none_if_cluster_never_healthy, with_slow_start};
 use crate::base::{Collect, Span};
 use crate::prove::findings::{Problem, ProblemSubject};
-use crate::prove::remedies::{Change, Remedy, ScenarioIndex, change};
+use crate::prove::remedies::{Remedy, ScenarioIndex, SettingChange, change};
 use crate::prove::stored::batch::Failed;
 use crate::scenario::{Scenario, Severity};
 use crate::world::ids::AppId;
 
-/// The most rounds of remedies. Each round uncovers problems that were hidden by the problems fixed before.
-const MAX_REMEDY_ROUNDS: usize = 12;
+/// The most rounds of applying candidate fixes. Each round uncovers problems that the fixed ones had hidden.
+const MAX_FIX_SEARCH_ROUNDS: usize = 12;
 /// The most values that are tried for one scenario key.
 const MAX_TRIED_VALUES_PER_KEY: usize = 3;
-/// A change counts as helping only if the time at risk without the change exceeds 1.5 times the time with it, plus this
-/// margin. An estimate of the noise between two runs that differ in unrelated settings.
-const TIME_AT_RISK_NOISE_MARGIN: Span = Span::millis(100);
+/// A change helps only if omitting it raises the time at risk of dropping requests by more than 50% plus this margin.
+/// An estimate of the noise between two runs that differ in unrelated settings.
+const REQUEST_RISK_TIME_NOISE_MARGIN: Span = Span::millis(100);
 
 /// Advised scenario changes that are applied and withdrawn together.
 #[derive(Clone, Debug)]
-pub(super) struct RemedyStep {
-    pub(super) changes: Vec<Change>,
+pub(super) struct ScenarioFixStep {
+    pub(super) changes: Vec<SettingChange>,
     /// Whether the changes are standard practice, and so are kept even if the simulated seeds do not need them.
     is_standard_practice: bool,
     pub(super) subject: ProblemSubject,
@@ -36,7 +36,7 @@ pub(super) struct RemedyStep {
 /// A set of changes with its results on the search's seeds.
 #[derive(Clone, Debug)]
 pub(super) struct TestedScenarioChanges {
-    pub(super) steps: Vec<RemedyStep>,
+    pub(super) steps: Vec<ScenarioFixStep>,
     /// The drain blockers that no change removes. They are simulated as removed, so that the other fixes can be tested.
     pub(super) unfixed_drain_blockers: BTreeMap<AppId, Problem>,
     /// The scenario with `steps` applied and without the `unfixed_drain_blockers`.
@@ -50,7 +50,7 @@ pub(super) struct TestedScenarioChanges {
 }
 
 /// The changes in effect. A later step overrides an earlier one's value for the same key.
-pub(super) fn effective_changes(steps: &[RemedyStep]) -> Vec<&Change> {
+pub(super) fn effective_changes(steps: &[ScenarioFixStep]) -> Vec<&SettingChange> {
     let mut seen = BTreeSet::new();
     let latest_first = steps.iter().flat_map(|step| &step.changes).rev();
     let mut changes = latest_first.filter(|change| seen.insert(change.path())).collect_vec();
@@ -58,7 +58,7 @@ pub(super) fn effective_changes(steps: &[RemedyStep]) -> Vec<&Change> {
     changes
 }
 
-fn is_blocking_or_lasting_outage(problem: &Problem) -> bool {
+fn is_upgrade_blocker_or_lasting_outage(problem: &Problem) -> bool {
     problem.severity == Severity::Blocks || problem.evidence.ready_pods_if_unavailable.is_some()
 }
 
@@ -68,8 +68,8 @@ fn is_worse_problem(one: Option<&Problem>, other: Option<&Problem>) -> bool {
         other.is_none_or(|other| {
             let (risk, other_risk) = (one.evidence.time_at_risk, other.evidence.time_at_risk);
             one.severity < other.severity
-                || is_blocking_or_lasting_outage(one) && !is_blocking_or_lasting_outage(other)
-                || one.severity == other.severity && risk > other_risk + other_risk / 2 + TIME_AT_RISK_NOISE_MARGIN
+                || is_upgrade_blocker_or_lasting_outage(one) && !is_upgrade_blocker_or_lasting_outage(other)
+                || one.severity == other.severity && risk > other_risk + other_risk / 2 + REQUEST_RISK_TIME_NOISE_MARGIN
         })
     })
 }
@@ -98,7 +98,7 @@ pub(super) struct FixSearch<'p, 'c, 'a, 'w> {
     cached_results: RefCell<BTreeMap<CandidateFixCacheKey, CandidateFixResults>>,
     /// Whether a standard fix is also applied to the workloads that are configured alike.
     pub(super) fixes_similar_workloads: bool,
-    /// The workloads that were fixed only because they are configured like one with a problem, each with that workload.
+    /// Maps each workload that was fixed only as a precaution to the similar workload that showed the problem.
     pub(super) similar_workloads: BTreeMap<ProblemSubject, AppId>,
     /// The values that were tried, by scenario key.
     tried_values: BTreeMap<String, Vec<String>>,
@@ -143,7 +143,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
     /// Simulates a candidate set of changes. `None` if they make the scenario invalid or the cluster never healthy.
     pub(super) fn evaluate_candidate(
         &self,
-        steps: Vec<RemedyStep>,
+        steps: Vec<ScenarioFixStep>,
         blockers: &BTreeMap<AppId, Problem>,
     ) -> Result<Option<TestedScenarioChanges>, Failed> {
         let Some(plan) = self.trial_runner.scenario_with_changes(&effective_changes(&steps)) else { return Ok(None) };
@@ -152,18 +152,18 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         } else {
             plan.without_eviction_blockers(&blockers.keys().copied().collect_set())
         };
-        none_if_never_healthy(self.simulate_candidate(plan, steps, blockers.clone()))
+        none_if_cluster_never_healthy(self.simulate_candidate(plan, steps, blockers.clone()))
     }
 
     fn simulate_candidate(
         &self,
         plan: Scenario,
-        steps: Vec<RemedyStep>,
+        steps: Vec<ScenarioFixStep>,
         blockers: BTreeMap<AppId, Problem>,
     ) -> Result<TestedScenarioChanges, Failed> {
         // Test slow pod start-ups for each changed workload, and for each workload whose start-up time is only assumed.
         let changed = steps.iter().filter_map(|step| step.subject.workload()).collect_set();
-        let is_tested = |app: &AppId| changed.contains(app) || self.index.is_start_up_assumed(*app);
+        let is_tested = |app: &AppId| changed.contains(app) || self.index.is_start_up_time_assumed(*app);
         let served = plan.spec.apps.ids().filter(|app| self.index.has_clients(*app));
         let slow_plan = with_slow_start(&plan, served.filter(is_tested));
         let values =
@@ -190,7 +190,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         })
     }
 
-    /// Simulates a candidate on those of the search's seeds on which it has not run yet.
+    /// Simulates a candidate fix on each seed of the search for which it has no cached result yet.
     fn simulate_missing_seeds(
         &self,
         candidate: CandidateFixCacheKey,
@@ -209,45 +209,48 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         Ok(known)
     }
 
-    /// Applies remedies until none is left to try, then removes those that do not help. If time runs out, returns the
-    /// last state in which the changes did no lasting harm.
-    pub(super) fn apply_remedies_until_done(
+    /// Applies candidate fixes until none is left to try, then removes those that do not help. If time runs out,
+    /// returns the last set of changes that caused no new blocked drain or lasting outage.
+    pub(super) fn apply_fixes_until_none_left(
         &mut self,
         mut state: TestedScenarioChanges,
     ) -> Result<TestedScenarioChanges, Failed> {
         let mut harmless = state.clone();
-        for round in 1..=MAX_REMEDY_ROUNDS {
+        for round in 1..=MAX_FIX_SEARCH_ROUNDS {
             if self.is_out_of_time() {
                 break;
             }
             self.trial_runner.runner.report_progress("testing fixes, round", round as u64, 0);
-            let Some(next) = self.apply_next_remedies(&state)? else { break };
+            let Some(next) = self.apply_next_untried_fixes(&state)? else { break };
             state = next;
             if !state.problems.values().any(|problem| self.is_new_permanent_problem(problem)) {
                 harmless = state.clone();
             }
         }
-        self.remove_useless_steps(harmless)
+        self.remove_useless_fix_steps(harmless)
     }
 
     fn is_new_permanent_problem(&self, problem: &Problem) -> bool {
-        is_blocking_or_lasting_outage(problem)
+        is_upgrade_blocker_or_lasting_outage(problem)
             && self
                 .original_problems
                 .get(&problem.subject)
-                .is_some_and(|original| !is_blocking_or_lasting_outage(original))
+                .is_some_and(|original| !is_upgrade_blocker_or_lasting_outage(original))
     }
 
-    /// Applies the next untried remedy for every problem and simulates the result. `None` if there is nothing left to
-    /// try.
-    fn apply_next_remedies(&mut self, state: &TestedScenarioChanges) -> Result<Option<TestedScenarioChanges>, Failed> {
+    /// Applies the next untried scenario change for every problem, and simulates the result. `None` if there is nothing
+    /// left to try.
+    fn apply_next_untried_fixes(
+        &mut self,
+        state: &TestedScenarioChanges,
+    ) -> Result<Option<TestedScenarioChanges>, Failed> {
         let index = ScenarioIndex::new(&state.scenario);
         let (mut kept, mut blockers, mut added) =
             (state.steps.clone(), state.unfixed_drain_blockers.clone(), Vec::new());
         let mut stuck = Vec::new();
         for (subject, problem) in &state.problems {
             self.original_problems.entry(subject.clone()).or_insert_with(|| problem.clone());
-            match self.next_untried_remedy_step(subject, index.remedy_for_causes(subject.workload(), &problem.causes)) {
+            match self.next_untried_fix_step(subject, index.remedy_for_causes(subject.workload(), &problem.causes)) {
                 Some(step) => added.push(step),
                 None => stuck.push(problem),
             }
@@ -264,7 +267,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
                 self.withdrawal_reasons
                     .insert(problem.subject.clone(), format!("the usual fix would block the drain: {why}"));
                 is_changed = true;
-            } else if let Some(app) = problem.blocking_workload() {
+            } else if let Some(app) = problem.workload_blocking_upgrade() {
                 blockers.insert(app, problem.clone());
                 is_changed = true;
             }
@@ -280,20 +283,21 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         if let Some(next) = self.evaluate_candidate(all(), &blockers)? {
             return Ok(Some(next));
         }
-        // A candidate fix is usually unusable because its added replicas do not fit, so try more nodes.
+        // The candidate fix could not be simulated. Usually its added replicas do not fit, so retry with more nodes.
         let nodes = self
             .trial_runner
             .scenario_with_changes(&effective_changes(&all()))
-            .and_then(|plan| ScenarioIndex::new(&plan).more_nodes_change(None));
+            .and_then(|plan| ScenarioIndex::new(&plan).grow_node_pool_change(None));
         if let Some((nodes, step)) = nodes.filter(|nodes| !self.changes_protected_key(nodes)).zip(added.first()) {
-            let nodes = RemedyStep { changes: vec![nodes], is_standard_practice: false, subject: step.subject.clone() };
+            let nodes =
+                ScenarioFixStep { changes: vec![nodes], is_standard_practice: false, subject: step.subject.clone() };
             if let Some(next) = self.evaluate_candidate([all(), vec![nodes]].concat(), &blockers)? {
                 return Ok(Some(next));
             }
         }
         let Some(base) = self.evaluate_candidate(kept, &blockers)? else { return Ok(None) };
         let why = "the usual fix makes the scenario invalid, or its pods do not fit on the nodes";
-        self.add_acceptable_steps(base, &added, &|_| true, why).map(Some)
+        self.add_fix_steps_that_pass(base, &added, &|_| true, why).map(Some)
     }
 
     /// The standard fixes for the workloads that are configured like one with a problem.
@@ -301,14 +305,14 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         &mut self,
         index: &ScenarioIndex<'_>,
         state: &TestedScenarioChanges,
-    ) -> Vec<RemedyStep> {
+    ) -> Vec<ScenarioFixStep> {
         let mut steps = Vec::new();
         for ProblemInferredFromPeer { problem, observed_in } in
             peers::problems_inferred_from_peers(index, &state.problems)
         {
             let subject = problem.subject.clone();
             let step =
-                self.next_untried_remedy_step(&subject, index.remedy_for_causes(subject.workload(), &problem.causes));
+                self.next_untried_fix_step(&subject, index.remedy_for_causes(subject.workload(), &problem.causes));
             let is_blocker = subject.workload().is_some_and(|app| state.unfixed_drain_blockers.contains_key(&app));
             let Some(step) = step.filter(|step| step.is_standard_practice && !is_blocker) else { continue };
             steps.push(step);
@@ -320,12 +324,12 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         steps
     }
 
-    /// The first set of changes in a remedy that `--keep` allows and that has not been tried.
-    fn next_untried_remedy_step(&self, subject: &ProblemSubject, remedy: Remedy) -> Option<RemedyStep> {
+    /// Returns the first of a problem's candidate fixes (`remedy`) that `--keep` allows and that is still untried.
+    fn next_untried_fix_step(&self, subject: &ProblemSubject, remedy: Remedy) -> Option<ScenarioFixStep> {
         if self.withdrawal_reasons.contains_key(subject) {
             return None;
         }
-        let is_untried = |change: &Change| {
+        let is_untried = |change: &SettingChange| {
             let values = self.tried_values.get(&change.path());
             values.is_none_or(|values| values.len() < MAX_TRIED_VALUES_PER_KEY && !values.contains(&change.value))
         };
@@ -334,10 +338,10 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         let mut alternatives = remedy.alternatives.into_iter().map(|changes| self.allowed_changes(changes));
         let is_standard = standard.is_some();
         let changes = standard.or_else(|| alternatives.find(|changes| changes.iter().any(is_untried)))?;
-        Some(RemedyStep { changes, is_standard_practice: is_standard, subject: subject.clone() })
+        Some(ScenarioFixStep { changes, is_standard_practice: is_standard, subject: subject.clone() })
     }
 
-    pub(super) fn changes_protected_key(&self, change: &Change) -> bool {
+    pub(super) fn changes_protected_key(&self, change: &SettingChange) -> bool {
         let path = change.path();
         self.protected_keys
             .iter()
@@ -345,7 +349,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
     }
 
     /// Leaves out the changes that `--keep` forbids, and any change that is useless or invalid without a forbidden one.
-    fn allowed_changes(&self, mut changes: Vec<Change>) -> Vec<Change> {
+    fn allowed_changes(&self, mut changes: Vec<SettingChange>) -> Vec<SettingChange> {
         let lacks =
             |setting| changes.iter().any(|change| change.setting == setting && self.changes_protected_key(change));
         let lacks_replica = lacks(change::REPLICAS_SETTING) || lacks(change::HPA_MIN_SETTING);
@@ -360,11 +364,11 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         changes
     }
 
-    /// Adds as many of `steps` to `state` as pass `is_acceptable`, by bisection. The others are withdrawn.
-    pub(super) fn add_acceptable_steps(
+    /// Adds as many of the candidate fixes in `steps` to `state` as pass `is_acceptable`, found by bisection.
+    pub(super) fn add_fix_steps_that_pass(
         &mut self,
         mut state: TestedScenarioChanges,
-        steps: &[RemedyStep],
+        steps: &[ScenarioFixStep],
         is_acceptable: &dyn Fn(&TestedScenarioChanges) -> bool,
         rejection_reason: &str,
     ) -> Result<TestedScenarioChanges, Failed> {
@@ -388,8 +392,8 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
     }
 
     /// Removes the optional changes that do not help, one scenario key at a time, starting with the latest key.
-    fn remove_useless_steps(&mut self, mut state: TestedScenarioChanges) -> Result<TestedScenarioChanges, Failed> {
-        let key_of = |step: &RemedyStep| {
+    fn remove_useless_fix_steps(&mut self, mut state: TestedScenarioChanges) -> Result<TestedScenarioChanges, Failed> {
+        let key_of = |step: &ScenarioFixStep| {
             step.changes.first().filter(|_| !step.is_standard_practice).map(|change| change.setting.key)
         };
         let mut keys = state.steps.iter().rev().filter_map(key_of).collect_vec();
@@ -405,12 +409,13 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
             let needs =
                 |subject: &ProblemSubject| is_worse_problem(without.problems.get(subject), state.problems.get(subject));
             let is_needed_by_any = without.problems.keys().any(needs);
-            let is_needed = |step: &RemedyStep| match step.changes.iter().all(|change| change.workload().is_some()) {
+            let is_needed = |step: &ScenarioFixStep| match step.changes.iter().all(|change| change.workload().is_some())
+            {
                 _ if key_of(step) != Some(key) => true,
                 true => needs(&step.subject),
                 false => is_needed_by_any,
             };
-            let (needed, useless): (Vec<RemedyStep>, Vec<RemedyStep>) =
+            let (needed, useless): (Vec<ScenarioFixStep>, Vec<ScenarioFixStep>) =
                 state.steps.iter().cloned().partition(is_needed);
             // Forget that the removed changes were tried, because they may help on additional seeds.
             for change in useless.iter().flat_map(|step| &step.changes) {

@@ -9,7 +9,7 @@ use super::Came;
 use crate::base::Collect;
 use crate::engine::Dist;
 use crate::prove::findings::{Problem, ProblemSubject, diagnose_problems};
-use crate::prove::remedies::{Change, ScenarioIndex};
+use crate::prove::remedies::{ScenarioIndex, SettingChange};
 use crate::prove::stored::batch::{BatchRunner, Failed, catch_run_failure};
 use crate::scenario::{self, Scenario};
 use crate::sim::outcome::Verdict;
@@ -71,9 +71,8 @@ impl MultiSeedResults {
     }
 }
 
-/// Scales the estimated cost of a run: each multiple of this many client groups adds the cost of one small-cluster
-/// event to every simulation event, because node and endpoint changes update more groups. An estimate from the
-/// `clusters` benchmark.
+/// Scales a run's estimated cost: an event counts once more for every this many client groups (sets of simulated
+/// clients). Node and endpoint changes take longer with more groups. An estimate from the `clusters` benchmark.
 const CLIENT_GROUPS_PER_EVENT_WEIGHT: u64 = 16;
 
 pub(super) struct CandidateFixRunner<'p, 'c, 'a, 'w> {
@@ -101,7 +100,7 @@ impl<'p, 'c, 'a, 'w> CandidateFixRunner<'p, 'c, 'a, 'w> {
             .saturating_mul(1 + self.scenario.spec.groups.len() as u64 / CLIENT_GROUPS_PER_EVENT_WEIGHT)
     }
 
-    pub(super) fn scenario_with_changes(&self, changes: &[&Change]) -> Option<Scenario> {
+    pub(super) fn scenario_with_changes(&self, changes: &[&SettingChange]) -> Option<Scenario> {
         if changes.is_empty() {
             return Some(self.scenario.clone());
         }
@@ -150,8 +149,8 @@ impl<'p, 'c, 'a, 'w> CandidateFixRunner<'p, 'c, 'a, 'w> {
     }
 }
 
-/// The scenario in which `apps` start slowly, and in which workloads that are only assumed to ignore SIGTERM exit
-/// instead. `None` if that changes nothing.
+/// Returns a pessimistic copy of the scenario: `apps` start slowly, and workloads that were only assumed to ignore
+/// SIGTERM exit on it. `None` if that changes nothing.
 pub(super) fn with_slow_start(plan: &Scenario, apps: impl Iterator<Item = AppId>) -> Option<Scenario> {
     let index = ScenarioIndex::new(plan);
     let is_slower =
@@ -166,8 +165,8 @@ pub(super) fn with_slow_start(plan: &Scenario, apps: impl Iterator<Item = AppId>
     Some(slow)
 }
 
-/// Maps the error for a cluster that never becomes healthy to `None`, because it only rules out the candidate changes.
-pub(super) fn none_if_never_healthy<T>(result: Result<T, Failed>) -> Result<Option<T>, Failed> {
+/// Maps a "cluster never becomes healthy" error to `None`: it rules out a candidate fix, but is not fatal.
+pub(super) fn none_if_cluster_never_healthy<T>(result: Result<T, Failed>) -> Result<Option<T>, Failed> {
     match result {
         Err(Failed::Broken { never_healthy: true, .. }) => Ok(None),
         result => result.map(Some),

@@ -1,9 +1,8 @@
-//! Decides whether the violations of a run with faults are ordinary, a residual risk (unavoidable) or a flaw
-//! (avoidable).
+//! Classifies the harm in a run with faults by comparing it with control runs (same faults, no upgrade).
 //!
-//! Harm is *ordinary* if a control run without an upgrade does as much. Beyond that, it is a *residual risk* if a
-//! control run with the unavoidable events of the run does as much, and otherwise a *flaw*. Each workload is compared
-//! on its time at risk and on its longest total outage.
+//! Harm is *ordinary* if a control run does as much. It is a *residual risk* (unavoidable) if a control run does as
+//! much once the upgrade's leader failovers and API reconnections are added. Otherwise it is a *flaw* (avoidable). Each
+//! workload is compared on its time at risk of dropping requests and on its longest total outage.
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
@@ -25,7 +24,7 @@ use crate::sim::{InternalError, Outcome};
 use crate::world::ids::AppId;
 
 /// How many of the most harmful control runs (same faults, no upgrade) are repeated, in rotation, with the upgrade's
-/// unavoidable events.
+/// leader failovers and API reconnections.
 const MAX_REPLAYED_CONTROL_RUNS: usize = 3;
 
 pub(crate) fn scenario_limits_time_at_risk(plan: &Scenario, fault_count: u32) -> bool {
@@ -41,9 +40,9 @@ pub(crate) struct HarmClassifier {
     explicitly_limited_invariants: BTreeSet<&'static str>,
     /// The workloads whose findings the scenario accepts, each with the accepted severity.
     accepted_findings: BTreeSet<(AppId, Severity)>,
-    /// The workloads that have their own limit on the time at risk.
+    /// Per-workload limits on the time at risk of dropping requests, for the workloads that set one.
     at_risk_time_limits: BTreeMap<AppId, Span>,
-    /// Whether residual risks (unavoidable harm from faults) also refute the plan.
+    /// Whether harm from faults that no upgrade plan can avoid also makes the plan fail.
     fails_on_residual_risk: bool,
     /// Whether a provider runs the control plane and the input says nothing about it.
     is_control_plane_assumed: bool,
@@ -67,7 +66,7 @@ struct HarmBeyondControlRuns {
 }
 
 impl HarmBeyondControlRuns {
-    /// The worst value that the exceeded measure has in the control runs (same faults, no upgrade).
+    /// The worst value of this metric (such as outage length) in the control runs (same faults, no upgrade).
     fn worst_value_in_control_runs(&self, controls: &WorstHarm) -> Span {
         match (self.measure, self.app) {
             (Measure::TotalOutage, Some(app)) => controls.of_workload(app).longest_outage,
@@ -88,8 +87,8 @@ struct RunToClassify<'r> {
 /// The worst harm in the control runs (same faults, no upgrade) of one run.
 struct HarmInControlRuns {
     without_upgrade: WorstHarm,
-    /// The worst harm without an upgrade, including the runs that replay the leader changes and reconnections in
-    /// `failovers`.
+    /// The worst harm to clients in the runs without an upgrade. Includes the runs that reproduce the leader changes
+    /// and API reconnections in `failovers`.
     with_replayed_failovers: WorstHarm,
     failovers: Vec<ControlPlaneFailover>,
 }
@@ -109,7 +108,7 @@ impl HarmClassifier {
         }
     }
 
-    /// A classifier with the same rules for a minimized scenario.
+    /// Copies this classifier's pass criteria for `plan`, a scenario that was reduced to a counterexample.
     pub(crate) fn for_minimized_scenario(&self, plan: &Scenario) -> HarmClassifier {
         let (objective, explicit) = (self.objective.clone(), self.explicitly_limited_invariants.clone());
         HarmClassifier {
@@ -172,7 +171,7 @@ impl HarmClassifier {
             harms.filter(|example| example.measure != Measure::Invariant).max_by_key(|it| it.severity_key())
         {
             let exposure = outcome.reasons.iter_mut().filter(|reason| reason.law == laws::NO_EXPOSURE);
-            exposure.for_each(|reason| reason.message = worst.describe_harm());
+            exposure.for_each(|reason| reason.message = worst.describe_fault_harm());
         }
         outcome.verdict = match outcome.reasons.first() {
             None => Verdict::Holds,
@@ -182,16 +181,16 @@ impl HarmClassifier {
         Ok(classified)
     }
 
-    /// Builds the objective for a counterexample file. It has fixed limits in place of the comparison with control runs
-    /// (same faults, no upgrade), chosen so that a run with `time_at_risk` still violates it.
+    /// Builds the pass criteria for a counterexample file. Fixed limits replace the comparison with control runs (same
+    /// faults, no upgrade). A run with `time_at_risk` of dropping requests still exceeds them.
     pub(crate) fn counterexample_objective(&self, control_cost: &Cost, time_at_risk: Option<Span>) -> Objective {
         let mut objective = self.objective.clone();
         if self.is_compared_with_control_runs(laws::NO_EXPOSURE) {
             let limit =
                 |allowed: Span| control_cost.tolerated_time_at_risk_ns().map(|most| allowed + Span::nanos(most));
             let limit = objective.max_exposed.and_then(limit);
-            // An objective cannot limit the time at risk of a single workload. So if only one workload exceeds its
-            // limit, keep the fault-free limit for the replay.
+            // The counterexample's pass criteria limit only the cluster-wide time at risk of dropping requests. If only
+            // one workload exceeded its limit, keep the fault-free limit so that the replay still fails.
             if time_at_risk.is_none_or(|time_at_risk| limit.is_some_and(|limit| time_at_risk > limit)) {
                 objective.max_exposed = limit;
             }
@@ -207,8 +206,8 @@ impl HarmClassifier {
         laws::find(invariant).is_some() && !self.explicitly_limited_invariants.contains(invariant)
     }
 
-    /// Whether the only excess harm is requests at risk after faults in a managed control plane that the input does not
-    /// describe.
+    /// Whether all faults hit a managed control plane that the input does not describe, and the only harm beyond a run
+    /// without an upgrade is time at risk of dropping requests.
     fn is_managed_control_plane_risk(&self, faults: &[InjectedFault<'_>], flaws: &[HarmBeyondControlRuns]) -> bool {
         self.is_control_plane_assumed
             && !flaws.is_empty()
@@ -258,8 +257,8 @@ impl HarmClassifier {
         let accepts = |severity| excess.app.is_none_or(|app| self.accepted_findings.contains(&(app, severity)));
         let is_accepted =
             accepts(Severity::Outage) || excess.measure == Measure::TimeAtRisk && accepts(Severity::Errors);
-        // Harm that the scenario accepts does not count. If any is accepted, neither does the cluster-wide time at
-        // risk, because it includes the accepted workloads.
+        // Ignore harm that the scenario accepts. If it accepts any, also ignore the cluster-wide time at risk of
+        // dropping requests, because that includes the accepted workloads.
         if is_accepted && !self.accepted_findings.is_empty()
             || excess.app.is_none() && !self.at_risk_time_limits.is_empty()
         {
@@ -273,8 +272,8 @@ impl HarmClassifier {
         !never_recovers && excess.observed > limit
     }
 
-    /// Searches for more control runs (same faults, no upgrade) that do as much harm as `run`, which exceeds those in
-    /// `standard_controls`.
+    /// Called when `run` does more harm than `standard_controls`, the default control runs (same faults, no upgrade).
+    /// Searches for further control runs that do as much harm as `run`.
     fn compare_with_control_runs(
         &self,
         run: RunToClassify<'_>,
@@ -377,8 +376,8 @@ fn accepted_outages_and_errors(plan: &Scenario) -> BTreeSet<(AppId, Severity)> {
         .collect_set()
 }
 
-/// The control runs (same faults, no upgrade) that harmed the workload most, to repeat with the upgrade's unavoidable
-/// leader failovers and API reconnections.
+/// Selects the control runs (same faults, no upgrade) that harmed the workload most. They are then repeated with the
+/// upgrade's unavoidable leader failovers and API reconnections.
 fn control_runs_to_replay<'s>(sample: &'s ControlRunSample, excess: &HarmBeyondControlRuns) -> Vec<&'s ControlRunSpec> {
     let at_risk = HarmBeyondControlRuns { measure: Measure::TimeAtRisk, ..excess.clone() };
     let is_harmless = at_risk.worst_value_in_control_runs(&sample.worst).is_zero();

@@ -1,8 +1,8 @@
 //! Control runs: the faults of a run, injected into the same cluster without an upgrade.
 //!
-//! The *ordinary* control runs cover the version before and after the upgrade, several seeds and injection times, and
-//! every equivalent target, because the upgrade plan does not control pod placement. The worst of them is the limit for
-//! the run under test.
+//! The standard control runs cover the versions before and after the upgrade, and several seeds and injection times.
+//! They also cover every equivalent fault target, because the upgrade plan does not control pod placement. The worst
+//! harm in these runs is the limit for the run with the upgrade.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,7 +15,7 @@ use crate::base::{Collect, Span, Time, Version};
 use crate::fault::{FaultSpec, Target, Trigger};
 use crate::prove::explore::placement::Aimed;
 use crate::scenario::{Chosen, Scenario};
-use crate::sim::impact::ClientHarm;
+use crate::sim::impact::ClientDisruption;
 use crate::sim::{InternalError, Simulation, Watch, settles_within};
 use crate::strategy::none::NONE;
 use crate::world::ids::AppId;
@@ -27,8 +27,8 @@ const MIN_CONTROL_RUNS: usize = 6;
 /// The most control runs (same faults, no upgrade) per Kubernetes version, not counting additional runs for specific
 /// workloads.
 const MAX_CONTROL_RUNS: usize = 48;
-/// How many of a workload's nodes get their own control run (same faults, no upgrade) if the default control runs may
-/// have injected the fault only into other nodes.
+/// The most nodes of one workload that each get an extra control run (same faults, no upgrade). The standard control
+/// runs may inject the fault only into other nodes.
 const MAX_CONTROL_RUN_NODES_PER_WORKLOAD: u32 = 4;
 /// Time from the start of a control run (same faults, no upgrade) to its first fault.
 const CONTROL_RUN_WARM_UP: Span = Span::mins(2);
@@ -45,7 +45,7 @@ pub(crate) struct ControlRunSpec {
     /// Selects the cluster before or after the upgrade, as an index into [`ControlRuns::clusters`].
     cluster_index: usize,
     seed: u64,
-    /// The injection time, in steps of [`CONTROL_RUN_INJECTION_STAGGER`].
+    /// How long the run's fault injection is delayed, in multiples of [`CONTROL_RUN_INJECTION_STAGGER`].
     injection_delay_steps: u64,
     targets: Vec<Target>,
 }
@@ -62,11 +62,11 @@ pub(crate) struct ControlRunResult {
 pub(crate) struct WorstHarm {
     /// The harm to the cluster as a whole.
     pub(crate) cluster_harm: Cost,
-    workload_harm: BTreeMap<AppId, ClientHarm>,
+    workload_harm: BTreeMap<AppId, ClientDisruption>,
 }
 
 impl WorstHarm {
-    pub(crate) fn of_workload(&self, app: AppId) -> ClientHarm {
+    pub(crate) fn of_workload(&self, app: AppId) -> ClientDisruption {
         self.workload_harm.get(&app).copied().unwrap_or_default()
     }
 
@@ -75,7 +75,7 @@ impl WorstHarm {
         self.cluster_harm.lasts |= other.cluster_harm.lasts;
         self.cluster_harm.laws.extend(other.cluster_harm.laws.iter().cloned());
         for (app, harm) in &other.workload_harm {
-            self.workload_harm.entry(*app).or_default().merge_max(*harm);
+            self.workload_harm.entry(*app).or_default().keep_longer_times(*harm);
         }
     }
 }
@@ -107,7 +107,7 @@ pub(crate) struct ControlRuns {
 /// The cluster at one version, with no upgrade.
 struct ClusterWithoutUpgrade {
     scenario: Scenario,
-    /// The initial state for each seed from 1. Placing all pods costs more than simulating the run itself.
+    /// The cached initial cluster state for each seed from 1, because placing all pods costs more than the run.
     initial_states: [OnceLock<Result<Simulation, InternalError>>; MIN_CONTROL_RUNS],
 }
 
@@ -147,7 +147,7 @@ impl ControlRuns {
             }) {
                 // Each fault steps through its targets with a different stride, to vary the combinations.
                 let target = |(fault, all): (usize, &Vec<Target>)| all[(index * (fault + 1) + fault) % all.len()];
-                // The seed decides pod placement, so it changes only after every target has been hit.
+                // The seed decides pod placement, so change it only after a fault has hit every target once.
                 let seed = (index / targets) as u64 + 1;
                 let targets = alike.iter().enumerate().map(target).collect_vec();
                 let trial =
@@ -252,7 +252,7 @@ impl ControlRuns {
         }
         // A leader failover or API reconnection is temporary, so replaying one never excuses permanent harm.
         let lasts = run.is_exposed() && replay.is_none();
-        let outcome = run.with_outcome_totals_only().complete(&plan, Watch::default())?.outcome;
+        let outcome = run.with_summary_statistics_only().complete(&plan, Watch::default())?.outcome;
         let laws = outcome.reasons.into_iter().map(|reason| reason.law).collect_set();
         let cost = Cost { exposed: to_nanos(outcome.requests.exposed_s), lasts, laws };
         Ok(Some(ControlRunResult {

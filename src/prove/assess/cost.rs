@@ -1,4 +1,4 @@
-//! The harm that faults do without an upgrade.
+//! The time at risk of dropping requests, and the invariant violations, that faults cause without an upgrade.
 
 use std::collections::BTreeSet;
 
@@ -18,16 +18,16 @@ pub struct Cost {
 }
 
 impl Cost {
-    /// The longest time at risk that the faults alone explain, in nanoseconds. `None` if a run without an upgrade never
-    /// recovered.
+    /// The longest time at risk of dropping requests that is attributed to the faults rather than the upgrade, in
+    /// nanoseconds. `None` if a run without an upgrade never recovered.
     pub(in crate::prove) fn tolerated_time_at_risk_ns(&self) -> Option<u64> {
         (!self.lasts).then_some(harm_limit_with_tolerance(self.exposed))
     }
 }
 
-/// The most harm that counts as equal to `control_harm_ns`, the harm of the same faults without an upgrade. The
-/// argument and the result are in nanoseconds. A fault's timing alone moves the harm by up to one node lease renewal
-/// plus an estimated eighth. If `control_harm_ns` is zero, there is no tolerance.
+/// Adds a tolerance to `control_harm_ns`, the outage or time at risk of dropping requests that the same faults cause
+/// without an upgrade. Both values are in nanoseconds. The tolerance covers the fault's timing: one node lease renewal
+/// plus an eighth of the value (an estimate). A value of zero gets no tolerance.
 pub(in crate::prove) const fn harm_limit_with_tolerance(control_harm_ns: u64) -> u64 {
     if control_harm_ns == 0 { 0 } else { control_harm_ns + NODE_LEASE_RENEW_PERIOD.as_nanos() + control_harm_ns / 8 }
 }
@@ -36,10 +36,10 @@ pub(in crate::prove) const fn harm_limit_with_tolerance(control_harm_ns: u64) ->
 /// `pkg/kubelet/kubelet.go`, nodeLeaseRenewIntervalFraction.
 const NODE_LEASE_RENEW_PERIOD: Span = Span::secs(10);
 
-/// The time at risk that some kinds of fault cause, without and with the upgrade.
+/// The time at risk of dropping requests that some fault kinds cause, both without and with the upgrade.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ordinary {
-    /// The longest time at risk with these faults but no upgrade, in nanoseconds.
+    /// The longest time at risk of dropping requests with these faults but no upgrade, in nanoseconds.
     pub exposed: u64,
     /// Whether some run with these faults but no upgrade never recovered.
     pub lasts: bool,

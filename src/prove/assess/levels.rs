@@ -45,7 +45,7 @@ fn verdict_for_fault_count(proof: &Proof, faults: u32) -> Level {
     } else if stages.iter().any(|stage| stage.tally.refuted > 0) {
         Some(Verdict::Refuted)
     } else if stages.iter().all(is_decided) && stages.iter().any(|stage| stage.method == Method::Sampled) {
-        Some(proof.caveats.adjusted_verdict(Verdict::Holds))
+        Some(proof.caveats.caveat_adjusted_verdict(Verdict::Holds))
     } else {
         Some(Verdict::Undecided)
     };
@@ -53,14 +53,14 @@ fn verdict_for_fault_count(proof: &Proof, faults: u32) -> Level {
         None if faults > proof.scope.faults => format!("not tested (use --faults {faults})"),
         None if proof.verdict == Verdict::Refuted => "not tested, because fewer faults refute the plan".to_owned(),
         None => "not tested".to_owned(),
-        Some(verdict) if faults == 0 => fault_free_summary(proof, verdict, &stages),
+        Some(verdict) if faults == 0 => fault_free_verdict_text(proof, verdict, &stages),
         Some(verdict) => summary_with_faults(proof, verdict, faults),
     };
     let runs = stages.iter().fold(0_u64, |runs, stage| runs.saturating_add(stage.tally.runs));
     Level { faults, verdict, summary, runs, reduced: stages.iter().any(is_reduced) }
 }
 
-fn fault_free_summary(proof: &Proof, verdict: Verdict, stages: &[&Stage]) -> String {
+fn fault_free_verdict_text(proof: &Proof, verdict: Verdict, stages: &[&Stage]) -> String {
     let is_lossless = stages.iter().all(|stage| stage.tally.lost_max == 0 && stage.tally.exposed_max == 0);
     let has_clients = proof.caveats.coverage.with_clients > 0;
     match verdict {

@@ -5,11 +5,11 @@ use crate::observe::laws::{self, Completion, Objective};
 use crate::prove::ask::Ask;
 use crate::scenario::{Scenario, of_any_plan};
 
-/// The objective for this number of faults: the scenario's objective for that number or the next lower number, or else
-/// a default.
+/// Returns the pass criteria for runs with this number of faults. They are the scenario's criteria for that number, or
+/// for the next lower number, or else the defaults.
 ///
-/// By default, an upgrade with faults may lose requests and may stop, provided that it stops safely. Its time at risk
-/// and its other violations are compared with the same faults without an upgrade. The last parameter is unused.
+/// By default, an upgrade with faults may lose requests and may stop safely. Its time at risk of dropping requests and
+/// its other violations are compared with the same faults without an upgrade. The last parameter is unused.
 pub fn with_faults(scenario: &Scenario, ask: &Ask, faults: u32, _: &[Term]) -> Objective {
     let own = scenario.objective_with_faults.iter().rev().find(|(number, _)| *number <= faults);
     let mut objective = match own {
@@ -32,7 +32,7 @@ pub fn held_to(scenario: &Scenario, ask: &Ask, faults: u32, terms: &[Term]) -> S
 }
 
 /// Describes each pass criterion of a scenario (its `[objective]` table).
-pub(in crate::prove) fn describe_objective(plan: &Scenario, compares_with_control_runs: bool) -> Vec<String> {
+pub(in crate::prove) fn describe_pass_criteria(plan: &Scenario, compares_with_control_runs: bool) -> Vec<String> {
     let objective = &plan.objective;
     let mut says = Vec::new();
     let asks = |law: &str| objective.laws.contains(&law);
@@ -45,7 +45,7 @@ pub(in crate::prove) fn describe_objective(plan: &Scenario, compares_with_contro
                 .to_owned(),
         );
     } else if let Some(most) = objective.max_exposed.filter(|_| asks(laws::NO_EXPOSURE)) {
-        // Round up to a millisecond for readability.
+        // Round the limit on time at risk of dropping requests up to a millisecond, for readability.
         let most = crate::base::Span::millis(most.as_nanos().div_ceil(1_000_000));
         says.push(format!("at risk of dropping requests for at most {most}"));
     }

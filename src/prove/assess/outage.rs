@@ -19,7 +19,7 @@ pub struct Term {
     pub name: &'static str,
     /// The longest duration of the delay, in seconds.
     pub seconds: f64,
-    /// The setting or mechanism that determines the delay.
+    /// The setting or mechanism that determines this part of the outage after a node failure.
     pub source: &'static str,
     #[serde(skip)]
     span: Span,

@@ -1,5 +1,5 @@
-//! The flaws and residual risks (avoidable and unavoidable harm from faults) of a proof, grouped by mechanism, each
-//! with its chance and the time for which the upgrade is vulnerable to it.
+//! The avoidable and unavoidable harm that a fault search found, grouped by failure mechanism. Each mechanism has a
+//! probability, and the length of time in the upgrade during which a fault triggers it.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -10,7 +10,7 @@ pub use super::violations::Measure;
 use super::violations::{RiskPlotPoint, ViolatingRun, ViolationClass, ViolationGroup, ViolationKey, Violations};
 use crate::base::{Collect, DynSort, Span, Time};
 use crate::observe::laws;
-use crate::prove::explore::windows::{FaultStratum, StratumSample, VulnerableWindows};
+use crate::prove::explore::windows::{FaultCategory, FaultCategorySample, VulnerableWindows};
 use crate::prove::probability;
 use crate::prove::stored::tally::FaultKeys;
 use crate::scenario::Scenario;
@@ -23,11 +23,11 @@ pub const DEFAULT_MTBF: Span = Span::mins(90 * 24 * 60);
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Risk {
-    /// Identifies the mechanism across proofs, such as `total-outage/web` or `unavoidable/node-power-off`.
+    /// A stable ID of the failure mechanism, such as `total-outage/web` or `unavoidable/node-power-off`.
     pub id: String,
     /// The number of injected faults needed to trigger the risk.
     pub faults: u32,
-    /// A few words on how faults cause harm in this risk.
+    /// A short title for the risk, such as `etcd loses quorum after a control-plane fault`.
     pub title: String,
     /// For a flaw (avoidable harm from a fault), the name of its cause, as in the findings of a run. `None` if it was
     /// not diagnosed.
@@ -36,18 +36,18 @@ pub struct Risk {
     pub explanation: String,
     /// Where the harmed workload is defined, as `FILE:LINE`. `None` for harm to the whole cluster.
     pub location: Option<String>,
-    /// The last disruptive runbook command before the harm of a flaw's worst run. Absent for other strategies.
+    /// The last disruptive runbook command before the avoidable harm in the worst run. `None` without a runbook.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub runbook: Option<crate::sim::runbook::RunbookLine>,
-    /// The time in which a fault triggers this risk, in seconds and summed over its targets: the maximum over all fault
-    /// kinds. `None` if it was not measured.
+    /// For how many seconds of the upgrade a fault triggers this risk, summed over the fault's targets. With several
+    /// fault kinds, the largest such sum. `None` if it was not measured.
     pub window_s: Option<f64>,
     /// The chance per upgrade that a fault triggers this risk, at the assumed failure rate, over all fault kinds.
     #[serde(flatten)]
     pub chance: Option<Chance>,
     /// The fault kinds that trigger the risk, starting with the kind to which the upgrade is vulnerable for longest.
     pub by_fault: Vec<Trigger>,
-    /// The run in which the upgrade added the most harm to that of the faults alone.
+    /// The run in which the faults did the most extra harm, compared with the same faults without an upgrade.
     pub worst: WorstRun,
     /// A scenario change that removes the risk, if the risk is avoidable (a flaw).
     pub fix: Option<Fix>,
@@ -65,11 +65,11 @@ pub struct Risk {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Fix {
-    /// The change in words.
+    /// A human-readable description of the scenario change.
     pub description: String,
     /// The change as `--set` arguments. Empty if it was not tested.
     pub set: Vec<String>,
-    /// Whether the change was shown to remove the avoidable harm, in a proof with the fault kind of the worst run.
+    /// Whether a search that injects the worst run's fault kind confirmed that the change removes the harm.
     pub tested: bool,
 }
 
@@ -104,7 +104,7 @@ pub struct Trigger {
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Window {
-    /// The estimated time in which a fault causes the violation, in seconds.
+    /// For how many seconds of the upgrade a fault would cause the violation, as an estimate.
     pub window_s: f64,
     /// The confidence interval of the estimate, in seconds.
     pub window_interval_s: [f64; 2],
@@ -112,11 +112,11 @@ pub struct Window {
     pub targets: u64,
     /// The number of runs with a randomly timed fault on which the estimate is based.
     pub sampled: u64,
-    /// The number of sampled runs with the violation. If 0, `window_s` is only a lower limit.
+    /// The number of runs with a randomly timed fault that had the violation. If 0, `window_s` is a lower limit.
     pub hits: u64,
 }
 
-/// The run in which the upgrade added the most harm to that of the faults alone.
+/// The run in which the faults did the most extra harm, compared with the same faults without an upgrade.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct WorstRun {
@@ -139,17 +139,17 @@ pub struct WorstRun {
     pub unavoidable_s: Option<f64>,
     /// The number of lost requests.
     pub lost: u64,
-    /// The harm in a sentence.
+    /// One sentence that describes this run's outage, risk of dropped requests or invariant violation.
     pub message: String,
 }
 
-/// The flaws and residual risks (avoidable and unavoidable harm from faults) of a proof.
+/// The avoidable harm (flaws) and unavoidable harm (residual risks) that a search over seeds and faults found.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Risks {
-    /// Harm that the plan could avoid. Any flaw refutes the plan.
+    /// Harm from faults that a different upgrade plan could avoid. Any entry makes the upgrade plan fail.
     pub flaws: Vec<Risk>,
-    /// Harm that no plan avoids. It refutes the plan only with `--strict`.
+    /// Harm from faults that no upgrade plan avoids. It makes the plan fail only with `--strict`.
     pub residual_risks: Vec<Risk>,
     /// The component failure rate from which the chances of harm are computed.
     pub failure_rate: FailureRate,
@@ -202,7 +202,7 @@ pub struct StoredRisk {
     pub id: String,
     /// The time in which a fault triggers this risk, in seconds. See [`Risk::window_s`].
     pub window_s: Option<f64>,
-    /// The harm in the worst run, in seconds. See [`WorstRun::harm_s`].
+    /// The worst run's seconds of outage, lost quorum or risk of dropping requests. See [`WorstRun::harm_s`].
     pub harm_s: f64,
 }
 
@@ -232,7 +232,7 @@ impl Risks {
         let mut risks = Risks { map: plot_data, ..Risks::default() };
         let measured = |key: &ViolationKey| {
             let windows = windows.filter(|_| key.faults == 1)?;
-            let sampled = windows.strata.get(&FaultStratum::of_violation(key))?;
+            let sampled = windows.strata.get(&FaultCategory::of_violation(key))?;
             let hits = sampled.violations.group(key).map_or(0, |group| group.runs);
             let window = Window::new(hits, sampled, windows.injection_period, confidence);
             Some(
@@ -255,7 +255,7 @@ impl Risks {
         for (stratum, sampled) in &windows.strata {
             let total = |hits, is_flaw: bool| {
                 let belongs = |key: &ViolationKey| {
-                    FaultStratum::of_violation(key) == *stratum && (key.class == ViolationClass::Flaw) == is_flaw
+                    FaultCategory::of_violation(key) == *stratum && (key.class == ViolationClass::Flaw) == is_flaw
                 };
                 let runs: u64 =
                     violations.groups.iter().filter(|group| belongs(&group.key)).map(|group| group.runs).sum();
@@ -263,7 +263,7 @@ impl Risks {
                     windows.searched_durations.iter().filter(|(key, _)| belongs(key)).map(|(_, length)| *length).max();
                 let window = Window::new(hits, sampled, windows.injection_period, confidence)
                     .with_known_vulnerable_time(searched.unwrap_or_default());
-                let FaultStratum { kind, control_plane } = stratum.clone();
+                let FaultCategory { kind, control_plane } = stratum.clone();
                 (runs > 0).then_some(Trigger { kind, control_plane, runs, window: Some(window) })
             };
             risks.flaw_windows.extend(total(sampled.violations.flawed, true));
@@ -284,7 +284,7 @@ impl Risks {
         }
     }
 
-    /// Recomputes all chances for another failure rate.
+    /// Recomputes the per-upgrade probability of each risk for another component failure rate.
     pub fn assume(&mut self, rate: FailureRate) {
         let kinds = &self.map.target_counts_by_kind;
         let per_second = |kind: &str| match rate {
@@ -312,7 +312,7 @@ impl Risks {
 }
 
 impl Window {
-    fn new(violating_runs: u64, sampled: &StratumSample, period: Span, confidence: f64) -> Window {
+    fn new(violating_runs: u64, sampled: &FaultCategorySample, period: Span, confidence: f64) -> Window {
         let whole = period.as_secs_f64() * sampled.targets as f64;
         let share = clopper_pearson(violating_runs.min(sampled.runs), sampled.runs, confidence);
         Window {
@@ -339,7 +339,7 @@ impl Risk {
         by_fault.dyn_sort_by(|one, other| length(other).total_cmp(&length(one)).then(other.runs.cmp(&one.runs)));
         let (key, example) = (&worst.key, &worst.worst);
         let (title, explanation) = match key.class {
-            ViolationClass::Flaw => (flaw_title(key, example), String::new()),
+            ViolationClass::Flaw => (fault_harm_title(key, example), String::new()),
             ViolationClass::Unavoidable => (
                 format!("{} during {}", key.kinds, failover_kind_phrase(example)),
                 why_harm_is_unavoidable(example).to_owned(),
@@ -381,7 +381,7 @@ impl WorstRun {
             control_s: example.control_ns.map(seconds),
             unavoidable_s: example.replayed_ns.map(seconds),
             lost: example.lost,
-            message: example.describe_harm(),
+            message: example.describe_fault_harm(),
         }
     }
 }
@@ -421,7 +421,7 @@ fn failure_mechanism_id(key: &ViolationKey) -> String {
     parts.into_iter().flatten().collect_vec().join("/").replace(' ', "") + &faults
 }
 
-fn flaw_title(key: &ViolationKey, example: &ViolatingRun) -> String {
+fn fault_harm_title(key: &ViolationKey, example: &ViolatingRun) -> String {
     let subject = key.workload.as_ref().map_or_else(|| "the cluster".to_owned(), |app| format!("workload {app}"));
     let harm = match example.measure {
         Measure::TimeAtRisk => format!("{subject} drops requests"),

@@ -6,21 +6,21 @@
 
 use crate::base::{Collect, Span, Time};
 use crate::observe::failovers::{ControlPlaneFailover, ControlPlaneFailoverKind};
-use crate::sim::ScriptedChange;
+use crate::sim::ScriptedClusterChange;
 use crate::sim::impact::RunClientImpact;
 use crate::world::components::api::{ApiDisturbance, PING_FINDS_DEAD};
 use crate::world::ids::MasterId;
 use crate::world::messages::disturbance::{Disturbance, MasterProcess, Signal};
 use crate::world::spec::Spec;
 
-/// The offsets, in seconds, at which leader failovers and API reconnections are replayed. Heartbeats and restart
-/// back-offs have other phases in a run without the upgrade, by up to a node lease renewal plus a node monitor period.
-/// Consecutive offsets are tried on different targets.
+/// Time shifts, in seconds, for reproducing leader failovers and API reconnections in a run without an upgrade. There,
+/// heartbeats and restart back-offs are offset by up to a node lease renewal plus a node monitor period. Consecutive
+/// shifts are tried on different fault targets.
 const FAILOVER_REPLAY_OFFSETS_S: [i64; 7] = [0, 0, -3, -6, -10, -15, 3];
-/// Added to a replayed leader failover, because the replaying run (which has no upgrade) samples its own cache sync
-/// time. An estimate.
+/// Extra time added to a leader failover that is reproduced in a run without an upgrade. That run samples its own cache
+/// sync time, which may differ from the original. An estimate.
 const REPLAYED_FAILOVER_MARGIN: Span = Span::secs(2);
-/// Added to a reconnection: a kubelet repeats a failed pod status update only at its next sync. Source: kubernetes
+/// How long a kubelet waits to retry a failed pod status update, which prolongs an API reconnection. Source: kubernetes
 /// `pkg/kubelet/status/status_manager.go`, syncPeriod.
 const POD_STATUS_RETRY_PERIOD: Span = Span::secs(10);
 /// How long after a leader failover or API reconnection its effects can last, such as a new leader's cache sync. An
@@ -58,28 +58,28 @@ impl<'h> FailoverReplay<'h> {
         self,
         spec: &Spec,
         failing_control_plane_node: Option<MasterId>,
-    ) -> Vec<(Time, ScriptedChange)> {
+    ) -> Vec<(Time, ScriptedClusterChange)> {
         let mut all = self
             .disturbances_for_failover_delays(spec)
             .into_iter()
-            .map(|(at, delay)| (at, ScriptedChange::ApplyDisturbance(delay)))
+            .map(|(at, delay)| (at, ScriptedClusterChange::ApplyDisturbance(delay)))
             .collect_vec();
         let Some(master) = failing_control_plane_node else { return all };
-        // A node that fails while its API server shuts down strands clients that have already missed heartbeats. To
-        // reproduce that, the server really restarts, with as many clients as earlier reconnections can have given it.
+        // If a node fails while its API server shuts down, the server's clients have already missed heartbeats. To
+        // reproduce that, restart the server with all clients that earlier reconnections can have moved to it.
         for handover in
             self.failovers.iter().filter(|handover| handover.kind == ControlPlaneFailoverKind::ApiReconnection)
         {
             let (from, to) = api_stall_period(handover, spec);
-            all.push((self.apply_time_shift(from), ScriptedChange::MoveClientsToApiServer(master)));
+            all.push((self.apply_time_shift(from), ScriptedClusterChange::MoveClientsToApiServer(master)));
             for (process, signal) in [(MasterProcess::Etcd, Signal::Kill), (MasterProcess::ApiServer, Signal::Term)] {
                 all.push((
                     self.apply_time_shift(from),
-                    ScriptedChange::ApplyDisturbance(Disturbance::StopProcess { master, process, signal }),
+                    ScriptedClusterChange::ApplyDisturbance(Disturbance::StopProcess { master, process, signal }),
                 ));
                 all.push((
                     self.apply_time_shift(to),
-                    ScriptedChange::ApplyDisturbance(Disturbance::StartProcess { master, process }),
+                    ScriptedClusterChange::ApplyDisturbance(Disturbance::StartProcess { master, process }),
                 ));
             }
         }
@@ -121,8 +121,8 @@ impl<'h> FailoverReplay<'h> {
 
 /// When to stop and restart all controller managers, so that there is no leader for as long as in `failover`.
 ///
-/// A restarted candidate waits one lease duration. A running candidate needs that plus up to 2.2 retry periods, after a
-/// last renewal up to one retry period earlier. Source: client-go `tools/leaderelection/leaderelection.go`.
+/// A restarted replica takes the lease after one lease duration. A running replica needs up to 3.2 retry periods more:
+/// 2.2 between attempts, and one since the last renewal. Source: client-go `tools/leaderelection/leaderelection.go`.
 fn controller_stop_and_restart_times(failover: &ControlPlaneFailover, spec: &Spec) -> (Time, Time) {
     let controllers = &spec.control_plane.controllers;
     let lease_began = Time::ZERO + failover.to.since(Time::ZERO + controllers.lease_duration);
@@ -145,7 +145,7 @@ mod tests {
     use crate::world::testkit::small_spec;
 
     #[test]
-    fn an_api_outage_is_replayed_only_for_as_long_as_a_healthy_failover_takes() {
+    fn a_control_run_reproduces_an_outage_only_for_a_healthy_failover_duration() {
         let (spec, at) = (small_spec(), |seconds| Time::ZERO + Span::secs(seconds));
         let handover = |kind, to| ControlPlaneFailover { kind, from: at(100), to: at(to) };
         let controllers = &spec.control_plane.controllers;

@@ -47,28 +47,28 @@ pub(crate) struct ViolatingRun {
     pub(crate) observed_ns: u64,
     /// The harm that the same faults do without an upgrade, if it was measured.
     pub(crate) control_ns: Option<u64>,
-    /// The harm with the same faults and only the upgrade's unavoidable leader failovers and API reconnections, if it
-    /// had any.
+    /// The amount of harm in a run with the same faults and no upgrade, but with the upgrade's leader failovers and API
+    /// reconnections. `None` if the upgrade had none.
     pub(crate) replayed_ns: Option<u64>,
-    /// Whether a leader failover overlapped the harm.
+    /// Whether kube-controller-manager was changing leader while the fault did harm.
     pub(crate) failover: bool,
-    /// Whether an API reconnection overlapped the harm.
+    /// Whether an API server's clients had to reconnect while the fault did harm.
     pub(crate) reconnection: bool,
     pub(crate) lost: u64,
 }
 
 impl ViolatingRun {
     /// The harm beyond what the same faults do without an upgrade, in nanoseconds.
-    pub(crate) fn harm_beyond_control_ns(&self) -> u64 {
+    pub(crate) fn harm_added_by_upgrade_ns(&self) -> u64 {
         self.observed_ns.saturating_sub(self.control_ns.unwrap_or(0))
     }
 
     pub(crate) fn severity_key(&self) -> (Measure, u64) {
-        (self.measure, self.harm_beyond_control_ns())
+        (self.measure, self.harm_added_by_upgrade_ns())
     }
 
     /// Describes the harm with and without the upgrade, as a clause.
-    pub(crate) fn describe_harm(&self) -> String {
+    pub(crate) fn describe_fault_harm(&self) -> String {
         let subject = self.workload.as_ref().map_or_else(|| "the cluster".to_owned(), |app| format!("workload {app}"));
         let (observed, lost) = (format_seconds(self.observed_ns), self.lost);
         let (harm, control) = match self.measure {
@@ -141,13 +141,13 @@ impl Violation {
 pub(crate) struct ViolationGroup {
     pub(crate) key: ViolationKey,
     pub(crate) runs: u64,
-    /// The first and last injection time.
+    /// The earliest and latest fault injection time among the group's runs, in nanoseconds.
     pub(crate) between_ns: [u64; 2],
     /// The worst run, or the first of several equally bad runs.
     pub(crate) worst: ViolatingRun,
 }
 
-/// The worst violation of a single fault of one kind that was injected in one second of the upgrade.
+/// A point of the risk plot: the worst violation for one fault kind and one second of injection time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RiskPlotPoint {
     pub(crate) kind: String,
@@ -179,10 +179,10 @@ impl Violations {
         for Violation { key, example } in run {
             if key.faults == 1 {
                 let (second, extra_ms) =
-                    (example.at_ns / 1_000_000_000, example.harm_beyond_control_ns().div_ceil(1_000_000));
+                    (example.at_ns / 1_000_000_000, example.harm_added_by_upgrade_ns().div_ceil(1_000_000));
                 self.add_plot_point(&RiskPlotPoint { kind: key.kinds.clone(), second, is_flaw, extra_ms });
             }
-            self.add_group(&ViolationGroup { key, runs: 1, between_ns: [example.at_ns; 2], worst: example });
+            self.merge_violations(&ViolationGroup { key, runs: 1, between_ns: [example.at_ns; 2], worst: example });
         }
     }
 
@@ -190,7 +190,7 @@ impl Violations {
     pub(crate) fn add(&mut self, other: &Violations) {
         self.flawed = self.flawed.saturating_add(other.flawed);
         self.residual = self.residual.saturating_add(other.residual);
-        other.groups.iter().for_each(|group| self.add_group(group));
+        other.groups.iter().for_each(|group| self.merge_violations(group));
         other.marks.iter().for_each(|mark| self.add_plot_point(mark));
     }
 
@@ -198,7 +198,7 @@ impl Violations {
         self.groups.binary_search_by(|group| group.key.cmp(key)).ok().map(|index| &self.groups[index])
     }
 
-    fn add_group(&mut self, other: &ViolationGroup) {
+    fn merge_violations(&mut self, other: &ViolationGroup) {
         match self.groups.binary_search_by(|group| group.key.cmp(&other.key)) {
             Err(index) => self.groups.insert(index, other.clone()),
             Ok(index) => {

@@ -15,7 +15,7 @@ use crate::statistics::sequential::{Count, confidence_sequence};
 /// test would stop after a handful, which says little about the rate.
 pub const SEEDS_LEAST: u64 = 1_000;
 
-/// The probability of one number of faults, and the failure rate with that many.
+/// The probability that an upgrade has a given number of faults, and its failure rate with that many faults.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Part {
     /// The number of faults during one upgrade.
@@ -33,7 +33,7 @@ pub struct Weighed {
     pub faults_per_hour: f64,
     /// The duration of the fault-free upgrade, in hours.
     pub hours: f64,
-    /// The contribution of each number of faults.
+    /// For each number of faults, its probability and the upgrade's failure rate with that many faults.
     pub parts: Vec<Part>,
     /// The probability of more faults than were tested.
     pub more: f64,

@@ -45,7 +45,7 @@ pub(super) fn check_stale_dns_conntrack(index: &ScenarioIndex<'_>) -> MessagesWi
 
 pub(super) fn check_cached_pod_addresses(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     check_workloads_with_clients(index, Cause::CachedAddresses, |id, app| {
-        let interval = index.address_cache_interval(id).filter(|interval| *interval > index.shutdown_delay(id))?;
+        let interval = index.client_dns_cache_interval(id).filter(|interval| *interval > index.shutdown_delay(id))?;
         Some(format!(
             "clients keep the pod addresses of workload `{}` for up to {interval}, which is longer than a terminating \
              pod keeps serving",

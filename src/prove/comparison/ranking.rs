@@ -50,10 +50,10 @@ const TIE_TRADE_OFF_METRICS: [Figure; 3] = [Figure::Exposure, Figure::Length, Fi
 pub struct Difference {
     /// The metric that is compared.
     pub figure: Figure,
-    /// Confidence interval of the median difference. `None` if there are too few seeds, or if the figure counts seeds.
+    /// Confidence interval of the variants' median difference. `None` with too few seeds, or for a count of seeds.
     pub interval: Option<(f64, f64)>,
-    /// For a chance, the range of its difference that the confidence intervals of both variants allow. `None` for other
-    /// figures, or if a variant's risk was not measured.
+    /// The range of the difference between two variants' probabilities of harm, from both confidence intervals. `None`
+    /// for other metrics, or if a variant's risk was not measured.
     #[serde(skip_serializing_if = "Option::is_none", serialize_with = "probability::serialize_optional_interval")]
     pub chance_interval: Option<[f64; 2]>,
 }
@@ -68,7 +68,7 @@ impl Difference {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Tie {
-    /// The variant's name.
+    /// The name of the upgrade variant that ties with the top-ranked one.
     pub name: String,
     /// The criterion that ranks the variant behind the top-ranked variant, possibly by chance. `None` if all criteria
     /// are equal.
@@ -88,7 +88,7 @@ pub enum NoWinner {
     NotCompleted,
     /// No variant meets the scenario's limits and invariants on every seed.
     ObjectivesNotMet,
-    /// The variant is not significantly better than every other variant.
+    /// The top-ranked upgrade variant is not significantly better than every other variant.
     Tie,
     /// The risk under one fault was requested, but could not be measured for a variant that is safe without faults.
     RiskNotMeasured,
@@ -105,11 +105,11 @@ pub(in crate::prove) struct TopVariantComparison {
 enum RunMetric {
     /// Whether the run succeeded. Compared with the McNemar test.
     Success(fn(&Row, &Drawn) -> bool),
-    /// An amount in billionths, of which less is better. Compared by the median difference where both runs have a
-    /// value.
+    /// A numeric metric, stored in billionths; lower is better. Two variants are compared by their median difference
+    /// over the seeds on which both have a value.
     Amount(fn(&Drawn) -> Option<u64>),
-    /// A probability of harm from the variant's proof, rather than from one run. `None` if the proof found no such
-    /// harm.
+    /// The probability that one fault does harm, from the variant's fault search rather than from one run. `None` if
+    /// the search found no such harm.
     HarmProbability(fn(&VariantRisk) -> Option<Chance>),
 }
 
@@ -163,13 +163,13 @@ impl Figure {
     }
 }
 
-/// A sort key by chance of harm: variants without the harm that `select_chance` selects come first, and variants whose
-/// risk was not measured come last.
+/// The key for sorting variants by the probability of harm that `select_chance` returns. Variants without that harm
+/// come first, and variants whose risk was not measured come last.
 fn harm_chance_sort_key(row: &Row, select_chance: fn(&VariantRisk) -> Option<Chance>) -> f64 {
     row.risk.as_ref().map_or(f64::INFINITY, |risk| select_chance(risk).map_or(-1.0, |it| it.chance))
 }
 
-/// The range of `second - first`. A chance is `None` if the proof found no such harm.
+/// The range of `second - first` for two probabilities of harm. `None` means that no such harm was found.
 fn chance_difference_interval(first: Option<Chance>, second: Option<Chance>) -> [f64; 2] {
     // If no sampled fault caused the harm, the confidence interval starts at zero. Use the point estimate instead,
     // which is then a known lower limit.
@@ -192,7 +192,7 @@ pub(in crate::prove) fn rank_variants(
     confidence: f64,
     requires_risk_measurement: bool,
 ) -> TopVariantComparison {
-    // Extra node-hours and names break exact ties, so that the order of the variants does not matter.
+    // Break ties by extra node-hours, then by name, so that the variants' input order does not affect the ranking.
     rows.dyn_sort_by(|one, other| {
         let figure = deciding_rank_criterion(one, other).unwrap_or(Figure::ExtraNodeHours);
         figure.compare_rows(one, other).then_with(|| one.name.cmp(&other.name))

@@ -17,7 +17,7 @@ use crate::world::ids::AppId;
 use crate::world::messages::fact::StepPhase;
 use crate::world::spec::Spec;
 
-/// About how many random fault injections are run to the end, to cross-check skipping and early stopping.
+/// About how many random injections run to the end, to validate skipping equivalent faults and stopping early.
 const FULL_RUN_INJECTION_SAMPLE_SIZE: u64 = 64;
 /// If there are at most this many fault injections, all are simulated, which takes only seconds.
 const MAX_EXHAUSTIVE_FAULT_INJECTIONS: u64 = 40_000;
@@ -25,7 +25,7 @@ const MAX_EXHAUSTIVE_FAULT_INJECTIONS: u64 = 40_000;
 /// Which fault injections are simulated, and for how long.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reach {
-    /// Run a few of each group of equivalent fault injections until recovery, and a random sample to the end.
+    /// Simulate a few of each group of equivalent faults until the cluster recovers, and a random sample to the end.
     Classes,
     /// Run every fault injection to the end of the upgrade.
     Every,
@@ -36,7 +36,7 @@ pub enum Reach {
 pub struct Manner {
     /// Which fault injections are simulated.
     pub reach: Reach,
-    /// Whether to stop after the first batch that refutes the plan, and report that run without minimizing it.
+    /// Whether to stop after the first batch of runs in which the upgrade fails, and report that run unminimized.
     pub fail_fast: bool,
     /// The shard of the search to run. Runs of other shards count as passing, so the result is no verdict: it only
     /// stores results for merging the shards.
@@ -75,7 +75,7 @@ impl Default for Manner {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::prove) enum InjectionSelection {
+pub(in crate::prove) enum FaultInjectionRole {
     /// The fault injection is simulated on behalf of a group of equivalent injections.
     Representative,
     /// The fault injection is simulated to the end of the upgrade, to validate early stopping and the skipping of
@@ -118,7 +118,7 @@ enum NodeGroupKey {
     Other,
 }
 
-/// Counts the fault injections in each group of equivalent ones, and decides which to simulate.
+/// Groups equivalent fault injections (same kind, similar target and time), and decides which to simulate.
 pub(in crate::prove) struct EquivalenceClasses {
     injection_coverage: Reach,
     workload_classes: IdVec<AppId, u32>,
@@ -127,8 +127,8 @@ pub(in crate::prove) struct EquivalenceClasses {
     target_state_ids: BTreeMap<Situation, u32>,
     injection_point_classes: BTreeMap<InjectionPointClass, u32>,
     kind_count: usize,
-    /// Injections seen per class. Indexed by class of injection point, then by target state, whether the target's
-    /// workload has an endpoint change, and fault kind.
+    /// The number of fault injections seen per group of equivalent ones. Indexed by class of injection time, then by
+    /// target state, whether the target's workload has an endpoint change, and fault kind.
     injections_per_class: Vec<Vec<u32>>,
     /// The indices of the remaining fault injections that were sampled to run to the end, in descending order.
     cross_check_indices: Vec<u64>,
@@ -168,16 +168,16 @@ impl EquivalenceClasses {
         }
     }
 
-    /// Decides for each of these injection points and each fault whether to simulate it, given the current state of
-    /// `run`.
+    /// Decides, for each fault at each of these candidate times, whether to simulate it or skip it as equivalent to
+    /// another. The decision depends on the current state of `run`.
     pub(in crate::prove) fn select_injections(
         &mut self,
         run: &Simulation,
         injection_points: &[InjectionPoint<'_>],
-    ) -> Vec<Vec<InjectionSelection>> {
+    ) -> Vec<Vec<FaultInjectionRole>> {
         if self.injection_coverage == Reach::Every || injection_points.is_empty() {
             return vec![
-                vec![InjectionSelection::Representative; self.kind_and_target_indices.len()];
+                vec![FaultInjectionRole::Representative; self.kind_and_target_indices.len()];
                 injection_points.len()
             ];
         }
@@ -202,14 +202,14 @@ impl EquivalenceClasses {
                 let met = &mut met[classes[*target] + kind];
                 *met += 1;
                 lots.push(match is_drawn {
-                    true => InjectionSelection::CrossCheck,
+                    true => FaultInjectionRole::CrossCheck,
                     false
                         if self.expected_injections <= MAX_EXHAUSTIVE_FAULT_INJECTIONS
-                            || is_simulated_class_member(*met) =>
+                            || should_simulate_nth_equivalent(*met) =>
                     {
-                        InjectionSelection::Representative
+                        FaultInjectionRole::Representative
                     }
-                    false => InjectionSelection::Skipped,
+                    false => FaultInjectionRole::Skipped,
                 });
             }
             all.push(lots);
@@ -250,7 +250,7 @@ fn targets_any_of(target: Target, apps: &[AppId]) -> bool {
 
 /// Whether the `member_number`-th member of an equivalence class of fault injections is simulated: the 1st, 4th, 16th
 /// and so on, because random timings still differ within a class.
-fn is_simulated_class_member(member_number: u32) -> bool {
+fn should_simulate_nth_equivalent(member_number: u32) -> bool {
     member_number.is_power_of_two() && member_number.trailing_zeros().is_multiple_of(2)
 }
 

@@ -1,8 +1,8 @@
-//! Orders fault kinds for `--fail-fast`: the kinds that most often refute a plan are injected first, over the whole
-//! upgrade.
+//! Orders fault kinds for `--fail-fast`: the kinds that most often make an upgrade fail are injected first, over the
+//! whole upgrade.
 //!
-//! Classes of injection points differ far less than kinds do (3% to 9% of their runs refute). Injection points stay in
-//! time order, so that one fault-free run serves every point.
+//! The injection time matters far less than the kind: 3% to 9% of runs fail in each class of injection times. The times
+//! therefore stay in order, so that one fault-free run serves all of them.
 
 use crate::fault::FaultEntry;
 use crate::fault::catalog::MOST_DAMAGING_FAULT_KINDS;

@@ -12,10 +12,10 @@ use crate::prove::ask::Ask;
 use crate::prove::assess::objective::held_to;
 use crate::prove::assess::risk::{Fix, Measure, Risk};
 use crate::prove::explore::screening::FaultSampleScreening;
-use crate::prove::explore::search::{self, AnalysisDepth};
+use crate::prove::explore::search::{self, FaultAnalysisDepth};
 use crate::prove::findings::{Problem, ProblemSubject, diagnose_problems};
 use crate::prove::minimize::counterexample::with_faults;
-use crate::prove::remedies::{self, Cause, Change, ScenarioIndex};
+use crate::prove::remedies::{self, Cause, ScenarioIndex, SettingChange};
 use crate::prove::report::Proof;
 use crate::prove::stored::batch::{Failed, NoJournal, Work, catch_run_failure};
 use crate::prove::{Manner, progress};
@@ -23,19 +23,19 @@ use crate::scenario::{self, Scenario};
 use crate::sim::{self, Watch};
 
 /// The most runs that are replayed to diagnose flaws (avoidable harm from faults).
-const MAX_DIAGNOSIS_REPLAYS: usize = 32;
+const MAX_RUNS_TO_DIAGNOSE_FAULTS: usize = 32;
 /// The most flaws (avoidable harm from faults) for which a proof tests fixes. `advise --faults 1` covers all flaws.
-const MAX_FLAWS_TO_FIX: usize = 4;
+const MAX_FAULT_HARMS_TO_FIX: usize = 4;
 /// The most candidate fixes tested in one fault search. Each test takes about as long as injecting one fault kind.
 const MAX_CANDIDATE_FIXES: usize = 6;
-/// The most remedies that are combined into the fix of one flaw (avoidable harm from a fault).
-const MAX_REMEDIES_PER_FIX: usize = 3;
+/// The most sets of scenario changes that are combined to fix one case of avoidable harm from a fault.
+const MAX_CHANGE_SETS_PER_FIX: usize = 3;
 /// The number of random seeds that a quick fault search samples besides its systematic fault injections.
 const QUICK_PROOF_SEEDS: u64 = 8;
 
 /// Diagnoses the flaws (avoidable harm from faults). The result has one entry per flaw, which is `None` if the flaw's
 /// run was not replayed.
-pub(crate) fn diagnose_each_flaw(
+pub(crate) fn diagnose_each_fault_harm(
     plan: &Scenario,
     request: &Ask,
     flaws: &[Risk],
@@ -46,7 +46,7 @@ pub(crate) fn diagnose_each_flaw(
     let mut all = Vec::new();
     for flaw in flaws {
         let run = (flaw.example.seed, &flaw.example.faults);
-        if replayed.len() < MAX_DIAGNOSIS_REPLAYS && !replayed.contains_key(&run) {
+        if replayed.len() < MAX_RUNS_TO_DIAGNOSE_FAULTS && !replayed.contains_key(&run) {
             let table = with_faults(&held_to(plan, request, flaw.faults, &[]), run.1);
             let problems = match scenario::from_table(&plan.name, table, &plan.own) {
                 Ok(faulty) => {
@@ -56,14 +56,14 @@ pub(crate) fn diagnose_each_flaw(
             };
             replayed.insert(run, problems);
         }
-        all.push(replayed.get(&run).and_then(|problems| problem_behind_flaw(flaw, problems, &index)));
+        all.push(replayed.get(&run).and_then(|problems| problem_behind_fault_harm(flaw, problems, &index)));
     }
     Ok(all)
 }
 
-/// The problem behind a flaw (avoidable harm from a fault), with the cause that lies in the plan rather than in the
-/// fault.
-fn problem_behind_flaw(flaw: &Risk, problems: &[Problem], index: &ScenarioIndex<'_>) -> Option<Problem> {
+/// Finds the problem that explains avoidable harm from a fault. Keeps only the causes in the upgrade plan, not the
+/// fault's own direct effects.
+fn problem_behind_fault_harm(flaw: &Risk, problems: &[Problem], index: &ScenarioIndex<'_>) -> Option<Problem> {
     let example = &flaw.example;
     let is_named = |problem: &&Problem| match (&problem.subject, &example.workload) {
         (ProblemSubject::Workload(app), Some(name)) => index.app(*app).name == *name,
@@ -81,7 +81,7 @@ fn problem_behind_flaw(flaw: &Risk, problems: &[Problem], index: &ScenarioIndex<
     // If the fault hits a control-plane node, which runs none of the workload's pods, then running pods can only have
     // become NotReady because their kubelets lost the API server.
     let is_stranded = flaw.control_plane
-        && problem.evidence.downtime.as_ref().is_some_and(WorkloadDowntime::had_running_pod)
+        && problem.evidence.downtime.as_ref().is_some_and(WorkloadDowntime::pod_was_only_unready)
         && problem
             .subject
             .workload()
@@ -131,7 +131,7 @@ pub(crate) fn add_causes_and_fixes(
         };
         (flaw.cause, flaw.explanation) = (Some(cause.name), cause.explanation.to_owned());
         flaw.runbook = problem.runbook.as_ref().map(|blame| blame.line.clone());
-        let fix = match tester.as_mut().filter(|_| rank < MAX_FLAWS_TO_FIX && flaw.faults == 1) {
+        let fix = match tester.as_mut().filter(|_| rank < MAX_FAULT_HARMS_TO_FIX && flaw.faults == 1) {
             Some(tester) => tester.find_fix(flaw, problem)?,
             None => None,
         };
@@ -152,16 +152,16 @@ struct FixProofCacheKey {
     needs_sampling: bool,
 }
 
-/// Tests remedies for a flaw (avoidable harm from a fault) at all injection points of the fault kind in the flaw's
-/// worst run.
+/// Tests scenario changes against avoidable harm from a fault. Each test takes the fault kind from the run with the
+/// worst harm, and injects it at every candidate time.
 struct FixTester<'a, 'w> {
     scenario: &'a Scenario,
     proof_options: &'a Ask,
     execution_options: &'a Work<'w>,
-    /// The flaws that remain with each tested fix. `None` if the scenario then fails without faults.
+    /// The avoidable harm from faults that remains with each tested fix. `None` if the fix fails without faults.
     remaining_risks_by_fix: BTreeMap<FixProofCacheKey, Option<Vec<Risk>>>,
     /// The tested changes that keep etcd's quorum, and the scenario with them.
-    quorum_fix: Option<(Vec<Change>, Scenario)>,
+    quorum_fix: Option<(Vec<SettingChange>, Scenario)>,
 }
 
 impl FixTester<'_, '_> {
@@ -172,7 +172,7 @@ impl FixTester<'_, '_> {
         // fix.
         let base = self.quorum_fix.clone().filter(|_| flaw.control_plane);
         let (mut changes, mut changed) = base.unwrap_or_else(|| (Vec::new(), self.scenario.clone()));
-        for _ in 0..MAX_REMEDIES_PER_FIX {
+        for _ in 0..MAX_CHANGE_SETS_PER_FIX {
             let remedy = ScenarioIndex::new(&changed).remedy_for_causes(problem.subject.workload(), &problem.causes);
             let Some(step) =
                 std::iter::once(remedy.best_practices).chain(remedy.alternatives).find(|it| !it.is_empty())
@@ -197,7 +197,7 @@ impl FixTester<'_, '_> {
                     break;
                 }
                 (self.execution_options.progress)(
-                    progress::FIX_TESTING_STAGE,
+                    progress::FIX_TEST_PROGRESS_LABEL,
                     self.remaining_risks_by_fix.len() as u64,
                     0,
                 );
@@ -211,15 +211,15 @@ impl FixTester<'_, '_> {
                     },
                     false => Ask { laws: self.proof_options.laws.clone(), ..quick_proof_options(vec![kind]) },
                 };
-                let found = match run_nested_proof_for_flaws(&changed, &ask, self.execution_options) {
+                let found = match run_nested_fault_search(&changed, &ask, self.execution_options) {
                     Err(Failed::Broken { never_healthy: true, .. }) => None,
                     proof => Some(proof?).filter(tested_all_single_faults).map(|proof| proof.risks.flaws),
                 };
                 self.remaining_risks_by_fix.insert(key.clone(), found);
             }
             let Some(Some(remaining)) = self.remaining_risks_by_fix.get(&key) else { break };
-            // Ignore how the harm is measured: a fix that turns a total outage into a longer time at risk has not
-            // solved it.
+            // Compare the risks without their metric. A fix that turns a total outage into a longer time at risk of
+            // dropping requests has not solved the problem.
             let is_same = |other: &Risk| {
                 (&other.example.invariant, &other.example.workload, other.control_plane)
                     == (&flaw.example.invariant, &flaw.example.workload, flaw.control_plane)
@@ -252,9 +252,9 @@ fn tested_all_single_faults(proof: &Proof) -> bool {
     proof.stages.get(1).is_some_and(|stage| stage.complete)
 }
 
-/// Runs a proof inside a larger search, without progress reports, journal or counterexample, and without measuring when
-/// the upgrade is vulnerable.
-pub(crate) fn run_nested_proof_for_flaws(plan: &Scenario, request: &Ask, outer: &Work<'_>) -> Result<Proof, Failed> {
+/// Searches seeds and faults only to find avoidable harm, as part of a larger search. Reports no progress, stores no
+/// results, builds no counterexample and does not measure when faults do harm.
+pub(crate) fn run_nested_fault_search(plan: &Scenario, request: &Ask, outer: &Work<'_>) -> Result<Proof, Failed> {
     let Work { jobs, stop, over, .. } = *outer;
     let mut work = Work { jobs, progress: &|_, _, _| {}, stop, over, journal: &mut NoJournal };
     search::search_for_violation(
@@ -262,20 +262,20 @@ pub(crate) fn run_nested_proof_for_flaws(plan: &Scenario, request: &Ask, outer: 
         request,
         Manner::default(),
         FaultSampleScreening::Disabled,
-        AnalysisDepth::ClassifyHarm,
+        FaultAnalysisDepth::ClassifyHarm,
         &mut work,
     )
 }
 
 /// The problems behind the flaws (avoidable harm from faults) of a proof.
-pub(crate) fn diagnose_flaws(
+pub(crate) fn diagnose_fault_harms(
     plan: &Scenario,
     request: &Ask,
     proof: &Proof,
     stop: &AtomicBool,
 ) -> Result<Vec<Problem>, Failed> {
     let all = catch_run_failure(search::ENUMERATED_SEED, Vec::new, || {
-        diagnose_each_flaw(plan, request, &proof.risks.flaws, Some(stop))
+        diagnose_each_fault_harm(plan, request, &proof.risks.flaws, Some(stop))
     })?;
     Ok(all.into_iter().flatten().collect_vec())
 }

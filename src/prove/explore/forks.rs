@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::alike::{EquivalenceClasses, InjectionPoint, InjectionSelection, Reach};
+use super::alike::{EquivalenceClasses, FaultInjectionRole, InjectionPoint, Reach};
 use super::fault_order::FaultKindPass;
-use super::instants::{INJECTION_OFFSET_FROM_CHANGE, Instants};
+use super::instants::{FAULT_OFFSET_FROM_CLUSTER_CHANGE, Instants};
 use super::placement::Aimed;
 use crate::base::{Collect, Span, Time};
 use crate::fault::{FaultSpec, Trigger};
@@ -23,7 +23,7 @@ const MAX_RUN_FORKS_PER_BATCH: usize = 48;
 /// and the report says so.
 pub const WHOLE: u64 = 400_000;
 /// The most fault injections that are enumerated when equivalence classes reduce the number of runs.
-const MAX_CLASSIFIED_INJECTIONS: u64 = 100_000_000;
+const MAX_GROUPED_FAULT_INJECTIONS: u64 = 100_000_000;
 
 pub(crate) struct SingleFaultContext<'a> {
     /// The scenario, with the pass criteria for runs with one fault.
@@ -65,7 +65,7 @@ impl<'a> SingleFaultContext<'a> {
         let (most, calm) = match injection_coverage {
             Reach::Every => (WHOLE, None),
             Reach::Classes => (
-                MAX_CLASSIFIED_INJECTIONS,
+                MAX_GROUPED_FAULT_INJECTIONS,
                 catch_run_failure(seed, Vec::new, || Calm::record_fault_free_run(plan, seed, grain, watch))?,
             ),
         };
@@ -119,8 +119,8 @@ pub(crate) struct PausedRunFork {
     /// The index of the first fault injection time at which this copy of the run is paused.
     first_point_index: u64,
     pub(crate) at: Time,
-    /// The number of events already scheduled when a run from the start would schedule the fault. Reusing that number
-    /// keeps simultaneous events in the same order as in such a run.
+    /// The fault's position in the event scheduling order, as it would be in a run simulated from the start. Reusing
+    /// that position keeps simultaneous events in the same order in this copy of the run.
     scheduled_event_count: u64,
     /// The fault injections that are simulated on behalf of their groups of equivalent injections.
     representatives: Vec<FaultInjection>,
@@ -140,7 +140,7 @@ impl PausedRunFork {
         self.cross_check_sample.iter().map(move |placed| (self, placed))
     }
 
-    /// A key that identifies the resulting run. Phases that start together give several triggers for the same run.
+    /// Identifies the run that a fault injection produces. Upgrade phases that start together share one run.
     pub(crate) const fn run_deduplication_key(&self, injection: &FaultInjection) -> (u64, usize) {
         (self.first_point_index, injection.0)
     }
@@ -157,7 +157,7 @@ impl PausedRunFork {
 enum PendingInjectionPoint {
     /// Just before or after a leader or endpoint change, given by its index.
     LeaderOrEndpointChange(usize),
-    /// The start, middle or end of a phase.
+    /// A fault injection time at the start, middle or end of an upgrade phase.
     Phase { phase_start: Begun, offset_index: usize },
 }
 
@@ -176,9 +176,9 @@ pub(crate) struct RunForkGenerator<'a> {
     /// The number of fault injections enumerated so far, including those skipped as equivalent.
     pub(crate) enumerated_injections: u64,
     pub(crate) skipped_injections: u64,
-    /// Fault injections so far that stand for a group of equivalent ones, whether or not they were yielded.
+    /// The number of injections chosen so far to stand for a group of equivalent ones, including any not yielded.
     pub(crate) representative_count: u64,
-    /// Only one in this many representative fault injections is yielded. The cross-check sample is not thinned.
+    /// Only one in this many fault injections is yielded. The sample that validates early stopping is not thinned.
     sampling_stride: u64,
 }
 
@@ -223,8 +223,8 @@ impl<'a> RunForkGenerator<'a> {
         RunForkGenerator { sampling_stride: stride, ..self }
     }
 
-    /// The next forks, until they hold `size` representative injections or the search is cancelled. `None` when there
-    /// are no more.
+    /// Returns the next paused copies of the fault-free run, until they hold `size` faults that stand for groups of
+    /// equivalent ones, or the search is cancelled. `None` when there are no more.
     pub(crate) fn next_batch(&mut self, size: usize, stop: &AtomicBool) -> Result<Option<Vec<PausedRunFork>>, Failed> {
         let (mut batch, mut standing) = (Vec::new(), 0);
         while batch.len() < MAX_RUN_FORKS_PER_BATCH && standing < size && !stop.load(Ordering::Relaxed) {
@@ -249,12 +249,12 @@ impl<'a> RunForkGenerator<'a> {
     fn on_phases_started(&mut self, phases: &[Begun]) -> Option<PausedRunFork> {
         let (scheduled, mut starts) = (self.fault_free_run.scheduled_event_count(), Vec::new());
         for &begun in phases {
-            // A fault in a phase that scenario files cannot name is triggered by time instead. Delay it slightly, or it
-            // would fire before the phase starts.
+            // Scenario files cannot name every upgrade phase. In such a phase, the fault is triggered by time and
+            // slightly delayed, so that it does not fire before the phase starts.
             let (armed, least) = if begun.unit.is_some() {
                 (scheduled, Span::ZERO)
             } else {
-                (self.initial_event_count, INJECTION_OFFSET_FROM_CHANGE)
+                (self.initial_event_count, FAULT_OFFSET_FROM_CLUSTER_CHANGE)
             };
             for (part, offset) in
                 self.context.injection_points.offsets.get(begun.index).into_iter().flatten().enumerate()
@@ -287,14 +287,14 @@ impl<'a> RunForkGenerator<'a> {
             for (aimed, lot) in lots.into_iter().enumerate().filter(|(aimed, _)| self.is_fault_in_pass[*aimed]) {
                 self.enumerated_injections += 1;
                 match lot {
-                    InjectionSelection::Representative => {
+                    FaultInjectionRole::Representative => {
                         self.representative_count += 1;
                         if self.representative_count.is_multiple_of(self.sampling_stride) {
                             standing.push(FaultInjection(aimed, trigger));
                         }
                     }
-                    InjectionSelection::CrossCheck => sample.push(FaultInjection(aimed, trigger)),
-                    InjectionSelection::Skipped => self.skipped_injections += 1,
+                    FaultInjectionRole::CrossCheck => sample.push(FaultInjection(aimed, trigger)),
+                    FaultInjectionRole::Skipped => self.skipped_injections += 1,
                 }
             }
         }

@@ -10,7 +10,7 @@ use crate::world::ids::PodId;
 use crate::world::messages::fact::Fact;
 
 /// How long before and after a leader or endpoint change a fault is injected.
-pub(in crate::prove) const INJECTION_OFFSET_FROM_CHANGE: Span = Span::millis(1);
+pub(in crate::prove) const FAULT_OFFSET_FROM_CLUSTER_CHANGE: Span = Span::millis(1);
 /// An upgrade phase shorter than this gets faults injected only at its start.
 const MIN_PHASE_LENGTH_FOR_3_INJECTION_POINTS: Span = Span::millis(100);
 
@@ -53,7 +53,7 @@ impl Instants {
         let ends = steps.iter().map(|step| nanos(step.end_s.unwrap_or(step.start_s)));
         let to = ends.max().unwrap_or(from).max(from);
         let during = (Time::from_nanos(from), Time::from_nanos(to));
-        let (changes, beside) = injection_points_near_changes(trace, during).into_iter().unzip();
+        let (changes, beside) = fault_times_near_cluster_changes(trace, during).into_iter().unzip();
         Instants { offsets: offsets.collect_vec(), changes, beside, during }
     }
 
@@ -72,12 +72,15 @@ fn start_middle_end_offsets(phase_length: Span) -> Vec<Span> {
     vec![Span::ZERO, Span::millis(millis / 2), Span::millis(millis.saturating_sub(1))]
 }
 
-fn injection_points_near_changes(trace: &Trace, during: (Time, Time)) -> BTreeMap<Time, Beside> {
+fn fault_times_near_cluster_changes(trace: &Trace, during: (Time, Time)) -> BTreeMap<Time, Beside> {
     let millis = |at: Time| Time::from_nanos(at.nanos() / 1_000_000 * 1_000_000);
     let beside = |at: Time| {
         let at = millis(at);
-        [at.since(Time::ZERO + INJECTION_OFFSET_FROM_CHANGE), at.since(Time::ZERO) + INJECTION_OFFSET_FROM_CHANGE]
-            .map(|span| Time::ZERO + span)
+        [
+            at.since(Time::ZERO + FAULT_OFFSET_FROM_CLUSTER_CHANGE),
+            at.since(Time::ZERO) + FAULT_OFFSET_FROM_CLUSTER_CHANGE,
+        ]
+        .map(|span| Time::ZERO + span)
     };
     let mut all: BTreeMap<Time, Beside> = BTreeMap::new();
     for record in trace.records.iter().filter(|record| (during.0..=during.1).contains(&record.at)) {
@@ -103,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_phase_has_three_injection_points_and_a_short_phase_has_one() {
+    fn a_long_upgrade_phase_has_three_fault_times_and_a_short_one_has_one() {
         assert_eq!(start_middle_end_offsets(Span::secs(10)), [Span::ZERO, Span::secs(5), Span::millis(9_999)]);
         assert_eq!(start_middle_end_offsets(Span::millis(20)), [Span::ZERO]);
     }

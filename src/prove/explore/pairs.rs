@@ -7,7 +7,7 @@
 
 use std::sync::atomic::AtomicBool;
 
-use super::alike::{EquivalenceClasses, InjectionPoint, InjectionSelection, Reach};
+use super::alike::{EquivalenceClasses, FaultInjectionRole, InjectionPoint, Reach};
 use super::placement::Aimed;
 use super::singles::simulate_fork;
 use crate::base::{Collect, Name, Time};
@@ -25,7 +25,7 @@ use crate::sim::{Begun, Calm, Held, Simulation};
 /// The number of first faults in a batch of fault pairs. Each is combined with all its second faults.
 const FIRST_FAULTS_PER_BATCH: usize = 16;
 /// One in this many fault pairs, sampled uniformly, is run to the end to verify that stopping early is safe.
-const FULL_RUN_ONE_IN_N_PAIRS: u64 = 64;
+const FULL_RUN_ONE_IN_N_FAULT_PAIRS: u64 = 64;
 
 /// The result of enumerating pairs of faults.
 #[derive(Clone, Debug)]
@@ -99,7 +99,7 @@ pub(in crate::prove) fn enumerate_fault_pairs(
             }
             let batch = waiting.1.drain(..FIRST_FAULTS_PER_BATCH.min(waiting.1.len())).collect_vec();
             firsts += batch.len() as u64;
-            runner.report_progress(progress::FAULT_PAIRS_STAGE, sum.so_far().runs, 0);
+            runner.report_progress(progress::FAULT_PAIR_PROGRESS_LABEL, sum.so_far().runs, 0);
             let copies = &waiting.0;
             let stop = runner.stop_flag();
             let tally = runner.run_or_load_batch(&format!("pairs/{number}"), 0, |runner| {
@@ -141,7 +141,7 @@ fn faults_to_inject(classes: &mut EquivalenceClasses, run: &Simulation, started_
         &[InjectionPoint { started_phase: Some(started_phase), position_in_phase: 0, adjacent_change: None }],
     );
     let lots = lots.into_iter().flatten().enumerate();
-    lots.filter(|(_, lot)| *lot != InjectionSelection::Skipped).map(|(place, _)| place).collect_vec()
+    lots.filter(|(_, lot)| *lot != FaultInjectionRole::Skipped).map(|(place, _)| place).collect_vec()
 }
 
 fn phase_trigger(started_phase: &Begun) -> Option<Trigger> {
@@ -203,7 +203,7 @@ impl FaultPairSearch<'_> {
     /// Whether this fault pair is sampled to run to the end, to verify that stopping early is safe.
     fn is_sampled_for_full_run(&self, at: Time, second_fault_index: usize, started_phase: &Begun) -> bool {
         let pair = Name::new("a check of pairs").part(at.nanos()).part(started_phase.at.nanos());
-        Draws::new(self.seed, 1).at(0, pair, second_fault_index as u64).below(FULL_RUN_ONE_IN_N_PAIRS) == 0
+        Draws::new(self.seed, 1).at(0, pair, second_fault_index as u64).below(FULL_RUN_ONE_IN_N_FAULT_PAIRS) == 0
     }
 
     /// Adds the second fault to a copy of `run`, which already has the first fault, and simulates the copy.

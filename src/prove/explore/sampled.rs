@@ -75,7 +75,7 @@ impl SeedSampler {
                 let drawn = |seed: &u64| {
                     options.runner.run(*seed, &sample_faults(*seed, faults, options.targets_by_kind, earliest, latest))
                 };
-                aggregate_until_decided(
+                sum_until_rate_test_decides(
                     runner.map_parallel(&batch, drawn),
                     before,
                     *options.seed_count_range.start(),
@@ -95,7 +95,7 @@ impl SeedSampler {
         Ok(())
     }
 
-    /// Whether more seeds are needed. One failing seed suffices, unless the failure rate itself is being estimated.
+    /// Whether the failure-rate test needs more seeds. A failing seed ends it, unless the rate is being estimated.
     fn needs_more_seeds(&self, options: &SamplingOptions<'_>) -> bool {
         let (least, count) = (*options.seed_count_range.start(), self.run_counts);
         let is_asked = count.runs < least || self.decision.is_none() && (least > 0 || count.failed == 0);
@@ -115,8 +115,8 @@ impl SeedSampler {
     }
 }
 
-/// Aggregates runs in seed order, and stops once the test decides and at least `min_runs` runs are counted.
-fn aggregate_until_decided(
+/// Sums runs in seed order until the sequential failure-rate test decides and `min_runs` runs are counted.
+fn sum_until_rate_test_decides(
     runs: Vec<RunResult>,
     mut count: Count,
     min_runs: u64,
@@ -131,7 +131,7 @@ fn aggregate_until_decided(
             break;
         }
     }
-    Ok(sum.into_batch())
+    Ok(sum.into_batch_result())
 }
 
 #[derive(Clone, Copy)]
@@ -156,7 +156,7 @@ impl FaultedRunSimulator<'_> {
                 run.add_fault(fault.clone(), Some(*at));
             }
             let finished =
-                run.with_outcome_totals_only().complete(plan, Watch { stop: Some(stop), ..Watch::default() })?;
+                run.with_summary_statistics_only().complete(plan, Watch { stop: Some(stop), ..Watch::default() })?;
             let faults = faults.iter().map(|(fault, at)| (fault, *at)).collect_vec();
             match classifier {
                 Some(classifier) => {

@@ -1,7 +1,7 @@
-//! Screens a large cluster with a sample of its single faults before the full search.
+//! Tries a sample of single faults on a large cluster before the full fault search.
 //!
-//! The full search of a large cluster takes many minutes, and most plans have a flaw that a sample already finds. A
-//! sample can only refute a plan: if it passes, the full search runs as if there had been no sample.
+//! The full search takes many minutes, and a sample already finds avoidable harm in most upgrade plans. A sample can
+//! only make a plan fail: if it passes, the full search runs as if there had been no sample.
 
 use super::alike::Reach;
 use super::fault_order::FaultKindPass;
@@ -34,13 +34,13 @@ pub(crate) enum FaultSampleScreening {
 }
 
 /// Whether the totals of the fault-free runs show that a full search would be slow.
-pub(super) fn has_long_runs(fault_free: &Tally) -> bool {
+pub(super) fn has_many_events(fault_free: &Tally) -> bool {
     fault_free.events / fault_free.runs.max(1) >= MIN_EVENTS_PER_RUN_TO_SAMPLE_FAULTS
 }
 
-/// Runs an evenly spaced sample of the single faults that the full search would run. `None` if no run of the sample
-/// refutes the plan, or if there are so few injection points that a sample would save little.
-pub(super) fn find_refuting_sample(
+/// Runs an evenly spaced sample of the single faults that the full search would run. `None` if the upgrade passes in
+/// every sampled run, or if the full search is so small that a sample would save little.
+pub(super) fn run_fault_sample_for_failure(
     context: &SingleFaultContext<'_>,
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<Option<Singles>, Failed> {
@@ -60,14 +60,14 @@ pub(super) fn find_refuting_sample(
     }))
 }
 
-/// Runs a sample of up to `runs` single faults into `totals`. A first pass only counts the candidates.
+/// Simulates up to `runs` sampled single faults and adds the results to `totals`. Counts the candidates first.
 fn run_single_fault_sample(
     context: &SingleFaultContext<'_>,
     runs: u64,
     totals: &mut Sum,
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<(), Failed> {
-    runner.report_progress(progress::FAULT_SCREENING_STAGE, 0, 0);
+    runner.report_progress(progress::FAULT_SAMPLE_PROGRESS_LABEL, 0, 0);
     let generator = |stride| {
         RunForkGenerator::new(context, Reach::Classes, FaultKindPass::All).map(|it| it.with_sampling_stride(stride))
     };
@@ -87,7 +87,7 @@ fn run_single_fault_sample(
         )?);
         number += 1;
         runner.report_progress(
-            progress::FAULT_SCREENING_STAGE,
+            progress::FAULT_SAMPLE_PROGRESS_LABEL,
             totals.so_far().runs,
             counter.representative_count / stride,
         );

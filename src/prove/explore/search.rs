@@ -1,4 +1,4 @@
-//! The stages of a proof (a search over seeds and faults), and the verdict that they lead to.
+//! Runs a proof (a search over seeds and faults), from fault-free runs to injected faults, and derives its verdict.
 
 use std::sync::atomic::AtomicBool;
 
@@ -7,8 +7,8 @@ use super::forks::SingleFaultContext;
 use super::placement::Aimed;
 use super::sampled::{FaultedRunSimulator, SamplingOptions, SeedSampler};
 use super::screening::{self, FAULT_SAMPLE_BATCH_PREFIX, FaultSampleScreening};
-use super::shortcuts::{EARLY_STOP_BATCH_PREFIX, FULL_RUN_BATCH_PREFIX, REPRESENTATIVE_BATCH_PREFIX};
-use super::summary::{proof_scope, summary_sentence, unfired_fault_hints};
+use super::shortcuts::{EARLY_STOPPED_RUN_BATCH_PREFIX, EQUIVALENT_FAULTS_BATCH_PREFIX, FULL_FAULT_RUN_BATCH_PREFIX};
+use super::summary::{fault_search_scope, summary_sentence, unfired_fault_hints};
 use super::windows::{self, VulnerableWindows};
 use super::{pairs, singles};
 use crate::base::{Collect, Time};
@@ -18,7 +18,7 @@ use crate::observe::laws;
 use crate::prove::ask::Ask;
 use crate::prove::assess::classify::{HarmClassifier, scenario_limits_time_at_risk};
 use crate::prove::assess::levels::verdicts_by_fault_count;
-use crate::prove::assess::objective::{describe_objective, held_to};
+use crate::prove::assess::objective::{describe_pass_criteria, held_to};
 use crate::prove::assess::outage::{self, Term};
 use crate::prove::assess::risk::{FailureRate, RiskPlotData, Risks};
 use crate::prove::assess::violations::Violations;
@@ -39,22 +39,22 @@ use crate::statistics::sequential::RateTest;
 /// The seed of the runs in which faults are enumerated.
 pub const ENUMERATED_SEED: u64 = 1;
 
-/// The approximate number of fault-free seeds that run first if single faults are injected early, as with `--fail-fast`
-/// or the screening sample of a large cluster.
+/// About how many fault-free seeds run before the first faults if faults are injected early. That happens with
+/// `--fail-fast`, and when a large cluster is first tested with a sample of faults.
 const INITIAL_FAULT_FREE_SEEDS: u64 = 32;
 
-/// Measuring when faults harm the upgrade may cost the main search's simulation events divided by this number.
+/// The fault search's simulation events divided by this number may be spent on finding when faults do harm.
 const VULNERABLE_WINDOW_BUDGET_DIVISOR: u64 = 12;
 
-/// The version of the search procedure, which sets the order and length of runs. Certificate digests depend on it, but
-/// verdicts do not. Only the newest version is used: certificates with another version are from older models, whose
-/// proofs are redone from scratch.
+/// The version of the procedure that searches seeds and faults; it sets the order and length of runs. It affects the
+/// digests in a stored result (a proof certificate), but not the verdict. Only the newest version is run. A certificate
+/// with another version is from an older simulation model, so its search is redone from scratch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Course {
     /// Search version 1: all fault-free seeds run first, and every refuting run continues to its end.
     First = 1,
-    /// Search version 2: with `--fail-fast`, single faults come after the first few fault-free seeds. A run that is
-    /// refuted by lost requests ends with its fault.
+    /// Search version 2: with `--fail-fast`, single faults come after the first few fault-free seeds. A run that fails
+    /// because of lost requests stops when its fault ends.
     Second = 2,
     /// Search version 3: like version 2, but a run ends when the cluster has recovered from all its faults.
     Third = 3,
@@ -67,14 +67,14 @@ impl Course {
 
 /// How much analysis a search does beyond its verdict. Each level includes the previous levels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::prove) enum AnalysisDepth {
-    /// The lowest level: finds only the flaws and residual risks (avoidable and unavoidable harm from faults).
+pub(in crate::prove) enum FaultAnalysisDepth {
+    /// The fault search only finds the harm from faults, and classifies it as avoidable or unavoidable.
     ClassifyHarm,
-    /// This analysis depth also measures for how long during the upgrade a fault can cause each kind of harm.
+    /// The fault search also measures for how long during the upgrade a fault can cause each kind of harm.
     VulnerableWindows,
-    /// This analysis depth also builds a counterexample and diagnoses the causes of avoidable harm from faults.
+    /// The fault search also builds a counterexample and diagnoses the causes of avoidable harm from faults.
     Counterexample,
-    /// This analysis depth also tests fixes for the flaws (avoidable harm from faults).
+    /// The fault search also tests scenario changes that remove avoidable harm from faults.
     Fixes,
 }
 
@@ -89,7 +89,7 @@ struct ProofSearch<'s, 'a, 'w> {
     /// Whether the search ended early because an initial sample of single faults made the upgrade plan fail.
     stopped_after_screening: bool,
     outage_delays: Vec<Term>,
-    /// For each number of faults from 1, the scenario with the objective for that number, and its harm classifier.
+    /// For each number of faults from 1, the scenario with its pass criteria, and the classifier for failing runs.
     scenarios_by_fault_count: Vec<(Scenario, HarmClassifier)>,
     stages: Vec<Stage>,
     /// When the fault-free upgrade starts and ends, once that is known.
@@ -118,7 +118,7 @@ pub fn prove_within(plan: &Scenario, ask: &Ask, manner: Manner, work: &mut Work<
     prove_with_screening(plan, ask, manner, FaultSampleScreening::Disabled, work)
 }
 
-/// Like [`prove_within`], but may stop once a sample of a large cluster's single faults has refuted the plan.
+/// Searches seeds and faults like [`prove_within`], but may stop if a large cluster fails on a sample of faults.
 pub(crate) fn prove_with_screening(
     plan: &Scenario,
     request: &Ask,
@@ -126,7 +126,7 @@ pub(crate) fn prove_with_screening(
     screening: FaultSampleScreening,
     work: &mut Work<'_>,
 ) -> Result<Proof, Failed> {
-    prove_to_depth(plan, request, search_mode, screening, AnalysisDepth::Fixes, work)
+    prove_to_depth(plan, request, search_mode, screening, FaultAnalysisDepth::Fixes, work)
 }
 
 /// Searches seeds and faults like [`prove`], with the same verdict, but builds no counterexample.
@@ -135,7 +135,14 @@ pub(crate) fn prove_without_counterexample(
     options: &Ask,
     work: &mut Work<'_>,
 ) -> Result<Proof, Failed> {
-    prove_to_depth(plan, options, Manner::default(), FaultSampleScreening::Disabled, AnalysisDepth::ClassifyHarm, work)
+    prove_to_depth(
+        plan,
+        options,
+        Manner::default(),
+        FaultSampleScreening::Disabled,
+        FaultAnalysisDepth::ClassifyHarm,
+        work,
+    )
 }
 
 /// Searches seeds and faults like [`prove_with_screening`], but does only the analysis that `depth` asks for.
@@ -144,7 +151,7 @@ pub(in crate::prove) fn prove_to_depth(
     request: &Ask,
     search_mode: Manner,
     screening: FaultSampleScreening,
-    depth: AnalysisDepth,
+    depth: FaultAnalysisDepth,
     work: &mut Work<'_>,
 ) -> Result<Proof, Failed> {
     let (stop, over) = (work.stop, work.over);
@@ -163,7 +170,7 @@ pub(in crate::prove) fn prove_to_depth(
         review.caveats(&without_faults(&basis), simulated, ProgressAndCancellation::new(stop, work.progress))
     })?;
     proof.existing_problems = sim::pre_upgrade_problems(&basis, ENUMERATED_SEED);
-    proof.verdict = proof.caveats.adjusted_verdict(simulated);
+    proof.verdict = proof.caveats.caveat_adjusted_verdict(simulated);
     if let (Verdict::Holds, Some(objection)) = (simulated, proof.caveats.objection()) {
         proof.finding = objection;
     }
@@ -179,10 +186,10 @@ pub(in crate::prove) fn prove_to_depth(
     proof.risks.add_workload_locations(plan);
     let found = &mut proof.risks.flaws;
     let problems = review_assumptions_even_if_out_of_time(stop, over, |stop| {
-        flaws::diagnose_each_flaw(&basis, request, found, stop)
+        flaws::diagnose_each_fault_harm(&basis, request, found, stop)
     })?;
     let is_cut_short = search_mode.fail_fast || proof.stopped_after_screening || proof.over_after.is_some();
-    let tests_fixes = depth == AnalysisDepth::Fixes && !is_cut_short;
+    let tests_fixes = depth == FaultAnalysisDepth::Fixes && !is_cut_short;
     match flaws::add_causes_and_fixes(&basis, request, found, &problems, tests_fixes.then_some(&*work)) {
         Err(Failed::Stopped) if over() => flaws::add_causes_and_fixes(&basis, request, found, &problems, None)?,
         explained => explained?,
@@ -203,13 +210,13 @@ fn review_assumptions_even_if_out_of_time<T>(
     }
 }
 
-/// Searches for a violation in the scenario exactly as given.
+/// Searches seeds and faults for an invariant violation, without varying the scenario's assumed values.
 pub(in crate::prove) fn search_for_violation(
     plan: &Scenario,
     request: &Ask,
     search_mode: Manner,
     screening: FaultSampleScreening,
-    depth: AnalysisDepth,
+    depth: FaultAnalysisDepth,
     work: &mut Work<'_>,
 ) -> Result<Proof, Failed> {
     let checks = if request.statics { checks::all(plan) } else { Vec::new() };
@@ -238,14 +245,14 @@ pub(in crate::prove) fn search_for_violation(
         runner,
     };
     search.run()?;
-    if depth >= AnalysisDepth::VulnerableWindows {
+    if depth >= FaultAnalysisDepth::VulnerableWindows {
         search.measure_vulnerable_windows()?;
     }
     let witness = search.stages.iter().find_map(|stage| stage.tally.first.as_ref().map(|first| (stage.faults, first)));
     let counterexample = match witness {
         None => None,
         // One shard of a distributed search builds no counterexample; the merge of the shards does.
-        Some(_) if search_mode.part.is_some() || depth < AnalysisDepth::Counterexample => None,
+        Some(_) if search_mode.part.is_some() || depth < FaultAnalysisDepth::Counterexample => None,
         Some((faults, witness)) => {
             let small = !search.runner.has_timed_out() && !search_mode.fail_fast;
             if small {
@@ -289,7 +296,7 @@ impl ProofSearch<'_, '_, '_> {
         } else if self.screening == FaultSampleScreening::Allowed && self.search_mode == Manner::default() && !weighs {
             self.sample_seeds(&mut calm, 0, INITIAL_FAULT_FREE_SEEDS)?;
             let is_open = !calm.has_failing_seed() && !self.runner.has_timed_out();
-            if self.options.faults > 0 && is_open && screening::has_long_runs(calm.totals()) {
+            if self.options.faults > 0 && is_open && screening::has_many_events(calm.totals()) {
                 self.screen_single_faults()?;
             }
         }
@@ -330,7 +337,7 @@ impl ProofSearch<'_, '_, '_> {
         let context =
             SingleFaultContext::from_fault_free_run(one, classifier, ENUMERATED_SEED, &aimed, Reach::Classes, stop);
         let Some(context) = none_if_timed_out(self.runner.fail_if_cancelled(context))? else { return Ok(()) };
-        if let Some(found) = screening::find_refuting_sample(&context, &mut self.runner)? {
+        if let Some(found) = screening::run_fault_sample_for_failure(&context, &mut self.runner)? {
             self.upgrade_period = Some(context.injection_points.during);
             self.risk_plot.notable_periods = context.notable_periods.clone();
             self.stopped_after_screening = true;
@@ -420,7 +427,7 @@ impl ProofSearch<'_, '_, '_> {
             return Ok(());
         };
         let is_cut_short = self.stopped_after_screening || self.search_mode.fail_fast && self.is_refuted();
-        // A shard sees only some of the violations, so the vulnerable periods are measured when the shards are merged.
+        // Skip this in a shard, which sees only some violations. When faults do harm is measured after shards merge.
         if self.search_mode.part.is_some() || is_cut_short || self.stages[0].tally.refuted > 0 {
             return Ok(());
         }
@@ -444,20 +451,23 @@ impl ProofSearch<'_, '_, '_> {
         Ok(())
     }
 
-    /// The violations so far, without those of the duplicate runs that cross-check early stopping, or that the
-    /// full search repeats after a screening sample.
+    /// The violations found so far, without duplicates. Excludes the runs that only validate early stopping, and the
+    /// initial sample of faults if the full search repeats it.
     fn violations_so_far(&self) -> Violations {
         let is_repeated = |batch: &str| batch.starts_with(FAULT_SAMPLE_BATCH_PREFIX) && !self.stopped_after_screening;
-        self.runner.violations_of_batches(|batch| !batch.starts_with(EARLY_STOP_BATCH_PREFIX) && !is_repeated(batch))
+        self.runner
+            .violations_of_batches(|batch| !batch.starts_with(EARLY_STOPPED_RUN_BATCH_PREFIX) && !is_repeated(batch))
     }
 
-    fn risks(&self) -> Risks {
+    fn fault_risks(&self) -> Risks {
         let found = self.violations_so_far();
-        // The risk plot shows the timeline of the enumerated seed. Add points from other seeds only for fault kinds
-        // that would otherwise be missing.
+        // The risk plot shows the timeline of the seed on which faults are injected systematically. Add points from
+        // other seeds only for fault kinds that would otherwise be missing.
         let enumerated = self.runner.violations_of_batches(|batch| match self.stopped_after_screening {
             true => batch.starts_with(FAULT_SAMPLE_BATCH_PREFIX),
-            false => batch.starts_with(REPRESENTATIVE_BATCH_PREFIX) || batch.starts_with(FULL_RUN_BATCH_PREFIX),
+            false => {
+                batch.starts_with(EQUIVALENT_FAULTS_BATCH_PREFIX) || batch.starts_with(FULL_FAULT_RUN_BATCH_PREFIX)
+            }
         });
         let plotted = enumerated.marks.iter().map(|mark| &mark.kind).collect_set();
         let sampled = found.marks.iter().filter(|mark| !plotted.contains(&mark.kind));
@@ -503,12 +513,12 @@ impl ProofSearch<'_, '_, '_> {
         let objectives = (0..=ask.faults).map(|faults| HeldTo {
             faults,
             own: faults == 0 || plan.objective_with_faults.iter().any(|(number, _)| *number <= faults),
-            says: describe_objective(
+            says: describe_pass_criteria(
                 &held_to(plan, ask, faults, &self.outage_delays),
                 faults > 0 && !scenario_limits_time_at_risk(plan, faults),
             ),
         });
-        let (weighed, risks) = (self.failure_probability(), self.risks());
+        let (weighed, risks) = (self.failure_probability(), self.fault_risks());
         let violations = self.runner.batches.iter().map(|(name, batch)| (name.clone(), batch.violations.clone()));
         let mut digest = blake3::Hasher::new();
         self.stages.iter().for_each(|stage| {
@@ -530,7 +540,7 @@ impl ProofSearch<'_, '_, '_> {
             undecided: if verdict == Verdict::Undecided { undecided } else { Vec::new() },
             caveats: Caveats::default(),
             existing_problems: Vec::new(),
-            scope: proof_scope(plan, ask, self.search_mode),
+            scope: fault_search_scope(plan, ask, self.search_mode),
             objectives: objectives.collect_vec(),
             outage_s: outage::sum(&self.outage_delays).as_secs_f64(),
             outage: self.outage_delays,
@@ -547,7 +557,7 @@ impl ProofSearch<'_, '_, '_> {
         }
     }
 
-    /// The reasons why the search is incomplete, one per line.
+    /// The reasons why the search over seeds and faults reached no verdict, one per line.
     fn undecided_reasons(&self) -> Vec<String> {
         let mut missing =
             self.no_injection_reason.iter().map(|why| format!("no fault was injected: {why}")).collect_vec();

@@ -1,5 +1,5 @@
-//! Cross-checks a proof's two shortcuts, equivalence classes and early stopping. A sample of single faults is run
-//! twice: to the end of the upgrade, and only until the cluster has recovered.
+//! Validates two shortcuts of the fault search: skipping equivalent faults, and stopping runs early. A sample of single
+//! faults is run twice: to the end of the upgrade, and only until the cluster has recovered.
 
 use std::collections::BTreeSet;
 
@@ -8,11 +8,11 @@ use serde::{Serialize, Serializer};
 use crate::base::Collect;
 use crate::prove::stored::tally::Tally;
 
-/// The name prefixes of stored results: for the faults that stand for groups of equivalent ones, and for a random
-/// sample of faults when run to the end and when stopped early.
-pub(in crate::prove) const REPRESENTATIVE_BATCH_PREFIX: &str = "singles/";
-pub(in crate::prove) const FULL_RUN_BATCH_PREFIX: &str = "singles-alike/";
-pub(in crate::prove) const EARLY_STOP_BATCH_PREFIX: &str = "singles-followed/";
+/// The name prefix of stored batches of single-fault runs. Each of these runs stands for a group of equivalent fault
+/// injections.
+pub(in crate::prove) const EQUIVALENT_FAULTS_BATCH_PREFIX: &str = "singles/";
+pub(in crate::prove) const FULL_FAULT_RUN_BATCH_PREFIX: &str = "singles-alike/";
+pub(in crate::prove) const EARLY_STOPPED_RUN_BATCH_PREFIX: &str = "singles-followed/";
 
 /// The result of validating two search shortcuts on sampled faults: skipping equivalent faults and stopping early.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -24,7 +24,7 @@ pub struct Shortcuts {
     pub refuted_to_the_end: u64,
     /// The number of sampled fault injections that fail the plan when the run stops once the cluster has recovered.
     pub refuted_until_over: u64,
-    /// The fault kinds that fail the plan in the random sample, but in none of the runs chosen by equivalence class.
+    /// The fault kinds that failed in the random sample only, and were missed by skipping equivalent faults.
     pub missed_kinds: Vec<String>,
 }
 
@@ -35,13 +35,13 @@ impl Shortcuts {
             let kinds = batches.iter().filter(|(name, _)| name.starts_with(sort)).flat_map(|(_, tally)| &tally.by_kind);
             kinds.filter(|(_, counts)| counts.refuted > 0).map(|(kind, _)| kind).collect_set()
         };
-        let missed_kinds = refuting(FULL_RUN_BATCH_PREFIX)
-            .difference(&refuting(REPRESENTATIVE_BATCH_PREFIX))
+        let missed_kinds = refuting(FULL_FAULT_RUN_BATCH_PREFIX)
+            .difference(&refuting(EQUIVALENT_FAULTS_BATCH_PREFIX))
             .map(|kind| (*kind).clone())
             .collect_vec();
         let mut found = Shortcuts { missed_kinds, ..Shortcuts::default() };
         for ((_, whole), (name, followed)) in batches.iter().zip(batches.iter().skip(1)) {
-            if name.starts_with(EARLY_STOP_BATCH_PREFIX) {
+            if name.starts_with(EARLY_STOPPED_RUN_BATCH_PREFIX) {
                 found.both_ways += followed.runs;
                 found.refuted_to_the_end += whole.refuted;
                 found.refuted_until_over += followed.refuted;
@@ -51,8 +51,8 @@ impl Shortcuts {
     }
 }
 
-/// Serializes only how sampled full runs compare with early-stopped ones. A stored certificate has all batches.
-pub(in crate::prove) fn serialize_cross_check<S: Serializer>(
+/// Serializes only the comparison of full runs with early-stopped runs. The stored result has all the batches.
+pub(in crate::prove) fn serialize_early_stop_check<S: Serializer>(
     batches: &[(String, Tally)],
     serializer: S,
 ) -> Result<S::Ok, S::Error> {

@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::alike::{Manner, Reach};
 use super::fault_order::FaultKindPass;
 use super::forks::{ForkInjection, PausedRunFork, RunForkGenerator, SingleFaultContext};
-use super::shortcuts::{EARLY_STOP_BATCH_PREFIX, FULL_RUN_BATCH_PREFIX, REPRESENTATIVE_BATCH_PREFIX};
+use super::shortcuts::{EARLY_STOPPED_RUN_BATCH_PREFIX, EQUIVALENT_FAULTS_BATCH_PREFIX, FULL_FAULT_RUN_BATCH_PREFIX};
 use crate::base::{Collect, Time};
 use crate::fault::FaultSpec;
 use crate::prove::assess::classify::HarmClassifier;
@@ -23,12 +23,12 @@ use crate::sim::{Calm, InternalError, Simulation, Watch};
 
 pub use super::forks::WHOLE;
 
-/// The fewest fault injections that are simulated and stored together as a batch; those of one injection point stay
-/// together. The first batches are smaller, so that an early refutation is reported quickly.
+/// The minimum size of a batch of fault injections that are simulated and stored together. Injections at the same time
+/// share a batch. The first batches are smaller, so that an early failure is reported quickly.
 pub(super) const FAULT_INJECTIONS_PER_BATCH: usize = 1024;
-const INJECTIONS_IN_FIRST_BATCH: usize = 32;
+const FAULT_RUNS_IN_FIRST_BATCH: usize = 32;
 
-/// The result of enumerating single faults.
+/// The result of injecting one fault per run, systematically by fault kind, target and time.
 #[derive(Clone, Debug)]
 pub struct Singles {
     /// The number of times in the upgrade at which faults are injected.
@@ -39,7 +39,7 @@ pub struct Singles {
     pub every: u64,
     /// The totals of the runs with one fault.
     pub tally: Tally,
-    /// The fault injections that were skipped as equivalent to others. `None` if every one was run to the end.
+    /// Statistics on the fault injections skipped as equivalent to others. `None` if every one was run to the end.
     pub alike: Option<Alike>,
     /// Whether the enumeration finished, rather than stopping at the time budget or through `--fail-fast`.
     pub complete: bool,
@@ -89,14 +89,14 @@ fn run_single_fault_batches(
     for round in FaultKindPass::passes_in_order(search_mode.fail_fast).iter().filter(has_any) {
         let (mut forks, left_out) =
             (RunForkGenerator::new(context, search_mode.reach, *round)?, equivalence_stats.left_out);
-        runner.report_progress(progress::SINGLE_FAULTS_STAGE, placed, context.injection_count());
+        runner.report_progress(progress::SINGLE_FAULT_PROGRESS_LABEL, placed, context.injection_count());
         while let Some(batch) = forks.next_batch(
-            FAULT_INJECTIONS_PER_BATCH.min(INJECTIONS_IN_FIRST_BATCH << number.min(16)),
+            FAULT_INJECTIONS_PER_BATCH.min(FAULT_RUNS_IN_FIRST_BATCH << number.min(16)),
             runner.stop_flag(),
         )? {
             let standing = batch.iter().flat_map(PausedRunFork::representative_injections).collect_vec();
             totals.add_tally(&run_injection_batch(
-                REPRESENTATIVE_BATCH_PREFIX,
+                EQUIVALENT_FAULTS_BATCH_PREFIX,
                 number,
                 context,
                 context.fault_free_health.as_ref(),
@@ -106,12 +106,12 @@ fn run_single_fault_batches(
             equivalence_stats.left_out = left_out + forks.skipped_injections;
             let sample = batch.iter().flat_map(PausedRunFork::cross_check_injections).collect_vec();
             if !sample.is_empty() {
-                let whole = run_injection_batch(FULL_RUN_BATCH_PREFIX, number, context, None, &sample, runner)?;
+                let whole = run_injection_batch(FULL_FAULT_RUN_BATCH_PREFIX, number, context, None, &sample, runner)?;
                 (equivalence_stats.checked, equivalence_stats.refuted) =
                     (equivalence_stats.checked + whole.runs, equivalence_stats.refuted + whole.refuted);
                 totals.add_tally(&whole);
                 if let Some(calm) = &context.fault_free_health {
-                    run_injection_batch(EARLY_STOP_BATCH_PREFIX, number, context, Some(calm), &sample, runner)?;
+                    run_injection_batch(EARLY_STOPPED_RUN_BATCH_PREFIX, number, context, Some(calm), &sample, runner)?;
                 }
             }
             if search_mode.fail_fast && totals.so_far().refuted > 0 {
@@ -119,7 +119,7 @@ fn run_single_fault_batches(
             }
             number += 1;
             runner.report_progress(
-                progress::SINGLE_FAULTS_STAGE,
+                progress::SINGLE_FAULT_PROGRESS_LABEL,
                 placed + forks.enumerated_injections,
                 context.injection_count(),
             );
@@ -196,13 +196,13 @@ pub(in crate::prove) fn simulate_fork(
     let watch = Watch { stop: Some(stop), ..Watch::default() };
     let followed = fault_free_health
         .map(|fault_free_health| {
-            make_fork().with_outcome_totals_only().run_until_recovered(plan, fault_free_health, watch)
+            make_fork().with_summary_statistics_only().run_until_recovered(plan, fault_free_health, watch)
         })
         .transpose()?
         .flatten();
     let (finished, followed) = match followed {
         Some(ended) => ended,
-        None => (make_fork().with_outcome_totals_only().complete(plan, watch)?, false),
+        None => (make_fork().with_summary_statistics_only().complete(plan, watch)?, false),
     };
     let seen = Seen::from_classified_outcome(finished.outcome, faults, classifier, &plan.spec, stop)?;
     Ok(if followed { seen.mark_stopped_early() } else { seen })

@@ -15,11 +15,11 @@ use crate::scenario::Scenario;
 use crate::sim::outcome::Verdict;
 use crate::sim::{self, Watch};
 
-pub(super) fn proof_scope(plan: &Scenario, request: &Ask, search_mode: Manner) -> Scope {
+pub(super) fn fault_search_scope(plan: &Scenario, request: &Ask, search_mode: Manner) -> Scope {
     Scope {
         faults: request.faults,
         kinds: request.kinds.iter().map(|kind| kind.entry.name).collect_vec(),
-        without_target: kinds_without_target(plan, request),
+        without_target: fault_kinds_without_target(plan, request),
         laws: request.laws.clone(),
         seeds: request.seeds,
         bound: request.bound,
@@ -43,7 +43,7 @@ pub(super) fn unfired_fault_hints(plan: &Scenario, stop: &AtomicBool) -> Result<
     Ok(catch_run_failure(ENUMERATED_SEED, Vec::new, run)?.outcome.never_struck.iter().map(told).collect_vec())
 }
 
-fn kinds_without_target(plan: &Scenario, request: &Ask) -> Vec<&'static str> {
+fn fault_kinds_without_target(plan: &Scenario, request: &Ask) -> Vec<&'static str> {
     let without = request.kinds.iter().filter(|kind| Aimed::excluding_client_nodes(&[**kind], &plan.spec).is_empty());
     without.map(|kind| kind.entry.name).collect_vec()
 }

@@ -20,11 +20,11 @@ use crate::prove::stored::tally::{BatchResult, Sum, Tally};
 /// The prefix of the names of the batches that measure when the upgrade is vulnerable to a fault.
 pub(crate) const VULNERABLE_WINDOW_BATCH_PREFIX: &str = "windows/";
 /// The number of simulation runs whose results are stored together.
-const RUNS_PER_BATCH: u64 = 256;
+const FAULT_RUNS_PER_BATCH: u64 = 256;
 /// The fewest runs for each fault kind and class of target (control plane or other), whatever the run budget.
-const MIN_RUNS_PER_FAULT_STRATUM: u64 = 24;
-/// The most violations whose vulnerable period is found by a direct search, because no randomly timed fault caused
-/// them.
+const MIN_RUNS_PER_FAULT_CATEGORY: u64 = 24;
+/// The most violations for which the fault is moved earlier and later to find when it causes them. This is done only
+/// for violations that no randomly timed fault caused.
 const MAX_FAULT_WINDOW_EDGE_SEARCHES: usize = 12;
 /// The distances from a known violation at which a search looks for the edge of the period in which a fault causes it,
 /// in milliseconds.
@@ -35,20 +35,20 @@ const FAULT_WINDOW_EDGE_BISECTIONS: u32 = 3;
 
 /// A sampling stratum: one fault kind, on either control-plane nodes or all other targets.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct FaultStratum {
+pub(crate) struct FaultCategory {
     pub(crate) kind: String,
     pub(crate) control_plane: bool,
 }
 
-impl FaultStratum {
-    pub(crate) fn of_violation(key: &ViolationKey) -> FaultStratum {
-        FaultStratum { kind: key.kinds.clone(), control_plane: key.control_plane }
+impl FaultCategory {
+    pub(crate) fn of_violation(key: &ViolationKey) -> FaultCategory {
+        FaultCategory { kind: key.kinds.clone(), control_plane: key.control_plane }
     }
 }
 
-/// The sampled runs of one fault kind and target class.
+/// The runs with randomly timed faults of one kind, on either control-plane nodes or all other targets.
 #[derive(Debug, Default)]
-pub(crate) struct StratumSample {
+pub(crate) struct FaultCategorySample {
     pub(crate) targets: u64,
     pub(crate) runs: u64,
     pub(crate) violations: Violations,
@@ -59,9 +59,9 @@ pub(crate) struct StratumSample {
 pub(crate) struct VulnerableWindows {
     /// The length of the period, from time zero, over which the fault injections were spread.
     pub(crate) injection_period: Span,
-    pub(crate) strata: BTreeMap<FaultStratum, StratumSample>,
-    /// For each violation that no randomly timed fault caused, the length of one period in which a fault on one target
-    /// causes it.
+    pub(crate) strata: BTreeMap<FaultCategory, FaultCategorySample>,
+    /// For how long a fault on one target causes each violation, found by moving the fault earlier and later. Covers
+    /// one such period, and only the violations that no randomly timed fault caused.
     pub(crate) searched_durations: BTreeMap<ViolationKey, Span>,
     /// The totals of all runs that measured when the upgrade is vulnerable.
     pub(crate) tally: Tally,
@@ -75,7 +75,7 @@ pub(crate) struct VulnerableWindowOptions<'a> {
     pub(crate) known_violations: &'a Violations,
     /// The time at which the fault-free upgrade ends, measured on one seed.
     pub(crate) upgrade_end: Time,
-    /// The number of runs to divide among the combinations of fault kind and target class.
+    /// The total number of runs, shared among the pairs of fault kind and target class (control plane or other).
     pub(crate) total_runs: u64,
     /// The most runs for each combination of fault kind and target class.
     pub(crate) max_runs_per_stratum: u64,
@@ -93,25 +93,25 @@ pub(crate) fn measure_vulnerable_windows(
         ..VulnerableWindows::default()
     };
     let mut sum = Sum::default();
-    none_if_timed_out(measure_vulnerable_windows_into(&mut windows, &mut sum, options, runner))?;
+    none_if_timed_out(sample_and_search_fault_windows(&mut windows, &mut sum, options, runner))?;
     Ok(VulnerableWindows { tally: sum.finish(), ..windows })
 }
 
-fn measure_vulnerable_windows_into(
+fn sample_and_search_fault_windows(
     windows: &mut VulnerableWindows,
     totals: &mut Sum,
     options: &VulnerableWindowOptions<'_>,
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<(), Failed> {
     let singles = options.known_violations.groups.iter().filter(|group| group.key.faults == 1);
-    let strata = singles.map(|group| FaultStratum::of_violation(&group.key)).collect_set();
+    let strata = singles.map(|group| FaultCategory::of_violation(&group.key)).collect_set();
     let runs = (options.total_runs / strata.len().max(1) as u64)
-        .max(MIN_RUNS_PER_FAULT_STRATUM)
+        .max(MIN_RUNS_PER_FAULT_CATEGORY)
         .min(options.max_runs_per_stratum);
     let total = runs * strata.len() as u64;
     for (done, stratum) in (0..).step_by(runs as usize).zip(strata) {
-        let targets = stratum_targets(options.targeted_faults, &stratum);
-        let mut sampled = StratumSample { targets: targets.len() as u64, runs, ..StratumSample::default() };
+        let targets = faults_in_category(options.targeted_faults, &stratum);
+        let mut sampled = FaultCategorySample { targets: targets.len() as u64, runs, ..FaultCategorySample::default() };
         let name = format!("{}/{}", stratum.kind, if stratum.control_plane { "control-plane" } else { "other" });
         let period_ms = windows.injection_period.as_nanos() / 1_000_000;
         let one = |index: &u64| {
@@ -121,9 +121,9 @@ fn measure_vulnerable_windows_into(
             let aimed = targets[draw.below(targets.len() as u64) as usize];
             options.runner.run(index + 1, &[(aimed.when(Trigger::At(at)), at)])
         };
-        for from in (0..runs).step_by(RUNS_PER_BATCH as usize).filter(|_| !targets.is_empty()) {
-            runner.report_progress(progress::VULNERABLE_WINDOWS_STAGE, done + from, total);
-            let indices = (from..runs.min(from + RUNS_PER_BATCH)).collect_vec();
+        for from in (0..runs).step_by(FAULT_RUNS_PER_BATCH as usize).filter(|_| !targets.is_empty()) {
+            runner.report_progress(progress::RISK_WINDOWS_PROGRESS_LABEL, done + from, total);
+            let indices = (from..runs.min(from + FAULT_RUNS_PER_BATCH)).collect_vec();
             let batch = run_vulnerable_window_batch(&format!("{name}/{from}"), runner, |runner| {
                 aggregate_runs(runner.map_parallel(&indices, one))
             })?;
@@ -133,7 +133,7 @@ fn measure_vulnerable_windows_into(
         windows.strata.insert(stratum, sampled);
     }
     let was_hit = |group: &&ViolationGroup| {
-        let sampled = windows.strata.get(&FaultStratum::of_violation(&group.key));
+        let sampled = windows.strata.get(&FaultCategory::of_violation(&group.key));
         group.key.faults != 1 || sampled.is_some_and(|sampled| sampled.violations.group(&group.key).is_some())
     };
     let missed = group_by_failure_mechanism(options.known_violations)
@@ -143,7 +143,7 @@ fn measure_vulnerable_windows_into(
         missed.filter_map(|(_, groups)| groups.first().copied()).take(MAX_FAULT_WINDOW_EDGE_SEARCHES).collect_vec();
     for (number, group) in missed.into_iter().enumerate() {
         let batch = run_vulnerable_window_batch(&format!("search/{number}"), runner, |_| {
-            search_vulnerable_window_edges(options, group)
+            find_harmful_fault_time_bounds(options, group)
         })?;
         totals.add_tally(&batch.tally);
         let [first, last] = batch.violations.group(&group.key).map_or([group.worst.at_ns; 2], |found| found.between_ns);
@@ -166,7 +166,7 @@ fn run_vulnerable_window_batch(
     }
 }
 
-fn stratum_targets(targeted_faults: &[Aimed], stratum: &FaultStratum) -> Vec<Aimed> {
+fn faults_in_category(targeted_faults: &[Aimed], stratum: &FaultCategory) -> Vec<Aimed> {
     let belongs = |targeted_faults: &&Aimed| {
         targeted_faults.kind.entry.name == stratum.kind
             && matches!(targeted_faults.target, Target::Master(_)) == stratum.control_plane
@@ -174,18 +174,19 @@ fn stratum_targets(targeted_faults: &[Aimed], stratum: &FaultStratum) -> Vec<Aim
     targeted_faults.iter().filter(belongs).copied().collect_vec()
 }
 
-/// Moves the fault of the group's worst run earlier and later until the violation disappears.
-fn search_vulnerable_window_edges(
+/// Finds when a fault causes this violation: moves the worst run's fault earlier and later until it stops.
+fn find_harmful_fault_time_bounds(
     options: &VulnerableWindowOptions<'_>,
     group: &ViolationGroup,
 ) -> Result<BatchResult, Failed> {
     let (example, spec, mut sum) = (&group.worst, &options.runner.plan.spec, Sum::default());
     let label = example.faults.iter().flatten().find(|(key, _)| key == "target").map(|(_, it)| it.trim_matches('"'));
     let is_target = |aimed: &Aimed| aimed.target.label(spec) == label.unwrap_or_default();
-    let Some(aimed) =
-        stratum_targets(options.targeted_faults, &FaultStratum::of_violation(&group.key)).into_iter().find(is_target)
+    let Some(aimed) = faults_in_category(options.targeted_faults, &FaultCategory::of_violation(&group.key))
+        .into_iter()
+        .find(is_target)
     else {
-        return Ok(sum.into_batch());
+        return Ok(sum.into_batch_result());
     };
     for direction in [-1, 1] {
         let mut violates = |distance_ms: u64| {
@@ -210,7 +211,7 @@ fn search_vulnerable_window_edges(
             *(if violates(middle)? { &mut inside } else { &mut outside }) = middle;
         }
     }
-    Ok(sum.into_batch())
+    Ok(sum.into_batch_result())
 }
 
 fn time_from_millis(count: u64) -> Time {

@@ -9,7 +9,7 @@ use crate::observe::laws;
 use crate::prove::remedies::{Cause, ScenarioIndex};
 use crate::scenario::Severity;
 use crate::sim::Outcome;
-use crate::sim::evidence::WorkloadEvidence;
+use crate::sim::evidence::ObservedWorkloadProblems;
 use crate::sim::outcome::{LIMIT, Reason, UpgradeResult};
 use crate::strategy::typed_drain;
 use crate::world::ids::AppId;
@@ -43,14 +43,19 @@ pub(crate) struct Problem {
     pub(crate) causes: Vec<Cause>,
     pub(crate) accepted: bool,
     /// The workload's evidence from the run. Empty for a cluster-wide problem.
-    pub(crate) evidence: WorkloadEvidence,
+    pub(crate) evidence: ObservedWorkloadProblems,
     pub(crate) cluster_violation: Option<Reason>,
     /// The runbook command that led to the problem, if the upgrade strategy is a runbook.
     pub(crate) runbook: Option<ResponsibleRunbookLine>,
 }
 
 impl Problem {
-    fn for_workload(app: AppId, severity: Severity, causes: Vec<Cause>, evidence: &WorkloadEvidence) -> Problem {
+    fn for_workload(
+        app: AppId,
+        severity: Severity,
+        causes: Vec<Cause>,
+        evidence: &ObservedWorkloadProblems,
+    ) -> Problem {
         let (subject, evidence) = (ProblemSubject::Workload(app), evidence.clone());
         Problem { subject, severity, causes, accepted: false, evidence, cluster_violation: None, runbook: None }
     }
@@ -60,7 +65,7 @@ impl Problem {
         self.accepted && self.causes == [Cause::StaleDnsConntrack] && self.evidence.symptoms.is_empty()
     }
 
-    pub(crate) fn blocking_workload(&self) -> Option<AppId> {
+    pub(crate) fn workload_blocking_upgrade(&self) -> Option<AppId> {
         self.subject.workload().filter(|_| self.severity == Severity::Blocks)
     }
 }
@@ -121,7 +126,7 @@ fn cluster_problem(index: &ScenarioIndex<'_>, reason: &Reason) -> Problem {
         severity,
         causes: vec![cause],
         accepted: false,
-        evidence: WorkloadEvidence::default(),
+        evidence: ObservedWorkloadProblems::default(),
         cluster_violation: Some(reason.clone()),
         runbook: None,
     }
@@ -138,7 +143,7 @@ fn blocking_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId, pdbs
     }
     if index.has_operator_pdb(app)
         && pdbs_block
-        && let Some(cause) = operators::blocking_cause(index, outcome, app)
+        && let Some(cause) = operators::operator_block_cause(index, outcome, app)
     {
         return Some(cause);
     }
@@ -188,7 +193,7 @@ fn permanent_pdb_block_cause(index: &ScenarioIndex<'_>, app: AppId) -> Option<Ca
 fn traffic_problem(
     index: &ScenarioIndex<'_>,
     app: AppId,
-    evidence: &WorkloadEvidence,
+    evidence: &ObservedWorkloadProblems,
     violates: &dyn Fn(&str) -> bool,
 ) -> Option<Problem> {
     let severity =
@@ -196,7 +201,7 @@ fn traffic_problem(
     let severity = severity.or(evidence.request_failure_severity())?;
     let breaks_quorum = evidence.quorum_loss.is_some() && violates(laws::APP_QUORUM);
     let accepted = index.plan.accepts_finding(app, severity)
-        || !breaks_quorum && evidence.is_harm_accepted(index.plan, app, severity);
+        || !breaks_quorum && evidence.accepts_request_failure(index.plan, app, severity);
     let counts = breaks_quorum
         || evidence.lost_requests > 0 && violates(laws::NO_LOSS)
         || evidence.time_at_risk > Span::ZERO && violates(laws::NO_EXPOSURE)
@@ -221,7 +226,7 @@ fn traffic_problem(
 }
 
 /// Why a workload is still unavailable after the upgrade.
-fn unavailability_cause(index: &ScenarioIndex<'_>, app: AppId, evidence: &WorkloadEvidence) -> Cause {
+fn unavailability_cause(index: &ScenarioIndex<'_>, app: AppId, evidence: &ObservedWorkloadProblems) -> Cause {
     let spec = index.app(app);
     match evidence.pending_reason {
         _ if spec.keeper == Keeper::Nobody => Cause::NotRecreated,
@@ -234,7 +239,7 @@ fn unavailability_cause(index: &ScenarioIndex<'_>, app: AppId, evidence: &Worklo
 fn cause_of_symptom(
     index: &ScenarioIndex<'_>,
     app: AppId,
-    evidence: &WorkloadEvidence,
+    evidence: &ObservedWorkloadProblems,
     symptom: RequestFailureSymptom,
 ) -> Cause {
     let spec = index.app(app);
@@ -288,7 +293,7 @@ fn cause_of_symptom(
     }
 }
 
-fn no_endpoints_cause(index: &ScenarioIndex<'_>, app: AppId, evidence: &WorkloadEvidence) -> Cause {
+fn no_endpoints_cause(index: &ScenarioIndex<'_>, app: AppId, evidence: &ObservedWorkloadProblems) -> Cause {
     let spec = index.app(app);
     let was_deleted =
         evidence.downtime.as_ref().is_some_and(|down| matches!(down.start_event.fact, Fact::PodDeleting { .. }));

@@ -17,7 +17,7 @@ pub(super) use wording::describe_problem;
 use super::remedies::{Cause, ScenarioIndex};
 use crate::base::{Collect, DynSort};
 use crate::scenario::{Scenario, Severity};
-use crate::sim::evidence::WorkloadEvidence;
+use crate::sim::evidence::ObservedWorkloadProblems;
 use crate::sim::findings::Finding;
 use crate::sim::outcome::UpgradeResult;
 use crate::sim::{self, Finished, InternalError, Watch};
@@ -42,8 +42,8 @@ pub(super) fn add_findings(
     problems.extend(accepted_drain_blockers(simulated));
     let mut blockers = unaccepted_drain_blockers(&problems).collect_set();
     report.add_problems(&problems, finished, false);
-    report.add_delayed_queries(finished);
-    let mut safe = report.unharmed_workloads(finished);
+    report.report_delayed_dns_queries(finished);
+    let mut safe = report.workloads_without_problems(finished);
     for _ in 0..MAX_RERUNS_WITHOUT_DRAIN_BLOCKERS {
         if safe.is_some() || unaccepted_drain_blockers(&problems).next().is_none() {
             break;
@@ -52,14 +52,14 @@ pub(super) fn add_findings(
         let again = match sim::run(&unblocked, finished.outcome.seed, Watch { progress: None, ..watch }) {
             Ok(again) => again,
             Err(stopped @ InternalError::Stopped { .. }) => return Err(stopped),
-            // The rerun uses a generated scenario, so its failure must not discard the result of the user's scenario.
+            // If the rerun without drain blockers fails, keep the findings so far: its scenario is not the user's own.
             Err(InternalError::NeverHealthy(_) | InternalError::Broken { .. }) => break,
         };
         problems = diagnose_problems(&ScenarioIndex::new(&unblocked), &again.outcome);
         problems.retain(|problem| !report.subjects.contains(&problem.subject));
         blockers.extend(unaccepted_drain_blockers(&problems));
         report.add_problems(&problems, &again, true);
-        safe = report.unharmed_workloads(&again);
+        safe = report.workloads_without_problems(&again);
     }
     finished.outcome.safe_workloads =
         safe.into_iter().flatten().map(|app| simulated.workload_object_name(app).clone()).collect_vec();
@@ -74,7 +74,7 @@ pub(super) fn finding_sort_key(finding: &Finding) -> impl Ord + use<> {
 }
 
 fn unaccepted_drain_blockers(problems: &[Problem]) -> impl Iterator<Item = AppId> {
-    problems.iter().filter(|problem| !problem.accepted).filter_map(Problem::blocking_workload)
+    problems.iter().filter(|problem| !problem.accepted).filter_map(Problem::workload_blocking_upgrade)
 }
 
 /// The problems for accepted drain blockers. These are removed when the scenario is read, so no run shows them.
@@ -84,7 +84,7 @@ fn accepted_drain_blockers(plan: &Scenario) -> impl Iterator<Item = Problem> {
         severity,
         causes: vec![Cause::ManualEviction],
         accepted: true,
-        evidence: WorkloadEvidence::default(),
+        evidence: ObservedWorkloadProblems::default(),
         cluster_violation: None,
         runbook: None,
     })
@@ -114,7 +114,7 @@ impl FindingCollector<'_> {
 
     /// Reports the DNS queries that were only delayed. They count as time at risk, because an application with a short
     /// timeout fails, but the verdict does not depend on them.
-    fn add_delayed_queries(&mut self, run: &mut Finished) {
+    fn report_delayed_dns_queries(&mut self, run: &mut Finished) {
         let mut problems = Vec::new();
         for (&app, evidence) in run.outcome.workloads.iter().filter(|(_, it)| !it.delayed_queries.total.is_zero()) {
             run.outcome.requests.exposed_s += evidence.delayed_queries.beyond_other_risks.as_secs_f64();
@@ -124,9 +124,9 @@ impl FindingCollector<'_> {
                 severity: Severity::Errors,
                 causes: vec![Cause::StaleDnsConntrack],
                 accepted: true,
-                evidence: WorkloadEvidence {
+                evidence: ObservedWorkloadProblems {
                     time_at_risk: evidence.delayed_queries.total,
-                    ..WorkloadEvidence::default()
+                    ..ObservedWorkloadProblems::default()
                 },
                 cluster_violation: None,
                 runbook: None,
@@ -140,7 +140,7 @@ impl FindingCollector<'_> {
     }
 
     /// The workloads with clients that a run did not harm; `None` if its upgrade did not complete.
-    fn unharmed_workloads(&self, run: &Finished) -> Option<Vec<AppId>> {
+    fn workloads_without_problems(&self, run: &Finished) -> Option<Vec<AppId>> {
         let is_harmed = |app: &AppId| {
             self.subjects.contains(&ProblemSubject::Workload(*app))
                 || run.outcome.workloads.get(app).is_some_and(|evidence| evidence.request_failure_severity().is_some())

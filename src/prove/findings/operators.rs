@@ -7,13 +7,13 @@ use crate::observe::harm::RequestFailureSymptom;
 use crate::prove::remedies::{Cause, ScenarioIndex};
 use crate::scenario::Severity;
 use crate::sim::Outcome;
-use crate::sim::evidence::WorkloadEvidence;
+use crate::sim::evidence::ObservedWorkloadProblems;
 use crate::world::ids::AppId;
 use crate::world::spec::{
-    LastVolumeCopyPolicy, LeaderSwitchover, OperatorPdbPolicy, ReplicatedApp, ServiceSelection, worst_case_time,
+    LastVolumeCopyPolicy, LeaderSwitchover, OperatorPdbPolicy, PodsSelectedByService, ReplicatedApp, worst_case_time,
 };
 
-/// How an operator's PodDisruptionBudgets block a drain, however healthy the application is.
+/// Returns why an operator's PodDisruptionBudgets block a drain even when the application is healthy, if they do.
 pub(in crate::prove) fn permanent_drain_block_cause(
     index: &ScenarioIndex<'_>,
     application: &ReplicatedApp,
@@ -35,7 +35,7 @@ pub(in crate::prove) fn permanent_drain_block_cause(
 }
 
 /// How the operator of a workload blocks an upgrade that has stopped, or would block it at a later node.
-pub(super) fn blocking_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId) -> Option<Cause> {
+pub(super) fn operator_block_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId) -> Option<Cause> {
     let (application, at_stop) = (index.replicated_application(app)?, &outcome.workloads.get(&app)?.at_stop);
     let waiting = || {
         let mut peers = application.workloads().filter_map(|app| outcome.workloads.get(&app));
@@ -77,7 +77,11 @@ pub(in crate::prove) fn quorum_weakness_cause(index: &ScenarioIndex<'_>, applica
 }
 
 /// Why the replicated application whose main workload is `app` lost its quorum, if it did.
-pub(super) fn quorum_loss_cause(index: &ScenarioIndex<'_>, app: AppId, evidence: &WorkloadEvidence) -> Option<Cause> {
+pub(super) fn quorum_loss_cause(
+    index: &ScenarioIndex<'_>,
+    app: AppId,
+    evidence: &ObservedWorkloadProblems,
+) -> Option<Cause> {
     let (application, (state, _)) = (index.replicated_application(app)?, evidence.quorum_loss?);
     let has_one_copy = application.node_storage.is_some() && application.data_copy_count(&index.plan.spec) == 1;
     Some(match quorum_weakness_cause(index, application) {
@@ -95,7 +99,7 @@ pub(super) fn quorum_loss_cause(index: &ScenarioIndex<'_>, app: AppId, evidence:
 pub(super) fn request_failure_cause(
     index: &ScenarioIndex<'_>,
     app: AppId,
-    evidence: &WorkloadEvidence,
+    evidence: &ObservedWorkloadProblems,
     symptom: RequestFailureSymptom,
 ) -> Option<Cause> {
     let application = index.replicated_application(app)?;
@@ -113,8 +117,9 @@ pub(super) fn request_failure_cause(
         RequestFailureSymptom::NoEndpoints
         | RequestFailureSymptom::NoHealthyTargets
         | RequestFailureSymptom::DeletedPodStopped
-        | RequestFailureSymptom::ConnectionsClosed => leader_change
-            .filter(|_| application.service_role() == ServiceSelection::Leader && evidence.downtime.is_none()),
+        | RequestFailureSymptom::ConnectionsClosed => leader_change.filter(|_| {
+            application.pods_service_selects() == PodsSelectedByService::Leader && evidence.downtime.is_none()
+        }),
         RequestFailureSymptom::PodNotListening
         | RequestFailureSymptom::PodFailed
         | RequestFailureSymptom::NodeOrLoadBalancer

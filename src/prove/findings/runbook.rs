@@ -13,7 +13,7 @@ pub(crate) struct ResponsibleRunbookLine {
     pub(crate) line: RunbookLine,
     /// Whether the runbook is what needs fixing, as opposed to a workload that the command only disturbed.
     pub(super) is_cause: bool,
-    /// How to correct the runbook, if that is more specific than the remedy for the problem's cause.
+    /// How to correct the runbook command. `None` if the general fix for the problem's cause is just as specific.
     pub(crate) fix: Option<String>,
 }
 

@@ -19,7 +19,7 @@ pub(super) const PDB_INVARIANT: &str = "budget";
 /// Source: kubernetes `pkg/controller/volume/attachdetach`, `ReconcilerMaxWaitForUnmountDuration`.
 const FORCED_DETACH_TIMEOUT: Span = Span::mins(6);
 
-/// Describes a problem. The finding has a location only in a runbook, and a chain of events only if there is a `trace`.
+/// Builds a problem's finding. It gets a location only from a runbook, and a causal chain only from `trace`.
 pub(crate) fn describe_problem(index: &ScenarioIndex<'_>, problem: &Problem, trace: Option<&Trace>) -> Finding {
     let (plan, evidence, app) = (index.plan, &problem.evidence, problem.subject.workload());
     let (object, subject) = match &problem.subject {
@@ -50,7 +50,7 @@ pub(crate) fn describe_problem(index: &ScenarioIndex<'_>, problem: &Problem, tra
         },
         cause: cause.description().name,
         explanation: cause.description().explanation,
-        details: app.map_or_else(|| subnet_details(index, problem), |app| problem_details(index, app, problem)),
+        details: app.map_or_else(|| describe_subnet_usage(index, problem), |app| problem_details(index, app, problem)),
         fix: blame
             .and_then(|blame| blame.fix.clone())
             .unwrap_or_else(|| index.remedy_for_causes(app, &problem.causes).summary()),
@@ -139,7 +139,7 @@ fn problem_headline(index: &ScenarioIndex<'_>, app: AppId, problem: &Problem) ->
 }
 
 /// How the addresses of the subnet that stopped the upgrade are used.
-fn subnet_details(index: &ScenarioIndex<'_>, problem: &Problem) -> Option<String> {
+fn describe_subnet_usage(index: &ScenarioIndex<'_>, problem: &Problem) -> Option<String> {
     let subnet = index.plan.layout.full_subnet_named_in(&problem.cluster_violation.as_ref()?.message)?;
     let (used, each) = (subnet.addresses_used_at_start(&index.plan.spec), subnet.max_addresses_per_node());
     Some(format!(
@@ -169,13 +169,13 @@ fn problem_details(index: &ScenarioIndex<'_>, app: AppId, problem: &Problem) -> 
             let names = index.pdbs(app).iter().map(|budget| budget.name.as_str()).collect_vec();
             Some(format!("The overlapping ones are {}.", listed(&names)))
         }
-        _ => pending.or_else(|| describe_longest_wait(index, app, downtime_of_outage(problem)?)),
+        _ => pending.or_else(|| describe_longest_startup_wait(index, app, downtime_of_outage(problem)?)),
     }
 }
 
 /// What the pod that ended an outage was waiting for during most of that outage.
-fn describe_longest_wait(index: &ScenarioIndex<'_>, app: AppId, downtime: &WorkloadDowntime) -> Option<String> {
-    let (stage, span) = downtime.slowest_stage().filter(|_| !downtime.had_running_pod())?;
+fn describe_longest_startup_wait(index: &ScenarioIndex<'_>, app: AppId, downtime: &WorkloadDowntime) -> Option<String> {
+    let (stage, span) = downtime.slowest_startup_stage().filter(|_| !downtime.pod_was_only_unready())?;
     let (spec, time) = (index.app(app), length(span.as_secs_f64()));
     let attaches = spec.volume.is_some_and(|volume| !volume.on_node);
     let what = match stage {

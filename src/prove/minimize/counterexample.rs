@@ -75,8 +75,8 @@ pub struct PlansOwn {
     pub message: String,
     /// The causal chain as indented lines, root cause first.
     pub chain: Vec<String>,
-    /// The time at risk that the same faults cause without an upgrade, in seconds. `None` if it was not measured or
-    /// never ends.
+    /// The time at risk of dropping requests that the same faults cause without an upgrade, in seconds. `None` if it
+    /// was not measured or never ends.
     pub ordinary_s: Option<f64>,
 }
 
@@ -112,10 +112,10 @@ pub(in crate::prove) fn build_counterexample(
         invariant: &witness.law,
         scenario_faults,
     };
-    let mut minimizer = Minimizer::new(run, classifier, objective_table(original), stop);
+    let mut minimizer = Minimizer::new(run, classifier, pass_criteria_table(original), stop);
     let mut finished = replay_with_trace(&minimizer, witness, stop, is_out_of_time)?;
     let chain = minimizer.record_original_run(&finished);
-    // A run that does not fail when replayed from a file is left unminimized. This should not happen.
+    // Minimize only if the run still fails when it is replayed from a scenario file, which it always should.
     if chain.is_some() && minimize {
         match minimizer.minimize() {
             Err(Failed::Stopped) if is_out_of_time() => {}
@@ -141,7 +141,7 @@ pub fn with_faults(plan: &Scenario, faults: &[FaultKeys]) -> Table {
     // Drop the list of assumed values, so that a replay simulates exactly these values.
     edit::remove_value_at_path(&mut table, &edit::key_path(&[crate::scenario::assumed::ASSUMED_TABLE_KEY]));
     edit::set_key(&mut table, "name", edit::string_value(&plan.name));
-    edit::set_key(&mut table, "objective", objective_table(plan));
+    edit::set_key(&mut table, "objective", pass_criteria_table(plan));
     let mut all: Vec<Value> = match table.get("fault").map(|value| &value.kind) {
         Some(crate::config::ValueKind::Array(items)) => items.clone(),
         Some(_) | None => Vec::new(),
@@ -154,7 +154,7 @@ pub fn with_faults(plan: &Scenario, faults: &[FaultKeys]) -> Table {
 }
 
 /// A scenario's pass criteria (`[objective]`) as a TOML table.
-fn objective_table(plan: &Scenario) -> Value {
+fn pass_criteria_table(plan: &Scenario) -> Value {
     let objective = &plan.objective;
     let any = || edit::string_value("any");
     let count = |most: Option<u64>| most.map_or_else(any, |most| edit::integer_value(most as i64));

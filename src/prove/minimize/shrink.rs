@@ -20,7 +20,7 @@ use crate::sim::runbook::RunbookLine;
 use crate::sim::{self, Finished, Outcome, Watch};
 
 /// Separates the new value from the old one in the description of a minimization step.
-const NEW_OLD_VALUE_SEPARATOR: &str = " instead of ";
+const NEW_VS_OLD_VALUE_SEPARATOR: &str = " instead of ";
 
 const MAX_MINIMIZATION_RUNS: u64 = 600;
 /// The most simulation events over all minimization runs. This is a few seconds of work, whatever the cluster's size.
@@ -77,7 +77,7 @@ pub(crate) struct Minimizer<'s> {
     causal_chain_ends: Option<[String; 2]>,
     /// The runbook lines of the original run's violation, and of the command that stopped it.
     runbook_lines: [Option<RunbookLine>; 2],
-    /// Compares runs with control runs (same faults, no upgrade).
+    /// Compares a failing run with the same faults without an upgrade, to tell whether the upgrade adds harm.
     classifier: Option<&'s HarmClassifier>,
     fault_free_objective: Value,
     original_holds_without_faults: bool,
@@ -173,8 +173,8 @@ impl<'s> Minimizer<'s> {
         self.target_invariant_violation(&failing_run.outcome).map(|reason| explain::reason(failing_run, reason))
     }
 
-    /// The runbook lines of the violation and of the command that blocked the upgrade. Minimization must not change
-    /// them, as it would by removing a node that the runbook names.
+    /// The runbook lines that the run's violation and its blocked upgrade are attributed to. A minimization step must
+    /// keep both lines the same; removing a node that the runbook names could change them.
     fn blamed_runbook_lines(&self, outcome: &Outcome) -> [Option<RunbookLine>; 2] {
         let upgrade = &outcome.upgrade;
         [
@@ -194,7 +194,7 @@ impl<'s> Minimizer<'s> {
     }
 
     /// Whether the smaller scenario's causal chain starts and ends like that of the original failing run.
-    fn has_same_causes(&mut self, table: &Table) -> Result<bool, Failed> {
+    fn has_same_causal_chain(&mut self, table: &Table) -> Result<bool, Failed> {
         let Ok(plan) = self.parse_scenario(table) else { return Ok(false) };
         let watch = Watch { trace: true, stop: Some(self.stop), ..Watch::default() };
         let finished = catch_run_failure(self.seed, Vec::new, || sim::run(&plan, self.seed, watch))?;
@@ -209,12 +209,12 @@ impl<'s> Minimizer<'s> {
             edit::remove_value_at_path(&mut calm, fault);
         }
         edit::set_key(&mut calm, "objective", self.fault_free_objective.clone());
-        Ok(self.simulate(&calm)?.is_some_and(|outcome| outcome.verdict == Verdict::Holds))
+        Ok(self.simulate_smaller(&calm)?.is_some_and(|outcome| outcome.verdict == Verdict::Holds))
     }
 
-    /// Whether the run still refutes the plan when it is compared with the same faults in the smaller cluster without
-    /// an upgrade.
-    fn exceeds_control_runs(&self, table: &Table, outcome: &Outcome) -> Result<bool, Failed> {
+    /// Whether the smaller scenario's run still violates the invariant after discounting the harm that the same faults
+    /// do without an upgrade.
+    fn is_worse_than_faults_alone(&self, table: &Table, outcome: &Outcome) -> Result<bool, Failed> {
         let (Some(classifier), Ok(plan)) = (self.classifier, self.parse_scenario(table)) else { return Ok(true) };
         let injected = |index: usize| {
             let injection = outcome.impact.fault_injections.iter().find(|(fault, _)| fault.index() == index);
@@ -238,7 +238,7 @@ impl<'s> Minimizer<'s> {
     }
 
     /// Simulates a smaller scenario. `None` if it is invalid, never becomes healthy or hits a simulator error.
-    fn simulate(&mut self, table: &Table) -> Result<Option<Outcome>, Failed> {
+    fn simulate_smaller(&mut self, table: &Table) -> Result<Option<Outcome>, Failed> {
         if self.stop.load(Ordering::Relaxed) {
             return Err(Failed::Stopped);
         }
@@ -261,7 +261,7 @@ impl<'s> Minimizer<'s> {
 
     /// The smaller scenario's outcome, if it violates the original invariant with the same main cause of lost requests.
     fn failing_outcome(&mut self, table: &Table) -> Result<Option<Outcome>, Failed> {
-        let outcome = self.simulate(table)?;
+        let outcome = self.simulate_smaller(table)?;
         let outcome = outcome.filter(|outcome| self.blamed_runbook_lines(outcome) == self.runbook_lines);
         Ok(outcome.filter(|outcome| self.violates_target_invariant(outcome) && self.has_same_loss_cause(outcome)))
     }
@@ -272,7 +272,7 @@ impl<'s> Minimizer<'s> {
         for fault in &faults[self.scenario_fault_count.min(faults.len())..] {
             let mut without = table.clone();
             edit::remove_value_at_path(&mut without, fault);
-            let outcome = self.simulate(&without)?;
+            let outcome = self.simulate_smaller(&without)?;
             if outcome.is_none_or(|outcome| self.violates_target_invariant(&outcome)) {
                 return Ok(false);
             }
@@ -290,8 +290,8 @@ impl<'s> Minimizer<'s> {
             && (!self.original_holds_without_faults
                 || self.injected_fault_count() == 0
                 || self.holds_without_faults(&table)?)
-            && self.exceeds_control_runs(&table, &outcome)?
-            && self.has_same_causes(&table)?;
+            && self.is_worse_than_faults_alone(&table, &outcome)?
+            && self.has_same_causal_chain(&table)?;
         if !is_same {
             return Ok(false);
         }
@@ -305,9 +305,9 @@ impl<'s> Minimizer<'s> {
     fn merge_last_simplification(&mut self, key: &str) {
         let Some((last, before)) = self.applied_steps.split_last() else { return };
         let Some(place) = before.iter().position(|what| what.starts_with(key)) else { return };
-        let first = before[place].split(NEW_OLD_VALUE_SEPARATOR).last().unwrap_or_default();
-        let size = last.split(NEW_OLD_VALUE_SEPARATOR).next().unwrap_or_default();
-        self.applied_steps[place] = format!("{size}{NEW_OLD_VALUE_SEPARATOR}{first}");
+        let first = before[place].split(NEW_VS_OLD_VALUE_SEPARATOR).last().unwrap_or_default();
+        let size = last.split(NEW_VS_OLD_VALUE_SEPARATOR).next().unwrap_or_default();
+        self.applied_steps[place] = format!("{size}{NEW_VS_OLD_VALUE_SEPARATOR}{first}");
         self.applied_steps.pop();
         self.merged_step_count += 1;
     }
@@ -325,7 +325,7 @@ impl<'s> Minimizer<'s> {
         loop {
             let before = self.applied_steps.len() + self.merged_step_count;
             self.shrink_cluster()?;
-            self.shrink_load()?;
+            self.shrink_request_load()?;
             if self.applied_steps.len() + self.merged_step_count == before || self.is_run_budget_spent() {
                 break;
             }
@@ -342,7 +342,7 @@ impl<'s> Minimizer<'s> {
             // unnecessary faults may remain.
             if let Some(outcome) = self.failing_outcome(&table)?
                 && (self.injected_fault_count() > 1 || !self.original_holds_without_faults)
-                && self.exceeds_control_runs(&table, &outcome)?
+                && self.is_worse_than_faults_alone(&table, &outcome)?
             {
                 self.table = table;
                 self.applied_steps.push("removed an unnecessary fault".to_owned());
@@ -361,7 +361,7 @@ impl<'s> Minimizer<'s> {
     fn simplify_faults(&mut self) -> Result<(), Failed> {
         for fault in self.injected_fault_paths() {
             let Some(kind) = self.string_setting_at(&fault, "kind") else { continue };
-            // Custom fault kinds have no known simpler kind.
+            // Skip custom fault kinds, because no simpler kind is known that could replace them.
             if !CATALOG.iter().any(|known| known.entry.name == kind) {
                 continue;
             }
@@ -424,7 +424,7 @@ impl<'s> Minimizer<'s> {
         Ok(())
     }
 
-    fn shrink_load(&mut self) -> Result<(), Failed> {
+    fn shrink_request_load(&mut self) -> Result<(), Failed> {
         for app in edit::child_paths(&self.table, &key_path(&["app"])) {
             let groups = [app, key_path(&["traffic"])].concat();
             for path in edit::child_paths(&self.table, &groups).into_iter().rev() {
@@ -462,7 +462,7 @@ impl<'s> Minimizer<'s> {
                 value.kind = ValueKind::Integer(size);
             }
             let key = format!("{} = ", edit::format_path(path));
-            if self.adopt_if_still_failing(table, format!("{key}{size}{NEW_OLD_VALUE_SEPARATOR}{now}"))? {
+            if self.adopt_if_still_failing(table, format!("{key}{size}{NEW_VS_OLD_VALUE_SEPARATOR}{now}"))? {
                 self.merge_last_simplification(&key);
                 break;
             }
@@ -562,8 +562,8 @@ at = "workers-1:gate"
         assert!(minimizer.record_original_run(&found).is_some());
         let mut calm = table.clone();
         edit::remove_value_at_path(&mut calm, &key_path(&["fault"]));
-        let with = minimizer.simulate(&table).expect("it runs").and_then(|outcome| main_loss_cause(&outcome));
-        let without = minimizer.simulate(&calm).expect("it runs").and_then(|outcome| main_loss_cause(&outcome));
+        let with = minimizer.simulate_smaller(&table).expect("it runs").and_then(|outcome| main_loss_cause(&outcome));
+        let without = minimizer.simulate_smaller(&calm).expect("it runs").and_then(|outcome| main_loss_cause(&outcome));
         assert!(without.is_some() && with != without, "with {with:?}, without {without:?}");
         assert!(!minimizer.needs_every_fault(&table).expect("it runs"));
     }

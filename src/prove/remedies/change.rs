@@ -3,7 +3,7 @@
 /// A scenario key that a remedy may change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct TunableSetting {
-    /// The key within its table.
+    /// The name of the scenario key, without the path of its TOML table.
     pub(crate) key: &'static str,
     pub(crate) effect: &'static str,
     pub(crate) cost: &'static str,
@@ -13,17 +13,17 @@ pub(crate) struct TunableSetting {
 
 /// A new value for a scenario key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Change {
-    /// The table, such as `app.web` or `strategy`.
+pub(crate) struct SettingChange {
+    /// The path of the scenario's TOML table that holds the changed key, such as `app.web` or `strategy`.
     pub(crate) table: String,
     pub(crate) setting: TunableSetting,
-    /// The value as TOML.
+    /// The new value of the scenario key, as TOML.
     pub(crate) value: String,
     /// The change as a noun phrase: `a 10 s preStop sleep`.
     pub(crate) summary: String,
 }
 
-impl Change {
+impl SettingChange {
     /// The full path of the changed scenario key, as `--set` takes it.
     pub(crate) fn path(&self) -> String {
         format!("{}.{}", self.table, self.setting.key)
@@ -36,8 +36,8 @@ impl Change {
 }
 
 impl TunableSetting {
-    pub(crate) fn change_to(self, table: &str, value: impl ToString, summary: impl Into<String>) -> Change {
-        Change { table: table.to_owned(), setting: self, value: value.to_string(), summary: summary.into() }
+    pub(crate) fn change_to(self, table: &str, value: impl ToString, summary: impl Into<String>) -> SettingChange {
+        SettingChange { table: table.to_owned(), setting: self, value: value.to_string(), summary: summary.into() }
     }
 }
 
@@ -187,7 +187,7 @@ pub(crate) const OPERATOR_PDB_SETTING: TunableSetting = TunableSetting {
     cost: "the application is down until that pod runs again",
     manifest_field: "",
 };
-pub(crate) const LAST_COPY_POLICY_SETTING: TunableSetting = TunableSetting {
+pub(crate) const LAST_VOLUME_COPY_POLICY_SETTING: TunableSetting = TunableSetting {
     key: "operator.last_copy",
     effect: "copies a volume to another node before its last copy is drained",
     cost: "drains wait for the copy, which needs a node with free space",
@@ -199,7 +199,7 @@ pub(crate) const EVICTION_RESPONSE_SETTING: TunableSetting = TunableSetting {
     cost: "the operator no longer checks that a pod can be spared",
     manifest_field: "",
 };
-pub(crate) const NODE_COUNT: TunableSetting = TunableSetting {
+pub(crate) const NODE_COUNT_SETTING: TunableSetting = TunableSetting {
     key: "count",
     effect: "gives added and replacement pods a node to run on",
     cost: "more nodes to run",

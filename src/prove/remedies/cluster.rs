@@ -1,6 +1,6 @@
 //! Suggested changes to the upgrade strategy, the node pools and the control plane.
 
-use super::change::{self, Change, TunableSetting};
+use super::change::{self, SettingChange, TunableSetting};
 use super::{Cause, Remedy, ScenarioIndex};
 use crate::base::{Collect, IntOrPercent, Span};
 use crate::config::Kind;
@@ -27,7 +27,7 @@ pub(super) enum StrategyGoal {
     IgnoreDaemonSets,
 }
 
-/// The value to suggest for a strategy setting, which also determines which current values need changing.
+/// How to change a strategy setting in a suggested fix, such as lowering it to 1.
 #[derive(Clone, Copy)]
 enum SuggestedValue {
     Flag(bool),
@@ -98,7 +98,7 @@ impl StrategyGoal {
 }
 
 impl ScenarioIndex<'_> {
-    pub(super) fn cluster_remedy(&self, cause: Cause) -> Remedy {
+    pub(super) fn cluster_wide_remedy(&self, cause: Cause) -> Remedy {
         let plane = &self.plan.spec.control_plane;
         let three = (plane.replicas < CONTROL_PLANE_NODES_MIN && !plane.managed).then(|| {
             change::CONTROL_PLANE_NODES_SETTING.change_to("cluster", CONTROL_PLANE_NODES_MIN, "3 control-plane nodes")
@@ -106,7 +106,7 @@ impl ScenarioIndex<'_> {
         let control_plane = |manual: &str| {
             Remedy::manual(manual)
                 .with_standard_changes(three.clone())
-                .with_standard_changes(self.strategy_changes(StrategyGoal::OneControlPlaneNodeAtATime))
+                .with_standard_changes(self.strategy_changes_toward(StrategyGoal::OneControlPlaneNodeAtATime))
         };
         match cause {
             Cause::QuorumLost => control_plane(
@@ -122,15 +122,15 @@ impl ScenarioIndex<'_> {
             ),
             Cause::SubnetFull => self.full_subnet_remedy(),
             Cause::UpgradeStopped => Remedy::manual("resolve the error above, then run the upgrade again")
-                .with_each_as_alternative(self.strategy_changes(StrategyGoal::IgnoreDaemonSets)),
+                .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::IgnoreDaemonSets)),
             other => Remedy::manual(super::manual_fix(other)),
         }
     }
 
     /// The suggested strategy settings for `purpose` that the strategy offers and the scenario does not have yet.
-    pub(super) fn strategy_changes(&self, purpose: StrategyGoal) -> Vec<Change> {
+    pub(super) fn strategy_changes_toward(&self, purpose: StrategyGoal) -> Vec<SettingChange> {
         let change = |(_, key, target): &(StrategyGoal, &'static str, SuggestedValue)| {
-            let value = self.suggested_value(key, *target)?;
+            let value = self.new_strategy_value_toml(key, *target)?;
             let summary = format!("strategy.{key} = {value}");
             Some(purpose.describe_setting(key).change_to("strategy", value, summary))
         };
@@ -138,12 +138,12 @@ impl ScenarioIndex<'_> {
     }
 
     /// Whether the strategy has the setting `key`, and it amounts to more than one node.
-    pub(super) fn is_setting_above_one_node(&self, key: &str) -> bool {
-        self.suggested_value(key, SuggestedValue::LowerToOne).is_some()
+    pub(super) fn is_strategy_value_above_one_node(&self, key: &str) -> bool {
+        self.new_strategy_value_toml(key, SuggestedValue::LowerToOne).is_some()
     }
 
-    /// The suggested value as TOML, if the strategy has this setting and does not meet the target yet.
-    fn suggested_value(&self, key: &str, suggestion: SuggestedValue) -> Option<String> {
+    /// The value to suggest for the strategy setting `key`, as TOML. `None` if it is absent or needs no change.
+    fn new_strategy_value_toml(&self, key: &str, suggestion: SuggestedValue) -> Option<String> {
         let values = &self.plan.strategy.values;
         let kind = values.entry().settings.iter().find(|setting| setting.key == key)?.kind;
         let count = || match kind {
@@ -167,8 +167,8 @@ impl ScenarioIndex<'_> {
         }
     }
 
-    /// More nodes in the first pool where the workload may run: enough for all pods during a drain, and at least one.
-    pub(crate) fn more_nodes_change(&self, app: Option<AppId>) -> Option<Change> {
+    /// Adds at least one node to the first pool that allows the workload, enough to fit all pods during a drain.
+    pub(crate) fn grow_node_pool_change(&self, app: Option<AppId>) -> Option<SettingChange> {
         let spec = &self.plan.spec;
         let allows = |pool| app.is_none_or(|app| self.plan.layout.node_group_allows_workload(spec, app, Some(pool)));
         let (_, pool) = spec.pools.entries().find(|(id, pool)| (pool.runs_apps || app.is_some()) && allows(*id))?;
@@ -184,6 +184,6 @@ impl ScenarioIndex<'_> {
         let pods = shortfall(&|_| 1, &|pool| pool.max_pods);
         let count = u64::from(pool.count) + cpu.max(memory).max(pods) + 1;
         let summary = format!("{count} nodes in node pool {}", pool.name);
-        Some(change::NODE_COUNT.change_to(&format!("node_pool.{}", pool.name), count, summary))
+        Some(change::NODE_COUNT_SETTING.change_to(&format!("node_pool.{}", pool.name), count, summary))
     }
 }

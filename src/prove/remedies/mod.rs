@@ -14,7 +14,7 @@ mod tolerance;
 mod workload;
 
 pub(super) use cause::Cause;
-pub(super) use change::Change;
+pub(super) use change::SettingChange;
 pub(super) use scenario_index::ScenarioIndex;
 
 use crate::base::Collect;
@@ -27,15 +27,15 @@ use cluster::StrategyGoal;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Remedy {
     /// The changes that are standard practice, and so are worth applying even where one simulation does not need them.
-    pub(super) best_practices: Vec<Change>,
+    pub(super) best_practices: Vec<SettingChange>,
     /// Alternative sets of scenario changes to try, in order, if the problem remains. One is kept only if it helps.
-    pub(super) alternatives: Vec<Vec<Change>>,
-    /// What to do if no change applies, or why nothing can be done. Whole sentences, starting in lower case.
+    pub(super) alternatives: Vec<Vec<SettingChange>>,
+    /// Advice for the user if no scenario change fixes the problem. Whole sentences, starting in lower case.
     pub(super) manual_steps: String,
 }
 
 impl Remedy {
-    fn with_standard_changes(mut self, changes: impl IntoIterator<Item = Change>) -> Remedy {
+    fn with_standard_changes(mut self, changes: impl IntoIterator<Item = SettingChange>) -> Remedy {
         for change in changes {
             if !self.best_practices.iter().any(|known| known.setting == change.setting && known.table == change.table) {
                 self.best_practices.push(change);
@@ -45,14 +45,14 @@ impl Remedy {
     }
 
     /// Adds one alternative fix to try, which consists of all these changes.
-    fn with_alternative(mut self, changes: impl IntoIterator<Item = Change>) -> Remedy {
+    fn with_alternative(mut self, changes: impl IntoIterator<Item = SettingChange>) -> Remedy {
         let changes = changes.into_iter().collect_vec();
         self.alternatives.extend(Some(changes).filter(|changes| !changes.is_empty()));
         self
     }
 
     /// Adds each change as a separate alternative fix to try.
-    fn with_each_as_alternative(self, changes: impl IntoIterator<Item = Change>) -> Remedy {
+    fn with_each_as_alternative(self, changes: impl IntoIterator<Item = SettingChange>) -> Remedy {
         changes.into_iter().fold(self, |remedy, change| remedy.with_alternative([change]))
     }
 
@@ -68,7 +68,7 @@ impl Remedy {
 }
 
 /// Lists the suggested changes as a phrase for use in a sentence.
-pub(super) fn summarize_changes<'c>(changes: impl IntoIterator<Item = &'c Change>) -> String {
+pub(super) fn summarize_changes<'c>(changes: impl IntoIterator<Item = &'c SettingChange>) -> String {
     let summaries = changes.into_iter().map(|change| change.summary.as_str());
     listed(&summaries.filter(|summary| !summary.is_empty()).collect_vec())
 }
@@ -89,12 +89,12 @@ impl ScenarioIndex<'_> {
     fn remedy_for_cause(&self, app: Option<AppId>, cause: Cause) -> Remedy {
         match app {
             Some(app) => self.restrict_to_operator_fields(app, self.workload_remedy(app, cause)),
-            None => self.cluster_remedy(cause),
+            None => self.cluster_wide_remedy(cause),
         }
     }
 
     fn workload_remedy(&self, app: AppId, cause: Cause) -> Remedy {
-        let protect = |text: &str| Remedy::manual(text).with_standard_changes(self.missing_protections(app));
+        let protect = |text: &str| Remedy::manual(text).with_standard_changes(self.missing_safeguard_changes(app));
         match cause {
             Cause::SingleReplica | Cause::PdbAllowsNoEviction if self.is_inherent_in_workload_design(app, cause) => {
                 self.cannot_scale_remedy(app, cause)
@@ -102,11 +102,11 @@ impl ScenarioIndex<'_> {
             Cause::SingleReplica => protect("run two replicas on different nodes, with a PodDisruptionBudget"),
             Cause::PdbAllowsNoEviction => self.blocking_pdb_remedy(app),
             Cause::NoPdb | Cause::WebhookDown => self.keep_one_pod_ready_remedy(app, cause),
-            Cause::AllPodsOnOneNode => self.same_node_remedy(app),
+            Cause::AllPodsOnOneNode => self.colocated_pods_remedy(app),
             Cause::PdbAwaitsPending | Cause::Unschedulable => self.capacity_remedy(app),
             Cause::DrainTimeout => self.drain_timeout_remedy(app),
             Cause::EmptyDir => Remedy::manual("pass --delete-emptydir-data to `kubectl drain` if the data may be lost")
-                .with_standard_changes(self.strategy_changes(StrategyGoal::EmptyDir)),
+                .with_standard_changes(self.strategy_changes_toward(StrategyGoal::EmptyDir)),
             Cause::PdbBypassed => self.bypassed_pdb_remedy(app),
             Cause::NotEvicted => self.undrained_node_remedy(),
             Cause::NoPreStop | Cause::ShortPreStop | Cause::PreStopUsesUpGracePeriod | Cause::SidecarStopsFirst => {
@@ -120,7 +120,7 @@ impl ScenarioIndex<'_> {
             Cause::NoLoadBalancerTargets => self.no_targets_remedy(app),
             Cause::Overload => protect("run more replicas, or drain fewer nodes at a time")
                 .with_alternative(self.one_more_replica_changes(app))
-                .with_each_as_alternative(self.strategy_changes(StrategyGoal::OneWorkerAtATime)),
+                .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime)),
             Cause::ShortLameduck => self.short_lameduck_remedy(app),
             Cause::StaleDnsConntrack => self.stale_conntrack_remedy(app),
             Cause::CachedAddresses => self.cached_addresses_remedy(app),
@@ -164,30 +164,33 @@ impl ScenarioIndex<'_> {
 
     /// The remedy for a workload whose pods find no node.
     fn capacity_remedy(&self, app: AppId) -> Remedy {
-        let changes = self.strategy_changes(StrategyGoal::Surge).into_iter().chain(self.more_nodes_change(Some(app)));
+        let changes =
+            self.strategy_changes_toward(StrategyGoal::Surge).into_iter().chain(self.grow_node_pool_change(Some(app)));
         Remedy::manual("add node capacity or quota, or relax the pods' scheduling constraints")
             .with_each_as_alternative(changes)
     }
 
-    fn same_node_remedy(&self, app: AppId) -> Remedy {
+    fn colocated_pods_remedy(&self, app: AppId) -> Remedy {
         Remedy::manual("remove the pod affinity, and spread the pods across nodes")
             .with_standard_changes(self.node_spread_change(app))
-            .with_standard_changes(self.missing_protections(app))
+            .with_standard_changes(self.missing_safeguard_changes(app))
     }
 
     fn drain_timeout_remedy(&self, app: AppId) -> Remedy {
         Remedy::manual("spread the pods across nodes, or allow more evictions at a time")
-            .with_each_as_alternative(self.strategy_changes(StrategyGoal::LongerDrainTimeout))
+            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::LongerDrainTimeout))
             .with_alternative(self.node_spread_change(app))
     }
 
     /// The remedy for pods that are deleted despite their PodDisruptionBudget.
     fn bypassed_pdb_remedy(&self, app: AppId) -> Remedy {
         Remedy::manual("drain nodes through the Eviction API, and give replacement pods time and capacity")
-            .with_each_as_alternative(self.strategy_changes(StrategyGoal::UseEvictionApi))
-            .with_each_as_alternative(self.strategy_changes(StrategyGoal::LongerDrainTimeout))
+            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::UseEvictionApi))
+            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::LongerDrainTimeout))
             .with_each_as_alternative(
-                self.strategy_changes(StrategyGoal::Surge).into_iter().chain(self.more_nodes_change(Some(app))),
+                self.strategy_changes_toward(StrategyGoal::Surge)
+                    .into_iter()
+                    .chain(self.grow_node_pool_change(Some(app))),
             )
     }
 
@@ -195,22 +198,22 @@ impl ScenarioIndex<'_> {
         Remedy::manual(
             "use a strategy that drains each node before it stops. Only client retries can hide a sudden failure",
         )
-        .with_each_as_alternative(self.strategy_changes(StrategyGoal::UseEvictionApi))
-        .with_each_as_alternative(self.strategy_changes(StrategyGoal::LongerDrainTimeout))
+        .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::UseEvictionApi))
+        .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::LongerDrainTimeout))
     }
 
     /// The remedy for a workload whose pods are all evicted at the same time.
     fn keep_one_pod_ready_remedy(&self, app: AppId, cause: Cause) -> Remedy {
-        // Without a scale subresource, only an integer minAvailable works.
+        // Suggest an integer minAvailable, the only kind of PDB that works for pods without a scale subresource.
         if cause == Cause::NoPdb && self.app(app).keeper != Keeper::Controller {
             let least = self.app(app).replicas.saturating_sub(1);
             return Remedy::manual(format!("add a PodDisruptionBudget with minAvailable: {least}"));
         }
         Remedy::manual("keep a pod Ready with two or more replicas and a PodDisruptionBudget")
-            .with_standard_changes(self.missing_protections(app))
+            .with_standard_changes(self.missing_safeguard_changes(app))
             .with_standard_changes(self.replicas_and_pdb_changes(app))
             .with_each_as_alternative(self.shared_pdb_limit_changes(app))
-            .with_each_as_alternative(self.strategy_changes(StrategyGoal::OneWorkerAtATime))
+            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime))
     }
 }
 

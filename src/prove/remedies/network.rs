@@ -1,6 +1,6 @@
 //! Causes and changes that concern cluster DNS, cached pod addresses and announced Service addresses.
 
-use super::change::{self, Change};
+use super::change::{self, SettingChange};
 use super::cluster::StrategyGoal;
 use super::workload::{PRE_STOP_SLEEP_MARGIN_S, format_seconds_with_a_or_an, seconds_rounded_up};
 use super::{Cause, Remedy, ScenarioIndex};
@@ -15,7 +15,7 @@ const LAMEDUCK_MIN_S: u64 = 5;
 /// The readiness probe period to suggest for a DNS server. With a failure threshold of 1, it leaves 3 s of the shortest
 /// lameduck period for the endpoint update. An estimate.
 const DNS_PROBE_PERIOD: Span = Span::secs(2);
-/// The longest address cache interval that a preStop sleep should bridge. An estimate.
+/// The longest client DNS cache interval for which a preStop sleep is suggested to outlast it. An estimate.
 const MAX_ADDRESS_CACHE_TTL_FOR_PRE_STOP: Span = Span::mins(2);
 
 impl ScenarioIndex<'_> {
@@ -44,7 +44,7 @@ impl ScenarioIndex<'_> {
     }
 
     /// The longest time for which a client keeps the addresses of the workload's pods.
-    pub(crate) fn address_cache_interval(&self, app: AppId) -> Option<Span> {
+    pub(crate) fn client_dns_cache_interval(&self, app: AppId) -> Option<Span> {
         self.address_caches.get(&app).copied()
     }
 
@@ -72,7 +72,7 @@ impl ScenarioIndex<'_> {
     }
 
     /// A lameduck period of at least `seconds`, with the grace period that it needs.
-    pub(super) fn lameduck_changes(&self, app: AppId, seconds: u64) -> Vec<Change> {
+    pub(super) fn lameduck_changes(&self, app: AppId, seconds: u64) -> Vec<SettingChange> {
         let seconds = seconds.max(LAMEDUCK_MIN_S);
         if self.plan.layout.network.lameduck_duration(app) >= Span::secs(seconds) {
             return Vec::new();
@@ -94,7 +94,7 @@ impl ScenarioIndex<'_> {
     pub(super) fn short_lameduck_remedy(&self, app: AppId) -> Remedy {
         let doubled = seconds_rounded_up(self.plan.layout.network.lameduck_duration(app)) * 2;
         Remedy::manual("keep terminating DNS pods answering until kube-proxy stops routing to them")
-            .with_standard_changes(self.missing_protections(app))
+            .with_standard_changes(self.missing_safeguard_changes(app))
             .with_standard_changes(self.lameduck_changes(app, LAMEDUCK_MIN_S))
             .with_alternative(self.lameduck_changes(app, doubled))
     }
@@ -127,19 +127,19 @@ impl ScenarioIndex<'_> {
     /// interval after it has left DNS outlasts every cached copy of its address.
     pub(super) fn cached_addresses_remedy(&self, app: AppId) -> Remedy {
         let interval =
-            self.address_cache_interval(app).filter(|interval| *interval <= MAX_ADDRESS_CACHE_TTL_FOR_PRE_STOP);
+            self.client_dns_cache_interval(app).filter(|interval| *interval <= MAX_ADDRESS_CACHE_TTL_FOR_PRE_STOP);
         let sleep =
             interval.map(|interval| (seconds_rounded_up(interval) + PRE_STOP_SLEEP_MARGIN_S).next_multiple_of(5));
         Remedy::manual("make clients look up the pods more often, or call them through a Service with a cluster IP")
             .with_standard_changes(sleep.into_iter().flat_map(|seconds| self.pre_stop_changes(app, seconds)))
-            .with_standard_changes(self.missing_protections(app))
+            .with_standard_changes(self.missing_safeguard_changes(app))
     }
 
-    /// The remedy for a Service whose virtual IP is announced depending on where its pods run.
+    /// The remedy for a Service with externalTrafficPolicy Local whose virtual IP is announced based on pod placement.
     pub(super) fn vip_with_local_policy_remedy(&self, app: AppId) -> Remedy {
         Remedy::manual("set externalTrafficPolicy: Cluster, or run the pods as a DaemonSet")
             .with_standard_changes(self.cluster_traffic_policy_change(app))
-            .with_standard_changes(self.missing_protections(app))
+            .with_standard_changes(self.missing_safeguard_changes(app))
     }
 
     /// The remedy for a Service's virtual IP that returns to a restarted node before that node has a pod network.
@@ -158,7 +158,7 @@ impl ScenarioIndex<'_> {
         let honors_label = self.vip_announcement(app).is_some_and(|announcement| announcement.honors_exclude_label);
         Remedy::manual(format!("announce the address from several nodes with BGP or a load balancer, or {accept}"))
             .with_each_as_alternative(
-                self.strategy_changes(StrategyGoal::PostDrainDelay).into_iter().filter(|_| honors_label),
+                self.strategy_changes_toward(StrategyGoal::PostDrainDelay).into_iter().filter(|_| honors_label),
             )
     }
 }

@@ -1,17 +1,17 @@
 //! Remedies for replicated applications, and the restriction of all remedies to what an operator lets users change.
 
-use super::change::{self, Change, TunableSetting};
+use super::change::{self, SettingChange, TunableSetting};
 use super::cluster::StrategyGoal;
 use super::{Cause, Remedy, ScenarioIndex};
 use crate::base::{Collect, Span};
 use crate::world::ids::AppId;
 use crate::world::spec::{
-    CustomResource, EvictionHookResponse, LastVolumeCopyPolicy, OperatorPdbPolicy, ReplicatedApp, ServiceSelection,
-    worst_case_time,
+    CustomResource, EvictionHookResponse, LastVolumeCopyPolicy, OperatorPdbPolicy, PodsSelectedByService,
+    ReplicatedApp, worst_case_time,
 };
 
-/// The factor between a suggested delay and the simulated catch-up or leader change time, neither of which is known
-/// exactly. An estimate.
+/// A suggested delay is this many times a replicated application's simulated catch-up or leader change time, because
+/// the real time is not known exactly. An estimate.
 const SUGGESTED_DELAY_SAFETY_FACTOR: u64 = 2;
 /// The shortest delay to suggest in a fix, in seconds. An estimate that covers start-up and endpoint updates.
 const MIN_SUGGESTED_DELAY_S: u64 = 30;
@@ -28,7 +28,7 @@ fn delay_secs_safely_exceeding(time: Span) -> u64 {
 impl<'p> ScenarioIndex<'p> {
     /// The replicated application that a workload belongs to.
     pub(crate) fn replicated_application(&self, app: AppId) -> Option<&'p ReplicatedApp> {
-        self.plan.layout.operators.application_of(app)
+        self.plan.layout.operators.replicated_app_of(app)
     }
 
     /// The custom resource that configures a workload, if an operator manages it.
@@ -51,13 +51,14 @@ impl<'p> ScenarioIndex<'p> {
 
     /// Whether the way a pod stops makes no difference to clients, because they retry or use only the leader.
     pub(crate) fn is_pod_shutdown_irrelevant_to_clients(&self, app: AppId) -> bool {
-        self.replicated_application(app)
-            .is_some_and(|it| !it.client_retry_period.is_zero() || it.service_role() == ServiceSelection::Leader)
+        self.replicated_application(app).is_some_and(|it| {
+            !it.client_retry_period.is_zero() || it.pods_service_selects() == PodsSelectedByService::Leader
+        })
     }
 
     /// The remedy for a cause that concerns a replicated application or its operator.
     pub(super) fn operator_remedy(&self, app: AppId, cause: Cause) -> Remedy {
-        let patience = || self.strategy_changes(StrategyGoal::LongerDrainTimeout);
+        let patience = || self.strategy_changes_toward(StrategyGoal::LongerDrainTimeout);
         let Some(application) = self.replicated_application(app).filter(|_| cause != Cause::EvictionDenied) else {
             return self.denied_eviction_remedy(app);
         };
@@ -89,7 +90,7 @@ impl<'p> ScenarioIndex<'p> {
         } else {
             Remedy::manual("give drains time to wait for the operator, and restore any member that is out of sync")
                 .with_each_as_alternative(patience())
-                .with_each_as_alternative(self.strategy_changes(StrategyGoal::OneWorkerAtATime))
+                .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime))
         }
     }
 
@@ -103,7 +104,7 @@ impl<'p> ScenarioIndex<'p> {
         );
         let moves = self.workload_change(
             app,
-            change::LAST_COPY_POLICY_SETTING,
+            change::LAST_VOLUME_COPY_POLICY_SETTING,
             "\"move\"",
             "moving only the last copy off a node",
         );
@@ -112,13 +113,14 @@ impl<'p> ScenarioIndex<'p> {
             .with_alternative(
                 (application.pdb != OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::Move)).then_some(moves),
             )
-            .with_each_as_alternative(self.strategy_changes(StrategyGoal::OneWorkerAtATime))
+            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime))
     }
 
     fn small_quorum_remedy(&self, application: &ReplicatedApp) -> Remedy {
         let spec = &self.plan.spec;
         let copies = (application.min_in_sync + 1).max(MIN_REPLICATED_APP_MEMBERS);
-        let lacks_copies = application.tolerated_copy_failures(spec) == Some(0) || application.node_storage.is_some();
+        let lacks_copies =
+            application.max_out_of_sync_data_copies(spec) == Some(0) || application.node_storage.is_some();
         let more_copies = (lacks_copies && application.replication_factor.is_some_and(|old| old < copies)).then(|| {
             self.workload_change(
                 application.app,
@@ -149,19 +151,21 @@ impl<'p> ScenarioIndex<'p> {
         let app = application.app;
         let allows_several = self.pdbs(app).iter().all(|pdb| self.plan.spec.evictions_allowed(pdb) > 1);
         let own = match *self.pdbs(app) {
-            [] if application.workloads().count() == 1 => Some(self.own_pdb_change(app, None, "a PodDisruptionBudget")),
+            [] if application.workloads().count() == 1 => {
+                Some(self.inline_pdb_change(app, None, "a PodDisruptionBudget"))
+            }
             [own] if self.is_inline_workload_pdb(app, own) => {
-                Some(self.own_pdb_change(app, Some(own), "maxUnavailable: 1 in the PodDisruptionBudget"))
+                Some(self.inline_pdb_change(app, Some(own), "maxUnavailable: 1 in the PodDisruptionBudget"))
             }
             _ => None,
         };
         Remedy::manual("select all members with one PodDisruptionBudget that has maxUnavailable: 1")
             .with_standard_changes(own.filter(|_| allows_several && !self.app(app).is_daemon()))
             .with_standard_changes(self.shared_pdb_limit_changes(app))
-            .with_each_as_alternative(self.strategy_changes(StrategyGoal::OneWorkerAtATime))
+            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime))
     }
 
-    fn readiness_delay_change(&self, app: AppId, application: &ReplicatedApp) -> Change {
+    fn readiness_delay_change(&self, app: AppId, application: &ReplicatedApp) -> SettingChange {
         let spec = self.app(app);
         let seconds =
             delay_secs_safely_exceeding(worst_case_time(&application.catch_up_time) + worst_case_time(&spec.start_up));
@@ -177,7 +181,7 @@ impl<'p> ScenarioIndex<'p> {
         }
     }
 
-    fn longer_client_retry_change(&self, application: &ReplicatedApp) -> Option<Change> {
+    fn longer_client_retry_change(&self, application: &ReplicatedApp) -> Option<SettingChange> {
         let leader = application.leader.as_ref()?;
         let seconds = delay_secs_safely_exceeding(
             worst_case_time(&leader.switchover_time).max(worst_case_time(&leader.failover_time)),
@@ -213,7 +217,7 @@ impl<'p> ScenarioIndex<'p> {
         if self.managing_custom_resource(app).is_none() && !self.has_operator_pdb(app) {
             return remedy;
         }
-        let restrict = |changes: Vec<Change>| -> Vec<Change> {
+        let restrict = |changes: Vec<SettingChange>| -> Vec<SettingChange> {
             changes.into_iter().filter_map(|change| self.as_operator_change(app, change)).collect_vec()
         };
         let manual = match self.managing_custom_resource(app) {
@@ -227,7 +231,7 @@ impl<'p> ScenarioIndex<'p> {
         remedy.alternatives.into_iter().map(restrict).fold(restricted, Remedy::with_alternative)
     }
 
-    fn as_operator_change(&self, app: AppId, change: Change) -> Option<Change> {
+    fn as_operator_change(&self, app: AppId, change: SettingChange) -> Option<SettingChange> {
         let is_pdb = [change::PDB_SETTING, change::SHARED_PDB_SETTING].contains(&change.setting);
         if is_pdb && self.has_operator_pdb(app) {
             return None;
@@ -238,7 +242,7 @@ impl<'p> ScenarioIndex<'p> {
         let Some(resource) = self.managing_custom_resource(changed).filter(|_| is_own) else { return Some(change) };
         let field = resource.fields.get(if is_pdb { change::PDB_SETTING.key } else { change.setting.key })?;
         let summary = format!("{} ({})", change.summary, resource.describe_field(field));
-        Some(Change {
+        Some(SettingChange {
             setting: TunableSetting { manifest_field: change::CUSTOM_RESOURCE_FIELD_PLACEHOLDER, ..change.setting },
             summary,
             ..change

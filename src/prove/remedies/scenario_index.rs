@@ -1,4 +1,4 @@
-//! An index of a scenario, so that diagnosing a workload does not scan all the others.
+//! Per-workload lookup tables for a scenario, so that diagnosing one workload does not scan all workloads.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -63,7 +63,7 @@ impl<'p> ScenarioIndex<'p> {
         self.workloads_with_clients.contains(&app)
     }
 
-    pub(crate) fn is_start_up_assumed(&self, app: AppId) -> bool {
+    pub(crate) fn is_start_up_time_assumed(&self, app: AppId) -> bool {
         self.unknown_start_up.contains(self.app(app).name.as_str())
     }
 
@@ -78,7 +78,7 @@ impl<'p> ScenarioIndex<'p> {
     }
 
     /// Whether the workload's replicas are interchangeable, so that adding one is safe to suggest.
-    pub(crate) fn can_scale(&self, app: AppId) -> bool {
+    pub(crate) fn can_add_replica(&self, app: AppId) -> bool {
         let spec = self.app(app);
         let is_interchangeable = match self.plan.workload_role(app) {
             WorkloadRole::Stateless | WorkloadRole::Webhook | WorkloadRole::AddOn => true,

@@ -1,15 +1,15 @@
 //! Changes that give an upgrade's extra nodes room in a subnet.
 
-use super::change::{Change, TunableSetting};
+use super::change::{SettingChange, TunableSetting};
 use super::{Remedy, ScenarioIndex};
 use crate::base::Collect;
 use crate::world::spec::Subnet;
 
 /// The addresses that AWS and Azure reserve in every subnet.
 const RESERVED_ADDRESSES_PER_SUBNET: u64 = 5;
-/// How many sizes of a subnet to try, each twice the previous one. Estimate: enough for EKS, which can add six nodes to
-/// a group of one.
-const SUBNET_SIZES_TO_TRY: u32 = 3;
+/// How many larger subnet sizes to try as a fix, each twice the previous one. Estimate: enough for EKS, which can add
+/// six nodes to a node group that has one.
+const LARGER_SUBNET_SIZES_TO_TRY: u32 = 3;
 
 const SUBNET_SIZE_SETTING: TunableSetting = TunableSetting {
     key: "addresses",
@@ -34,15 +34,15 @@ impl ScenarioIndex<'_> {
         };
         let fullest = self.plan.layout.subnets.iter().min_by_key(|subnet| spare_nodes(subnet));
         let one_node_fits = fullest.is_some_and(|subnet| spare_nodes(subnet) > 0);
-        let smaller_surge = (one_node_fits && self.is_setting_above_one_node(MAX_SURGE_SETTING.key))
+        let smaller_surge = (one_node_fits && self.is_strategy_value_above_one_node(MAX_SURGE_SETTING.key))
             .then(|| MAX_SURGE_SETTING.change_to("strategy", 1, "strategy.max_surge = 1"));
         Remedy::manual("enlarge the subnet, lower the maximum number of pods per node, or upgrade without surge nodes")
             .with_alternative(smaller_surge)
             .with_each_as_alternative(fullest.into_iter().flat_map(|subnet| self.larger_cidr_changes(subnet)))
     }
 
-    /// The next larger CIDR blocks that have room for another node.
-    fn larger_cidr_changes(&self, subnet: &Subnet) -> Vec<Change> {
+    /// Changes that enlarge the subnet to each of the next CIDR sizes that have addresses for one more node.
+    fn larger_cidr_changes(&self, subnet: &Subnet) -> Vec<SettingChange> {
         // Treat a subnet whose size is a power of two as a pod range, which has no reserved addresses.
         let reserved = if subnet.addresses.is_power_of_two() { 0 } else { RESERVED_ADDRESSES_PER_SUBNET };
         let needed = subnet.addresses_used_at_start(&self.plan.spec).saturating_add(subnet.max_addresses_per_node());
@@ -54,7 +54,7 @@ impl ScenarioIndex<'_> {
         };
         (0..=u32::BITS)
             .filter(|host_bits| 1 << host_bits >= least)
-            .take(SUBNET_SIZES_TO_TRY as usize)
+            .take(LARGER_SUBNET_SIZES_TO_TRY as usize)
             .map(change)
             .collect_vec()
     }

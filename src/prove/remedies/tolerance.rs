@@ -1,6 +1,6 @@
 //! Suggested changes that let an upgrade tolerate one fault.
 
-use super::change::{self, Change};
+use super::change::{self, SettingChange};
 use super::cluster::StrategyGoal;
 use super::{Remedy, ScenarioIndex};
 use crate::base::Span;
@@ -21,7 +21,7 @@ impl ScenarioIndex<'_> {
         let manual = "upgrade one control-plane node at a time, and check that all etcd members are healthy first";
         Remedy::manual(manual)
             .with_standard_changes(self.five_control_planes_change())
-            .with_standard_changes(self.strategy_changes(StrategyGoal::OneControlPlaneNodeAtATime))
+            .with_standard_changes(self.strategy_changes_toward(StrategyGoal::OneControlPlaneNodeAtATime))
     }
 
     /// The remedy for a workload whose last pods fail while a drain has removed another pod.
@@ -29,11 +29,11 @@ impl ScenarioIndex<'_> {
         let is_short = self.app(app).replicas < FAULT_TOLERANT_REPLICAS;
         Remedy::manual("run three or more replicas on different nodes and in different zones")
             .with_standard_changes(self.one_more_replica_changes(app).into_iter().filter(|_| is_short))
-            .with_standard_changes(self.missing_protections(app))
+            .with_standard_changes(self.missing_safeguard_changes(app))
             .with_alternative(self.node_spread_change(app))
             .with_alternative(self.zone_spread_change(app))
-            .with_each_as_alternative(self.strategy_changes(StrategyGoal::OneWorkerAtATime))
-            .with_each_as_alternative(self.strategy_changes(StrategyGoal::Surge))
+            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime))
+            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::Surge))
             .with_alternative(self.one_more_replica_changes(app))
     }
 
@@ -49,8 +49,8 @@ impl ScenarioIndex<'_> {
     pub(super) fn slow_recovery_remedy(&self, app: AppId) -> Remedy {
         Remedy::manual("keep the Kubernetes API available throughout the upgrade, and upgrade fewer nodes at a time")
             .with_alternative(self.five_control_planes_change())
-            .with_each_as_alternative(self.strategy_changes(StrategyGoal::OneControlPlaneNodeAtATime))
-            .with_each_as_alternative(self.strategy_changes(StrategyGoal::OneWorkerAtATime))
+            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneControlPlaneNodeAtATime))
+            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime))
             .with_alternative(self.one_more_replica_changes(app))
     }
 
@@ -76,14 +76,14 @@ impl ScenarioIndex<'_> {
     }
 
     /// Raises the control plane to five nodes. `None` if it has that many already or is managed.
-    fn five_control_planes_change(&self) -> Option<Change> {
+    fn five_control_planes_change(&self) -> Option<SettingChange> {
         let plane = &self.plan.spec.control_plane;
         (plane.replicas < FAULT_TOLERANT_ETCD_SIZE && !plane.managed).then(|| {
             change::CONTROL_PLANE_NODES_SETTING.change_to("cluster", FAULT_TOLERANT_ETCD_SIZE, "5 control-plane nodes")
         })
     }
 
-    fn zone_spread_change(&self, app: AppId) -> Option<Change> {
+    fn zone_spread_change(&self, app: AppId) -> Option<SettingChange> {
         let spec = self.app(app);
         let has_zones = self.plan.spec.pools.iter().any(|pool| pool.runs_apps && pool.zones > 1);
         let applies = has_zones && !spec.is_daemon() && !matches!(spec.spread, Spread::Zones(_) | Spread::OnePerHost);

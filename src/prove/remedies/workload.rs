@@ -1,6 +1,6 @@
 //! Suggested changes to a workload and its load balancer.
 
-use super::change::{self, Change, TunableSetting};
+use super::change::{self, SettingChange, TunableSetting};
 use super::cluster::StrategyGoal;
 use super::{Cause, Remedy, ScenarioIndex};
 use crate::base::{Collect, Ratio, Span};
@@ -18,7 +18,7 @@ const MAX_TRIED_PRE_STOP_SLEEP_S: u64 = 60;
 /// The bounds on the time to leave between the end of the preStop hook and SIGKILL, in seconds. The upper bound is what
 /// the default grace period of 30 s leaves after a 10 s sleep. An estimate.
 const SHUTDOWN_TIME_RANGE_S: std::ops::RangeInclusive<u64> = 10..=20;
-/// A startup probe that allows 2 minutes, twice the slow start-up that advice is tested with.
+/// The startup probe to suggest. It allows 2 minutes, twice the slow pod start-up that fixes are tested with.
 const STARTUP_PROBE_TOML: &str = "{ period = \"5s\", failure_threshold = 24 }";
 /// The connection draining timeout to suggest, in seconds. An estimate that covers ordinary requests.
 const LB_DRAINING_TIMEOUT_S: u64 = 60;
@@ -37,7 +37,7 @@ pub(super) fn format_seconds_with_a_or_an(seconds: u64) -> String {
     format!("{} {seconds} s", if starts_with_vowel { "an" } else { "a" })
 }
 
-fn worst_case(dist: &Dist) -> Span {
+fn worst_case_span(dist: &Dist) -> Span {
     dist.max().unwrap_or_else(|| dist.quantile(WORST_CASE_QUANTILE))
 }
 
@@ -48,13 +48,13 @@ impl ScenarioIndex<'_> {
         setting: TunableSetting,
         value: impl ToString,
         summary: impl Into<String>,
-    ) -> Change {
+    ) -> SettingChange {
         setting.change_to(&format!("app.{}", self.app(app).name), value, summary)
     }
 
     /// Whether the problem follows from the workload's design, so that no setting can remove it.
     pub(super) fn is_inherent_in_workload_design(&self, app: AppId, cause: Cause) -> bool {
-        let is_irreplaceable = |members| self.app(app).replicas < members && !self.can_scale(app);
+        let is_irreplaceable = |members| self.app(app).replicas < members && !self.can_add_replica(app);
         match self.plan.workload_role(app) {
             WorkloadRole::QuorumMember if cause == Cause::PdbAllowsNoEviction => is_irreplaceable(QUORUM_MEMBERS_MIN),
             _ if matches!(cause, Cause::SingleReplica | Cause::PdbAllowsNoEviction) => is_irreplaceable(2),
@@ -95,9 +95,9 @@ impl ScenarioIndex<'_> {
 
     /// The standard protections that a workload lacks: replicas, a PodDisruptionBudget, a preStop hook and probes. Each
     /// covers a case that a given seed may not produce.
-    pub(super) fn missing_protections(&self, app: AppId) -> Vec<Change> {
+    pub(super) fn missing_safeguard_changes(&self, app: AppId) -> Vec<SettingChange> {
         let spec = self.app(app);
-        let is_evicted_safely = spec.replicas > 1 || self.can_scale(app);
+        let is_evicted_safely = spec.replicas > 1 || self.can_add_replica(app);
         if !self.has_clients(app) || !is_evicted_safely || spec.keeper != Keeper::Controller {
             return Vec::new();
         }
@@ -109,7 +109,7 @@ impl ScenarioIndex<'_> {
             });
         }
         changes.extend(self.readiness_probe_change(app));
-        if self.is_start_up_assumed(app) && self.needs_startup_probe(app) && !spec.is_daemon() {
+        if self.is_start_up_time_assumed(app) && self.needs_startup_probe(app) && !spec.is_daemon() {
             changes.push(self.workload_change(
                 app,
                 change::STARTUP_PROBE_SETTING,
@@ -120,20 +120,20 @@ impl ScenarioIndex<'_> {
         changes
     }
 
-    pub(super) fn replicas_and_pdb_changes(&self, app: AppId) -> Vec<Change> {
+    pub(super) fn replicas_and_pdb_changes(&self, app: AppId) -> Vec<SettingChange> {
         let spec = self.app(app);
         let fewest = spec.hpa.map_or(spec.replicas, |hpa| hpa.min.min(spec.replicas));
         let mut changes = if fewest == 1 { self.scaling_changes(app, 2) } else { Vec::new() };
         let replicas = if changes.is_empty() { spec.replicas } else { spec.replicas.max(2) };
         let takes_pdb = replicas > 1 && spec.keeper == Keeper::Controller && !spec.is_daemon();
         match *self.pdbs(app) {
-            [] if takes_pdb => changes.push(self.own_pdb_change(app, None, "a PodDisruptionBudget")),
+            [] if takes_pdb => changes.push(self.inline_pdb_change(app, None, "a PodDisruptionBudget")),
             [own]
                 if takes_pdb
                     && self.is_inline_workload_pdb(app, own)
                     && !(1..replicas).contains(&own.disruptions_allowed_when_all_ready(replicas)) =>
             {
-                changes.push(self.own_pdb_change(app, Some(own), "maxUnavailable: 1 in the PodDisruptionBudget"));
+                changes.push(self.inline_pdb_change(app, Some(own), "maxUnavailable: 1 in the PodDisruptionBudget"));
             }
             _ => {}
         }
@@ -145,7 +145,7 @@ impl ScenarioIndex<'_> {
         budget.apps == [app] && budget.name == self.app(app).name
     }
 
-    pub(super) fn own_pdb_change(&self, app: AppId, old: Option<&BudgetSpec>, summary: &str) -> Change {
+    pub(super) fn inline_pdb_change(&self, app: AppId, old: Option<&BudgetSpec>, summary: &str) -> SettingChange {
         let value = match old.map(|budget| budget.unhealthy) {
             Some(UnhealthyEviction::AlwaysAllow) => "{ max_unavailable = 1, unhealthy_pod_eviction = \"AlwaysAllow\" }",
             Some(UnhealthyEviction::IfHealthyBudget) | None => "{ max_unavailable = 1 }",
@@ -154,7 +154,7 @@ impl ScenarioIndex<'_> {
     }
 
     /// Limits each `[[budget]]` that selects the workload to one eviction at a time.
-    pub(super) fn shared_pdb_limit_changes(&self, app: AppId) -> Vec<Change> {
+    pub(super) fn shared_pdb_limit_changes(&self, app: AppId) -> Vec<SettingChange> {
         let spec = &self.plan.spec;
         let shared = self.pdbs(app).iter().filter(|budget| !self.is_inline_workload_pdb(app, budget));
         let limit = |budget: &&BudgetSpec| {
@@ -177,16 +177,16 @@ impl ScenarioIndex<'_> {
         Remedy::manual("add a replica, or set maxUnavailable: 1 in the PodDisruptionBudget")
             .with_standard_changes(self.replicas_and_pdb_changes(app))
             .with_standard_changes(self.shared_pdb_limit_changes(app))
-            .with_standard_changes(self.missing_protections(app))
+            .with_standard_changes(self.missing_safeguard_changes(app))
     }
 
-    pub(super) fn one_more_replica_changes(&self, app: AppId) -> Vec<Change> {
+    pub(super) fn one_more_replica_changes(&self, app: AppId) -> Vec<SettingChange> {
         self.scaling_changes(app, self.app(app).replicas.saturating_add(1))
     }
 
-    fn scaling_changes(&self, app: AppId, replicas: u32) -> Vec<Change> {
+    fn scaling_changes(&self, app: AppId, replicas: u32) -> Vec<SettingChange> {
         let spec = self.app(app);
-        if !self.can_scale(app) {
+        if !self.can_add_replica(app) {
             return Vec::new();
         }
         let count = self.workload_change(
@@ -203,18 +203,18 @@ impl ScenarioIndex<'_> {
             format!("minReplicas: {replicas} in the autoscaler"),
         );
         let max = self.workload_change(app, change::HPA_MAX_SETTING, replicas, format!("maxReplicas: {replicas}"));
-        let count = Change { summary: String::new(), ..count };
+        let count = SettingChange { summary: String::new(), ..count };
         [count, min].into_iter().chain((hpa.max < replicas).then_some(max)).collect_vec()
     }
 
-    pub(super) fn readiness_probe_change(&self, app: AppId) -> Option<Change> {
+    pub(super) fn readiness_probe_change(&self, app: AppId) -> Option<SettingChange> {
         self.app(app)
             .readiness
             .is_none()
             .then(|| self.workload_change(app, change::READINESS_PROBE_SETTING, "{}", "a readiness probe"))
     }
 
-    pub(super) fn node_spread_change(&self, app: AppId) -> Option<Change> {
+    pub(super) fn node_spread_change(&self, app: AppId) -> Option<SettingChange> {
         let spec = self.app(app);
         let is_spread = matches!(spec.spread, Spread::OnePerHost | Spread::Hosts(_));
         (!is_spread && !spec.is_daemon())
@@ -224,9 +224,9 @@ impl ScenarioIndex<'_> {
     /// How long a terminating pod must keep serving, in seconds and rounded up to a multiple of 5.
     fn needed_pre_stop_s(&self, app: AppId) -> u64 {
         let delay = self.app(app).balancer.as_ref().map_or(Span::ZERO, |balancer| match balancer.policy {
-            _ if balancer.to_pods => worst_case(&balancer.deregistration),
+            _ if balancer.to_pods => worst_case_span(&balancer.deregistration),
             ExternalPolicy::Local => {
-                balancer.interval * u64::from(balancer.unhealthy) + worst_case(&balancer.propagation)
+                balancer.interval * u64::from(balancer.unhealthy) + worst_case_span(&balancer.propagation)
             }
             ExternalPolicy::Cluster => Span::ZERO,
         });
@@ -234,7 +234,7 @@ impl ScenarioIndex<'_> {
     }
 
     /// A preStop sleep of at least `seconds`, with the grace period and the sidecar settings that it needs.
-    pub(super) fn pre_stop_changes(&self, app: AppId, seconds: u64) -> Vec<Change> {
+    pub(super) fn pre_stop_changes(&self, app: AppId, seconds: u64) -> Vec<SettingChange> {
         let spec = self.app(app);
         let (old, grace) = (seconds_rounded_up(spec.pre_stop), seconds_rounded_up(spec.grace));
         let new = seconds.max(old);
@@ -281,21 +281,23 @@ impl ScenarioIndex<'_> {
             (seconds_rounded_up(self.app(app).pre_stop) * 2).next_multiple_of(5).min(MAX_TRIED_PRE_STOP_SLEEP_S);
         Remedy::manual("keep terminating pods serving until kube-proxy and load balancers stop routing to them")
             .with_standard_changes(
-                self.replicas_and_pdb_changes(app).into_iter().filter(|_| !self.missing_protections(app).is_empty()),
+                self.replicas_and_pdb_changes(app)
+                    .into_iter()
+                    .filter(|_| !self.missing_safeguard_changes(app).is_empty()),
             )
             .with_standard_changes(self.pre_stop_changes(app, self.needed_pre_stop_s(app)))
-            .with_standard_changes(self.missing_protections(app))
+            .with_standard_changes(self.missing_safeguard_changes(app))
             .with_alternative(self.connection_draining_change(app))
             .with_alternative(self.pre_stop_changes(app, doubled))
             .with_alternative(self.cluster_traffic_policy_change(app))
-            .with_each_as_alternative(self.strategy_changes(StrategyGoal::PostDrainDelay))
+            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::PostDrainDelay))
             .with_alternative(self.graceful_shutdown_change(app))
     }
 
     /// The remedy for a pod that cuts requests or keep-alive connections when it stops.
     pub(super) fn cut_connections_remedy(&self, app: AppId) -> Remedy {
         let spec = self.app(app);
-        let grace = seconds_rounded_up(spec.pre_stop + worst_case(&spec.latency)) + SHUTDOWN_TIME_RANGE_S.end();
+        let grace = seconds_rounded_up(spec.pre_stop + worst_case_span(&spec.latency)) + SHUTDOWN_TIME_RANGE_S.end();
         let longer = self.workload_change(
             app,
             change::GRACE_PERIOD_SETTING,
@@ -303,13 +305,13 @@ impl ScenarioIndex<'_> {
             format!("{} grace period", format_seconds_with_a_or_an(grace)),
         );
         Remedy::manual("make clients reconnect and retry, because a terminating pod must close its connections")
-            .with_standard_changes(self.missing_protections(app))
+            .with_standard_changes(self.missing_safeguard_changes(app))
             .with_alternative(self.connection_draining_change(app))
             .with_alternative(self.graceful_shutdown_change(app))
             .with_alternative((Span::secs(grace) > spec.grace).then_some(longer))
     }
 
-    pub(crate) fn graceful_shutdown_change(&self, app: AppId) -> Option<Change> {
+    pub(crate) fn graceful_shutdown_change(&self, app: AppId) -> Option<SettingChange> {
         let summary = "a graceful shutdown on SIGTERM (a change to the application)";
         (self.app(app).on_sigterm != OnSigterm::Drain)
             .then(|| self.workload_change(app, change::SIGTERM_HANDLING_SETTING, "\"drain\"", summary))
@@ -329,7 +331,7 @@ impl ScenarioIndex<'_> {
         };
         let remedy = Remedy::manual(manual)
             .with_alternative(self.connection_draining_change(app))
-            .with_each_as_alternative(self.strategy_changes(StrategyGoal::PostDrainDelay));
+            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::PostDrainDelay));
         match self.app(app).balancer.as_ref().is_some_and(|balancer| balancer.policy == ExternalPolicy::Local) {
             true if cause != Cause::DaemonSetPod => {
                 remedy.with_standard_changes(self.pre_stop_changes(app, self.needed_pre_stop_s(app)))
@@ -343,17 +345,17 @@ impl ScenarioIndex<'_> {
     pub(super) fn no_targets_remedy(&self, app: AppId) -> Remedy {
         let lacks_gate = self.app(app).balancer.as_ref().is_some_and(|it| it.to_pods && !it.readiness_gate);
         Remedy::manual("replace fewer nodes at a time, and wait until the load balancer reports the new ones healthy")
-            .with_standard_changes(self.missing_protections(app))
+            .with_standard_changes(self.missing_safeguard_changes(app))
             .with_standard_changes(
                 lacks_gate
                     .then(|| self.workload_change(app, change::READINESS_GATE_SETTING, true, "a pod readiness gate")),
             )
             .with_alternative(self.cluster_traffic_policy_change(app))
-            .with_each_as_alternative(self.strategy_changes(StrategyGoal::OneWorkerAtATime))
-            .with_each_as_alternative(self.strategy_changes(StrategyGoal::PostDrainDelay))
+            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime))
+            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::PostDrainDelay))
     }
 
-    fn connection_draining_change(&self, app: AppId) -> Option<Change> {
+    fn connection_draining_change(&self, app: AppId) -> Option<SettingChange> {
         self.app(app).balancer.as_ref()?.draining.filter(|timeout| *timeout < Span::secs(LB_DRAINING_TIMEOUT_S))?;
         let summary = format!("{LB_DRAINING_TIMEOUT_S} s of connection draining on the load balancer");
         Some(self.workload_change(
@@ -364,7 +366,7 @@ impl ScenarioIndex<'_> {
         ))
     }
 
-    pub(super) fn cluster_traffic_policy_change(&self, app: AppId) -> Option<Change> {
+    pub(super) fn cluster_traffic_policy_change(&self, app: AppId) -> Option<SettingChange> {
         self.app(app).balancer.as_ref().filter(|it| it.policy == ExternalPolicy::Local && !it.to_pods)?;
         Some(self.workload_change(app, change::TRAFFIC_POLICY_SETTING, "\"Cluster\"", "externalTrafficPolicy: Cluster"))
     }

@@ -1,6 +1,6 @@
 //! The lines of a facts file (`--facts`) with which the user can replace a value that the import assumed.
 
-use super::wording::workload_name;
+use super::wording::workload_name_prefix;
 use crate::config::printed::printed_key;
 use crate::scenario::Scenario;
 use crate::scenario::assumed::AssumptionTopic;
@@ -28,11 +28,11 @@ pub(super) fn example_facts_file_lines(plan: &Scenario, assumption: &Assumption)
     let key = topic.scenario_keys().first()?;
     // The assumed start-up time is a range that ends at 2 s, so show that upper end.
     let value = if topic == AssumptionTopic::StartUp { "\"2s\"" } else { assumption.values.get(key)?.as_str() };
-    let is_affected = |subject: &&String| assumption.affected.iter().any(|name| name == workload_name(subject));
+    let is_affected = |subject: &&String| assumption.affected.iter().any(|name| name == workload_name_prefix(subject));
     let subject = assumption.of.iter().find(is_affected).or(assumption.of.first())?;
-    let app = plan.spec.apps.ids().find(|app| plan.spec.apps[*app].name == workload_name(subject))?;
+    let app = plan.spec.apps.ids().find(|app| plan.spec.apps[*app].name == workload_name_prefix(subject))?;
     let mut header = format!("workload.{}", workload_key_in_facts_file(plan, app)?);
-    // A facts file (`--facts`) states how clients connect once per workload, but a request rate for each caller.
+    // In a facts file (the user's real values, `--facts`), only the request rate is set per calling workload.
     if let Some(caller) = workload_hosting_clients(plan, app, subject).filter(|_| topic == AssumptionTopic::RequestRate)
     {
         header += &format!(".callers.{}", workload_key_in_facts_file(plan, caller)?);
@@ -43,7 +43,7 @@ pub(super) fn example_facts_file_lines(plan: &Scenario, assumption: &Assumption)
     Some(format!("[{header}]\n{key} = {value}  # {comment}"))
 }
 
-/// The workload in which the clients of `app` run, for a client group `subject` written as `WORKLOAD/GROUP`.
+/// The workload that sends requests to `app` for the client group `subject` (`WORKLOAD/GROUP`), if there is one.
 fn workload_hosting_clients(plan: &Scenario, app: AppId, subject: &str) -> Option<AppId> {
     let (_, name) = subject.split_once('/')?;
     let group = plan.spec.groups.iter().find(|group| group.app == app && group.name == name)?;

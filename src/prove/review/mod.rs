@@ -18,7 +18,7 @@ use std::sync::atomic::AtomicBool;
 use crate::base::{Collect, Span};
 use crate::observe::trace::Trace;
 use crate::scenario::Scenario;
-use crate::scenario::assumed::{AssumedValues, AssumptionTopic};
+use crate::scenario::assumed::{AssumedValuesEntry, AssumptionTopic};
 use crate::sim::caveats::{Assumption, Caveats, Coverage};
 use crate::sim::outcome::{Reason, Verdict};
 use crate::sim::{self, Finished, InternalError, Outcome, OutcomeDetailLevel, Watch};
@@ -27,15 +27,15 @@ use crate::world::messages::fact::Fact;
 /// The kinds of assumed infrastructure value that may be to blame for a violation.
 const INFRASTRUCTURE_TOPICS: [AssumptionTopic; 3] =
     [AssumptionTopic::LoadBalancer, AssumptionTopic::NodeSize, AssumptionTopic::NodeCount];
-/// The number of seeds that must pass with more favorable infrastructure, so that different timing alone does not
-/// explain the pass.
+/// The number of seeds that must pass with more favorable infrastructure before the assumed infrastructure is blamed
+/// for a violation. A single pass could be due to different timing.
 const CONFIRMATION_SEEDS: u64 = 3;
-/// A pod that stays unscheduled for longer than this lacks a node; a scheduler failover is shorter. An estimate.
+/// A pod unscheduled for longer than this is taken to fit on no node. An estimate above a scheduler failover.
 const MAX_NORMAL_POD_PENDING_TIME: Span = Span::secs(30);
 /// The progress label while more favorable infrastructure is tested in place of the assumed infrastructure.
-const FAVORABLE_INFRASTRUCTURE_STAGE: &str = "testing the assumed infrastructure";
+const FAVORABLE_INFRA_PROGRESS_LABEL: &str = "testing the assumed infrastructure";
 /// The progress label while worse values are tested in place of the values that the import assumed.
-const WORSE_ASSUMPTIONS_STAGE: &str = "testing the assumptions";
+const WORSE_VALUES_PROGRESS_LABEL: &str = "testing the assumptions";
 
 /// Runs one seed like [`sim::run`], and applies the scenario's unsimulated input and assumed values to the verdict.
 ///
@@ -68,10 +68,10 @@ pub fn run_with_progress(
     super::findings::add_findings(&mut finished, &basis, plan, watch)?;
     let outcome = &mut finished.outcome;
     outcome.caveats = review.caveats(&basis, outcome.verdict, monitor)?;
-    outcome.verdict = outcome.caveats.adjusted_verdict(outcome.verdict);
+    outcome.verdict = outcome.caveats.caveat_adjusted_verdict(outcome.verdict);
     if outcome.verdict == Verdict::Undecided {
         let reason = |(law, message): (&str, String)| Reason { law: law.to_owned(), at_s: 0.0, message, cause: vec![] };
-        outcome.reasons.extend(outcome.caveats.reasons_against_passing().map(reason));
+        outcome.reasons.extend(outcome.caveats.caveats_preventing_a_pass().map(reason));
     }
     Ok(finished)
 }
@@ -101,7 +101,7 @@ impl<'a> ProgressAndCancellation<'a> {
     }
 }
 
-/// Records which assumed infrastructure values must be replaced before a scenario is evaluated.
+/// Records whether infrastructure values that the import guessed cause a violation, and so must be replaced.
 pub(super) struct AssumptionReview {
     seed: u64,
     violation_due_to_assumption: Option<ViolationDueToAssumption>,
@@ -214,7 +214,7 @@ impl AssumptionReview {
                     }),
                 );
             } else if simulated_verdict == Verdict::Holds {
-                (monitor.report_progress)(WORSE_ASSUMPTIONS_STAGE, done, total);
+                (monitor.report_progress)(WORSE_VALUES_PROGRESS_LABEL, done, total);
                 let trial = SensitivityRun::with_worse_values(simulated_scenario, topic, self.seed, monitor.watch)?;
                 assumptions.extend(
                     entries.iter().map(|assumed| trial.describe_tested_assumption(simulated_scenario, assumed, false)),
@@ -258,15 +258,20 @@ impl SensitivityRun {
         })
     }
 
-    /// Describes one assumed value with the result of this run. Harm is attributed to the changed workloads that suffer
-    /// it. If no changed workload does, any changed value may be the cause.
-    fn describe_tested_assumption(&self, plan: &Scenario, assumed: &AssumedValues, is_favorable: bool) -> Assumption {
+    /// Reports whether this run's replacement for an assumed value changes the verdict. If a changed workload loses
+    /// requests or risks losing them, its value is blamed. Otherwise any changed value may be the cause.
+    fn describe_tested_assumption(
+        &self,
+        plan: &Scenario,
+        assumed: &AssumedValuesEntry,
+        is_favorable: bool,
+    ) -> Assumption {
         let harmless = || Assumption { flips_verdict: Some(false), ..untested_assumption(assumed) };
         let mut subjects = assumed.applies_to.iter().filter(|name| self.changed_objects.contains(*name)).collect_vec();
         if subjects.is_empty() {
             return harmless();
         }
-        let condition = wording::describe_worse_case(plan, assumed, is_favorable);
+        let condition = wording::describe_tested_condition(plan, assumed, is_favorable);
         let outcome = match &self.outcome {
             Some(outcome) if outcome.verdict == Verdict::Holds => return harmless(),
             Some(outcome) => outcome,
@@ -281,17 +286,17 @@ impl SensitivityRun {
             assumed.topic,
             AssumptionTopic::Strategy | AssumptionTopic::NodeCount | AssumptionTopic::NodeSize
         );
-        let suffers = |subject: &String| affected.contains(wording::workload_name(subject));
+        let suffers = |subject: &String| affected.contains(wording::workload_name_prefix(subject));
         if is_per_workload && self.changed_objects.iter().any(suffers) {
             subjects.retain(|subject| suffers(subject));
-            affected = subjects.iter().map(|subject| wording::workload_name(subject)).collect_set();
+            affected = subjects.iter().map(|subject| wording::workload_name_prefix(subject)).collect_set();
         }
         let Some(first) = subjects.first() else { return harmless() };
         let affected = affected.into_iter().map(str::to_owned).collect_vec();
         Assumption {
             message: wording::describe_assumption(assumed, &subjects, is_favorable),
             flips_verdict: Some(true),
-            consequence: Some(format!("{condition}, {}", wording::describe_harm(outcome, &affected))),
+            consequence: Some(format!("{condition}, {}", wording::describe_run_failure(outcome, &affected))),
             option: wording::cli_option_to_set_real_value(assumed.topic, first),
             affected,
             ..untested_assumption(assumed)
@@ -299,7 +304,7 @@ impl SensitivityRun {
     }
 }
 
-fn untested_assumption(assumed: &AssumedValues) -> Assumption {
+fn untested_assumption(assumed: &AssumedValuesEntry) -> Assumption {
     Assumption {
         id: assumed.topic.id(),
         message: wording::describe_assumption(assumed, &Vec::from_iter(&assumed.applies_to), false),
@@ -316,8 +321,8 @@ fn untested_assumption(assumed: &AssumedValues) -> Assumption {
     }
 }
 
-/// Runs a generated scenario, whose failure must not discard the user's verdict. Returns `None` if it cannot be
-/// simulated, and an error only if it was cancelled.
+/// Simulates a scenario that was generated to test an assumed value. Returns `None` if it cannot be simulated, so that
+/// the verdict on the user's own scenario is kept. Fails only on cancellation.
 fn run_if_simulable(plan: &Scenario, seed: u64, watch: Watch<'_>) -> Result<Option<Finished>, InternalError> {
     match sim::run_with_detail_level(OutcomeDetailLevel::Totals, plan, seed, watch) {
         Ok(finished) => Ok(Some(finished)),
@@ -332,7 +337,7 @@ fn passes_confirmation_seeds(
     monitor: ProgressAndCancellation<'_>,
 ) -> Result<bool, InternalError> {
     for done in 0..CONFIRMATION_SEEDS {
-        (monitor.report_progress)(FAVORABLE_INFRASTRUCTURE_STAGE, done, CONFIRMATION_SEEDS);
+        (monitor.report_progress)(FAVORABLE_INFRA_PROGRESS_LABEL, done, CONFIRMATION_SEEDS);
         let finished = run_if_simulable(plan, first_seed.wrapping_add(done), monitor.watch)?;
         if finished.is_none_or(|finished| finished.outcome.verdict != Verdict::Holds) {
             return Ok(false);

@@ -11,8 +11,8 @@ use crate::scenario::assumed::{AssumptionTopic, ReplicationTopic};
 use crate::scenario::{self, Refused, Scenario};
 use crate::world::spec::{AppSpec, ExternalPolicy, ReplicatedApp, worst_case_time};
 
-/// The upper end of the default start-up time. If a workload's probe allows no longer, there is no slower start-up to
-/// test.
+/// The upper end of the default pod start-up time. A slower start-up is tested only if the workload's probes allow more
+/// time than this.
 const DEFAULT_START_UP_TIME_MAX: Span = Span::secs(2);
 /// The factor by which the real request rate may plausibly exceed the assumed one. An estimate.
 const WORST_CASE_REQUEST_RATE_FACTOR: i64 = 10;
@@ -92,13 +92,13 @@ pub(super) fn with_worse_assumed_values(scenario: &Scenario, topic: AssumptionTo
         }
         AssumptionTopic::Replication(topic) => {
             let application = apps.get(name).and_then(|app| index.replicated_application(*app));
-            application.is_some_and(|application| worsen_replication(table, topic, application))
+            application.is_some_and(|application| worsen_replication_setting(table, topic, application))
         }
     })
 }
 
 /// Replaces one assumed value in an application's `replication` table by a worse one. Returns whether it changed.
-fn worsen_replication(table: &mut Table, topic: ReplicationTopic, application: &ReplicatedApp) -> bool {
+fn worsen_replication_setting(table: &mut Table, topic: ReplicationTopic, application: &ReplicatedApp) -> bool {
     let slower =
         |time: &Dist| (worst_case_time(time) * WORST_CASE_REPLICATION_TIME_FACTOR).max(MIN_SLOW_REPLICATION_TIME);
     let time = match (topic, &application.leader) {
@@ -145,8 +145,8 @@ pub(super) fn with_favorable_assumed_values(
     })
 }
 
-/// Applies `change`, which returns whether it changed the table, to each workload, client group or node pool that has
-/// an assumed value in `topics`. The result keeps the identity, pass criteria and list of assumed values of `plan`.
+/// Calls `change` on the TOML table of each workload, client group or node pool with an assumed value in `topics`.
+/// `change` returns whether it edited the table. The result keeps `plan`'s hash, pass criteria and assumed values.
 fn modify_tables_with_assumptions(
     plan: &Scenario,
     topics: &[AssumptionTopic],

@@ -3,7 +3,7 @@
 use super::variants::{alternative_strategy, can_stop_before_lb_notices};
 use crate::base::Collect;
 use crate::scenario::Scenario;
-use crate::scenario::assumed::{AssumedValues, AssumptionTopic, ReplicationTopic};
+use crate::scenario::assumed::{AssumedValuesEntry, AssumptionTopic, ReplicationTopic};
 use crate::sim::Outcome;
 use crate::sim::outcome::UpgradeResult;
 
@@ -11,13 +11,13 @@ use crate::sim::outcome::UpgradeResult;
 const MAX_NAMES_PER_SENTENCE: usize = 3;
 
 /// The workload name in `subject`, which is either a workload or a client group written as `workload/group`.
-pub(super) fn workload_name(subject: &str) -> &str {
+pub(super) fn workload_name_prefix(subject: &str) -> &str {
     subject.split_once('/').map_or(subject, |(workload, _)| workload)
 }
 
 /// Lists names after their noun, such as "workloads `a` and `b`".
 fn format_name_list(noun: &str, item_names: &[impl AsRef<str>]) -> String {
-    let mut names = item_names.iter().map(|name| format!("`{}`", workload_name(name.as_ref()))).collect_vec();
+    let mut names = item_names.iter().map(|name| format!("`{}`", workload_name_prefix(name.as_ref()))).collect_vec();
     names.dedup();
     if names.len() > MAX_NAMES_PER_SENTENCE {
         let more = names.len() - MAX_NAMES_PER_SENTENCE;
@@ -31,14 +31,13 @@ fn format_name_list(noun: &str, item_names: &[impl AsRef<str>]) -> String {
     }
 }
 
-/// The assumed value at `index` in `assumed.values`, without its TOML quotes.
-fn assumed_value(assumed: &AssumedValues, index: usize) -> &str {
+fn assumed_value(assumed: &AssumedValuesEntry, index: usize) -> &str {
     assumed.values.get(index).map_or("", |(_, value)| value.trim_matches('"'))
 }
 
 /// Describes what was assumed about `subjects`. If `is_benign`, a more favorable value was simulated instead of the
 /// scenario's.
-pub(super) fn describe_assumption(assumed: &AssumedValues, subjects: &[&String], is_benign: bool) -> String {
+pub(super) fn describe_assumption(assumed: &AssumedValuesEntry, subjects: &[&String], is_benign: bool) -> String {
     let kind = if matches!(assumed.topic, AssumptionTopic::NodeCount | AssumptionTopic::NodeSize) {
         "node pool"
     } else {
@@ -77,7 +76,7 @@ pub(super) fn describe_assumption(assumed: &AssumedValues, subjects: &[&String],
 }
 
 /// Describes the worse value that was tested in place of an assumed value, as the start of a sentence.
-pub(super) fn describe_worse_case(scenario: &Scenario, assumed: &AssumedValues, is_benign: bool) -> String {
+pub(super) fn describe_tested_condition(scenario: &Scenario, assumed: &AssumedValuesEntry, is_benign: bool) -> String {
     match assumed.topic {
         AssumptionTopic::Strategy => {
             return format!("If the upgrade strategy is `{}`", alternative_strategy(assumed_value(assumed, 0)));
@@ -103,7 +102,7 @@ pub(super) fn describe_worse_case(scenario: &Scenario, assumed: &AssumedValues, 
     .to_owned()
 }
 
-fn worse_load_balancer_phrase(scenario: &Scenario, assumed: &AssumedValues) -> &'static str {
+fn worse_load_balancer_phrase(scenario: &Scenario, assumed: &AssumedValuesEntry) -> &'static str {
     match scenario
         .spec
         .apps
@@ -120,7 +119,7 @@ fn worse_load_balancer_phrase(scenario: &Scenario, assumed: &AssumedValues) -> &
 }
 
 /// Describes the harm in a run that does not pass, as the end of a sentence, such as `the upgrade does not complete`.
-pub(super) fn describe_harm(outcome: &Outcome, affected: &[String]) -> String {
+pub(super) fn describe_run_failure(outcome: &Outcome, affected: &[String]) -> String {
     match (outcome.upgrade.result, affected, outcome.reasons.first()) {
         (UpgradeResult::Failed | UpgradeResult::Stalled | UpgradeResult::Horizon, ..) => {
             "the upgrade does not complete".to_owned()
@@ -130,7 +129,7 @@ pub(super) fn describe_harm(outcome: &Outcome, affected: &[String]) -> String {
     }
 }
 
-/// The command-line option that sets the real value for `subject`.
+/// The command-line option with which the user replaces the value that the import assumed for `subject`.
 pub(super) fn cli_option_to_set_real_value(topic: AssumptionTopic, subject: &str) -> String {
     let clients = || subject.replacen('/', ".traffic.", 1);
     match topic {

@@ -12,7 +12,7 @@ use crate::sim::outcome::Verdict;
 /// The accepted proof results of each upgrade plan, against which later proofs are checked for regressions.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Baseline {
-    /// Version of the file format, currently 1.
+    /// Version of the file format for accepted proof results (the regression baseline), currently 1.
     pub schema: u32,
     /// The accepted proof results by scenario and strategy, such as `book-ch18 kops-1.15`.
     pub plans: BTreeMap<String, Accepted>,
@@ -24,7 +24,7 @@ pub struct Accepted {
     /// The proof's options (faults, kinds, invariants, seeds) and the model version. Results with different options are
     /// not compared.
     pub asked: String,
-    /// Whether the verdict was `refuted`.
+    /// Whether the accepted search result found the upgrade plan unsafe (verdict `refuted`).
     pub refuted: bool,
     /// Number of failing runs, by number of injected faults.
     pub refuting: BTreeMap<u32, u64>,
@@ -34,7 +34,7 @@ pub struct Accepted {
     pub exposed_s: f64,
     /// The lowest etcd failure tolerance in any run. `None` if etcd is not observable.
     pub margin: Option<i64>,
-    /// Whether the search ran out of time. Its figures are then incomplete, and are not compared with later results.
+    /// Whether the accepted search ran out of time. If so, its incomplete figures are not compared with later results.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unfinished: bool,
 }
@@ -79,7 +79,7 @@ pub struct BaselineFile {
 }
 
 impl BaselineFile {
-    /// Builds a baseline file from its accepted results and its accepted risks.
+    /// Builds a regression baseline file from the accepted proof results and the accepted harm from faults.
     pub const fn new(baseline: Baseline, risks: AcceptedRisks) -> BaselineFile {
         BaselineFile { baseline, risks }
     }
@@ -91,7 +91,7 @@ impl BaselineFile {
         self.risks.residual_risks.insert(plan_of(proof), StoredRisk::from_risks(&proof.risks.residual_risks));
     }
 
-    /// Describes each regression of `proof` from the baseline entry of the same scenario and strategy, one line each.
+    /// Lists how `proof` is worse than the stored accepted result of the same scenario and strategy, one line each.
     pub fn regressions(&self, proof: &Proof) -> Vec<String> {
         let Some(before) = self.baseline.plans.get(&plan_of(proof)) else { return Vec::new() };
         let mut lines = before.worse(&Accepted::of(proof));
@@ -120,10 +120,10 @@ pub fn plan_of(proof: &Proof) -> String {
 /// Formats the options of a proof (a search over seeds and faults) on one line, as stored with accepted results.
 pub fn question(ask: &Ask) -> String {
     let kinds = ask.kinds.iter().map(|kind| kind.entry.name).collect_vec();
-    format_options(ask.faults, &kinds, ask.laws.as_deref(), ask.seeds, ask.bound, ask.confidence)
+    format_search_options(ask.faults, &kinds, ask.laws.as_deref(), ask.seeds, ask.bound, ask.confidence)
 }
 
-fn format_options(
+fn format_search_options(
     faults: u32,
     kinds: &[&str],
     invariants: Option<&[&str]>,
@@ -150,7 +150,7 @@ impl Accepted {
         for stage in &proof.stages {
             *refuting.entry(stage.faults).or_default() += stage.tally.refuted;
         }
-        let question = format_options(
+        let question = format_search_options(
             scope.faults,
             &scope.kinds,
             scope.laws.as_deref(),
@@ -187,7 +187,7 @@ impl Accepted {
         self.asked.split_once(MODEL_VERSION_SEPARATOR).map_or("1", |(_, version)| version)
     }
 
-    /// Describes each regression from this accepted result to `now`. If this one is unfinished, compares only verdicts.
+    /// Lists how `now` is worse than this accepted result. If this result ran out of time, compares only the verdicts.
     pub fn worse(&self, now: &Accepted) -> Vec<String> {
         let mut lines = Vec::new();
         if now.refuted && !self.refuted {
@@ -225,7 +225,7 @@ impl Accepted {
 mod tests {
     use super::*;
 
-    fn sample_accepted_result() -> Accepted {
+    fn sample_baseline_entry() -> Accepted {
         let refuting = BTreeMap::from([(0, 0), (1, 3)]);
         Accepted {
             asked: String::new(),
@@ -241,8 +241,8 @@ mod tests {
     #[test]
     fn an_entry_without_a_model_version_is_read_as_version_1() {
         let asked = "faults 1, kinds a,b, laws of the objective, seeds 100, bound 0.05, confidence 0.95";
-        let first = Accepted { asked: asked.to_owned(), ..sample_accepted_result() };
-        let second = Accepted { asked: format!("{asked}, model 2"), ..sample_accepted_result() };
+        let first = Accepted { asked: asked.to_owned(), ..sample_baseline_entry() };
+        let second = Accepted { asked: format!("{asked}, model 2"), ..sample_baseline_entry() };
         assert_eq!((first.question(), first.model_version()), (second.question(), "1"));
         assert_eq!(second.model_version(), "2");
     }
@@ -250,7 +250,7 @@ mod tests {
     #[test]
     fn each_differing_proof_option_is_reported() {
         let asked = "faults 1, kinds a,b, laws of the objective, seeds 100, bound 0.05, confidence 0.95, model 2";
-        let before = Accepted { asked: asked.to_owned(), ..sample_accepted_result() };
+        let before = Accepted { asked: asked.to_owned(), ..sample_baseline_entry() };
         let now = "faults 2, kinds a,b, laws no-loss, seeds 100, bound 0.05, confidence 0.95";
         assert_eq!(before.apart(now), ["faults: was 1, now 2", "laws: was of the objective, now no-loss"]);
         assert!(before.apart(before.question()).is_empty());
@@ -258,10 +258,9 @@ mod tests {
 
     #[test]
     fn only_metrics_that_got_worse_are_reported_as_regressions() {
-        assert!(sample_accepted_result().worse(&sample_accepted_result()).is_empty());
-        let better =
-            Accepted { exposed_s: 0.1, margin: Some(1), refuting: BTreeMap::new(), ..sample_accepted_result() };
-        assert!(sample_accepted_result().worse(&better).is_empty());
+        assert!(sample_baseline_entry().worse(&sample_baseline_entry()).is_empty());
+        let better = Accepted { exposed_s: 0.1, margin: Some(1), refuting: BTreeMap::new(), ..sample_baseline_entry() };
+        assert!(sample_baseline_entry().worse(&better).is_empty());
         let worse = Accepted {
             refuted: true,
             refuting: BTreeMap::from([(0, 1), (1, 3)]),
@@ -271,9 +270,9 @@ mod tests {
             asked: String::new(),
             unfinished: false,
         };
-        let lines = sample_accepted_result().worse(&worse);
+        let lines = sample_baseline_entry().worse(&worse);
         assert_eq!(lines.len(), 5, "{lines:?}");
-        let unfinished = Accepted { unfinished: true, ..sample_accepted_result() };
+        let unfinished = Accepted { unfinished: true, ..sample_baseline_entry() };
         assert_eq!(unfinished.worse(&worse), ["verdict: not refuted within the time budget, now REFUTED"]);
         let refuted = Accepted { refuted: true, ..unfinished };
         assert!(refuted.worse(&worse).is_empty(), "it had not come to the rest");

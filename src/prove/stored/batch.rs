@@ -12,7 +12,7 @@ use crate::prove::comparison::drawn::Drawn;
 use crate::prove::explore::alike::Part;
 use crate::sim::InternalError;
 
-/// Why a search ended without a result.
+/// Why a search over seeds and faults ended without a result.
 #[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Failed {
@@ -31,9 +31,9 @@ pub enum Failed {
     /// A run exceeded the limit on simulation events.
     #[error("the run with seed {seed} exceeded the limit of {events} simulation events; raise `limits.events`")]
     Limit {
-        /// The limit on simulation events that was exceeded.
+        /// The maximum number of simulation events per run, which this run exceeded.
         events: u64,
-        /// The seed of the run.
+        /// The seed of the run that exceeded the limit on simulation events.
         seed: u64,
     },
     /// The search was interrupted. It can resume from the completed batches of runs that its [`Journal`] stored.
@@ -124,7 +124,7 @@ pub(in crate::prove) struct BatchRunner<'a, 'w> {
     pool: rayon::ThreadPool,
     /// The name and result of each completed batch, in order.
     pub(in crate::prove) batches: Vec<(String, BatchResult)>,
-    /// Number of time budget checks so far. `timed_out_at_check` is the first check at which the budget had run out.
+    /// How often the search has checked its time limit. `timed_out_at_check` is the first check past the limit.
     time_check_count: u64,
     timed_out_at_check: Option<u64>,
     last_progress: Mutex<ProgressState>,
@@ -209,7 +209,7 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
     /// Reports progress. If `total` is known, each item that `map_parallel` then finishes is reported too.
     pub(in crate::prove) fn report_progress(&self, stage_name: &str, done: u64, total: u64) {
         let mut told = self.last_progress.lock().unwrap_or_else(PoisonError::into_inner);
-        // Injections that are also run in full to validate shortcuts count twice, but progress must never decrease.
+        // Keep the reported progress from decreasing: a fault injection that is also run in full is counted twice.
         let done = if told.stage_name == stage_name && total > 0 { done.max(told.done) } else { done };
         *told = ProgressState { stage_name: stage_name.to_owned(), done, total };
         (self.work.progress)(stage_name, done, total);
@@ -231,16 +231,16 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         self.pool.install(|| items.par_iter().with_max_len(1).map(counted).collect::<Vec<_>>())
     }
 
-    pub(in crate::prove) fn stored_run(&self, name: &str) -> Option<Drawn> {
+    pub(in crate::prove) fn stored_variant_run(&self, name: &str) -> Option<Drawn> {
         self.work.journal.known_run(name)
     }
 
-    pub(in crate::prove) fn store_run(&mut self, name: &str, run: &Drawn) -> Result<(), Failed> {
+    pub(in crate::prove) fn store_variant_run(&mut self, name: &str, run: &Drawn) -> Result<(), Failed> {
         self.work.journal.keep_run(name, run).map_err(Failed::Journal)
     }
 
-    /// The error for a cancelled batch of runs. If time ran out, records the last time budget check before that batch,
-    /// so that verifying the proof stops there too.
+    /// The error for a cancelled batch of runs. If the time limit caused it, also records the last time check before
+    /// the batch, so that verification of the stored results stops at the same point.
     fn cancellation_error(&mut self) -> Failed {
         if !(self.work.over)() {
             return Failed::Stopped;
@@ -317,7 +317,7 @@ pub(in crate::prove) fn aggregate_runs(runs: impl IntoIterator<Item = RunResult>
     for run in runs {
         sum.add(run?);
     }
-    Ok(sum.into_batch())
+    Ok(sum.into_batch_result())
 }
 
 /// Calls `run`, and converts a panic or simulator error to a `Failed` with the seed and faults that reproduce it.

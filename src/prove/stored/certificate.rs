@@ -16,7 +16,7 @@ use crate::prove::assess::risk::StoredRisk;
 use crate::prove::assess::violations::Violations;
 use crate::prove::explore::alike::{Manner, Reach};
 use crate::prove::explore::screening::{FaultSampleScreening, SEARCH_VERSION_WITH_FAULT_SAMPLE};
-use crate::prove::explore::search::{self, AnalysisDepth, Course};
+use crate::prove::explore::search::{self, Course, FaultAnalysisDepth};
 use crate::prove::report::Proof;
 use crate::scenario::{self, Own, Scenario};
 use crate::sim::MODEL_VERSION;
@@ -42,9 +42,9 @@ pub struct Certificate {
     pub asked: Asked,
     /// The verdict: `holds`, `refuted` or `undecided`.
     pub verdict: String,
-    /// Hash of the digests of all simulation runs of the proof.
+    /// One hash over the digests of all simulation runs that this proof certificate covers.
     pub digest: String,
-    /// The number of time budget checks that passed before the budget ran out. `None` if it did not run out.
+    /// If the search ran out of time, the number of time limit checks that passed first. Otherwise `None`.
     pub over_after: Option<u64>,
     /// The name and result of each batch of simulation runs, in order.
     pub batches: Vec<(String, Tally)>,
@@ -84,7 +84,7 @@ pub struct CertificateFile {
     /// The scenario, the search options and the results of all batches of runs.
     #[serde(flatten)]
     pub certificate: Certificate,
-    /// The residual risks (unavoidable harm from faults) that the proof found.
+    /// The flaws and residual risks (avoidable and unavoidable harm from faults) that the proof found.
     #[serde(flatten)]
     pub risks: CertifiedRisks,
 }
@@ -124,7 +124,7 @@ pub struct Asked {
     /// Whether faults were injected at every candidate moment of the upgrade, including equivalent ones.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub every_placement: bool,
-    /// Whether the search was to stop after the first batch that refutes the plan.
+    /// Whether the search was asked to stop after the first batch of runs that shows the upgrade to be unsafe.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fail_fast: bool,
     /// Version of the proof's search algorithm, which determines the order and length of the runs.
@@ -153,7 +153,7 @@ fn is_first_search_version(version: &u32) -> bool {
 pub struct Unusable(pub String);
 
 /// The verdict's name in JSON.
-const fn verdict_name(verdict: Verdict) -> &'static str {
+const fn verdict_json_name(verdict: Verdict) -> &'static str {
     match verdict {
         Verdict::Holds => "holds",
         Verdict::Refuted => "refuted",
@@ -194,7 +194,7 @@ pub fn certificate(plan: &Scenario, ask: &Ask, proof: &Proof) -> Certificate {
             faults_per_hour: ask.faults_per_hour,
             own: custom_definition_names(&plan.own),
         },
-        verdict: verdict_name(proof.verdict).to_owned(),
+        verdict: verdict_json_name(proof.verdict).to_owned(),
         digest: proof.digest.clone(),
         over_after: proof.over_after,
         batches: proof.batches.clone(),
@@ -287,7 +287,7 @@ impl Certificate {
     /// Whether an older simulation model refuted the plan and then ran out of time. The current model may need more
     /// runs, so the repeated search ignores that time limit until it refutes the plan too.
     fn must_rerun_until_refuted(&self) -> bool {
-        self.is_of_older_model() && self.over_after.is_some() && self.verdict == verdict_name(Verdict::Refuted)
+        self.is_of_older_model() && self.over_after.is_some() && self.verdict == verdict_json_name(Verdict::Refuted)
     }
 
     /// Repeats the search over seeds and faults with the options stored in the certificate.
@@ -300,15 +300,15 @@ impl Certificate {
         } else {
             FaultSampleScreening::Disabled
         };
-        search::prove_to_depth(plan, ask, self.manner(), screening, AnalysisDepth::Counterexample, work)
+        search::prove_to_depth(plan, ask, self.manner(), screening, FaultAnalysisDepth::Counterexample, work)
     }
 
-    /// Whether the proof's time budget had run out at its time check number `look`, counted from 0.
+    /// Whether the original search had run out of time at its `look`-th check of the time limit, counted from 0.
     pub fn was_over(&self, look: u64) -> bool {
         self.over_after.is_some_and(|after| look >= after) && !self.must_rerun_until_refuted()
     }
 
-    /// Describes a mismatch between the recorded hash and the embedded scenario, if there is one. Simulates nothing.
+    /// Returns a message if the certificate's recorded hash does not match its scenario. Simulates nothing.
     pub fn forged(&self, plan: &Scenario) -> Option<String> {
         // The original scenario file may have had no `name`, but the certificate's copy of it always has one.
         let unnamed = || {
@@ -325,11 +325,11 @@ impl Certificate {
         })
     }
 
-    /// Describes how the current model's verdict differs from that of an older model's certificate, if it does.
+    /// Describes how the verdict of `anew` differs from this certificate's, from an older simulation model, if it does.
     pub fn correction(&self, anew: &Proof) -> Option<String> {
-        let corrected = self.verdict != verdict_name(anew.verdict);
+        let corrected = self.verdict != verdict_json_name(anew.verdict);
         corrected.then(|| {
-            let own = verdict_name(anew.verdict);
+            let own = verdict_json_name(anew.verdict);
             format!(
                 "the certificate's verdict is `{}`, but model version {} gives `{own}`",
                 self.verdict, anew.model_version
@@ -339,11 +339,11 @@ impl Certificate {
 
     /// Describes the first difference between the stored results and the repeated search, if there is one.
     pub fn disagreement(&self, again: &Proof) -> Option<String> {
-        if self.verdict != verdict_name(again.verdict) {
+        if self.verdict != verdict_json_name(again.verdict) {
             return Some(format!(
                 "the certificate's verdict is `{}`, but its batches of runs give `{}`",
                 self.verdict,
-                verdict_name(again.verdict)
+                verdict_json_name(again.verdict)
             ));
         }
         if self.digest != again.digest {
@@ -384,7 +384,7 @@ pub struct Verifier<'c> {
     rerun_every_nth: usize,
     /// The number of batches of runs that were repeated to verify the certificate.
     pub again: u64,
-    /// Number of runs in the batches that were run again.
+    /// The number of simulation runs that were repeated to verify the stored proof certificate.
     pub runs: u64,
     /// The names of the batches of runs whose result differed from that in the stored proof certificate.
     pub differing: Vec<String>,

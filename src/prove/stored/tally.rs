@@ -19,7 +19,7 @@ use crate::world::spec::Spec;
 /// The keys of a `[[fault]]`, each with its value as TOML.
 pub type FaultKeys = Vec<(String, String)>;
 
-/// The totals over a set of runs.
+/// Totals over a set of simulation runs, such as the number of failing runs and the most requests lost.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Tally {
     /// The number of simulation runs.
@@ -33,7 +33,7 @@ pub struct Tally {
     pub followed: u64,
     /// The total number of simulation events.
     pub events: u64,
-    /// The numbers of runs and refuting runs, by fault kinds.
+    /// For each combination of injected fault kinds, the number of runs and of runs that show the upgrade unsafe.
     pub by_kind: BTreeMap<String, Counts>,
     /// The number of refuting runs, by the first invariant that they violated.
     pub by_law: BTreeMap<String, u64>,
@@ -46,17 +46,17 @@ pub struct Tally {
     pub lost_max: u64,
     /// The lowest etcd failure tolerance in any run. `None` if etcd is not observable.
     pub margin_min: Option<i64>,
-    /// The run that best illustrates the failure. Failing runs are ranked by catalog order of the violated invariant,
-    /// then by the most time at risk beyond that of the same faults without an upgrade, then by run order.
+    /// The failing run to show as the example. Chosen by catalog order of the violated invariant, then by the most time
+    /// at risk of dropping requests that the upgrade adds to the faults, then by run order.
     pub first: Option<Witness>,
     /// Histograms of the runs' lost requests and durations.
     #[serde(default)]
     pub sweep: Sweep,
-    /// Hash of the runs' digests in their order, 32 hexadecimal digits.
+    /// One hash over the digests of all counted simulation runs in order, as 32 hexadecimal digits.
     pub digest: String,
 }
 
-/// A count of runs, and of those that refute the plan.
+/// The number of simulation runs, and how many of them show the upgrade plan to be unsafe.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Counts {
     /// The number of simulation runs.
@@ -68,13 +68,13 @@ pub struct Counts {
 /// A run that shows the upgrade plan to be unsafe.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Witness {
-    /// The seed of the run.
+    /// The random seed that reproduces this failing simulation run.
     pub seed: u64,
     /// The injected faults, as the keys of `[[fault]]` tables.
     pub faults: Vec<FaultKeys>,
-    /// The first invariant that the run violated.
+    /// The name of the first invariant that this failing simulation run violated.
     pub law: String,
-    /// The time of the violation in nanoseconds. An integer, so that it survives a file unchanged.
+    /// The time of the invariant violation in nanoseconds. An integer, so that serialization does not round it.
     pub at_ns: u64,
     /// A human-readable description of the violation. Verification ignores this text.
     pub message: String,
@@ -89,7 +89,7 @@ pub struct Witness {
 }
 
 impl Witness {
-    /// The sort key that puts the clearest refutation first.
+    /// Sorts failing runs by catalog order of the violated invariant, then by most added time at risk of request loss.
     fn clearest_refutation_sort_key(&self) -> (usize, std::cmp::Reverse<u64>) {
         let law = laws::CATALOG.iter().position(|law| law.name() == self.law).unwrap_or(usize::MAX);
         let ordinary = self.ordinary.as_ref().map_or(0, |cost| cost.exposed);
@@ -200,7 +200,7 @@ impl Seen {
         Seen { stopped_early: true, sweep_point: self.sweep_point.without_duration(), ..self }
     }
 
-    /// Whether the run has a violation in the group `key` (same but for seed, target and injection time).
+    /// Whether the run has a violation with this key. The key ignores the seed and the fault's target and time.
     pub(in crate::prove) fn has_violation(&self, key: &ViolationKey) -> bool {
         self.violations.iter().any(|violation| violation.key == *key)
     }
@@ -217,7 +217,7 @@ pub(in crate::prove) struct BatchResult {
     pub(in crate::prove) violations: Violations,
 }
 
-/// Accumulates runs and tallies, in order, into one `Tally`.
+/// Adds up the results of simulation runs, in order, into one set of totals (`Tally`).
 #[derive(Debug, Default)]
 pub struct Sum {
     tally: Tally,
@@ -285,17 +285,17 @@ impl Sum {
         self.digest.update(other.digest.as_bytes());
     }
 
-    /// The totals accumulated so far. Their `digest` is not yet computed.
+    /// The totals over the simulation runs added so far. Their combined hash, `digest`, is not yet computed.
     pub const fn so_far(&self) -> &Tally {
         &self.tally
     }
 
     /// The totals and the violations of the runs that were added one by one.
-    pub(in crate::prove) fn into_batch(mut self) -> BatchResult {
+    pub(in crate::prove) fn into_batch_result(mut self) -> BatchResult {
         BatchResult { violations: std::mem::take(&mut self.violations), tally: self.finish() }
     }
 
-    /// Computes the digest and returns the totals.
+    /// Returns the totals over all added runs, including the hash of their digests.
     pub fn finish(mut self) -> Tally {
         self.tally.digest = self.digest.finalize().to_hex()[..32].to_owned();
         self.tally

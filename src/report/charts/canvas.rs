@@ -216,7 +216,7 @@ pub(crate) fn truncate_to(text: &str, max_width: i32, size: i32, bold: bool) -> 
     if text_width(&text, size, bold) <= max_width {
         return text;
     }
-    // No letter is narrower than a fifth of the font size, so no more characters fit. This bounds the work.
+    // Cap the number of characters to measure: no letter is narrower than a fifth of the font size.
     let most = (max_width.max(0) * 5 / size.max(1)) as usize;
     let mut cut: String = text.chars().take(most + 1).collect();
     while !cut.is_empty() && text_width(&format!("{cut}…"), size, bold) > max_width {
@@ -275,7 +275,7 @@ fn to_draw_error<E: std::error::Error + Send + Sync>(error: DrawingAreaErrorKind
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::charts::palette::{PRIMARY_TEXT_COLOR, VERMILLION};
+    use crate::report::charts::palette::{TEXT_COLOR, VERMILLION};
 
     #[test]
     fn hatch_lines_stay_inside_their_rectangle() {
@@ -297,7 +297,7 @@ mod tests {
             (5, 20),
             "</text><script>alert(1)</script>\u{1b}[31m\u{202e}&\u{ffff}",
             12,
-            PRIMARY_TEXT_COLOR,
+            TEXT_COLOR,
             Align::Start,
         );
         let svg = canvas.svg().expect("it draws");

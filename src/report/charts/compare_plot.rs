@@ -6,8 +6,7 @@ pub use super::canvas::DrawError;
 use super::canvas::{Align, Canvas, text_width, truncate_to};
 use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{
-    AXIS_LINE_COLOR, BLUE, GREEN, GRID_LINE_COLOR, MUTED_TEXT_COLOR, ORANGE, PRIMARY_TEXT_COLOR, Rgba, VERMILLION,
-    WHITE,
+    AXIS_LINE_COLOR, BLUE, GREEN, GRID_LINE_COLOR, MUTED_TEXT_COLOR, ORANGE, Rgba, TEXT_COLOR, VERMILLION, WHITE,
 };
 use crate::base::Collect;
 use crate::prove::compare::{Comparison, Row};
@@ -26,7 +25,7 @@ pub(in crate::report) const TEXT_FONT_PX: i32 = 17;
 pub(in crate::report) const NOTE_FONT_PX: i32 = 15;
 const TEXT_LINE_HEIGHT_PX: i32 = 18;
 /// The maximum number of variants that are numbered and listed. The remaining variants are drawn as plain dots.
-const MAX_LISTED_VARIANTS: usize = 24;
+const MAX_VARIANTS_IN_CHART_LIST: usize = 24;
 const MAX_AXIS_TICK_INTERVALS: f64 = 6.0;
 
 /// Renders the chart of each variant's cost against its duration as SVG.
@@ -60,12 +59,12 @@ pub(in crate::report) fn draw_title(canvas: &mut Canvas, text: &str) {
         (CHART_SIDE_MARGIN_PX, 30),
         &truncate_to(text, CHART_WIDTH_PX - 2 * CHART_SIDE_MARGIN_PX, 22, true),
         22,
-        PRIMARY_TEXT_COLOR,
+        TEXT_COLOR,
         Align::Start,
     );
 }
 
-/// An axis from zero to a whole number of steps.
+/// A chart axis that starts at zero and ends at a whole multiple of its tick spacing.
 struct ZeroBasedAxis {
     tick_spacing: f64,
     interval_count: i32,
@@ -182,14 +181,8 @@ fn draw_axes(canvas: &mut Canvas, x_axis: &ZeroBasedAxis, y_axis: &ZeroBasedAxis
         AXIS_LINE_COLOR,
         1,
     );
-    canvas.bold_text((CHART_SIDE_MARGIN_PX, top - 24), title, TEXT_FONT_PX, PRIMARY_TEXT_COLOR, Align::Start);
-    canvas.bold_text(
-        (PLOT_X_RANGE_PX.1, bottom + 50),
-        "Duration (median)",
-        TEXT_FONT_PX,
-        PRIMARY_TEXT_COLOR,
-        Align::End,
-    );
+    canvas.bold_text((CHART_SIDE_MARGIN_PX, top - 24), title, TEXT_FONT_PX, TEXT_COLOR, Align::Start);
+    canvas.bold_text((PLOT_X_RANGE_PX.1, bottom + 50), "Duration (median)", TEXT_FONT_PX, TEXT_COLOR, Align::End);
 }
 
 const fn status_color(status: VariantStatus) -> Rgba {
@@ -211,7 +204,7 @@ fn draw_rank_badge(canvas: &mut Canvas, x: i32, y: i32, index: usize, status: Va
     if status == VariantStatus::Winner {
         canvas.ring((x, y), RANK_BADGE_RADIUS_PX + 3, BLUE);
     }
-    let ink = if status == VariantStatus::Inconclusive { PRIMARY_TEXT_COLOR } else { WHITE };
+    let ink = if status == VariantStatus::Inconclusive { TEXT_COLOR } else { WHITE };
     canvas.bold_text((x, y + 1), &(index + 1).to_string(), NOTE_FONT_PX, ink, Align::Middle);
 }
 
@@ -228,7 +221,7 @@ fn draw_rank_badges(
     let spacing = 2 * RANK_BADGE_RADIUS_PX + 6;
     let distance = |one: (i32, i32), other: (i32, i32)| (one.0 - other.0).abs().max((one.1 - other.1).abs());
     let mut placed: Vec<(usize, (i32, i32))> = Vec::new();
-    for &(index, point) in points.iter().filter(|(index, _)| *index < MAX_LISTED_VARIANTS) {
+    for &(index, point) in points.iter().filter(|(index, _)| *index < MAX_VARIANTS_IN_CHART_LIST) {
         let is_free = |at: &(i32, i32)| {
             let clearance = if *at == point { spacing } else { RANK_BADGE_RADIUS_PX + 8 };
             (PLOT_X_RANGE_PX.0..=PLOT_X_RANGE_PX.1).contains(&at.0)
@@ -254,11 +247,11 @@ fn draw_rank_badges(
 /// Lists the compared variants beside the plot from `top` down, and returns the list's bottom edge.
 fn draw_variant_list(canvas: &mut Canvas, comparison: &Comparison, top: i32) -> i32 {
     let (left, mut y) = (VARIANT_LIST_LEFT_PX + 2 * RANK_BADGE_RADIUS_PX, top);
-    for (index, row) in comparison.rows.iter().enumerate().take(MAX_LISTED_VARIANTS) {
+    for (index, row) in comparison.rows.iter().enumerate().take(MAX_VARIANTS_IN_CHART_LIST) {
         let status = VariantStatus::for_ranked_variant(comparison, index);
         draw_rank_badge(canvas, VARIANT_LIST_LEFT_PX, y + TEXT_LINE_HEIGHT_PX / 2, index, status);
         for line in wrap_name(&row.label, CHART_WIDTH_PX - left - 8, TEXT_FONT_PX) {
-            canvas.text((left, y), &line, TEXT_FONT_PX, PRIMARY_TEXT_COLOR, Align::Start);
+            canvas.text((left, y), &line, TEXT_FONT_PX, TEXT_COLOR, Align::Start);
             y += TEXT_LINE_HEIGHT_PX;
         }
         let figures = match row.completed {
@@ -268,14 +261,14 @@ fn draw_variant_list(canvas: &mut Canvas, comparison: &Comparison, top: i32) -> 
                     "{}, {:.2} node-hours, {}",
                     content::median_duration_text(row),
                     row.extra_node_hours,
-                    status.describe(row)
+                    status.short_label(row)
                 )
             }
         };
         canvas.text((left, y), &figures, NOTE_FONT_PX, MUTED_TEXT_COLOR, Align::Start);
         y += TEXT_LINE_HEIGHT_PX + 8;
     }
-    if let more @ 1.. = comparison.rows.len().saturating_sub(MAX_LISTED_VARIANTS) {
+    if let more @ 1.. = comparison.rows.len().saturating_sub(MAX_VARIANTS_IN_CHART_LIST) {
         canvas.text(
             (left, y),
             &format!("and {}", counted(more as u64, "more variant")),

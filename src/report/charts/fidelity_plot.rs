@@ -7,7 +7,7 @@
 pub use super::canvas::DrawError;
 use super::canvas::{Align, Canvas, truncate_to};
 use super::legend::{self, LegendEntry, Swatch};
-use super::palette::{BLUE, GREEN, GRID_LINE_COLOR, MUTED_TEXT_COLOR, PRIMARY_TEXT_COLOR, SKY_BLUE, VERMILLION};
+use super::palette::{BLUE, GREEN, GRID_LINE_COLOR, MUTED_TEXT_COLOR, SKY_BLUE, TEXT_COLOR, VERMILLION};
 use crate::base::Collect;
 use crate::fidelity::report::{Family, Figure, Setting, Verdict};
 use crate::fidelity::row::Unit;
@@ -43,11 +43,11 @@ fn draw_fidelity_plot(family: &Family) -> Canvas {
     let height = |setting: &Setting| HEADING_HEIGHT_PX + METRIC_ROW_HEIGHT_PX * setting.rows.len() as i32;
     let mut canvas = Canvas::new(CHART_WIDTH_PX, CONTENT_TOP_PX + family.settings.iter().map(height).sum::<i32>() + 20);
     let title = truncate_to(&plot_title(family), CONTENT_X_RANGE_PX.1 - CONTENT_X_RANGE_PX.0, 22, true);
-    canvas.bold_text((CONTENT_X_RANGE_PX.0, 30), &title, 22, PRIMARY_TEXT_COLOR, Align::Start);
+    canvas.bold_text((CONTENT_X_RANGE_PX.0, 30), &title, 22, TEXT_COLOR, Align::Start);
     let items = vec![
         LegendEntry::new(Swatch::Solid, SKY_BLUE.with_opacity(60), "simulated, 5th to 95th percentile"),
         LegendEntry::new(Swatch::Bar, BLUE, "simulated median (vertical line)"),
-        LegendEntry::new(Swatch::Dot, PRIMARY_TEXT_COLOR, "measured"),
+        LegendEntry::new(Swatch::Dot, TEXT_COLOR, "measured"),
         LegendEntry::new(
             Swatch::Ring,
             MUTED_TEXT_COLOR,
@@ -83,7 +83,7 @@ fn draw_experiment_setting(canvas: &mut Canvas, top: i32, setting: &Setting) {
         (CONTENT_X_RANGE_PX.0, top + HEADING_HEIGHT_PX / 2),
         &params,
         LABEL_FONT_PX,
-        PRIMARY_TEXT_COLOR,
+        TEXT_COLOR,
         Align::Start,
     );
     for (index, row) in setting.rows.iter().enumerate() {
@@ -97,7 +97,7 @@ fn draw_experiment_setting(canvas: &mut Canvas, top: i32, setting: &Setting) {
 
 fn draw_metric_row(canvas: &mut Canvas, y: i32, row: &Figure) {
     let name = truncate_to(&row.name, AXIS_X_RANGE_PX.0 - CONTENT_X_RANGE_PX.0 - 80, LABEL_FONT_PX, false);
-    canvas.text((CONTENT_X_RANGE_PX.0 + 12, y), &name, LABEL_FONT_PX, PRIMARY_TEXT_COLOR, Align::Start);
+    canvas.text((CONTENT_X_RANGE_PX.0 + 12, y), &name, LABEL_FONT_PX, TEXT_COLOR, Align::Start);
     canvas.line((AXIS_X_RANGE_PX.0, y), (AXIS_X_RANGE_PX.1, y), GRID_LINE_COLOR);
     let (word, ink) = match row.verdict {
         Verdict::Fits => ("fits", GREEN),
@@ -119,7 +119,7 @@ fn draw_metric_row(canvas: &mut Canvas, y: i32, row: &Figure) {
         );
         return;
     }
-    let x = |value: f64| x_position(value, from, to);
+    let x = |value: f64| value_to_x_pixel(value, from, to);
     if let (Some(low), Some(high)) = (row.low, row.high) {
         canvas.fill(x(low) - 1, y - 7, x(high) - x(low) + 2, 14, SKY_BLUE.with_opacity(60));
     }
@@ -129,7 +129,7 @@ fn draw_metric_row(canvas: &mut Canvas, y: i32, row: &Figure) {
     for (value, judged) in row.measured.iter().zip(&row.judged) {
         let Some(value) = value else { continue };
         if *judged {
-            canvas.dot((x(*value), y), DATA_DOT_RADIUS_PX, PRIMARY_TEXT_COLOR)
+            canvas.dot((x(*value), y), DATA_DOT_RADIUS_PX, TEXT_COLOR)
         } else {
             canvas.ring((x(*value), y), DATA_DOT_RADIUS_PX, MUTED_TEXT_COLOR)
         }
@@ -147,7 +147,7 @@ fn draw_metric_row(canvas: &mut Canvas, y: i32, row: &Figure) {
 }
 
 /// The x coordinate of a value on an axis that spans `from` to `to`, or the middle of the axis if they are equal.
-fn x_position(value: f64, from: f64, to: f64) -> i32 {
+fn value_to_x_pixel(value: f64, from: f64, to: f64) -> i32 {
     let share = if to > from { (value - from) / (to - from) } else { 0.5 };
     AXIS_X_RANGE_PX.0 + 8 + (share * f64::from(AXIS_X_RANGE_PX.1 - AXIS_X_RANGE_PX.0 - 16)).round() as i32
 }

@@ -3,7 +3,7 @@
 use super::canvas::{Align, Canvas, DrawError, truncate_to};
 use super::compare_plot::{NOTE_FONT_PX, TEXT_FONT_PX, TITLE_HEIGHT_PX, draw_title, wrap_name};
 use super::legend::{self, LegendEntry, Swatch};
-use super::palette::{BLUE, GRID_LINE_COLOR, MUTED_TEXT_COLOR, ORANGE, PRIMARY_TEXT_COLOR, VERMILLION};
+use super::palette::{BLUE, GRID_LINE_COLOR, MUTED_TEXT_COLOR, ORANGE, TEXT_COLOR, VERMILLION};
 use crate::base::Collect;
 use crate::prove::compare::Comparison;
 use crate::report::sections::compare_content::{self as content, VariantStatus};
@@ -80,7 +80,7 @@ fn draw_heat_map(comparison: &Comparison, top: i32) -> Option<Canvas> {
         ((CELL_GRID_LEFT_PX + CHART_WIDTH_PX - CHART_SIDE_MARGIN_PX) / 2, top + 46),
         &heading,
         TEXT_FONT_PX,
-        PRIMARY_TEXT_COLOR,
+        TEXT_COLOR,
         Align::Middle,
     );
     let name = wrap_name(&rows.name, CELL_GRID_LEFT_PX - CHART_SIDE_MARGIN_PX - 40, TEXT_FONT_PX);
@@ -99,7 +99,7 @@ fn draw_heat_map(comparison: &Comparison, top: i32) -> Option<Canvas> {
             (CELL_GRID_LEFT_PX - 14, cells_top - 16 - above * TEXT_LINE_HEIGHT_PX),
             line,
             TEXT_FONT_PX,
-            PRIMARY_TEXT_COLOR,
+            TEXT_COLOR,
             Align::End,
         );
     }
@@ -127,9 +127,10 @@ fn draw_heat_map(comparison: &Comparison, top: i32) -> Option<Canvas> {
 /// Draws lines of text that are vertically centred on a point.
 fn draw_label(canvas: &mut Canvas, x: i32, y: i32, lines: &[String], align: Align) {
     let top = y - (lines.len() as i32 - 1) * TEXT_LINE_HEIGHT_PX / 2;
-    lines.iter().zip(0..).for_each(|(line, at)| {
-        canvas.text((x, top + at * TEXT_LINE_HEIGHT_PX), line, TEXT_FONT_PX, PRIMARY_TEXT_COLOR, align)
-    });
+    lines
+        .iter()
+        .zip(0..)
+        .for_each(|(line, at)| canvas.text((x, top + at * TEXT_LINE_HEIGHT_PX), line, TEXT_FONT_PX, TEXT_COLOR, align));
 }
 
 #[derive(Clone, Copy)]
@@ -150,16 +151,16 @@ fn draw_heat_map_cell(
     let mut note = format!("{} node-hours", content::format_amount_or_lower_bound(row, row.extra_node_hours));
     match status {
         VariantStatus::Winner | VariantStatus::Safe => {
-            canvas.fill(x, y, width, height, BLUE.with_opacity(opacity_for_duration(comparison, row.seconds.median)))
+            canvas.fill(x, y, width, height, BLUE.with_opacity(heat_map_cell_opacity(comparison, row.seconds.median)))
         }
         VariantStatus::Inconclusive => {
             canvas.fill(x, y, width, height, ORANGE.with_opacity(35));
-            status.describe(row).clone_into(&mut note);
+            status.short_label(row).clone_into(&mut note);
         }
         VariantStatus::Unsafe => {
             canvas.fill(x, y, width, height, VERMILLION.with_opacity(12));
             canvas.hatch(x, y, width, height, 10, VERMILLION.with_opacity(22));
-            note = format!("{} on {}/{} seeds", status.describe(row), row.refuted, comparison.seeds);
+            note = format!("{} on {}/{} seeds", status.short_label(row), row.refuted, comparison.seeds);
         }
     }
     let (right, bottom) = (x + width, y + height);
@@ -171,20 +172,20 @@ fn draw_heat_map_cell(
     let middle = (x + width / 2, y + height / 2);
     let duration =
         truncate_to(&content::median_duration_text(row), width - HEAT_MAP_CELL_GAP_PX, TEXT_FONT_PX + 3, true);
-    canvas.bold_text((middle.0, middle.1 - 9), &duration, TEXT_FONT_PX + 3, PRIMARY_TEXT_COLOR, Align::Middle);
+    canvas.bold_text((middle.0, middle.1 - 9), &duration, TEXT_FONT_PX + 3, TEXT_COLOR, Align::Middle);
     let note = if status == VariantStatus::Winner { format!("recommended, {note}") } else { note };
     let note = truncate_to(&format!("#{}: {note}", index + 1), width - HEAT_MAP_CELL_GAP_PX, NOTE_FONT_PX, false);
     canvas.text(
         (middle.0, middle.1 + 13),
         &note,
         NOTE_FONT_PX,
-        if status == VariantStatus::Unsafe { MUTED_TEXT_COLOR } else { PRIMARY_TEXT_COLOR },
+        if status == VariantStatus::Unsafe { MUTED_TEXT_COLOR } else { TEXT_COLOR },
         Align::Middle,
     );
 }
 
 /// The opacity of a heat map cell in percent, scaled between the durations of the fastest and the slowest safe variant.
-fn opacity_for_duration(comparison: &Comparison, seconds: f64) -> u8 {
+fn heat_map_cell_opacity(comparison: &Comparison, seconds: f64) -> u8 {
     let is_safe = |index: &usize| {
         matches!(VariantStatus::for_ranked_variant(comparison, *index), VariantStatus::Winner | VariantStatus::Safe)
     };

@@ -1,7 +1,7 @@
 //! Draws a chart's legend, wrapping its rows at the right edge.
 
 use super::canvas::{Align, Canvas, text_width};
-use super::palette::{AXIS_LINE_COLOR, PRIMARY_TEXT_COLOR, Rgba};
+use super::palette::{AXIS_LINE_COLOR, Rgba, TEXT_COLOR};
 use crate::report::charts::panels::SMALL_FONT_PX;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,7 +45,7 @@ pub(crate) fn draw_legend(
     let heads = rows.iter().map(|(head, _)| text_width(head, SMALL_FONT_PX, true)).max().unwrap_or_default() + 14;
     let mut y = top + LEGEND_ROW_HEIGHT_PX / 2;
     for (head, items) in rows.iter().filter(|(_, items)| !items.is_empty()) {
-        canvas.bold_text((left, y), head, SMALL_FONT_PX, PRIMARY_TEXT_COLOR, Align::Start);
+        canvas.bold_text((left, y), head, SMALL_FONT_PX, TEXT_COLOR, Align::Start);
         let mut x = left + heads;
         for item in items {
             if x + item.width() > right && x > left + heads {
@@ -53,7 +53,7 @@ pub(crate) fn draw_legend(
                 y += LEGEND_ROW_HEIGHT_PX;
             }
             draw_swatch(canvas, x, y - SWATCH_SIZE_PX / 2, item);
-            canvas.text((x + SWATCH_SIZE_PX + 6, y), &item.text, SMALL_FONT_PX, PRIMARY_TEXT_COLOR, Align::Start);
+            canvas.text((x + SWATCH_SIZE_PX + 6, y), &item.text, SMALL_FONT_PX, TEXT_COLOR, Align::Start);
             x += item.width() + LEGEND_ENTRY_GAP_PX;
         }
         y += LEGEND_ROW_HEIGHT_PX;
@@ -65,7 +65,7 @@ pub(crate) fn draw_legend(
 pub(crate) fn draw_legend_row(canvas: &mut Canvas, mut x: i32, y: i32, items: &[LegendEntry], size: i32) {
     for item in items {
         draw_swatch(canvas, x, y - SWATCH_SIZE_PX / 2, item);
-        canvas.text((x + SWATCH_SIZE_PX + 6, y), &item.text, size, PRIMARY_TEXT_COLOR, Align::Start);
+        canvas.text((x + SWATCH_SIZE_PX + 6, y), &item.text, size, TEXT_COLOR, Align::Start);
         x += SWATCH_SIZE_PX + 6 + text_width(&item.text, size, false) + LEGEND_ENTRY_GAP_PX;
     }
 }

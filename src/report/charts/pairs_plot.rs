@@ -4,9 +4,7 @@ pub use super::canvas::DrawError;
 use super::canvas::{Align, Canvas};
 use super::compare_plot::{draw_title, wrap_name};
 use super::legend::{self, LegendEntry, Swatch};
-use super::palette::{
-    AXIS_LINE_COLOR, BLUE, GRID_LINE_COLOR, MUTED_TEXT_COLOR, PANEL_COLOR, PRIMARY_TEXT_COLOR, VERMILLION,
-};
+use super::palette::{AXIS_LINE_COLOR, BLUE, GRID_LINE_COLOR, MUTED_TEXT_COLOR, PANEL_COLOR, TEXT_COLOR, VERMILLION};
 use crate::base::Collect;
 use crate::prove::compare::{Comparison, Pair};
 use crate::report::charts::panels::{LABEL_FONT_PX, SMALL_FONT_PX};
@@ -84,7 +82,7 @@ fn draw_pairwise_chart(comparison: &Comparison) -> Canvas {
             PLOT_TOP_MARGIN_PX + row * row_height + (row_height - lines.len() as i32 * TEXT_LINE_HEIGHT_PX) / 2,
         );
         for line in lines {
-            canvas.text(at, line, LABEL_FONT_PX, PRIMARY_TEXT_COLOR, Align::End);
+            canvas.text(at, line, LABEL_FONT_PX, TEXT_COLOR, Align::End);
             at.1 += TEXT_LINE_HEIGHT_PX;
         }
         canvas.text(at, &format!("worse on {} of {seeds}", pair.only.1), SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::End);
@@ -116,7 +114,7 @@ impl MetricPanel {
             let tick = format!("{}{}", if share < 0.0 { "-" } else { "" }, short_length((range * share).abs()));
             canvas.text((at, bottom + 16), &tick, SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::Middle);
         }
-        canvas.bold_text((left, PLOT_TOP_MARGIN_PX - 16), self.title, LABEL_FONT_PX, PRIMARY_TEXT_COLOR, Align::Start);
+        canvas.bold_text((left, PLOT_TOP_MARGIN_PX - 16), self.title, LABEL_FONT_PX, TEXT_COLOR, Align::Start);
         for (pair, row) in pairs.iter().zip(0..) {
             let y = PLOT_TOP_MARGIN_PX + row * row_height + row_height / 2;
             match (self.interval)(pair) {

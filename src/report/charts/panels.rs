@@ -4,10 +4,10 @@
 use crate::base::{Collect, DynSort};
 use crate::report::charts::canvas::{Align, Canvas};
 use crate::report::charts::palette::{
-    self, AXIS_LINE_COLOR, BLUE, GREEN, MUTED_TEXT_COLOR, ORANGE, PRIMARY_TEXT_COLOR, SKY_BLUE, VERMILLION,
+    self, AXIS_LINE_COLOR, BLUE, GREEN, MUTED_TEXT_COLOR, ORANGE, SKY_BLUE, TEXT_COLOR, VERMILLION,
 };
 use crate::report::figures::{count, length};
-use crate::report::history::api_clients::ClientSeries;
+use crate::report::history::api_clients::ApiClientSeries;
 use crate::report::history::lanes::Interval;
 use crate::report::history::series::{ApiHealth, LostRequestBatch, ReadyPodSeries, StepSeries};
 use crate::world::messages::fact::Loss;
@@ -81,7 +81,7 @@ pub(crate) fn draw_panel_labels(canvas: &mut Canvas, axis: &TimeAxis, area: Pane
     let room = x - 8;
     let apart = if note.is_empty() { 0 } else { 8 };
     let name = crate::report::charts::canvas::truncate_to(name, room, LABEL_FONT_PX, false);
-    canvas.text((x, area.middle() - apart), &name, LABEL_FONT_PX, PRIMARY_TEXT_COLOR, Align::End);
+    canvas.text((x, area.middle() - apart), &name, LABEL_FONT_PX, TEXT_COLOR, Align::End);
     if !note.is_empty() {
         let note = crate::report::charts::canvas::truncate_to(note, room, SMALL_FONT_PX, false);
         canvas.text((x, area.middle() + apart), &note, SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::End);
@@ -101,7 +101,7 @@ pub(crate) fn draw_etcd(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, s
     let low = steps.iter().map(|&(_, margin)| margin).min().unwrap_or_default().min(-1);
     let high = steps.iter().map(|&(_, margin)| margin).max().unwrap_or_default().max(1);
     let y = |margin: i64| area.bottom() - (i64::from(area.height) * (margin - low) / (high - low)) as i32;
-    draw_panel_labels(canvas, axis, area, "etcd failure tolerance", &etcd_note(axis, steps));
+    draw_panel_labels(canvas, axis, area, "etcd failure tolerance", &etcd_quorum_note(axis, steps));
     for (stretch, margin) in axis.step_intervals(steps) {
         let Some((x, w)) = axis.pixel_span(stretch, if margin > 0 { 1 } else { MIN_EVENT_MARK_WIDTH_PX }) else {
             continue;
@@ -126,7 +126,7 @@ pub(crate) fn draw_etcd(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, s
     }
 }
 
-fn etcd_note(axis: &TimeAxis, steps: &StepSeries<i64>) -> String {
+fn etcd_quorum_note(axis: &TimeAxis, steps: &StepSeries<i64>) -> String {
     let lasting = |wanted: fn(i64) -> bool| -> f64 {
         axis.step_intervals(steps).iter().filter(|(_, margin)| wanted(*margin)).map(|((from, to), _)| to - from).sum()
     };
@@ -152,7 +152,7 @@ pub(crate) fn draw_api(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, st
     };
     draw_panel_labels(canvas, axis, area, "API server", &note);
     let mut ordered = pieces;
-    // Draw worse states last, so that a short outage is not painted over.
+    // Sort so that worse API states are drawn last, and a short outage is not painted over.
     ordered.dyn_sort_by_key(|&(_, api)| api);
     for (stretch, api) in ordered {
         let Some((x, w)) =
@@ -175,7 +175,7 @@ pub(crate) fn draw_api(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, st
 pub(crate) const API_CLIENT_ROW_HEIGHT_PX: i32 = 14;
 
 /// Draws a thin row for each kind of API client, filled from the top by the fraction that has lost API access.
-pub(crate) fn draw_api_clients(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, kinds: &[ClientSeries]) {
+pub(crate) fn draw_api_clients(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, kinds: &[ApiClientSeries]) {
     for (row, kind) in kinds.iter().enumerate() {
         let top = area.top + row as i32 * API_CLIENT_ROW_HEIGHT_PX;
         let height = API_CLIENT_ROW_HEIGHT_PX - 3;

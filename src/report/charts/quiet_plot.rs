@@ -3,7 +3,7 @@
 pub use super::canvas::DrawError;
 use super::canvas::{Align, Canvas, truncate_to};
 use super::legend::{self, LegendEntry, Swatch};
-use super::palette::{BLUE, PANEL_COLOR, PRIMARY_TEXT_COLOR, VERMILLION};
+use super::palette::{BLUE, PANEL_COLOR, TEXT_COLOR, VERMILLION};
 use crate::prove::Proof;
 use crate::prove::report::QuietDay;
 use crate::report::charts::panels::{LABEL_FONT_PX, SMALL_FONT_PX};
@@ -36,13 +36,7 @@ fn draw_risk_bar_chart(proof: &Proof) -> Canvas {
     let rows = &proof.quiet_day;
     let mut canvas = Canvas::new(CHART_WIDTH_PX, PLOT_TOP_PX + FAULT_ROW_HEIGHT_PX * rows.len() as i32 + 30);
     let title = format!("{}: longest time at risk of dropping requests, by fault", proof.scenario.name);
-    canvas.bold_text(
-        (28, 30),
-        &truncate_to(&title, CHART_WIDTH_PX - 56, 22, true),
-        22,
-        PRIMARY_TEXT_COLOR,
-        Align::Start,
-    );
+    canvas.bold_text((28, 30), &truncate_to(&title, CHART_WIDTH_PX - 56, 22, true), 22, TEXT_COLOR, Align::Start);
     let items = vec![
         LegendEntry::new(Swatch::Bar, BLUE, "fault without an upgrade (control run)"),
         LegendEntry::new(Swatch::Bar, VERMILLION, "fault during this upgrade"),
@@ -64,13 +58,7 @@ fn draw_risk_bar_chart(proof: &Proof) -> Canvas {
 
 fn draw_risk_bar_row(canvas: &mut Canvas, top: i32, day: &QuietDay, axis_max: f64) {
     let name = truncate_to(&day.faults, PLOT_LEFT_PX - 50, LABEL_FONT_PX, false);
-    canvas.text(
-        (PLOT_LEFT_PX - 14, top + FAULT_ROW_HEIGHT_PX / 2),
-        &name,
-        LABEL_FONT_PX,
-        PRIMARY_TEXT_COLOR,
-        Align::End,
-    );
+    canvas.text((PLOT_LEFT_PX - 14, top + FAULT_ROW_HEIGHT_PX / 2), &name, LABEL_FONT_PX, TEXT_COLOR, Align::End);
     let at_rest = if day.lasts { (axis_max, "no recovery".to_owned()) } else { (day.exposed_s, length(day.exposed_s)) };
     let bars = [(at_rest, BLUE), ((day.in_upgrade_s, length(day.in_upgrade_s)), VERMILLION)];
     for (place, ((seconds, told), color)) in bars.into_iter().enumerate() {
@@ -81,7 +69,7 @@ fn draw_risk_bar_row(canvas: &mut Canvas, top: i32, day: &QuietDay, axis_max: f6
             (PLOT_LEFT_PX + width.max(1) + 8, y + BAR_HEIGHT_PX / 2),
             &told,
             SMALL_FONT_PX,
-            PRIMARY_TEXT_COLOR,
+            TEXT_COLOR,
             Align::Start,
         );
     }

@@ -4,7 +4,7 @@
 pub use super::canvas::DrawError;
 use super::canvas::{Align, Canvas, truncate_to};
 use super::legend::{self, LegendEntry, Swatch};
-use super::palette::{BLUE, GRID_LINE_COLOR, MUTED_TEXT_COLOR, PANEL_COLOR, PRIMARY_TEXT_COLOR, Rgba, VERMILLION};
+use super::palette::{BLUE, GRID_LINE_COLOR, MUTED_TEXT_COLOR, PANEL_COLOR, Rgba, TEXT_COLOR, VERMILLION};
 use crate::prove::Proof;
 use crate::report::charts::panels::{LABEL_FONT_PX, SMALL_FONT_PX};
 use crate::report::figures::clock;
@@ -14,15 +14,15 @@ const PLOT_LEFT_PX: i32 = 250;
 const PLOT_RIGHT_PX: i32 = 1160;
 const PLOT_TOP_PX: i32 = 116;
 const RISK_PLOT_ROW_HEIGHT_PX: i32 = 22;
-const HARM_MARK_WIDTH_PX: i32 = 4;
+const FAULT_IMPACT_MARK_WIDTH_PX: i32 = 4;
 /// The space between the rows of upgrade activities and the rows of fault kinds, and below the plot, in pixels.
 const PLOT_ROW_GROUP_GAP_PX: i32 = 12;
 const PLOT_BOTTOM_MARGIN_PX: i32 = 64;
-/// The lower limit of each shade in milliseconds of extra harm, with its opacity in percent and its label.
+/// The plot's shades, as (minimum harm that the upgrade adds to a fault in ms, opacity in percent, label).
 const SHADES_BY_HARM_DURATION_MS: [(u64, u8, &str); 3] =
     [(0, 35, "under 10 s"), (10_000, 65, "10 s to 1 min"), (60_000, 100, "over 1 min")];
 /// The candidates for the distance between two ticks of the time axis, in seconds.
-const TICK_INTERVAL_CHOICES_SECS: [u64; 9] = [10, 30, 60, 300, 600, 1_800, 3_600, 10_800, 43_200];
+const AXIS_TICK_SECS: [u64; 9] = [10, 30, 60, 300, 600, 1_800, 3_600, 10_800, 43_200];
 const MAX_AXIS_TICKS: u64 = 12;
 
 /// Whether the proof found any harm from faults that the plot would show.
@@ -35,7 +35,7 @@ pub fn has_marks(proof: &Proof) -> bool {
 /// # Errors
 /// Fails only because of a bug: the fonts and the target are in memory.
 pub fn svg(proof: &Proof) -> Result<String, DrawError> {
-    draw_harm_plot(proof).svg()
+    draw_fault_impact_plot(proof).svg()
 }
 
 /// Draws the plot as a PNG that is 1200 pixels wide.
@@ -43,17 +43,17 @@ pub fn svg(proof: &Proof) -> Result<String, DrawError> {
 /// # Errors
 /// Fails only because of a bug: the fonts and the target are in memory.
 pub fn png(proof: &Proof) -> Result<Vec<u8>, DrawError> {
-    draw_harm_plot(proof).png()
+    draw_fault_impact_plot(proof).png()
 }
 
-fn draw_harm_plot(proof: &Proof) -> Canvas {
+fn draw_fault_impact_plot(proof: &Proof) -> Canvas {
     let map = &proof.risks.map;
     let kinds_top = PLOT_TOP_PX + RISK_PLOT_ROW_HEIGHT_PX * map.notable_periods.len() as i32 + PLOT_ROW_GROUP_GAP_PX;
     let bottom = kinds_top + RISK_PLOT_ROW_HEIGHT_PX * map.target_counts_by_kind.len() as i32;
     let mut canvas = Canvas::new(CHART_WIDTH_PX, bottom + PLOT_BOTTOM_MARGIN_PX);
     let title = format!("{}, {}: when one fault does extra harm", proof.scenario.name, proof.strategy);
     let title = truncate_to(&title, CHART_WIDTH_PX - 56, 22, true);
-    canvas.bold_text((28, 30), &title, 22, PRIMARY_TEXT_COLOR, Align::Start);
+    canvas.bold_text((28, 30), &title, 22, TEXT_COLOR, Align::Start);
     let shades = |ink: Rgba| {
         SHADES_BY_HARM_DURATION_MS
             .map(|(_, opacity, label)| LegendEntry::new(Swatch::Solid, ink.with_opacity(opacity), label))
@@ -64,12 +64,13 @@ fn draw_harm_plot(proof: &Proof) -> Canvas {
     let end = map.points.iter().map(|mark| mark.second as f64).fold(map.end.secs_f64().max(1.0), f64::max);
     let x = |seconds: f64| {
         PLOT_LEFT_PX
-            + ((seconds / end).min(1.0) * f64::from(PLOT_RIGHT_PX - PLOT_LEFT_PX - HARM_MARK_WIDTH_PX)).round() as i32
+            + ((seconds / end).min(1.0) * f64::from(PLOT_RIGHT_PX - PLOT_LEFT_PX - FAULT_IMPACT_MARK_WIDTH_PX)).round()
+                as i32
     };
     let activities = (PLOT_TOP_PX..).step_by(RISK_PLOT_ROW_HEIGHT_PX as usize).zip(&map.notable_periods);
     let kinds = (kinds_top..).step_by(RISK_PLOT_ROW_HEIGHT_PX as usize).zip(&map.target_counts_by_kind);
     let labels = activities.clone().map(|(top, (label, _))| (top, *label, MUTED_TEXT_COLOR));
-    for (top, label, ink) in labels.chain(kinds.clone().map(|(top, (kind, _))| (top, *kind, PRIMARY_TEXT_COLOR))) {
+    for (top, label, ink) in labels.chain(kinds.clone().map(|(top, (kind, _))| (top, *kind, TEXT_COLOR))) {
         canvas.fill(PLOT_LEFT_PX, top + 1, PLOT_RIGHT_PX - PLOT_LEFT_PX, RISK_PLOT_ROW_HEIGHT_PX - 2, PANEL_COLOR);
         canvas.text(
             (PLOT_LEFT_PX - 12, top + RISK_PLOT_ROW_HEIGHT_PX / 2),
@@ -86,11 +87,11 @@ fn draw_harm_plot(proof: &Proof) -> Canvas {
         }
     }
     for (top, (kind, _)) in kinds {
-        // Harm marks are translucent and would darken each other, so draw each column once, with its worst mark.
+        // The plot's marks are translucent and overlaps would look darker, so draw only the worst mark in each column.
         let mut columns = std::collections::BTreeMap::new();
         for mark in map.points.iter().filter(|mark| mark.kind == *kind) {
             let worst: &mut (bool, u64) =
-                columns.entry((x(mark.second as f64) - PLOT_LEFT_PX) / HARM_MARK_WIDTH_PX).or_default();
+                columns.entry((x(mark.second as f64) - PLOT_LEFT_PX) / FAULT_IMPACT_MARK_WIDTH_PX).or_default();
             // An invariant violation that has no duration gets the darkest shade.
             *worst = (*worst).max((mark.is_flaw, if mark.extra_ms == 0 { u64::MAX } else { mark.extra_ms }));
         }
@@ -101,9 +102,9 @@ fn draw_harm_plot(proof: &Proof) -> Canvas {
                 .map_or(100, |(_, opacity, _)| *opacity);
             let ink = if is_flaw { VERMILLION } else { BLUE };
             canvas.fill(
-                PLOT_LEFT_PX + column * HARM_MARK_WIDTH_PX,
+                PLOT_LEFT_PX + column * FAULT_IMPACT_MARK_WIDTH_PX,
                 top + 2,
-                HARM_MARK_WIDTH_PX,
+                FAULT_IMPACT_MARK_WIDTH_PX,
                 RISK_PLOT_ROW_HEIGHT_PX - 4,
                 ink.with_opacity(opacity),
             );
@@ -114,7 +115,7 @@ fn draw_harm_plot(proof: &Proof) -> Canvas {
 
 /// Draws the grid lines, ticks and caption up to `end` seconds. `x` maps seconds to a pixel column.
 fn draw_time_axis(canvas: &mut Canvas, end: f64, bottom: i32, x: &dyn Fn(f64) -> i32) {
-    let step = TICK_INTERVAL_CHOICES_SECS
+    let step = AXIS_TICK_SECS
         .into_iter()
         .find(|step| end as u64 / step < MAX_AXIS_TICKS)
         .unwrap_or(end as u64 / MAX_AXIS_TICKS);

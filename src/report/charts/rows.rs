@@ -3,7 +3,7 @@
 use super::panels::{PanelArea, SMALL_FONT_PX, TimeAxis, draw_panel_labels};
 use crate::base::{Collect, Version};
 use crate::report::charts::canvas::{Align, Canvas, text_width, truncate_to};
-use crate::report::charts::palette::{self, AXIS_LINE_COLOR, MUTED_TEXT_COLOR, PRIMARY_TEXT_COLOR, WHITE};
+use crate::report::charts::palette::{self, AXIS_LINE_COLOR, MUTED_TEXT_COLOR, TEXT_COLOR, WHITE};
 use crate::report::history::lanes::{Interval, PHASES_IN_LEGEND_ORDER, TimelineLane};
 use crate::world::messages::fact::StepPhase;
 
@@ -30,7 +30,7 @@ pub(crate) fn draw_nodes(
 fn draw_node(canvas: &mut Canvas, axis: &TimeAxis, row: PanelArea, lane: &TimelineLane, versions: &[Version]) {
     let middle = row.top + row.height / 2;
     let name = truncate_to(&lane.label, axis.left - 16, super::panels::LABEL_FONT_PX, false);
-    canvas.text((axis.left - 8, middle), &name, super::panels::LABEL_FONT_PX, PRIMARY_TEXT_COLOR, Align::End);
+    canvas.text((axis.left - 8, middle), &name, super::panels::LABEL_FONT_PX, TEXT_COLOR, Align::End);
     canvas.line((axis.left, middle), (axis.right - 1, middle), AXIS_LINE_COLOR);
     for &(life, version) in &lane.instance_lifetimes {
         if let Some((x, w)) = axis.pixel_span(life, MIN_PHASE_WIDTH_PX) {
@@ -39,10 +39,10 @@ fn draw_node(canvas: &mut Canvas, axis: &TimeAxis, row: PanelArea, lane: &Timeli
     }
     for &stretch in &lane.unready {
         if let Some((x, w)) = axis.pixel_span(stretch, MIN_PHASE_WIDTH_PX) {
-            canvas.fill(x, row.top + row.height - 3, w, 3, PRIMARY_TEXT_COLOR);
+            canvas.fill(x, row.top + row.height - 3, w, 3, TEXT_COLOR);
         }
     }
-    // Phases leave a strip at the bottom uncovered, so that the node's version and readiness stay visible.
+    // Upgrade phase bars leave a strip at the row's bottom uncovered, to show the node's version and readiness.
     let rim = (row.height / 7).clamp(1, 4);
     for &(stretch, phase) in &lane.phases {
         if let Some((x, w)) = axis.pixel_span(stretch, MIN_PHASE_WIDTH_PX) {
@@ -64,7 +64,7 @@ fn draw_phase_names(
     for &(stretch, phase) in &lane.phases {
         let Some((x, w)) = axis.pixel_span(stretch, MIN_PHASE_WIDTH_PX) else { continue };
         if row.height >= MIN_NODE_ROW_HEIGHT_PX - 2 && text_width(phase.name(), SMALL_FONT_PX, false) + 6 <= w {
-            let ink = if palette::phase_is_dark(phase) { WHITE } else { PRIMARY_TEXT_COLOR };
+            let ink = if palette::phase_is_dark(phase) { WHITE } else { TEXT_COLOR };
             canvas.text(
                 (x + w / 2, row.top + (row.height - bottom_strip_height) / 2),
                 phase.name(),
@@ -98,7 +98,7 @@ fn draw_version_names(canvas: &mut Canvas, axis: &TimeAxis, row: PanelArea, lane
         };
         let text = version.to_string();
         if text_width(&text, SMALL_FONT_PX, false) + 8 <= w {
-            canvas.text((x + w / 2, row.top + row.height / 2), &text, SMALL_FONT_PX, PRIMARY_TEXT_COLOR, Align::Middle);
+            canvas.text((x + w / 2, row.top + row.height / 2), &text, SMALL_FONT_PX, TEXT_COLOR, Align::Middle);
         }
     }
 }
@@ -118,12 +118,12 @@ pub(crate) fn draw_pool(
     lanes: &[&TimelineLane],
     versions: &[Version],
 ) {
-    /// Width of a column, in pixels. Each column shows the mean count over its time interval.
+    /// Width of a column of the area chart, in pixels. It shows the mean node count over its time interval.
     const AREA_CHART_COLUMN_WIDTH_PX: i32 = 3;
     let bins = (axis.width() / AREA_CHART_COLUMN_WIDTH_PX).max(1);
     let seconds = (axis.end_secs - axis.start_secs) / f64::from(bins);
     let (mut by_version, mut by_phase) =
-        (AreaChart::new(bins, versions.len() + 1), AreaChart::new(bins, PHASES_IN_LEGEND_ORDER.len()));
+        (NodeAreaChart::new(bins, versions.len() + 1), NodeAreaChart::new(bins, PHASES_IN_LEGEND_ORDER.len()));
     for lane in lanes {
         lane.unready.iter().for_each(|stretch| by_version.count_node_during(axis, seconds, *stretch, versions.len()));
         for &(life, version) in &lane.ready {
@@ -140,8 +140,7 @@ pub(crate) fn draw_pool(
     let above = PanelArea { top: area.top, height };
     let below = PanelArea { top: above.top + above.height + 10, height: area.height - above.height - 10 };
     draw_panel_labels(canvas, axis, above, name, "Ready nodes by version");
-    let inks =
-        versions.iter().map(|version| version_color(*version, versions)).chain([PRIMARY_TEXT_COLOR]).collect_vec();
+    let inks = versions.iter().map(|version| version_color(*version, versions)).chain([TEXT_COLOR]).collect_vec();
     by_version.draw(
         canvas,
         axis,
@@ -166,14 +165,17 @@ pub(crate) fn draw_pool(
 }
 
 /// Mean node counts by column and series, for a stacked area chart.
-struct AreaChart {
+struct NodeAreaChart {
     series_count: usize,
     mean_node_counts: Vec<f64>,
 }
 
-impl AreaChart {
-    fn new(columns: i32, series: usize) -> AreaChart {
-        AreaChart { series_count: series.max(1), mean_node_counts: vec![0.0; columns.max(1) as usize * series.max(1)] }
+impl NodeAreaChart {
+    fn new(columns: i32, series: usize) -> NodeAreaChart {
+        NodeAreaChart {
+            series_count: series.max(1),
+            mean_node_counts: vec![0.0; columns.max(1) as usize * series.max(1)],
+        }
     }
 
     /// Counts one node in `series` during `interval`. Each column spans `column_secs`.

@@ -4,8 +4,8 @@ pub use super::canvas::DrawError;
 use super::canvas::{Align, Canvas, truncate_to};
 use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{
-    AXIS_LINE_COLOR, BLUE, GREEN, GRID_LINE_COLOR, MUTED_TEXT_COLOR, ORANGE, PANEL_COLOR, PRIMARY_TEXT_COLOR, PURPLE,
-    Rgba, SKY_BLUE, VERMILLION,
+    AXIS_LINE_COLOR, BLUE, GREEN, GRID_LINE_COLOR, MUTED_TEXT_COLOR, ORANGE, PANEL_COLOR, PURPLE, Rgba, SKY_BLUE,
+    TEXT_COLOR, VERMILLION,
 };
 use crate::base::Collect;
 use crate::prove::compare::Comparison;
@@ -96,7 +96,7 @@ impl Pictures {
     }
 }
 
-/// A panel's edges in pixels, and the value at its right edge.
+/// A chart panel's edges in pixels, and the x-axis value at its right edge.
 #[derive(Clone, Copy)]
 struct PanelFrame {
     x_range: (i32, i32),
@@ -116,7 +116,7 @@ impl PanelFrame {
 fn draw_distributions(scenario: &str, lines: &[ChartSeries<'_>]) -> Canvas {
     let mut canvas = Canvas::new(CHART_SIZE_PX.0, CHART_SIZE_PX.1);
     let title = truncate_to(&chart_title(scenario, lines), CONTENT_X_RANGE_PX.1 - CONTENT_X_RANGE_PX.0, 22, true);
-    canvas.bold_text((CONTENT_X_RANGE_PX.0, 30), &title, 22, PRIMARY_TEXT_COLOR, Align::Start);
+    canvas.bold_text((CONTENT_X_RANGE_PX.0, 30), &title, 22, TEXT_COLOR, Align::Start);
     let item = |line: &ChartSeries<'_>| {
         LegendEntry::new(Swatch::Bar, line.color, format!("{} ({})", line.name, counted(line.sweep.runs(), "run")))
     };
@@ -173,11 +173,11 @@ fn draw_axes(canvas: &mut Canvas, frame: PanelFrame, title: &str, ticks: &[(i32,
         canvas.text((*x, frame.y_range.1 + 16), text, SMALL_FONT_PX, MUTED_TEXT_COLOR, Align::Middle);
     }
     canvas.line((frame.x_range.0, frame.y_range.1), (frame.x_range.1, frame.y_range.1), AXIS_LINE_COLOR);
-    canvas.bold_text((frame.x_range.0, frame.y_range.0 - 16), title, LABEL_FONT_PX, PRIMARY_TEXT_COLOR, Align::Start);
+    canvas.bold_text((frame.x_range.0, frame.y_range.0 - 16), title, LABEL_FONT_PX, TEXT_COLOR, Align::Start);
 }
 
 /// The path of a step function, extended to the right edge.
-fn step_path(frame: PanelFrame, start: f64, points: impl Iterator<Item = (i32, f64)>) -> Vec<(i32, i32)> {
+fn step_curve_path(frame: PanelFrame, start: f64, points: impl Iterator<Item = (i32, f64)>) -> Vec<(i32, i32)> {
     let mut path = vec![(frame.x_range.0, frame.y_pixel(start))];
     let mut level = start;
     for (x, share) in points {
@@ -226,7 +226,7 @@ fn dash_segments_for_series(path: &[(i32, i32)], pattern: DashPattern) -> Vec<[(
 }
 
 /// The cumulative distribution: each value with the share of `total_runs` runs that do not exceed it.
-fn cumulative_shares<'a>(
+fn cumulative_run_shares<'a>(
     counts: impl Iterator<Item = (&'a u64, &'a u64)>,
     total_runs: u64,
 ) -> impl Iterator<Item = (f64, f64)> {
@@ -251,13 +251,13 @@ fn draw_lost_requests_cdf(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {
     let ticks = (0..=decades + 1).map(label).collect_vec();
     draw_axes(canvas, frame, "share of runs that lost at most this many requests", &ticks);
     draw_series(canvas, lines, |line| {
-        let shares = cumulative_shares(line.sweep.lost.iter(), line.sweep.runs());
-        step_path(frame, 0.0, shares.map(|(lost, share)| (frame.x_pixel(place(lost)), share)))
+        let shares = cumulative_run_shares(line.sweep.lost.iter(), line.sweep.runs());
+        step_curve_path(frame, 0.0, shares.map(|(lost, share)| (frame.x_pixel(place(lost)), share)))
     });
 }
 
 /// Rounds the end of a time axis up, in seconds.
-fn round_axis_end(seconds: f64) -> f64 {
+fn round_time_axis_end(seconds: f64) -> f64 {
     let minutes = [1.0, 2.0, 5.0, 10.0, 15.0, 20.0, 30.0, 45.0, 60.0, 90.0, 120.0, 180.0, 300.0, 600.0, 1_440.0];
     let nice = minutes.iter().map(|minutes| minutes * 60.0).find(|nice| *nice >= seconds);
     nice.unwrap_or_else(|| libm::ceil(seconds / 86_400.0) * 86_400.0)
@@ -270,12 +270,15 @@ fn time_ticks(frame: PanelFrame) -> Vec<(i32, String)> {
 
 fn draw_duration_cdf(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {
     let longest = lines.iter().filter_map(|line| line.sweep.seconds.keys().next_back()).max().copied();
-    let frame =
-        PanelFrame { x_range: (676, 1172), y_range: (130, 370), x_max: round_axis_end(longest.unwrap_or(60) as f64) };
+    let frame = PanelFrame {
+        x_range: (676, 1172),
+        y_range: (130, 370),
+        x_max: round_time_axis_end(longest.unwrap_or(60) as f64),
+    };
     draw_axes(canvas, frame, "share of upgrades completed within this time", &time_ticks(frame));
     draw_series(canvas, lines, |line| {
-        let shares = cumulative_shares(line.sweep.seconds.iter(), line.sweep.runs());
-        step_path(frame, 0.0, shares.map(|(at, share)| (frame.x_pixel(at), share)))
+        let shares = cumulative_run_shares(line.sweep.seconds.iter(), line.sweep.runs());
+        step_curve_path(frame, 0.0, shares.map(|(at, share)| (frame.x_pixel(at), share)))
     });
 }
 
@@ -284,7 +287,7 @@ fn draw_survival_curve(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {
     let lasts =
         lines.iter().flat_map(|line| [line.sweep.seconds.keys().next_back(), line.sweep.first_lost.keys().next_back()]);
     let last = lasts.flatten().max().copied().unwrap_or(60);
-    let frame = PanelFrame { x_range: (84, 1172), y_range: (450, 690), x_max: round_axis_end(last as f64) };
+    let frame = PanelFrame { x_range: (84, 1172), y_range: (450, 690), x_max: round_time_axis_end(last as f64) };
     let title = match lines {
         [_] => "share of runs with no lost requests so far (shaded: pointwise 95% confidence interval)",
         _ => "share of runs with no lost requests so far",
@@ -301,8 +304,8 @@ fn draw_survival_curve(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {
         draw_confidence_band(canvas, frame, line);
     }
     draw_series(canvas, lines, |line| {
-        let lost = cumulative_shares(line.sweep.first_lost.iter(), line.sweep.runs());
-        step_path(frame, 1.0, lost.map(|(at, share)| (frame.x_pixel(at), 1.0 - share)))
+        let lost = cumulative_run_shares(line.sweep.first_lost.iter(), line.sweep.runs());
+        step_curve_path(frame, 1.0, lost.map(|(at, share)| (frame.x_pixel(at), 1.0 - share)))
     });
 }
 
@@ -336,8 +339,8 @@ mod tests {
     #[test]
     fn cumulative_distribution_ends_at_100_percent() {
         let frame = PanelFrame { x_range: (0, 100), y_range: (10, 210), x_max: 100.0 };
-        let shares = cumulative_shares([(&30, &25), (&60, &25)].into_iter(), 50);
-        let outline = step_path(frame, 0.0, shares.map(|(at, share)| (frame.x_pixel(at), share)));
+        let shares = cumulative_run_shares([(&30, &25), (&60, &25)].into_iter(), 50);
+        let outline = step_curve_path(frame, 0.0, shares.map(|(at, share)| (frame.x_pixel(at), share)));
         assert!(outline.contains(&(30, 110)) && outline.ends_with(&[(60, 10), (100, 10)]), "{outline:?}");
     }
 }

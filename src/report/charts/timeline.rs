@@ -10,7 +10,7 @@ pub use super::canvas::DrawError;
 use super::canvas::{Align, Canvas, text_width, truncate_to};
 use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{
-    self, GREEN, GRID_LINE_COLOR, MUTED_TEXT_COLOR, ORANGE, PANEL_COLOR, PRIMARY_TEXT_COLOR, VERMILLION, WHITE,
+    self, GREEN, GRID_LINE_COLOR, MUTED_TEXT_COLOR, ORANGE, PANEL_COLOR, TEXT_COLOR, VERMILLION, WHITE,
 };
 use crate::base::{Collect, DynSort, Version};
 use crate::observe::trace::Trace;
@@ -18,7 +18,7 @@ use crate::report::charts::panels::{self, PanelArea, RequestSeries, SMALL_FONT_P
 use crate::report::charts::{fault_marks, rows};
 use crate::report::figures::{clock, clock_with_hours, count, counted};
 use crate::report::finding::title;
-use crate::report::history::api_clients::{self, ClientSeries};
+use crate::report::history::api_clients::{self, ApiClientSeries};
 use crate::report::history::lanes::{LaneKind, TimelineLane, build_timeline_lanes};
 use crate::report::history::series::{self, LostRequestBatch, ReadyPodSeries};
 use crate::report::sections::phase_timeline::phase_with_meaning;
@@ -59,7 +59,7 @@ struct TimelineData {
     apps: Vec<ReadyPodSeries>,
     losses: Vec<LostRequestBatch>,
     at_risk_intervals: Vec<(f64, f64)>,
-    clients: Vec<ClientSeries>,
+    clients: Vec<ApiClientSeries>,
 }
 
 fn draw_timeline(outcome: &Outcome, trace: &Trace) -> Canvas {
@@ -67,10 +67,10 @@ fn draw_timeline(outcome: &Outcome, trace: &Trace) -> Canvas {
     let axis = time_axis(&lanes, trace);
     let data = TimelineData {
         versions: all_versions(trace),
-        apps: series::ready_pods(trace, axis.start_secs),
+        apps: series::ready_pod_series(trace, axis.start_secs),
         losses: series::lost_request_batches(trace),
         at_risk_intervals: series::at_risk_intervals(trace),
-        clients: api_clients::client_series(trace),
+        clients: api_clients::api_client_series(trace),
         lanes,
     };
     let mut canvas = Canvas::new(IMAGE_SIZE_PX.0, IMAGE_SIZE_PX.1);
@@ -93,7 +93,7 @@ fn draw_heading(canvas: &mut Canvas, outcome: &Outcome, trace: &Trace) {
         (CONTENT_X_RANGE_PX.0, 32),
         &truncate_to(&title, room, size, true),
         size,
-        PRIMARY_TEXT_COLOR,
+        TEXT_COLOR,
         Align::Start,
     );
     let (word, ink) = match outcome.verdict {
@@ -197,7 +197,7 @@ fn draw_panels(
     draw_timeline_grid(canvas, axis, all, &[&[etcd, api][..], &apps, &[losses]].concat());
     draw_node_rows(canvas, axis, lanes, data);
     if outcome.etcd.is_some() {
-        panels::draw_etcd(canvas, axis, etcd, &series::etcd_tolerance(trace));
+        panels::draw_etcd(canvas, axis, etcd, &series::etcd_failure_tolerance(trace));
     }
     panels::draw_api(canvas, axis, api, &series::api_health(trace));
     panels::draw_api_clients(canvas, axis, clients, &data.clients);
@@ -246,7 +246,7 @@ fn draw_timeline_grid(canvas: &mut Canvas, axis: &TimeAxis, whole_area: PanelAre
     }
     let step = tick_interval(axis.end_secs - axis.start_secs);
     let bottom = whole_area.top + whole_area.height;
-    // Use one format for all ticks, including those before the 100th minute of a long run.
+    // From 100 minutes of simulated time on, show hours in every tick label, so that all labels have one format.
     let hours = axis.end_secs >= 6000.0;
     let mut at = (axis.start_secs / step).ceil() * step;
     while at <= axis.end_secs {
@@ -262,10 +262,9 @@ fn draw_timeline_grid(canvas: &mut Canvas, axis: &TimeAxis, whole_area: PanelAre
 
 /// The smallest round interval, in seconds, that gives at most twelve ticks.
 fn tick_interval(seconds: f64) -> f64 {
-    const TICK_INTERVAL_CHOICES_SECS: [u32; 16] =
-        [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 14_400, 43_200];
+    const AXIS_TICK_SECS: [u32; 16] = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 14_400, 43_200];
     let fits = |step: &f64| seconds / step <= 12.0;
-    TICK_INTERVAL_CHOICES_SECS
+    AXIS_TICK_SECS
         .into_iter()
         .map(f64::from)
         .find(fits)
@@ -344,14 +343,15 @@ fn legend_rows(outcome: &Outcome, trace: &Trace, data: &TimelineData) -> Vec<(&'
     };
     let mut state = data.versions.iter().take(6).map(version).collect_vec();
     if data.lanes.iter().any(|lane| !lane.unready.is_empty()) {
-        state.push(LegendEntry::new(Swatch::Bar, PRIMARY_TEXT_COLOR, "node not Ready"));
+        state.push(LegendEntry::new(Swatch::Bar, TEXT_COLOR, "node not Ready"));
     }
     let api = series::api_health(trace);
     if api.iter().any(|&(_, api)| api == series::ApiHealth::Degraded) {
         state.push(LegendEntry::new(Swatch::Hatched, ORANGE, "some API requests fail"));
     }
     let no_api = api.iter().any(|&(_, api)| api == series::ApiHealth::Unavailable);
-    let no_quorum = outcome.etcd.is_some() && series::etcd_tolerance(trace).iter().any(|&(_, margin)| margin < 0);
+    let no_quorum =
+        outcome.etcd.is_some() && series::etcd_failure_tolerance(trace).iter().any(|&(_, margin)| margin < 0);
     let cut = |all: bool| {
         let mut steps = data.clients.iter().flat_map(|kind| &kind.steps);
         steps.any(|(_, is)| is.served < is.total && (is.served == 0) == all)

@@ -67,12 +67,12 @@ fn per_seed_runs_csv(comparison: &Comparison) -> String {
     let runs = comparison
         .rows
         .iter()
-        .flat_map(|row| row.runs.iter().zip(1..).map(|(run, seed)| csv_row(&row.name, seed, run)));
-    // Writing to memory cannot fail.
+        .flat_map(|row| row.runs.iter().zip(1..).map(|(run, seed)| seed_csv_row(&row.name, seed, run)));
+    // The CSV is written to memory, which cannot fail, so the empty default is never used.
     csv_text(head, runs).unwrap_or_default()
 }
 
-fn csv_row(variant: &str, seed: u64, run: &Drawn) -> [CsvCell; 14] {
+fn seed_csv_row(variant: &str, seed: u64, run: &Drawn) -> [CsvCell; 14] {
     let verdict = match (run.holds, run.refuted) {
         (true, _) => "holds",
         (false, true) => "refuted",

@@ -86,7 +86,7 @@ fn wrap_each_in_tags(texts: &[String], open: &str, close: &str) -> String {
     texts.iter().map(|text| format!("{open}{}{close}", escape_html(text))).collect()
 }
 
-const fn css_class(status: VariantStatus) -> &'static str {
+const fn status_css_class(status: VariantStatus) -> &'static str {
     match status {
         VariantStatus::Winner => "winner",
         VariantStatus::Safe => "safe",
@@ -97,7 +97,11 @@ const fn css_class(status: VariantStatus) -> &'static str {
 
 fn status_badge_html(comparison: &Comparison, variant_index: usize) -> String {
     let status = VariantStatus::for_ranked_variant(comparison, variant_index);
-    format!("<span class=\"badge {}\">{}</span>", css_class(status), status.describe(&comparison.rows[variant_index]))
+    format!(
+        "<span class=\"badge {}\">{}</span>",
+        status_css_class(status),
+        status.short_label(&comparison.rows[variant_index])
+    )
 }
 
 fn recommendation_html(comparison: &Comparison) -> String {
@@ -134,7 +138,7 @@ fn table_html(comparison: &Comparison, table: &MetricTable) -> String {
         format!(
             "<tr class=\"{}\"><td class=\"rank\">{rank}</td><th scope=\"row\"><a href=\"#variant-{rank}\">{}</a></th>\
              <td class=\"status\">{}</td>{}</tr>\n",
-            css_class(VariantStatus::for_ranked_variant(comparison, index)),
+            status_css_class(VariantStatus::for_ranked_variant(comparison, index)),
             escape_html(&comparison.rows[index].label),
             status_badge_html(comparison, index),
             cells.iter().map(|cell| format!("<td>{}</td>", escape_html(cell))).collect::<String>(),

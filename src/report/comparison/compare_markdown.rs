@@ -80,7 +80,7 @@ fn markdown_table(comparison: &Comparison, title: &str, table: &MetricTable) -> 
     let headings: String = table.columns.iter().map(|column| format!(" {} |", column.long_heading)).collect();
     let line = |(index, cells): (usize, Vec<&str>)| {
         let row = &comparison.rows[index];
-        let status = VariantStatus::for_ranked_variant(comparison, index).describe(row);
+        let status = VariantStatus::for_ranked_variant(comparison, index).short_label(row);
         format!("| {} | {} | {status} | {} |\n", index + 1, escape_md(&row.label), cells.join(" | "))
     };
     format!(

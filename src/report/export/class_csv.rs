@@ -21,12 +21,12 @@ pub(crate) fn lab_status_csv(rows: &[StudentProgressRow]) -> String {
     let cells = |row: &StudentProgressRow| {
         let Progress { student, lab, folder, state, hints } = &row.progress;
         [
-            name_cell(student),
-            name_cell(&lab.map(|number| number.to_string()).or_else(|| row.name.clone()).unwrap_or_default()),
+            csv_cell_for_name(student),
+            csv_cell_for_name(&lab.map(|number| number.to_string()).or_else(|| row.name.clone()).unwrap_or_default()),
             CsvCell::text(&row.title),
             CsvCell::text(lab_state_label(*state)),
             CsvCell::count(*hints as u64),
-            name_cell(folder),
+            csv_cell_for_name(folder),
             CsvCell::text(row.problem.as_deref().unwrap_or_default()),
         ]
     };
@@ -35,7 +35,7 @@ pub(crate) fn lab_status_csv(rows: &[StudentProgressRow]) -> String {
 }
 
 /// A text cell, with a `'` before a name that a spreadsheet would turn into another number or a date, such as `007`.
-fn name_cell(name: &str) -> CsvCell {
+fn csv_cell_for_name(name: &str) -> CsvCell {
     let is_numeric = name.starts_with(|c: char| c.is_ascii_digit())
         && name.chars().all(|c| c.is_ascii_digit() || ".,-/:eE%".contains(c));
     let survives = name.len() <= SPREADSHEET_SIGNIFICANT_DIGITS

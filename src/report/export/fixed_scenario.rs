@@ -10,7 +10,7 @@ use crate::scenario;
 /// Applies the suggested fixes to the scenario text `original`, keeping its comments. The result is equivalent to
 /// [`Advice::document`].
 pub fn of_file(original: &str, advice: &Advice) -> String {
-    edited_text_if_equivalent(edit_to_match(original, &advice.document), &advice.document)
+    edited_text_if_equivalent(edit_toml_to_match(original, &advice.document), &advice.document)
 }
 
 /// Applies the suggested fixes to an imported scenario, like [`of_file`]. A changed line loses the comment that says
@@ -21,7 +21,7 @@ pub fn of_import(imported: &Imported, advice: &Advice) -> String {
         Some((assignment, _)) => format!("{assignment}\n"),
         None => format!("{line}\n"),
     };
-    let text = edit_to_match(&imported.scenario, &advice.document).map(|text| text.lines().map(line).collect());
+    let text = edit_toml_to_match(&imported.scenario, &advice.document).map(|text| text.lines().map(line).collect());
     edited_text_if_equivalent(text, &advice.document)
 }
 
@@ -32,22 +32,22 @@ fn edited_text_if_equivalent(edited: Option<String>, target: &str) -> String {
 }
 
 /// `original` with the fewest edits that give it the keys and values of `target`. `None` if either text is not TOML.
-fn edit_to_match(original: &str, target: &str) -> Option<String> {
+fn edit_toml_to_match(original: &str, target: &str) -> Option<String> {
     let mut document: DocumentMut = original.trim_start_matches('\u{feff}').parse().ok()?;
     let target = target.parse::<DocumentMut>().ok()?.into_table().into_inline_table();
-    update_table(document.as_table_mut(), &target);
+    sync_toml_table(document.as_table_mut(), &target);
     let text = document.to_string();
     Some(if original.contains("\r\n") { text.replace("\r\n", "\n").replace('\n', "\r\n") } else { text })
 }
 
 /// Gives `table` the keys and values of `target`, and returns whether a key was added or removed.
-fn update_table(table: &mut dyn TableLike, target: &InlineTable) -> bool {
+fn sync_toml_table(table: &mut dyn TableLike, target: &InlineTable) -> bool {
     let obsolete = table.iter().map(|(key, _)| key.to_owned()).filter(|key| !target.contains_key(key)).collect_vec();
     let mut has_other_keys = !obsolete.is_empty();
     obsolete.iter().for_each(|key| drop(table.remove(key)));
     for (key, wanted) in target {
         match table.get_mut(key) {
-            Some(item) => update_item(item, wanted),
+            Some(item) => sync_toml_item(item, wanted),
             None => {
                 table.insert(key, Item::Value(without_comments_or_whitespace(wanted)));
                 has_other_keys = true;
@@ -57,13 +57,13 @@ fn update_table(table: &mut dyn TableLike, target: &InlineTable) -> bool {
     has_other_keys
 }
 
-fn update_item(item: &mut Item, wanted: &Value) {
+fn sync_toml_item(item: &mut Item, wanted: &Value) {
     let tables = wanted.as_array().and_then(|all| all.iter().map(Value::as_inline_table).collect::<Option<Vec<_>>>());
     match (&mut *item, wanted.as_inline_table(), tables) {
-        (Item::Value(value), ..) => update_value(value, wanted),
-        (Item::Table(table), Some(wanted), _) => _ = update_table(table, wanted),
+        (Item::Value(value), ..) => sync_toml_value(value, wanted),
+        (Item::Table(table), Some(wanted), _) => _ = sync_toml_table(table, wanted),
         (Item::ArrayOfTables(all), _, Some(wanted)) if all.len() == wanted.len() => {
-            all.iter_mut().zip(wanted).for_each(|(table, wanted)| _ = update_table(table, wanted));
+            all.iter_mut().zip(wanted).for_each(|(table, wanted)| _ = sync_toml_table(table, wanted));
         }
         (Item::None | Item::Table(_) | Item::ArrayOfTables(_), ..) => {
             *item = Item::Value(without_comments_or_whitespace(wanted))
@@ -71,17 +71,18 @@ fn update_item(item: &mut Item, wanted: &Value) {
     }
 }
 
-fn update_value(value: &mut Value, wanted: &Value) {
+fn sync_toml_value(value: &mut Value, wanted: &Value) {
     match (&mut *value, wanted) {
         (Value::InlineTable(table), Value::InlineTable(wanted)) => {
             // Reformat a one-line inline table after adding or removing a key, because toml_edit stores the space
             // before `}` with the last value. A multi-line table keeps its layout and comments.
-            if update_table(table, wanted) && !table.to_string().trim().trim_end_matches(|c| c != '}').contains('\n') {
+            if sync_toml_table(table, wanted) && !table.to_string().trim().trim_end_matches(|c| c != '}').contains('\n')
+            {
                 table.fmt();
             }
         }
         (Value::Array(all), Value::Array(wanted)) if all.len() == wanted.len() => {
-            all.iter_mut().zip(wanted).for_each(|(value, wanted)| update_value(value, wanted));
+            all.iter_mut().zip(wanted).for_each(|(value, wanted)| sync_toml_value(value, wanted));
         }
         (current, _) if is_same_scalar(current, wanted) => {}
         (current, _) => {
@@ -149,13 +150,13 @@ min_available = 1
             .replace("\"2s\" }", "\"2s\", timeout = \"1s\" }")
             .replace("rps = 10\n", "rps = 10\npre_stop = \"10s\"\n")
             .replace("min_available", "max_unavailable");
-        assert_eq!(edit_to_match(ORIGINAL_SCENARIO_TOML, target), Some(expected.clone()));
+        assert_eq!(edit_toml_to_match(ORIGINAL_SCENARIO_TOML, target), Some(expected.clone()));
         assert_eq!(
-            edit_to_match(&ORIGINAL_SCENARIO_TOML.replace('\n', "\r\n"), target),
+            edit_toml_to_match(&ORIGINAL_SCENARIO_TOML.replace('\n', "\r\n"), target),
             Some(expected.replace('\n', "\r\n"))
         );
         assert_eq!(
-            edit_to_match(ORIGINAL_SCENARIO_TOML, ORIGINAL_SCENARIO_TOML).as_deref(),
+            edit_toml_to_match(ORIGINAL_SCENARIO_TOML, ORIGINAL_SCENARIO_TOML).as_deref(),
             Some(ORIGINAL_SCENARIO_TOML)
         );
     }
@@ -169,7 +170,7 @@ min_available = 1
             .replace("pre_stop = \"0s\"", "pre_stop = \"10s\"")
             .replace("min_available", "max_unavailable")
             .replace("count = 3", "count = 4");
-        assert_eq!(edited_text_if_equivalent(edit_to_match(original, &target), &target), expected);
+        assert_eq!(edited_text_if_equivalent(edit_toml_to_match(original, &target), &target), expected);
         assert_eq!(edited_text_if_equivalent(Some(original.to_owned()), &target), target);
     }
 }

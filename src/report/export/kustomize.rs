@@ -30,8 +30,8 @@ pub fn files(advice: &Advice, workloads: &[Workload], version: Version) -> Vec<(
     Patch::with_renamed_workloads(advice, &files, version, |change| path(change).unwrap_or_default()).files()
 }
 
-/// Reconstructs minimal Kubernetes manifests for an imported workload. Its preStop hook and PodDisruptionBudget are
-/// placeholders, so that a patch removes the fields that it replaces.
+/// Reconstructs minimal Kubernetes manifests for an imported workload. They contain a placeholder preStop hook and
+/// PodDisruptionBudget, so that the generated patch deletes the old fields when it sets new ones.
 fn placeholder_manifests(workload: &Workload) -> Vec<Value> {
     let labels = workload.labels.iter().filter(|(key, _)| is_label_stable_across_releases(key));
     let labels = labels.map(|(key, value)| (key.as_str(), value.as_str())).collect_map();

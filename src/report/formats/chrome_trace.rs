@@ -79,13 +79,15 @@ fn trace_counter_events(trace: &Trace) -> Vec<Json> {
         })
     };
     let mut events = Vec::new();
-    for app in series::ready_pods(trace, 0.0) {
+    for app in series::ready_pod_series(trace, 0.0) {
         events.extend(
             app.steps.iter().map(|(at, ready)| counter(&format!("ready pods: {}", app.app), *at, json!(ready))),
         );
     }
     events.extend(
-        series::etcd_tolerance(trace).iter().map(|(at, margin)| counter("etcd failure tolerance", *at, json!(margin))),
+        series::etcd_failure_tolerance(trace)
+            .iter()
+            .map(|(at, margin)| counter("etcd failure tolerance", *at, json!(margin))),
     );
     events
 }

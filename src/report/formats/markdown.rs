@@ -52,7 +52,10 @@ fn run_summary_markdown_lines(outcome: &Outcome) -> Vec<String> {
     lines.extend(["| | |".to_owned(), "|---|---|".to_owned()]);
     let mut row = |key: &str, value: String| lines.push(format!("| {key} | {value} |"));
     row("Strategy", escape_md(&outcome.strategy));
-    row("Upgrade", format!("{} after {}", result_label(outcome.upgrade.result), length(outcome.upgrade.seconds)));
+    row(
+        "Upgrade",
+        format!("{} after {}", upgrade_result_label(outcome.upgrade.result), length(outcome.upgrade.seconds)),
+    );
     row("Requests", format!("{} sent, {} lost", count(requests.sent), count(requests.lost)));
     row("Time at risk of dropping requests", length(requests.exposed_s));
     row("Seed", outcome.seed.to_string());
@@ -122,7 +125,7 @@ fn next_steps_lines(steps: &[String]) -> Vec<String> {
     }
 }
 
-fn result_label(result: crate::sim::outcome::UpgradeResult) -> &'static str {
+fn upgrade_result_label(result: crate::sim::outcome::UpgradeResult) -> &'static str {
     use crate::sim::outcome::UpgradeResult;
     match result {
         UpgradeResult::Completed => "completed",
@@ -167,7 +170,7 @@ fn proof_risk_markdown_lines(proof: &Proof) -> Vec<String> {
             item(&risk_text::fault_count_label(level.faults), &risk_text::fault_count_result_summary(level))
         }),
     );
-    lines.extend(risk_text::skipped_injections_note(proof).map(|note| item("Scope", &note)));
+    lines.extend(risk_text::skipped_fault_injections_note(proof).map(|note| item("Scope", &note)));
     for (label, risks) in [("Flaw", &proof.risks.flaws), ("Residual risk", &proof.risks.residual_risks)] {
         for risk in risks {
             lines.push(item(label, &risk.title));

@@ -16,7 +16,7 @@ use crate::observe::trace::Trace;
 use crate::prove::Proof;
 use crate::sim::Outcome;
 
-/// The result to render: a single simulation run or a proof.
+/// The result to render: a single simulation run, or a proof (a search over seeds and faults).
 #[derive(Clone, Copy, Debug)]
 pub enum Found<'a> {
     /// A run, with its trace if one was recorded.
@@ -34,7 +34,7 @@ pub struct Origin<'a> {
     pub command: &'a str,
 }
 
-/// An output format for a run or a proof, such as JUnit XML or SARIF.
+/// An output format, such as JUnit XML or SARIF, for one run or a proof (a search over seeds and faults).
 #[derive(Debug)]
 pub struct Format {
     /// The format's name on the command line.
@@ -43,7 +43,7 @@ pub struct Format {
     pub file: &'static str,
     /// A one-line description of the output format.
     pub about: &'static str,
-    /// Whether the format supports proofs. Every format supports runs.
+    /// Whether the format can render a proof (a search over seeds and faults). All formats can render a single run.
     pub of_proofs: bool,
     /// Renders the file, or returns `None` if the format does not support this result.
     pub render: fn(Found<'_>, Origin<'_>) -> Option<String>,

@@ -50,7 +50,7 @@ fn render_openmetrics(run_or_proof: Found<'_>, _: Origin<'_>) -> Option<String> 
     page.write_sample("rollproof_upgrade_seconds", &[("strategy", &outcome.strategy)], outcome.upgrade.seconds, end);
     if let Some(trace) = trace {
         page.write_family("rollproof_ready_pods", "gauge", "Pods that are Ready and not terminating.");
-        for app in series::ready_pods(trace, 0.0) {
+        for app in series::ready_pod_series(trace, 0.0) {
             page.write_series("rollproof_ready_pods", &[("app", &app.app)], &app.steps);
         }
         page.write_family(
@@ -58,7 +58,7 @@ fn render_openmetrics(run_or_proof: Found<'_>, _: Origin<'_>) -> Option<String> 
             "gauge",
             "etcd failure tolerance: voting members up beyond quorum. Negative when quorum is lost.",
         );
-        page.write_series("rollproof_etcd_spare_members", &[], &series::etcd_tolerance(trace));
+        page.write_series("rollproof_etcd_spare_members", &[], &series::etcd_failure_tolerance(trace));
     }
     page.text.push_str("# EOF\n");
     Some(page.text)

@@ -144,7 +144,7 @@ fn sarif_rule_json(name: &str, about: &str, details: &str) -> Json {
 fn sarif_result_json(entry: &SarifResult<'_>, origin: Origin<'_>) -> Json {
     let at = |location: &'_ str| {
         let (file, line) = location.rsplit_once(':')?;
-        // Standard input and live clusters have names such as `<stdin>`, which no viewer can open.
+        // Omit the SARIF location for `<stdin>` or a live cluster, which are not files that a viewer can open.
         Some((path_to_uri_reference(file), line.parse::<u32>().ok()?)).filter(|_| !file.starts_with('<'))
     };
     let (file, line) = entry.location.and_then(at).unwrap_or_else(|| (path_to_uri_reference(origin.path), 1));

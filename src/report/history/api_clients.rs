@@ -18,13 +18,13 @@ pub(crate) struct ApiClientCounts {
 
 /// The API clients of one kind over time.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct ClientSeries {
+pub(crate) struct ApiClientSeries {
     /// The display name of this kind of API client, such as `kubelets`.
     pub(crate) name: &'static str,
     pub(crate) steps: StepSeries<ApiClientCounts>,
 }
 
-/// Display names of the kinds of API client, indexed by the constants below.
+/// Display names of the kinds of Kubernetes API client, indexed by the `*_SERIES_INDEX` constants.
 const API_CLIENT_KIND_NAMES: [&str; 4] = ["kubelets", "kube-proxies", "controllers", "ingress"];
 const KUBELET_SERIES_INDEX: usize = 0;
 const KUBE_PROXY_SERIES_INDEX: usize = 1;
@@ -46,15 +46,15 @@ fn api_client_id(client: ClientKind) -> Option<ApiClientId> {
     })
 }
 
-fn host_node(client: ClientKind) -> Option<NodeId> {
+fn api_client_node(client: ClientKind) -> Option<NodeId> {
     match client {
         ClientKind::Kubelet(node) | ClientKind::Proxy(node) | ClientKind::Router(_, node) => Some(node),
         ClientKind::Elected(..) | ClientKind::Operator(_) => None,
     }
 }
 
-/// The API clients that stop existing with this trace event.
-fn stopped_clients(fact: &Fact, trace: &Trace) -> Vec<ApiClientId> {
+/// The Kubernetes API clients, such as a kubelet, that stop running as a result of this trace event.
+fn stopped_api_clients(fact: &Fact, trace: &Trace) -> Vec<ApiClientId> {
     match *fact {
         Fact::MachineOff { node } => {
             let master = trace.names.master_of.get(node).copied().flatten().map(|master| master.index() as u64 * 2);
@@ -71,7 +71,7 @@ fn stopped_clients(fact: &Fact, trace: &Trace) -> Vec<ApiClientId> {
 }
 
 /// One time series for each kind of API client in the trace. Clients on a powered-off node are not counted.
-pub(crate) fn client_series(trace: &Trace) -> Vec<ClientSeries> {
+pub(crate) fn api_client_series(trace: &Trace) -> Vec<ApiClientSeries> {
     let mut known: BTreeMap<ApiClientId, bool> = BTreeMap::new();
     let mut off: BTreeSet<NodeId> = BTreeSet::new();
     let mut now = [ApiClientCounts::default(); API_CLIENT_KIND_NAMES.len()];
@@ -81,14 +81,16 @@ pub(crate) fn client_series(trace: &Trace) -> Vec<ClientSeries> {
             Fact::MachineOff { node } => _ = off.insert(node),
             Fact::MachineUp { node } => _ = off.remove(&node),
             // Ignore connections left open by a powered-off node: no client is waiting on them.
-            Fact::ClientServed { client, .. } if host_node(client).is_some_and(|node| off.contains(&node)) => continue,
+            Fact::ClientServed { client, .. } if api_client_node(client).is_some_and(|node| off.contains(&node)) => {
+                continue;
+            }
             _ => {}
         }
         let changed: Vec<(ApiClientId, Option<bool>)> = match record.fact {
             Fact::ClientServed { client, served } => {
                 api_client_id(client).map(|key| (key, Some(served))).into_iter().collect_vec()
             }
-            ref fact => stopped_clients(fact, trace).into_iter().map(|key| (key, None)).collect_vec(),
+            ref fact => stopped_api_clients(fact, trace).into_iter().map(|key| (key, None)).collect_vec(),
         };
         for (key, served) in changed {
             let before = match served {
@@ -99,16 +101,16 @@ pub(crate) fn client_series(trace: &Trace) -> Vec<ClientSeries> {
                 let count = &mut now[key.0];
                 count.total = count.total + u32::from(served.is_some()) - u32::from(before.is_some());
                 count.served = count.served + u32::from(served == Some(true)) - u32::from(before == Some(true));
-                push_counts(&mut steps[key.0], record.at, *count);
+                push_client_counts(&mut steps[key.0], record.at, *count);
             }
         }
     }
     let named = API_CLIENT_KIND_NAMES.into_iter().zip(steps).filter(|(_, steps)| !steps.is_empty());
-    named.map(|(name, steps)| ClientSeries { name, steps }).collect_vec()
+    named.map(|(name, steps)| ApiClientSeries { name, steps }).collect_vec()
 }
 
 /// Appends a point to the series, or replaces the last point if it has the same time.
-fn push_counts(steps: &mut StepSeries<ApiClientCounts>, at: Time, counts: ApiClientCounts) {
+fn push_client_counts(steps: &mut StepSeries<ApiClientCounts>, at: Time, counts: ApiClientCounts) {
     let at = at.secs_f64();
     match steps.last_mut() {
         Some(last) if last.0 >= at => last.1 = counts,
@@ -138,6 +140,6 @@ mod tests {
         let counts = |(all, served)| ApiClientCounts { total: all, served };
         let expected = [(0.0, (2, 2)), (5.0, (2, 1)), (9.0, (2, 2)), (12.0, (1, 1))];
         let expected = expected.map(|(at, count)| (at, counts(count))).to_vec();
-        assert_eq!(client_series(&trace), [ClientSeries { name: "kubelets", steps: expected }]);
+        assert_eq!(api_client_series(&trace), [ApiClientSeries { name: "kubelets", steps: expected }]);
     }
 }

@@ -44,13 +44,13 @@ pub(crate) struct ReadyPodSeries {
     pub(crate) app: String,
     pub(crate) steps: StepSeries<i64>,
     pub(crate) max_ready: i64,
-    /// The lowest number of ready pods, ignoring the time before the `since` argument of `ready_pods`.
+    /// The lowest number of ready pods, ignoring the time before the `since` argument of `ready_pod_series`.
     pub(crate) min_ready: i64,
 }
 
 /// etcd's failure tolerance over time: the voting members that are up, minus the quorum. Empty if the trace has no
 /// quorum events.
-pub(crate) fn etcd_tolerance(trace: &Trace) -> StepSeries<i64> {
+pub(crate) fn etcd_failure_tolerance(trace: &Trace) -> StepSeries<i64> {
     let margin = |up: u32, voters: u32| i64::from(up) - i64::from(voters / 2 + 1);
     let mut steps: StepSeries<i64> = Vec::new();
     for record in &trace.records {
@@ -83,7 +83,7 @@ pub(crate) fn api_health(trace: &Trace) -> StepSeries<ApiHealth> {
 }
 
 /// The ready pods of each workload over time. The minimum ignores the time before `since`.
-pub(crate) fn ready_pods(trace: &Trace, since: f64) -> Vec<ReadyPodSeries> {
+pub(crate) fn ready_pod_series(trace: &Trace, since: f64) -> Vec<ReadyPodSeries> {
     let names = &trace.names;
     let mut is_ready = ready_at_start(trace);
     let mut deleting = vec![false; is_ready.len()];
@@ -212,9 +212,9 @@ mod tests {
     #[test]
     fn etcd_failure_tolerance_is_members_up_minus_quorum() {
         let up = |up| Fact::QuorumIs { up, voters: 3 };
-        let margin = etcd_tolerance(&trace_from_events(&[(10, up(2)), (20, up(1)), (30, up(3))]));
+        let margin = etcd_failure_tolerance(&trace_from_events(&[(10, up(2)), (20, up(1)), (30, up(3))]));
         assert_eq!(margin, [(0.0, 1), (10.0, 0), (20.0, -1), (30.0, 1)]);
-        assert_eq!(etcd_tolerance(&trace_from_events(&[])), []);
+        assert_eq!(etcd_failure_tolerance(&trace_from_events(&[])), []);
     }
 
     #[test]
@@ -232,7 +232,7 @@ mod tests {
     #[test]
     fn terminating_pods_do_not_count_as_ready() {
         let trace = fixtures::small_trace();
-        let web = &ready_pods(&trace, 0.0)[0];
+        let web = &ready_pod_series(&trace, 0.0)[0];
         assert_eq!((web.app.as_str(), web.max_ready, web.min_ready), ("web", 6, 4));
     }
 

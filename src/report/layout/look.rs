@@ -1,7 +1,7 @@
 //! Terminal settings for text reports: colour and width.
 
 /// The default line width, used when the terminal's width is unknown.
-pub(crate) const DEFAULT_TERMINAL_COLUMNS: usize = 80;
+pub(crate) const DEFAULT_COLUMNS: usize = 80;
 
 /// The colour setting and width of a terminal. A `bool` converts to 80 columns with (`true`) or without (`false`)
 /// colour.
@@ -15,6 +15,6 @@ pub struct Look {
 
 impl From<bool> for Look {
     fn from(color: bool) -> Look {
-        Look { color, columns: DEFAULT_TERMINAL_COLUMNS }
+        Look { color, columns: DEFAULT_COLUMNS }
     }
 }

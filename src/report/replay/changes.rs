@@ -9,7 +9,7 @@ use serde_json::{Value as Json, json};
 use super::events::is_etcd_event;
 use crate::base::{Collect, DynSort, Id};
 use crate::observe::trace::{Record, Trace};
-use crate::report::history::api_clients::{self, ClientSeries};
+use crate::report::history::api_clients::{self, ApiClientSeries};
 use crate::report::history::lanes::PHASES_IN_LEGEND_ORDER;
 use crate::report::history::series;
 use crate::world::ids::{AppId, NodeId, PodId};
@@ -20,7 +20,7 @@ use crate::world::tables::watch::ClientKind;
 /// The maximum number of samples that the HTML replay page keeps of one time series, such as a pod count.
 const MAX_SAMPLES_PER_SERIES: f64 = 2_000.0;
 
-/// Pod lifecycle states. The numbers must match those in the replay page's JavaScript.
+/// The replay page's codes for pod lifecycle states, starting with Pending. They must match its JavaScript.
 const POD_STATE_PENDING: u8 = 1;
 const POD_STATE_SCHEDULED: u8 = 2;
 const POD_STATE_STARTED: u8 = 3;
@@ -58,7 +58,7 @@ pub(super) fn replay_state_changes(trace: &Trace, include_pods: bool, include_et
             changes.extend(kube_proxy_or_kubelet_change(at, &record.fact, trace.behind.get(&(place as u32)).copied()));
         }
         changes.extend(
-            told.or_else(|| control_plane_change(at, &record.fact))
+            told.or_else(|| control_plane_state_change(at, &record.fact))
                 .or_else(|| traffic_state_change(at, &record.fact, include_pods)),
         );
         match include_pods {
@@ -104,12 +104,12 @@ fn downsample<T>(steps: Vec<(f64, T)>, trace: &Trace) -> Vec<(f64, T)> {
 
 /// Changes in how many API clients of each kind are connected.
 fn api_client_changes(trace: &Trace) -> Vec<Json> {
-    let told = |kind: ClientSeries| {
+    let told = |kind: ApiClientSeries| {
         let name = kind.name;
         let steps = downsample(kind.steps, trace).into_iter();
         steps.map(move |(at, is)| json!([round_to_microseconds(at), "clients", name, is.served, is.total]))
     };
-    api_clients::client_series(trace).into_iter().flat_map(told).collect_vec()
+    api_clients::api_client_series(trace).into_iter().flat_map(told).collect_vec()
 }
 
 /// Changes in the Raft logs of the etcd members.
@@ -144,7 +144,7 @@ fn node_state_change(at: f64, fact: &Fact, trace: &Trace) -> Option<Json> {
     })
 }
 
-fn control_plane_change(at: f64, fact: &Fact) -> Option<Json> {
+fn control_plane_state_change(at: f64, fact: &Fact) -> Option<Json> {
     Some(match *fact {
         Fact::MemberStarted { member } => json!([at, "member", member.0, 1]),
         Fact::MemberStopped { member } => json!([at, "member", member.0, 0]),
@@ -236,7 +236,7 @@ struct ReadyPodCounts<'a> {
     ready: Vec<bool>,
     ready_by_node: BTreeMap<NodeId, i64>,
     ready_by_app: BTreeMap<AppId, i64>,
-    /// The nodes and workloads whose counts have changed since they were last emitted.
+    /// The nodes and workloads whose ready-pod counts have changed since those counts were last emitted.
     changed: (Vec<NodeId>, Vec<AppId>),
     /// The minimum simulated time between two emitted ready-pod counts, in seconds.
     emit_interval_secs: f64,

@@ -217,7 +217,7 @@ fn page_header(outcome: &Outcome, trace: &Trace, command: &str) -> ReplayPageHea
 }
 
 /// Parses the lines of a causal chain. A line without a time gets `fallback`.
-pub(super) fn parse_chain(chain: &[String], fallback: f64) -> Vec<CausalChainEvent> {
+pub(super) fn parse_causal_chain(chain: &[String], fallback: f64) -> Vec<CausalChainEvent> {
     let step = |line: &String| match line.split_once(" s ").map(|(at, words)| (at.trim().parse::<f64>(), words)) {
         Some((Ok(at), words)) => (at, escape_control_chars(words), -1),
         Some((Err(_), _)) | None => (fallback, escape_control_chars(line), -1),
@@ -230,7 +230,7 @@ fn to_replay_reason(reason: &crate::sim::outcome::Reason) -> VerdictReason {
         law: escape_control_chars(&reason.law),
         at: reason.at_s,
         message: escape_control_chars(&reason.message),
-        chain: parse_chain(&reason.cause, reason.at_s),
+        chain: parse_causal_chain(&reason.cause, reason.at_s),
     }
 }
 
@@ -297,7 +297,7 @@ fn replay_workloads(trace: &Trace) -> Vec<ReplayWorkload> {
             nodes.push(node.0);
         }
     }
-    let ready = series::ready_pods(trace, 0.0);
+    let ready = series::ready_pod_series(trace, 0.0);
     let app = |(ready, proxies): (series::ReadyPodSeries, Vec<u32>)| ReplayWorkload {
         name: escape_control_chars(&ready.app),
         ready: ready.steps.first().map_or(0, |(_, count)| *count),

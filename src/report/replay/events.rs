@@ -14,8 +14,8 @@ use crate::world::messages::fact::{Fact, Unit};
 
 /// The most events that the HTML replay page lists. Pod events are dropped first. In large clusters, only a sample of
 /// the nodes is listed, each with its complete history.
-const MAX_LISTED_EVENTS: usize = 20_000;
-/// The maximum number of request losses and at-risk periods whose full causal chain is kept.
+const MAX_REPLAY_PAGE_EVENTS: usize = 20_000;
+/// The most request losses and periods at risk of loss for which the replay page keeps the full causal chain.
 const MAX_CAUSAL_CHAINS: usize = 300;
 
 /// An event's category. If the HTML replay page has too many events to list, it keeps the earlier categories.
@@ -118,8 +118,8 @@ pub(super) fn event_list(trace: &Trace, include_pods: bool, include_etcd: bool) 
         true => tell::fact(&record.fact, &trace.names),
         false => String::new(),
     };
-    // Only a few thousand of possibly millions of trace events are listed, so record only whether each has a
-    // description.
+    // Store a flag for each trace record instead of its description text: there can be millions of records, and the
+    // replay page lists only thousands.
     let has_description = trace.records.iter().map(|record| !words(record).is_empty()).collect_vec();
     let chained = causal_chains(trace);
     let wanted = select_records_to_list(trace, &has_description, include_pods, &chained);
@@ -127,7 +127,7 @@ pub(super) fn event_list(trace: &Trace, include_pods: bool, include_etcd: bool) 
     let nearest = nearest_listed_index_by_event(trace, &places);
     let event = |record: &usize| {
         let of = &trace.records[*record];
-        let cause = match listed_cause_index(of.event, &nearest, trace) {
+        let cause = match cause_index_in_event_list(of.event, &nearest, trace) {
             NO_CAUSE_EVENT_INDEX => -1,
             place => i64::from(place),
         };
@@ -181,7 +181,7 @@ fn select_records_to_list(
     for (kind, records) in by_kind {
         let single = matches!(kind, ReplayEventCategory::Pod | ReplayEventCategory::RoutingRules);
         // Upgrade steps may fill only half of the remaining entries in the event list, to leave some for node events.
-        let room = MAX_LISTED_EVENTS.saturating_sub(wanted.len())
+        let room = MAX_REPLAY_PAGE_EVENTS.saturating_sub(wanted.len())
             / if kind == ReplayEventCategory::UpgradeOrRollout { 2 } else { 1 };
         if include_pods || !single {
             let stride = records.len().div_ceil(room.max(1)).max(1) as u32;
@@ -216,7 +216,7 @@ const NO_CAUSE_EVENT_INDEX: u32 = u32::MAX;
 /// For each simulation event, the list index of its last listed trace record, or else that of its nearest ancestor that
 /// has one.
 fn nearest_listed_index_by_event(trace: &Trace, list_index_by_record: &BTreeMap<usize, usize>) -> Vec<u32> {
-    // Records are in time order, so the map keeps the last record of each simulation event.
+    // Map each simulation event to its position in the replay page's list. An event's last trace record wins.
     let own = list_index_by_record.iter().map(|(record, place)| (trace.records[*record].event, *place)).collect_map();
     let mut nearest = vec![NO_CAUSE_EVENT_INDEX; trace.parents.len()];
     let mut own = own.into_iter().peekable();
@@ -224,13 +224,13 @@ fn nearest_listed_index_by_event(trace: &Trace, list_index_by_record: &BTreeMap<
     for event in 0..nearest.len() {
         nearest[event] = match own.next_if(|(listed, _)| *listed == event as u64) {
             Some((_, place)) => place as u32,
-            None => listed_cause_index(event as u64, &nearest, trace),
+            None => cause_index_in_event_list(event as u64, &nearest, trace),
         };
     }
     nearest
 }
 
 /// The list index of an event's nearest listed cause, or `NO_CAUSE_EVENT_INDEX`.
-fn listed_cause_index(event: u64, nearest: &[u32], trace: &Trace) -> u32 {
+fn cause_index_in_event_list(event: u64, nearest: &[u32], trace: &Trace) -> u32 {
     trace.parent(event).and_then(|parent| nearest.get(parent as usize).copied()).unwrap_or(NO_CAUSE_EVENT_INDEX)
 }

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::data::{CausalChainEvent, escape_control_chars, parse_chain};
+use super::data::{CausalChainEvent, escape_control_chars, parse_causal_chain};
 use crate::sim::findings::{Finding, ObjectName};
 
 /// One row of the replay page's findings table. Field names are those that the page's script reads.
@@ -27,7 +27,7 @@ pub(super) struct FindingRow {
 pub(super) struct KubernetesObjectRef {
     kind: String,
     namespace: Option<String>,
-    /// The name, qualified with the namespace.
+    /// The Kubernetes object's name, qualified with its namespace.
     name: String,
 }
 
@@ -52,6 +52,6 @@ pub(super) fn finding_row(finding: &Finding) -> FindingRow {
         at: finding.at_s,
         after_unblocking: finding.after_unblocking,
         // A finding without a time comes from another run, so this run's replay cannot show its causal chain.
-        chain: finding.at_s.map(|at| parse_chain(&finding.chain, at)).unwrap_or_default(),
+        chain: finding.at_s.map(|at| parse_causal_chain(&finding.chain, at)).unwrap_or_default(),
     }
 }

@@ -51,7 +51,7 @@ impl VariantStatus {
     }
 
     /// A short label, such as `too slow`, for a variant that has this status.
-    pub(crate) fn describe(self, row: &Row) -> &'static str {
+    pub(crate) fn short_label(self, row: &Row) -> &'static str {
         match self {
             VariantStatus::Winner => "recommended",
             VariantStatus::Safe => "safe",
@@ -67,9 +67,9 @@ impl VariantStatus {
 
 /// A table column: one metric for every variant.
 pub(crate) struct MetricColumn {
-    /// The heading in a terminal.
+    /// The column's shorter heading, for terminal reports.
     pub(crate) short_heading: &'static str,
-    /// The heading in Markdown and HTML.
+    /// The column's heading in Markdown and HTML reports.
     pub(crate) long_heading: &'static str,
     /// An explanation of the metric for the table's legend, if the heading needs one.
     pub(crate) definition: Option<&'static str>,
@@ -87,7 +87,7 @@ pub(crate) struct MetricTable {
 }
 
 /// Builds a table column for one metric, or returns `None` if no variant has the metric.
-fn build_column<T>(
+fn build_metric_column<T>(
     items: &[T],
     [short, long, meaning]: [&'static str; 3],
     placeholder: &str,
@@ -102,7 +102,11 @@ fn build_column<T>(
     })
 }
 
-fn build_table<const N: usize>(title: &'static str, note: &str, columns: [Option<MetricColumn>; N]) -> MetricTable {
+fn build_metric_table<const N: usize>(
+    title: &'static str,
+    note: &str,
+    columns: [Option<MetricColumn>; N],
+) -> MetricTable {
     MetricTable {
         title,
         note: note.to_owned(),
@@ -119,7 +123,7 @@ pub(crate) fn median_duration_text(row: &Row) -> String {
     }
 }
 
-/// Formats an amount that accrues over time. A trailing `+` marks a lower bound, because some run never ended.
+/// Formats a variant's total of a quantity that grows with time. Appends `+` (at least) if some run never ended.
 pub(crate) fn format_amount_or_lower_bound(row: &Row, amount: f64) -> String {
     format!("{amount:.2}{}", if row.endings.keys().all(|ending| ending.is_final()) { "" } else { "+" })
 }
@@ -133,21 +137,23 @@ pub(crate) fn ranking_metrics_table(comparison: &Comparison) -> MetricTable {
     let faults = ["faults", "Faults fired", "counts the faults that fired during the upgrade, over all seeds"];
     let has_faults = rows.iter().any(|row| row.faults_fired > 0 || !row.faults_missed.is_empty());
     let columns = [
-        build_column(rows, failed, MISSING_METRIC_CELL_TEXT, |row| of_seeds(row.refuted)),
-        build_column(rows, ["complete", "Completed", ""], MISSING_METRIC_CELL_TEXT, |row| of_seeds(row.completed)),
-        build_column(rows, faults, MISSING_METRIC_CELL_TEXT, |row| has_faults.then(|| count(row.faults_fired))),
-        build_column(rows, ["lost", "Requests lost", ""], MISSING_METRIC_CELL_TEXT, |row| {
+        build_metric_column(rows, failed, MISSING_METRIC_CELL_TEXT, |row| of_seeds(row.refuted)),
+        build_metric_column(rows, ["complete", "Completed", ""], MISSING_METRIC_CELL_TEXT, |row| {
+            of_seeds(row.completed)
+        }),
+        build_metric_column(rows, faults, MISSING_METRIC_CELL_TEXT, |row| has_faults.then(|| count(row.faults_fired))),
+        build_metric_column(rows, ["lost", "Requests lost", ""], MISSING_METRIC_CELL_TEXT, |row| {
             Some(count(row.lost.median as u64))
         }),
-        build_column(rows, at_risk, MISSING_METRIC_CELL_TEXT, |row| Some(short_length(row.exposed_s.median))),
-        build_column(rows, ["duration", "Duration", ""], MISSING_METRIC_CELL_TEXT, |row| {
+        build_metric_column(rows, at_risk, MISSING_METRIC_CELL_TEXT, |row| Some(short_length(row.exposed_s.median))),
+        build_metric_column(rows, ["duration", "Duration", ""], MISSING_METRIC_CELL_TEXT, |row| {
             Some(median_duration_text(row))
         }),
-        build_column(rows, p95, MISSING_METRIC_CELL_TEXT, |row| {
+        build_metric_column(rows, p95, MISSING_METRIC_CELL_TEXT, |row| {
             (row.completed > 0).then(|| short_length(row.seconds.high))
         }),
     ];
-    build_table(
+    build_metric_table(
         "Request loss and duration",
         "Requests and times are medians. Only a completed upgrade has a duration.",
         columns,
@@ -164,13 +170,17 @@ pub(crate) fn risks_table(comparison: &Comparison) -> MetricTable {
     let of_flaw = ["flaw chance", "Chance of a flaw", "is the chance of such harm per upgrade"];
     let residual = ["residual chance", "Chance of a residual risk", "is that of harm that no plan avoids"];
     let columns = [
-        build_column(rows, flaws, MISSING_METRIC_CELL_TEXT, |row| Some(count(row.risk.as_ref()?.flaws.len() as u64))),
-        build_column(rows, of_flaw, MISSING_METRIC_CELL_TEXT, |row| Some(odds(row.risk.as_ref()?.flaw_total))),
-        build_column(rows, residual, MISSING_METRIC_CELL_TEXT, |row| Some(odds(row.risk.as_ref()?.residual_total))),
+        build_metric_column(rows, flaws, MISSING_METRIC_CELL_TEXT, |row| {
+            Some(count(row.risk.as_ref()?.flaws.len() as u64))
+        }),
+        build_metric_column(rows, of_flaw, MISSING_METRIC_CELL_TEXT, |row| Some(odds(row.risk.as_ref()?.flaw_total))),
+        build_metric_column(rows, residual, MISSING_METRIC_CELL_TEXT, |row| {
+            Some(odds(row.risk.as_ref()?.residual_total))
+        }),
     ];
     let note =
         comparison.failure_rate.map(|rate| format!("Chances assume that {}.", risk_text::describe_fault_rate(rate)));
-    build_table("With one fault", &note.unwrap_or_default(), columns)
+    build_metric_table("With one fault", &note.unwrap_or_default(), columns)
 }
 
 /// The comparison table of maintenance windows used, extra capacity and its price.
@@ -181,18 +191,18 @@ pub(crate) fn costs_table(comparison: &Comparison) -> MetricTable {
     let hours = ["node-hours", "Extra node-hours", "is the mean use above that size"];
     let cost = ["cost", "Cost", "is the price of those node-hours"];
     let columns = [
-        build_column(rows, windows, MISSING_METRIC_CELL_TEXT, |row| row.maintenance_windows.map(count)),
-        build_column(rows, peak, MISSING_METRIC_CELL_TEXT, |row| Some(count(row.peak_extra_nodes))),
-        build_column(rows, hours, MISSING_METRIC_CELL_TEXT, |row| {
+        build_metric_column(rows, windows, MISSING_METRIC_CELL_TEXT, |row| row.maintenance_windows.map(count)),
+        build_metric_column(rows, peak, MISSING_METRIC_CELL_TEXT, |row| Some(count(row.peak_extra_nodes))),
+        build_metric_column(rows, hours, MISSING_METRIC_CELL_TEXT, |row| {
             Some(format_amount_or_lower_bound(row, row.extra_node_hours))
         }),
-        build_column(rows, cost, MISSING_METRIC_CELL_TEXT, |row| {
+        build_metric_column(rows, cost, MISSING_METRIC_CELL_TEXT, |row| {
             row.extra_cost.map(|cost| format_amount_or_lower_bound(row, cost))
         }),
     ];
     let never_ends = rows.iter().any(|row| row.endings.keys().any(|ending| !ending.is_final()));
     let note = "\"+\" marks an upgrade that never ends, and is counted only until the simulation stops.";
-    build_table("Capacity and cost", if never_ends { note } else { "" }, columns)
+    build_metric_table("Capacity and cost", if never_ends { note } else { "" }, columns)
 }
 
 /// The comparison table that shows how close each variant came to an outage.
@@ -212,20 +222,20 @@ pub(crate) fn safety_margins_table(comparison: &Comparison) -> MetricTable {
         "is the time until a control-plane node runs the new version and cannot be rolled back",
     ];
     let columns = [
-        build_column(rows, tolerance, NOT_OBSERVABLE_CELL_TEXT, |row| {
+        build_metric_column(rows, tolerance, NOT_OBSERVABLE_CELL_TEXT, |row| {
             row.quorum_margin.map(|margin| format!("{margin:+}"))
         }),
-        build_column(rows, gap, NOT_OBSERVABLE_CELL_TEXT, |row| row.api_gap_s.map(short_length)),
-        build_column(rows, moves, MISSING_METRIC_CELL_TEXT, |row| Some(format!("{:.1}", row.moves_per_pod))),
-        build_column(rows, ready, MISSING_METRIC_CELL_TEXT, |row| {
+        build_metric_column(rows, gap, NOT_OBSERVABLE_CELL_TEXT, |row| row.api_gap_s.map(short_length)),
+        build_metric_column(rows, moves, MISSING_METRIC_CELL_TEXT, |row| Some(format!("{:.1}", row.moves_per_pod))),
+        build_metric_column(rows, ready, MISSING_METRIC_CELL_TEXT, |row| {
             row.min_ready.as_ref().map(|(_, share)| format!("{:.0}%", share * 100.0))
         }),
-        build_column(rows, no_return, MISSING_METRIC_CELL_TEXT, |row| row.no_return_s.map(short_length)),
+        build_metric_column(rows, no_return, MISSING_METRIC_CELL_TEXT, |row| row.no_return_s.map(short_length)),
     ];
     let is_hidden =
         columns.iter().flatten().flat_map(|column| &column.cells).any(|cell| cell == NOT_OBSERVABLE_CELL_TEXT);
     let note = "\"n/o\" means not observable, because the control plane is managed.";
-    build_table("Safety margins", if is_hidden { note } else { "" }, columns)
+    build_metric_table("Safety margins", if is_hidden { note } else { "" }, columns)
 }
 
 /// The table that compares every other variant with the top-ranked variant on the same seeds.
@@ -238,17 +248,19 @@ pub(crate) fn same_seed_comparison_table(comparison: &Comparison) -> MetricTable
     let better = ["better", "Better", "counts the reverse"];
     let p = ["p", "p", "is the p-value of that difference (exact McNemar test, Holm-corrected over all pairs)"];
     let columns = [
-        build_column(pairs, worse, MISSING_METRIC_CELL_TEXT, |pair: &Pair| Some(count(pair.only.1))),
-        build_column(pairs, better, MISSING_METRIC_CELL_TEXT, |pair| Some(count(pair.only.0))),
-        build_column(pairs, p, MISSING_METRIC_CELL_TEXT, |pair| Some(format!("{:.3}", pair.p))),
-        build_column(pairs, ["at risk", "Time at risk", ""], MISSING_METRIC_CELL_TEXT, |pair| range(pair.exposed_s)),
-        build_column(pairs, ["duration", "Duration", ""], MISSING_METRIC_CELL_TEXT, |pair| range(pair.seconds)),
+        build_metric_column(pairs, worse, MISSING_METRIC_CELL_TEXT, |pair: &Pair| Some(count(pair.only.1))),
+        build_metric_column(pairs, better, MISSING_METRIC_CELL_TEXT, |pair| Some(count(pair.only.0))),
+        build_metric_column(pairs, p, MISSING_METRIC_CELL_TEXT, |pair| Some(format!("{:.3}", pair.p))),
+        build_metric_column(pairs, ["at risk", "Time at risk", ""], MISSING_METRIC_CELL_TEXT, |pair| {
+            range(pair.exposed_s)
+        }),
+        build_metric_column(pairs, ["duration", "Duration", ""], MISSING_METRIC_CELL_TEXT, |pair| range(pair.seconds)),
     ];
     let note = format!(
         "Times are median differences from the first variant, each with its own {} confidence interval.",
         confidence_percent_text(comparison)
     );
-    MetricTable { first_row_index: 1, ..build_table("On the same seeds", &note, columns) }
+    MetricTable { first_row_index: 1, ..build_metric_table("On the same seeds", &note, columns) }
 }
 
 /// The confidence level of the comparison's intervals, as a percentage.
@@ -320,7 +332,10 @@ pub(crate) fn variant_detail_lines(row: &Row, seeds: u64) -> Vec<String> {
         lines.push(format!("and {} in the JSON result", counted(more as u64, "more flaw")));
     }
     if let Some(state) = &row.final_state {
-        lines.push(final_state_text(state, row.mechanism.iter().any(|line| mentions_upgrade_blocker(line, state))));
+        lines.push(upgrade_end_state_text(
+            state,
+            row.mechanism.iter().any(|line| mentions_upgrade_blocker(line, state)),
+        ));
         lines.extend(state.nodes.iter().map(|nodes| format!("  {}", describe_node_group_state(nodes))));
     }
     lines
@@ -330,7 +345,7 @@ fn mentions_upgrade_blocker(line: &str, state: &FinalState) -> bool {
     state.blocker.as_ref().is_some_and(|blocker| line.contains(blocker.as_str()))
 }
 
-fn final_state_text(state: &FinalState, is_explained: bool) -> String {
+fn upgrade_end_state_text(state: &FinalState, is_explained: bool) -> String {
     let rollback = match state.rollback_s {
         Some(seconds) => format!(" (the rollback took {})", length(seconds)),
         None => ", not rolled back".to_owned(),

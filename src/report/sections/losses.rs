@@ -11,7 +11,7 @@ use crate::sim::Outcome;
 use crate::sim::outcome::Share;
 use crate::world::messages::fact::Loss;
 
-/// The maximum number of workloads, and of client groups, that are listed.
+/// The maximum number of rows in each list of lost requests: the one by workload and the one by client group.
 const MAX_LOSS_BREAKDOWN_ROWS: usize = 5;
 const LOSS_BAR_MAX_WIDTH_COLUMNS: u64 = 14;
 
@@ -32,7 +32,7 @@ pub(crate) fn print_requests_section(page: &mut Page, outcome: &Outcome) {
     for (cause, lost) in loss_causes_by_count_descending(&requests.by_cause) {
         let cells = (u128::from(lost) * u128::from(LOSS_BAR_MAX_WIDTH_COLUMNS)).div_ceil(u128::from(most)) as usize;
         let bar = "█".repeat(cells);
-        page.line(&format!("  {} {:>11}  {bar:<14}  {}", padded(cause, 15), count(lost), describe_cause(cause)));
+        page.line(&format!("  {} {:>11}  {bar:<14}  {}", padded(cause, 15), count(lost), describe_loss_cause(cause)));
     }
     let (exposed, outage) = (length(requests.exposed_s), length(requests.longest_outage_s));
     let average = expected(requests.expected_lost);
@@ -45,7 +45,7 @@ pub(crate) fn print_requests_section(page: &mut Page, outcome: &Outcome) {
 }
 
 /// Describes a cause of request loss. Returns an empty string for an unknown cause.
-fn describe_cause(cause: &str) -> &'static str {
+fn describe_loss_cause(cause: &str) -> &'static str {
     Loss::ALL.into_iter().find(|loss| loss.name() == cause).map_or("", Loss::description)
 }
 

@@ -11,8 +11,8 @@ const CAUSAL_CHAIN_HEAD_EVENT_COUNT: usize = 3;
 /// The number of events printed from the end of a causal chain that is too long to print in full.
 const CAUSAL_CHAIN_TAIL_EVENT_COUNT: usize = 5;
 
-/// The reasons that the simulation found. Reasons about unsimulated input and assumed values come last, and are shown
-/// under the verdict instead.
+/// The reasons for a run's verdict that the simulation found. Omits the trailing reasons about unsimulated input and
+/// assumed values, which reports show under the verdict.
 pub(crate) fn reasons_excluding_caveats(outcome: &Outcome) -> &[Reason] {
     &outcome.reasons[..outcome.reasons.partition_point(|reason| !reason.is_caveat())]
 }

@@ -48,11 +48,11 @@ pub(crate) fn print_results_by_fault_count(page: &mut Page, proof: &Proof) {
             &fault_count_result_summary(level),
         );
     }
-    skipped_injections_note(proof).iter().for_each(|note| page.paragraph("  ", note));
+    skipped_fault_injections_note(proof).iter().for_each(|note| page.paragraph("  ", note));
 }
 
 /// A note that says how many of the possible fault injections were simulated. `None` if no injection was skipped.
-pub(crate) fn skipped_injections_note(proof: &Proof) -> Option<String> {
+pub(crate) fn skipped_fault_injections_note(proof: &Proof) -> Option<String> {
     if let Some(stage) = proof.stages.last().filter(|_| proof.stopped_after_screening) {
         return Some(format!(
             "partial search: a sample of {} of the {} injection points refutes the plan. There may be more flaws \
@@ -74,7 +74,7 @@ pub(crate) fn skipped_injections_note(proof: &Proof) -> Option<String> {
     })
 }
 
-pub(crate) fn print_flaws(page: &mut Page, proof: &Proof) {
+pub(crate) fn print_plan_flaws(page: &mut Page, proof: &Proof) {
     let flaws = &proof.risks.flaws;
     if flaws.is_empty() {
         return;
@@ -101,7 +101,7 @@ pub(crate) fn print_residual_risks(page: &mut Page, proof: &Proof) {
     page.heading("RESIDUAL RISKS", &format!("harm that the plan does not cause; {effect}"));
     for risk in risks.iter().take(MAX_LISTED_RISKS) {
         page.styled_line(Tone::Warning, "  ! ", &risk.title);
-        page.paragraph("    worst:  ", &describe_worst_harm(risk));
+        page.paragraph("    worst:  ", &describe_worst_run_impact(risk));
         vulnerable_time_window_text(risk).iter().for_each(|text| page.paragraph("    window: ", text));
     }
     page.append_omitted_count("  ", risks.len().saturating_sub(MAX_LISTED_RISKS), " in the JSON result");
@@ -128,7 +128,7 @@ pub(crate) fn flaw_detail_paragraphs(flaw: &Risk) -> Vec<(&'static str, String)>
         ("line", flaw.runbook.as_ref().map(ToString::to_string).unwrap_or_default()),
         ("why", flaw.explanation.clone()),
         ("faults", kinds),
-        ("worst", describe_worst_harm(flaw)),
+        ("worst", describe_worst_run_impact(flaw)),
         ("window", vulnerable_time_window_text(flaw).unwrap_or_default()),
         ("fix", flaw.fix.as_ref().map(fix_text).unwrap_or_default()),
     ];
@@ -140,7 +140,7 @@ fn fix_text(fix: &Fix) -> String {
 }
 
 /// Describes the harm in the risk's worst run, and the harm of the same faults without an upgrade.
-pub(crate) fn describe_worst_harm(risk: &Risk) -> String {
+pub(crate) fn describe_worst_run_impact(risk: &Risk) -> String {
     let worst = &risk.worst;
     let subject = worst.workload.as_deref().unwrap_or("the cluster");
     let harm = match worst.measure {

@@ -9,7 +9,7 @@ use crate::sim::outcome::ProbeFigures;
 const MAX_LISTED_PROBE_TARGETS: usize = 9;
 
 /// Prints the results of the synthetic probes, if the scenario has any.
-pub(crate) fn print_probes_section(page: &mut Page, outcome: &Outcome) {
+pub(crate) fn print_synthetic_probes(page: &mut Page, outcome: &Outcome) {
     if outcome.probes.is_empty() {
         return;
     }

@@ -37,7 +37,7 @@ pub(crate) fn ranking_reason_sentences(comparison: &Comparison) -> Vec<String> {
         if comparison.winner.is_some() { "It".to_owned() } else { format!("{} ranks first. It", first.label) };
     let mut sentences = vec![format!("{subject} {}.", variant_result_phrase(first, comparison.seeds))];
     sentences.extend(first.risk.as_ref().map(|risk| match risk.flaw_total {
-        Some(chance) => format!("With one fault it still has {}.", describe_flaws(risk.flaws.len(), chance)),
+        Some(chance) => format!("With one fault it still has {}.", flaw_count_and_chance(risk.flaws.len(), chance)),
         None => match comparison.fault_kinds[..] {
             [kind] => format!("With one {kind} fault it has no flaw."),
             ref kinds => format!("With one fault of the {} tested kinds it has no flaw.", kinds.len()),
@@ -165,7 +165,7 @@ fn why_ranked_lower(row: &Row, lead: &Difference, seeds: u64) -> Option<String> 
         Figure::Exposure | Figure::Length | Figure::ExtraNodeHours => describe_significant_difference(lead),
         Figure::FlawChance => {
             let risk = row.risk.as_ref()?;
-            Some(format!("has {}", describe_flaws(risk.flaws.len(), risk.flaw_total?)))
+            Some(format!("has {}", flaw_count_and_chance(risk.flaws.len(), risk.flaw_total?)))
         }
         Figure::ResidualChance => {
             let chance = risk_text::format_chance_with_interval(row.risk.as_ref()?.residual_total?);
@@ -174,7 +174,7 @@ fn why_ranked_lower(row: &Row, lead: &Difference, seeds: u64) -> Option<String> 
     }
 }
 
-fn describe_flaws(flaw_count: usize, chance: Chance) -> String {
+fn flaw_count_and_chance(flaw_count: usize, chance: Chance) -> String {
     format!(
         "{}, with a chance per upgrade of {}",
         counted(flaw_count as u64, "flaw"),

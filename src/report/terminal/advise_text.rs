@@ -6,7 +6,7 @@ use crate::base::words::abbreviated_list;
 use crate::prove::advise::{Advice, Came, Needed};
 use crate::report::figures::{about, count, counted, length};
 use crate::report::layout::command;
-use crate::report::layout::look::DEFAULT_TERMINAL_COLUMNS;
+use crate::report::layout::look::DEFAULT_COLUMNS;
 use crate::report::layout::page::{Page, Tone, clamp_width};
 use crate::report::safe;
 use crate::report::sections::caveats;
@@ -19,7 +19,7 @@ const FINDING_LIST_OPTIONS: FindingListOptions = FindingListOptions { shows_lost
 
 /// Renders the suggested fixes for a terminal that is 80 columns wide.
 pub fn render(advice: &Advice, style: &Style) -> String {
-    render_within(advice, style, DEFAULT_TERMINAL_COLUMNS)
+    render_within(advice, style, DEFAULT_COLUMNS)
 }
 
 /// Renders the suggested fixes for a terminal that is `columns` wide.
@@ -42,7 +42,7 @@ pub fn render_within(advice: &Advice, style: &Style, columns: usize) -> String {
     }
     print_remaining_problems(&mut page, advice);
     print_graceful_shutdown_advice(&mut page, &advice.application_changes);
-    print_change_effects(&mut page, &advice.changes);
+    print_setting_change_effects(&mut page, &advice.changes);
     if caveats::is_caveats_section_printed(&advice.caveats, &advice.existing_problems, advice.verdict) {
         page.blank_line();
         caveats::print_caveats_section(&mut page, &advice.caveats, &advice.existing_problems, advice.verdict);
@@ -137,7 +137,7 @@ fn key_without_workload_prefix(change: &Needed) -> &str {
 }
 
 /// Prints the effect and the cost of each changed scenario key, once per key.
-fn print_change_effects(page: &mut Page, changes: &[Needed]) {
+fn print_setting_change_effects(page: &mut Page, changes: &[Needed]) {
     if !changes.is_empty() {
         page.heading("EFFECT", "what each scenario key does and costs");
     }

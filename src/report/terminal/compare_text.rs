@@ -3,7 +3,7 @@
 use crate::base::Collect;
 use crate::prove::compare::Comparison;
 use crate::report::layout::command;
-use crate::report::layout::look::DEFAULT_TERMINAL_COLUMNS;
+use crate::report::layout::look::DEFAULT_COLUMNS;
 use crate::report::layout::page::{Page, Tone, clamp_width};
 use crate::report::safe::{self, padded};
 use crate::report::sections::compare_content::{self as content, MetricTable, VariantStatus};
@@ -15,12 +15,12 @@ const SPACES_BETWEEN_COLUMNS: usize = 2;
 
 /// Renders the report of a comparison in lines of at most 80 columns.
 pub fn render(found: &Comparison, color: bool) -> String {
-    within(found, DEFAULT_TERMINAL_COLUMNS, color)
+    within(found, DEFAULT_COLUMNS, color)
 }
 
 /// Renders the report of a comparison for a terminal that is `columns` wide. Pass 0 if the width is unknown.
 pub fn within(found: &Comparison, columns: usize, color: bool) -> String {
-    let columns = if columns == 0 { DEFAULT_TERMINAL_COLUMNS } else { columns.max(clamp_width(columns)) };
+    let columns = if columns == 0 { DEFAULT_COLUMNS } else { columns.max(clamp_width(columns)) };
     let mut page = Page::with_width(columns, color);
     print_recommendation(&mut page, found);
     let tables = [
@@ -73,7 +73,7 @@ fn print_ranking(page: &mut Page, comparison: &Comparison, rank_labels: &[String
     page.heading("RANKING", "");
     let width = rank_labels.last().map_or(0, String::len);
     for (index, (row, number)) in comparison.rows.iter().zip(rank_labels).enumerate() {
-        let status = VariantStatus::for_ranked_variant(comparison, index).describe(row);
+        let status = VariantStatus::for_ranked_variant(comparison, index).short_label(row);
         page.paragraph(&format!("  {number:<width$}  "), &format!("{} ({status})", row.label));
     }
 }

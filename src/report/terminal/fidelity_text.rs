@@ -7,12 +7,12 @@ use crate::base::{Collect, DynSort};
 use crate::fidelity::report::{Coverage, Family, Fidelity, Figure, PublicCase, Setting, Totals, Verdict};
 use crate::fidelity::row::{Aspect, Unit};
 use crate::report::figures::counted;
-use crate::report::layout::look::{DEFAULT_TERMINAL_COLUMNS, Look};
+use crate::report::layout::look::{DEFAULT_COLUMNS, Look};
 use crate::report::layout::page::{Page, Tone};
 use crate::report::safe::{columns, padded};
 
-/// The widths of the table's columns, in characters: metric name, measured values, simulated median and simulated
-/// range.
+/// Column widths, in characters, of the table that compares simulated with measured metrics: metric name, measured
+/// values, simulated median and simulated range.
 const METRIC_NAME_COLUMN_WIDTH: usize = 29;
 const MEASURED_VALUES_COLUMN_WIDTH: usize = 14;
 const MEDIAN_COLUMN_WIDTH: usize = 6;
@@ -23,12 +23,12 @@ pub fn render(fidelity: &Fidelity, look: impl Into<Look>) -> String {
     let mut page = Page::new(look);
     print_verdict(&mut page, fidelity);
     for family in &fidelity.families {
-        print_experiment(&mut page, family);
+        print_experiment_metrics(&mut page, family);
     }
     print_published_case_checks(&mut page, &fidelity.public_cases);
     print_interval_coverage(&mut page, &fidelity.coverage);
-    print_fit_by_cluster(&mut page, &fidelity.families);
-    print_fit_totals(&mut page, fidelity);
+    print_fit_by_k8s_version(&mut page, &fidelity.families);
+    print_metric_fit_totals(&mut page, fidelity);
     page.finish()
 }
 
@@ -58,7 +58,7 @@ fn print_verdict(page: &mut Page, fidelity: &Fidelity) {
     page.paragraph("  ", &format!("{settings}, {seeds} each, model version {}", fidelity.model_version));
 }
 
-fn print_experiment(page: &mut Page, family: &Family) {
+fn print_experiment_metrics(page: &mut Page, family: &Family) {
     page.heading(&family.name.to_uppercase(), family.about);
     for setting in &family.settings {
         print_metrics_table(page, setting);
@@ -106,7 +106,7 @@ fn print_metric_row(
         right(&range, SIM_RANGE_COLUMN_WIDTH),
     );
     let cells = format!("{measured} {median} {range} {end}");
-    let lines = match page.columns() < DEFAULT_TERMINAL_COLUMNS {
+    let lines = match page.columns() < DEFAULT_COLUMNS {
         true => vec![format!("  {name}"), format!("    {cells}")],
         false => vec![format!("  {} {cells}", padded(&name, METRIC_NAME_COLUMN_WIDTH))],
     };
@@ -136,7 +136,7 @@ fn format_measured_values(row: &Figure) -> String {
     if values.is_empty() {
         values.clone_from(&row.measured);
     }
-    // Events that never occurred sort last, as in the statistical test.
+    // `None` means that the measured event never occurred. Sort it last, as the test against the simulation does.
     values.dyn_sort_by(|one, other| one.unwrap_or(f64::INFINITY).total_cmp(&other.unwrap_or(f64::INFINITY)));
     let each = values.iter().map(|value| format_metric_value(*value, row.unit)).collect_vec();
     let list = each.join(" ");
@@ -244,7 +244,7 @@ fn print_interval_coverage(page: &mut Page, tests: &[Coverage]) {
 }
 
 /// Prints how well the metrics fit for each measured Kubernetes version, if there are several.
-fn print_fit_by_cluster(page: &mut Page, families: &[Family]) {
+fn print_fit_by_k8s_version(page: &mut Page, families: &[Family]) {
     let mut found = BTreeMap::<&str, (Totals, [usize; 2])>::new();
     for setting in families.iter().flat_map(|family| &family.settings) {
         let (totals, values) = found.entry(setting.version()).or_default();
@@ -272,7 +272,7 @@ fn print_fit_by_cluster(page: &mut Page, families: &[Family]) {
     }
 }
 
-fn print_fit_totals(page: &mut Page, fidelity: &Fidelity) {
+fn print_metric_fit_totals(page: &mut Page, fidelity: &Fidelity) {
     let rows = &fidelity.rows;
     let sum = format!(
         "{} compared: {} fit, {} differ (OFF), {} with too wide a simulated range (WIDE)",

@@ -2,7 +2,7 @@
 
 use crate::base::Collect;
 use crate::prove::checks::Finding;
-use crate::report::layout::look::DEFAULT_TERMINAL_COLUMNS;
+use crate::report::layout::look::DEFAULT_COLUMNS;
 use crate::report::layout::page::{Page, clamp_width};
 
 /// A finding, with the names of the other workloads that have the same finding.
@@ -39,7 +39,7 @@ fn split_at_backquoted_name(message: &str) -> (&str, (&str, &str)) {
 
 /// Renders each finding with its suggested fix. Returns an empty string if there are no findings.
 pub fn render(findings: &[Finding]) -> String {
-    render_within(findings, DEFAULT_TERMINAL_COLUMNS)
+    render_within(findings, DEFAULT_COLUMNS)
 }
 
 /// Renders each finding with its suggested fix, for a terminal that is `columns` wide.

@@ -2,7 +2,7 @@
 
 use crate::base::Collect;
 use crate::lab::{EditablePart, LAB_ANSWERS_FILE, LabDefinition, RUNBOOK_FILE, SCENARIO_FILE};
-use crate::report::layout::look::DEFAULT_TERMINAL_COLUMNS;
+use crate::report::layout::look::DEFAULT_COLUMNS;
 use crate::report::safe::wrapped;
 
 /// Renders everything that a student needs for the lab, in Markdown that also reads well in a terminal.
@@ -28,7 +28,7 @@ pub(crate) fn render_lab_readme(lab: &LabDefinition) -> String {
 }
 
 fn wrap_paragraph(text: &str) -> String {
-    wrapped(text, DEFAULT_TERMINAL_COLUMNS).join("\n")
+    wrapped(text, DEFAULT_COLUMNS).join("\n")
 }
 
 fn code_block(text: &str) -> String {

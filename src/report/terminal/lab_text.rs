@@ -74,11 +74,11 @@ pub(crate) fn hint_with_edits(hint: &LabHint) -> String {
 
 /// The result of `lab check`.
 pub fn checked((number, lab): (usize, &Lab), checked: &Checked, folder: &str, look: impl Into<Look>) -> String {
-    render_grade(&lab.to_numbered_definition(number), &checked.into(), Path::new(folder), look.into())
+    render_lab_grade(&lab.to_numbered_definition(number), &checked.into(), Path::new(folder), look.into())
 }
 
 /// The result of `lab check` for the student's directory `dir`.
-pub(crate) fn render_grade(lab: &LabDefinition, grade: &LabGrade, dir: &Path, look: Look) -> String {
+pub(crate) fn render_lab_grade(lab: &LabDefinition, grade: &LabGrade, dir: &Path, look: Look) -> String {
     let mut page = Page::new(look);
     let failed = format!("✗ lab {}: ", lab.id());
     match grade {
@@ -138,11 +138,11 @@ fn print_passed_lab(lab: &LabDefinition, dir: &Path, page: &mut Page) {
 
 /// The solutions of these labs with their explanations, each with whether it passed its check.
 pub fn answers(tried: &[((usize, &Lab), bool)], look: impl Into<Look>) -> String {
-    render_solutions(&LabWithDefects::from_legacy_labs(tried), look.into())
+    render_lab_solutions(&LabWithDefects::from_legacy_labs(tried), look.into())
 }
 
 /// Renders the solutions of these training labs, with their explanations and defects.
-pub(crate) fn render_solutions(labs: &[LabWithDefects], look: Look) -> String {
+pub(crate) fn render_lab_solutions(labs: &[LabWithDefects], look: Look) -> String {
     let mut page = Page::new(look);
     for (place, LabWithDefects { lab, defects }) in labs.iter().enumerate() {
         if place > 0 {

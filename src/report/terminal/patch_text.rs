@@ -81,7 +81,7 @@ pub fn render(delivery: &Delivery<'_>, look: Look) -> String {
         None => format!("{share} can be written as a patch, with --patch DIR"),
     };
     page.heading("PATCH", &sum);
-    verified.iter().for_each(|verified| print_verdicts(&mut page, patch, verified));
+    verified.iter().for_each(|verified| print_patch_verdicts(&mut page, patch, verified));
     if !patch.manual.is_empty() {
         page.blank_line();
         page.line("  Left to do by hand:");
@@ -98,7 +98,7 @@ pub fn render(delivery: &Delivery<'_>, look: Look) -> String {
     page.finish()
 }
 
-fn print_verdicts(page: &mut Page, patch: &Patch, verified: &Verified) {
+fn print_patch_verdicts(page: &mut Page, patch: &Patch, verified: &Verified) {
     let alone = if patch.manual.is_empty() { "with the patched manifests" } else { "with the patch alone" };
     print_patch_test_result(page, &verified.patch_only, alone);
     let summary = |trial: &Trial| (trial.verdict, trial.affected.clone());

@@ -10,7 +10,7 @@ use crate::prove::report::{Method, Stage};
 use crate::prove::shortcuts::Shortcuts;
 use crate::report::figures::{count, counted, instant, length, timed};
 use crate::report::layout::command;
-use crate::report::layout::look::DEFAULT_TERMINAL_COLUMNS;
+use crate::report::layout::look::DEFAULT_COLUMNS;
 use crate::report::layout::page::{Page, Tone, clamp_width};
 use crate::report::sections::finding_list::{self, FindingListOptions};
 use crate::report::sections::{caveats, risk_text};
@@ -18,12 +18,12 @@ use crate::sim::outcome::Verdict;
 
 /// The maximum number of fault kinds that are listed for each stage of the search.
 const MAX_LISTED_FAULT_KINDS: usize = 6;
-/// The number of lines that are printed from the end of the counterexample's transcript.
+/// The number of lines printed from the end of the transcript of the smallest failing run (the counterexample).
 const TRANSCRIPT_TAIL_LINE_COUNT: usize = 10;
 
 /// Renders the proof in lines of at most 80 columns. Every line ends with a newline.
 pub fn render(proof: &Proof, style: &Style) -> String {
-    render_within(proof, style, DEFAULT_TERMINAL_COLUMNS)
+    render_within(proof, style, DEFAULT_COLUMNS)
 }
 
 /// Renders the report of a proof (a search over seeds and faults) for a terminal that is `columns` wide.
@@ -35,13 +35,13 @@ pub fn render_within(proof: &Proof, style: &Style, columns: usize) -> String {
         let listing = FindingListOptions { shows_lost_requests: false, lists_all: false };
         finding_list::print_findings_section(&mut page, &proof.findings.iter().collect_vec(), listing);
     }
-    risk_text::print_flaws(&mut page, proof);
+    risk_text::print_plan_flaws(&mut page, proof);
     risk_text::print_residual_risks(&mut page, proof);
     if let Some(found) = &proof.counterexample {
         print_failure_cause(&mut page, found);
     }
     page.heading("NEXT", "");
-    next_steps(proof).iter().for_each(|next| page.paragraph("  → ", next));
+    proof_next_steps(proof).iter().for_each(|next| page.paragraph("  → ", next));
     if let Some(found) = &proof.counterexample {
         print_counterexample(&mut page, found);
     }
@@ -58,7 +58,7 @@ pub fn render_within(proof: &Proof, style: &Style, columns: usize) -> String {
 }
 
 /// The suggested next steps after a proof: its tested fixes if it has any, or else general advice for its verdict.
-fn next_steps(proof: &Proof) -> Vec<String> {
+fn proof_next_steps(proof: &Proof) -> Vec<String> {
     if !proof.next.is_empty() {
         return proof.next.clone();
     }
@@ -97,8 +97,8 @@ fn print_verdict(page: &mut Page, proof: &Proof) {
         Verdict::Undecided => (Tone::Warning, "? UNDECIDED: "),
     };
     page.styled_line(tone, head, &format!("{}, {}", proof.scenario.name, proof.strategy));
-    // Only an undecided proof needs the summary sentence. The lines per fault count and the list of avoidable harm
-    // explain the other verdicts.
+    // Print the summary sentence if the verdict is undecided or there are no results by fault count. In other cases
+    // those results and the list of avoidable harm from faults explain the verdict.
     if proof.verdict == Verdict::Undecided || proof.levels.is_empty() {
         page.paragraph("  ", &proof.finding);
     }
@@ -109,7 +109,7 @@ fn print_verdict(page: &mut Page, proof: &Proof) {
     caveats::print_caveats_section(page, &proof.caveats, &proof.existing_problems, proof.verdict);
 }
 
-fn describe_proof_scope(proof: &Proof) -> String {
+fn describe_fault_search_scope(proof: &Proof) -> String {
     let scope = &proof.scope;
     let laws = match &scope.laws {
         Some(laws) => format!("invariants: {}", laws.join(", ")),
@@ -171,7 +171,7 @@ fn print_static_checks(page: &mut Page, proof: &Proof) {
 
 fn print_search_stages(page: &mut Page, proof: &Proof) {
     page.heading("SEARCH", "");
-    page.paragraph("  scope: ", &describe_proof_scope(proof));
+    page.paragraph("  scope: ", &describe_fault_search_scope(proof));
     for stage in &proof.stages {
         let faults = risk_text::fault_count_label(stage.faults);
         page.paragraph(&format!("  {faults:<9} "), &proof_stage_summary(stage, proof));
@@ -248,8 +248,8 @@ fn proof_stage_summary(stage: &Stage, proof: &Proof) -> String {
     }
 }
 
-/// Describes whether a random sample of full runs agrees with the search's shortcuts: stopping at recovery and skipping
-/// equivalent faults.
+/// The fault search stops runs at recovery and skips equivalent faults. Describes whether a random sample of runs
+/// without those shortcuts gave the same results.
 fn shortcut_validation_summary(proof: &Proof) -> String {
     let found = Shortcuts::of(&proof.batches);
     let mut told = match (found.both_ways, found.refuted_to_the_end, found.refuted_until_over) {

@@ -5,7 +5,7 @@ use crate::observe::trace::Trace;
 use crate::report::figures::{clock, counted, instant, length};
 use crate::report::finding::finding;
 use crate::report::layout::command;
-use crate::report::layout::look::DEFAULT_TERMINAL_COLUMNS;
+use crate::report::layout::look::DEFAULT_COLUMNS;
 use crate::report::layout::page::{Page, Tone, clamp_width};
 use crate::report::safe::escaped;
 use crate::report::sections::finding_list::{self, FindingListOptions};
@@ -43,7 +43,7 @@ pub enum Read {
 /// Renders the report in lines of at most 80 columns. It contains no control characters except newlines and, if
 /// enabled, colour escape sequences.
 pub fn render(outcome: &Outcome, trace: Option<&Trace>, style: &Style) -> String {
-    render_for(outcome, trace, style, Read::Window(DEFAULT_TERMINAL_COLUMNS))
+    render_for(outcome, trace, style, Read::Window(DEFAULT_COLUMNS))
 }
 
 /// [`render`] for the given destination. The verdict, its reason and the next step come first, so that they fit on a
@@ -51,7 +51,7 @@ pub fn render(outcome: &Outcome, trace: Option<&Trace>, style: &Style) -> String
 pub fn render_for(outcome: &Outcome, trace: Option<&Trace>, style: &Style, read: Read) -> String {
     let (columns, again) = match read {
         Read::Window(columns) => (clamp_width(columns), "reproduce:"),
-        Read::File => (DEFAULT_TERMINAL_COLUMNS, "reproduce, in this folder:"),
+        Read::File => (DEFAULT_COLUMNS, "reproduce, in this folder:"),
     };
     let mut page = Page::with_width(columns, style.color);
     print_verdict(&mut page, outcome, trace);
@@ -73,7 +73,7 @@ pub fn render_for(outcome: &Outcome, trace: Option<&Trace>, style: &Style, read:
         versions::print_versions_section(&mut page, trace);
     }
     print_control_plane(&mut page, outcome);
-    crate::report::sections::synthetic_probes::print_probes_section(&mut page, outcome);
+    crate::report::sections::synthetic_probes::print_synthetic_probes(&mut page, outcome);
     print_pod_moves(&mut page, outcome);
     page.blank_line();
     page.verbatim(&command::shell_quoted_lines(again, &reproduce_command(outcome, style)));

@@ -7,8 +7,7 @@ use std::collections::BTreeMap;
 
 use crate::sim::outcome::*;
 
-/// An empty outcome for the fixtures to fill in.
-fn base_outcome() -> Outcome {
+fn empty_outcome() -> Outcome {
     Outcome {
         schema: 1,
         scenario: ScenarioId { name: String::new(), hash: String::new() },

@@ -21,7 +21,7 @@ pub const MAX_NODES: u64 = 100_000;
 /// The most pods that a scenario may have: twenty times what Kubernetes supports.
 pub const MAX_PODS: u64 = 3_000_000;
 /// The most workloads that a scenario may have.
-pub const MAX_APPS: u64 = crate::world::spec::MAX_WORKLOAD_COUNT as u64;
+pub const MAX_APPS: u64 = crate::world::spec::MAX_WORKLOADS_PER_SPEC as u64;
 
 /// The parsed parts of a scenario that validation needs, with their source locations.
 pub(super) struct ValidationInput<'g, 'a> {
@@ -137,7 +137,7 @@ fn check_strategy_settings(input: &ValidationInput<'_, '_>, problems: &Diagnosti
     let own = |pool: &ParsedPool| Some((pool.strategy.as_ref()?.effective_settings(input.strategy), pool.spec.count));
     let mut reported = BTreeSet::new();
     for (values, nodes) in std::iter::once(shared).chain(input.pools.iter().filter_map(own)) {
-        // A node pool that inherits settings from `[strategy]` yields the same problems as `[strategy]` itself.
+        // A node pool that inherits settings from `[strategy]` repeats its problems, so report each problem only once.
         let found =
             check_upgrade_settings(&values, nodes).into_iter().map(|objection| objection.into_diagnostic(&values));
         found
@@ -175,13 +175,13 @@ fn check_workload_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
         let message = "`max_skew` has no effect unless `spread` is \"hosts\" or \"zones\"";
         problems.report(Problem::warning(code::VALUE, message, place));
     }
-    // Source: kubernetes pkg/apis/apps/validation, ValidateRollingUpdateDeployment.
+    // Both limits cannot be 0. Source: kubernetes pkg/apis/apps/validation, ValidateRollingUpdateDeployment.
     let (surge, unavailable) = (is_zero(spec.rollout.max_surge), is_zero(spec.rollout.max_unavailable));
     if surge && unavailable && !spec.is_stateful() {
         let message = format!("`{}.rollout`: max_surge and max_unavailable cannot both be 0", app.table_header);
         problems.report(Problem::error(code::VALUE, message, app.place));
     }
-    // Source: kubernetes pkg/apis/apps/validation, ValidateRollingUpdateDaemonSet.
+    // Only one limit may be above 0. Source: kubernetes pkg/apis/apps/validation, ValidateRollingUpdateDaemonSet.
     if spec.is_daemon() && !surge && !unavailable {
         let message =
             format!("`{}.rollout`: a DaemonSet can set max_surge only if max_unavailable is 0", app.table_header);

@@ -19,7 +19,7 @@ use crate::strategy::runbook::RUNBOOK_COMMANDS_SETTING_KEY;
 /// The maximum number of variants in one comparison.
 pub const MAX_VARIANTS: usize = 256;
 
-/// A scenario's file is always the first of its sources.
+/// The id of the scenario file among the TOML texts (file and overrides) that a scenario is read from.
 const SCENARIO_FILE_SOURCE_ID: SourceId = SourceId(0);
 
 /// What to vary in addition to the scenario's `[[variant]]` tables.
@@ -44,7 +44,7 @@ pub struct Request {
 pub struct Grid {
     /// The dimensions that were varied.
     pub factors: Vec<Factor>,
-    /// One entry for each variant.
+    /// A description of each variant of the comparison.
     pub cells: Vec<Cell>,
     /// Notes on variants that were given another strategy's infrastructure, so that all run on the same cluster.
     pub shared_infrastructure: Vec<String>,

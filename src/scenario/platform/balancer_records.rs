@@ -1,8 +1,7 @@
 //! Presets for how clients reach the API servers: a load balancer, DNS records or a virtual IP.
 
 use crate::config::constructors::{
-    bool_setting, count_setting, define_scenario_table, distribution_setting, duration_setting, estimate,
-    nonzero_duration_setting, setting,
+    bool_setting, count_setting, define_table, dist_setting, duration_setting, estimate, interval_setting, setting,
 };
 use crate::config::{Kind, Setting};
 use crate::scenario::settings::section::{PresetCatalog, TableDefinition};
@@ -36,7 +35,7 @@ pub(crate) const NLB_RETRY_DEFAULTS: RetryDefaults = RetryDefaults {
 };
 
 /// Defines the `next_tries` and `connect_timeout` settings with the given defaults.
-pub(crate) const fn retry_settings(defaults: &RetryDefaults) -> [Setting; 2] {
+pub(crate) const fn lb_retry_settings(defaults: &RetryDefaults) -> [Setting; 2] {
     [
         count_setting(
             "next_tries",
@@ -47,7 +46,7 @@ pub(crate) const fn retry_settings(defaults: &RetryDefaults) -> [Setting; 2] {
              Requests that were already sent are not retried.",
             defaults.max_retries_source,
         ),
-        nonzero_duration_setting(
+        interval_setting(
             "connect_timeout",
             defaults.connect_timeout,
             "How long the load balancer waits for a connection to a target before it tries the next one (see \
@@ -93,7 +92,7 @@ struct ApiBalancerDefaults {
     fail_open: &'static str,
 }
 
-/// The source cited for `lease` in presets that have no virtual IP.
+/// The source cited for the `lease` duration in API load balancer presets that have no virtual IP to lease.
 const UNUSED_LEASE_DURATION_SOURCE: &str =
     "rollproof's choice: the lease duration is unused for this load balancer, because only a virtual IP has a lease";
 
@@ -102,7 +101,7 @@ const HEALTH_CHECK_TIMEOUT_HELP: &str = "Time after which an unanswered health c
 
 const fn api_load_balancer_settings(defaults: &ApiBalancerDefaults) -> [Setting; 14] {
     let source = defaults.source;
-    let [next_tries, connect_timeout] = retry_settings(&defaults.retry);
+    let [next_tries, connect_timeout] = lb_retry_settings(&defaults.retry);
     let [propagation, deregistration, lease] = propagation_delay_settings(defaults);
     [
         setting(
@@ -122,8 +121,8 @@ const fn api_load_balancer_settings(defaults: &ApiBalancerDefaults) -> [Setting;
              SIGTERM.",
             source,
         ),
-        nonzero_duration_setting("interval", defaults.check_interval, HEALTH_CHECK_INTERVAL_HELP, source),
-        nonzero_duration_setting("timeout", defaults.check_timeout, HEALTH_CHECK_TIMEOUT_HELP, source),
+        interval_setting("interval", defaults.check_interval, HEALTH_CHECK_INTERVAL_HELP, source),
+        interval_setting("timeout", defaults.check_timeout, HEALTH_CHECK_TIMEOUT_HELP, source),
         count_setting(
             "unhealthy_threshold",
             "failures",
@@ -173,20 +172,20 @@ const fn api_load_balancer_settings(defaults: &ApiBalancerDefaults) -> [Setting;
 /// Defines the settings for how long a change in health or registration takes to affect new connections.
 const fn propagation_delay_settings(defaults: &ApiBalancerDefaults) -> [Setting; 3] {
     [
-        distribution_setting(
+        dist_setting(
             "propagation",
             defaults.propagation_delay,
             "Delay between a change in an API server's health status and its effect on new connections.",
             defaults.propagation_source,
         ),
-        distribution_setting(
+        dist_setting(
             "deregistration",
             defaults.deregistration_delay,
             "Time from a deregistration request until the API server gets no new connections. For a virtual IP: time \
              from the holder's graceful shutdown until another node takes over.",
             defaults.propagation_source,
         ),
-        distribution_setting(
+        dist_setting(
             "lease",
             defaults.vip_lease,
             "How long a virtual IP stays with an unresponsive control-plane node before another node can take it over.",
@@ -196,7 +195,7 @@ const fn propagation_delay_settings(defaults: &ApiBalancerDefaults) -> [Setting;
 }
 
 static ELB_CLASSIC_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "elb-classic",
         "An AWS Classic Load Balancer (ELB), as configured by kOps up to 1.18.",
         &ELB_CLASSIC_SETTINGS,
@@ -226,7 +225,7 @@ static ELB_CLASSIC_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBala
 });
 
 static NLB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "nlb",
         "An AWS Network Load Balancer (NLB), as configured by current kOps releases.",
         &NLB_SETTINGS,
@@ -256,7 +255,7 @@ static NLB_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefa
 });
 
 static HAPROXY_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "haproxy",
         "HAProxy with a /readyz health check. It closes the sessions of an API server that is marked down.",
         &HAPROXY_SETTINGS,
@@ -292,7 +291,7 @@ static HAPROXY_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancer
 });
 
 static NO_LOAD_BALANCER_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "none",
         "No load balancer: clients find API servers through DNS and cache the records for one minute.",
         &NO_BALANCER_SETTINGS,
@@ -303,7 +302,7 @@ static NO_LOAD_BALANCER_PRESET_TABLE: TableDefinition = TableDefinition {
 const KOPS_DNS_TTL_SOURCE: &str = "kops dns-controller/pkg/dns/dnscontroller.go: DNS records have a TTL of 60 s";
 const GO_DIALER_RETRY_SOURCE: &str =
     "Go net.Dialer: tries each resolved address in turn, splitting a 30 s timeout over three control-plane nodes";
-const DNS_RETRY_DEFAULTS: RetryDefaults = RetryDefaults {
+const API_DNS_RETRY_DEFAULTS: RetryDefaults = RetryDefaults {
     max_retries: "2",
     max_retries_source: GO_DIALER_RETRY_SOURCE,
     connect_timeout: "\"10s\"",
@@ -318,7 +317,7 @@ static NO_BALANCER_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBala
     check_timeout: "\"5s\"",
     check_threshold: "1",
     connect_retry: "\"0s\"",
-    retry: DNS_RETRY_DEFAULTS,
+    retry: API_DNS_RETRY_DEFAULTS,
     propagation_delay: "{ uniform = [\"0s\", \"60s\"] }",
     propagation_source: KOPS_DNS_TTL_SOURCE,
     deregistration_delay: "{ uniform = [\"0s\", \"60s\"] }",
@@ -329,7 +328,7 @@ static NO_BALANCER_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBala
 });
 
 static KUBE_VIP_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "kube-vip",
         "A kube-vip virtual IP, served by the control-plane node that holds a Kubernetes Lease.",
         &KUBE_VIP_SETTINGS,
@@ -366,7 +365,7 @@ static KUBE_VIP_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalance
 });
 
 static KEEPALIVED_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "keepalived",
         "A keepalived virtual IP whose check script queries the local API server. The first control-plane node has \
          priority.",
@@ -399,7 +398,7 @@ static KEEPALIVED_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalan
 });
 
 static TALOS_VIP_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "talos-vip",
         "The Talos virtual IP, served by the control-plane node that wins an election in etcd.",
         &TALOS_VIP_SETTINGS,

@@ -222,7 +222,7 @@ fn check_leader_election(ctx: &mut ReadContext<'_>, fields: &TableValues, item: 
             format!("leader election: `lease_duration` ({lease}) must be longer than `renew_deadline` ({renew})");
         ctx.problems.report(Problem::error(code::VALUE, message, place("lease_duration")));
     }
-    // 1.2 is client-go's jitter factor for the retry period.
+    // `retry + retry / 5` is the retry period times 1.2, client-go's jitter factor for leader election.
     if renew <= retry + retry / 5 {
         let message = format!(
             "leader election: `renew_deadline` ({renew}) must be longer than 1.2 times `retry_period` ({retry})"

@@ -2,22 +2,22 @@
 
 use crate::base::Span;
 use crate::config::constructors::{
-    MIN_UNITLESS_NODE_CAPACITY, bool_setting, count_setting, define_scenario_table, distribution_setting,
-    duration_setting, estimate, nonzero_duration_setting, resource_setting, setting,
+    UNITLESS_NODE_CAPACITY_WARN_BELOW, bool_setting, count_setting, define_table, dist_setting, duration_setting,
+    estimate, interval_setting, resource_setting, setting,
 };
 use crate::config::{Entry, Kind, Resource, Setting};
 use crate::scenario::settings::section::{OptionalSetting, TableDefinition};
-use crate::world::spec::CONTROLLER_LIMIT_MAX;
+use crate::world::spec::MAX_CONTROLLER_FLAG_VALUE;
 
 const LEADER_ELECTION_SOURCE: &str = "kubernetes component-base/config/v1alpha1/defaults.go";
 const NODE_LIFECYCLE_SOURCE: &str = "kubernetes pkg/controller/nodelifecycle/config/v1alpha1/defaults.go";
 const API_CLIENT_LIMITS_SOURCE: &str =
     "kube-controller-manager flag defaults, as listed in kops pkg/apis/kops/componentconfig.go";
-const CONTROLLER_SYNCS_SOURCE: &str = "kubernetes pkg/controller/*/config/v1alpha1/defaults.go";
+const CONCURRENT_SYNCS_SOURCE: &str = "kubernetes pkg/controller/*/config/v1alpha1/defaults.go";
 const ETCD_DEFAULTS_SOURCE: &str = "etcd embed/config.go";
 
 pub(crate) static CONTROL_PLANE_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "control-plane",
         "The control-plane nodes.",
         &CONTROL_PLANE_SETTINGS,
@@ -51,7 +51,7 @@ static CONTROL_PLANE_SETTINGS: [Setting; 7] = [
     resource_setting(
         "cpu",
         Resource::Cpu,
-        MIN_UNITLESS_NODE_CAPACITY,
+        UNITLESS_NODE_CAPACITY_WARN_BELOW,
         1..=1_000_000,
         "1000",
         "Allocatable CPU of each control-plane node.",
@@ -60,7 +60,7 @@ static CONTROL_PLANE_SETTINGS: [Setting; 7] = [
     resource_setting(
         "memory",
         Resource::Memory,
-        MIN_UNITLESS_NODE_CAPACITY,
+        UNITLESS_NODE_CAPACITY_WARN_BELOW,
         1..=100_000_000,
         "3700",
         "Allocatable memory of each control-plane node.",
@@ -85,7 +85,7 @@ static CONTROL_PLANE_SETTINGS: [Setting; 7] = [
 ];
 
 pub(crate) static API_SERVER_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "api-server",
         "The kube-apiserver on each control-plane node.",
         &API_SERVER_SETTINGS,
@@ -94,9 +94,9 @@ pub(crate) static API_SERVER_TABLE: TableDefinition = TableDefinition {
     optionals: &[&OPTIONAL_LIVENESS_FAILURE_THRESHOLD],
 };
 static OPTIONAL_LIVENESS_FAILURE_THRESHOLD: OptionalSetting = OptionalSetting {
-    entry: define_scenario_table(
+    entry: define_table(
         "liveness-failures",
-        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        OptionalSetting::DUMMY_HELP,
         &LIVENESS_FAILURE_THRESHOLD_SETTING,
         &["kops upup/models/nodeup"],
     ),
@@ -119,13 +119,13 @@ static API_SERVER_SETTINGS: [Setting; 6] = [
         "How long an API server keeps serving after SIGTERM (--shutdown-delay-duration).",
         "kubernetes apiserver pkg/server/config.go",
     ),
-    distribution_setting(
+    dist_setting(
         "listen",
         "{ uniform = [\"1s\", \"3s\"] }",
         "Time from the start of kube-apiserver until it accepts connections.",
         estimate!("kube-apiserver 1.20 took about 2 s to restart on a 2-core host"),
     ),
-    distribution_setting(
+    dist_setting(
         "ready",
         "{ uniform = [\"5s\", \"15s\"] }",
         "Time from kube-apiserver accepting connections until /readyz succeeds, provided that etcd is available.",
@@ -154,7 +154,7 @@ static API_SERVER_SETTINGS: [Setting; 6] = [
 ];
 
 pub(crate) static CONTROLLER_MANAGER_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "controllers",
         "Settings of kube-controller-manager. The leader election settings also apply to kube-scheduler.",
         &CONTROLLER_MANAGER_SETTINGS,
@@ -163,26 +163,26 @@ pub(crate) static CONTROLLER_MANAGER_TABLE: TableDefinition = TableDefinition {
     optionals: &[&OPTIONAL_NODE_MONITOR_GRACE_PERIOD, &OPTIONAL_POD_EVICTION_MODE, &OPTIONAL_CONTROLLER_RESTART_DELAY],
 };
 static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
-    nonzero_duration_setting(
+    interval_setting(
         "node_monitor_period",
         "\"5s\"",
         "How often the node lifecycle controller checks node health (--node-monitor-period).",
         NODE_LIFECYCLE_SOURCE,
     ),
-    nonzero_duration_setting(
+    interval_setting(
         "lease_duration",
         "\"15s\"",
         "Time without renewal after which another candidate can take over the leader's Lease \
          (--leader-elect-lease-duration).",
         LEADER_ELECTION_SOURCE,
     ),
-    nonzero_duration_setting(
+    interval_setting(
         "renew_deadline",
         "\"10s\"",
         "Time after which a leader that cannot renew its Lease exits (--leader-elect-renew-deadline).",
         LEADER_ELECTION_SOURCE,
     ),
-    nonzero_duration_setting(
+    interval_setting(
         "retry_period",
         "\"2s\"",
         "Interval between attempts to acquire or renew the leader Lease (--leader-elect-retry-period).",
@@ -201,7 +201,7 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
          `eviction = \"timeout\"`.",
         NODE_LIFECYCLE_SOURCE,
     ),
-    distribution_setting(
+    dist_setting(
         "cache_sync",
         "{ uniform = [\"1s\", \"3s\"] }",
         "Time that a newly elected leader needs to sync its informer caches before its controllers start.",
@@ -213,7 +213,7 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
     count_setting(
         "kube_api_qps",
         "requests/s",
-        1..=CONTROLLER_LIMIT_MAX,
+        1..=MAX_CONTROLLER_FLAG_VALUE,
         "20",
         "Sustained rate of API requests of each controller (--kube-api-qps). When many pods are evicted at once, \
          it limits how soon they leave the endpoints and are replaced.",
@@ -222,7 +222,7 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
     count_setting(
         "kube_api_burst",
         "requests",
-        1..=CONTROLLER_LIMIT_MAX,
+        1..=MAX_CONTROLLER_FLAG_VALUE,
         "30",
         "API requests that each controller can send at once before `kube_api_qps` applies (--kube-api-burst).",
         API_CLIENT_LIMITS_SOURCE,
@@ -230,76 +230,71 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
     count_setting(
         "concurrent_deployment_syncs",
         "workers",
-        1..=CONTROLLER_LIMIT_MAX,
+        1..=MAX_CONTROLLER_FLAG_VALUE,
         "5",
         "Number of Deployments that are reconciled at the same time (--concurrent-deployment-syncs).",
-        CONTROLLER_SYNCS_SOURCE,
+        CONCURRENT_SYNCS_SOURCE,
     ),
     count_setting(
         "concurrent_statefulset_syncs",
         "workers",
-        1..=CONTROLLER_LIMIT_MAX,
+        1..=MAX_CONTROLLER_FLAG_VALUE,
         "5",
         "Number of StatefulSets that are reconciled at the same time (--concurrent-statefulset-syncs).",
-        CONTROLLER_SYNCS_SOURCE,
+        CONCURRENT_SYNCS_SOURCE,
     ),
     count_setting(
         "concurrent_daemonset_syncs",
         "workers",
-        1..=CONTROLLER_LIMIT_MAX,
+        1..=MAX_CONTROLLER_FLAG_VALUE,
         "2",
         "Number of DaemonSets that are reconciled at the same time (--concurrent-daemonset-syncs).",
-        CONTROLLER_SYNCS_SOURCE,
+        CONCURRENT_SYNCS_SOURCE,
     ),
     count_setting(
         "concurrent_replicaset_syncs",
         "workers",
-        1..=CONTROLLER_LIMIT_MAX,
+        1..=MAX_CONTROLLER_FLAG_VALUE,
         "5",
         "Number of ReplicaSets that are reconciled at the same time (--concurrent-replicaset-syncs).",
-        CONTROLLER_SYNCS_SOURCE,
+        CONCURRENT_SYNCS_SOURCE,
     ),
     count_setting(
         "concurrent_job_syncs",
         "workers",
-        1..=CONTROLLER_LIMIT_MAX,
+        1..=MAX_CONTROLLER_FLAG_VALUE,
         "5",
         "Number of Jobs that are reconciled at the same time (--concurrent-job-syncs).",
-        CONTROLLER_SYNCS_SOURCE,
+        CONCURRENT_SYNCS_SOURCE,
     ),
     count_setting(
         "concurrent_service_endpoint_syncs",
         "workers",
-        1..=CONTROLLER_LIMIT_MAX,
+        1..=MAX_CONTROLLER_FLAG_VALUE,
         "5",
         "Number of Services whose EndpointSlices are reconciled at the same time \
          (--concurrent-service-endpoint-syncs).",
-        CONTROLLER_SYNCS_SOURCE,
+        CONCURRENT_SYNCS_SOURCE,
     ),
 ];
 static OPTIONAL_NODE_MONITOR_GRACE_PERIOD: OptionalSetting = OptionalSetting {
-    entry: define_scenario_table(
+    entry: define_table(
         "node-monitor-grace",
-        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        OptionalSetting::DUMMY_HELP,
         &NODE_MONITOR_GRACE_SETTING,
         &[NODE_LIFECYCLE_SOURCE],
     ),
     disabling_keyword: "by-version",
     is_unset_by_default: true,
 };
-static NODE_MONITOR_GRACE_SETTING: [Setting; 1] = [nonzero_duration_setting(
+static NODE_MONITOR_GRACE_SETTING: [Setting; 1] = [interval_setting(
     "node_monitor_grace",
     "\"40s\"",
     "Time without a heartbeat after which a node's Ready condition becomes Unknown (--node-monitor-grace-period).",
     "kubernetes PR 126287: the node monitor grace period is 40 s before 1.32, and 50 s since",
 )];
 static OPTIONAL_POD_EVICTION_MODE: OptionalSetting = OptionalSetting {
-    entry: define_scenario_table(
-        "eviction",
-        OptionalSetting::PLACEHOLDER_DESCRIPTION,
-        &POD_EVICTION_MODE_SETTING,
-        &[NODE_LIFECYCLE_SOURCE],
-    ),
+    entry: define_table("eviction", OptionalSetting::DUMMY_HELP, &POD_EVICTION_MODE_SETTING, &[NODE_LIFECYCLE_SOURCE]),
     disabling_keyword: "by-version",
     is_unset_by_default: true,
 };
@@ -312,16 +307,16 @@ static POD_EVICTION_MODE_SETTING: [Setting; 1] = [setting(
     "kubernetes pkg/features/kube_features.go: TaintBasedEvictions is enabled by default since 1.13",
 )];
 static OPTIONAL_CONTROLLER_RESTART_DELAY: OptionalSetting = OptionalSetting {
-    entry: define_scenario_table(
+    entry: define_table(
         "restart",
-        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        OptionalSetting::DUMMY_HELP,
         &CONTROLLER_RESTART_DELAY_SETTING,
         &["kubernetes pkg/kubelet/kuberuntime"],
     ),
     disabling_keyword: "never",
     is_unset_by_default: false,
 };
-static CONTROLLER_RESTART_DELAY_SETTING: [Setting; 1] = [distribution_setting(
+static CONTROLLER_RESTART_DELAY_SETTING: [Setting; 1] = [dist_setting(
     "restart",
     "{ uniform = [\"1s\", \"3s\"] }",
     "Time until kube-controller-manager or kube-scheduler is restarted after it exits.",
@@ -329,7 +324,7 @@ static CONTROLLER_RESTART_DELAY_SETTING: [Setting; 1] = [distribution_setting(
 )];
 
 pub(crate) static ETCD_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "etcd",
         "The etcd cluster, with one member on each control-plane node.",
         &ETCD_SETTINGS,
@@ -355,7 +350,7 @@ static ETCD_SETTINGS: [Setting; 3] = [
          least five times `heartbeat`.",
         ETCD_DEFAULTS_SOURCE,
     ),
-    distribution_setting(
+    dist_setting(
         "fsync",
         "{ lognormal = { median = \"1500us\", p99 = \"10ms\" } }",
         "Time for an etcd member to write a log entry to disk (WAL fsync latency).",
@@ -363,12 +358,7 @@ static ETCD_SETTINGS: [Setting; 3] = [
     ),
 ];
 static OPTIONAL_ETCD_PRE_VOTE: OptionalSetting = OptionalSetting {
-    entry: define_scenario_table(
-        "pre-vote",
-        OptionalSetting::PLACEHOLDER_DESCRIPTION,
-        &ETCD_PRE_VOTE_SETTING,
-        &[ETCD_DEFAULTS_SOURCE],
-    ),
+    entry: define_table("pre-vote", OptionalSetting::DUMMY_HELP, &ETCD_PRE_VOTE_SETTING, &[ETCD_DEFAULTS_SOURCE]),
     disabling_keyword: "by-version",
     is_unset_by_default: true,
 };
@@ -380,16 +370,16 @@ static ETCD_PRE_VOTE_SETTING: [Setting; 1] = [bool_setting(
 )];
 
 static OPTIONAL_FSYNC_LATENCY_WHEN_BUSY: OptionalSetting = OptionalSetting {
-    entry: define_scenario_table(
+    entry: define_table(
         "fsync-busy",
-        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        OptionalSetting::DUMMY_HELP,
         &FSYNC_LATENCY_WHEN_BUSY_SETTING,
         &["etcd op-guide/hardware"],
     ),
     disabling_keyword: "none",
     is_unset_by_default: true,
 };
-static FSYNC_LATENCY_WHEN_BUSY_SETTING: [Setting; 1] = [distribution_setting(
+static FSYNC_LATENCY_WHEN_BUSY_SETTING: [Setting; 1] = [dist_setting(
     "fsync_busy",
     "{ uniform = [\"10ms\", \"100ms\"] }",
     "etcd's fsync latency while the container runtime on any node is creating, starting or cleaning up containers. \
@@ -403,9 +393,9 @@ pub(crate) static CLUSTER_TIMINGS_TABLE: TableDefinition = TableDefinition {
     optionals: &[&OPTIONAL_KUBE_PROXY_MIN_SYNC_PERIOD, &OPTIONAL_POD_RESOURCE_RECLAIM_DELAY],
 };
 static OPTIONAL_KUBE_PROXY_MIN_SYNC_PERIOD: OptionalSetting = OptionalSetting {
-    entry: define_scenario_table(
+    entry: define_table(
         "proxy-min-sync",
-        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        OptionalSetting::DUMMY_HELP,
         &KUBE_PROXY_MIN_SYNC_PERIOD_SETTING,
         &["kubernetes PR 92836"],
     ),
@@ -420,78 +410,78 @@ static KUBE_PROXY_MIN_SYNC_PERIOD_SETTING: [Setting; 1] = [duration_setting(
      s (cluster/gce/gci/configure-helper.sh)",
 )];
 static OPTIONAL_POD_RESOURCE_RECLAIM_DELAY: OptionalSetting = OptionalSetting {
-    entry: define_scenario_table(
+    entry: define_table(
         "reclaim",
-        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        OptionalSetting::DUMMY_HELP,
         &POD_RESOURCE_RECLAIM_DELAY_SETTING,
         &["kubernetes pkg/kubelet/kubelet.go"],
     ),
     disabling_keyword: "by-version",
     is_unset_by_default: true,
 };
-static POD_RESOURCE_RECLAIM_DELAY_SETTING: [Setting; 1] = [distribution_setting(
+static POD_RESOURCE_RECLAIM_DELAY_SETTING: [Setting; 1] = [dist_setting(
     "reclaim",
     "{ uniform = [\"500ms\", \"3s\"] }",
     "Time from the removal of a pod's sandbox until the kubelet has reclaimed the pod's resources.",
     "kubernetes pkg/kubelet: a pod's resources are reclaimed in 0.5 to 3 s by housekeeping; since 1.22, in up to 1.1 \
      s by the pod worker",
 )];
-static CLUSTER_TIMINGS_TABLE_ENTRY: Entry = define_scenario_table(
+static CLUSTER_TIMINGS_TABLE_ENTRY: Entry = define_table(
     "timings",
     "Network and component latencies that depend on the environment rather than on the Kubernetes version.",
     &TIMINGS_SETTINGS,
     &["kubernetes issue 124272", "kubernetes community sig-scalability/slos/pod_startup_latency.md"],
 );
 static TIMINGS_SETTINGS: [Setting; 12] = [
-    distribution_setting(
+    dist_setting(
         "network",
         "{ uniform = [\"100us\", \"900us\"] }",
         "One-way network latency between two nodes.",
         estimate!("network latency is about 0.5 ms between availability zones in one region"),
     ),
-    distribution_setting(
+    dist_setting(
         "watch",
         "{ uniform = [\"2ms\", \"20ms\"] }",
         "Time from an etcd commit until a watcher receives the event, excluding network latency.",
         estimate!("a watcher reacts 5 to 50 ms after an API write"),
     ),
-    distribution_setting(
+    dist_setting(
         "reconcile",
         "{ uniform = [\"5ms\", \"50ms\"] }",
         "Time that a controller needs to reconcile one object.",
         estimate!("an EndpointSlice is updated 10 to 100 ms after a pod changes"),
     ),
-    distribution_setting(
+    dist_setting(
         "scheduling",
         "{ uniform = [\"1ms\", \"5ms\"] }",
         "Time that kube-scheduler needs to schedule one pod.",
         "kubernetes PR 115422: kube-scheduler schedules about 300 to 1,000 pods per second",
     ),
-    distribution_setting(
+    dist_setting(
         "pod_worker",
         "{ uniform = [\"2ms\", \"50ms\"] }",
         "Time from the kubelet receiving a pod update until its pod worker acts on it.",
         estimate!("a container gets SIGTERM 10 to 100 ms after its pod is deleted"),
     ),
-    distribution_setting(
+    dist_setting(
         "sandbox",
         "{ uniform = [\"300ms\", \"1s\"] }",
         "Time to create a pod sandbox and set up its network.",
         "kubernetes issue 42000: 200 to 731 ms from scheduled to running, measured with kubemark",
     ),
-    distribution_setting(
+    dist_setting(
         "container_start",
         "{ uniform = [\"100ms\", \"500ms\"] }",
         "Time to create and start a container whose image is already on the node.",
         "kubernetes community sig-scalability/slos/pod_startup_latency.md",
     ),
-    distribution_setting(
+    dist_setting(
         "sandbox_removal",
         "{ uniform = [\"50ms\", \"500ms\"] }",
         "Time from the exit of a pod's last container until its network is torn down.",
         "kubernetes pkg/kubelet/kuberuntime: the sandbox is stopped right after its containers",
     ),
-    distribution_setting(
+    dist_setting(
         "proxy_sync",
         "{ uniform = [\"30ms\", \"150ms\"] }",
         "Time that kube-proxy needs for one sync of its rules.",
@@ -500,13 +490,13 @@ static TIMINGS_SETTINGS: [Setting; 12] = [
              2.8 s with 139,000 endpoints"
         ),
     ),
-    distribution_setting(
+    dist_setting(
         "proxy_start",
         "{ uniform = [\"2s\", \"5s\"] }",
         "Time from the start of kube-proxy until it begins its first rule sync.",
         "kubernetes issues 75360 and 76376: kube-proxy's first sync takes about 3 s",
     ),
-    distribution_setting(
+    dist_setting(
         "kubelet_start",
         "{ uniform = [\"1s\", \"4s\"] }",
         "Time from a kubelet restart until its pod workers are running.",

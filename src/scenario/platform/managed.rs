@@ -88,7 +88,7 @@ impl ControlPlaneHosting {
             }
         } else if control_plane.to.minor > control_plane.from.minor
             && plan.stages.iter().all(|stage| stage.groups.are_workers())
-            && plan.stages.iter().any(stage_changes_nodes)
+            && plan.stages.iter().any(plan_stage_changes_nodes)
         {
             let message = "the plan has no stage for the control plane, so the workers become newer than it";
             let help = "add a stage with `groups = \"masters\"`, or set `cluster.control_plane.managed` to \"eks\", \
@@ -98,7 +98,7 @@ impl ControlPlaneHosting {
     }
 }
 
-fn stage_changes_nodes(stage: &Stage) -> bool {
+fn plan_stage_changes_nodes(stage: &Stage) -> bool {
     stage.surge.is_some() || stage.steps.iter().any(|step| matches!(step, Step::Transition(_)))
 }
 

@@ -23,7 +23,7 @@ pub(crate) struct ParsedPool {
 }
 
 pub(crate) const PRICE_PER_HOUR_KEY: &str = "price_per_hour";
-/// Upper limit of a price, high enough for any currency.
+/// The upper limit of a node's hourly price, high enough for any currency.
 pub(crate) const MAX_NODE_PRICE_PER_HOUR: f64 = 1e9;
 
 /// Names that a pool cannot have, because they refer to control-plane nodes or to the whole cluster.

@@ -1,8 +1,8 @@
 //! Setting definitions for `[[node_pool]]`, instances, node groups and `[cluster.cloud]`.
 
 use crate::config::constructors::{
-    MIN_UNITLESS_NODE_CAPACITY, bool_setting, count_setting, define_scenario_table, distribution_setting,
-    duration_setting, estimate, nonzero_duration_setting, resource_setting, setting,
+    UNITLESS_NODE_CAPACITY_WARN_BELOW, bool_setting, count_setting, define_table, dist_setting, duration_setting,
+    estimate, interval_setting, resource_setting, setting,
 };
 use crate::config::{Kind, Resource, Setting};
 use crate::scenario::settings::section::{OptionalSetting, PresetCatalog, TableDefinition};
@@ -12,7 +12,7 @@ const KOPS_DEFAULT_INSTANCE_TYPE_SOURCE: &str =
 
 /// The basic settings of `[[node_pool]]`, without its name and nested tables.
 pub(crate) static NODE_POOL_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "node-pool",
         "A pool of identical worker nodes.",
         &NODE_POOL_SETTINGS,
@@ -40,7 +40,7 @@ static NODE_POOL_SETTINGS: [Setting; 8] = [
     resource_setting(
         "cpu",
         Resource::Cpu,
-        MIN_UNITLESS_NODE_CAPACITY,
+        UNITLESS_NODE_CAPACITY_WARN_BELOW,
         1..=1_000_000,
         "2000",
         "Allocatable CPU of each node in the pool.",
@@ -49,7 +49,7 @@ static NODE_POOL_SETTINGS: [Setting; 8] = [
     resource_setting(
         "memory",
         Resource::Memory,
-        MIN_UNITLESS_NODE_CAPACITY,
+        UNITLESS_NODE_CAPACITY_WARN_BELOW,
         1..=100_000_000,
         "3800",
         "Allocatable memory of each node in the pool.",
@@ -111,31 +111,31 @@ struct MachineDefaults {
 const fn machine_settings(defaults: &MachineDefaults) -> [Setting; 6] {
     let source = defaults.source;
     [
-        distribution_setting(
+        dist_setting(
             "shutdown",
             defaults.shutdown_time,
             "Time from the request to terminate an instance until it is powered off.",
             source,
         ),
-        distribution_setting(
+        dist_setting(
             "launch",
             defaults.launch_delay,
             "Time from an instance's termination until its node group launches a replacement.",
             source,
         ),
-        distribution_setting(
+        dist_setting(
             "boot",
             defaults.boot_time,
             "Time from an instance's launch until its kubelet is running.",
             source,
         ),
-        distribution_setting(
+        dist_setting(
             "join",
             defaults.join_time,
             "Time from the kubelet's start until the node is registered and Ready.",
             source,
         ),
-        distribution_setting(
+        dist_setting(
             "volume_attach",
             defaults.volume_attach_time,
             "Time from the launch of a control-plane instance until its etcd volume is attached.",
@@ -152,7 +152,7 @@ const fn machine_settings(defaults: &MachineDefaults) -> [Setting; 6] {
 }
 
 static EC2_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "ec2",
         "An EC2 instance that kOps runs in an Auto Scaling group and that downloads its binaries at boot.",
         &EC2_SETTINGS,
@@ -173,7 +173,7 @@ static EC2_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
 });
 
 static EC2_PREBUILT_IMAGE_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "ec2-image",
         "An EC2 instance that boots from an image with all binaries preinstalled.",
         &EC2_PREBUILT_IMAGE_SETTINGS,
@@ -193,12 +193,7 @@ static EC2_PREBUILT_IMAGE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefa
 });
 
 static GCE_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
-        "gce",
-        "A Compute Engine instance, as provisioned by GKE.",
-        &GCE_SETTINGS,
-        &[GCE_BOOT_SOURCE],
-    ),
+    entry: &define_table("gce", "A Compute Engine instance, as provisioned by GKE.", &GCE_SETTINGS, &[GCE_BOOT_SOURCE]),
     optionals: &[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD],
 };
 const GCE_BOOT_SOURCE: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: on GCE, usually 3 to 4 minutes from a \
@@ -213,7 +208,7 @@ static GCE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
 });
 
 static AZURE_VM_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "azure",
         "An instance in an Azure Virtual Machine Scale Set, as provisioned by AKS.",
         &AZURE_VM_SETTINGS,
@@ -233,7 +228,7 @@ static AZURE_VM_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
 });
 
 static IN_PLACE_HOST_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "in-place",
         "A host that is not replaced: its Kubernetes processes are stopped and restarted in place.",
         &IN_PLACE_HOST_SETTINGS,
@@ -253,9 +248,9 @@ static IN_PLACE_HOST_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults 
 });
 
 static OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD: OptionalSetting = OptionalSetting {
-    entry: define_scenario_table(
+    entry: define_table(
         "shutdown-grace",
-        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        OptionalSetting::DUMMY_HELP,
         &SHUTDOWN_GRACE_SETTING,
         &["kubernetes pkg/kubelet/nodeshutdown"],
     ),
@@ -272,12 +267,7 @@ static SHUTDOWN_GRACE_SETTING: [Setting; 1] = [duration_setting(
 )];
 
 static OPTIONAL_POOL_MIN_SIZE: OptionalSetting = OptionalSetting {
-    entry: define_scenario_table(
-        "min-size",
-        OptionalSetting::PLACEHOLDER_DESCRIPTION,
-        &POOL_MIN_SIZE_SETTING,
-        &[CLUSTER_AUTOSCALER_SOURCE],
-    ),
+    entry: define_table("min-size", OptionalSetting::DUMMY_HELP, &POOL_MIN_SIZE_SETTING, &[CLUSTER_AUTOSCALER_SOURCE]),
     disabling_keyword: "none",
     is_unset_by_default: true,
 };
@@ -290,12 +280,7 @@ static POOL_MIN_SIZE_SETTING: [Setting; 1] = [count_setting(
     CLUSTER_AUTOSCALER_SOURCE,
 )];
 static OPTIONAL_POOL_MAX_SIZE: OptionalSetting = OptionalSetting {
-    entry: define_scenario_table(
-        "max-size",
-        OptionalSetting::PLACEHOLDER_DESCRIPTION,
-        &POOL_MAX_SIZE_SETTING,
-        &[CLUSTER_AUTOSCALER_SOURCE],
-    ),
+    entry: define_table("max-size", OptionalSetting::DUMMY_HELP, &POOL_MAX_SIZE_SETTING, &[CLUSTER_AUTOSCALER_SOURCE]),
     disabling_keyword: "none",
     is_unset_by_default: true,
 };
@@ -340,14 +325,14 @@ const fn node_group_settings(defaults: &NodeGroupDefaults) -> [Setting; 8] {
              control-plane nodes, whose etcd volumes are zonal.",
             defaults.zone_fallback.1,
         ),
-        nonzero_duration_setting(
+        interval_setting(
             "retry",
             defaults.launch_retry,
             "Initial delay before the node group retries a failed instance launch. The delay doubles with each \
              attempt.",
             defaults.retry_source,
         ),
-        nonzero_duration_setting(
+        interval_setting(
             "retry_longest",
             "\"5m\"",
             "Maximum delay between retries of a failed instance launch.",
@@ -361,7 +346,7 @@ const fn node_group_settings(defaults: &NodeGroupDefaults) -> [Setting; 8] {
              after a launch, restart or power loss is terminated and replaced. Kubelet health is not checked.",
             defaults.health_source,
         ),
-        nonzero_duration_setting(
+        interval_setting(
             "health_grace",
             "\"5m\"",
             "Time after an instance's launch, restart or power loss before the node group checks its health.",
@@ -396,7 +381,7 @@ const HEALTH_CHECKS_OFF_SOURCE: &str = "rollproof's choice: instance health chec
                    replacement does not shorten injected faults; real Auto Scaling groups enable them";
 
 static AUTO_SCALING_GROUP_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "auto-scaling-group",
         "An AWS Auto Scaling group. It uses other zones when one has no capacity, and first terminates instances \
          with the oldest launch template.",
@@ -437,7 +422,7 @@ const NO_DRAIN_DEFAULT_AND_SOURCE: (&str, &str) =
     ("\"0s\"", "rollproof's choice: a cloud's node group does not drain nodes unless a lifecycle hook is installed");
 
 static MANAGED_NODE_GROUP_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "managed-node-group",
         "The Auto Scaling group of an EKS managed node group, in which zone rebalancing cannot be disabled.",
         &MANAGED_NODE_GROUP_SETTINGS,
@@ -448,7 +433,7 @@ static MANAGED_NODE_GROUP_PRESET_TABLE: TableDefinition = TableDefinition {
 const ZONE_REBALANCE_SOURCE: &str = "aws/containers-roadmap issue 1453";
 
 static GCE_INSTANCE_GROUP_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "instance-group",
         "A Compute Engine managed instance group. GKE creates one per zone.",
         &INSTANCE_GROUP_SETTINGS,
@@ -472,7 +457,7 @@ static INSTANCE_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDef
 });
 
 static AZURE_SCALE_SET_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "scale-set",
         "An Azure Virtual Machine Scale Set that spans a fixed set of zones.",
         &SCALE_SET_SETTINGS,
@@ -491,12 +476,7 @@ static SCALE_SET_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDefaults
 });
 
 static OPTIONAL_ZONE_INSTANCE_CAPACITY: OptionalSetting = OptionalSetting {
-    entry: define_scenario_table(
-        "zone-capacity",
-        OptionalSetting::PLACEHOLDER_DESCRIPTION,
-        &ZONE_CAPACITY_SETTING,
-        &["rollproof"],
-    ),
+    entry: define_table("zone-capacity", OptionalSetting::DUMMY_HELP, &ZONE_CAPACITY_SETTING, &["rollproof"]),
     disabling_keyword: "unlimited",
     is_unset_by_default: true,
 };
@@ -510,7 +490,7 @@ static ZONE_CAPACITY_SETTING: [Setting; 1] = [count_setting(
 )];
 
 pub(crate) static CLOUD_SETTINGS_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "cloud",
         "The cloud account that the cluster's instances run in.",
         &[],
@@ -519,9 +499,9 @@ pub(crate) static CLOUD_SETTINGS_TABLE: TableDefinition = TableDefinition {
     optionals: &[&OPTIONAL_INSTANCE_QUOTA],
 };
 static OPTIONAL_INSTANCE_QUOTA: OptionalSetting = OptionalSetting {
-    entry: define_scenario_table(
+    entry: define_table(
         "quota",
-        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        OptionalSetting::DUMMY_HELP,
         &INSTANCE_QUOTA_SETTING,
         &["AWS Service Quotas; Compute Engine quotas"],
     ),

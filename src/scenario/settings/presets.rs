@@ -1,5 +1,5 @@
-//! Expands preset names into tables, so that overriding one key keeps the preset and a name and its table form have the
-//! same hash.
+//! Rewrites a preset name such as `"ec2"` as `{ preset = "ec2" }`. Both forms then have the same scenario hash, and
+//! overriding one key keeps the preset.
 
 use crate::config::{Key, Table, Value, ValueKind};
 

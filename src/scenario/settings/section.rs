@@ -25,8 +25,7 @@ pub(crate) struct OptionalSetting {
 
 impl OptionalSetting {
     /// Placeholder for the description of `entry`. Users see the description of the setting inside it instead.
-    pub(crate) const PLACEHOLDER_DESCRIPTION: &str =
-        "A table of the scenario file that holds a single optional setting.";
+    pub(crate) const DUMMY_HELP: &str = "A table of the scenario file that holds a single optional setting.";
 
     pub(crate) fn key(&self) -> &'static str {
         self.entry.settings.first().map_or("", |setting| setting.key)
@@ -36,7 +35,7 @@ impl OptionalSetting {
         self.entry.settings.first().map_or("", |setting| setting.source)
     }
 
-    /// Reads the setting. The result has no value if the keyword is given or is the default.
+    /// Reads the optional setting. It has no value if set to its keyword, such as `none`, or if that is the default.
     pub(crate) fn read(&'static self, reader: &mut Reader<'_>) -> OptionalSettingValue {
         let item = reader.optional(self.key());
         if !item.is_given() && self.is_unset_by_default {
@@ -57,7 +56,7 @@ impl OptionalSetting {
 #[derive(Clone, Debug)]
 pub(crate) struct OptionalSettingValue {
     definition: &'static OptionalSetting,
-    /// `None` if the setting is turned off by its keyword, explicitly or by default.
+    /// The parsed value, or `None` if a keyword such as `none` turns the setting off, explicitly or by default.
     pub(crate) values: Option<Values>,
     location: Option<Place>,
 }
@@ -145,7 +144,7 @@ impl TableValues {
 /// Named sets of defaults (presets) for one scenario table, such as the load balancer types.
 #[derive(Debug)]
 pub(crate) struct PresetCatalog {
-    /// A description of the table, for the reference documentation.
+    /// A description of the scenario table that these presets are for, for the reference documentation.
     pub(crate) description: &'static str,
     /// The presets. The first is the default.
     pub(crate) presets: &'static [&'static TableDefinition],

@@ -43,7 +43,7 @@ pub(crate) struct ParsedFaults {
 }
 
 impl ParsedFaults {
-    /// Inserts `faults` before the scenario's other faults, so that their indices do not depend on those.
+    /// Inserts `faults` at the front of the list, so that their indices do not depend on the scenario's other faults.
     pub(crate) fn prepend(&mut self, faults: Vec<FaultSpec>) {
         self.progress_triggers.iter_mut().for_each(|(index, _)| *index += faults.len());
         self.specs.splice(..0, faults);

@@ -51,8 +51,8 @@ pub(in crate::scenario) fn read_intermediate_versions(ctx: &mut ReadContext<'_>,
 }
 
 impl Hops {
-    /// A runbook runs once and names its own versions, so it may cross several minor versions without `hops`. A
-    /// provider, however, upgrades a managed control plane only once, before the runbook.
+    /// Lets a runbook cross several minor versions without `strategy.hops`, because it names its own versions. With a
+    /// managed control plane, `hops` is an error: the provider upgrades it only once, before the runbook.
     pub(in crate::scenario) fn adapt_upgrade_path_to_runbook(&mut self, ctx: &ReadContext<'_>, is_managed: bool) {
         match (self.place, is_managed) {
             (None, false) => self.path = UpgradePath::EachMinor,

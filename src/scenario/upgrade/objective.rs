@@ -2,9 +2,7 @@
 
 use super::strategy::Chosen;
 use crate::base::{Collect, DynSort, Span};
-use crate::config::constructors::{
-    count_setting, define_scenario_table, duration_setting, nonzero_duration_setting, setting,
-};
+use crate::config::constructors::{count_setting, define_table, duration_setting, interval_setting, setting};
 use crate::config::quantity::LONGEST;
 use crate::config::{Item, Kind, Problem, Setting, code};
 use crate::observe::laws::{self, Completion, Objective};
@@ -24,16 +22,16 @@ pub struct Limits {
 
 const ZERO_DOWNTIME_DEFAULT_SOURCE: &str = "rollproof's choice: the default objective is zero downtime";
 /// The keyword that turns off one of the limits in `[objective]`, the upgrade's pass criteria.
-const NO_OBJECTIVE_LIMIT_KEYWORD: &str = "any";
-/// The key that limits the time at risk of dropping requests. For runs with faults, it replaces the limit derived from
-/// the same faults without an upgrade.
+const UNLIMITED_THRESHOLD_KEYWORD: &str = "any";
+/// The scenario key that limits the time at risk of dropping requests. If the key is unset, a run with faults is
+/// compared with a run that has the same faults but no upgrade.
 pub const EXPOSED_KEY: &str = "max_exposed";
 
-pub(crate) static OBJECTIVE_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+pub(crate) static PASS_CRITERIA_TABLE: TableDefinition = TableDefinition {
+    entry: &define_table(
         "objective",
         "The limits that an upgrade must stay within for the verdict to be HOLDS.",
-        &OBJECTIVE_SETTINGS,
+        &PASS_CRITERIA_SETTINGS,
         &[ZERO_DOWNTIME_DEFAULT_SOURCE],
     ),
     optionals: &[
@@ -44,7 +42,7 @@ pub(crate) static OBJECTIVE_TABLE: TableDefinition = TableDefinition {
         &OPTIONAL_MAX_API_DEGRADED_TIME,
     ],
 };
-static OBJECTIVE_SETTINGS: [Setting; 1] = [setting(
+static PASS_CRITERIA_SETTINGS: [Setting; 1] = [setting(
     "completion",
     Kind::Choice(&["must-complete", "may-stop-safely"]),
     "\"must-complete\"",
@@ -53,13 +51,13 @@ static OBJECTIVE_SETTINGS: [Setting; 1] = [setting(
     ZERO_DOWNTIME_DEFAULT_SOURCE,
 )];
 static OPTIONAL_MAX_LOST_REQUESTS: OptionalSetting = OptionalSetting {
-    entry: define_scenario_table(
+    entry: define_table(
         "max-lost",
-        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        OptionalSetting::DUMMY_HELP,
         &MAX_LOST_REQUESTS_SETTING,
         &[ZERO_DOWNTIME_DEFAULT_SOURCE],
     ),
-    disabling_keyword: NO_OBJECTIVE_LIMIT_KEYWORD,
+    disabling_keyword: UNLIMITED_THRESHOLD_KEYWORD,
     is_unset_by_default: false,
 };
 static MAX_LOST_REQUESTS_SETTING: [Setting; 1] = [count_setting(
@@ -71,13 +69,13 @@ static MAX_LOST_REQUESTS_SETTING: [Setting; 1] = [count_setting(
     ZERO_DOWNTIME_DEFAULT_SOURCE,
 )];
 static OPTIONAL_MAX_TIME_AT_RISK: OptionalSetting = OptionalSetting {
-    entry: define_scenario_table(
+    entry: define_table(
         "max-exposed",
-        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        OptionalSetting::DUMMY_HELP,
         &MAX_TIME_AT_RISK_SETTING,
         &[ZERO_DOWNTIME_DEFAULT_SOURCE],
     ),
-    disabling_keyword: NO_OBJECTIVE_LIMIT_KEYWORD,
+    disabling_keyword: UNLIMITED_THRESHOLD_KEYWORD,
     is_unset_by_default: false,
 };
 static MAX_TIME_AT_RISK_SETTING: [Setting; 1] = [duration_setting(
@@ -88,13 +86,13 @@ static MAX_TIME_AT_RISK_SETTING: [Setting; 1] = [duration_setting(
     ZERO_DOWNTIME_DEFAULT_SOURCE,
 )];
 static OPTIONAL_MAX_QUORUM_LOSSES: OptionalSetting = OptionalSetting {
-    entry: define_scenario_table(
+    entry: define_table(
         "quorum-breaks",
-        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        OptionalSetting::DUMMY_HELP,
         &MAX_QUORUM_LOSSES_SETTING,
         &[ZERO_DOWNTIME_DEFAULT_SOURCE],
     ),
-    disabling_keyword: NO_OBJECTIVE_LIMIT_KEYWORD,
+    disabling_keyword: UNLIMITED_THRESHOLD_KEYWORD,
     is_unset_by_default: false,
 };
 static MAX_QUORUM_LOSSES_SETTING: [Setting; 1] = [count_setting(
@@ -106,13 +104,13 @@ static MAX_QUORUM_LOSSES_SETTING: [Setting; 1] = [count_setting(
     ZERO_DOWNTIME_DEFAULT_SOURCE,
 )];
 static OPTIONAL_MAX_API_OUTAGE: OptionalSetting = OptionalSetting {
-    entry: define_scenario_table(
+    entry: define_table(
         "max-api-gap",
-        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        OptionalSetting::DUMMY_HELP,
         &MAX_API_OUTAGE_SETTING,
         &[ZERO_DOWNTIME_DEFAULT_SOURCE],
     ),
-    disabling_keyword: NO_OBJECTIVE_LIMIT_KEYWORD,
+    disabling_keyword: UNLIMITED_THRESHOLD_KEYWORD,
     is_unset_by_default: true,
 };
 static MAX_API_OUTAGE_SETTING: [Setting; 1] = [duration_setting(
@@ -122,13 +120,13 @@ static MAX_API_OUTAGE_SETTING: [Setting; 1] = [duration_setting(
     ZERO_DOWNTIME_DEFAULT_SOURCE,
 )];
 static OPTIONAL_MAX_API_DEGRADED_TIME: OptionalSetting = OptionalSetting {
-    entry: define_scenario_table(
+    entry: define_table(
         "max-api-degraded",
-        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        OptionalSetting::DUMMY_HELP,
         &MAX_API_DEGRADED_TIME_SETTING,
         &[ZERO_DOWNTIME_DEFAULT_SOURCE],
     ),
-    disabling_keyword: NO_OBJECTIVE_LIMIT_KEYWORD,
+    disabling_keyword: UNLIMITED_THRESHOLD_KEYWORD,
     is_unset_by_default: true,
 };
 static MAX_API_DEGRADED_TIME_SETTING: [Setting; 1] = [duration_setting(
@@ -141,26 +139,21 @@ static MAX_API_DEGRADED_TIME_SETTING: [Setting; 1] = [duration_setting(
 
 /// The keys of `[objective]` (the pass criteria) that `[objective.faults.N]` does not have.
 pub(crate) static FAULT_FREE_OBJECTIVE_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
-        "duration",
-        "The time limit for the whole upgrade.",
-        &[],
-        &[NO_DEADLINE_DEFAULT_SOURCE],
-    ),
+    entry: &define_table("duration", "The time limit for the whole upgrade.", &[], &[NO_DEADLINE_DEFAULT_SOURCE]),
     optionals: &[&OPTIONAL_MAX_UPGRADE_DURATION],
 };
 const NO_DEADLINE_DEFAULT_SOURCE: &str = "rollproof's choice: an upgrade may take any time unless you set a limit";
 static OPTIONAL_MAX_UPGRADE_DURATION: OptionalSetting = OptionalSetting {
-    entry: define_scenario_table(
+    entry: define_table(
         "max-duration",
-        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        OptionalSetting::DUMMY_HELP,
         &MAX_UPGRADE_DURATION_SETTING,
         &[NO_DEADLINE_DEFAULT_SOURCE],
     ),
-    disabling_keyword: NO_OBJECTIVE_LIMIT_KEYWORD,
+    disabling_keyword: UNLIMITED_THRESHOLD_KEYWORD,
     is_unset_by_default: true,
 };
-static MAX_UPGRADE_DURATION_SETTING: [Setting; 1] = [nonzero_duration_setting(
+static MAX_UPGRADE_DURATION_SETTING: [Setting; 1] = [interval_setting(
     "max_duration",
     "\"4h\"",
     "Maximum duration of the upgrade, including any time that it waits for a maintenance window. It does not apply to \
@@ -168,11 +161,11 @@ static MAX_UPGRADE_DURATION_SETTING: [Setting; 1] = [nonzero_duration_setting(
     NO_DEADLINE_DEFAULT_SOURCE,
 )];
 
-/// The number of maintenance windows that the default time limit covers. Estimate: a week of daily windows.
+/// The default simulated time limit spans this many maintenance windows. Estimate: a week of daily windows.
 const DEFAULT_MAINTENANCE_WINDOW_COUNT: u64 = 7;
 
 pub(crate) static SIMULATION_LIMITS_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "limits",
         "Limits on the length of a simulation run.",
         &SIMULATION_LIMIT_SETTINGS,
@@ -185,7 +178,7 @@ pub(crate) static SIMULATION_LIMITS_TABLE: TableDefinition = TableDefinition {
 const MAX_SIMULATION_EVENT_LIMIT: u64 = 4_000_000_000;
 
 static SIMULATION_LIMIT_SETTINGS: [Setting; 3] = [
-    nonzero_duration_setting(
+    interval_setting(
         "horizon",
         "\"24h\"",
         "Simulated time limit. A run that exceeds it ends with the verdict UNDECIDED. The default is extended to cover \
@@ -211,7 +204,7 @@ static SIMULATION_LIMIT_SETTINGS: [Setting; 3] = [
 ];
 
 /// A scenario's objectives (pass criteria) for runs without and with injected faults.
-pub(crate) struct ObjectivesByFaultCount {
+pub(crate) struct PassCriteriaByFaultCount {
     pub(crate) without_faults: Objective,
     /// The pass criteria from `[objective.faults.N]`, sorted by the number of faults `N`, which is at least 1.
     pub(crate) by_fault_count: Vec<(u32, Objective)>,
@@ -220,40 +213,40 @@ pub(crate) struct ObjectivesByFaultCount {
 }
 
 /// The largest number of faults `N` for which `[objective.faults.N]` can set pass criteria.
-pub(crate) const MAX_OBJECTIVE_FAULT_COUNT: u32 = 9;
+pub(crate) const MAX_FAULTS_WITH_PASS_CRITERIA: u32 = 9;
 
 /// Reads the upgrade's pass criteria: `[objective]`, and any `[objective.faults.N]` for runs with N faults.
-pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> ObjectivesByFaultCount {
+pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> PassCriteriaByFaultCount {
     let Some(mut reader) = item.table() else {
-        let plain = objective_without_faults(ctx, &TableValues::defaults(&OBJECTIVE_TABLE), None);
-        return ObjectivesByFaultCount { without_faults: plain, by_fault_count: Vec::new(), max_duration: None };
+        let plain = pass_criteria_without_faults(ctx, &TableValues::defaults(&PASS_CRITERIA_TABLE), None);
+        return PassCriteriaByFaultCount { without_faults: plain, by_fault_count: Vec::new(), max_duration: None };
     };
-    let fields = TableValues::read(&OBJECTIVE_TABLE, &mut reader);
+    let fields = TableValues::read(&PASS_CRITERIA_TABLE, &mut reader);
     let named = read_invariant_names(ctx, &reader.optional("laws"));
     let duration = TableValues::read(&FAULT_FREE_OBJECTIVE_TABLE, &mut reader);
     let by_number = reader.optional("faults");
     reader.finish();
-    let plain = objective_without_faults(ctx, &fields, named);
+    let plain = pass_criteria_without_faults(ctx, &fields, named);
     let max_duration = read_max_duration(ctx, &duration, &plain);
     let mut faults = Vec::new();
     for (key, item) in by_number.entries() {
-        let number = key.name.parse().ok().filter(|number| (1..=MAX_OBJECTIVE_FAULT_COUNT).contains(number));
+        let number = key.name.parse().ok().filter(|number| (1..=MAX_FAULTS_WITH_PASS_CRITERIA).contains(number));
         let (Some(number), Some(mut reader)) = (number, item.table()) else {
             let message = format!(
                 "invalid entry `{}` in `objective.faults`: each entry must be a table named after a number of faults",
                 key.name
             );
-            let help = format!("use a number from 1 to {MAX_OBJECTIVE_FAULT_COUNT}, as in [objective.faults.1]");
+            let help = format!("use a number from 1 to {MAX_FAULTS_WITH_PASS_CRITERIA}, as in [objective.faults.1]");
             ctx.problems.report(Problem::error(code::VALUE, message, key.place).help(help));
             continue;
         };
-        let fields = TableValues::read(&OBJECTIVE_TABLE, &mut reader);
+        let fields = TableValues::read(&PASS_CRITERIA_TABLE, &mut reader);
         let named = read_invariant_names(ctx, &reader.optional("laws"));
         reader.finish();
-        faults.push((number, objective_with_faults(ctx, number, &fields, named, &plain)));
+        faults.push((number, pass_criteria_with_faults(ctx, number, &fields, named, &plain)));
     }
     faults.dyn_sort_by_key(|(number, _)| *number);
-    ObjectivesByFaultCount { without_faults: plain, by_fault_count: faults, max_duration }
+    PassCriteriaByFaultCount { without_faults: plain, by_fault_count: faults, max_duration }
 }
 
 fn read_max_duration(ctx: &mut ReadContext<'_>, fields: &TableValues, objective: &Objective) -> Option<Span> {
@@ -267,22 +260,22 @@ fn read_max_duration(ctx: &mut ReadContext<'_>, fields: &TableValues, objective:
     Some(most)
 }
 
-/// The default objective for runs with faults. It equals `plain`, the objective without faults, except that the upgrade
-/// may lose requests and may stop safely. Unless `[objective.faults.N]` limits the time at risk of dropping requests,
-/// that time is compared with a run that has the same faults but no upgrade.
+/// The default pass criteria for runs with faults. They equal `plain`, the criteria without faults, except that the
+/// upgrade may lose requests and may stop safely. Unless `[objective.faults.N]` limits the time at risk of dropping
+/// requests, that time is compared with a run that has the same faults but no upgrade.
 pub fn of_any_plan(plain: &Objective) -> Objective {
     Objective { max_lost: None, completion: Completion::MayStopSafely, ..plain.clone() }
 }
 
 /// Builds the pass criteria of `[objective.faults.N]`. Omitted keys get the defaults for runs with faults.
-fn objective_with_faults(
+fn pass_criteria_with_faults(
     ctx: &mut ReadContext<'_>,
     fault_count: u32,
     fields: &TableValues,
     invariants: Option<Vec<&'static str>>,
     no_fault_objective: &Objective,
 ) -> Objective {
-    let (own, any) = (objective_from_fields(fields, invariants.clone()), of_any_plan(no_fault_objective));
+    let (own, any) = (pass_criteria_from_fields(fields, invariants.clone()), of_any_plan(no_fault_objective));
     let given = |key: &str| fields.location_if_set(key).is_some();
     let objective = Objective {
         max_lost: if given("max_lost") { own.max_lost } else { any.max_lost },
@@ -293,8 +286,8 @@ fn objective_with_faults(
         completion: if given("completion") { own.completion } else { any.completion },
         laws: if invariants.is_some() { own.laws } else { any.laws },
     };
-    // Omit a default `max_exposed` (time at risk of dropping requests): writing it would replace the limit derived from
-    // the run without an upgrade.
+    // Write `max_exposed` (the limit on time at risk of dropping requests) only if the scenario sets it. A written
+    // default would replace the limit that is derived from a run without the upgrade.
     let lines = objective_entries(&objective).into_iter().filter(|(key, _)| *key != EXPOSED_KEY || given(EXPOSED_KEY));
     let lines =
         lines.map(|(key, value)| format!("{key} = {value}{}", default_source_toml_comment(given(key)))).collect_vec();
@@ -305,7 +298,7 @@ fn objective_with_faults(
 
 /// Each key of `[objective]` (the pass criteria) with its value as TOML, except `laws` (the list of invariants).
 pub fn objective_entries(objective: &Objective) -> [(&'static str, String); 6] {
-    let any = || toml_string_literal(NO_OBJECTIVE_LIMIT_KEYWORD);
+    let any = || toml_string_literal(UNLIMITED_THRESHOLD_KEYWORD);
     let count = |most: Option<u64>| most.map_or_else(any, |most| most.to_string());
     let span = |most: Option<Span>| most.map_or_else(any, |most| toml_string_literal(&most.to_string()));
     let completion = match objective.completion {
@@ -323,8 +316,8 @@ pub fn objective_entries(objective: &Objective) -> [(&'static str, String); 6] {
 }
 
 /// Builds the pass criteria from an `[objective]` table. `invariant_names` defaults to every invariant.
-fn objective_from_fields(fields: &TableValues, invariant_names: Option<Vec<&'static str>>) -> Objective {
-    // A lost request implies time at risk of dropping requests, so setting only `max_lost` lifts `max_exposed`.
+fn pass_criteria_from_fields(fields: &TableValues, invariant_names: Option<Vec<&'static str>>) -> Objective {
+    // Any lost request would also exceed `max_exposed`, so disable that limit if only `max_lost` is set.
     let only_lost = fields.location_if_set("max_lost").is_some() && fields.location_if_set(EXPOSED_KEY).is_none();
     Objective {
         max_lost: fields.optional_setting_values("max_lost").map(|values| values.count("max_lost")),
@@ -346,16 +339,16 @@ fn objective_from_fields(fields: &TableValues, invariant_names: Option<Vec<&'sta
 }
 
 /// Builds the pass criteria of `[objective]` and writes them to the resolved scenario (the TOML with all defaults).
-fn objective_without_faults(
+fn pass_criteria_without_faults(
     ctx: &mut ReadContext<'_>,
     fields: &TableValues,
     invariant_names: Option<Vec<&'static str>>,
 ) -> Objective {
     let laws_given = invariant_names.is_some();
-    let objective = objective_from_fields(fields, invariant_names);
+    let objective = pass_criteria_from_fields(fields, invariant_names);
     let lines = fields.to_toml_lines().into_iter().map(|line| match line.split(' ').next() {
         Some(EXPOSED_KEY) if objective.max_exposed.is_none() => {
-            format!("{EXPOSED_KEY} = \"{NO_OBJECTIVE_LIMIT_KEYWORD}\"")
+            format!("{EXPOSED_KEY} = \"{UNLIMITED_THRESHOLD_KEYWORD}\"")
         }
         Some(_) | None => line,
     });

@@ -1,4 +1,4 @@
-//! `[node_pool.strategy]`: a node pool's own rolling settings, or its own upgrade tool.
+//! `[node_pool.strategy]`: a node pool's own rolling update settings, or its own upgrade tool.
 
 use serde_json::{Map, Value as Json, json};
 
@@ -18,7 +18,7 @@ pub(crate) struct ParsedPoolStrategy {
 }
 
 impl ParsedPoolStrategy {
-    /// The pool's settings. A pool with the cluster's tool inherits the settings that it omits.
+    /// The pool's upgrade settings. If it uses the cluster's upgrade tool, unset values come from `[strategy]`.
     pub(crate) fn effective_settings(&self, cluster_strategy: &Chosen) -> Values {
         if self.tool.name() == cluster_strategy.name() {
             self.values.with_unset_values_from(&cluster_strategy.values)
@@ -141,9 +141,9 @@ impl PoolStrategies {
     }
 }
 
-/// Adapts the pools to `--strategy`, which replaces the strategy named `old` with `new`. A pool keeps a tool of its own
-/// if that tool can be combined with `new`, and otherwise keeps the settings that `new` has too. The rest is dropped
-/// with a warning.
+/// Adapts each node pool's `strategy` table after `--strategy` has replaced strategy `old` with `new`. A pool keeps its
+/// own upgrade tool if that can be combined with `new`. Otherwise it keeps only the settings that `new` also has, and
+/// the others are dropped with a warning.
 pub(crate) fn adapt_pools_to_new_strategy(root: &mut Table, old: Option<&str>, new: &str, problems: &Diagnostics) {
     let Some(ValueKind::Array(pools)) = root.get_mut("node_pool").map(|value| &mut value.kind) else { return };
     for pool in pools.iter_mut().filter(|_| old != Some(new)) {

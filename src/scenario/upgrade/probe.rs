@@ -1,9 +1,7 @@
 //! `[[probe]]`: synthetic probes, which measure the availability of etcd and the API server.
 
 use crate::base::IdVec;
-use crate::config::constructors::{
-    define_scenario_table, distribution_setting, duration_setting, estimate, nonzero_duration_setting,
-};
+use crate::config::constructors::{define_table, dist_setting, duration_setting, estimate, interval_setting};
 use crate::config::{Item, Problem, Reader, Setting, code};
 use crate::fault::{Aim, Target};
 use crate::scenario::context::{ReadContext, toml_string_literal};
@@ -13,7 +11,7 @@ use crate::world::spec::{PlaneProbeSpec, ProbeKind, ProbeTarget, Spec};
 
 /// The settings of `[[probe]]`, except `name`, `kind` and `target`.
 pub(crate) static SYNTHETIC_PROBE_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "probe",
         "A synthetic probe: a client that sends requests to etcd or the API server and records the results. It adds \
          simulation events and control-plane load.",
@@ -25,26 +23,26 @@ pub(crate) static SYNTHETIC_PROBE_TABLE: TableDefinition = TableDefinition {
 const PROBE_DEFAULTS_SOURCE: &str =
     "rollproof's choice: this default is arbitrary, because no real tool defines one for a synthetic probe";
 static SYNTHETIC_PROBE_SETTINGS: [Setting; 5] = [
-    nonzero_duration_setting(
+    interval_setting(
         "interval",
         "\"50ms\"",
         "How long the synthetic probe sleeps between requests.",
         PROBE_DEFAULTS_SOURCE,
     ),
-    distribution_setting(
+    dist_setting(
         "overhead",
         "\"0s\"",
         "Extra time that the synthetic probe needs to start each request, in addition to `interval`, as in a shell \
          loop.",
         PROBE_DEFAULTS_SOURCE,
     ),
-    distribution_setting(
+    dist_setting(
         "reaction",
         "\"0s\"",
         "Delay between a response's arrival and the moment the synthetic probe records it.",
         PROBE_DEFAULTS_SOURCE,
     ),
-    nonzero_duration_setting(
+    interval_setting(
         "timeout",
         "\"10s\"",
         "Time after which an unanswered synthetic probe request counts as failed.",
@@ -58,9 +56,9 @@ static SYNTHETIC_PROBE_SETTINGS: [Setting; 5] = [
     ),
 ];
 static OPTIONAL_MAX_IN_FLIGHT_REQUESTS: OptionalSetting = OptionalSetting {
-    entry: define_scenario_table(
+    entry: define_table(
         "in-flight-max",
-        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        OptionalSetting::DUMMY_HELP,
         &MAX_IN_FLIGHT_REQUESTS_SETTING,
         &[PROBE_DEFAULTS_SOURCE],
     ),
@@ -76,9 +74,9 @@ static MAX_IN_FLIGHT_REQUESTS_SETTING: [Setting; 1] = [crate::config::constructo
     PROBE_DEFAULTS_SOURCE,
 )];
 static OPTIONAL_PROBE_STOP_TIME: OptionalSetting = OptionalSetting {
-    entry: define_scenario_table(
+    entry: define_table(
         "until",
-        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        OptionalSetting::DUMMY_HELP,
         &SYNTHETIC_PROBE_STOP_TIME_SETTING,
         &[PROBE_DEFAULTS_SOURCE],
     ),
@@ -96,7 +94,7 @@ static SYNTHETIC_PROBE_STOP_TIME_SETTING: [Setting; 1] = [duration_setting(
 pub(crate) const PROBE_KINDS_BY_NAME: [(&str, ProbeKind); 2] =
     [("etcd-put", ProbeKind::EtcdPut), ("api-write", ProbeKind::ApiWrite)];
 /// The value of a synthetic probe's `target` that probes every control-plane node.
-pub(crate) const PROBE_EACH_MEMBER_KEYWORD: &str = "each-member";
+pub(crate) const PROBE_ALL_CONTROL_PLANES_KEYWORD: &str = "each-member";
 /// The value of a synthetic probe's `target` that probes the API load balancer.
 pub(crate) const LOAD_BALANCER_TARGET_KEYWORD: &str = "load-balancer";
 
@@ -154,12 +152,13 @@ fn read_synthetic_probe(
 
 fn read_probe_target(ctx: &ReadContext<'_>, item: &Item<'_>, kind: ProbeKind, spec: &Spec) -> Option<ProbeTarget> {
     match (item.string()?, kind) {
-        (PROBE_EACH_MEMBER_KEYWORD, _) => Some(ProbeTarget::EachMember),
+        (PROBE_ALL_CONTROL_PLANES_KEYWORD, _) => Some(ProbeTarget::EachMember),
         (LOAD_BALANCER_TARGET_KEYWORD, ProbeKind::ApiWrite) => Some(ProbeTarget::LoadBalancer),
         (LOAD_BALANCER_TARGET_KEYWORD, ProbeKind::EtcdPut) => {
             let message = "an `etcd-put` probe cannot target `load-balancer`: etcd members have no load balancer";
-            let help =
-                format!("set `target` to `{PROBE_EACH_MEMBER_KEYWORD}`, or to a control-plane node such as `master-1`");
+            let help = format!(
+                "set `target` to `{PROBE_ALL_CONTROL_PLANES_KEYWORD}`, or to a control-plane node such as `master-1`"
+            );
             ctx.problems.report(Problem::error(code::VALUE, message, item.place()).help(help));
             None
         }
@@ -168,7 +167,7 @@ fn read_probe_target(ctx: &ReadContext<'_>, item: &Item<'_>, kind: ProbeKind, sp
             Ok(_) | Err(_) => {
                 let message = format!("`{label}` is not a valid target for a synthetic probe");
                 let help = format!(
-                    "set `target` to `{PROBE_EACH_MEMBER_KEYWORD}`, `{LOAD_BALANCER_TARGET_KEYWORD}`, or a \
+                    "set `target` to `{PROBE_ALL_CONTROL_PLANES_KEYWORD}`, `{LOAD_BALANCER_TARGET_KEYWORD}`, or a \
                      control-plane node such as `master-1`"
                 );
                 ctx.problems.report(Problem::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));

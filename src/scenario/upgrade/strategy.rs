@@ -59,11 +59,11 @@ impl Chosen {
     /// Builds the simulated upgrade tool in its initial state. It does not apply `[node_pool.strategy]` tables or
     /// `cluster.control_plane.managed`.
     pub fn actor(&self) -> Box<dyn Actor> {
-        self.repeat_for_each_version(self.build_single_version_actor())
+        self.repeat_for_each_version(self.build_single_version_upgrader())
     }
 
     /// Builds the simulated upgrade tool for an upgrade to one target version, with no intermediate versions.
-    pub(crate) fn build_single_version_actor(&self) -> Box<dyn Actor> {
+    pub(crate) fn build_single_version_upgrader(&self) -> Box<dyn Actor> {
         match &self.plan {
             Some(plan) => Box::new(Run::new(plan.clone())),
             None => (self.entry.build)(&self.values),
@@ -162,15 +162,15 @@ pub(crate) fn replace_scenario_strategy(
             !ignored
         });
         if old.as_deref() != Some(name) {
-            drop_settings_invalid_for(table, entry.entry, problems);
+            drop_settings_strategy_rejects(table, entry.entry, problems);
         }
     }
     change.apply(root, &[], problems);
 }
 
-/// Drops, with a warning, the values that were written for the table's strategy and that `new_strategy` would reject. A
-/// value from a different source than the strategy's name, such as `--set`, is meant for `new_strategy` and stays.
-fn drop_settings_invalid_for(table: &mut Table, new_strategy: &'static Entry, problems: &Diagnostics) {
+/// Drops, with a warning, the old strategy's setting values that `new_strategy` would reject. A value is kept if it has
+/// another source than the old strategy's name, such as `--set`, because it is then meant for `new_strategy`.
+fn drop_settings_strategy_rejects(table: &mut Table, new_strategy: &'static Entry, problems: &Diagnostics) {
     let source = |place: Place| if let Place::At(source, _) = place { Some(source) } else { None };
     let own_source = table.get("name").and_then(|name| source(name.place));
     let unreported = Diagnostics::new();
@@ -188,7 +188,7 @@ fn drop_settings_invalid_for(table: &mut Table, new_strategy: &'static Entry, pr
     }
 }
 
-/// Whether `key` is a setting of other strategies only. A key that no strategy has is left for the parser to report.
+/// Whether `key` is a setting of some upgrade strategy, but not of `strategy`. False for an unknown key.
 fn is_other_strategy_key(key: &str, strategy: &Entry, all_strategies: &[&Entry]) -> bool {
     let has = |entry: &Entry| entry.settings.iter().any(|setting| setting.key == key);
     let foreign = all_strategies.iter().any(|entry| has(entry)) || key == UPGRADE_PLAN_STAGES_KEY;

@@ -25,7 +25,7 @@ use crate::world::spec::{
 };
 
 /// The value that disables an optional feature of a workload, such as a probe or PodDisruptionBudget.
-const FEATURE_DISABLED_KEYWORD: &str = "none";
+const WORKLOAD_FEATURE_OFF_KEYWORD: &str = "none";
 
 /// Value of the system-cluster-critical PriorityClass. Source: kubernetes `pkg/apis/scheduling/types.go`.
 const SYSTEM_CLUSTER_CRITICAL_PRIORITY: u32 = 2_000_000_000;
@@ -101,10 +101,10 @@ fn read_hpa(
     if !item.is_given() || is_none_keyword(item) {
         let comment =
             if item.is_given() { String::new() } else { format!("  # default: {FEATURE_ABSENT_BY_DEFAULT_SOURCE}") };
-        ctx.resolved_toml.write_line(&format!("hpa = \"{FEATURE_DISABLED_KEYWORD}\"{comment}"));
+        ctx.resolved_toml.write_line(&format!("hpa = \"{WORKLOAD_FEATURE_OFF_KEYWORD}\"{comment}"));
         return (None, None);
     }
-    let Some(reader) = item.table_or(FEATURE_DISABLED_KEYWORD) else { return (None, None) };
+    let Some(reader) = item.table_or(WORKLOAD_FEATURE_OFF_KEYWORD) else { return (None, None) };
     let fields = TableValues::read_rejecting_unknown_keys(&HPA_TABLE, reader);
     let values = &fields.values;
     ctx.resolved_toml
@@ -237,10 +237,10 @@ fn read_container_probe(ctx: &mut ReadContext<'_>, header: &str, name: &str, ite
     if !item.is_given() || is_none_keyword(item) {
         let comment =
             if item.is_given() { String::new() } else { format!("  # default: {FEATURE_ABSENT_BY_DEFAULT_SOURCE}") };
-        ctx.resolved_toml.write_line(&format!("{name} = \"{FEATURE_DISABLED_KEYWORD}\"{comment}"));
+        ctx.resolved_toml.write_line(&format!("{name} = \"{WORKLOAD_FEATURE_OFF_KEYWORD}\"{comment}"));
         return None;
     }
-    let fields = item.table_or(FEATURE_DISABLED_KEYWORD).map_or_else(
+    let fields = item.table_or(WORKLOAD_FEATURE_OFF_KEYWORD).map_or_else(
         || TableValues::defaults(&CONTAINER_PROBE_TABLE),
         |reader| TableValues::read_rejecting_unknown_keys(&CONTAINER_PROBE_TABLE, reader),
     );
@@ -264,17 +264,17 @@ fn strip_toml_default_comment(line: &str) -> String {
 }
 
 fn is_none_keyword(item: &Item<'_>) -> bool {
-    item.is_string() && item.string() == Some(FEATURE_DISABLED_KEYWORD)
+    item.is_string() && item.string() == Some(WORKLOAD_FEATURE_OFF_KEYWORD)
 }
 
 fn read_pdb(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> Option<ParsedPdb> {
     if !item.is_given() || is_none_keyword(item) {
         let comment =
             if item.is_given() { String::new() } else { format!("  # default: {FEATURE_ABSENT_BY_DEFAULT_SOURCE}") };
-        ctx.resolved_toml.write_line(&format!("pdb = \"{FEATURE_DISABLED_KEYWORD}\"{comment}"));
+        ctx.resolved_toml.write_line(&format!("pdb = \"{WORKLOAD_FEATURE_OFF_KEYWORD}\"{comment}"));
         return None;
     }
-    let mut reader = item.table_or(FEATURE_DISABLED_KEYWORD)?;
+    let mut reader = item.table_or(WORKLOAD_FEATURE_OFF_KEYWORD)?;
     let demand = pdb::read_pdb(&mut reader);
     reader.finish();
     let demand = demand?;
@@ -286,10 +286,10 @@ fn read_volume(ctx: &mut ReadContext<'_>, header: &str, kind: WorkloadKind, item
     if !item.is_given() || is_none_keyword(item) {
         let comment =
             if item.is_given() { String::new() } else { format!("  # default: {FEATURE_ABSENT_BY_DEFAULT_SOURCE}") };
-        ctx.resolved_toml.write_line(&format!("volume = \"{FEATURE_DISABLED_KEYWORD}\"{comment}"));
+        ctx.resolved_toml.write_line(&format!("volume = \"{WORKLOAD_FEATURE_OFF_KEYWORD}\"{comment}"));
         return None;
     }
-    let fields = TableValues::read_rejecting_unknown_keys(&VOLUME_TABLE, item.table_or(FEATURE_DISABLED_KEYWORD)?);
+    let fields = TableValues::read_rejecting_unknown_keys(&VOLUME_TABLE, item.table_or(WORKLOAD_FEATURE_OFF_KEYWORD)?);
     let texts = fields.to_toml_lines().iter().map(|line| strip_toml_default_comment(line)).collect_vec();
     ctx.resolved_toml.write_line(&format!("volume = {{ {} }}", texts.join(", ")));
     if matches!(kind, WorkloadKind::DaemonSet { .. }) {
@@ -328,7 +328,7 @@ fn read_load_balancer(
     Some(build_load_balancer_spec(&chosen.fields.values))
 }
 
-/// Reads the `load_balancer` of a Service whose address a node announces. Only its traffic policy applies.
+/// Reads `load_balancer` for a Service with a layer 2 announced IP. Only `externalTrafficPolicy` has an effect.
 fn read_l2_load_balancer(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> ServiceBalancerSpec {
     let source = "rollproof's choice: an announced address has no load balancer in front of it";
     let chosen =

@@ -2,23 +2,23 @@
 
 use crate::base::Span;
 use crate::config::constructors::{
-    MIN_UNITLESS_POD_REQUEST, bool_setting, count_setting, define_scenario_table, distribution_setting,
-    duration_setting, estimate, nonzero_duration_setting, resource_setting, setting,
+    UNITLESS_POD_REQUEST_WARN_BELOW, bool_setting, count_setting, define_table, dist_setting, duration_setting,
+    estimate, interval_setting, resource_setting, setting,
 };
 use crate::config::quantity::LONGEST;
 use crate::config::{Kind, Resource, Setting};
 use crate::scenario::settings::section::{OptionalSetting, PresetCatalog, TableDefinition};
 
-const APPS_DEFAULTS_SOURCE: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
-const CORE_DEFAULTS_SOURCE: &str = "kubernetes pkg/apis/core/v1/defaults.go";
+const APPS_V1_API_DEFAULTS_SOURCE: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
+const CORE_V1_API_DEFAULTS_SOURCE: &str = "kubernetes pkg/apis/core/v1/defaults.go";
 
 /// The top-level settings of `[app.NAME]`.
 pub(crate) static WORKLOAD_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "app",
         "A workload and its Service.",
         &WORKLOAD_SETTINGS,
-        &[APPS_DEFAULTS_SOURCE, CORE_DEFAULTS_SOURCE],
+        &[APPS_V1_API_DEFAULTS_SOURCE, CORE_V1_API_DEFAULTS_SOURCE],
     ),
     optionals: &[
         &OPTIONAL_ELIGIBLE_NODE_POOLS,
@@ -43,7 +43,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
         0..=u32::MAX as u64,
         "1",
         "Number of pods (spec.replicas); at most 3,000,000 across all workloads. Ignored for a DaemonSet.",
-        APPS_DEFAULTS_SOURCE,
+        APPS_V1_API_DEFAULTS_SOURCE,
     ),
     setting(
         "pod_management",
@@ -51,7 +51,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
         "\"OrderedReady\"",
         "podManagementPolicy of a StatefulSet: `OrderedReady` creates each pod once the previous one is Ready; \
          `Parallel` creates all pods at once.",
-        APPS_DEFAULTS_SOURCE,
+        APPS_V1_API_DEFAULTS_SOURCE,
     ),
     bool_setting(
         "tolerate_all",
@@ -86,7 +86,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
     resource_setting(
         "cpu",
         Resource::Cpu,
-        MIN_UNITLESS_POD_REQUEST,
+        UNITLESS_POD_REQUEST_WARN_BELOW,
         0..=1_000_000,
         "100",
         "CPU request of each pod (resources.requests.cpu).",
@@ -95,7 +95,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
     resource_setting(
         "memory",
         Resource::Memory,
-        MIN_UNITLESS_POD_REQUEST,
+        UNITLESS_POD_REQUEST_WARN_BELOW,
         0..=100_000_000,
         "200",
         "Memory request of each pod (resources.requests.memory).",
@@ -147,7 +147,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
         "grace",
         "\"30s\"",
         "Time that a pod has to shut down, including its preStop hook, before SIGKILL (terminationGracePeriodSeconds).",
-        CORE_DEFAULTS_SOURCE,
+        CORE_V1_API_DEFAULTS_SOURCE,
     ),
     setting(
         "on_sigterm",
@@ -165,19 +165,19 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
          keeps serving. Routing that depends on readiness then stops sending traffic to the pod.",
         "kubernetes: the application decides the probe result; Envoy and some frameworks fail it at shutdown",
     ),
-    distribution_setting(
+    dist_setting(
         "reaction",
         "{ uniform = [\"1ms\", \"10ms\"] }",
         "Delay between SIGTERM and the moment the process starts to handle it.",
         estimate!("a process reacts to SIGTERM in the time that it takes to wake up a thread"),
     ),
-    distribution_setting(
+    dist_setting(
         "start_up",
         "{ uniform = [\"500ms\", \"2s\"] }",
         "Time from the start of the container's process until it accepts connections.",
         estimate!("a small web server typically starts listening within 2 s"),
     ),
-    distribution_setting(
+    dist_setting(
         "image_pull",
         "{ uniform = [\"2s\", \"6s\"] }",
         "Time to pull the container image on a node that does not have it cached.",
@@ -189,7 +189,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
         "\"ClusterIP\"",
         "Type of the workload's Service: `ClusterIP` is reachable only inside the cluster; `LoadBalancer` adds an \
          external load balancer.",
-        CORE_DEFAULTS_SOURCE,
+        CORE_V1_API_DEFAULTS_SOURCE,
     ),
     setting(
         "addon",
@@ -214,9 +214,9 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
         "false",
         "Whether the pods use hostNetwork, which implies `host_port`. On a new node they can start before the pod \
          network is ready.",
-        CORE_DEFAULTS_SOURCE,
+        CORE_V1_API_DEFAULTS_SOURCE,
     ),
-    distribution_setting(
+    dist_setting(
         "latency",
         "{ lognormal = { median = \"5ms\", p99 = \"20ms\" } }",
         "Time that a pod takes to process one request.",
@@ -230,9 +230,9 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
     ),
 ];
 static OPTIONAL_ELIGIBLE_NODE_POOLS: OptionalSetting = OptionalSetting {
-    entry: define_scenario_table(
+    entry: define_table(
         "pool",
-        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        OptionalSetting::DUMMY_HELP,
         &ELIGIBLE_NODE_POOLS_SETTING,
         &["kubernetes: nodeSelector"],
     ),
@@ -248,12 +248,7 @@ static ELIGIBLE_NODE_POOLS_SETTING: [Setting; 1] = [setting(
     "kubernetes: a pod without a nodeSelector can run on any node",
 )];
 static OPTIONAL_POD_REQUEST_CONCURRENCY: OptionalSetting = OptionalSetting {
-    entry: define_scenario_table(
-        "concurrency",
-        OptionalSetting::PLACEHOLDER_DESCRIPTION,
-        &POD_REQUEST_CONCURRENCY_SETTING,
-        &["rollproof"],
-    ),
+    entry: define_table("concurrency", OptionalSetting::DUMMY_HELP, &POD_REQUEST_CONCURRENCY_SETTING, &["rollproof"]),
     disabling_keyword: "none",
     is_unset_by_default: true,
 };
@@ -267,16 +262,11 @@ static POD_REQUEST_CONCURRENCY_SETTING: [Setting; 1] = [count_setting(
     "Go net/http: one goroutine per connection, with no limit",
 )];
 static OPTIONAL_LATENCY_WHEN_BUSY: OptionalSetting = OptionalSetting {
-    entry: define_scenario_table(
-        "latency-busy",
-        OptionalSetting::PLACEHOLDER_DESCRIPTION,
-        &LATENCY_WHEN_BUSY_SETTING,
-        &["Linux sched(7)"],
-    ),
+    entry: define_table("latency-busy", OptionalSetting::DUMMY_HELP, &LATENCY_WHEN_BUSY_SETTING, &["Linux sched(7)"]),
     disabling_keyword: "none",
     is_unset_by_default: true,
 };
-static LATENCY_WHEN_BUSY_SETTING: [Setting; 1] = [distribution_setting(
+static LATENCY_WHEN_BUSY_SETTING: [Setting; 1] = [dist_setting(
     "latency_busy",
     "{ uniform = [\"10ms\", \"50ms\"] }",
     "Time to process a request while the container runtime on any node is creating, starting, stopping or cleaning \
@@ -285,9 +275,9 @@ static LATENCY_WHEN_BUSY_SETTING: [Setting; 1] = [distribution_setting(
      set",
 )];
 static OPTIONAL_ROLLOUT_RESTART_TIME: OptionalSetting = OptionalSetting {
-    entry: define_scenario_table(
+    entry: define_table(
         "restart-at",
-        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        OptionalSetting::DUMMY_HELP,
         &ROLLOUT_RESTART_TIME_SETTING,
         &["kubectl rollout restart"],
     ),
@@ -304,11 +294,11 @@ static ROLLOUT_RESTART_TIME_SETTING: [Setting; 1] = [duration_setting(
 
 /// The settings of a workload's `readiness`, `liveness` and `startup` probes.
 pub(crate) static CONTAINER_PROBE_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "probe",
         "A readiness, liveness or startup probe that the kubelet runs.",
         &CONTAINER_PROBE_SETTINGS,
-        &[CORE_DEFAULTS_SOURCE],
+        &[CORE_V1_API_DEFAULTS_SOURCE],
     ),
     optionals: &[],
 };
@@ -318,21 +308,21 @@ static CONTAINER_PROBE_SETTINGS: [Setting; 5] = [
         "initial_delay",
         "\"0s\"",
         "Delay between the container's start and the first probe (initialDelaySeconds).",
-        CORE_DEFAULTS_SOURCE,
+        CORE_V1_API_DEFAULTS_SOURCE,
     ),
     setting(
         "period",
         MIN_ONE_SECOND_DURATION_KIND,
         "\"10s\"",
         "Interval between probes (periodSeconds).",
-        CORE_DEFAULTS_SOURCE,
+        CORE_V1_API_DEFAULTS_SOURCE,
     ),
     setting(
         "timeout",
         MIN_ONE_SECOND_DURATION_KIND,
         "\"1s\"",
         "Time after which an unanswered probe counts as failed (timeoutSeconds).",
-        CORE_DEFAULTS_SOURCE,
+        CORE_V1_API_DEFAULTS_SOURCE,
     ),
     count_setting(
         "success_threshold",
@@ -340,7 +330,7 @@ static CONTAINER_PROBE_SETTINGS: [Setting; 5] = [
         1..=1000,
         "1",
         "Consecutive successes needed for the probe to pass (successThreshold).",
-        CORE_DEFAULTS_SOURCE,
+        CORE_V1_API_DEFAULTS_SOURCE,
     ),
     count_setting(
         "failure_threshold",
@@ -348,7 +338,7 @@ static CONTAINER_PROBE_SETTINGS: [Setting; 5] = [
         1..=1000,
         "3",
         "Consecutive failures needed for the probe to fail (failureThreshold).",
-        CORE_DEFAULTS_SOURCE,
+        CORE_V1_API_DEFAULTS_SOURCE,
     ),
 ];
 /// The source cited when a workload defaults to having no probe, PodDisruptionBudget, HPA or volume.
@@ -356,7 +346,7 @@ pub(crate) const FEATURE_ABSENT_BY_DEFAULT_SOURCE: &str =
     "kubernetes: a workload has this feature only if its manifests define it";
 
 pub(crate) static VOLUME_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "volume",
         "A ReadWriteOnce PersistentVolume: one per pod of a StatefulSet, or one shared by all pods of a Deployment.",
         &VOLUME_SETTINGS,
@@ -373,13 +363,13 @@ static VOLUME_SETTINGS: [Setting; 3] = [
          PersistentVolume, which is lost when its node is replaced or wiped.",
         "kubernetes: the node affinity that cloud provisioners set on a PersistentVolume",
     ),
-    distribution_setting(
+    dist_setting(
         "attach",
         "{ lognormal = { median = \"8s\", p99 = \"40s\" } }",
         "Time to attach the volume to a node and mount it.",
         estimate!("cloud block volumes usually attach in a few seconds, occasionally in 30 s"),
     ),
-    distribution_setting(
+    dist_setting(
         "detach",
         "{ lognormal = { median = \"5s\", p99 = \"30s\" } }",
         "Time to detach the volume, after which another node can attach it.",
@@ -387,7 +377,7 @@ static VOLUME_SETTINGS: [Setting; 3] = [
     ),
 ];
 pub(crate) static SIDECAR_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "sidecar",
         "A sidecar container that the workload's requests pass through, such as a service mesh proxy.",
         &SIDECAR_SETTINGS,
@@ -420,7 +410,7 @@ static SIDECAR_SETTINGS: [Setting; 3] = [
 ];
 
 pub(crate) static HPA_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "hpa",
         "A HorizontalPodAutoscaler (HPA) for the workload.",
         &HPA_SETTINGS,
@@ -453,7 +443,7 @@ static HPA_SETTINGS: [Setting; 4] = [
         "The HPA's target CPU usage, as a fraction of each pod's CPU request (averageUtilization).",
         HPA_SOURCE,
     ),
-    nonzero_duration_setting(
+    interval_setting(
         "cpu_time",
         "\"5ms\"",
         "CPU time that one request consumes. With `target_cpu`, it determines the HPA's target request rate per pod.",
@@ -461,12 +451,7 @@ static HPA_SETTINGS: [Setting; 4] = [
     ),
 ];
 static OPTIONAL_HPA_TARGET_RATE: OptionalSetting = OptionalSetting {
-    entry: define_scenario_table(
-        "target",
-        OptionalSetting::PLACEHOLDER_DESCRIPTION,
-        &HPA_TARGET_RATE_SETTING,
-        &[HPA_SOURCE],
-    ),
+    entry: define_table("target", OptionalSetting::DUMMY_HELP, &HPA_TARGET_RATE_SETTING, &[HPA_SOURCE]),
     disabling_keyword: "cpu",
     is_unset_by_default: true,
 };
@@ -478,9 +463,9 @@ static HPA_TARGET_RATE_SETTING: [Setting; 1] = [setting(
     "kubernetes: a per-pod request rate is a custom metric and needs a metrics adapter",
 )];
 static OPTIONAL_HPA_METRICS_SERVER: OptionalSetting = OptionalSetting {
-    entry: define_scenario_table(
+    entry: define_table(
         "metrics",
-        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        OptionalSetting::DUMMY_HELP,
         &HPA_METRICS_SERVER_SETTING,
         &["metrics-server README.md"],
     ),
@@ -504,7 +489,7 @@ pub(crate) static INGRESS_CONTROLLER_PRESETS: PresetCatalog = PresetCatalog {
     source: "rollproof's choice: the default ingress controller is ingress-nginx, because it is the most common",
 };
 static INGRESS_NGINX_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "nginx",
         "The ingress-nginx controller.",
         &NGINX_SETTINGS,
@@ -513,7 +498,7 @@ static INGRESS_NGINX_PRESET_TABLE: TableDefinition = TableDefinition {
     optionals: &[],
 };
 static ENVOY_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "envoy",
         "Envoy, with endpoint updates pushed by its control plane.",
         &ENVOY_SETTINGS,
@@ -536,32 +521,22 @@ const INGRESS_CONNECT_TIMEOUT_HELP: &str = "Timeout for the ingress controller's
 const INGRESS_KEEP_ALIVE_HELP: &str = "Whether the ingress controller uses keep-alive connections to backend pods.";
 static NGINX_SETTINGS: [Setting; 5] = [
     duration_setting("sync_gap", "\"3333ms\"", ENDPOINT_SYNC_INTERVAL_HELP, NGINX_FLAGS_SOURCE),
-    distribution_setting(
-        "apply",
-        "{ uniform = [\"0s\", \"1s\"] }",
-        ENDPOINT_APPLY_DELAY_HELP,
-        NGINX_LUA_BALANCER_SOURCE,
-    ),
+    dist_setting("apply", "{ uniform = [\"0s\", \"1s\"] }", ENDPOINT_APPLY_DELAY_HELP, NGINX_LUA_BALANCER_SOURCE),
     count_setting("next_tries", "tries", 0..=100, "2", UPSTREAM_RETRY_COUNT_HELP, NGINX_CONFIGMAP_DOCS_SOURCE),
-    nonzero_duration_setting("connect_timeout", "\"5s\"", INGRESS_CONNECT_TIMEOUT_HELP, NGINX_CONFIGMAP_DOCS_SOURCE),
+    interval_setting("connect_timeout", "\"5s\"", INGRESS_CONNECT_TIMEOUT_HELP, NGINX_CONFIGMAP_DOCS_SOURCE),
     bool_setting("keeps", "true", INGRESS_KEEP_ALIVE_HELP, NGINX_CONFIGMAP_DOCS_SOURCE),
 ];
 static ENVOY_SETTINGS: [Setting; 5] = [
     duration_setting("sync_gap", "\"0s\"", ENDPOINT_SYNC_INTERVAL_HELP, ENVOY_DOCS_SOURCE),
-    distribution_setting("apply", "\"100ms\"", ENDPOINT_APPLY_DELAY_HELP, "Istio: PILOT_DEBOUNCE_AFTER 100ms"),
+    dist_setting("apply", "\"100ms\"", ENDPOINT_APPLY_DELAY_HELP, "Istio: PILOT_DEBOUNCE_AFTER 100ms"),
     count_setting("next_tries", "tries", 0..=100, "0", UPSTREAM_RETRY_COUNT_HELP, ENVOY_DOCS_SOURCE),
-    nonzero_duration_setting(
-        "connect_timeout",
-        "\"5s\"",
-        INGRESS_CONNECT_TIMEOUT_HELP,
-        "Envoy cluster.connect_timeout: 5s",
-    ),
+    interval_setting("connect_timeout", "\"5s\"", INGRESS_CONNECT_TIMEOUT_HELP, "Envoy cluster.connect_timeout: 5s"),
     bool_setting("keeps", "true", INGRESS_KEEP_ALIVE_HELP, ENVOY_DOCS_SOURCE),
 ];
 
 /// The settings of `[app.NAME.flaw]`: defects of a workload's new version.
 pub(crate) static RELEASE_DEFECT_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "flaw",
         "Defects to simulate in each new version (pod template) of the workload.",
         &RELEASE_DEFECT_SETTINGS,

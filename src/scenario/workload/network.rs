@@ -15,7 +15,7 @@ use crate::scenario::context::ReadContext;
 use crate::scenario::settings::section::{TableDefinition, TableValues, find_name_index_or_report};
 use crate::world::ids::{AppId, GroupId};
 use crate::world::spec::{
-    AddressCache, ClientAddressing, Connections, DnsCacheRefresh, DnsQueries, GroupSpec, L2Announcement,
+    ClientAddressing, Connections, DnsCacheRefresh, DnsCacheSettings, DnsQueries, GroupSpec, L2Announcement,
     L2AnnouncerElection, Lameduck, NetworkSpec, Place, ServiceKind,
 };
 
@@ -106,14 +106,15 @@ impl<'a> ClientAddressingItems<'a> {
             reuses_ports: fields.values.choice("ports") == "reused",
             tolerates_stale_entries: fields.values.flag("tolerate_stale"),
         });
-        let cache =
-            read_table_unless_none(ctx, &CLIENT_ADDRESS_CACHE_TABLE, &self.address_cache).map(|fields| AddressCache {
+        let cache = read_table_unless_none(ctx, &CLIENT_ADDRESS_CACHE_TABLE, &self.address_cache).map(|fields| {
+            DnsCacheSettings {
                 refresh: match fields.values.choice("refresh") {
                     "periodic" => DnsCacheRefresh::Periodic,
                     _ => DnsCacheRefresh::OnDisconnect,
                 },
                 interval: fields.values.span("interval"),
-            });
+            }
+        });
         let (addressing, item) = match (queries, cache) {
             (Some(queries), _) => (ClientAddressing::DnsQueries(queries), &self.dns_queries),
             (None, Some(cache)) => (ClientAddressing::Cached(cache), &self.address_cache),

@@ -1,8 +1,7 @@
 //! Setting definitions for lameduck periods, DNS queries, address caches and announced Service addresses.
 
 use crate::config::constructors::{
-    bool_setting, define_scenario_table, distribution_setting, duration_setting, estimate, nonzero_duration_setting,
-    setting,
+    bool_setting, define_table, dist_setting, duration_setting, estimate, interval_setting, setting,
 };
 use crate::config::{Kind, Setting};
 use crate::scenario::settings::section::{PresetCatalog, TableDefinition};
@@ -11,7 +10,7 @@ const COREDNS_HEALTH_PLUGIN_SOURCE: &str = "coredns plugin/health/README.md";
 
 /// The keys of `[app.NAME]` that delay a process's shutdown after SIGTERM (its lameduck period).
 pub(crate) static LAMEDUCK_PERIOD_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "lameduck",
         "A period after SIGTERM in which the process keeps serving.",
         &LAMEDUCK_SETTINGS,
@@ -38,7 +37,7 @@ static LAMEDUCK_SETTINGS: [Setting; 2] = [
 const CONNTRACK_CLEANUP_SOURCE: &str = "kubernetes pkg/proxy/conntrack/cleanup.go";
 
 pub(crate) static DNS_QUERIES_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "dns-queries",
         "Makes the requests DNS queries over UDP. A conntrack entry sends all queries from one source port to the same \
          pod, until that pod's endpoint is no longer serving.",
@@ -68,7 +67,7 @@ static DNS_QUERY_SETTINGS: [Setting; 2] = [
 const GRPC_DNS_RESOLVER_SOURCE: &str = "grpc-go internal/resolver/dns/dns_resolver.go";
 
 pub(crate) static CLIENT_ADDRESS_CACHE_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "address-cache",
         "Makes the clients connect directly to the pod addresses that DNS returns for a headless Service, and keep \
          them until their next lookup.",
@@ -86,7 +85,7 @@ static ADDRESS_CACHE_SETTINGS: [Setting; 2] = [
          uses the others, as gRPC does; `periodic`: every `interval`, and meanwhile it uses all cached addresses.",
         GRPC_DNS_RESOLVER_SOURCE,
     ),
-    nonzero_duration_setting(
+    interval_setting(
         "interval",
         "\"30s\"",
         "Time between two lookups of one client: the minimum for `on-disconnect`, and the period for `periodic`.",
@@ -106,7 +105,7 @@ const METALLB_SPEAKER_SOURCE: &str = "metallb speaker/layer2_controller.go";
 const CILIUM_DOCS_SOURCE: &str = "cilium Documentation/network/l2-announcements.rst";
 
 static METALLB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table("metallb", "MetalLB in layer 2 mode.", &METALLB_SETTINGS, &[METALLB_SPEAKER_SOURCE]),
+    entry: &define_table("metallb", "MetalLB in layer 2 mode.", &METALLB_SETTINGS, &[METALLB_SPEAKER_SOURCE]),
     optionals: &[],
 };
 static METALLB_SETTINGS: [Setting; 6] = l2_announcement_settings(&L2AnnouncementDefaults {
@@ -121,7 +120,7 @@ static METALLB_SETTINGS: [Setting; 6] = l2_announcement_settings(&L2Announcement
 });
 
 static CILIUM_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table("cilium", "Cilium's L2 announcements.", &CILIUM_SETTINGS, &[CILIUM_DOCS_SOURCE]),
+    entry: &define_table("cilium", "Cilium's L2 announcements.", &CILIUM_SETTINGS, &[CILIUM_DOCS_SOURCE]),
     optionals: &[],
 };
 static CILIUM_SETTINGS: [Setting; 6] = l2_announcement_settings(&L2AnnouncementDefaults {
@@ -159,13 +158,13 @@ const fn l2_announcement_settings(defaults: &L2AnnouncementDefaults) -> [Setting
              it.",
             defaults.source,
         ),
-        distribution_setting(
+        dist_setting(
             "failover",
             defaults.failover_time,
             "Time from the loss of the announcing node until another node announces the address.",
             defaults.failover_source,
         ),
-        distribution_setting(
+        dist_setting(
             "handover",
             defaults.handover_time,
             "Time to move the address away from a node that is still reachable.",

@@ -11,9 +11,9 @@ use crate::scenario::context::{ReadContext, toml_string_literal};
 use crate::scenario::settings::section::{TableDefinition, TableValues, find_name_index_or_report};
 use crate::world::ids::{AppId, NodeId, WebhookId};
 use crate::world::spec::{
-    self, ClusterLayout, Connections, CustomResource, EVICTION_SETTINGS_SCHEMA, EvictionHook, EvictionHookResponse,
-    LastVolumeCopyPolicy, LeaderSpec, LeaderSwitchover, NodeReplicatedStorage, OPERATOR_SETTINGS_SCHEMA,
-    OperatorLayout, OperatorPdbPolicy, REPLICATION_SETTINGS_SCHEMA, ReplicatedApp, ServiceSelection, Spec,
+    self, AppLeadershipSpec, ClusterLayout, Connections, CustomResource, EVICTION_WEBHOOK_SCHEMA, EvictionHook,
+    EvictionHookResponse, LastVolumeCopyPolicy, LeaderSwitchover, NodeReplicatedStorage, OPERATOR_SETTINGS_SCHEMA,
+    OperatorLayout, OperatorPdbPolicy, PodsSelectedByService, REPLICATION_SETTINGS_SCHEMA, ReplicatedApp, Spec,
 };
 
 pub(crate) static REPLICATION_TABLE: TableDefinition =
@@ -21,10 +21,10 @@ pub(crate) static REPLICATION_TABLE: TableDefinition =
 pub(crate) static OPERATOR_TABLE: TableDefinition =
     TableDefinition { entry: &OPERATOR_SETTINGS_SCHEMA, optionals: &[] };
 pub(crate) static WEBHOOK_EVICTIONS_TABLE: TableDefinition =
-    TableDefinition { entry: &EVICTION_SETTINGS_SCHEMA, optionals: &[] };
+    TableDefinition { entry: &EVICTION_WEBHOOK_SCHEMA, optionals: &[] };
 
 /// The keys of `replication` that list workloads, each with its description.
-const WORKLOAD_LIST_KEYS_AND_HELP: [(&str, &str); 3] = [
+const REPLICATION_LIST_KEYS_AND_HELP: [(&str, &str); 3] = [
     ("with", "Other workloads whose pods are members of the same application and hold its data too."),
     ("voters", "The workloads whose pods form the majority. By default, the members do."),
     ("used_by", "For a DaemonSet, the workloads that mount its volumes. They leave a node before its storage pod."),
@@ -40,7 +40,7 @@ pub(crate) struct ParsedOperatorSettings<'a> {
 
 struct ParsedReplication<'a> {
     values: Values,
-    /// The unresolved workload lists of the `replication` table, in the order of [`WORKLOAD_LIST_KEYS_AND_HELP`].
+    /// The unresolved workload lists of the `replication` table, in the order of [`REPLICATION_LIST_KEYS_AND_HELP`].
     workload_lists: [Item<'a>; 3],
     place: Place,
 }
@@ -52,10 +52,10 @@ pub(crate) fn read_operator_settings<'a>(
     app: &mut Reader<'a>,
 ) -> ParsedOperatorSettings<'a> {
     let replication = app.optional("replication").table().map(|mut reader| {
-        let (lists, place) = (WORKLOAD_LIST_KEYS_AND_HELP.map(|(key, _)| reader.optional(key)), reader.place());
+        let (lists, place) = (REPLICATION_LIST_KEYS_AND_HELP.map(|(key, _)| reader.optional(key)), reader.place());
         let fields = TableValues::read_rejecting_unknown_keys(&REPLICATION_TABLE, reader);
         ctx.resolved_toml.write_table(&format!("[{header}.replication]"), &fields.to_toml_lines());
-        WORKLOAD_LIST_KEYS_AND_HELP
+        REPLICATION_LIST_KEYS_AND_HELP
             .iter()
             .zip(&lists)
             .for_each(|((key, _), item)| ctx.resolved_toml.write_key_if_set(key, item));
@@ -174,11 +174,11 @@ pub(crate) fn add_operators_to_layout(
     layout.operators = operators;
 }
 
-/// Gives clients that fail over between a replicated application's members a new connection per request. They lose
-/// nothing when a connection closes, so their connection pools need no simulation.
+/// Makes clients that retry across a replicated application's members open a new connection per request. They lose
+/// nothing when a connection closes, so their connection pools need not be simulated.
 fn use_new_connections_for_retrying_clients(operators: &OperatorLayout, spec: &mut Spec) {
     for group in spec.groups.iter_mut().filter(|group| group.via.is_none() && group.place != spec::Place::Outside) {
-        let retries = operators.application_of(group.app).is_some_and(|it| it.client_retry_period > Span::ZERO);
+        let retries = operators.replicated_app_of(group.app).is_some_and(|it| it.client_retry_period > Span::ZERO);
         if retries && !matches!(group.connections, Connections::Stream { .. }) {
             group.connections = Connections::New;
         }
@@ -243,8 +243,8 @@ impl ParsedReplication<'_> {
     }
 }
 
-fn build_leader_spec(values: &Values, initial_node: Option<NodeId>) -> LeaderSpec {
-    LeaderSpec {
+fn build_leader_spec(values: &Values, initial_node: Option<NodeId>) -> AppLeadershipSpec {
+    AppLeadershipSpec {
         switchover: match values.choice("switchover") {
             "on-stop" => LeaderSwitchover::OnStop,
             "on-cordon" => LeaderSwitchover::OnCordon,
@@ -253,9 +253,9 @@ fn build_leader_spec(values: &Values, initial_node: Option<NodeId>) -> LeaderSpe
         switchover_time: values.dist("switchover_time"),
         failover_time: values.dist("failover_time"),
         service: match values.choice("service") {
-            "leader" => ServiceSelection::Leader,
-            "followers" => ServiceSelection::Followers,
-            _ => ServiceSelection::All,
+            "leader" => PodsSelectedByService::Leader,
+            "followers" => PodsSelectedByService::Followers,
+            _ => PodsSelectedByService::All,
         },
         initial_node,
     }
@@ -295,9 +295,9 @@ fn workload_list_schema(about: &str) -> Json {
     json!({ "type": "array", "items": { "type": "string" }, "description": about })
 }
 
-/// The JSON Schemas of the keys that `replication` has besides its settings.
+/// The JSON Schemas of the `replication` keys that list workloads: `with`, `voters` and `used_by`.
 pub(crate) fn replication_schema_properties() -> [(&'static str, Json); 3] {
-    WORKLOAD_LIST_KEYS_AND_HELP.map(|(key, about)| (key, workload_list_schema(about)))
+    REPLICATION_LIST_KEYS_AND_HELP.map(|(key, about)| (key, workload_list_schema(about)))
 }
 
 /// The JSON Schema of `app.NAME.operator.fields`, which maps workload settings to custom resource fields.

@@ -2,7 +2,7 @@
 
 use super::app::ParsedApp;
 use crate::base::{Collect, Id, IntOrPercent};
-use crate::config::constructors::{define_scenario_table, setting};
+use crate::config::constructors::{define_table, setting};
 use crate::config::printed::printed_value;
 use crate::config::{Item, Kind, Problem, Reader, Setting, code};
 use crate::scenario::context::{ReadContext, toml_string_literal};
@@ -12,7 +12,7 @@ use crate::world::spec::{BudgetRule, BudgetSpec, UnhealthyEviction};
 
 /// The settings of a PodDisruptionBudget (`pdb` or `[[budget]]`), except `min_available` and `max_unavailable`.
 pub(crate) static PDB_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "pdb",
         "A PodDisruptionBudget (PDB). Set either `min_available` or `max_unavailable`.",
         &PDB_SETTINGS,

@@ -1,4 +1,4 @@
-//! `app.NAME.role`, and the role of a workload that does not set it.
+//! A workload's role, such as data store or webhook: read from `app.NAME.role`, or inferred from its settings.
 
 use serde_json::{Value as Json, json};
 
@@ -15,7 +15,7 @@ pub(crate) fn read_workload_role(ctx: &mut ReadContext<'_>, reader: &mut Reader<
 }
 
 impl Scenario {
-    /// The role that the scenario gives a workload, or else the one that its settings imply.
+    /// A workload's role, such as data store or webhook: as set in the scenario, or else inferred from its settings.
     pub(crate) fn workload_role(&self, app: AppId) -> WorkloadRole {
         self.roles.get(app).copied().flatten().unwrap_or_else(|| infer_workload_role(&self.spec, app))
     }

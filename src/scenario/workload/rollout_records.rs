@@ -1,13 +1,13 @@
 //! Setting definitions for `[app.NAME.rollout]`, for each kind of workload.
 
-use crate::config::constructors::{count_setting, define_scenario_table, duration_setting, setting};
+use crate::config::constructors::{count_setting, define_table, duration_setting, setting};
 use crate::config::{Kind, Setting};
 use crate::scenario::settings::section::TableDefinition;
 
 const APPS_DEFAULTS_SOURCE: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
 
 pub(crate) static DEPLOYMENT_ROLLOUT_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "rollout",
         "How the Deployment replaces its pods.",
         &DEPLOYMENT_ROLLOUT_SETTINGS,
@@ -50,7 +50,7 @@ static DEPLOYMENT_ROLLOUT_SETTINGS: [Setting; 6] = [
 ];
 
 pub(crate) static STATEFUL_SET_ROLLOUT_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "stateful-rollout",
         "How the StatefulSet replaces its pods.",
         &STATEFUL_SET_ROLLOUT_SETTINGS,
@@ -81,7 +81,7 @@ static STATEFUL_SET_ROLLOUT_SETTINGS: [Setting; 5] = [
 ];
 
 pub(crate) static DAEMON_SET_ROLLOUT_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "daemon-rollout",
         "How the DaemonSet replaces its pods.",
         &DAEMON_SET_ROLLOUT_SETTINGS,

@@ -7,7 +7,7 @@ use super::service_balancer_settings::{
     LbHealthCheckDefaults, LbPropagationDelays, LbTargetRemovalDefaults, LoadBalancerDefaults, load_balancer_settings,
 };
 use crate::config::Setting;
-use crate::config::constructors::{define_scenario_table, estimate};
+use crate::config::constructors::{define_table, estimate};
 use crate::scenario::platform::balancer_records::{ELB_RETRY_DEFAULTS, NLB_RETRY_DEFAULTS, RetryDefaults};
 use crate::scenario::settings::section::{PresetCatalog, TableDefinition};
 
@@ -34,7 +34,7 @@ pub(crate) static SERVICE_LOAD_BALANCER_PRESETS: PresetCatalog = PresetCatalog {
 const NO_READINESS_GATE_DEFAULT: (&str, &str) = ("false", "kubernetes: a pod has no readiness gates by default");
 
 static ELB_CLASSIC_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "elb-classic",
         "An AWS Classic Load Balancer (ELB), as configured by the in-tree cloud provider.",
         &ELB_SETTINGS,
@@ -77,7 +77,7 @@ static ELB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancerDefault
 });
 
 static NLB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "nlb",
         "An AWS Network Load Balancer (NLB) with nodes as targets, as configured by the in-tree cloud provider.",
         &NLB_SETTINGS,
@@ -86,7 +86,7 @@ static NLB_PRESET_TABLE: TableDefinition = TableDefinition {
     optionals: &[],
 };
 static NLB_LOCAL_POLICY_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "nlb-local",
         "An AWS Network Load Balancer (NLB) for a Service with `externalTrafficPolicy: Local`, which has more frequent \
          health checks.",
@@ -98,7 +98,7 @@ static NLB_LOCAL_POLICY_PRESET_TABLE: TableDefinition = TableDefinition {
 const NLB_LOCAL_HEALTH_CHECK_SOURCE: &str =
     "kubernetes/cloud-provider-aws pkg/providers/v1/aws.go, buildNLBHealthCheckConfiguration";
 static NLB_IP_TARGETS_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "nlb-ip",
         "An AWS Network Load Balancer (NLB) with pod IPs as targets, as configured by the AWS Load Balancer \
          Controller.",
@@ -161,7 +161,7 @@ static NLB_IP_SETTINGS: [Setting; 17] = nlb_settings(
 );
 
 static ALB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "alb",
         "An AWS Application Load Balancer (ALB) with nodes as targets, for an Ingress of class `alb`.",
         &ALB_SETTINGS,
@@ -170,7 +170,7 @@ static ALB_PRESET_TABLE: TableDefinition = TableDefinition {
     optionals: &[],
 };
 static ALB_IP_TARGETS_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "alb-ip",
         "An AWS Application Load Balancer (ALB) with pod IPs as targets, for an Ingress of class `alb` with target \
          type `ip`.",
@@ -226,7 +226,7 @@ static ALB_SETTINGS: [Setting; 17] = alb_settings("false");
 static ALB_IP_SETTINGS: [Setting; 17] = alb_settings("true");
 
 static GOOGLE_L4_LB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "google",
         "A Google Cloud passthrough Network Load Balancer, as configured by GKE.",
         &GOOGLE_L4_LB_SETTINGS,
@@ -235,7 +235,7 @@ static GOOGLE_L4_LB_PRESET_TABLE: TableDefinition = TableDefinition {
     optionals: &[],
 };
 static GOOGLE_L4_LB_LOCAL_POLICY_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "google-local",
         "A Google Cloud passthrough Network Load Balancer for a Service with `externalTrafficPolicy: Local`, which \
          has more frequent health checks.",
@@ -297,7 +297,7 @@ static GOOGLE_L4_LB_SETTINGS: [Setting; 17] = google_l4_balancer_settings("\"Clu
 static GOOGLE_L4_LB_LOCAL_POLICY_SETTINGS: [Setting; 17] = google_l4_balancer_settings("\"Local\"", "\"3s\"", "2");
 
 static GOOGLE_HTTP_LB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "google-http",
         "The Google Cloud Application Load Balancer that GKE creates for an Ingress, with pod IPs as targets.",
         &GOOGLE_HTTP_LB_SETTINGS,
@@ -348,7 +348,7 @@ static GOOGLE_HTTP_LB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBala
 });
 
 static AZURE_LB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "azure",
         "An Azure Standard Load Balancer, as configured by AKS.",
         &AZURE_LB_SETTINGS,
@@ -396,7 +396,7 @@ static AZURE_LB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancerDe
 
 /// The preset for a load balancer of unknown type, which neither causes failures nor hides those of the pods.
 pub(super) static GENERIC_LB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "generic",
         "A stand-in for a load balancer of an unknown kind. It sends requests straight to the Service's ready \
          endpoints, and neither causes failures nor hides those of the pods.",

@@ -1,10 +1,10 @@
 //! The settings that all presets for a Service's load balancer share, built from each preset's defaults.
 
 use crate::config::constructors::{
-    bool_setting, count_setting, distribution_setting, duration_setting, nonzero_duration_setting, setting,
+    bool_setting, count_setting, dist_setting, duration_setting, interval_setting, setting,
 };
 use crate::config::{Kind, Setting};
-use crate::scenario::platform::balancer_records::{RetryDefaults, retry_settings};
+use crate::scenario::platform::balancer_records::{RetryDefaults, lb_retry_settings};
 
 /// The defaults of one Service load balancer preset, as TOML values, and their sources.
 pub(super) struct LoadBalancerDefaults {
@@ -48,7 +48,7 @@ pub(super) const fn load_balancer_settings(defaults: &LoadBalancerDefaults) -> [
     let [interval, timeout, unhealthy, healthy] = lb_health_check_settings(defaults.source, &defaults.health_checks);
     let [propagation, deregistration, registration] = lb_propagation_delay_settings(&defaults.delays);
     let [on_deregistered, draining, on_down] = lb_target_removal_settings(&defaults.target_removal);
-    let [next_tries, connect_timeout] = retry_settings(&defaults.retry);
+    let [next_tries, connect_timeout] = lb_retry_settings(&defaults.retry);
     [
         setting(
             "external_traffic_policy",
@@ -102,13 +102,13 @@ pub(super) const fn load_balancer_settings(defaults: &LoadBalancerDefaults) -> [
 
 const fn lb_health_check_settings(source: &'static str, defaults: &LbHealthCheckDefaults) -> [Setting; 4] {
     [
-        nonzero_duration_setting(
+        interval_setting(
             "interval",
             defaults.interval,
             "Interval between the load balancer's health checks of each target.",
             source,
         ),
-        nonzero_duration_setting(
+        interval_setting(
             "timeout",
             defaults.timeout,
             "Time after which an unanswered health check counts as failed.",
@@ -135,19 +135,19 @@ const fn lb_health_check_settings(source: &'static str, defaults: &LbHealthCheck
 
 const fn lb_propagation_delay_settings(defaults: &LbPropagationDelays) -> [Setting; 3] {
     [
-        distribution_setting(
+        dist_setting(
             "propagation",
             defaults.propagation,
             "Delay between a change in a target's health status and its effect on new connections.",
             defaults.source,
         ),
-        distribution_setting(
+        dist_setting(
             "deregistration",
             defaults.deregistration,
             "Time from the controller's request to deregister a target until that target gets no new connections.",
             defaults.source,
         ),
-        distribution_setting(
+        dist_setting(
             "registration",
             defaults.registration,
             "Time from the controller's request to register a target until that target gets connections, including \
@@ -158,11 +158,11 @@ const fn lb_propagation_delay_settings(defaults: &LbPropagationDelays) -> [Setti
 }
 
 const fn lb_target_removal_settings(defaults: &LbTargetRemovalDefaults) -> [Setting; 3] {
-    const KEEP_OR_CUT_CONNECTIONS_KIND: Kind = Kind::Choice(&["keep", "cut"]);
+    const KEEP_OR_CUT_KIND: Kind = Kind::Choice(&["keep", "cut"]);
     [
         setting(
             "on_deregistered",
-            KEEP_OR_CUT_CONNECTIONS_KIND,
+            KEEP_OR_CUT_KIND,
             defaults.on_deregistered.0,
             "Handling of open connections to a deregistered target: `keep` leaves them open until either side closes \
              them; `cut` closes them after `draining`.",
@@ -177,7 +177,7 @@ const fn lb_target_removal_settings(defaults: &LbTargetRemovalDefaults) -> [Sett
         ),
         setting(
             "on_down",
-            KEEP_OR_CUT_CONNECTIONS_KIND,
+            KEEP_OR_CUT_KIND,
             defaults.on_unhealthy.0,
             "Whether the load balancer keeps (`keep`) or closes (`cut`) open connections to a target that is marked \
              unhealthy.",

@@ -53,7 +53,7 @@ pub(crate) fn read_client_groups(
     groups
 }
 
-/// The workload that a group of clients sends requests to, and the workloads and node pools that its table may name.
+/// What parsing a group of clients needs: the workload they call, and the workloads and node pools to refer to.
 struct ClientGroupReadContext<'k, 'a> {
     app: AppId,
     apps: &'k [ParsedApp<'a>],

@@ -1,14 +1,14 @@
 //! Setting definitions for `[app.NAME.traffic.NAME]`, a group of clients.
 
 use crate::config::constructors::{
-    bool_setting, count_setting, define_scenario_table, duration_setting, nonzero_duration_setting, setting,
+    bool_setting, count_setting, define_table, duration_setting, interval_setting, setting,
 };
 use crate::config::{Kind, Setting};
 use crate::scenario::settings::section::{OptionalSetting, TableDefinition};
 
 /// The settings of `[app.NAME.traffic.NAME]`, except `from`, `via`, `steps` and `wave`.
 pub(crate) static CLIENT_GROUP_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "traffic",
         "A group of identical clients that send requests to the workload.",
         &CLIENT_GROUP_SETTINGS,
@@ -65,7 +65,7 @@ static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
         "Request arrival pattern: `constant` uses equal intervals; `poisson` uses independent random intervals.",
         "rollproof's choice: requests arrive as a Poisson process, because that models many independent clients",
     ),
-    nonzero_duration_setting(
+    interval_setting(
         "timeout",
         "\"5s\"",
         "Client timeout for a request or a connection attempt.",
@@ -104,9 +104,9 @@ static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
     ),
 ];
 static OPTIONAL_RETRY_BUDGET: OptionalSetting = OptionalSetting {
-    entry: define_scenario_table(
+    entry: define_table(
         "retry-budget",
-        OptionalSetting::PLACEHOLDER_DESCRIPTION,
+        OptionalSetting::DUMMY_HELP,
         &RETRY_BUDGET_SETTING,
         &[SIMPLEST_CLIENT_DEFAULT_SOURCE],
     ),
@@ -123,7 +123,7 @@ static RETRY_BUDGET_SETTING: [Setting; 1] = [setting(
 
 /// The settings of a client group's `wave`: a periodic variation of its request rate.
 pub(crate) static REQUEST_RATE_WAVE_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "wave",
         "A periodic variation of the request rate, such as a daily traffic cycle.",
         &REQUEST_RATE_WAVE_SETTINGS,
@@ -132,7 +132,7 @@ pub(crate) static REQUEST_RATE_WAVE_TABLE: TableDefinition = TableDefinition {
     optionals: &[],
 };
 static REQUEST_RATE_WAVE_SETTINGS: [Setting; 2] = [
-    nonzero_duration_setting(
+    interval_setting(
         "period",
         "\"24h\"",
         "Length of one full traffic cycle.",

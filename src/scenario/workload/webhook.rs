@@ -2,7 +2,7 @@
 
 use super::app::ParsedApp;
 use crate::base::{Collect, Id, IdVec, Span};
-use crate::config::constructors::{define_scenario_table, setting};
+use crate::config::constructors::{define_table, setting};
 use crate::config::printed::printed_value;
 use crate::config::{Item, Kind, Problem, Reader, Setting, code};
 use crate::scenario::context::{ReadContext, toml_string_literal};
@@ -12,7 +12,7 @@ use crate::world::spec::{EvictionHook, WebhookRule, WebhookSpec};
 
 /// The settings of `[[webhook]]`, except `name`, `app`, `rules`, `exempt` and `evictions`.
 pub(crate) static WEBHOOK_TABLE: TableDefinition = TableDefinition {
-    entry: &define_scenario_table(
+    entry: &define_table(
         "webhook",
         "An admission webhook that is served by the pods of a workload.",
         &WEBHOOK_SETTINGS,
@@ -67,7 +67,7 @@ const WEBHOOK_RULE_RESOURCES: [&str; 16] = [
     "*/*",
 ];
 
-/// Reads all `[[webhook]]` tables. Also returns what those with an `evictions` table do about evictions.
+/// Reads all `[[webhook]]` tables. Also returns the eviction handling of webhooks that have an `evictions` table.
 pub(crate) fn read_webhooks(
     ctx: &mut ReadContext<'_>,
     item: &Item<'_>,

@@ -30,7 +30,7 @@ const NODE_DELETE_DELAY_AFTER_TAINT: Span = Span::secs(5);
 const EVICTION_RETRY_INTERVAL: Span = Span::secs(10);
 /// Extra time allowed for a pod to terminate after its grace period. Source: core/scaledown/actuation/drain.go,
 /// PodEvictionHeadroom.
-const POD_TERMINATION_HEADROOM: Span = Span::secs(30);
+const EXTRA_WAIT_AFTER_GRACE_PERIOD: Span = Span::secs(30);
 /// Initial and maximum backoff of a node group after a failed scale-up. Source: --initial-node-group-backoff-duration,
 /// --max-node-group-backoff-duration.
 const SCALE_UP_INITIAL_AND_MAX_BACKOFF: (Span, Span) = (Span::mins(5), Span::mins(30));
@@ -131,7 +131,7 @@ impl ClusterAutoscaler {
     }
 
     /// Stops tracking requested instances that are Ready, and abandons those that did not register in time.
-    fn prune_requested_nodes(&mut self, turn: &mut Turn<'_, '_>) {
+    fn prune_ready_or_overdue_nodes(&mut self, turn: &mut Turn<'_, '_>) {
         let (now, seen) = (turn.now(), turn.seen);
         for order in std::mem::take(&mut self.requested_nodes) {
             let machine = order.launched_instance(seen);
@@ -319,8 +319,8 @@ impl ClusterAutoscaler {
         {
             return false;
         }
-        // See "types of pods that can prevent CA from removing a node" in the autoscaler FAQ. `safe-to-evict` overrides
-        // these rules.
+        // Pods with local data or no controller block a node's removal unless they are `safe-to-evict`. See "types of
+        // pods that can prevent CA from removing a node" in the autoscaler FAQ.
         let fixed = |asked: &AppSpec| asked.volume.is_some_and(|volume| volume.on_node);
         let keeps = |asked: &AppSpec| asked.local_data || asked.keeper == Keeper::Nobody || fixed(asked);
         let is_safe = |app: &AppId| {
@@ -361,7 +361,7 @@ impl ClusterAutoscaler {
         (unneeded_since + wait).max(self.scale_down_paused_until)
     }
 
-    /// Starts removing the candidates that are due: empty nodes in parallel, other nodes one at a time.
+    /// Starts removing nodes that have been unneeded long enough: empty ones in parallel, others one at a time.
     fn scale_down(&mut self, turn: &mut Turn<'_, '_>) {
         let (now, seen) = (turn.now(), turn.seen);
         for (node, since) in self.unneeded_since.clone() {
@@ -384,9 +384,11 @@ impl ClusterAutoscaler {
             let how = DrainSettings {
                 retry: EVICTION_RETRY_INTERVAL,
                 timeout: Some(
-                    self.max_pod_eviction_time + longest.min(self.max_graceful_termination) + POD_TERMINATION_HEADROOM,
+                    self.max_pod_eviction_time
+                        + longest.min(self.max_graceful_termination)
+                        + EXTRA_WAIT_AFTER_GRACE_PERIOD,
                 ),
-                // Override the grace period only if a pod's own exceeds the maximum.
+                // Override the pods' termination grace period only if the longest one exceeds the autoscaler's maximum.
                 grace: (longest > self.max_graceful_termination).then_some(self.max_graceful_termination),
                 ..DrainSettings::new()
             };
@@ -457,7 +459,7 @@ impl ClusterAutoscaler {
     }
 
     fn scan(&mut self, turn: &mut Turn<'_, '_>) {
-        self.prune_requested_nodes(turn);
+        self.prune_ready_or_overdue_nodes(turn);
         if Self::is_cluster_unhealthy(turn.seen) {
             return;
         }

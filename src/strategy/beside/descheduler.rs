@@ -136,7 +136,7 @@ impl Descheduler {
         let snapshot = SchedulingSnapshot::capture(cluster_view);
         let shares = |node: NodeId| {
             let room = snapshot.nodes.iter().find(|room| room.node == Some(node));
-            room.map_or([0; 3], |room| room.requested_percentages())
+            room.map_or([0; 3], |room| room.requested_resource_percents())
         };
         let pools = |node: &NodeId| cluster_view.instance(*node).pool.is_some();
         let open =
@@ -301,7 +301,7 @@ impl Actor for Descheduler {
                 turn.give(Command::Evict { pod, grace: None });
             }
         }
-        // Blocked evictions are not retried. A later cycle is only simulated if the cluster has changed.
+        // Blocked evictions are not retried, so run the next descheduling cycle only after a cluster change.
         turn.poll(ticks, Sight::Anything);
         if seen.now == Time::ZERO {
             turn.until(ticks.after(seen.now));

@@ -24,12 +24,12 @@ static MACHINE_HEALTH_CHECK_CATALOG_ENTRY: Entry = Entry {
 };
 
 const CLUSTER_API_BOOK_SOURCE: &str = "The Cluster API Book, Configure a MachineHealthCheck";
-const DURATION_SETTING_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+const DURATION_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 
 static MACHINE_HEALTH_CHECK_SETTINGS: [Setting; 5] = [
     setting(
         "unhealthy_after",
-        DURATION_SETTING_KIND,
+        DURATION_KIND,
         "\"300s\"",
         "How long a node's Ready condition must be False or Unknown before remediation (timeout in \
          unhealthyConditions).",
@@ -37,7 +37,7 @@ static MACHINE_HEALTH_CHECK_SETTINGS: [Setting; 5] = [
     ),
     setting(
         "node_startup_timeout",
-        DURATION_SETTING_KIND,
+        DURATION_KIND,
         "\"10m\"",
         "How long a new Machine may take to join the cluster before it is replaced (nodeStartupTimeout).",
         CLUSTER_API_BOOK_SOURCE,
@@ -51,7 +51,7 @@ static MACHINE_HEALTH_CHECK_SETTINGS: [Setting; 5] = [
     ),
     setting(
         "node_drain_timeout",
-        DURATION_SETTING_KIND,
+        DURATION_KIND,
         "\"0s\"",
         "Time limit for draining an unhealthy node (nodeDrainTimeout); 0s means no limit.",
         CLUSTER_API_BOOK_SOURCE,

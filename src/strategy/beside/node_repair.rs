@@ -69,7 +69,7 @@ static EKS_AUTO_REPAIR_CATALOG_ENTRY: Entry = Entry {
 const GKE_AUTO_REPAIR_DOC_SOURCE: &str = "GKE, Auto-repair nodes";
 const AKS_AUTO_REPAIR_DOC_SOURCE: &str = "AKS, Automatically repair Azure Kubernetes Service (AKS) nodes";
 const EKS_AUTO_REPAIR_DOC_SOURCE: &str = "EKS user guide, Detect node health issues and enable automatic node repair";
-const DURATION_SETTING_KIND: Kind = Kind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) };
+const DURATION_KIND: Kind = Kind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) };
 const UNHEALTHY_AFTER_SETTING_HELP: &str =
     "How long a node must be NotReady or stop reporting its status before it is repaired.";
 const DRAIN_TIME_LIMIT_SETTING_HELP: &str =
@@ -89,17 +89,11 @@ const NODE_HEALTH_POLL_INTERVAL: Span = Span::secs(10);
 const SMALL_NODE_GROUP_MAX_NODES: usize = 5;
 
 static GKE_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
-    setting(
-        "unhealthy_after",
-        DURATION_SETTING_KIND,
-        "\"10m\"",
-        UNHEALTHY_AFTER_SETTING_HELP,
-        GKE_AUTO_REPAIR_DOC_SOURCE,
-    ),
-    setting("drain_limit", DURATION_SETTING_KIND, "\"1h\"", DRAIN_TIME_LIMIT_SETTING_HELP, GKE_AUTO_REPAIR_DOC_SOURCE),
+    setting("unhealthy_after", DURATION_KIND, "\"10m\"", UNHEALTHY_AFTER_SETTING_HELP, GKE_AUTO_REPAIR_DOC_SOURCE),
+    setting("drain_limit", DURATION_KIND, "\"1h\"", DRAIN_TIME_LIMIT_SETTING_HELP, GKE_AUTO_REPAIR_DOC_SOURCE),
     setting(
         "between",
-        DURATION_SETTING_KIND,
+        DURATION_KIND,
         "\"15m\"",
         REPAIR_ACTION_DELAY_SETTING_HELP,
         "rollproof's estimate of the wait between node repair actions: the time to launch and boot an instance",
@@ -124,16 +118,10 @@ static GKE_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
     },
 ];
 static AKS_AUTO_REPAIR_SETTINGS: [Setting; 4] = [
-    setting(
-        "unhealthy_after",
-        DURATION_SETTING_KIND,
-        "\"10m\"",
-        UNHEALTHY_AFTER_SETTING_HELP,
-        AKS_AUTO_REPAIR_DOC_SOURCE,
-    ),
+    setting("unhealthy_after", DURATION_KIND, "\"10m\"", UNHEALTHY_AFTER_SETTING_HELP, AKS_AUTO_REPAIR_DOC_SOURCE),
     setting(
         "between",
-        DURATION_SETTING_KIND,
+        DURATION_KIND,
         "\"10m\"",
         REPAIR_ACTION_DELAY_SETTING_HELP,
         "rollproof's estimate of the wait between node repair actions: as long as a node must be NotReady before the \
@@ -158,23 +146,17 @@ static AKS_AUTO_REPAIR_SETTINGS: [Setting; 4] = [
     },
 ];
 static EKS_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
-    setting(
-        "unhealthy_after",
-        DURATION_SETTING_KIND,
-        "\"30m\"",
-        UNHEALTHY_AFTER_SETTING_HELP,
-        EKS_AUTO_REPAIR_DOC_SOURCE,
-    ),
+    setting("unhealthy_after", DURATION_KIND, "\"30m\"", UNHEALTHY_AFTER_SETTING_HELP, EKS_AUTO_REPAIR_DOC_SOURCE),
     setting(
         "drain_limit",
-        DURATION_SETTING_KIND,
+        DURATION_KIND,
         "\"15m\"",
         DRAIN_TIME_LIMIT_SETTING_HELP,
         "EKS user guide, managed node groups drain for 15 minutes",
     ),
     setting(
         "between",
-        DURATION_SETTING_KIND,
+        DURATION_KIND,
         "\"15m\"",
         REPAIR_ACTION_DELAY_SETTING_HELP,
         "rollproof's estimate of the wait between node repair actions: the time to launch and boot an instance",
@@ -230,8 +212,7 @@ pub(super) struct NodeRepairController {
     repairs: Vec<NodeUnderRepair>,
     /// Maximum number of times that the repair sequence runs for a node and its replacements if none becomes Ready.
     max_repair_rounds: usize,
-    /// The node pool and position in it of each replaced instance that has no Ready replacement yet, with one entry per
-    /// replacement.
+    /// The node pool and position of each repaired node whose replacement is not Ready yet. One entry per replacement.
     slots_awaiting_replacement: Vec<(Option<PoolId>, u32)>,
     /// Instances that have not registered as nodes, each with the time it was first seen.
     unregistered_instances: Vec<(NodeId, Time)>,
@@ -297,7 +278,7 @@ impl NodeRepairController {
         }
     }
 
-    fn watched_nodes<'s>(&self, cluster_view: &'s Reported<'_>) -> impl Iterator<Item = NodeId> + use<'s> {
+    fn auto_repairable_nodes<'s>(&self, cluster_view: &'s Reported<'_>) -> impl Iterator<Item = NodeId> + use<'s> {
         let masters = self.repairs_control_plane;
         let watches = move |machine: &crate::world::messages::reported::Instance| {
             machine.running && !machine.detached && (masters || machine.pool.is_some())
@@ -311,7 +292,8 @@ impl NodeRepairController {
         }
         self.unregistered_instances
             .retain(|(node, _)| cluster_view.instance(*node).running && cluster_view.node(*node).is_none());
-        let unborn = self.watched_nodes(cluster_view).filter(|node| cluster_view.node(*node).is_none()).collect_vec();
+        let unborn =
+            self.auto_repairable_nodes(cluster_view).filter(|node| cluster_view.node(*node).is_none()).collect_vec();
         for node in unborn {
             if !self.unregistered_instances.iter().any(|(other, _)| *other == node) {
                 self.unregistered_instances.push((node, cluster_view.now));
@@ -320,10 +302,12 @@ impl NodeRepairController {
     }
 
     /// Whether so many nodes in this node's group are unhealthy that repairs are suspended.
-    fn is_repair_short_circuited(&self, node: NodeId, cluster_view: &Reported<'_>) -> bool {
+    fn too_many_unhealthy_to_repair(&self, node: NodeId, cluster_view: &Reported<'_>) -> bool {
         let pool = cluster_view.instance(node).pool;
-        let group =
-            self.watched_nodes(cluster_view).filter(|other| cluster_view.instance(*other).pool == pool).collect_vec();
+        let group = self
+            .auto_repairable_nodes(cluster_view)
+            .filter(|other| cluster_view.instance(*other).pool == pool)
+            .collect_vec();
         let unhealthy = group.iter().filter(|other| self.repair_due_at(**other, cluster_view).is_some()).count();
         let most = group.len() as f64 * self.max_unhealthy.as_f64();
         group.len() > self.small_group_max_nodes && unhealthy as f64 > most
@@ -341,7 +325,7 @@ impl NodeRepairController {
 
     fn start_due_repairs(&mut self, turn: &mut Turn<'_, '_>) {
         let (now, seen) = (turn.now(), turn.seen);
-        let watched = self.watched_nodes(seen).collect_vec();
+        let watched = self.auto_repairable_nodes(seen).collect_vec();
         for node in watched {
             let place = pool_and_slot(node, seen);
             if seen.node(node).is_some_and(|object| object.ready == NodeReady::True) {
@@ -358,7 +342,7 @@ impl NodeRepairController {
                 || given_up
                 || !due
                 || self.repairs.len() >= self.max_concurrent_repairs
-                || self.is_repair_short_circuited(node, seen)
+                || self.too_many_unhealthy_to_repair(node, seen)
             {
                 continue;
             }
@@ -437,7 +421,7 @@ impl NodeRepairController {
                 None => {}
             }
         }
-        for due in self.watched_nodes(seen).filter_map(|node| self.repair_due_at(node, seen)) {
+        for due in self.auto_repairable_nodes(seen).filter_map(|node| self.repair_due_at(node, seen)) {
             if due > now {
                 next = next.min(due);
             }

@@ -30,13 +30,13 @@ static OUT_OF_SERVICE_TAINT_CATALOG_ENTRY: Entry = Entry {
 };
 
 const NON_GRACEFUL_SHUTDOWN_DOC_SOURCE: &str = "Kubernetes documentation, Non-graceful node shutdown handling";
-const DURATION_SETTING_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+const DURATION_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 /// Polling interval for node health. Estimate.
 const NODE_HEALTH_POLL_INTERVAL: Span = Span::secs(10);
 
 static OUT_OF_SERVICE_TAINT_SETTINGS: [Setting; 1] = [setting(
     "unhealthy_after",
-    DURATION_SETTING_KIND,
+    DURATION_KIND,
     "\"300s\"",
     "How long a node must be NotReady before it gets the out-of-service taint.",
     "Node Healthcheck Operator, unhealthyConditions: 300 s in its examples",

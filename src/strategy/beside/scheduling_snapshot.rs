@@ -10,12 +10,11 @@ use crate::world::store::NodeReady;
 /// The free capacity and the pods of one existing or upcoming node.
 #[derive(Clone, Debug)]
 pub(super) struct NodeFreeCapacity {
-    /// `None` for an upcoming node that has not registered yet.
+    /// The node's ID, or `None` for a node that is being provisioned and has not registered yet.
     pub(super) node: Option<NodeId>,
     pool: Option<PoolId>,
     zone: ZoneId,
     capacity: NodeCapacity,
-    /// Unrequested CPU, in millicores.
     free_millicores: u32,
     free_memory_mib: u32,
     free_pod_slots: u32,
@@ -93,7 +92,7 @@ impl NodeFreeCapacity {
     }
 
     /// Returns the node's requested CPU, memory and pod count as percentages of its capacity.
-    pub(super) fn requested_percentages(&self) -> [u32; 3] {
+    pub(super) fn requested_resource_percents(&self) -> [u32; 3] {
         let NodeCapacity { cpu, memory, pods } = self.capacity;
         [
             scaled_used_fraction(self.free_millicores, cpu, 100),

@@ -67,14 +67,14 @@ const fn spot_interruption_settings(
     notice_default_and_source: (&'static str, &'static str),
     handled_default: &'static str,
 ) -> [Setting; 4] {
-    const DURATION_SETTING_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+    const DURATION_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
     const INTERVAL_SETTING_KIND: Kind = Kind::Duration { min: Span::mins(1), max: Span::mins(24 * 60) };
     const SPOT_INTERRUPTION_TIMING_SOURCE: &str = "rollproof's choice: spot interruptions are timed to occur during an \
                         upgrade, because real ones are unpredictable";
     [
         setting(
             "first",
-            DURATION_SETTING_KIND,
+            DURATION_KIND,
             "\"5m\"",
             "Time from the start of the run to the first spot interruption notice.",
             SPOT_INTERRUPTION_TIMING_SOURCE,
@@ -88,7 +88,7 @@ const fn spot_interruption_settings(
         ),
         setting(
             "notice",
-            DURATION_SETTING_KIND,
+            DURATION_KIND,
             notice_default_and_source.0,
             "Time from the interruption notice until the instance is terminated.",
             notice_default_and_source.1,
@@ -161,7 +161,7 @@ impl SpotInterruptions {
     }
 
     /// Advances the drains, and terminates each instance whose notice period has ended.
-    fn drain_and_terminate_interrupted(&mut self, turn: &mut Turn<'_, '_>) {
+    fn advance_spot_node_terminations(&mut self, turn: &mut Turn<'_, '_>) {
         let now = turn.now();
         for mut taken in std::mem::take(&mut self.interrupted_nodes) {
             if now >= taken.terminate_at {
@@ -183,7 +183,7 @@ impl Actor for SpotInterruptions {
         if turn.now() >= self.next_notice_at {
             self.send_interruption_notice(&mut turn);
         }
-        self.drain_and_terminate_interrupted(&mut turn);
+        self.advance_spot_node_terminations(&mut turn);
         turn.until(self.next_notice_at);
         for taken in &self.interrupted_nodes {
             turn.until(taken.terminate_at);

@@ -57,7 +57,7 @@ fn autoscaler_removes_a_node_that_is_unneeded_for_ten_minutes() {
     stage.add_ready_pod_on_node("workers-2");
     stage.set_pdb_disruptions_allowed(3);
     stage.run_until(time_at_secs(3600));
-    // The empty node is removed as soon as it is due, and then one node whose pod fits on the remaining node.
+    // The autoscaler removes the empty node after 10 min, and then a node whose pod fits on the remaining one.
     assert_eq!(
         stage.logged_at("order retire workers-3").map(|at| at.secs_f64() as u64 / 10),
         Some(60),

@@ -54,30 +54,36 @@ pub(crate) fn check_upgrade_settings(values: &Values, largest_pool_size: u32) ->
             [check_aks_settings(values), vec![check_maintenance_window_length(values, "window_lasts")]].concat()
         }
         // Source: AKS documentation, blue-green-node-pool-upgrade.
-        "aks-blue-green" => vec![check_setting_is_nonzero(values, "drain_batch_size")],
+        "aks-blue-green" => vec![check_node_count_is_nonzero(values, "drain_batch_size")],
         // Source: gardener/gardener pkg/api/core/validation/shoot.go.
         "gardener-mcm" => vec![check_surge_or_unavailable_nonzero(values, "Gardener")],
         // Source: kubermatic/machine-controller pkg/admission/machinedeployments_validation.go.
         "kubeone" => vec![check_surge_or_unavailable_nonzero(values, "KubeOne's machine-controller")],
         // Zero surge with zero unavailable is only a warning, because Cluster API forbids it for objects whose defaults
         // can produce it. Source: cluster-api api/v1beta1/machinedeployment_types.go.
-        "cluster-api" => vec![check_surge_or_unavailable_nonzero(values, "Cluster API").map(downgrade_to_warning)],
+        "cluster-api" => {
+            vec![check_surge_or_unavailable_nonzero(values, "Cluster API").map(zero_unavailable_to_warning)]
+        }
         // A `max_unavailable` of 0 without surge is only a warning, because resolved scenarios write out the default of
         // 0, which kOps raises to 1 if there is no surge. Source: kops pkg/apis/kops/validation/validation.go and
         // pkg/instancegroups/settings.go.
         "kops" | "kops-1.30" => {
             let is_explicit = values.given("max_unavailable").is_some();
-            vec![check_surge_or_unavailable_nonzero(values, "kOps").filter(|_| is_explicit).map(downgrade_to_warning)]
+            vec![
+                check_surge_or_unavailable_nonzero(values, "kOps")
+                    .filter(|_| is_explicit)
+                    .map(zero_unavailable_to_warning),
+            ]
         }
         "karpenter-drift" => vec![check_scheduled_budget_duration(values)],
-        "karpenter-expiration" => vec![check_setting_is_nonzero(values, "of_one_age")],
-        "canary-pool" => vec![check_setting_is_nonzero(values, "canary")],
+        "karpenter-expiration" => vec![check_node_count_is_nonzero(values, "of_one_age")],
+        "canary-pool" => vec![check_node_count_is_nonzero(values, "canary")],
         _ => Vec::new(),
     };
     found.into_iter().flatten().collect_vec()
 }
 
-fn check_setting_is_nonzero(values: &Values, key: &'static str) -> Option<ToolSettingProblem> {
+fn check_node_count_is_nonzero(values: &Values, key: &'static str) -> Option<ToolSettingProblem> {
     let message = || format!("`{key}` cannot be 0 with strategy `{}`", values.entry().name);
     is_zero(values.int_or_percent(key))
         .then(|| ToolSettingProblem::error(key, message(), "set it to at least 1 or \"1%\""))
@@ -91,7 +97,7 @@ fn check_surge_or_unavailable_nonzero(values: &Values, tool: &str) -> Option<Too
 }
 
 /// Turns an error from [`check_surge_or_unavailable_nonzero`] into a warning that `max_unavailable` is simulated as 1.
-fn downgrade_to_warning(problem: ToolSettingProblem) -> ToolSettingProblem {
+fn zero_unavailable_to_warning(problem: ToolSettingProblem) -> ToolSettingProblem {
     let message = format!("{}; `max_unavailable` is simulated as 1", problem.message);
     ToolSettingProblem { severity: Severity::Warning, message, ..problem }
 }
@@ -114,7 +120,7 @@ fn check_eks_max_unavailable(values: &Values, pool_size: u32) -> Option<ToolSett
             Some(ToolSettingProblem::warning(MAX_UNAVAILABLE_SETTING_KEY, message, "set it to 100 for this node pool"))
         }
         IntOrPercent::Int(_) | IntOrPercent::Percent(_) => {
-            check_setting_is_nonzero(values, MAX_UNAVAILABLE_SETTING_KEY)
+            check_node_count_is_nonzero(values, MAX_UNAVAILABLE_SETTING_KEY)
         }
     }
 }

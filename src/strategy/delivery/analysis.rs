@@ -74,8 +74,8 @@ impl Bounds {
         }
     }
 
-    /// Measures the pods of ReplicaSet `set`. `name` and `ordinal`, the measurement's number within the rollout, select
-    /// the random sample.
+    /// Measures the error rate and latency of ReplicaSet `set` against these thresholds. `name` and `ordinal` (the
+    /// measurement's number within the rollout) select the random sample.
     pub fn measure(&self, app: AppId, name: Name, set: SetId, ordinal: u64, turn: &Turn<'_, '_>) -> Finding {
         let Some(served) = turn.seen.served_by(app, set) else { return Finding::NoData };
         let mut draw = turn.seen.draw(Purpose::Analysis, name, ordinal);
@@ -112,17 +112,17 @@ pub struct Series {
 /// `ValidateMetric`: more than one measurement needs an interval.
 pub fn series_check(values: &Values) -> Result<(), String> {
     let interval = values.span("interval");
-    if !interval.is_zero() && interval < MIN_ANALYSIS_INTERVAL {
+    if !interval.is_zero() && interval < MIN_ROLLOUT_ANALYSIS_INTERVAL {
         return Err("`interval` must be at least 1s, or 0s for a single measurement".to_owned());
     }
     Ok(())
 }
 
-/// Minimum interval between measurements. Our choice, because query windows are whole seconds.
-const MIN_ANALYSIS_INTERVAL: Span = Span::secs(1);
+/// Minimum interval between a rollout's metric queries. Our choice, because query windows are whole seconds.
+const MIN_ROLLOUT_ANALYSIS_INTERVAL: Span = Span::secs(1);
 /// Delay before a measurement that returned no data is retried. Source: argo-rollouts `analysis.go`,
 /// `DefaultErrorRetryInterval`.
-const MEASUREMENT_ERROR_RETRY_DELAY: Span = Span::secs(10);
+const METRIC_QUERY_RETRY_DELAY: Span = Span::secs(10);
 
 /// A rollout's metric analysis in progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -167,7 +167,7 @@ impl Running {
         match series.bounds.measure(app, name, set, *ordinal, turn) {
             Finding::NoData => {
                 self.consecutive_errors += 1;
-                self.next_measurement_at = turn.now() + MEASUREMENT_ERROR_RETRY_DELAY;
+                self.next_measurement_at = turn.now() + METRIC_QUERY_RETRY_DELAY;
                 return if self.consecutive_errors > series.error_limit {
                     Verdict::Failed
                 } else {

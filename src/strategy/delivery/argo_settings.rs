@@ -35,7 +35,7 @@ pub(super) const ANALYSIS_INTERVAL_SETTING: Setting = duration_setting(
     "Time between analysis measurements; 0s means a single measurement.",
     ARGO_ANALYSIS_DOC_SOURCE,
 );
-pub(super) const MEASUREMENT_COUNT_SETTING: Setting = Setting {
+pub(super) const ANALYSIS_MEASUREMENTS_SETTING: Setting = Setting {
     key: "count",
     about: "Number of measurements in each analysis, if `interval` is not 0s.",
     kind: Kind::Count { min: 1, max: 100_000 },
@@ -60,7 +60,7 @@ pub(super) const ANALYSIS_ERROR_LIMIT_SETTING: Setting = Setting {
     unit: "measurements",
     source: ARGO_ANALYSIS_DOC_SOURCE,
 };
-pub(super) const SCALE_DOWN_DELAY_SETTING: Setting = duration_setting(
+pub(super) const ARGO_SCALE_DOWN_DELAY_SETTING: Setting = duration_setting(
     "scale_down_delay",
     "\"30s\"",
     "How long the old ReplicaSet keeps running after traffic has moved to the new one (scaleDownDelaySeconds).",
@@ -136,13 +136,13 @@ static ARGO_CANARY_SETTINGS: [Setting; 18] = [
         ARGO_ANALYSIS_DOC_SOURCE,
     ),
     ANALYSIS_INTERVAL_SETTING,
-    MEASUREMENT_COUNT_SETTING,
+    ANALYSIS_MEASUREMENTS_SETTING,
     ANALYSIS_FAILURE_LIMIT_SETTING,
     ANALYSIS_ERROR_LIMIT_SETTING,
     WINDOW,
     MAX_ERRORS,
     MAX_P99,
-    SCALE_DOWN_DELAY_SETTING,
+    ARGO_SCALE_DOWN_DELAY_SETTING,
     ABORT_SCALE_DOWN_DELAY_SETTING,
     PROGRESS_DEADLINE_SETTING,
     PROGRESS_DEADLINE_ABORT_SETTING,

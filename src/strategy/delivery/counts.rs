@@ -99,18 +99,18 @@ mod tests {
         assert_eq!(split(1, 40, false), (0, 1));
     }
 
-    fn replica_count(spec: u32, available: u32) -> Count {
+    fn desired_and_available(spec: u32, available: u32) -> Count {
         Count { spec, available }
     }
 
-    /// Scales to completion with pods that are available immediately. Returns the final counts, the minimum number of
-    /// available pods and the maximum total.
+    /// Scales a canary rollout until it reaches `target_counts`, with pods available at once. Returns the final canary
+    /// and stable counts, the fewest available pods and the most pods in total.
     fn scale_canary_to_completion(
         target_counts: (u32, u32),
         replicas: u32,
         surge_and_unavailable: (u32, u32),
     ) -> ((u32, u32), u32, u32) {
-        let (mut canary, mut stable) = (replica_count(0, 0), replica_count(replicas, replicas));
+        let (mut canary, mut stable) = (desired_and_available(0, 0), desired_and_available(replicas, replicas));
         let (mut fewest, mut most) = (replicas, replicas);
         while let Some((of_canary, to)) = toward((canary, stable), target_counts, replicas, surge_and_unavailable) {
             let of = if of_canary { &mut canary } else { &mut stable };
@@ -135,13 +135,13 @@ mod tests {
 
     #[test]
     fn pods_already_being_scaled_down_are_not_counted_again() {
-        let (canary, stable) = (replica_count(5, 2), replica_count(6, 8));
+        let (canary, stable) = (desired_and_available(5, 2), desired_and_available(6, 8));
         assert_eq!(toward((canary, stable), (10, 0), 10, (1, 2)), None);
     }
 
     #[test]
     fn a_canary_that_never_becomes_available_respects_max_unavailable() {
-        let (canary, stable) = (replica_count(2, 0), replica_count(8, 8));
+        let (canary, stable) = (desired_and_available(2, 0), desired_and_available(8, 8));
         assert_eq!(toward((canary, stable), (5, 5), 10, (0, 2)), None);
     }
 }

@@ -207,7 +207,7 @@ impl Flagger {
     fn reconcile(&mut self, turn: &mut Turn<'_, '_>) {
         match self.phase {
             CanaryPhase::Initialized if turn.now() >= self.request.at => {
-                // The canary takes the template revision after the primary's, which the primary gets on promotion.
+                // Give the canary the next pod template revision. The primary moves to that revision on promotion.
                 let template = turn.seen.store().deployments().now(self.request.app).template + 1;
                 self.send_command(Delivery::Create { template });
                 turn.orders.rollouts.push((self.request.app, RolloutStage::Began, 0));
@@ -295,7 +295,6 @@ impl Flagger {
         }
     }
 
-    /// Whether all replicas of Flagger's primary Deployment are available.
     fn is_primary_available(&self, turn: &Turn<'_, '_>) -> bool {
         let deployment = turn.seen.store().deployments().now(self.request.app);
         let own = deployment.sets.iter().filter(|set| **set != self.canary);
@@ -303,7 +302,6 @@ impl Flagger {
         available.sum::<u32>() >= deployment.replicas
     }
 
-    /// Whether the primary Deployment has finished rolling out its newest template.
     fn is_primary_rolled_out(&self, turn: &Turn<'_, '_>) -> bool {
         let store = turn.seen.store();
         let deployment = store.deployments().now(self.request.app);

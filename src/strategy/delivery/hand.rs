@@ -12,8 +12,8 @@ use crate::world::store::ApiError;
 /// Delay before a failed write is retried. Estimate: client-go's workqueue requeues a failed reconcile with a backoff
 /// of milliseconds to minutes, and API server outages last seconds.
 const API_WRITE_RETRY_DELAY: Span = Span::secs(1);
-/// Delay between a change and the controller's reaction to it. Estimate of the informer and work queue latency.
-const CONTROLLER_REACTION_DELAY: Span = Span::millis(100);
+/// Delay until a rollout controller reacts to a cluster change. Estimate of informer and work queue latency.
+const ROLLOUT_CONTROLLER_WATCH_DELAY: Span = Span::millis(100);
 
 /// A queue of API writes that are sent one at a time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -65,6 +65,6 @@ impl Hand {
 
     /// Wakes the rollout controller shortly after any change in the cluster, like a Kubernetes watch.
     pub fn watch(turn: &mut Turn<'_, '_>) {
-        turn.wait.polls.push((Poll { phase: turn.now(), period: CONTROLLER_REACTION_DELAY }, Sight::Anything));
+        turn.wait.polls.push((Poll { phase: turn.now(), period: ROLLOUT_CONTROLLER_WATCH_DELAY }, Sight::Anything));
     }
 }

@@ -23,7 +23,7 @@ use crate::world::ids::AppId;
 /// A progressive delivery tool that a scenario can select in `[[rollout]]`.
 #[derive(Debug)]
 pub struct DeliveryEntry {
-    /// The tool's name, description and settings.
+    /// The progressive delivery tool's name, description and settings.
     pub entry: &'static Entry,
     /// Validates the settings beyond their individual types and ranges.
     pub check: fn(&Values) -> Result<(), String>,
@@ -51,7 +51,7 @@ pub struct Rollout {
     pub asked: Asked,
     /// The tool that performs the rollout.
     pub entry: &'static DeliveryEntry,
-    /// The values of the tool's settings.
+    /// The settings of the progressive delivery tool that performs the rollout.
     pub values: Values,
 }
 

@@ -249,10 +249,8 @@ impl Drain {
         else {
             return false;
         };
-        let asks = |task: &&mut EvictionTask| {
-            // Matches the task whose eviction request this response answers.
-            matches!(task.state, EvictionState::RequestInFlight { command_id: own, .. } if own == order)
-        };
+        use EvictionState::RequestInFlight;
+        let asks = |it: &&mut EvictionTask| matches!(it.state, RequestInFlight { command_id: id, .. } if id == order);
         let Some(task) = tasks.iter_mut().find(asks) else { return false };
         let poll = task.retry_schedule(&self.settings);
         let is_awaited =

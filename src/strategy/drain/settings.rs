@@ -56,7 +56,7 @@ pub struct DrainSettings {
 /// When a drain deletes a pod whose eviction a PodDisruptionBudget keeps blocking.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bypass {
-    /// Deletes the pod this long after the first eviction attempt.
+    /// Deletes a pod whose eviction is still blocked this long after the first eviction attempt.
     After(Span),
     /// Deletes the pod one termination grace period before the drain's deadline, so that it is gone in time.
     GraceBeforeDeadline,
@@ -89,7 +89,7 @@ impl Attempts {
     /// Returns the earliest time at or after `at` within a drain attempt. The first attempt started at `first`.
     pub fn open_from(self, first: Time, at: Time) -> Time {
         let (quick, slow) = (self.length + self.pause, self.length + self.slow_pause);
-        // The long pauses start with the first drain attempt at or after `slow_after`.
+        // Find the first drain attempt at or after `slow_after`. From it on, the pauses between attempts are longer.
         let slow_from = (first + self.slow_after).next_tick(first, quick);
         let (phase, period) = if at < slow_from { (first, quick) } else { (slow_from, slow) };
         match at.last_tick(phase, period) {

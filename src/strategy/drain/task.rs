@@ -146,7 +146,7 @@ impl EvictionTask {
                     if now >= deadline {
                         self.retries = self.retries.saturating_sub(1);
                         self.state = EvictionState::Finished(Some(DrainError::Refused(self.pod)));
-                    } else if eviction_retry_may_differ(turn.seen, known) {
+                    } else if eviction_response_may_differ(turn.seen, known) {
                         let script = turn.command_time(settings.retry_time);
                         self.state = match turn.command_time(settings.command_time) + script {
                             Span::ZERO => evict_or_delete_pod(self.pod, settings.past_budgets, settings, turn),
@@ -215,9 +215,9 @@ impl EvictionTask {
         }
     }
 
-    /// Registers the task's wake-up conditions: normally the first poll after a change. A change already seen between
-    /// two polls is not notified again, so the task then sets a timer for the next poll. It also sets one for the poll
-    /// that detects the deadline.
+    /// Registers when this pod's eviction task next runs: normally at the first poll after a cluster change. A change
+    /// already seen between two polls is not notified again, so it needs a timer for the next poll. Another timer
+    /// covers the poll that detects the drain's deadline.
     #[inline]
     pub(super) fn register_wakeups(
         &self,
@@ -244,7 +244,7 @@ impl EvictionTask {
                 wakeups.add_wait_reason(NotYet::BudgetSpent { pod: self.pod });
                 wakeups.wake_no_later_than(self.bypass_pdb_at);
                 wakeups.wake_on_change(self.retry_schedule(settings), Sight::Anything);
-                (self.retry_schedule(settings), eviction_retry_may_differ(cluster_view, known))
+                (self.retry_schedule(settings), eviction_response_may_differ(cluster_view, known))
             }
             EvictionState::Terminating { since } => {
                 let poll = deletion_poll_schedule(since, settings);
@@ -298,7 +298,7 @@ fn deletion_poll_schedule(since: Time, settings: &DrainSettings) -> Poll {
     Poll { phase: since, period: settings.look }
 }
 
-/// Whether an eviction that was rejected at revision `rejected_at_revision` could get a different response now.
-fn eviction_retry_may_differ(cluster_view: &Reported<'_>, rejected_at_revision: Revision) -> bool {
+/// Whether retrying a rejected eviction could get another response: the API is failing or an object has changed.
+fn eviction_response_may_differ(cluster_view: &Reported<'_>, rejected_at_revision: Revision) -> bool {
     cluster_view.api.is_err() || cluster_view.store().revision() != rejected_at_revision
 }

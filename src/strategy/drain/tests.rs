@@ -61,7 +61,7 @@ fn drain_attempts_have_a_fixed_length_and_later_pauses_are_longer() {
         (from(100), from(190), from(191), from(250)),
         (time_at_secs(100), time_at_secs(190), time_at_secs(250), time_at_secs(250))
     );
-    // The attempt at 700 s, ten minutes after the first, is the first to be followed by a long pause.
+    // The drain attempt at 700 s, ten minutes after the first one, is the first that a long pause follows.
     assert_eq!(
         (from(641), from(700), from(791), from(1090)),
         (time_at_secs(700), time_at_secs(700), time_at_secs(1090), time_at_secs(1090))
@@ -106,8 +106,8 @@ fn a_blocked_drain_is_not_woken_while_nothing_changes() {
 fn a_drain_handles_a_change_between_two_polls_at_the_next_poll() {
     let mut stage = harness_with_pods(2, None);
     stage.set_pdb_disruptions_allowed(1);
-    // web-0 disappears at 12 s. Its poll wakes the actor between web-1's retries, just after the PDB allows another
-    // eviction.
+    // Let the PDB allow another eviction just before web-0 disappears at 12 s. The poll for web-0 then wakes the drain
+    // between two eviction retries of web-1.
     stage.schedule_action(Time::ZERO + Span::millis(11_900), |stage| stage.set_pdb_disruptions_allowed(1));
     stage.run_until(time_at_secs(100));
     let retried = stage.log.iter().filter(|(_, line)| line == "order evict web-1").map(|(at, _)| *at).next_back();
@@ -117,7 +117,7 @@ fn a_drain_handles_a_change_between_two_polls_at_the_next_poll() {
 #[test]
 fn a_pod_with_two_pdbs_fails_to_evict_while_other_evictions_continue() {
     let mut spec = Harness::with_two_pdbs(cluster_spec(1, 1));
-    // Before 1.19, evicting a Pending pod also consulted its PDBs.
+    // Use a recent Kubernetes version: before 1.19, evicting a Pending pod also checked its PDBs.
     spec.control_plane.from = crate::base::Version::new(1, 27, 0);
     let mut stage = drain_harness_for(spec, None);
     stage.add_ready_pod_on_node("workers-1");

@@ -9,7 +9,7 @@ use crate::world::messages::reported::Sight;
 use crate::world::store::ApiError;
 
 /// Delay before a failed node command, such as a cordon, is retried, if the upgrade tool retries.
-const COMMAND_RETRY_DELAY: Span = Span::secs(1);
+const NODE_COMMAND_RETRY_DELAY: Span = Span::secs(1);
 
 /// Node commands, such as cordons, that are sent together and tracked until all succeed or the batch fails.
 #[derive(Clone, Debug)]
@@ -74,7 +74,7 @@ impl CommandBatch {
     }
 
     fn retry_schedule(&self) -> Poll {
-        Poll { phase: self.last_sent_at, period: COMMAND_RETRY_DELAY }
+        Poll { phase: self.last_sent_at, period: NODE_COMMAND_RETRY_DELAY }
     }
 
     /// Registers the next wake-up conditions on `turn` and reports what blocks progress.

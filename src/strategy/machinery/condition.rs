@@ -111,7 +111,6 @@ pub(super) struct HealthCheckScope<'a> {
     pub(super) surge_nodes: &'a [Machine],
 }
 
-/// Returns why `condition` is not met, or `None` if it is.
 pub(super) fn unmet_condition_reason(
     condition: Condition,
     scope: HealthCheckScope<'_>,
@@ -275,7 +274,6 @@ fn workload_unready_reason(cluster_view: &Reported<'_>) -> Option<String> {
     })
 }
 
-/// Counts the group's nodes that are not Ready, ignoring those for which `is_ignored` returns true.
 pub(super) fn count_unready_nodes(
     group: Group,
     is_ignored: impl Fn(NodeId) -> bool,

@@ -9,7 +9,7 @@ use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
 use crate::world::store::ApiError;
 
-/// Drain options that a public `Plan` cannot express: honored annotations and a group-wide timeout.
+/// Drain options missing from the public `Plan`: annotations that block eviction, and a timeout per node group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ExtraDrainOptions {
     pub(super) honored_annotations: HonoredAnnotations,
@@ -81,11 +81,11 @@ impl DrainInProgress {
             }
             OnDeadline::Uncordon => {
                 self.uncordon_after_failure =
-                    Some((turn.give(Command::Uncordon(node)), build_drain_failure(text, &drained)));
+                    Some((turn.give(Command::Uncordon(node)), classify_drain_failure(text, &drained)));
                 None
             }
             OnDeadline::Fail | OnDeadline::Force(_) | OnDeadline::GoOn => {
-                Some(Err(build_drain_failure(text, &drained)))
+                Some(Err(classify_drain_failure(text, &drained)))
             }
         }
     }
@@ -104,7 +104,7 @@ impl DrainInProgress {
     }
 }
 
-fn build_drain_failure(text: String, drained: &Drained) -> DrainFailure {
+fn classify_drain_failure(text: String, drained: &Drained) -> DrainFailure {
     let settled = |error: &DrainError| {
         error.is_filter_rejection() || matches!(error, DrainError::Evict(_, ApiError::SeveralBudgets))
     };

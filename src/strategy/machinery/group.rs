@@ -15,7 +15,7 @@ use super::health_check::RunningHealthCheck;
 use super::node_upgrade::{GroupUpgradeContext, NodeUpgrade, NodeUpgradeFailure};
 use super::plan::*;
 use super::rollback_steps;
-use super::select::{SelectedNodes, select_nodes_to_upgrade, surplus_instance_count};
+use super::select::{NodesToUpgrade, select_nodes_to_upgrade, surplus_instance_count};
 use crate::base::{Collect, Time};
 use crate::strategy::actor::NotYet;
 use crate::strategy::turn::Turn;
@@ -37,7 +37,7 @@ pub(super) struct GroupUpgrade {
     selected: Vec<NodeId>,
     initial_size: usize,
     pending: VecDeque<NodeId>,
-    /// Empty unless the node group is rolling back.
+    /// Why the node group is rolling back. Empty if it is not.
     rollback_reason: String,
     /// Nodes that the tool upgraded or removed from etcd before it was interrupted, each with the step to resume at.
     partly_upgraded: Vec<(NodeId, usize)>,
@@ -122,7 +122,7 @@ impl GroupUpgrade {
         turn: &Turn<'_, '_>,
     ) -> Option<GroupUpgrade> {
         let seen = turn.seen;
-        let SelectedNodes { nodes, partly_upgraded: half_way, group_size: size } =
+        let NodesToUpgrade { nodes, partly_upgraded: half_way, group_size: size } =
             select_nodes_to_upgrade(group, stage, plan_start, turn);
         // Only a single node pool or the control plane can have surge nodes.
         let launches = matches!(group, Group::Masters | Group::Workers(_));
@@ -223,8 +223,8 @@ impl GroupUpgrade {
             context.is_quorum_guard_held |= !alone && unit.passed_etcd_quorum_check();
             freed |= unit.passed_etcd_quorum_check() && !over && unit.result().is_some();
         }
-        // Run again if a node released the etcd quorum guard or the slowest node finished its step, because either may
-        // unblock a node that was already visited.
+        // Advance the node upgrades again if a control-plane node released the etcd quorum guard, or the slowest node
+        // finished its step. Either may unblock a node that this pass already visited.
         if freed || last(&self.running) != held_at {
             self.advance_node_upgrades(stage, turn);
         }
@@ -257,7 +257,7 @@ impl GroupUpgrade {
             GroupState::BatchSoak(until) => (turn.now() >= *until).then_some(GroupState::Rolling),
             GroupState::StartFinishStep(at) => {
                 let at = *at;
-                Some(self.run_finish_step(at, stage, turn))
+                Some(self.run_post_upgrade_step(at, stage, turn))
             }
             GroupState::FinishSoak { step_index: at, until, rolls_back } => {
                 let (next, rolls_back) = (GroupState::StartFinishStep(*at + 1), *rolls_back);
@@ -283,7 +283,7 @@ impl GroupUpgrade {
                 self.running.retain(|unit| unit.result().is_none());
                 self.running.is_empty().then_some(GroupState::Finished(Err(left)))
             }
-            // Failed commands are retried until they succeed.
+            // During a rollback, failed commands that restore the old nodes are retried until they succeed.
             GroupState::RollbackUncordon(sweep) => {
                 sweep.advance_to_result(true, turn).map(|_| GroupState::RollbackRemoveNewNodes)
             }
@@ -308,7 +308,7 @@ impl GroupUpgrade {
         let result = run.evaluate_if_due(gate, self.health_check_scope(), turn);
         self.state = GroupState::PreUpgradeCheck(run);
         Some(
-            self.state_after_failed_check(result?, gate.class, stage, turn)
+            self.state_after_health_check(result?, gate.class, stage, turn)
                 .unwrap_or_else(|| self.start_group_preparation(stage, turn)),
         )
     }
@@ -326,7 +326,7 @@ impl GroupUpgrade {
         let result = run.evaluate_if_due(gate, self.health_check_scope(), turn);
         self.state = GroupState::PostUpgradeCheck(step_index, run);
         Some(
-            self.state_after_failed_check(result?, gate.class, stage, turn)
+            self.state_after_health_check(result?, gate.class, stage, turn)
                 .unwrap_or(GroupState::StartFinishStep(step_index + 1)),
         )
     }
@@ -336,7 +336,7 @@ impl GroupUpgrade {
     }
 
     /// Returns the state to enter after a failed health check, or `None` if the check passed or its failure is ignored.
-    fn state_after_failed_check(
+    fn state_after_health_check(
         &mut self,
         result: Result<(), String>,
         class: Class,
@@ -437,7 +437,7 @@ impl GroupUpgrade {
         None
     }
 
-    fn run_finish_step(&mut self, step_index: usize, stage: &Stage, turn: &mut Turn<'_, '_>) -> GroupState {
+    fn run_post_upgrade_step(&mut self, step_index: usize, stage: &Stage, turn: &mut Turn<'_, '_>) -> GroupState {
         match stage.finish.get(step_index) {
             None => GroupState::Finished(Ok(())),
             Some(Finish::Soak { span, rollback_after }) => {
@@ -448,7 +448,7 @@ impl GroupUpgrade {
                 };
                 GroupState::FinishSoak { step_index, until, rolls_back }
             }
-            // Delay the first check by one interval so that it sees the effect of the commands just sent.
+            // Delay the first health check poll by one interval, so that it sees the effect of the commands just sent.
             Some(Finish::Gate(gate)) => {
                 GroupState::PostUpgradeCheck(step_index, RunningHealthCheck::begin(gate, turn.now() + gate.every))
             }

@@ -42,7 +42,7 @@ pub(super) struct GroupUpgradeContext<'a> {
     pub(super) surge_nodes: &'a [Machine],
     /// Number of node upgrades that have a surge replacement.
     pub(super) surge_replacement_count: usize,
-    /// Size of the group when its upgrade started.
+    /// Size of the node group when its upgrade started.
     pub(super) group_size: usize,
     /// Whether an unfinished control-plane node upgrade has passed [`Step::QuorumGuard`], so others must wait there.
     pub(super) is_quorum_guard_held: bool,
@@ -93,7 +93,6 @@ enum NodeStepState {
 }
 
 impl NodeUpgrade {
-    /// Starts a node's upgrade at the first step.
     pub(super) fn new(node: NodeId, now: Time) -> NodeUpgrade {
         NodeUpgrade::resume_at_step(node, 0, now)
     }
@@ -140,7 +139,6 @@ impl NodeUpgrade {
         self.result.as_ref()
     }
 
-    /// Advances the node's upgrade as far as possible.
     pub(super) fn advance_all_steps(
         &mut self,
         steps: &[Step],
@@ -291,7 +289,7 @@ impl NodeUpgrade {
             }
             Step::Delay(phase, least, most) => {
                 self.enter_phase(Some(*phase), turn);
-                Some(NodeStepState::WaitingUntil(now + self.sample_delay(*least, *most, turn)))
+                Some(NodeStepState::WaitingUntil(now + self.sample_step_delay(*least, *most, turn)))
             }
             Step::Swap(plan) => {
                 let master = turn.seen.instance(current).master?;
@@ -342,7 +340,7 @@ impl NodeUpgrade {
     }
 
     /// Samples a duration between `min` and `max`, independently for each node and step.
-    fn sample_delay(&self, min: Span, max: Span, turn: &Turn<'_, '_>) -> Span {
+    fn sample_step_delay(&self, min: Span, max: Span, turn: &Turn<'_, '_>) -> Span {
         let name = Name::new("delay").with(Name::new(&turn.seen.instance(self.node).label));
         let mut draw = turn.seen.draw(Purpose::Operator, name, self.current_step as u64);
         min + draw.span_below(max.saturating_sub(min))
@@ -364,7 +362,7 @@ impl NodeUpgrade {
         }
         let slot = free_slot_in_same_zone(
             ctx.group,
-            turn.seen.group_slot_in_same_zone(self.node),
+            turn.seen.node_group_position_in_zone_of(self.node),
             ctx.claimed_slots,
             turn.seen,
         );
@@ -455,8 +453,8 @@ impl NodeUpgrade {
         HealthCheckScope { group: ctx.group, instance: machine, surge_nodes: ctx.surge_nodes }
     }
 
-    /// Reports the phase for a health check, which follows the instance's boot progress if the check waits for the node
-    /// to be Ready.
+    /// Reports the node's upgrade phase during a health check. If the check waits for the node to be Ready, the phase
+    /// follows the instance's boot progress.
     fn report_health_check_phase(&mut self, step: &Step, check: &Gate, turn: &mut Turn<'_, '_>) {
         if matches!(step, Step::Surge { .. }) {
             return;

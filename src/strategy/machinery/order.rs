@@ -10,7 +10,7 @@ use crate::world::purpose::Purpose;
 
 /// Returns the polling schedule of the agent on `node`, which has a random offset. `None` unless the stage uses
 /// `Pace::Lock`.
-pub(super) fn node_agent_poll_schedule(node: NodeId, stage: &Stage, turn: &Turn<'_, '_>) -> Option<Poll> {
+pub(super) fn reboot_lock_poll_schedule(node: NodeId, stage: &Stage, turn: &Turn<'_, '_>) -> Option<Poll> {
     let Pace::Lock { period, .. } = stage.pace else { return None };
     let name = Name::new("agent").with(Name::new(&turn.seen.instance(node).label));
     Some(Poll { phase: Time::ZERO + turn.seen.draw(Purpose::Operator, name, 0).span_below(period), period })

@@ -64,7 +64,7 @@ impl Stage {
     }
 }
 
-/// Interval between evictions when the drain library's retry delay is zero, set by its client's limit of 5 requests per
+/// Interval between eviction retries when the drain library's retry delay is zero. Its API client allows 5 requests per
 /// second.
 pub const NO_DELAY: Span = Span::millis(200);
 

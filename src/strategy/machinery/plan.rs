@@ -20,7 +20,7 @@ pub struct Plan {
     pub start: Span,
     /// QPS and burst of the upgrade tool's Kubernetes API client.
     pub api_rate: (u32, u32),
-    /// The stages, which run sequentially.
+    /// The stages of the upgrade plan, which run one after another.
     pub stages: Vec<Stage>,
     /// The maintenance window in which node upgrades may start. `None` means any time.
     pub window: Option<Window>,
@@ -33,11 +33,11 @@ pub struct Stage {
     pub name: String,
     /// A workload to restart and wait for. A stage that sets this touches no nodes.
     pub rollout: Option<Rollout>,
-    /// The node groups to upgrade.
+    /// The node groups that this stage of the upgrade plan upgrades.
     pub groups: Groups,
-    /// Whether the groups are upgraded in parallel rather than sequentially.
+    /// Whether the node groups of this upgrade stage are upgraded in parallel rather than sequentially.
     pub together: bool,
-    /// Which nodes of each group to upgrade.
+    /// Which nodes of each node group this stage of the upgrade plan upgrades.
     pub select: Select,
     /// Whether a group's instance template is set to the target version when the group's upgrade starts.
     pub template: bool,
@@ -51,15 +51,15 @@ pub struct Stage {
     pub scarce: Scarce,
     /// How to taint or cordon all selected nodes before the first one is upgraded.
     pub premark: Premark,
-    /// Whether `premark` is applied before the surge nodes are launched rather than after.
+    /// Whether the old nodes are tainted or cordoned (`premark`) before the surge nodes are launched, not after.
     pub marks_first: bool,
-    /// The order in which nodes are upgraded.
+    /// The order in which this stage of the upgrade plan upgrades a node group's nodes.
     pub order: Order,
-    /// How many nodes are upgraded concurrently.
+    /// How many nodes of a node group are upgraded concurrently in this stage of the upgrade plan.
     pub pace: Pace,
-    /// Which of the nodes that await their upgrade are eligible to start it.
+    /// Which pending nodes may start their upgrade: any, or only those whose pods can all be evicted.
     pub admits: Admits,
-    /// The steps applied to each node, in order.
+    /// The upgrade steps, such as cordon and drain, that are applied to each node in order.
     pub steps: Vec<Step>,
     /// Whether concurrent node upgrades run in lockstep: none starts the next step until all have finished the current
     /// one.
@@ -69,14 +69,14 @@ pub struct Stage {
     /// Whether a node counts as done if something else deletes its instance. If false, that is a `Class::Provision`
     /// error.
     pub skips_gone: bool,
-    /// Whether the stage ignores the maintenance window, because it was started together with the previous stage and
-    /// only waited for it.
+    /// Whether this upgrade stage may run outside the maintenance window. Set for a stage that was requested together
+    /// with the previous stage and was only queued behind it.
     pub any_time: bool,
     /// Steps to run after all of a group's nodes are upgraded.
     pub finish: Vec<Finish>,
-    /// How a group rolls back to its old nodes.
+    /// How a node group rolls back to its old nodes in this stage of the upgrade plan.
     pub rollback: Rollback,
-    /// The action for each class of error.
+    /// What the upgrade tool does after each class of error, such as a failed drain.
     pub on_error: OnError,
 }
 
@@ -87,12 +87,12 @@ pub enum Scarce {
     Waits,
     /// Fails immediately with a `Class::Provision` error if there is no capacity for the surge nodes.
     Fails,
-    /// Without capacity for the full surge, fails if any selected node is older than this version. Otherwise upgrades
-    /// one node at a time with a single surge node, if one could be launched.
+    /// If the cloud provider lacks capacity for all surge nodes, fails if any node to upgrade is older than this
+    /// version. Otherwise upgrades one node at a time with a single surge node, if one could be launched.
     OneFrom(Version),
 }
 
-/// Which of the nodes that await their upgrade are eligible to start it.
+/// Which pending nodes may start their upgrade: any, or only those whose pods can all be evicted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Admits {
     /// Every node that awaits its upgrade may start it.
@@ -106,8 +106,8 @@ pub enum Admits {
 pub struct Limit {
     /// The longest time that one node's upgrade may take.
     pub span: Span,
-    /// Whether the time limit for a group's first nodes runs from the start of the plan, so that waiting for earlier
-    /// stages counts against it.
+    /// Whether the time limit for a node group's first nodes counts from the start of the upgrade plan, and so includes
+    /// the wait for earlier stages.
     pub waited: bool,
 }
 
@@ -118,7 +118,7 @@ pub struct Limit {
 pub struct Rollback {
     /// Time after the first node's upgrade starts at which the operator cancels and rolls back. `None` means never.
     pub after: Option<Span>,
-    /// How the new nodes are drained.
+    /// How a rollback drains the new nodes before it removes them.
     pub drain: Drain,
 }
 
@@ -132,7 +132,7 @@ pub struct Rollout {
     pub deadline: Option<Span>,
 }
 
-/// The node groups that a stage upgrades.
+/// The node groups that one stage of an upgrade plan upgrades.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Groups {
     /// The control-plane nodes, as one group.
@@ -167,21 +167,21 @@ pub enum Select {
     OlderPatch,
     /// Every node, once, regardless of its version.
     All,
-    /// A canary: the first outdated nodes up to this amount, and at least one.
+    /// Only the first outdated nodes, as a canary: up to this count or percentage, and at least one.
     First(Amount),
 }
 
 /// A number of nodes, as a count or a percentage of the group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Amount {
-    /// The configured count or percentage.
+    /// The number of nodes as configured: a count, or a percentage of the node group.
     pub of: IntOrPercent,
     /// Whether a percentage rounds up rather than down.
     pub up: bool,
 }
 
 impl Amount {
-    /// Creates an absolute count.
+    /// Creates an absolute number of nodes, as opposed to a percentage.
     pub const fn count(count: u32) -> Amount {
         Amount { of: IntOrPercent::Int(count), up: true }
     }
@@ -193,7 +193,7 @@ impl Amount {
     pub const fn down(of: IntOrPercent) -> Amount {
         Amount { of, up: false }
     }
-    /// Returns the number of nodes for a group of `size` nodes. May be zero.
+    /// Resolves this count or percentage to a number of nodes, for a node group of `size` nodes. May be zero.
     pub fn of(self, size: usize) -> usize {
         let size = u32::try_from(size).unwrap_or(u32::MAX);
         let count = if self.up { self.of.of_rounding_up(size) } else { self.of.of_rounding_down(size) };
@@ -220,7 +220,7 @@ pub enum SurgeBy {
     UpTo(Amount),
     /// The larger of `each` surge nodes per zone and `least` surge nodes in total (EKS).
     PerZone {
-        /// Surge nodes per zone.
+        /// Number of surge nodes to launch in each availability zone.
         each: u32,
         /// Minimum total number of surge nodes.
         least: Amount,
@@ -264,7 +264,7 @@ pub enum Pace {
     Window {
         /// Maximum number of concurrent node upgrades. Zero is treated as one.
         most: Amount,
-        /// Whether other nodes of the group that are not Ready also count against `most`.
+        /// Whether the node group's other NotReady nodes also count against the concurrency limit `most`.
         brake: bool,
     },
     /// A node disruption budget (Karpenter), which may be zero. Nodes of the group that are not Ready also count
@@ -305,8 +305,8 @@ pub enum Pace {
 /// One step of a node's upgrade.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Launches the node's replacement and waits until `until` passes. Skipped if `most` other nodes already have a
-    /// replacement.
+    /// Launches the node's replacement and waits for the health check `until` to pass. Skipped if the number of other
+    /// nodes with a replacement has reached `most`.
     Surge {
         /// Maximum number of nodes that have a surge replacement at the same time.
         most: Amount,
@@ -315,7 +315,7 @@ pub enum Step {
     },
     /// Adds a soft taint, so that the scheduler prefers other nodes.
     Taint,
-    /// Removes the soft taint.
+    /// Removes the soft taint that makes the scheduler prefer other nodes.
     Untaint,
     /// Marks the node unschedulable.
     Cordon,
@@ -442,7 +442,7 @@ impl Gate {
     pub fn within(self, deadline: Span) -> Gate {
         Gate { deadline: Some(deadline).filter(|deadline| !deadline.is_zero()), ..self }
     }
-    /// Reports a failure of this check as a `Class::Provision` error.
+    /// Makes a failure of this health check count as a provisioning error (`Class::Provision`).
     pub fn provisions(self) -> Gate {
         Gate { class: Class::Provision, ..self }
     }
@@ -509,7 +509,7 @@ pub enum Action {
     RollBack,
 }
 
-/// The action to take for each class of error.
+/// What the upgrade tool does after each class of error, such as a failed drain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OnError {
     /// What the upgrade tool does after a failed drain ([`Class::Drain`]).

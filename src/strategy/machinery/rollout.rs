@@ -15,7 +15,7 @@ use crate::world::messages::reported::{Reported, Sight};
 use crate::world::spec::{Keeper, RolloutKind};
 
 /// Delay before a failed restart request is retried, as if the operator reran the command. Estimate.
-const RESTART_RETRY_DELAY: Span = Span::secs(5);
+const ROLLOUT_RESTART_RETRY_DELAY: Span = Span::secs(5);
 
 #[derive(Clone, Debug)]
 pub(super) struct RolloutInProgress {
@@ -55,7 +55,7 @@ impl RolloutInProgress {
             RolloutState::AwaitingResponse(order) => {
                 match turn.answer(order)? {
                     Ok(()) => self.state = RolloutState::AwaitingCompletion { since: now },
-                    Err(_) => self.state = RolloutState::SendRestartAt(now + RESTART_RETRY_DELAY),
+                    Err(_) => self.state = RolloutState::SendRestartAt(now + ROLLOUT_RESTART_RETRY_DELAY),
                 }
                 None
             }

@@ -18,7 +18,7 @@ use crate::world::ids::{NodeId, PoolId};
 use crate::world::messages::command::Answer;
 use crate::world::messages::reported::Reported;
 
-/// An upgrade tool that executes a `Plan`.
+/// An upgrade tool that executes a `Plan`: an upgrade procedure described as stages of per-node steps.
 #[derive(Clone, Debug)]
 pub struct Run {
     config: Arc<PlanRunConfig>,
@@ -41,8 +41,8 @@ pub struct Run {
     state: PlanState,
 }
 
-/// The immutable configuration of an upgrade plan's execution. It wraps [`Plan`], whose fields are all public, so that
-/// new fields do not break the API.
+/// The immutable configuration for running an upgrade plan. These fields are not in [`Plan`], because adding a field to
+/// that all-public struct would break the crate's API.
 #[derive(Clone, Debug)]
 struct PlanRunConfig {
     plan: Plan,
@@ -53,8 +53,8 @@ struct PlanRunConfig {
 }
 
 impl PlanRunConfig {
-    /// Returns the upgrade stage and drain options for a node group, after per-pool overrides. `stage` must point into
-    /// the plan.
+    /// Returns the upgrade stage and drain options for a node group, after per-pool overrides. `stage` must be a
+    /// reference to one of this plan's own stages, because it is compared by address.
     fn stage_and_drain_rules_for<'p>(&'p self, stage: &'p Stage, group: Group) -> (&'p Stage, ExtraDrainOptions) {
         let Group::Workers(pool) = group else { return (stage, ExtraDrainOptions::DEFAULT) };
         let is_last = self.plan.stages.last().is_some_and(|last| std::ptr::eq(last, stage));
@@ -124,13 +124,13 @@ impl Run {
         self
     }
 
-    /// Makes a drain step's timeout cover all nodes of a group together.
-    pub(in crate::strategy) fn with_group_wide_drain_timeout(mut self) -> Run {
+    /// Makes the drain timeout apply to all nodes of a node group together, rather than to each node.
+    pub(in crate::strategy) fn with_node_group_drain_timeout(mut self) -> Run {
         Arc::make_mut(&mut self.config).drain_options.has_group_wide_timeout = true;
         self
     }
 
-    /// Upgrades one node pool as the last stage of `pool_run` does.
+    /// Overrides how `pool` is upgraded: it uses the last upgrade stage and the drain options of `pool_run`'s plan.
     pub(in crate::strategy) fn with_pool_override(mut self, pool: PoolId, pool_run: &Run) -> Run {
         let own =
             pool_run.config.plan.stages.last().map(|stage| (pool, (stage.clone(), pool_run.config.drain_options)));
@@ -177,8 +177,8 @@ impl Run {
         }
     }
 
-    /// Advances the upgrade plan's current stage. Returns true if a node group or stage started, so another call may
-    /// progress.
+    /// Advances the upgrade plan's current stage. Returns true if a node group's upgrade or a new stage started, in
+    /// which case calling again may make more progress.
     fn advance_current_stage(&mut self, config: &PlanRunConfig, window_open: bool, turn: &mut Turn<'_, '_>) -> bool {
         let plan = &config.plan;
         let Some(stage) = plan.stages.get(self.stage) else {
@@ -239,8 +239,8 @@ impl Run {
         began
     }
 
-    /// Fails the upgrade, but only after the node groups that are rolling back have finished. If one has `rolled_back`,
-    /// the others that still can do so follow. Returns whether any group is left.
+    /// Fails the upgrade once no node group is rolling back, and returns whether any still is. If `rolled_back` is
+    /// true, one group has rolled back, so the other groups first start a rollback where they still can.
     fn fail_once_rollbacks_finish(&mut self, rolled_back: bool, turn: &mut Turn<'_, '_>) -> bool {
         self.pending_groups.clear();
         if rolled_back {
@@ -253,8 +253,8 @@ impl Run {
         !self.running_groups.is_empty()
     }
 
-    /// Returns the index, among the node groups that have not started, of one that may start now. Unless their stage is
-    /// `together`, groups run one at a time.
+    /// Returns the index in `pending_groups` of the first node group whose upgrade may start now. Node groups are
+    /// upgraded one at a time, unless their upgrade stage sets `together`.
     fn next_startable_group_index(&self, config: &PlanRunConfig, stage: &Stage) -> Option<usize> {
         let takes_turns = |group: Group| !config.stage_and_drain_rules_for(stage, group).0.together;
         let is_busy = self.running_groups.iter().any(|running| takes_turns(running.group()));
@@ -303,7 +303,7 @@ impl Window {
     }
 }
 
-/// Returns a stage's node groups in upgrade order. Fails if the stage names an unknown node pool.
+/// Returns an upgrade stage's node groups in upgrade order. Fails if the stage names an unknown node pool.
 fn groups_of_stage(stage: &Stage, cluster_view: &Reported<'_>) -> Result<Vec<Group>, String> {
     let mut pools = cluster_view.spec.pools.ids().filter(|pool| cluster_view.spec.pools[*pool].upgrade).collect_vec();
     pools.dyn_sort_by(|one, other| cluster_view.spec.pools[*one].name.cmp(&cluster_view.spec.pools[*other].name));

@@ -10,9 +10,9 @@ use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
 use crate::world::messages::reported::{Instance, Reported};
 
-/// The nodes to upgrade, in order. `partly_upgraded` lists those that an interrupted run already upgraded or removed
-/// from etcd, each with the index of the step to resume at.
-pub(super) struct SelectedNodes {
+/// The nodes to upgrade, in order. `partly_upgraded` holds the nodes that an interrupted upgrade left half done (still
+/// cordoned, or removed from etcd), each with the index of the upgrade step to resume at.
+pub(super) struct NodesToUpgrade {
     pub(super) nodes: Vec<NodeId>,
     pub(super) partly_upgraded: Vec<(NodeId, usize)>,
     /// Number of running instances in the group, excluding those terminated just now and still reported as running.
@@ -25,11 +25,11 @@ pub(super) fn select_nodes_to_upgrade(
     stage: &Stage,
     plan_start: Time,
     turn: &Turn<'_, '_>,
-) -> SelectedNodes {
+) -> NodesToUpgrade {
     let (seen, leaving) = (turn.seen, just_terminated_instances(turn));
     let machines = group.machines(seen).filter(|(node, _)| leaving.binary_search(node).is_err()).collect_vec();
     let done = |node: NodeId, machine: &Instance| match stage.select {
-        // A node that has booted since the upgrade started needs no further reboot.
+        // When all nodes are selected, a node counts as done if its Node object was registered after the plan started.
         Select::All => seen.node(node).is_some_and(|object| object.registered > plan_start),
         Select::Outdated | Select::First(_) => machine.version == seen.target(machine.pool),
         Select::OlderMinor => is_at_target_minor_version(machine, seen),
@@ -50,13 +50,13 @@ pub(super) fn select_nodes_to_upgrade(
     let mut half_way: Vec<(NodeId, usize)> = next.map_or_else(Vec::new, |next| {
         finished.into_iter().filter(|node| cordoned(*node)).map(|node| (node, next)).collect_vec()
     });
-    // A control-plane node without an etcd member never becomes healthy again, so any earlier health check would wait
-    // forever. Resume after the removal.
+    // Resume a control-plane node that has left etcd at the step after `RemoveMember`. It never becomes healthy again,
+    // so an earlier health check step would wait forever.
     if let Some(removal) = stage.steps.iter().position(|step| *step == Step::RemoveMember) {
         half_way.extend(nodes.extract_if(.., |node| has_left_etcd(*node, seen)).map(|node| (node, removal + 1)));
     }
     nodes.splice(0..0, half_way.iter().map(|(node, _)| *node));
-    SelectedNodes { nodes, partly_upgraded: half_way, group_size: machines.len() }
+    NodesToUpgrade { nodes, partly_upgraded: half_way, group_size: machines.len() }
 }
 
 /// Returns the instances that the tool has just terminated but that are still reported as running, sorted by ID.
@@ -79,8 +79,8 @@ fn is_at_target_minor_version(instance: &Instance, cluster_view: &Reported<'_>) 
     (instance.version.major, instance.version.minor) == (target.major, target.minor)
 }
 
-/// Returns the index of the step after the last `Step::Transition`, provided that the node is uncordoned later (an
-/// in-place upgrade).
+/// For an in-place upgrade, returns the index of the step after the last change to the node's instance
+/// (`Step::Transition`). Returns `None` if there is no such change, or no uncordon follows it.
 fn post_install_step_index(steps: &[Step]) -> Option<usize> {
     let last = steps.iter().rposition(|step| matches!(step, Step::Transition(_)))?;
     steps[last..].contains(&Step::Uncordon).then_some(last + 1)
@@ -97,8 +97,8 @@ pub(super) fn surplus_instance_count(group: Group, cluster_view: &Reported<'_>) 
         .saturating_sub(size as usize)
 }
 
-/// Returns the unused surge nodes of an interrupted run: for each group, the newest instances at the target version, up
-/// to the group's surplus.
+/// Returns the unused surge nodes of an interrupted upgrade. If a node group has N instances too many, these are its
+/// newest N instances at the target version, at most.
 pub(super) fn leftover_surge_nodes(turn: &Turn<'_, '_>) -> Vec<NodeId> {
     let seen = turn.seen;
     let of_group = |group: Group| {

@@ -12,17 +12,21 @@ use crate::world::messages::fact::StepPhase;
 
 /// Upper limit on counts in a custom upgrade plan, such as surge nodes per zone or consecutive health check successes.
 const MAX_COUNT_IN_UPGRADE_PLAN: u32 = 1_000_000;
-/// Retry interval when `on_error` is "retry".
-const ON_ERROR_RETRY_DELAY: Span = Span::secs(10);
+/// Retry interval of a custom upgrade plan whose `on_error` setting is "retry".
+const PLAN_ERROR_RETRY_DELAY: Span = Span::secs(10);
 
-/// Builds a plan from the `[[strategy.stage]]` tables and the strategy's settings. `pools` lists the names of the
-/// scenario's node pools.
+/// Builds a custom upgrade plan from the `[[strategy.stage]]` tables and the strategy's settings. `pools` lists the
+/// names of the scenario's node pools.
 pub fn plan(values: &Values, stages: &Item<'_>, pools: &[&str]) -> Plan {
     if stages.is_given() && stages.items().is_empty() {
         stages.error(code::VALUE, "the upgrade plan needs at least one `[[strategy.stage]]`");
     }
-    let stages =
-        stages.tables().into_iter().enumerate().map(|(index, reader)| parse_stage(index, reader, pools)).collect_vec();
+    let stages = stages
+        .tables()
+        .into_iter()
+        .enumerate()
+        .map(|(index, reader)| parse_upgrade_stage(index, reader, pools))
+        .collect_vec();
     let window = unless_zero(values, "window_duration").map(|lasts| Window {
         opens: values.span("window_start"),
         lasts,
@@ -32,7 +36,7 @@ pub fn plan(values: &Values, stages: &Item<'_>, pools: &[&str]) -> Plan {
     Plan { start: values.span("start"), api_rate: CLIENT_GO_RATE, stages, window }
 }
 
-fn parse_stage(index: usize, mut reader: Reader<'_>, pools: &[&str]) -> Stage {
+fn parse_upgrade_stage(index: usize, mut reader: Reader<'_>, pools: &[&str]) -> Stage {
     let name = reader.optional("name").string().map_or_else(|| format!("stage {}", index + 1), str::to_owned);
     let rollout = reader.optional("rollout");
     if rollout.is_given() {
@@ -43,7 +47,7 @@ fn parse_stage(index: usize, mut reader: Reader<'_>, pools: &[&str]) -> Stage {
     }
     let groups = parse_target_node_groups(&reader.required("groups"), pools);
     let steps_item = reader.required("steps");
-    let steps = parse_list(&steps_item, |item| parse_step_for_groups(item, &groups));
+    let steps = parse_list(&steps_item, |item| parse_step_for_node_groups(item, &groups));
     let mut stage = Stage { template: needs_new_instance_template(&steps), ..Stage::of(&name, groups, steps) };
     let orders = [
         ("list", Order::List),
@@ -69,11 +73,11 @@ fn parse_stage(index: usize, mut reader: Reader<'_>, pools: &[&str]) -> Stage {
     stage.before = before.table().map(|reader| parse_health_check(reader, &before));
     let surge = reader.optional("surge");
     if surge.is_given() && !stage.groups.are_workers() {
-        surge.error(code::VALUE, WORKERS_ONLY_STEP_ERROR);
+        surge.error(code::VALUE, WORKERS_ONLY_UPGRADE_STEP_ERROR);
     }
-    stage.surge = parse_surge(&surge);
+    stage.surge = parse_surge_setting(&surge);
     let finish_item = reader.optional("finish");
-    stage.finish = parse_list(&finish_item, parse_finishing_step);
+    stage.finish = parse_list(&finish_item, parse_group_finishing_step);
     let errors = reader.optional("on_error");
     if let Some(reader) = errors.table() {
         stage.on_error = parse_error_policy(reader);
@@ -99,8 +103,8 @@ fn parse_stage(index: usize, mut reader: Reader<'_>, pools: &[&str]) -> Stage {
     stage
 }
 
-/// Error message for a step or setting that applies only to workers.
-const WORKERS_ONLY_STEP_ERROR: &str = "only worker node groups can be surged, shrunk or reimaged: to replace a \
+/// Error message for a workers-only upgrade step or setting that a custom plan applies to control-plane nodes.
+const WORKERS_ONLY_UPGRADE_STEP_ERROR: &str = "only worker node groups can be surged, shrunk or reimaged: to replace a \
                              control-plane node, use the `terminate` step, preceded by `remove-member` to also remove \
                              its etcd member";
 
@@ -113,8 +117,8 @@ fn needs_surge_nodes(finish_step: &Finish) -> bool {
     }
 }
 
-/// Parses a stage's `surge`: a count, a percentage, or `{ per_zone = 2, least = 1 }`.
-fn parse_surge(item: &Item<'_>) -> Option<Surge> {
+/// Parses an upgrade stage's number of surge nodes: a count, a percentage, or `{ per_zone = 2, least = 1 }`.
+fn parse_surge_setting(item: &Item<'_>) -> Option<Surge> {
     if !item.is_table() {
         let until = Gate::of(vec![Condition::ExtrasReady], WATCHES).provisions();
         return item.int_or_percent().map(|by| Surge { by: SurgeBy::Amount(Amount::up(by)), until });
@@ -127,12 +131,12 @@ fn parse_surge(item: &Item<'_>) -> Option<Surge> {
     each.map(|each| Surge { by: SurgeBy::PerZone { each, least: Amount::up(least) }, until })
 }
 
-/// Parses a step and reports an error if it does not apply to the nodes of `groups`.
-fn parse_step_for_groups(item: &Item<'_>, groups: &Groups) -> Option<Step> {
-    let step = parse_step(item)?;
+/// Parses an upgrade step, and reports an error if it cannot run on the kind of node in the node groups `groups`.
+fn parse_step_for_node_groups(item: &Item<'_>, groups: &Groups) -> Option<Step> {
+    let step = parse_upgrade_step(item)?;
     let wrong = match &step {
         Step::Surge { .. } | Step::Transition(Transition::Replace | Transition::Retire | Transition::Reimage) => {
-            (!groups.are_workers()).then_some(WORKERS_ONLY_STEP_ERROR)
+            (!groups.are_workers()).then_some(WORKERS_ONLY_UPGRADE_STEP_ERROR)
         }
         Step::Swap(_) | Step::MoveLeader | Step::QuorumGuard | Step::RemoveMember => groups.are_workers().then_some(
             "this upgrade step applies only to control-plane nodes: workers have no control-plane static pods or \
@@ -144,8 +148,8 @@ fn parse_step_for_groups(item: &Item<'_>, groups: &Groups) -> Option<Step> {
     Some(step)
 }
 
-/// Whether the group's instance template must be updated first: the steps create nodes from it, or change no node at
-/// all.
+/// Whether a node group's instance template must be updated before `steps` run. That is so if the steps create nodes
+/// from the template, or if they change no node at all.
 fn needs_new_instance_template(steps: &[Step]) -> bool {
     let new_machine =
         |how: &Transition| matches!(how, Transition::Terminate | Transition::Replace | Transition::Reimage);
@@ -214,8 +218,8 @@ fn parse_concurrency(reader: &mut Reader<'_>) -> Pace {
     }
 }
 
-/// Parses a step: either a name, or a table with a key that names the step.
-fn parse_step(item: &Item<'_>) -> Option<Step> {
+/// Parses a node upgrade step of a custom plan: a name such as "cordon", or a table with a key that names it.
+fn parse_upgrade_step(item: &Item<'_>) -> Option<Step> {
     if item.is_string() {
         let transition = |how| Step::Transition(how);
         let named = [
@@ -323,7 +327,7 @@ fn parse_health_check(mut reader: Reader<'_>, item: &Item<'_>) -> Gate {
     gate
 }
 
-fn parse_finishing_step(item: &Item<'_>) -> Option<Finish> {
+fn parse_group_finishing_step(item: &Item<'_>) -> Option<Finish> {
     if item.is_string() {
         let leaves = vec![Step::Cordon, Step::Drain(evicts()), Step::Transition(Transition::Retire)];
         return item.choice(&[("remove-extras", Finish::RemoveExtras(leaves)), ("retire-old", Finish::RetireOld)]);
@@ -349,7 +353,7 @@ fn parse_error_policy(mut reader: Reader<'_>) -> OnError {
         ("stop-run", Action::StopRun),
         ("stop-group", Action::StopGroup),
         ("quarantine", Action::Quarantine(Amount::count(u32::MAX))),
-        ("retry", Action::Retry(ON_ERROR_RETRY_DELAY)),
+        ("retry", Action::Retry(PLAN_ERROR_RETRY_DELAY)),
         ("put-back", Action::PutBack),
         ("hold", Action::Hold),
         ("ignore", Action::Ignore),
@@ -372,7 +376,7 @@ fn parse_error_policy(mut reader: Reader<'_>) -> OnError {
     on_error
 }
 
-/// Parses an error action with a parameter: `{ quarantine = 2 }` or `{ retry = "30s" }`.
+/// Parses an upgrade plan's reaction to an error, in table form: `{ quarantine = 2 }` or `{ retry = "30s" }`.
 fn parse_error_action(item: &Item<'_>) -> Option<Action> {
     let mut reader = item.table()?;
     let action = match reader.one_of(&["quarantine", "retry"]) {

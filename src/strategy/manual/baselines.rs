@@ -35,7 +35,7 @@ const fn unsafe_strategy_entry(
     StrategyEntry { entry, build, target: Target::Needed, hides_etcd: false }
 }
 
-const UNSAFE_STRATEGY_DEFAULTS_SOURCE: &str =
+const UNSAFE_DEFAULTS_SOURCE: &str =
     "rollproof's choice: this strategy is a deliberately unsafe example, not a real tool";
 const SKEW_POLICY_SOURCE: &str =
     "Kubernetes documentation, \"Version Skew Policy\": drain a node before a minor version upgrade of its kubelet";
@@ -60,16 +60,9 @@ static IN_PLACE_NO_DRAIN_SETTINGS: [Setting; 3] = [
         Kind::Choice(&["reboot", "kubelet"]),
         "\"reboot\"",
         "How each node is upgraded: by rebooting it, or by restarting only the kubelet and static pods.",
-        UNSAFE_STRATEGY_DEFAULTS_SOURCE,
+        UNSAFE_DEFAULTS_SOURCE,
     ),
-    count(
-        "at_once",
-        (1, 5000),
-        "1",
-        "nodes",
-        "Number of worker nodes upgraded at a time.",
-        UNSAFE_STRATEGY_DEFAULTS_SOURCE,
-    ),
+    count("at_once", (1, 5000), "1", "nodes", "Number of worker nodes upgraded at a time.", UNSAFE_DEFAULTS_SOURCE),
 ];
 
 static ALL_NODES_AT_ONCE_CATALOG_ENTRY: Entry = Entry {
@@ -89,7 +82,7 @@ static ALL_NODES_AT_ONCE_SETTINGS: [Setting; 2] = [
         Kind::Bool,
         "true",
         "Whether the control-plane nodes are replaced too. If false, only workers are replaced.",
-        UNSAFE_STRATEGY_DEFAULTS_SOURCE,
+        UNSAFE_DEFAULTS_SOURCE,
     ),
 ];
 
@@ -111,7 +104,7 @@ static PARALLEL_CONTROL_PLANE_SETTINGS: [Setting; 2] = [
         "2",
         "nodes",
         "Number of control-plane nodes replaced at a time.",
-        UNSAFE_STRATEGY_DEFAULTS_SOURCE,
+        UNSAFE_DEFAULTS_SOURCE,
     ),
 ];
 
@@ -134,7 +127,7 @@ static DRAIN_BY_DELETION_SETTINGS: [Setting; 4] = [
         SPAN,
         "\"5s\"",
         "Time to wait after draining a node before terminating it, like --post-drain-delay in kOps.",
-        UNSAFE_STRATEGY_DEFAULTS_SOURCE,
+        UNSAFE_DEFAULTS_SOURCE,
     ),
 ];
 

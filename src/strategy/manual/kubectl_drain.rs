@@ -29,7 +29,7 @@ pub static KUBECTL_DRAIN: StrategyEntry = StrategyEntry {
     hides_etcd: false,
 };
 
-/// Keyword in the `nodes` setting that selects the worker with the most pods.
+/// Keyword in the `kubectl-drain` strategy's `nodes` setting that selects the worker with the most pods.
 const BUSIEST_NODE_KEYWORD: &str = "busiest";
 
 static KUBECTL_DRAIN_CATALOG_ENTRY: Entry = Entry {

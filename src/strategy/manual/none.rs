@@ -35,8 +35,8 @@ struct IdleActor;
 
 impl Actor for IdleActor {
     fn act(&mut self, seen: &Reported<'_>, _: &[Answer], orders: &mut Orders) -> Wait {
-        // The simulation continues for the duration `spec.tail` after the strategy ends, so finish that long before the
-        // time limit.
+        // The simulation runs on for `spec.tail` after a strategy ends. This idle strategy therefore ends that long
+        // before the simulated time limit.
         let end = Time::ZERO + seen.spec.horizon.saturating_sub(seen.spec.tail);
         if seen.now >= end {
             orders.ended = Some(Ok(()));

@@ -14,8 +14,8 @@ pub struct RolloutRestart {
     is_request_sent: bool,
 }
 
-/// Delay before the operator reruns a failed command.
-const RESTART_RETRY_DELAY: crate::base::Span = crate::base::Span::secs(5);
+/// Delay before the simulated operator reruns a failed `kubectl rollout restart`.
+const ROLLOUT_RESTART_RETRY_DELAY: crate::base::Span = crate::base::Span::secs(5);
 
 impl RolloutRestart {
     /// Creates a simulated operator who restarts the workload `app` at time `at`.
@@ -32,7 +32,7 @@ impl Actor for RolloutRestart {
                     orders.ended = Some(Ok(()));
                     return Wait::for_answers();
                 }
-                Err(_) => (self.send_at, self.is_request_sent) = (seen.now + RESTART_RETRY_DELAY, false),
+                Err(_) => (self.send_at, self.is_request_sent) = (seen.now + ROLLOUT_RESTART_RETRY_DELAY, false),
             }
         }
         if self.is_request_sent {

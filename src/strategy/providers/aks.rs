@@ -12,7 +12,7 @@ use crate::world::messages::fact::StepPhase;
 /// The `aks-rolling` strategy: AKS's default node pool upgrade.
 pub static AKS_ROLLING: StrategyEntry = StrategyEntry {
     entry: &AKS_ROLLING_CATALOG_ENTRY,
-    build: |values| Box::new(Run::new(rolling_upgrade_plan(values))),
+    build: |values| Box::new(Run::new(aks_rolling_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: true,
 };
@@ -20,7 +20,7 @@ pub static AKS_ROLLING: StrategyEntry = StrategyEntry {
 /// The `aks-blue-green` strategy, a preview feature of AKS.
 pub static AKS_BLUE_GREEN: StrategyEntry = StrategyEntry {
     entry: &AKS_BLUE_GREEN_CATALOG_ENTRY,
-    build: |values| Box::new(Run::new(blue_green_plan(values))),
+    build: |values| Box::new(Run::new(aks_blue_green_plan(values))),
     target: Target::Needed,
     hides_etcd: true,
 };
@@ -187,7 +187,7 @@ static AKS_BLUE_GREEN_SETTINGS: [Setting; 7] = [
 ];
 
 /// Builds the plan for an AKS rolling upgrade. Its last stage upgrades the node pools.
-pub(in crate::strategy) fn rolling_upgrade_plan(values: &Values) -> Plan {
+pub(in crate::strategy) fn aks_rolling_upgrade_plan(values: &Values) -> Plan {
     let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
     let buffers = !is_zero(surge);
     let most = if buffers { Amount::up(surge) } else { Amount::up(unavailable) };
@@ -238,7 +238,7 @@ fn aks_upgrade_stages(checks_pdbs: bool, node_pool_stage: Stage) -> Vec<Stage> {
     asked.into_iter().chain([managed_control_plane(), node_pool_stage]).collect_vec()
 }
 
-pub(in crate::strategy) fn blue_green_plan(values: &Values) -> Plan {
+pub(in crate::strategy) fn aks_blue_green_plan(values: &Values) -> Plan {
     let soak = Finish::Soak {
         span: values.span("final_soak_duration"),
         rollback_after: unless_zero(values, "rollback_after"),

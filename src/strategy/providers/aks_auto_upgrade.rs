@@ -1,6 +1,6 @@
 //! Azure Kubernetes Service upgrades triggered by an auto-upgrade channel during planned maintenance.
 
-use super::aks::{AKS_SHARED_ROLLING_SETTINGS, rolling_upgrade_plan};
+use super::aks::{AKS_SHARED_ROLLING_SETTINGS, aks_rolling_upgrade_plan};
 use crate::base::{Collect, Span};
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::entry::{StrategyEntry, Target};
@@ -9,7 +9,7 @@ use crate::strategy::machinery::*;
 /// The `aks-auto-upgrade` strategy.
 pub static AKS_AUTO_UPGRADE: StrategyEntry = StrategyEntry {
     entry: &AKS_AUTO_UPGRADE_CATALOG_ENTRY,
-    build: |values| Box::new(Run::new(build_upgrade_plan(values))),
+    build: |values| Box::new(Run::new(aks_auto_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: true,
 };
@@ -34,9 +34,9 @@ const AKS_UPGRADE_CHANNELS_DOC_SOURCE: &str = "AKS documentation, auto-upgrade-c
 const AKS_PLANNED_MAINTENANCE_DOC_SOURCE: &str =
     "AKS documentation, planned-maintenance: aksManagedAutoUpgradeSchedule, best effort only";
 
-static AKS_AUTO_UPGRADE_SETTINGS: [Setting; 12] = auto_upgrade_settings();
+static AKS_AUTO_UPGRADE_SETTINGS: [Setting; 12] = aks_auto_upgrade_settings();
 
-const fn auto_upgrade_settings() -> [Setting; 12] {
+const fn aks_auto_upgrade_settings() -> [Setting; 12] {
     let [start, surge, unavailable, drain, soak, undrainable, blocked, force, node] = AKS_SHARED_ROLLING_SETTINGS;
     const TIME_OF_DAY_SETTING_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
     [
@@ -74,8 +74,8 @@ const fn auto_upgrade_settings() -> [Setting; 12] {
     ]
 }
 
-pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
-    let mut plan = rolling_upgrade_plan(values);
+pub(in crate::strategy) fn aks_auto_upgrade_plan(values: &Values) -> Plan {
+    let mut plan = aks_rolling_upgrade_plan(values);
     let one_by_one = |stage: Stage| Stage { together: false, ..stage };
     plan.stages = match values.choice("channel") {
         "node-image" => {

@@ -1,6 +1,6 @@
 //! Amazon EKS Auto Mode: a control-plane upgrade followed by AWS-managed Karpenter drift.
 
-use super::eks_managed::{CONTROL_PLANE_TIMEOUT_SETTING, NODE_UPDATE_START_DELAY};
+use super::eks_managed::{CONTROL_PLANE_TIMEOUT_SETTING, EKS_NODE_UPDATE_START_DELAY};
 use super::karpenter_drift::{
     KarpenterDriftSettings, NODE_DISRUPTION_BUDGET_SETTING, NODE_REPLACEMENT_TIMEOUT_SETTING, drift_replacement_stage,
 };
@@ -14,7 +14,7 @@ use crate::strategy::start::START;
 /// The `eks-auto` strategy.
 pub static EKS_AUTO: StrategyEntry = StrategyEntry {
     entry: &EKS_AUTO_MODE_CATALOG_ENTRY,
-    build: |values| Box::new(build_auto_mode_run(values)),
+    build: |values| Box::new(eks_auto_mode_upgrade_tool(values)),
     target: Target::Needed,
     hides_etcd: true,
 };
@@ -54,13 +54,13 @@ static EKS_AUTO_MODE_SETTINGS: [Setting; 5] = [
     CONTROL_PLANE_TIMEOUT_SETTING,
 ];
 
-pub(in crate::strategy) fn build_auto_mode_run(values: &Values) -> Run {
+pub(in crate::strategy) fn eks_auto_mode_upgrade_tool(values: &Values) -> Run {
     let drift = KarpenterDriftSettings {
         concurrency: Pace::Budget { most: Amount::up(values.int_or_percent("budget")), during: None },
         termination_grace_period: unless_zero(values, "termination_grace_period"),
         replacement_timeout: values.span("command_timeout"),
     };
     let masters = reverting_control_plane(values.span("control_plane_timeout").max(Span::secs(1)));
-    let pools = Stage { delay: NODE_UPDATE_START_DELAY, ..drift_replacement_stage(&drift) };
+    let pools = Stage { delay: EKS_NODE_UPDATE_START_DELAY, ..drift_replacement_stage(&drift) };
     Run::new(Plan::of(values.span("start"), vec![masters, pools])).honoring_annotations(drift.honored_annotations())
 }

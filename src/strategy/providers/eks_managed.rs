@@ -12,7 +12,7 @@ use crate::world::messages::fact::StepPhase;
 /// The `eks-managed` strategy: managed node groups with `updateStrategy: DEFAULT`.
 pub static EKS_MANAGED: StrategyEntry = StrategyEntry {
     entry: &EKS_MANAGED_CATALOG_ENTRY,
-    build: |values| Box::new(Run::new(build_upgrade_plan(values, true))),
+    build: |values| Box::new(Run::new(eks_managed_upgrade_plan(values, true))),
     target: Target::Needed,
     hides_etcd: true,
 };
@@ -20,14 +20,14 @@ pub static EKS_MANAGED: StrategyEntry = StrategyEntry {
 /// The `eks-managed-minimal` strategy: managed node groups with `updateStrategy: MINIMAL`.
 pub static EKS_MANAGED_MINIMAL: StrategyEntry = StrategyEntry {
     entry: &EKS_MANAGED_MINIMAL_CATALOG_ENTRY,
-    build: |values| Box::new(Run::new(build_upgrade_plan(values, false))),
+    build: |values| Box::new(Run::new(eks_managed_upgrade_plan(values, false))),
     target: Target::Needed,
     hides_etcd: true,
 };
 
 /// Delay between the end of the control-plane update and the start of the node update, which must be requested
 /// separately. Estimate.
-pub(in crate::strategy) const NODE_UPDATE_START_DELAY: Span = Span::mins(1);
+pub(in crate::strategy) const EKS_NODE_UPDATE_START_DELAY: Span = Span::mins(1);
 
 static EKS_MANAGED_CATALOG_ENTRY: Entry = Entry {
     name: "eks-managed",
@@ -152,7 +152,7 @@ static EKS_MANAGED_SETTINGS: [Setting; 9] = [
     ),
 ];
 
-pub(in crate::strategy) fn build_upgrade_plan(values: &Values, adds_surge_nodes: bool) -> Plan {
+pub(in crate::strategy) fn eks_managed_upgrade_plan(values: &Values, adds_surge_nodes: bool) -> Plan {
     let most = Amount::up(values.int_or_percent("max_unavailable"));
     let limit = values.span("eviction_limit");
     let how = DrainSettings { timeout: Some(limit), ..DrainSettings::new() };
@@ -168,7 +168,7 @@ pub(in crate::strategy) fn build_upgrade_plan(values: &Values, adds_surge_nodes:
     };
     steps.extend([settle.clone(), Step::Transition(Transition::Terminate)]);
     let group = Stage {
-        delay: NODE_UPDATE_START_DELAY,
+        delay: EKS_NODE_UPDATE_START_DELAY,
         order: Order::Random,
         skips_gone: true,
         ..Stage::of("node groups", Groups::Workers, steps)

@@ -12,7 +12,7 @@ use crate::strategy::start::START;
 /// The `eksctl` strategy.
 pub static EKSCTL: StrategyEntry = StrategyEntry {
     entry: &EKSCTL_CATALOG_ENTRY,
-    build: |values| Box::new(build_eksctl_run(values)),
+    build: |values| Box::new(eksctl_upgrade_tool(values)),
     target: Target::Needed,
     hides_etcd: true,
 };
@@ -63,11 +63,11 @@ static EKSCTL_SETTINGS: [Setting; 6] = [
     ),
 ];
 
-pub(in crate::strategy) fn build_eksctl_run(values: &Values) -> Run {
-    Run::new(build_upgrade_plan(values)).with_group_wide_drain_timeout()
+pub(in crate::strategy) fn eksctl_upgrade_tool(values: &Values) -> Run {
+    Run::new(eksctl_upgrade_plan(values)).with_node_group_drain_timeout()
 }
 
-fn build_upgrade_plan(values: &Values) -> Plan {
+fn eksctl_upgrade_plan(values: &Values) -> Plan {
     let how = DrainSettings {
         retry: EVICTION_RETRY_INTERVAL,
         timeout: Some(values.span("drain_timeout")),
@@ -78,7 +78,7 @@ fn build_upgrade_plan(values: &Values) -> Plan {
     let drain = Step::Drain(Drain { how, on_deadline: OnDeadline::Fail });
     let ready = Gate::of(vec![Condition::ExtrasReady], SCRIPT_LOOKS).provisions();
     let groups = Stage {
-        // eksctl lists the nodes again after each round of drains.
+        // Skip nodes that no longer exist, because eksctl lists the nodes again after each round of drains.
         skips_gone: true,
         finish: vec![Finish::RetireOld],
         ..blue_green("node groups", IntOrPercent::Percent(100), ready, vec![drain])

@@ -11,18 +11,18 @@ use crate::strategy::start::START;
 /// The `gardener-mcm` strategy.
 pub static GARDENER_MCM: StrategyEntry = StrategyEntry {
     entry: &GARDENER_MCM_CATALOG_ENTRY,
-    build: |values| Box::new(Run::new(build_upgrade_plan(values))),
+    build: |values| Box::new(Run::new(gardener_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: true,
 };
 
 /// Interval between retries of a blocked eviction. Source: machine-controller-manager pkg/util/provider/drain/drain.go.
 const EVICTION_RETRY_INTERVAL: Span = Span::secs(20);
-/// Timeout of a forced drain. Source: machine-controller-manager pkg/util/provider/drain/drain.go.
-const FORCED_DRAIN_TIMEOUT: Span = Span::mins(1);
+/// Timeout of Gardener's forced drain. Source: machine-controller-manager pkg/util/provider/drain/drain.go.
+const MCM_FORCED_DRAIN_TIMEOUT: Span = Span::mins(1);
 /// Delay before a failed reconcile is retried. Source: machine-controller-manager pkg/util/provider/machineutils,
 /// ShortRetry.
-const MACHINE_RECONCILE_RETRY_DELAY: Span = Span::secs(5);
+const MCM_RECONCILE_RETRY_DELAY: Span = Span::secs(5);
 
 /// Maximum delay before a node's agent applies a new configuration; each node has a different delay. Source:
 /// gardener/gardener pkg/apis/config/resourcemanager/v1alpha1/defaults.go, NodeAgentReconciliationDelay: MaxDelay.
@@ -52,8 +52,7 @@ static GARDENER_MCM_CATALOG_ENTRY: Entry = Entry {
 };
 
 const GARDENER_SHOOT_UPDATES_DOC_SOURCE: &str = "gardener/gardener docs/usage/shoot-operations/shoot_updates.md";
-const MACHINE_CONTROLLER_OPTIONS_SOURCE: &str =
-    "gardener/machine-controller-manager pkg/util/provider/app/options/options.go";
+const MCM_OPTIONS_SOURCE: &str = "gardener/machine-controller-manager pkg/util/provider/app/options/options.go";
 const GARDENER_WORKER_API_DOC_SOURCE: &str = "Gardener API, Worker.maxSurge and maxUnavailable";
 
 static GARDENER_MCM_SETTINGS: [Setting; 6] = [
@@ -77,14 +76,14 @@ static GARDENER_MCM_SETTINGS: [Setting; 6] = [
         SPAN,
         "\"20m\"",
         "Maximum time for a new Machine to become Ready before it is replaced (machineCreationTimeout).",
-        MACHINE_CONTROLLER_OPTIONS_SOURCE,
+        MCM_OPTIONS_SOURCE,
     ),
     setting(
         "machine_drain_timeout",
         SPAN,
         "\"2h\"",
         "Maximum time to drain a node before its remaining pods are force-deleted (machineDrainTimeout).",
-        MACHINE_CONTROLLER_OPTIONS_SOURCE,
+        MCM_OPTIONS_SOURCE,
     ),
     count(
         "max_evict_retries",
@@ -93,11 +92,11 @@ static GARDENER_MCM_SETTINGS: [Setting; 6] = [
         "retries",
         "Number of times a rejected eviction is retried, 20 s apart, before the pod is force-deleted \
          (maxEvictRetries).",
-        MACHINE_CONTROLLER_OPTIONS_SOURCE,
+        MCM_OPTIONS_SOURCE,
     ),
 ];
 
-pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
+pub(in crate::strategy) fn gardener_upgrade_plan(values: &Values) -> Plan {
     let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
     let ready = node_ready(WATCHES).within(values.span("machine_creation_timeout")).provisions();
     let how = DrainSettings {
@@ -111,7 +110,7 @@ pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
     let steps = vec![
         surge_first(surge, ready.clone()),
         Step::Cordon,
-        Step::Drain(Drain { how, on_deadline: OnDeadline::Force(FORCED_DRAIN_TIMEOUT) }),
+        Step::Drain(Drain { how, on_deadline: OnDeadline::Force(MCM_FORCED_DRAIN_TIMEOUT) }),
         Step::Transition(Transition::Replace),
         Step::Gate(node_ready(WATCHES)),
     ];
@@ -121,7 +120,7 @@ pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
         skips_gone: true,
         premark: Premark::SoftTaint,
         pace: surge_and(surge, unavailable),
-        on_error: OnError::retries(MACHINE_RECONCILE_RETRY_DELAY),
+        on_error: OnError::retries(MCM_RECONCILE_RETRY_DELAY),
         ..Stage::of("worker pools", Groups::Workers, steps)
     };
     let agents = vec![Step::Transition(Transition::Kubelet), Step::Gate(node_ready(WATCHES))];
@@ -129,7 +128,7 @@ pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
         select: Select::OlderPatch,
         skips_gone: true,
         pace: Pace::Lock { capacity: u32::MAX, period: MAX_NODE_AGENT_RECONCILE_DELAY, ttl: None },
-        on_error: OnError::retries(MACHINE_RECONCILE_RETRY_DELAY),
+        on_error: OnError::retries(MCM_RECONCILE_RETRY_DELAY),
         ..Stage::of("kubelets", Groups::WorkersAsOne, agents)
     };
     Plan::of(values.span("start"), vec![managed_control_plane(), patches, pools])

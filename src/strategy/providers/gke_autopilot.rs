@@ -15,7 +15,7 @@ use crate::strategy::start::START;
 /// The `gke-autopilot` strategy.
 pub static GKE_AUTOPILOT: StrategyEntry = StrategyEntry {
     entry: &GKE_AUTOPILOT_CATALOG_ENTRY,
-    build: |values| Box::new(build_autopilot_run(values)),
+    build: |values| Box::new(gke_autopilot_upgrade_tool(values)),
     target: Target::Needed,
     hides_etcd: true,
 };
@@ -36,9 +36,9 @@ static GKE_AUTOPILOT_CATALOG_ENTRY: Entry = Entry {
 
 const AUTOPILOT_UPGRADES_DOC_SOURCE: &str = "GKE documentation, \"Autopilot cluster upgrades\"";
 /// Maximum termination grace period during an upgrade. Source: GKE documentation, "Autopilot cluster upgrades".
-const MAX_POD_GRACE_PERIOD: Span = Span::mins(10);
+const AUTOPILOT_MAX_GRACE_PERIOD: Span = Span::mins(10);
 /// Maximum termination grace period on a Spot node. Source: GKE documentation, "Autopilot cluster upgrades".
-const MAX_SPOT_GRACE_PERIOD: Span = Span::secs(25);
+const MAX_SPOT_POD_GRACE_PERIOD: Span = Span::secs(25);
 
 static GKE_AUTOPILOT_SETTINGS: [Setting; 6] = [
     START,
@@ -62,12 +62,12 @@ static GKE_AUTOPILOT_SETTINGS: [Setting; 6] = [
     window_lasts("maintenance_window_duration", GKE_MAINTENANCE_WINDOW_DOC_SOURCE),
 ];
 
-pub(in crate::strategy) fn build_autopilot_run(values: &Values) -> Run {
+pub(in crate::strategy) fn gke_autopilot_upgrade_tool(values: &Values) -> Run {
     let at_once = IntOrPercent::Int(u32::try_from(values.count("nodes_at_once")).unwrap_or(u32::MAX));
     let ready = node_ready(WATCHES).provisions();
     let how = DrainSettings {
         timeout: Some(values.span("drain_limit")),
-        grace_max: Some(if values.flag("spot") { MAX_SPOT_GRACE_PERIOD } else { MAX_POD_GRACE_PERIOD }),
+        grace_max: Some(if values.flag("spot") { MAX_SPOT_POD_GRACE_PERIOD } else { AUTOPILOT_MAX_GRACE_PERIOD }),
         ..DrainSettings::new()
     };
     let steps = vec![

@@ -14,7 +14,7 @@ use crate::strategy::start::START;
 /// The `gke-blue-green` strategy.
 pub static GKE_BLUE_GREEN: StrategyEntry = StrategyEntry {
     entry: &GKE_BLUE_GREEN_CATALOG_ENTRY,
-    build: |values| Box::new(Run::new(build_upgrade_plan(values))),
+    build: |values| Box::new(Run::new(gke_blue_green_plan(values))),
     target: Target::Needed,
     hides_etcd: true,
 };
@@ -101,7 +101,7 @@ static GKE_BLUE_GREEN_SETTINGS: [Setting; 11] = [
     window_lasts("maintenance_window_duration", GKE_MAINTENANCE_WINDOW_DOC_SOURCE),
 ];
 
-pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
+pub(in crate::strategy) fn gke_blue_green_plan(values: &Values) -> Plan {
     let ready = Gate::of(vec![Condition::ExtrasReady], WATCHES).within(values.span("node_timeout")).provisions();
     let soak = values.span("node_pool_soak_duration");
     let finish = Finish::Soak { span: soak, rollback_after: unless_zero(values, "rollback_after") };

@@ -12,7 +12,7 @@ use crate::strategy::start::START;
 /// The `gke-surge` strategy.
 pub static GKE_SURGE: StrategyEntry = StrategyEntry {
     entry: &GKE_SURGE_CATALOG_ENTRY,
-    build: |values| Box::new(Run::new(build_upgrade_plan(values))),
+    build: |values| Box::new(Run::new(gke_surge_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: true,
 };
@@ -44,7 +44,6 @@ const GKE_UPGRADE_SETTINGS_DOC_SOURCE: &str = "GKE REST reference, UpgradeSettin
 pub(in crate::strategy) const GKE_LB_EXCLUSION_LABEL_SOURCE: &str =
     "kubernetes/ingress-gce pull 1615: load balancers exclude nodes labelled operation.gke.io/type=drain";
 
-/// Citation for GKE maintenance windows.
 pub(in crate::strategy) const GKE_MAINTENANCE_WINDOW_DOC_SOURCE: &str =
     "GKE documentation, \"Maintenance windows and exclusions\"";
 
@@ -96,7 +95,7 @@ pub(in crate::strategy) fn gke_error_policy() -> OnError {
     OnError { api: again, drain: again, ..OnError::all(Action::StopRun) }
 }
 
-pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
+pub(in crate::strategy) fn gke_surge_upgrade_plan(values: &Values) -> Plan {
     let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
     let ready = node_ready(WATCHES).within(values.span("node_timeout")).provisions();
     let steps = vec![

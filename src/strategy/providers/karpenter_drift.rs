@@ -12,7 +12,7 @@ use crate::strategy::start::START;
 /// The `karpenter-drift` strategy.
 pub static KARPENTER_DRIFT: StrategyEntry = StrategyEntry {
     entry: &KARPENTER_DRIFT_CATALOG_ENTRY,
-    build: |values| Box::new(build_node_drift_run(values)),
+    build: |values| Box::new(karpenter_drift_tool(values)),
     target: Target::Needed,
     hides_etcd: true,
 };
@@ -21,7 +21,7 @@ pub static KARPENTER_DRIFT: StrategyEntry = StrategyEntry {
 /// Source: karpenter pkg/controllers/node/termination/terminator/eviction.go, evictionQueueMaxDelay.
 const EVICTION_RETRY_INTERVAL: Span = Span::secs(10);
 /// Minimum duration of a drain. Source: karpenter pkg/controllers/node/termination/controller.go, MinDrainTime.
-const MIN_DRAIN_TIME: Span = Span::secs(5);
+const MIN_NODE_DRAIN_TIME: Span = Span::secs(5);
 /// Interval between checks for drifted nodes. Source: karpenter pkg/controllers/disruption/controller.go,
 /// pollingPeriod.
 pub(in crate::strategy) const NODE_DRIFT_POLL_INTERVAL: Span = Span::secs(10);
@@ -134,7 +134,7 @@ pub(in crate::strategy) fn termination_drain_step(grace_period: Option<Span>) ->
         look: WATCHES,
         bypass: grace_period.map(|_| Bypass::GraceBeforeDeadline),
         critical_last: true,
-        least: MIN_DRAIN_TIME,
+        least: MIN_NODE_DRAIN_TIME,
         ..DrainSettings::new()
     };
     Step::Drain(Drain { how, on_deadline: OnDeadline::Force(parts::FORCED) })
@@ -167,7 +167,7 @@ pub(in crate::strategy) fn drift_replacement_stage(drift: &KarpenterDriftSetting
     }
 }
 
-pub(in crate::strategy) fn build_node_drift_run(values: &Values) -> Run {
+pub(in crate::strategy) fn karpenter_drift_tool(values: &Values) -> Run {
     let scheduled = Amount::up(values.int_or_percent("scheduled_budget"));
     let during = daily_window(values, "schedule", "duration", false).map(|window| (window, scheduled));
     let drift = KarpenterDriftSettings {

@@ -11,7 +11,7 @@ use crate::strategy::start::START;
 /// The `karpenter-expiration` strategy.
 pub static KARPENTER_EXPIRATION: StrategyEntry = StrategyEntry {
     entry: &KARPENTER_EXPIRATION_CATALOG_ENTRY,
-    build: |values| Box::new(build_expiration_run(values)),
+    build: |values| Box::new(karpenter_expiration_tool(values)),
     target: Target::Needed,
     hides_etcd: true,
 };
@@ -51,7 +51,7 @@ static KARPENTER_EXPIRATION_SETTINGS: [Setting; 3] = [
     ),
 ];
 
-pub(in crate::strategy) fn build_expiration_run(values: &Values) -> Run {
+pub(in crate::strategy) fn karpenter_expiration_tool(values: &Values) -> Run {
     let launched = Gate::of(Vec::new(), WATCHES);
     let steps = vec![
         Step::Cordon,

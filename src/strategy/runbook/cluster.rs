@@ -47,7 +47,7 @@ impl NodeNameIndex {
     }
 }
 
-/// Whether an operator sees this node. A managed control plane and the pools that only host clients are hidden.
+/// Whether kubectl lists this node. It omits a managed control plane and pools that only host simulated clients.
 pub(super) fn is_listed_by_kubectl(node: NodeId, cluster_view: &Reported<'_>) -> bool {
     match cluster_view.instance(node).pool {
         Some(pool) => cluster_view.store().layout().is_visible_to_scheduler(cluster_view.spec, Some(pool)),
@@ -60,7 +60,6 @@ pub(super) fn node_name<'r>(node: NodeId, cluster_view: &Reported<'r>) -> &'r st
     cluster_view.store().layout().initial_node_by_id(instance.pool, node).map_or(&instance.label, |listed| &listed.name)
 }
 
-/// The nodes that `kubectl get nodes` lists.
 pub(super) fn kubectl_visible_nodes<'s>(cluster_view: &'s Reported<'_>) -> impl Iterator<Item = NodeId> + 's {
     (0..cluster_view.machines())
         .map(NodeId::from_index)

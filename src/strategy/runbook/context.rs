@@ -20,7 +20,6 @@ use crate::world::store::ApiError;
 
 /// The most output that is kept of one runbook command, in bytes: about a thousand lines.
 const MAX_COMMAND_OUTPUT_BYTES: usize = 64 << 10;
-/// The spaces between the columns of a table, as kubectl prints them.
 const TABLE_COLUMN_GAP_SPACES: usize = 3;
 
 #[derive(Debug)]
@@ -49,7 +48,7 @@ pub(super) struct CommandSideEffects {
     pub(super) cordoned_by: BTreeMap<NodeId, usize>,
     /// For each node whose kubelet has not restarted since a package install, the index of the installing command.
     pub(super) kubelets_awaiting_restart: BTreeMap<NodeId, usize>,
-    /// The first command that started a kubelet of a new minor version on a node that was not drained, and that node.
+    /// The first kubelet minor-version change on an undrained node, as (index in the runbook's command log, node).
     pub(super) undrained_upgrade: Option<(usize, NodeId)>,
     pub(super) reboot_requested_at: BTreeMap<NodeId, Time>,
     pub(super) packages: BTreeMap<NodeId, NodePackages>,
@@ -117,23 +116,23 @@ impl CommandError {
 }
 
 /// The result of a runbook command: `Ok` for exit code 0, or the error of a non-zero exit.
-pub(super) type ExitResult = Result<(), CommandError>;
+pub(super) type CommandExitResult = Result<(), CommandError>;
 
-/// The result of starting a command: its remaining work, or `None` if it has already succeeded.
-pub(super) type StartResult = Result<Option<Box<dyn RunningCommand>>, CommandError>;
+/// The result of starting a runbook command: its remaining work, or `None` if it has already succeeded.
+pub(super) type CommandStartResult = Result<Option<Box<dyn RunningCommand>>, CommandError>;
 
 /// The remaining work of a command that takes simulated time.
-pub(super) trait RunningCommand: BoxedClone + Debug + Send + Sync {
+pub(super) trait RunningCommand: BoxedCommandClone + Debug + Send + Sync {
     /// Advances the command. Returns its exit result, or registers its wake-up conditions and returns `None`.
-    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult>;
+    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult>;
 }
 
 /// Makes a boxed [`RunningCommand`] cloneable, so that a simulation can be forked in the middle of a command.
-pub(super) trait BoxedClone {
+pub(super) trait BoxedCommandClone {
     fn boxed_clone(&self) -> Box<dyn RunningCommand>;
 }
 
-impl<T: RunningCommand + Clone + 'static> BoxedClone for T {
+impl<T: RunningCommand + Clone + 'static> BoxedCommandClone for T {
     fn boxed_clone(&self) -> Box<dyn RunningCommand> {
         Box::new(self.clone())
     }
@@ -145,8 +144,8 @@ impl Clone for Box<dyn RunningCommand> {
     }
 }
 
-/// Returns the start result for a command that keeps running as `task`.
-pub(super) fn continue_as_running_command(task: impl RunningCommand + 'static) -> StartResult {
+/// Reports that a runbook command has started but not finished. `task` does its remaining work.
+pub(super) fn continue_command(task: impl RunningCommand + 'static) -> CommandStartResult {
     Ok(Some(Box::new(task)))
 }
 
@@ -179,7 +178,7 @@ impl CommandContext<'_, '_, '_> {
     }
 
     /// Fails as kubectl does if the API server does not respond.
-    pub(super) fn require_api_available(&self) -> ExitResult {
+    pub(super) fn require_api_available(&self) -> CommandExitResult {
         self.actor_context.seen.api.map_err(CommandError::from_api_error)
     }
 

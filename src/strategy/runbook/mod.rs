@@ -29,7 +29,7 @@ pub(crate) const RUNBOOK_COMMANDS_SETTING_KEY: &str = "commands";
 /// The setting that holds the runbook's name in reports.
 pub(crate) const RUNBOOK_FILE_SETTING_KEY: &str = "file";
 /// The setting that selects the kOps release.
-pub(crate) const KOPS_RELEASE_SETTING_KEY: &str = "kops";
+pub(crate) const KOPS_RELEASE_KEY: &str = "kops";
 /// The settings that stand for `rollingUpdate.maxSurge` and `rollingUpdate.maxUnavailable` in the kOps cluster spec.
 pub(crate) const KOPS_SPEC_SETTING_KEYS: [&str; 2] = ["kops_max_surge", "kops_max_unavailable"];
 
@@ -85,7 +85,7 @@ static RUNBOOK_SETTINGS: [Setting; 9] = [
     IMAGE_PULL_TIME_SETTING,
     PACKAGE_INSTALL_TIME_SETTING,
     setting(
-        KOPS_RELEASE_SETTING_KEY,
+        KOPS_RELEASE_KEY,
         Kind::Choice(&["auto", "kops", "kops-1.30", "kops-1.15", "kops-2018"]),
         "\"auto\"",
         "The kOps release that runs the `kops` commands, by the name of its strategy. `auto` is the release for the \

@@ -3,9 +3,11 @@
 use std::sync::Arc;
 
 use super::cluster::{control_plane_nodes, node_name};
-use super::context::{CommandContext, CommandError, CommandSideEffects, ExitResult, RunbookConfig, RunningCommand};
+use super::context::{
+    CommandContext, CommandError, CommandExitResult, CommandSideEffects, RunbookConfig, RunningCommand,
+};
 use super::syntax::{Runbook, RunbookStep};
-use super::{KOPS_RELEASE_SETTING_KEY, KOPS_SPEC_SETTING_KEYS, RUNBOOK_FILE_SETTING_KEY, WorkloadName, tools};
+use super::{KOPS_RELEASE_KEY, KOPS_SPEC_SETTING_KEYS, RUNBOOK_FILE_SETTING_KEY, WorkloadName, tools};
 use crate::base::Time;
 use crate::config::Values;
 use crate::strategy::actor::{Actor, Orders, Wait};
@@ -19,12 +21,11 @@ use crate::world::ids::NodeId;
 use crate::world::messages::command::Answer;
 use crate::world::messages::reported::Reported;
 
-/// An operator who follows a runbook.
+/// A simulated operator who executes a runbook (a shell script of upgrade commands), one command at a time.
 #[derive(Clone, Debug)]
 pub struct RunbookRun {
     config: Arc<RunbookConfig>,
     command_ids: OrderNumbers,
-    /// The index of the runbook's current step.
     step: usize,
     step_progress: StepProgress,
     state: CommandSideEffects,
@@ -104,7 +105,7 @@ impl RunbookRun {
             command_startup_delay: values.dist(COMMAND_STARTUP_TIME_SETTING.key),
             image_pull_time: values.span(IMAGE_PULL_TIME_SETTING.key),
             package_install_time: values.span(PACKAGE_INSTALL_TIME_SETTING.key),
-            kops_release: values.choice(KOPS_RELEASE_SETTING_KEY),
+            kops_release: values.choice(KOPS_RELEASE_KEY),
             kops_max_surge,
             kops_max_unavailable,
         };
@@ -182,7 +183,12 @@ impl RunbookRun {
     }
 
     /// Advances the current command, and logs its exit once it has returned.
-    fn run_step(&mut self, step: &RunbookStep, config: &RunbookConfig, turn: &mut Turn<'_, '_>) -> Option<ExitResult> {
+    fn run_step(
+        &mut self,
+        step: &RunbookStep,
+        config: &RunbookConfig,
+        turn: &mut Turn<'_, '_>,
+    ) -> Option<CommandExitResult> {
         if let StepProgress::NotStarted = self.step_progress {
             self.log.push(CommandLogEntry {
                 step: self.step,
@@ -257,7 +263,7 @@ impl RunbookRun {
 
 impl StepProgress {
     /// Starts or continues the command of `step`. Returns the exit result once the command has finished.
-    fn advance(&mut self, step: &RunbookStep, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
+    fn advance(&mut self, step: &RunbookStep, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         loop {
             let started = match self {
                 StepProgress::NotStarted => return None,

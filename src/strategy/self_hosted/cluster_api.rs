@@ -11,19 +11,19 @@ use crate::strategy::start::START;
 /// The `cluster-api` strategy.
 pub static CLUSTER_API: StrategyEntry = StrategyEntry {
     entry: &CLUSTER_API_CATALOG_ENTRY,
-    build: |values| Box::new(Run::new(build_upgrade_plan(values))),
+    build: |values| Box::new(Run::new(cluster_api_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: false,
 };
 
 /// Interval between drain retries. Source: cluster-api core/reconcilers/machine/machine_controller.go,
 /// drainRetryInterval.
-const DRAIN_RETRY_INTERVAL: Span = Span::secs(20);
+const CAPI_DRAIN_RETRY_INTERVAL: Span = Span::secs(20);
 /// On an unreachable node, the drain stops waiting for a pod this long after its deletion. Source: cluster-api
 /// core/reconcilers/machine/machine_controller.go, drainNode.
-const UNREACHABLE_POD_WAIT: Span = Span::secs(1);
+const UNREACHABLE_NODE_POD_WAIT: Span = Span::secs(1);
 /// Interval between preflight checks. Source: cluster-api controlplane/kubeadm, preflightFailedRequeueAfter.
-const PREFLIGHT_CHECK_INTERVAL: Span = Span::secs(15);
+const CAPI_PREFLIGHT_CHECK_INTERVAL: Span = Span::secs(15);
 /// Delay before a failed reconcile is retried. Estimate: roughly the middle of controller-runtime's exponential
 /// backoff.
 const CAPI_RECONCILE_RETRY_DELAY: Span = Span::secs(10);
@@ -104,18 +104,18 @@ static CLUSTER_API_SETTINGS: [Setting; 6] = [
     ),
 ];
 
-pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
+pub(in crate::strategy) fn cluster_api_upgrade_plan(values: &Values) -> Plan {
     let timeout = unless_zero(values, "node_drain_timeout");
-    let skip_wait = Some(SkipWait { after: UNREACHABLE_POD_WAIT, unreachable: true });
+    let skip_wait = Some(SkipWait { after: UNREACHABLE_NODE_POD_WAIT, unreachable: true });
     let how = DrainSettings {
-        retry: DRAIN_RETRY_INTERVAL,
-        look: DRAIN_RETRY_INTERVAL,
+        retry: CAPI_DRAIN_RETRY_INTERVAL,
+        look: CAPI_DRAIN_RETRY_INTERVAL,
         timeout,
         skip_wait,
         ..DrainSettings::new()
     };
     let drain = Step::Drain(Drain { how, on_deadline: OnDeadline::GoOn });
-    let preflight = Gate::of(vec![Condition::ControlPlane], PREFLIGHT_CHECK_INTERVAL);
+    let preflight = Gate::of(vec![Condition::ControlPlane], CAPI_PREFLIGHT_CHECK_INTERVAL);
     let masters = control_plane_replace_steps(values.count("control_plane_max_surge"), &preflight, &drain);
     let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
     let min_ready = values.span("min_ready_seconds");
@@ -148,7 +148,7 @@ pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
 /// if `max_surge` is 0.
 fn control_plane_replace_steps(max_surge: u64, preflight: &Gate, drain: &Step) -> Vec<Step> {
     let joins = Step::Surge { most: Amount::count(1), until: node_ready(WATCHES) };
-    let others = Gate::of(vec![Condition::OtherMasters], PREFLIGHT_CHECK_INTERVAL);
+    let others = Gate::of(vec![Condition::OtherMasters], CAPI_PREFLIGHT_CHECK_INTERVAL);
     let leaves = vec![
         Step::MoveLeader,
         Step::Cordon,

@@ -12,13 +12,13 @@ use crate::world::messages::fact::StepPhase;
 /// The `k0s-autopilot` strategy.
 pub static K0S_AUTOPILOT: StrategyEntry = StrategyEntry {
     entry: &K0S_AUTOPILOT_CATALOG_ENTRY,
-    build: |values| Box::new(Run::new(build_upgrade_plan(values))),
+    build: |values| Box::new(Run::new(k0s_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: false,
 };
 
 /// Timeout of one attempt to drain a worker. Source: k0s `pkg/autopilot/controller/signal/k0s/cordon.go`, Timeout.
-const DRAIN_ATTEMPT_TIMEOUT: Span = Span::secs(120);
+const K0S_DRAIN_ATTEMPT_TIMEOUT: Span = Span::secs(120);
 
 static K0S_AUTOPILOT_CATALOG_ENTRY: Entry = Entry {
     name: "k0s-autopilot",
@@ -59,7 +59,7 @@ static K0S_AUTOPILOT_SETTINGS: [Setting; 3] = [
     ),
 ];
 
-fn build_upgrade_plan(values: &Values) -> Plan {
+fn k0s_upgrade_plan(values: &Values) -> Plan {
     let fetch = Step::Wait(StepPhase::Premarked, values.span("download"));
     let all_ready = Gate::of(vec![Condition::ControlPlane], WATCHES);
     let back = Step::Gate(node_ready(WATCHES));
@@ -72,7 +72,7 @@ fn build_upgrade_plan(values: &Values) -> Plan {
     ];
     let how = DrainSettings {
         retry: NO_DELAY,
-        attempts: Some(controllers_attempts(DRAIN_ATTEMPT_TIMEOUT)),
+        attempts: Some(controllers_attempts(K0S_DRAIN_ATTEMPT_TIMEOUT)),
         ..DrainSettings::new()
     };
     let worker = vec![

@@ -13,7 +13,7 @@ use crate::world::messages::fact::StepPhase;
 /// The `kubeadm` strategy.
 pub static KUBEADM: StrategyEntry = StrategyEntry {
     entry: &KUBEADM_STRATEGY_INFO,
-    build: |values| Box::new(Run::new(build_upgrade_plan(values))),
+    build: |values| Box::new(Run::new(kubeadm_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: false,
 };
@@ -21,7 +21,7 @@ pub static KUBEADM: StrategyEntry = StrategyEntry {
 /// Polling interval while waiting for a static pod. Source: kubeadm `app/constants`, KubernetesAPICallRetryInterval.
 const STATIC_POD_POLL_INTERVAL: Span = Span::millis(500);
 /// Timeout for an upgraded static pod to become Ready. Source: kubeadm API v1beta4, Timeouts, upgradeManifests.
-pub(in crate::strategy) const STATIC_POD_TIMEOUT: Span = Span::mins(5);
+pub(in crate::strategy) const STATIC_POD_READY_TIMEOUT: Span = Span::mins(5);
 /// Interval and timeout of the health check after the etcd upgrade: ten attempts, 15 s apart. Source: kubeadm
 /// `app/phases/upgrade/staticpods.go`.
 const ETCD_CHECK_INTERVAL_AND_TIMEOUT: (Span, Span) = (Span::secs(15), Span::secs(135));
@@ -146,7 +146,7 @@ pub(in crate::strategy) fn control_plane_steps(
     steps
 }
 
-pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
+pub(in crate::strategy) fn kubeadm_upgrade_plan(values: &Values) -> Plan {
     let deadline = unless_zero(values, "upgrade_manifests");
     let (pull_images, stop) =
         (values.span(IMAGE_PULL_TIME_SETTING.key), unless_zero(values, "stop_api_server_before_etcd"));
@@ -166,7 +166,7 @@ pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
 /// Returns the steps that upgrade a control-plane node's static pods one at a time, as `kubeadm upgrade` does by
 /// default.
 pub(in crate::strategy) fn static_pod_upgrade_steps() -> Vec<Step> {
-    MasterProcess::ALL.map(|process| static_pod_step_with_deadline(process, Some(STATIC_POD_TIMEOUT))).to_vec()
+    MasterProcess::ALL.map(|process| static_pod_step_with_deadline(process, Some(STATIC_POD_READY_TIMEOUT))).to_vec()
 }
 
 fn static_pod_step_with_deadline(process: MasterProcess, deadline: Option<Span>) -> Step {

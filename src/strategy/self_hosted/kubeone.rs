@@ -14,7 +14,7 @@ use crate::world::messages::fact::StepPhase;
 /// The `kubeone` strategy.
 pub static KUBEONE: StrategyEntry = StrategyEntry {
     entry: &KUBEONE_STRATEGY_INFO,
-    build: |values| Box::new(Run::new(build_upgrade_plan(values))),
+    build: |values| Box::new(Run::new(kubeone_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: false,
 };
@@ -78,7 +78,7 @@ static KUBEONE_SETTINGS: [Setting; 5] = [
     ),
 ];
 
-pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
+pub(in crate::strategy) fn kubeone_upgrade_plan(values: &Values) -> Plan {
     let mut master =
         vec![Step::Cordon, Step::Drain(evicts()), Step::Wait(StepPhase::Premarked, values.span("install"))];
     master.extend(static_pod_upgrade_steps());

@@ -13,7 +13,7 @@ use crate::world::messages::fact::StepPhase;
 /// The `kubespray` strategy.
 pub static KUBESPRAY: StrategyEntry = StrategyEntry {
     entry: &KUBESPRAY_STRATEGY_INFO,
-    build: |values| Box::new(Run::new(build_upgrade_plan(values))),
+    build: |values| Box::new(Run::new(kubespray_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: false,
 };
@@ -21,7 +21,7 @@ pub static KUBESPRAY: StrategyEntry = StrategyEntry {
 /// Polling interval while waiting for a static pod. Source: kubeadm `app/constants`, KubernetesAPICallRetryInterval.
 const STATIC_POD_POLL_INTERVAL: Span = Span::millis(500);
 /// Timeout for an upgraded static pod to become Ready. Source: kubeadm API v1beta4, Timeouts, upgradeManifests.
-const STATIC_POD_TIMEOUT: Span = Span::mins(5);
+const STATIC_POD_READY_TIMEOUT: Span = Span::mins(5);
 
 static KUBESPRAY_STRATEGY_INFO: Entry = Entry {
     name: "kubespray",
@@ -47,7 +47,7 @@ static KUBESPRAY_STRATEGY_INFO: Entry = Entry {
     ],
 };
 
-const KUBESPRAY_PRE_UPGRADE_VARS_SOURCE: &str = "kubespray roles/upgrade/pre-upgrade/defaults/main.yml";
+const PRE_UPGRADE_VARS_SOURCE: &str = "kubespray roles/upgrade/pre-upgrade/defaults/main.yml";
 
 static KUBESPRAY_SETTINGS: [Setting; 13] = [
     START,
@@ -64,21 +64,21 @@ static KUBESPRAY_SETTINGS: [Setting; 13] = [
         Kind::Bool,
         "true",
         "Whether nodes are drained before they are upgraded. If false, they are only cordoned.",
-        KUBESPRAY_PRE_UPGRADE_VARS_SOURCE,
+        PRE_UPGRADE_VARS_SOURCE,
     ),
     setting(
         "drain_grace_period",
         SPAN,
         "\"300s\"",
         "Termination grace period given to evicted pods, overriding their own.",
-        KUBESPRAY_PRE_UPGRADE_VARS_SOURCE,
+        PRE_UPGRADE_VARS_SOURCE,
     ),
     setting(
         "drain_timeout",
         SPAN,
         "\"360s\"",
         "Maximum duration of one attempt to drain a node.",
-        KUBESPRAY_PRE_UPGRADE_VARS_SOURCE,
+        PRE_UPGRADE_VARS_SOURCE,
     ),
     count(
         "drain_retries",
@@ -86,28 +86,28 @@ static KUBESPRAY_SETTINGS: [Setting; 13] = [
         "3",
         "attempts",
         "Number of times a failed drain is retried.",
-        KUBESPRAY_PRE_UPGRADE_VARS_SOURCE,
+        PRE_UPGRADE_VARS_SOURCE,
     ),
     setting(
         "drain_retry_delay",
         SPAN,
         "\"10s\"",
         "Time to wait between attempts to drain a node (drain_retry_delay_seconds).",
-        KUBESPRAY_PRE_UPGRADE_VARS_SOURCE,
+        PRE_UPGRADE_VARS_SOURCE,
     ),
     setting(
         "drain_fallback_enabled",
         Kind::Bool,
         "false",
         "Whether pods that remain after the last drain attempt are deleted, bypassing PodDisruptionBudgets.",
-        KUBESPRAY_PRE_UPGRADE_VARS_SOURCE,
+        PRE_UPGRADE_VARS_SOURCE,
     ),
     setting(
         "upgrade_node_uncordon_after_drain_failure",
         Kind::Bool,
         "true",
         "Whether a node is uncordoned after its last drain attempt fails.",
-        KUBESPRAY_PRE_UPGRADE_VARS_SOURCE,
+        PRE_UPGRADE_VARS_SOURCE,
     ),
     setting(
         "upgrade_node_fail_if_drain_fails",
@@ -115,14 +115,14 @@ static KUBESPRAY_SETTINGS: [Setting; 13] = [
         "true",
         "Whether the playbook stops when a node cannot be drained. If false, the node is upgraded with its pods \
          still running.",
-        KUBESPRAY_PRE_UPGRADE_VARS_SOURCE,
+        PRE_UPGRADE_VARS_SOURCE,
     ),
     setting(
         "upgrade_node_pause",
         SPAN,
         "\"0s\"",
         "Time to wait before upgrading each node (upgrade_node_pause_seconds).",
-        KUBESPRAY_PRE_UPGRADE_VARS_SOURCE,
+        PRE_UPGRADE_VARS_SOURCE,
     ),
     setting(
         "install",
@@ -142,7 +142,7 @@ static KUBESPRAY_SETTINGS: [Setting; 13] = [
     ),
 ];
 
-fn build_upgrade_plan(values: &Values) -> Plan {
+fn kubespray_upgrade_plan(values: &Values) -> Plan {
     let mut master = node_upgrade_steps(values);
     master.extend(SERVERS.map(static_pod_upgrade_step));
     master.push(Step::Uncordon);
@@ -204,7 +204,7 @@ fn static_pod_upgrade_step(process: MasterProcess) -> Step {
         together: false,
         one_process: false,
         every: STATIC_POD_POLL_INTERVAL,
-        deadline: Some(STATIC_POD_TIMEOUT),
+        deadline: Some(STATIC_POD_READY_TIMEOUT),
         rollback: true,
     })
 }

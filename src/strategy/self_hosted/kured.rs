@@ -12,7 +12,7 @@ use crate::world::messages::fact::StepPhase;
 /// The `kured` strategy.
 pub static KURED: StrategyEntry = StrategyEntry {
     entry: &KURED_STRATEGY_INFO,
-    build: |values| Box::new(Run::new(build_reboot_plan(values))),
+    build: |values| Box::new(Run::new(kured_reboot_plan(values))),
     target: Target::Ignored,
     hides_etcd: false,
 };
@@ -135,7 +135,7 @@ static KURED_SETTINGS: [Setting; 13] = [
     ),
 ];
 
-fn build_reboot_plan(values: &Values) -> Plan {
+fn kured_reboot_plan(values: &Values) -> Plan {
     let timeout = unless_zero(values, "drain_timeout");
     let skip_wait = unless_zero(values, "skip_wait_for_delete_timeout");
     let skip_wait = skip_wait.map(|after| SkipWait { after, unreachable: false });

@@ -11,7 +11,7 @@ use crate::world::messages::fact::StepPhase;
 /// The `microk8s` strategy.
 pub static MICROK8S: StrategyEntry = StrategyEntry {
     entry: &MICROK8S_STRATEGY_INFO,
-    build: |values| Box::new(Run::new(build_upgrade_plan(values))),
+    build: |values| Box::new(Run::new(microk8s_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: false,
 };
@@ -50,7 +50,7 @@ static MICROK8S_SETTINGS: [Setting; 5] = [
     ),
 ];
 
-fn build_upgrade_plan(values: &Values) -> Plan {
+fn microk8s_upgrade_plan(values: &Values) -> Plan {
     let begins =
         || vec![Step::Cordon, kubectl_drain_step(values), Step::Wait(StepPhase::Premarked, values.span("refresh"))];
     let ends = || {

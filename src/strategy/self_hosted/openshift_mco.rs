@@ -13,18 +13,18 @@ use crate::world::messages::disturbance::MasterProcess;
 /// The `openshift-mco` strategy.
 pub static OPENSHIFT_MCO: StrategyEntry = StrategyEntry {
     entry: &OPENSHIFT_MCO_STRATEGY_INFO,
-    build: |values| Box::new(Run::new(build_upgrade_plan(values))),
+    build: |values| Box::new(Run::new(openshift_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: false,
 };
 
 /// The drain controller's retry schedule. Source: machine-config-operator pkg/controller/drain/drain_controller.go.
-const DRAIN_RETRY_SCHEDULE: Attempts =
+const MCO_DRAIN_RETRY_SCHEDULE: Attempts =
     Attempts { length: Span::secs(90), pause: Span::mins(1), slow_after: Span::mins(10), slow_pause: Span::mins(5) };
 
 /// Time from the start of a drain until an alert fires. Source: machine-config-operator
 /// pkg/controller/drain/drain_controller.go, drainTimeoutDuration.
-const DRAIN_ALERT_AFTER: Span = Span::mins(60);
+const SLOW_DRAIN_ALERT_DELAY: Span = Span::mins(60);
 
 static OPENSHIFT_MCO_STRATEGY_INFO: Entry = Entry {
     name: "openshift-mco",
@@ -75,7 +75,7 @@ static OPENSHIFT_MCO_SETTINGS: [Setting; 4] = [
 
 const MACHINE_CONFIG_DOCS_SOURCE: &str = "openshift/machine-config-operator docs/MachineConfigController.md";
 
-pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
+pub(in crate::strategy) fn openshift_upgrade_plan(values: &Values) -> Plan {
     let rolled = |process: MasterProcess| {
         let swap = Swap {
             processes: vec![process],
@@ -89,8 +89,11 @@ pub(in crate::strategy) fn build_upgrade_plan(values: &Values) -> Plan {
         let steps = vec![Step::Gate(whole.clone()), Step::Swap(swap), Step::Gate(whole)];
         Stage { template: false, ..Stage::of(process.name(), Groups::Masters, steps) }
     };
-    let how =
-        DrainSettings { attempts: Some(DRAIN_RETRY_SCHEDULE), alert: Some(DRAIN_ALERT_AFTER), ..DrainSettings::new() };
+    let how = DrainSettings {
+        attempts: Some(MCO_DRAIN_RETRY_SCHEDULE),
+        alert: Some(SLOW_DRAIN_ALERT_DELAY),
+        ..DrainSettings::new()
+    };
     let restart = if values.flag("reboot") { Transition::Upgrade } else { Transition::Kubelet };
     let steps = vec![
         Step::Taint,

@@ -12,7 +12,7 @@ use crate::world::messages::fact::StepPhase;
 /// The `rancher` strategy.
 pub static RANCHER: StrategyEntry = StrategyEntry {
     entry: &RANCHER_STRATEGY_INFO,
-    build: |values| Box::new(Run::new(build_upgrade_plan(values))),
+    build: |values| Box::new(Run::new(rancher_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: false,
 };
@@ -105,11 +105,11 @@ static RANCHER_SETTINGS: [Setting; 9] = [
     ),
 ];
 
-fn build_upgrade_plan(values: &Values) -> Plan {
+fn rancher_upgrade_plan(values: &Values) -> Plan {
     let back = Gate::of(vec![Condition::NodeReady, Condition::StaticPods], WATCHES);
     let (mut before, mut after) = (Vec::new(), vec![Step::Transition(Transition::Kubelet), Step::Gate(back)]);
     if values.flag("drain") {
-        before.extend([Step::Cordon, Step::Drain(drain_config(values))]);
+        before.extend([Step::Cordon, Step::Drain(rancher_drain_config(values))]);
         after.push(Step::Uncordon);
     }
     before.push(Step::Wait(StepPhase::Transition, values.span("install")));
@@ -127,7 +127,7 @@ fn build_upgrade_plan(values: &Values) -> Plan {
     Plan::of(values.span("start"), vec![stage("control plane", Groups::Masters, master), workers])
 }
 
-fn drain_config(values: &Values) -> Drain {
+fn rancher_drain_config(values: &Values) -> Drain {
     let timeout = unless_zero(values, "drain_timeout").unwrap_or(Span::mins(10));
     let how = DrainSettings {
         retry: NO_DELAY,

@@ -13,14 +13,14 @@ use crate::world::messages::fact::StepPhase;
 /// The `system-upgrade-controller` strategy.
 pub static SYSTEM_UPGRADE_CONTROLLER: StrategyEntry = StrategyEntry {
     entry: &UPGRADE_CONTROLLER_STRATEGY_INFO,
-    build: |values| Box::new(Run::new(build_upgrade_plan(values))),
+    build: |values| Box::new(Run::new(k3s_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: false,
 };
 
 /// Retry schedule of a Job's failed pods, whose backoff doubles from 10 s to 6 min. Estimate: 10 s at first, and 6 min
 /// once 5 min have passed. Source: kubernetes pkg/controller/job/job_controller.go, DefaultJobPodFailureBackOff.
-const JOB_RETRY_SCHEDULE: Attempts =
+const K8S_JOB_POD_RETRY_SCHEDULE: Attempts =
     Attempts { length: Span::ZERO, pause: Span::secs(10), slow_after: Span::mins(5), slow_pause: Span::mins(6) };
 
 static UPGRADE_CONTROLLER_STRATEGY_INFO: Entry = Entry {
@@ -133,7 +133,7 @@ static UPGRADE_CONTROLLER_SETTINGS: [Setting; 13] = [
     ),
 ];
 
-fn build_upgrade_plan(values: &Values) -> Plan {
+fn k3s_upgrade_plan(values: &Values) -> Plan {
     let deadline = unless_zero(values, "job_active_deadline");
     let swap = Swap { deadline, ..swap_as_one() };
     let install = Step::Wait(StepPhase::Transition, values.span("install"));
@@ -144,7 +144,8 @@ fn build_upgrade_plan(values: &Values) -> Plan {
     let mut agent = vec![Step::Cordon];
     if values.flag("drain") {
         // A failed drain fails the Job's pod, and the next pod resumes the drain, until the Job's deadline.
-        let attempts = unless_zero(values, "drain_timeout").map(|length| Attempts { length, ..JOB_RETRY_SCHEDULE });
+        let attempts =
+            unless_zero(values, "drain_timeout").map(|length| Attempts { length, ..K8S_JOB_POD_RETRY_SCHEDULE });
         let skip_wait = unless_zero(values, "skip_wait_for_delete_timeout");
         let how = DrainSettings {
             timeout: deadline,

@@ -13,7 +13,7 @@ use crate::world::messages::fact::StepPhase;
 /// The `talos-k8s` strategy: `talosctl upgrade-k8s`.
 pub static TALOS_K8S: StrategyEntry = StrategyEntry {
     entry: &TALOS_K8S_STRATEGY_INFO,
-    build: |values| Box::new(Run::new(kubernetes_upgrade_plan(values))),
+    build: |values| Box::new(Run::new(talos_k8s_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: false,
 };
@@ -121,10 +121,10 @@ const TALOS_OS_UPGRADE_SOURCES: &[&str] = &[
 
 const TALOSCTL_UPGRADE_SOURCE: &str = "siderolabs/talos cmd/talosctl/cmd/talos/upgrade.go";
 
-static TALOS_OS_SETTINGS: [Setting; 6] = os_upgrade_settings("false");
-static TALOS_OS_1_12_SETTINGS: [Setting; 6] = os_upgrade_settings("true");
+static TALOS_OS_SETTINGS: [Setting; 6] = talos_os_upgrade_settings("false");
+static TALOS_OS_1_12_SETTINGS: [Setting; 6] = talos_os_upgrade_settings("true");
 
-const fn os_upgrade_settings(legacy_default: &'static str) -> [Setting; 6] {
+const fn talos_os_upgrade_settings(legacy_default: &'static str) -> [Setting; 6] {
     [
         START,
         setting(
@@ -167,7 +167,7 @@ const fn os_upgrade_settings(legacy_default: &'static str) -> [Setting; 6] {
     ]
 }
 
-fn kubernetes_upgrade_plan(values: &Values) -> Plan {
+fn talos_k8s_upgrade_plan(values: &Values) -> Plan {
     let deadline = unless_zero(values, "static_pod_wait");
     let mut stages: Vec<Stage> = SERVERS
         .map(|process| {

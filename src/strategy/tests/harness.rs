@@ -21,11 +21,11 @@ const REPLACEMENT_LAUNCH_DELAY: Span = Span::secs(40);
 /// Time from an instance's launch until its node registers.
 const INSTANCE_BOOT_TIME: Span = Span::secs(60);
 /// Time from a node's registration until it is Ready.
-const NODE_READY_DELAY: Span = Span::secs(10);
+const REGISTER_TO_READY_DELAY: Span = Span::secs(10);
 /// Time from a control-plane node becoming Ready until its static pods are Ready.
 const STATIC_POD_READY_DELAY: Span = Span::secs(5);
 /// Limit on calls to the tool under test, to catch infinite loops. No test needs this many.
-const MAX_UPGRADE_TOOL_CALLS: u64 = 20_000;
+const MAX_CALLS_TO_TOOL_UNDER_TEST: u64 = 20_000;
 
 type ScheduledAction = Box<dyn FnOnce(&mut Harness)>;
 
@@ -242,7 +242,11 @@ impl Harness {
 
     fn call_actor_and_run_commands(&mut self) {
         self.actor_calls += 1;
-        assert!(self.actor_calls < MAX_UPGRADE_TOOL_CALLS, "the actor is called without end:\n{}", self.transcript());
+        assert!(
+            self.actor_calls < MAX_CALLS_TO_TOOL_UNDER_TEST,
+            "the actor is called without end:\n{}",
+            self.transcript()
+        );
         self.cluster_changed = false;
         let answers = std::mem::take(&mut self.command_results);
         let mut census = InstanceIndex::default();
@@ -421,7 +425,7 @@ impl Harness {
         self.set_node_ready(node, NodeReady::False);
         self.schedule_action(self.now + INSTANCE_BOOT_TIME, move |stage| stage.register_node(node));
         if !self.broken_image {
-            self.schedule_action(self.now + INSTANCE_BOOT_TIME + NODE_READY_DELAY, move |stage| {
+            self.schedule_action(self.now + INSTANCE_BOOT_TIME + REGISTER_TO_READY_DELAY, move |stage| {
                 stage.set_node_ready(node, NodeReady::True)
             });
         }
@@ -476,12 +480,12 @@ impl Harness {
         if self.broken_image {
             return;
         }
-        self.schedule_action(self.now + INSTANCE_BOOT_TIME + NODE_READY_DELAY, move |stage| {
+        self.schedule_action(self.now + INSTANCE_BOOT_TIME + REGISTER_TO_READY_DELAY, move |stage| {
             stage.set_node_ready(node, NodeReady::True)
         });
         if let Some(replica) = replica {
             self.schedule_action(
-                self.now + INSTANCE_BOOT_TIME + NODE_READY_DELAY + STATIC_POD_READY_DELAY,
+                self.now + INSTANCE_BOOT_TIME + REGISTER_TO_READY_DELAY + STATIC_POD_READY_DELAY,
                 move |stage| {
                     stage.static_pods[replica.index()] =
                         [StaticPod { version: stage.template_version, ready: true, runs: true }; 4];
@@ -557,7 +561,6 @@ impl Harness {
     pub(crate) fn logged_at(&self, text: &str) -> Option<Time> {
         self.log.iter().find(|(_, line)| line == text).map(|(at, _)| *at)
     }
-    /// Counts the log lines equal to `text`.
     pub(crate) fn count_logged(&self, text: &str) -> usize {
         self.log.iter().filter(|(_, line)| line == text).count()
     }

@@ -54,8 +54,8 @@ pub(super) const RWO_VOLUME_CONFLICT_MESSAGE: &str =
     "the pods share one ReadWriteOnce volume, which is attached to another node";
 
 impl NeverHealthy {
-    /// Suggests a fix for the unschedulable initial pods that `message` reports. Takes text because a failed
-    /// verification keeps only the error's message.
+    /// Suggests a fix for pods that cannot be scheduled before the upgrade. `message` is this error's text, because
+    /// callers may have kept only the text.
     pub fn fix_for(message: &str) -> &'static str {
         if message.contains(Filter::Spread.describe_rejected_nodes()) {
             "tainted control-plane nodes count as topology domains too: raise `max_skew`, or set \
@@ -94,7 +94,7 @@ impl World {
         Ok(world)
     }
 
-    /// Creates the shared tables and components, without nodes or pods.
+    /// Creates a cluster with its shared state and components, but without nodes or pods.
     fn new_without_nodes(spec: Arc<Spec>, layout: Arc<ClusterLayout>, seed: u64) -> World {
         let draws = Draws::new(seed, Purpose::COUNT);
         let store = Store::with_layout(&spec, layout);
@@ -226,7 +226,7 @@ impl World {
         }
     }
 
-    /// Adds an instance to every shared table and component.
+    /// Adds a cloud instance to the shared cluster state and to every simulated component. Returns its node id.
     pub(super) fn add_instance(&mut self, instance: Instance, incarnation: u32, is_powered: bool) -> NodeId {
         let (pool, slot, version, master) = (instance.pool, instance.slot, instance.version, instance.master);
         let group = pool.map_or("masters", |pool| &self.spec.pools[pool].name);
@@ -264,7 +264,7 @@ impl World {
             Some(pool) => self.spec.pools[pool].in_load_balancer && self.spec.apps.iter().any(balanced),
             None => self.spec.control_plane.schedulable && !self.store.layout().network.announcements.is_empty(),
         };
-        // API servers call webhooks through the kube-proxy rules of their own nodes.
+        // Control-plane nodes need kube-proxy if there are webhooks: API servers call them through its rules.
         let webhooks = pool.is_none() && !self.spec.webhooks.is_empty();
         outside
             || webhooks
@@ -376,8 +376,8 @@ impl World {
         for app in self.spec.apps.ids() {
             self.balancers.publish_targets(app, self.balancer_targets.of_mut(app));
         }
-        // Discard the trace events about traffic at risk that setup emitted while the cluster had no pods or targets
-        // yet.
+        // During setup the cluster had no pods or load balancer targets yet. Discard the resulting trace events, which
+        // say that client requests were at risk of being lost.
         self.effects.facts.retain(|fact| !matches!(fact, Fact::ExposureBegan { .. }));
         self.traffic = Traffic::begin(&mut ctx!(self));
         for node in self.cloud.instances().ids() {
@@ -386,13 +386,13 @@ impl World {
         }
         self.probes = Probes::begin(&mut ctx!(self));
         self.effects.notices.retain(|notice| !is_redundant_startup_notice(notice));
-        self.flush_pending_effects();
-        // Start-up emits one notification per pod. No later step needs that much buffer capacity.
+        self.flush_notices_and_requests();
+        // Free the notification buffer's spare capacity: only start-up emits one notification per pod.
         self.effects.notices.shrink_to_fit();
     }
 }
 
-/// Whether a notification emitted during start-up only repeats what the initial shared state already contains.
+/// Whether a notification between components can be dropped at simulation start: the initial state includes it.
 fn is_redundant_startup_notice(notice: &crate::world::messages::effects::Notice) -> bool {
     use crate::world::messages::effects::Notice;
     matches!(

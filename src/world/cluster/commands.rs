@@ -98,7 +98,7 @@ impl World {
             }
             CommandOutcome::InProgress => {}
         }
-        self.flush_pending_effects();
+        self.flush_notices_and_requests();
     }
 
     fn dispatch_command(&mut self, command: Command, reply_to: ReplyTo) -> CommandOutcome {
@@ -168,7 +168,7 @@ impl World {
 
     fn install_kubelet(&mut self, node: NodeId, version: Version) {
         if let Some(master) = self.control_plane_replica_on(node) {
-            self.static_pods.pin_versions(master);
+            self.static_pods.pin_pod_versions(master);
         }
         self.cloud.install(node, version);
     }
@@ -255,8 +255,8 @@ impl World {
         match process {
             NodeProcess::Kubelet => {
                 self.kubelets.stops(node, &mut ctx!(self));
-                // Record the kubelet's last heartbeat while its API client is still connected.
-                self.flush_pending_effects();
+                // Flush notifications first, to record the kubelet's last heartbeat while it is still connected.
+                self.flush_notices_and_requests();
                 self.api.client_stops(self.kubelet_clients[node], &mut ctx!(self));
             }
             NodeProcess::Proxy => {

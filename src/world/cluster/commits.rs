@@ -44,7 +44,7 @@ impl World {
         // notification.
         let hears_anyway = pod.is_some() && self.spec.asks_about_leases();
         if !hears_anyway && self.api.client_of_request(request) != Some(kubelet) {
-            pod.into_iter().for_each(|pod| self.kubelets.stop_awaiting_status_of(pod));
+            pod.into_iter().for_each(|pod| self.kubelets.stop_awaiting_pod_status_update(pod));
             self.api.resume_watch(kubelet, &mut ctx!(self));
         }
     }
@@ -60,7 +60,7 @@ impl World {
             Ok(_) => {
                 self.trace_store_commit(change, before);
                 self.record_status_heartbeat(change);
-                self.publish_latest_write();
+                self.notify_watchers_of_write();
                 if self.operators.is_some() {
                     self.reconcile_apps_affected_by_write();
                 }
@@ -77,7 +77,7 @@ impl World {
 
     /// Publishes the latest committed write to watch clients, load balancers and polling upgrade tools.
     #[inline]
-    pub(super) fn publish_latest_write(&mut self) {
+    pub(super) fn notify_watchers_of_write(&mut self) {
         let (kinds, proxies) = (&self.client_kinds, &self.proxies);
         let at_work = |client| matches!(kinds[client], ClientKind::Proxy(node) if proxies.is_busy(node));
         self.api.publish(at_work, &mut ctx!(self));
@@ -130,11 +130,11 @@ impl World {
         }
         if let Some(app) = endpoints {
             self.balancers.endpoints_changed(app, &mut ctx!(self));
-            self.traffic.on_workload_changed(app, &mut ctx!(self));
+            self.traffic.update_dns_after_app_change(app, &mut ctx!(self));
         }
     }
 
-    /// Emits the trace events for a committed change.
+    /// Emits the trace events for a write committed to the object store. `before` is the preceding store revision.
     fn trace_store_commit(&mut self, change: &Change, before: Revision) {
         let (store, facts) = (&self.store, &mut self.effects.facts);
         let pod_before = |pod: PodId| store.pods().at(pod, before);

@@ -8,8 +8,8 @@ use crate::world::messages::event::Event;
 use crate::world::messages::membership::{MemberChange, MemberRefusal};
 use crate::world::store::ApiError;
 
-/// First request id for etcd membership changes. Synthetic probes use the next higher bit, and API clients count up
-/// from zero.
+/// First request id for etcd membership changes. This keeps their ids apart from those of API clients (from zero) and
+/// synthetic probes (from the next higher bit).
 const FIRST_ETCD_MEMBER_CHANGE_REQUEST_ID: u32 = 1 << 30;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -78,13 +78,13 @@ impl World {
             Disturbance::Dns { answers } => self.traffic.set_dns(answers, &mut ctx!(self)),
         }
         self.changes.all();
-        self.flush_pending_effects();
+        self.flush_notices_and_requests();
     }
 
     /// Connects all load-balanced API clients to one API server.
     pub(crate) fn pin_clients_to_api_server(&mut self, server_id: MasterId) {
         self.api.pin_clients_to(server_id, &mut ctx!(self));
-        self.flush_pending_effects();
+        self.flush_notices_and_requests();
     }
 
     fn set_clock_speed(&mut self, replica: MasterId, speed_percent: u32) {

@@ -1,6 +1,6 @@
-//! Detects injected faults that can no longer affect a run. Either their target is gone, or they are still dormant (a
-//! boot that would hang, corrupt data not yet read, a skewed clock not yet used for a lease) and the rest of the
-//! upgrade will not trigger them.
+//! Detects injected faults that can no longer affect a run. Either the fault's target is gone, or the fault is dormant
+//! and the rest of the upgrade will not trigger it. Dormant faults include a boot that would hang, corrupt data not yet
+//! read, and a skewed clock not yet used for a lease.
 
 use crate::base::Name;
 use crate::world::cluster::World;
@@ -22,11 +22,11 @@ enum LatentFaultTrigger {
 }
 
 impl World {
-    /// Whether the fault that `repair` undoes can have no further effect, given that the run would reach `final_world`
-    /// without more faults. That is so if its target is gone, or if it is dormant and nothing will activate it.
+    /// Whether an injected fault can have no further effect: its target is gone, or it is dormant and will stay so.
+    /// `repair` undoes the fault. `final_world` is the cluster at the end of the run if no more faults occur.
     pub(crate) fn fault_has_no_further_effect(&self, repair: Disturbance, final_world: &World) -> bool {
-        let last = self.last_fault_trigger(repair);
-        self.is_fault_target_gone(repair) || last.is_some() && last == final_world.last_fault_trigger(repair)
+        let last = self.last_dormant_fault_trigger(repair);
+        self.is_fault_target_gone(repair) || last.is_some() && last == final_world.last_dormant_fault_trigger(repair)
     }
 
     /// Whether injecting `disturbance` now would do nothing: restarting a stopped kubelet, or a kube-proxy that carries
@@ -42,7 +42,7 @@ impl World {
         }
     }
 
-    /// Whether the node or pod whose fault `repair` would undo is permanently gone.
+    /// Whether the target (node or pod) of a fault is permanently gone. `repair` is the action that undoes the fault.
     fn is_fault_target_gone(&self, repair: Disturbance) -> bool {
         match repair {
             Disturbance::PowerOn(node)
@@ -62,14 +62,14 @@ impl World {
 
     /// The latest event that could have activated the dormant fault that `repair` undoes, such as a boot for a
     /// hanging-boot fault. `None` if the fault has already taken effect or needs no trigger.
-    fn last_fault_trigger(&self, repair: Disturbance) -> Option<LatentFaultTrigger> {
+    fn last_dormant_fault_trigger(&self, repair: Disturbance) -> Option<LatentFaultTrigger> {
         match repair {
             Disturbance::Cloud(CloudDisturbance::MendBoot(node)) | Disturbance::MendBoot(node) => {
                 self.cloud.current_boot_id(node).map(LatentFaultTrigger::Boot)
             }
             Disturbance::Etcd(EtcdDisturbance::CorruptMember { master, .. })
             | Disturbance::CorruptMember { master, .. } => {
-                self.etcd.start_count_unless_corrupt(master).map(LatentFaultTrigger::Start)
+                self.etcd.process_start_count_unless_corrupt(master).map(LatentFaultTrigger::Start)
             }
             Disturbance::ClockPace { .. } => {
                 let leases = [Component::ControllerManager, Component::Scheduler].map(|led| self.store.lease(led));

@@ -34,10 +34,10 @@ impl World {
         }
         self.retry_pending_pods(&mut pending);
         for (pod, (listed, _)) in unbound.into_iter().filter(|(_, (_, initial))| initial.is_pending) {
-            // The pod was Pending in the real cluster. If it fits on a simulated node, the real scheduler has a reason
-            // that is not simulated, and the pod must not count as Ready.
+            // The pod was Pending in the real cluster. If it fits on a simulated node, something that is not simulated
+            // kept it Pending. Bind it, but never let it start, so that it does not count as Ready.
             if let Ok(node) = self.schedulers.place(pod, &mut ctx!(self)) {
-                self.store.mark_never_starting(pod, listed);
+                self.store.mark_pod_stuck_pending(pod, listed);
                 self.bind_and_start_pod(pod, node);
             }
         }
@@ -53,7 +53,7 @@ impl World {
     }
 
     /// Creates the pods that the scenario lists, and binds those that name a node. Returns the unbound pods, each with
-    /// its index in the list.
+    /// its index in the scenario's pod list.
     fn create_scenario_pods(&mut self) -> BTreeMap<PodId, (usize, InitialPod)> {
         let mut unbound = BTreeMap::new();
         for app in self.spec.apps.ids() {

@@ -144,7 +144,7 @@ impl World {
         }
         self.api.client_starts(self.kubelet_clients[node], version, &mut ctx!(self));
         self.kubelets.machine_up(node, version, &mut ctx!(self));
-        // If kube-proxy is modelled as a workload, it starts with its pod instead.
+        // Start kube-proxy with the node, unless it is modelled as a workload and therefore starts with its pod.
         if let Some(client) = self.proxies.client(node)
             && !self.spec.apps.iter().any(|app| app.is_kube_proxy)
         {

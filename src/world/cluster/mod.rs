@@ -101,7 +101,7 @@ pub struct World {
     node_change_count: u64,
 }
 
-/// An event that `World` does not handle itself but returns to the simulation driver.
+/// An event that the simulated cluster (`World`) returns to its caller to handle, such as an upgrade tool's timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outside {
     /// The timer of an upgrade tool, rollout or autoscaler fired.
@@ -149,7 +149,7 @@ macro_rules! ctx {
 use ctx;
 
 impl World {
-    /// Processes one simulation event. Returns an `Outside` if the simulation driver must handle the event instead.
+    /// Processes one simulation event, or returns it if the caller must handle it (such as an upgrade tool's timer).
     pub fn step(&mut self, popped: Popped<Event>) -> Option<Outside> {
         debug_assert!(self.now <= popped.at, "simulated time moved backwards: the next event is in the past");
         self.now = popped.at;
@@ -190,14 +190,14 @@ impl World {
             Event::Joining(event) => self.control_plane_joins.step(event, &mut ctx!(self)),
         }
         if !self.effects.notices.is_empty() || !self.effects.requests.is_empty() {
-            self.flush_pending_effects();
+            self.flush_notices_and_requests();
         }
         None
     }
 
     /// Delivers pending notifications between components and submits pending API requests, including those that they
     /// trigger, until none is left.
-    fn flush_pending_effects(&mut self) {
+    fn flush_notices_and_requests(&mut self) {
         loop {
             let mut next = 0;
             while let Some(notice) = self.effects.notices.get(next).copied() {
@@ -214,7 +214,7 @@ impl World {
 
     #[inline(never)]
     fn submit_api_requests(&mut self) {
-        // Submitting an API request never creates another, so the pending requests do not grow during this loop.
+        // Reverse the API requests so that `pop` submits them in order. Submitting one never adds another.
         self.effects.requests.reverse();
         while let Some(request) = self.effects.requests.pop() {
             self.api.submit(request, &mut ctx!(self));
@@ -251,7 +251,7 @@ impl World {
         self.on_kube_proxy_idle(node);
     }
 
-    /// Switches an idle or stopped kube-proxy back to receiving each watch update as an event.
+    /// Stops buffering watch updates for the node's kube-proxy, unless it is in the middle of a sync.
     fn on_kube_proxy_idle(&mut self, node: NodeId) {
         if let Some(client) = self.proxies.client(node)
             && !self.proxies.is_busy(node)
@@ -371,16 +371,16 @@ impl World {
         self.traffic.lists_crowds(&mut ctx!(self));
     }
     /// Whether the cluster has changed in a way that upgrade tools can see since the last [`World::take_changes`].
-    pub(crate) fn has_unreported_changes(&self) -> bool {
+    pub(crate) fn has_changes_unseen_by_tools(&self) -> bool {
         self.changes.any || self.changes.are_of_machines()
     }
-    /// Returns and clears the changes since the last call that upgrade tools and autoscalers can see.
+    /// Returns and clears the cluster changes since the last call. Covers only what upgrade tools and autoscalers see.
     pub fn take_changes(&mut self) -> Changes {
         self.node_change_count += u64::from(self.changes.are_of_machines());
         std::mem::take(&mut self.changes)
     }
-    /// Replaces the scenario with a copy that has a different simulated time limit.
-    pub(crate) fn replace_spec_for_time_limit(&mut self, spec: Arc<Spec>) {
+    /// Replaces the scenario with `spec`, which must differ from it only in the simulated time limit.
+    pub(crate) fn set_spec_with_new_time_limit(&mut self, spec: Arc<Spec>) {
         self.spec = spec;
     }
     /// Stops recording request latencies, for runs whose latencies will not be read.
@@ -391,7 +391,7 @@ impl World {
     pub fn finish(&mut self, at: Time) {
         self.now = self.now.max(at);
         self.traffic.finish(&mut ctx!(self));
-        self.flush_pending_effects();
+        self.flush_notices_and_requests();
     }
     /// Returns the shared state and output buffers that a component needs to handle an event, for code that extends the
     /// simulation.

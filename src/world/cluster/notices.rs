@@ -31,7 +31,7 @@ impl World {
             Notice::Routes(pod, from, to) => self.on_ingress_routes_changed(pod, from, to),
             Notice::TargetsChanged(app) => {
                 let splice = self.balancers.publish_targets(app, self.balancer_targets.of_mut(app));
-                self.traffic.on_some_targets_changed(app, &splice, &mut ctx!(self));
+                self.traffic.on_lb_target_list_spliced(app, &splice, &mut ctx!(self));
             }
             Notice::Severed(app, target) => self.traffic.severed(app, target, &mut ctx!(self)),
             Notice::Leads(component, master, leads) => self.on_leadership_changed(component, master, leads),

@@ -5,17 +5,18 @@ use crate::world::components::api::ApiEvent;
 use crate::world::components::operators::{Operators, initial_leader_pod};
 use crate::world::ids::{AppId, PodId, RequestId, WebhookId};
 use crate::world::messages::fact::Fact;
-use crate::world::store::{ApplicationStatus, Change, Endpoint, Touched};
+use crate::world::store::{Change, Endpoint, ReplicatedAppStatus, Touched};
 
 impl World {
-    /// Labels each application's initial leader, and removes the endpoints of the pods with other roles.
+    /// Labels the initial leader pod of each replicated application, and removes the endpoints of its other roles.
     pub(super) fn label_initial_leader_pods(&mut self) {
         for index in 0..self.store.layout().operators.applications.len() {
             let application = &self.store.layout().operators.applications[index];
             let (members, leader) = (application.members.clone(), initial_leader_pod(application, &ctx!(self)));
-            self.store.set_application_status(index, ApplicationStatus { leader, pdb_decisions: Vec::new() });
+            self.store.set_replicated_app_status(index, ReplicatedAppStatus { leader, pdb_decisions: Vec::new() });
             for app in members {
-                let others = self.store.pods_of(app).iter().filter(|pod| !self.store.matches_service_role(app, **pod));
+                let others =
+                    self.store.pods_of(app).iter().filter(|pod| !self.store.has_role_selected_by_service(app, **pod));
                 let pods = others.map(|pod| (*pod, Endpoint::Absent)).collect();
                 self.apply_initial_write(Change::Endpoints { app, pods });
             }
@@ -27,7 +28,7 @@ impl World {
         if !self.store.layout().operators.is_empty() {
             self.operators = Some(Box::new(Operators::new(&mut ctx!(self))));
             self.reconcile_all_replicated_apps();
-            self.flush_pending_effects();
+            self.flush_notices_and_requests();
         }
     }
 
@@ -47,7 +48,7 @@ impl World {
         }
     }
 
-    /// Reconciles the replicated applications whose objects the latest write changed.
+    /// Reconciles each operator-managed replicated application that the latest committed API write affects.
     #[inline(never)]
     pub(super) fn reconcile_apps_affected_by_write(&mut self) {
         let layout = &self.store.layout().operators;
@@ -95,14 +96,14 @@ impl World {
             self.traffic.sigterm(pod, &mut ctx);
         }
         for &app in &application.members {
-            self.traffic.set_client_access(app, state.app_availability(application, app, ctx.now), &mut ctx);
+            self.traffic.set_workload_availability(app, state.app_availability(application, app, ctx.now), &mut ctx);
         }
         let status = state.status(application, &ctx);
         operators.schedule_app_update(replicated_app_index, &mut ctx);
-        if has_api && self.store.application_status(application.app) != Some(&status) {
+        if has_api && self.store.replicated_app_status(application.app) != Some(&status) {
             self.changes.any = true;
-            if self.store.set_application_status(replicated_app_index, status) {
-                self.publish_latest_write();
+            if self.store.set_replicated_app_status(replicated_app_index, status) {
+                self.notify_watchers_of_write();
             }
         }
     }
@@ -113,7 +114,7 @@ impl World {
             .any(|master| self.api.is_ready(master) && self.etcd.serves(self.etcd_member_for(master)))
     }
 
-    /// Handles the timer of a replicated application's operator, or of an operator that moves pods.
+    /// Handles an in-cluster operator's timer: reconciles its replicated application or its reaction to evictions.
     #[inline(never)]
     pub(super) fn on_app_operator_timer(&mut self, timer: usize) {
         let has_api = self.can_commit_writes();

@@ -124,7 +124,7 @@ impl World {
         for app in self.store.deployments().ids().collect::<Vec<AppId>>() {
             self.store.rewind_deployment(app, snapshot);
         }
-        // Force every watch to relist.
+        // Compact the store's revision history, which forces every watch to relist.
         self.store.compact();
         let (nodes, age) = (vanished.len() as u32, self.now.since(at));
         self.effects.facts.push(Fact::Restored { age, writes, gone, back, nodes });
@@ -168,8 +168,8 @@ impl World {
         vanished
     }
 
-    /// Applies one change that moves the store toward the snapshot. Errors are ignored, and controllers reconcile what
-    /// remains.
+    /// Applies one write of an etcd snapshot restore to the object store. Errors are ignored, and controllers reconcile
+    /// what remains.
     fn apply_restore_change(&mut self, change: Change) {
         let _ = self.commit_to_store(&change);
     }

@@ -33,7 +33,7 @@ impl World {
             let mut last = None;
             for endpoint in self.store.endpoints_touched(from, to) {
                 let app = self.store.pods().app(endpoint);
-                if last != Some(app) && self.forwards_traffic_to(pod, app) {
+                if last != Some(app) && self.pod_forwards_traffic_to(pod, app) {
                     self.effects.facts.push(Fact::RouterFollows { pod, app });
                     last = Some(app);
                 }
@@ -43,7 +43,7 @@ impl World {
     }
 
     /// Whether any group of simulated clients reaches `app` through this pod's workload, such as an ingress controller.
-    fn forwards_traffic_to(&self, pod: PodId, app: AppId) -> bool {
+    fn pod_forwards_traffic_to(&self, pod: PodId, app: AppId) -> bool {
         let front = self.store.pods().app(pod);
         self.spec.groups.iter().any(|group| group.via == Some(front) && group.app == app)
     }
@@ -60,7 +60,7 @@ impl World {
             Some(client) => client,
             None => self.add_ingress_controller(pod, node, name, app),
         };
-        // A restarted process has no cached state and must list from scratch.
+        // Reset the watch: a restarted ingress controller has no cached state and must list from scratch.
         self.watches.cursor_mut(client).revision = Revision(0);
         self.api.client_starts(client, version, &mut ctx!(self));
         self.ingress_controllers.starts(pod, &mut ctx!(self));

@@ -17,7 +17,7 @@ use crate::world::purpose::Purpose;
 use crate::world::store::ApiError;
 
 /// First request id for synthetic probes. Regular API clients count up from zero.
-const FIRST_PROBE_REQUEST_ID: u32 = 1 << 31;
+const FIRST_API_PROBE_REQUEST_ID: u32 = 1 << 31;
 
 /// An event of a synthetic probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,7 +50,7 @@ pub struct Flight {
     pub sent: Time,
     /// Whether an API server counts the request as in flight.
     pub taken: bool,
-    /// The name and sequence number that seed the request's random samples.
+    /// The seed of the request's random delays: the synthetic probe's name and the request's sequence number.
     pub key: (Name, u64),
 }
 
@@ -96,7 +96,7 @@ impl Probes {
 
     /// Whether `request` was sent by a synthetic probe.
     pub fn owns(&self, request: RequestId) -> bool {
-        request.0 >= FIRST_PROBE_REQUEST_ID
+        request.0 >= FIRST_API_PROBE_REQUEST_ID
     }
 
     /// Looks up an in-flight request. Returns `None` if it has finished.
@@ -112,7 +112,7 @@ impl Probes {
         }
     }
 
-    /// The in-flight requests that satisfy `wanted`, in sending order.
+    /// Returns the synthetic probes' in-flight requests for which `wanted` is true, oldest first.
     pub fn matching(&self, wanted: impl Fn(&Flight) -> bool) -> Vec<RequestId> {
         self.in_flight_requests.iter().filter(|(_, flight)| wanted(flight)).map(|(id, _)| RequestId(*id)).collect()
     }
@@ -123,14 +123,14 @@ impl Probes {
             as u64
     }
 
-    /// Samples a request's one-way network delay. `leg` is 0 for the request and 1 for the response.
+    /// Samples a synthetic probe request's one-way network delay. `leg` is 0 for the request and 1 for the response.
     pub fn wire(flight: &Flight, leg: u64, ctx: &Ctx<'_>) -> Span {
         let (name, ordinal) = flight.key;
         ctx.spec.timings.network.sample(&mut ctx.draw(Purpose::Network, name.part(leg), ordinal))
     }
 
-    /// Starts a probe's next round of requests and returns their ids. Sends nothing if the probe is at its in-flight
-    /// limit or past its end time.
+    /// Starts a synthetic probe's next requests, one per target, and returns their ids. Sends nothing if the probe is
+    /// at its in-flight limit or past its end time.
     pub fn sends(&mut self, probe: ProbeId, ctx: &mut Ctx<'_>) -> Vec<RequestId> {
         let spec = &ctx.spec.probes[probe];
         if spec.until.is_some_and(|until| ctx.now >= Time::ZERO + until) {
@@ -157,8 +157,8 @@ impl Probes {
         let key = (client.name, client.requests_sent);
         client.requests_sent += 1;
         client.in_flight += 1;
-        let id = FIRST_PROBE_REQUEST_ID | self.next_request_id;
-        self.next_request_id = (self.next_request_id + 1) & !FIRST_PROBE_REQUEST_ID;
+        let id = FIRST_API_PROBE_REQUEST_ID | self.next_request_id;
+        self.next_request_id = (self.next_request_id + 1) & !FIRST_API_PROBE_REQUEST_ID;
         self.in_flight_requests.insert(id, Flight { probe, target, server: None, sent: ctx.now, taken: false, key });
         RequestId(id)
     }
@@ -173,7 +173,7 @@ impl Probes {
         }
     }
 
-    /// Returns a probe's timed-out requests, and schedules the timeout of its oldest remaining one.
+    /// Returns a synthetic probe's timed-out requests, and schedules the timeout of its oldest remaining request.
     pub fn overdue(&mut self, probe: ProbeId, ctx: &mut Ctx<'_>) -> Vec<RequestId> {
         let limit = ctx.spec.probes[probe].timeout;
         let due = |flight: &Flight| flight.probe == probe && flight.sent + limit <= ctx.now;
@@ -187,8 +187,8 @@ impl Probes {
         overdue
     }
 
-    /// Finishes a request whose response takes `back` to reach the probe. Returns the request, or `None` if it had
-    /// already finished.
+    /// Records the result of a synthetic probe's request. `back` is the network delay of the response. Returns the
+    /// request, or `None` if it had already finished.
     pub fn ends(&mut self, request: RequestId, result: Outcome, back: Span, ctx: &mut Ctx<'_>) -> Option<Flight> {
         let flight = self.in_flight_requests.remove(&request.0)?;
         let Flight { probe, target, sent, .. } = flight;
@@ -249,7 +249,7 @@ mod tests {
                 ProbeEvent::Sends(probe) => {
                     for request in probes.sends(probe, &mut ctx) {
                         assert!(probes.owns(request) && probes.flight(request).is_some());
-                        if gets_response(u64::from(request.0 - FIRST_PROBE_REQUEST_ID)) {
+                        if gets_response(u64::from(request.0 - FIRST_API_PROBE_REQUEST_ID)) {
                             probes.ends(request, Ok(()), Span::millis(1), &mut ctx);
                         }
                     }
@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn a_response_after_the_timeout_is_ignored() {
+    fn a_probe_response_after_the_timeout_is_ignored() {
         let mut fake = cluster_with_probe(|probe| probe.reaction = Dist::Fixed(Span::millis(60)));
         let facts = run_probe(&mut fake, |_| true);
         let late = |fact: &Fact| matches!(fact, Fact::Probed { result: Err(ApiError::Timeout), took, .. } if *took == Span::millis(50));

@@ -90,7 +90,7 @@ impl Proxies {
         self.nodes[node].as_ref().is_some_and(|proxy| proxy.running)
     }
 
-    /// Whether a kube-proxy rule sync is running or rate-limited. If so, watch updates wait until it starts or ends.
+    /// Whether kube-proxy is syncing its rules or waiting for its rate limiter. If so, watch updates are deferred.
     pub fn is_busy(&self, node: NodeId) -> bool {
         self.nodes[node].as_ref().is_some_and(|proxy| proxy.running && proxy.sync_pending)
     }

@@ -123,7 +123,7 @@ impl Routers {
                 self.start_sync(pod, ctx)
             }
             RouterEvent::Synced { pod, generation } if self.is_current_generation(pod, generation) => {
-                self.finish_sync(pod, ctx)
+                self.finish_route_sync(pod, ctx)
             }
             RouterEvent::Syncs { .. } | RouterEvent::Synced { .. } => {}
         }
@@ -153,7 +153,7 @@ impl Routers {
         ctx.after(lasts, Event::Router(RouterEvent::Synced { pod, generation }));
     }
 
-    fn finish_sync(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    fn finish_route_sync(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(router) = self.pods.get_mut(&pod) else { return };
         router.sync_pending = false;
         let revision = router.pending_revision;

@@ -80,13 +80,13 @@ impl StaticPods {
             .push([StaticPodManifest { manifest_version: None, started_version: version, replacement_count: 0 }; 4]);
     }
 
-    /// The version that a process was last started with.
+    /// Returns the version at which this control-plane static pod was last started.
     pub fn started(&self, master: MasterId, process: MasterProcess) -> Version {
         self.manifests[master][process as usize].started_version
     }
 
-    /// Records that a static pod's process starts, and returns its version: that of its updated manifest, if any, or
-    /// else `machine`, the version that the instance came with.
+    /// Records the start of a static pod's process and returns its version. The version comes from the updated manifest
+    /// or, without one, is `machine`: the version preinstalled on the instance.
     pub fn starts(&mut self, master: MasterId, process: MasterProcess, machine: Version) -> Version {
         let manifest = &mut self.manifests[master][process as usize];
         manifest.started_version = manifest.manifest_version.unwrap_or(machine);
@@ -94,7 +94,7 @@ impl StaticPods {
     }
 
     /// Makes a node's static pods keep their versions, whatever is installed on the node later.
-    pub(crate) fn pin_versions(&mut self, replica: MasterId) {
+    pub(crate) fn pin_pod_versions(&mut self, replica: MasterId) {
         for manifest in &mut self.manifests[replica] {
             manifest.manifest_version.get_or_insert(manifest.started_version);
         }
@@ -107,7 +107,7 @@ impl StaticPods {
         }
     }
 
-    /// Discards a control-plane node's replaced manifests, because a new instance brings its own.
+    /// Discards a control-plane node's updated static pod manifests, because its replacement instance has its own.
     pub fn machine_replaced(&mut self, master: MasterId) {
         for manifest in &mut self.manifests[master] {
             manifest.manifest_version = None;

@@ -11,7 +11,7 @@ const NORMAL_CLOCK_SPEED_PERCENT: u32 = 100;
 /// A leader's Lease renewal schedule: renewals occur at `renewal_origin + k * retry_period`,
 /// except strictly between `last_before_outage` and `resumed_at`.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct RenewalSchedule {
+pub(super) struct LeaseRenewalSchedule {
     pub(super) renewal_origin: Time,
     pub(super) resumed_at: Time,
     pub(super) last_before_outage: Time,
@@ -19,7 +19,7 @@ pub(super) struct RenewalSchedule {
     pub(super) stopped_at: Option<Time>,
 }
 
-impl RenewalSchedule {
+impl LeaseRenewalSchedule {
     pub(super) fn last_renewal(&self, now: Time, retry_period: Span) -> Time {
         let tick = now.last_tick(self.renewal_origin, retry_period).filter(|tick| *tick >= self.resumed_at);
         self.stopped_at.unwrap_or(tick.unwrap_or(self.last_before_outage))
@@ -47,14 +47,14 @@ pub(super) struct LeaseCandidate {
     pub(super) started: Option<Time>,
     pub(super) timer_generation: u32,
     pub(super) last_observation: Option<LeaseObservation>,
-    pub(super) renewal_schedule: Option<RenewalSchedule>,
+    pub(super) renewal_schedule: Option<LeaseRenewalSchedule>,
     pub(super) acquiring: bool,
     /// Number of consecutive exits caused by a missed renew deadline. Determines the restart back-off.
     pub(super) consecutive_exits: u32,
     pub(super) last_exit: Time,
     pub(super) clock_speed_percent: u32,
-    /// The most recently computed time at which this process polls the Lease, cached to speed up the search for later
-    /// polls.
+    /// The last computed time at which this process polls the Lease. Cached so that later poll times can be computed
+    /// from it.
     pub(super) cached_poll: Option<LeasePollCursor>,
 }
 

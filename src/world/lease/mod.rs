@@ -10,7 +10,7 @@ mod polls;
 #[cfg(test)]
 mod tests;
 
-use candidate::{LeaseCandidate, LeaseObservation, RenewalSchedule};
+use candidate::{LeaseCandidate, LeaseObservation, LeaseRenewalSchedule};
 
 use crate::base::{Id, IdVec, Name, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
@@ -67,7 +67,7 @@ pub(crate) enum LeadershipChange {
     StoppedLeading(MasterId),
 }
 
-/// The election's view of the Lease: its revision when acquired, the leader renewing it, or else its last renewal.
+/// The leader-election Lease's state: its revision when acquired, who renews it, and when it was last renewed.
 #[derive(Clone, Copy, Debug)]
 struct LeaseRecord {
     acquired_revision: Revision,
@@ -118,7 +118,7 @@ impl Election {
         }
         let phase = ctx.draw(Purpose::Phase, self.candidates[leader].name, 0).span_below(retry);
         let phase = Time::ZERO + phase;
-        self.candidates[leader].renewal_schedule = Some(RenewalSchedule {
+        self.candidates[leader].renewal_schedule = Some(LeaseRenewalSchedule {
             renewal_origin: phase,
             resumed_at: phase,
             last_before_outage: Time::ZERO,
@@ -299,8 +299,12 @@ impl Election {
         candidate.timer_generation += 1;
         candidate.acquiring = false;
         candidate.last_observation = None;
-        candidate.renewal_schedule =
-            Some(RenewalSchedule { renewal_origin: now, resumed_at: now, last_before_outage: now, stopped_at: None });
+        candidate.renewal_schedule = Some(LeaseRenewalSchedule {
+            renewal_origin: now,
+            resumed_at: now,
+            last_before_outage: now,
+            stopped_at: None,
+        });
         self.record = LeaseRecord {
             acquired_revision: since,
             renewing_leader: Some(replica),
@@ -358,7 +362,7 @@ impl Election {
 
     /// Resumes a leader's renewals after an API outage, if its next attempt is before the renew deadline and it still
     /// holds the Lease.
-    fn resume_renewals(&mut self, replica: MasterId, schedule: RenewalSchedule, ctx: &mut Ctx<'_>) {
+    fn resume_renewals(&mut self, replica: MasterId, schedule: LeaseRenewalSchedule, ctx: &mut Ctx<'_>) {
         let asked = &ctx.spec.control_plane.controllers;
         let (retry, deadline) = (asked.retry_period, asked.renew_deadline);
         let Some(last) = schedule.stopped_at else { return };
@@ -370,7 +374,7 @@ impl Election {
         }
         let candidate = &mut self.candidates[replica];
         candidate.timer_generation += 1;
-        candidate.renewal_schedule = Some(RenewalSchedule {
+        candidate.renewal_schedule = Some(LeaseRenewalSchedule {
             renewal_origin: schedule.renewal_origin,
             resumed_at: next,
             last_before_outage: last,
@@ -412,7 +416,7 @@ impl Election {
             return;
         }
         if !candidate.running {
-            // Keep the timer generation unchanged, so that a scheduled restart is not cancelled.
+            // The process is stopped. Return before advancing its timer generation, which would cancel its restart.
             return;
         }
         candidate.timer_generation += 1;
@@ -451,7 +455,7 @@ impl Election {
                 let term = self.candidates[leader].renewal_schedule;
                 term.map_or(self.record.last_renew_time, |term| term.last_renewal(ctx.now, retry))
             }
-            // A process has just written the Lease, and `self.record` does not reflect that yet.
+            // The Lease's revision is newer than `self.record` knows, so it was written just now.
             Some(_) | None if record != self.record.acquired_revision => ctx.now,
             Some(_) | None => self.record.last_renew_time,
         };

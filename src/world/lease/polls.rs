@@ -5,8 +5,8 @@ use crate::engine::Draw;
 use crate::world::messages::effects::Ctx;
 use crate::world::purpose::Purpose;
 
-/// The Lease poll sequence restarts from a keyed random offset at every multiple of this interval, so finding a poll
-/// replays at most one interval. The value is our choice: a longer interval replays more polls.
+/// Lease poll times restart from a new random offset at every multiple of this interval. Finding the next poll thus
+/// recomputes at most one interval of polls. The value is our choice: a longer one recomputes more polls.
 const LEASE_POLL_RESEED_INTERVAL: Span = Span::mins(10);
 
 /// Maximum jitter added to the poll interval, in tenths of the retry period (`JitterFactor` 1.2). Source: client-go
@@ -21,12 +21,12 @@ pub(super) struct LeasePollSchedule {
     pub(super) first_poll: Option<Time>,
 }
 
-/// A computed poll time, with the state needed to continue the search for later polls from there.
+/// The time of a candidate's next leader-election Lease poll, with the state needed to compute later polls.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LeasePollCursor {
     pub(super) at: Time,
     schedule: LeasePollSchedule,
-    /// The time from which the next Lease poll was searched. `at` is the first poll at or after this time.
+    /// `at` is the first Lease poll at or after this time, from which the search for that poll started.
     search_start: Time,
     /// The random stream for the intervals between the following Lease polls.
     interval_stream: Draw,

@@ -71,7 +71,7 @@ impl Harness {
 const FAULT_START_TIME: Time = Time::from_nanos(1_000_000_000_000);
 const KUBE_V1_20: Version = Version::new(1, 20, 2);
 const KUBE_V1_22: Version = Version::new(1, 22, 0);
-const SEED_COUNT: u64 = 4000;
+const FAILOVER_RUN_COUNT: u64 = 4000;
 
 /// Returns the sorted failover times, in seconds, from signalling the leader until a standby takes over, for `runs`
 /// seeds.
@@ -110,18 +110,18 @@ fn assert_mean_and_quantiles(samples: &[f64], expected: [f64; 4]) {
 /// The expected mean, median, p90 and p99 come from a Monte Carlo simulation of client-go `leaderelection.go`.
 #[test]
 fn failover_times_after_a_leader_crash_match_client_go() {
-    let one = failover_times(Component::ControllerManager, 1, KUBE_V1_20, false, Signal::Kill, SEED_COUNT);
+    let one = failover_times(Component::ControllerManager, 1, KUBE_V1_20, false, Signal::Kill, FAILOVER_RUN_COUNT);
     assert_mean_and_quantiles(&one, [17.4, 17.3, 19.5, 21.1]);
     assert!(one[0] >= 13.0 && one[one.len() - 1] <= 23.8, "{} to {}", one[0], one[one.len() - 1]);
-    let two = failover_times(Component::ControllerManager, 2, KUBE_V1_20, false, Signal::Kill, SEED_COUNT);
+    let two = failover_times(Component::ControllerManager, 2, KUBE_V1_20, false, Signal::Kill, FAILOVER_RUN_COUNT);
     assert_mean_and_quantiles(&two, [16.5, 16.5, 18.2, 19.6]);
 }
 
 #[test]
 fn a_released_lease_is_taken_at_the_next_poll() {
-    let one = failover_times(Component::Scheduler, 1, KUBE_V1_22, false, Signal::Term, SEED_COUNT);
+    let one = failover_times(Component::Scheduler, 1, KUBE_V1_22, false, Signal::Term, FAILOVER_RUN_COUNT);
     assert_mean_and_quantiles(&one, [1.7, 1.6, 3.2, 4.0]);
-    let two = failover_times(Component::Scheduler, 2, KUBE_V1_22, false, Signal::Term, SEED_COUNT);
+    let two = failover_times(Component::Scheduler, 2, KUBE_V1_22, false, Signal::Term, FAILOVER_RUN_COUNT);
     assert_mean_and_quantiles(&two, [1.1, 0.9, 2.2, 3.2]);
 }
 
@@ -138,7 +138,7 @@ fn only_the_scheduler_from_1_22_releases_its_lease_on_sigterm() {
 /// three control-plane nodes.
 #[test]
 fn measured_failovers_lie_inside_the_simulated_range() {
-    let two = failover_times(Component::ControllerManager, 2, KUBE_V1_20, false, Signal::Kill, SEED_COUNT);
+    let two = failover_times(Component::ControllerManager, 2, KUBE_V1_20, false, Signal::Kill, FAILOVER_RUN_COUNT);
     for measured in [15.383, 17.437, 15.488, 17.408, 14.504] {
         assert!(two[0] < measured && measured < two[two.len() - 1], "{measured}");
     }

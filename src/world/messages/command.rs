@@ -1,4 +1,4 @@
-//! Commands that an operator or an external controller can issue to the cluster.
+//! Commands that an upgrade tool or an external controller can issue to the cluster.
 
 use crate::base::{Span, Version};
 use crate::world::ids::{AppId, FaultId, MasterId, NodeId, PodId, PoolId};
@@ -164,8 +164,8 @@ pub enum Command {
     UntaintForUpdate(NodeId),
     /// API: removes the label that excludes a node from external load balancers.
     IncludeInBalancers(NodeId),
-    /// Cloud: launches the node pool's future instances outside the node group of its current ones, so that zone
-    /// rebalancing does not weigh the two generations against each other.
+    /// Cloud: puts the node pool's future instances in a separate node group, so that zone rebalancing treats old and
+    /// new instances independently.
     SeparateGroup(PoolId),
     /// Shell: connects to a node. Fails with a timeout if the node is powered off or cut off from the network.
     Connect(NodeId),

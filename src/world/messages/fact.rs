@@ -297,8 +297,8 @@ pub enum Fact {
     PlanEnded { actor: ActorId, completed: bool },
     /// Requests were lost. `since` is when the first of them was sent.
     RequestsLost { group: GroupId, pod: Option<PodId>, loss: Loss, count: u64, since: Time },
-    /// For the duration `lasting` up to now, requests of these clients to `pod` could have been dropped, regardless of
-    /// their request rate.
+    /// During the last `lasting`, any request from the clients in `group` to `pod` could have been dropped, whether or
+    /// not one was actually sent.
     Exposed { group: GroupId, pod: Option<PodId>, loss: Loss, lasting: Span },
     /// A client group (identical clients of one workload) is now at risk of dropping requests.
     ExposureBegan { group: GroupId, pod: Option<PodId>, loss: Loss },

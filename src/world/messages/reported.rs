@@ -253,7 +253,7 @@ impl<'a> Reported<'a> {
     pub fn pods_wanted(&self, app: AppId) -> u32 {
         let asked = &self.spec.apps[app];
         if asked.keeper == Keeper::Nobody {
-            // Bare pods have no controller that records a desired count.
+            // Bare pods have no controller with a desired replica count, so count their live pods instead.
             let live = |pod: &&PodId| self.store.pods().now(**pod).is_live();
             return self.store.pods_of(app).iter().filter(live).count() as u32;
         }
@@ -265,8 +265,8 @@ impl<'a> Reported<'a> {
         };
         self.instances().filter(suits).count() as u32
     }
-    /// Returns a position in the node group at which a new node launches in the zone that `node` was meant for.
-    pub(crate) fn group_slot_in_same_zone(&self, node: NodeId) -> u32 {
+    /// Returns a position (slot) in `node`'s node group for launching a new node in the same zone as `node`.
+    pub(crate) fn node_group_position_in_zone_of(&self, node: NodeId) -> u32 {
         let (instance, layout) = (self.instance(node), self.store.layout());
         let is_listed = layout.initial_node_at(instance.pool, 0).is_some();
         let turn = || layout.launch_zones(self.spec, instance.pool).position(|zone| zone == instance.zone);

@@ -47,7 +47,7 @@ impl ControlPlaneSpec {
     /// The etcd version installed on a control-plane node of this Kubernetes version.
     pub fn etcd_of(&self, version: Version) -> Version {
         let mut planned = self.hops.iter().copied().chain([(self.to, self.etcd.to)]);
-        // A custom upgrade procedure (runbook) may install a patch release other than the planned one.
+        // Fall back to the same minor version: a custom upgrade procedure may install an unplanned patch release.
         let same_minor =
             planned.clone().find(|(known, _)| known.minor == version.minor && version.minor != self.from.minor);
         planned.find(|(known, _)| *known == version).or(same_minor).map_or(self.etcd.from, |(_, etcd)| etcd)

@@ -1,6 +1,6 @@
 //! The rate and concurrency limits of kube-controller-manager.
 
-/// How fast the controllers may work. Every field is a flag of kube-controller-manager.
+/// The API rate limits and worker counts of kube-controller-manager. Every field is one of its flags.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ControllerLimits {
     /// API requests per second of each controller.
@@ -33,4 +33,4 @@ impl Default for ControllerLimits {
 }
 
 /// The largest value of any [`ControllerLimits`] field in a scenario.
-pub(crate) const CONTROLLER_LIMIT_MAX: u64 = 1_000_000;
+pub(crate) const MAX_CONTROLLER_FLAG_VALUE: u64 = 1_000_000;

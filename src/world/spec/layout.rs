@@ -241,8 +241,8 @@ impl ClusterLayout {
             .node_profile(location)
             .and_then(|profile| profile.eligibility_by_class.get(self.workload_layout(app).eligibility_class));
         let declared = declared.copied().unwrap_or(NodeEligibility { selected: true, tolerated: untainted });
-        // A node that is hidden from the scheduler has no real labels to select it by, but it needs its network plugin
-        // and kube-proxy.
+        // A node that is hidden from the scheduler has no real labels. Treat it as selected by DaemonSets that run on
+        // every node, because it needs its network plugin and kube-proxy.
         let selected = declared.selected || everywhere && !self.is_visible_to_scheduler(spec, location.pool);
         NodeEligibility {
             selected: selected && workload.suits(location.pool, open),

@@ -31,7 +31,7 @@ pub use webhook::*;
 use crate::base::{IdVec, IntOrPercent, Span};
 use crate::world::ids::{AppId, GroupId, PoolId, ProbeId, WebhookId};
 
-pub(crate) const MAX_WORKLOAD_COUNT: usize = 25_000;
+pub(crate) const MAX_WORKLOADS_PER_SPEC: usize = 25_000;
 
 /// The configuration of a cluster, its workloads and their clients at the start of a run.
 #[derive(Clone, Debug, PartialEq)]
@@ -71,8 +71,8 @@ impl Spec {
             0
         }
     }
-    /// Whether the disruption controller can compute a PodDisruptionBudget's expected pod count. Bare pods among its
-    /// other pods count as zero, but a DaemonSet or a Job, which has no scale subresource, makes the lookup fail.
+    /// Whether the disruption controller can compute a PodDisruptionBudget's expected pod count. It cannot if the PDB
+    /// selects only bare pods, or any DaemonSet or Job (which have no scale subresource). Bare pods count as zero.
     pub(crate) fn pdb_has_expected_pod_count(&self, pdb: &BudgetSpec) -> bool {
         let apps = || pdb.apps.iter().map(|app| &self.apps[*app]);
         apps().all(|app| !app.is_daemon() && app.keeper != Keeper::Job)

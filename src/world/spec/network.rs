@@ -10,7 +10,7 @@ use crate::world::ids::{AppId, GroupId};
 /// Lifetime of an idle UDP conntrack entry: `nf_conntrack_udp_timeout`, Linux.
 pub(crate) const UDP_CONNTRACK_TIMEOUT: Span = Span::secs(30);
 
-/// The networking features that a scenario uses. The default uses none.
+/// The optional networking features of a scenario, such as cluster DNS or an eBPF proxy. None by default.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct NetworkSpec {
     /// The workloads that serve cluster DNS. If there are none, DNS fails only when a fault is injected.
@@ -34,7 +34,7 @@ impl NetworkSpec {
     }
 
     /// The DNS address cache settings of a group of clients, if they connect to pods directly.
-    pub(crate) fn address_cache(&self, group: GroupId) -> Option<AddressCache> {
+    pub(crate) fn address_cache(&self, group: GroupId) -> Option<DnsCacheSettings> {
         match self.addressing.get(&group)? {
             ClientAddressing::Cached(cache) => Some(*cache),
             ClientAddressing::DnsQueries(_) => None,
@@ -54,7 +54,7 @@ pub(crate) struct Lameduck {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ClientAddressing {
     DnsQueries(DnsQueries),
-    Cached(AddressCache),
+    Cached(DnsCacheSettings),
 }
 
 /// DNS queries over UDP. A conntrack entry sends all queries from one source port to the same pod.
@@ -68,7 +68,7 @@ pub(crate) struct DnsQueries {
 
 /// The pod addresses that each client of a headless Service keeps between DNS lookups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct AddressCache {
+pub(crate) struct DnsCacheSettings {
     pub(crate) refresh: DnsCacheRefresh,
     /// The time between two DNS lookups: the minimum for [`DnsCacheRefresh::OnDisconnect`], otherwise the period.
     pub(crate) interval: Span,

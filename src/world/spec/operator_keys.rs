@@ -1,5 +1,5 @@
-//! The scenario keys of replicated applications and operators. They are declared here because both the scenario reader
-//! and the cluster import use them: product profiles and facts files set the same keys.
+//! The scenario keys of replicated applications and operators. Both the scenario reader and the cluster import use
+//! them, because product profiles (built-in settings) and facts files (user-supplied settings) set the same keys.
 
 use crate::base::Span;
 use crate::config::quantity::LONGEST;
@@ -8,13 +8,14 @@ use crate::config::{Entry, Kind, Setting};
 pub(crate) const MAX_DATA_COPIES_OR_VOLUMES: u64 = 1000;
 
 const COPY_COUNT_SETTING_KIND: Kind = Kind::Count { min: 0, max: MAX_DATA_COPIES_OR_VOLUMES };
-const DURATION_SETTING_KIND: Kind = Kind::Duration { min: Span::ZERO, max: LONGEST };
-const OFF_BY_DEFAULT_SOURCE: &str = "rollproof's choice: a mechanism is simulated only if the scenario asks for it";
+const DURATION_KIND: Kind = Kind::Duration { min: Span::ZERO, max: LONGEST };
+const OFF_BY_DEFAULT_SETTING_SOURCE: &str =
+    "rollproof's choice: a mechanism is simulated only if the scenario asks for it";
 const LONGHORN_SETTINGS_SOURCE: &str = "longhorn-manager types/setting.go";
 const DRAIN_CLEANER_SOURCE: &str = "strimzi drain-cleaner ValidatingWebhook.java";
 
 const fn off_by_default_setting(key: &'static str, kind: Kind, default: &'static str, about: &'static str) -> Setting {
-    Setting { key, about, kind, default, unit: "", source: OFF_BY_DEFAULT_SOURCE }
+    Setting { key, about, kind, default, unit: "", source: OFF_BY_DEFAULT_SETTING_SOURCE }
 }
 
 /// The schema of the scenario table `[app.NAME.replication]`, except for the keys that name workloads.
@@ -104,7 +105,7 @@ pub(crate) static REPLICATION_SETTINGS_SCHEMA: Entry = Entry {
         ),
         off_by_default_setting(
             "client_retry",
-            DURATION_SETTING_KIND,
+            DURATION_KIND,
             "\"0s\"",
             "How long clients in the cluster retry on other members before a request fails. Such clients connect to \
              members directly; with 0s they use the Service.",
@@ -128,7 +129,7 @@ pub(crate) static REPLICATION_SETTINGS_SCHEMA: Entry = Entry {
             source: LONGHORN_SETTINGS_SOURCE,
             ..off_by_default_setting(
                 "replace_after",
-                DURATION_SETTING_KIND,
+                DURATION_KIND,
                 "\"10m\"",
                 "For a DaemonSet, how long a failed copy is waited for before it is rebuilt on another node.",
             )
@@ -173,7 +174,7 @@ pub(crate) static OPERATOR_SETTINGS_SCHEMA: Entry = Entry {
 };
 
 /// The schema of the scenario's `evictions` table for an admission webhook, except for the key `of`.
-pub(crate) static EVICTION_SETTINGS_SCHEMA: Entry = Entry {
+pub(crate) static EVICTION_WEBHOOK_SCHEMA: Entry = Entry {
     name: "evictions",
     about: "Makes the webhook act on evictions, so that an operator can move the pods itself.",
     details: "",
@@ -190,7 +191,7 @@ pub(crate) static EVICTION_SETTINGS_SCHEMA: Entry = Entry {
         },
         off_by_default_setting(
             "moves_every",
-            DURATION_SETTING_KIND,
+            DURATION_KIND,
             "\"0s\"",
             "How often the operator deletes one pod whose eviction was requested, if that is safe; 0s means never.",
         ),

@@ -8,7 +8,7 @@ use crate::engine::Dist;
 use crate::world::ids::{AppId, NodeId, WebhookId};
 
 /// The quantile used in place of the maximum of an unbounded distribution.
-const WORST_CASE_TIME_QUANTILE: Ratio = Ratio::from_ppm(999_999);
+const WORST_CASE_DURATION_QUANTILE: Ratio = Ratio::from_ppm(999_999);
 
 /// The replicated applications and operators of a cluster. Empty by default.
 #[derive(Clone, Debug, Default)]
@@ -37,7 +37,7 @@ pub(crate) struct ReplicatedApp {
     pub(crate) spreads_over_nodes: bool,
     /// The time from when a member's process listens until its data is in sync.
     pub(crate) catch_up_time: Dist,
-    pub(crate) leader: Option<LeaderSpec>,
+    pub(crate) leader: Option<AppLeadershipSpec>,
     /// How long clients keep retrying on the application's other pods. Zero for clients that use the Service.
     pub(crate) client_retry_period: Span,
     /// Whether a terminating pod keeps running until the replicated application can tolerate losing it.
@@ -48,13 +48,13 @@ pub(crate) struct ReplicatedApp {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct LeaderSpec {
+pub(crate) struct AppLeadershipSpec {
     pub(crate) switchover: LeaderSwitchover,
     /// How long the application has no leader during a planned switchover.
     pub(crate) switchover_time: Dist,
     /// How long the application has no leader after losing one, counted from when another member could take over.
     pub(crate) failover_time: Dist,
-    pub(crate) service: ServiceSelection,
+    pub(crate) service: PodsSelectedByService,
     /// The node that runs the initial leader. `None` picks the leader at random.
     pub(crate) initial_node: Option<NodeId>,
 }
@@ -69,7 +69,7 @@ pub(crate) enum LeaderSwitchover {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ServiceSelection {
+pub(crate) enum PodsSelectedByService {
     All,
     Leader,
     Followers,
@@ -143,7 +143,7 @@ pub(crate) enum EvictionHookResponse {
 
 /// The maximum of a distribution of durations, or a very high quantile if it is unbounded.
 pub(crate) fn worst_case_time(dist: &Dist) -> Span {
-    dist.max().unwrap_or_else(|| dist.quantile(WORST_CASE_TIME_QUANTILE))
+    dist.max().unwrap_or_else(|| dist.quantile(WORST_CASE_DURATION_QUANTILE))
 }
 
 impl OperatorLayout {
@@ -152,12 +152,12 @@ impl OperatorLayout {
         self.applications.is_empty() && self.eviction_hooks.is_empty()
     }
 
-    pub(crate) fn application_of(&self, app: AppId) -> Option<&ReplicatedApp> {
+    pub(crate) fn replicated_app_of(&self, app: AppId) -> Option<&ReplicatedApp> {
         self.application_index.get(&app).map(|index| &self.applications[*index])
     }
 
     pub(crate) fn pdb_of(&self, app: AppId) -> OperatorPdbPolicy {
-        self.application_of(app).map_or(OperatorPdbPolicy::None, |application| application.pdb)
+        self.replicated_app_of(app).map_or(OperatorPdbPolicy::None, |application| application.pdb)
     }
 
     pub(crate) fn deletes_pods_on_eviction(&self, app: AppId) -> bool {
@@ -193,8 +193,8 @@ impl ReplicatedApp {
         self.members.iter().chain(self.voters.iter().filter(|app| !self.members.contains(app))).copied()
     }
 
-    pub(crate) fn service_role(&self) -> ServiceSelection {
-        self.leader.as_ref().map_or(ServiceSelection::All, |leader| leader.service)
+    pub(crate) fn pods_service_selects(&self) -> PodsSelectedByService {
+        self.leader.as_ref().map_or(PodsSelectedByService::All, |leader| leader.service)
     }
 
     /// The number of members that hold each piece of data.
@@ -210,12 +210,12 @@ impl ReplicatedApp {
     }
 
     /// How many data copies may be out of sync without blocking writes. `None` if there is no limit.
-    pub(crate) fn tolerated_copy_failures(&self, spec: &Spec) -> Option<u32> {
+    pub(crate) fn max_out_of_sync_data_copies(&self, spec: &Spec) -> Option<u32> {
         (self.min_in_sync > 0).then(|| self.data_copy_count(spec).saturating_sub(self.min_in_sync))
     }
 
-    /// How many pods (members) may be down without losing the quorum. `None` if the application has no quorum.
+    /// How many pods may be down without losing the majority or blocking writes. `None` if there is no such limit.
     pub(crate) fn tolerated_member_failures(&self, spec: &Spec) -> Option<u32> {
-        self.tolerated_voter_failures(spec).into_iter().chain(self.tolerated_copy_failures(spec)).min()
+        self.tolerated_voter_failures(spec).into_iter().chain(self.max_out_of_sync_data_copies(spec)).min()
     }
 }

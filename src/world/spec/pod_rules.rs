@@ -129,7 +129,7 @@ pub(crate) enum SchedulingConflict {
     Affinity,
 }
 
-/// One scheduling rule, reduced to the number of matching pods that a node's topology domain may have.
+/// A scheduling rule, expressed as the allowed number of matching pods in a candidate node's topology domain.
 struct DomainPodLimit<'r> {
     conflict: SchedulingConflict,
     apps: &'r [AppId],
@@ -158,7 +158,7 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
     ) -> Self {
         let mut filter = SchedulingRuleFilter { layout, cluster_view, checks: Vec::new() };
         if !rules.port_conflicts.is_empty() {
-            filter.checks.push(filter.build_zero_pod_limit(
+            filter.checks.push(filter.build_no_matching_pods_rule(
                 SchedulingConflict::HostPort,
                 &rules.port_conflicts,
                 TopologyKey::Host,
@@ -169,7 +169,7 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
             filter.checks.push(filter.build_spread_limit(spec, app, constraint, &rules.spreads));
         }
         for term in &rules.anti_affinity {
-            filter.checks.push(filter.build_zero_pod_limit(
+            filter.checks.push(filter.build_no_matching_pods_rule(
                 SchedulingConflict::AntiAffinity,
                 &term.apps,
                 term.key,
@@ -177,7 +177,8 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
             ));
         }
         for term in &rules.affinity {
-            let check = filter.build_zero_pod_limit(SchedulingConflict::Affinity, &term.apps, term.key, |_| true);
+            let check =
+                filter.build_no_matching_pods_rule(SchedulingConflict::Affinity, &term.apps, term.key, |_| true);
             // If no matching pod exists yet, a pod that matches its own affinity term may be scheduled in any topology
             // domain.
             let is_first = term.apps.contains(&app)
@@ -216,9 +217,9 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
         check.apps.iter().map(|app| counted(self.cluster_view.pod_count(*app, host))).sum()
     }
 
-    /// Builds a scheduling check that allows no pod of `apps` in a node's topology domain, counting the pods on the
-    /// eligible nodes.
-    fn build_zero_pod_limit(
+    /// Builds a scheduling rule that rejects a node if its topology domain has any pod of `apps`. Only pods on nodes
+    /// that pass `is_eligible` are counted.
+    fn build_no_matching_pods_rule(
         &self,
         conflict: SchedulingConflict,
         apps: &'r [AppId],
@@ -261,7 +262,7 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
                 && all_constraints.iter().all(has_label)
         };
         let check =
-            self.build_zero_pod_limit(SchedulingConflict::Spread, &constraint.apps, constraint.key, is_eligible);
+            self.build_no_matching_pods_rule(SchedulingConflict::Spread, &constraint.apps, constraint.key, is_eligible);
         let smallest = |(domains, least): (u32, u32), pods: u32| (domains + 1, least.min(pods));
         let (domains, least) = if constraint.key == TopologyKey::Host {
             let hosts = self.cluster_view.hosts().filter(|host| is_eligible(self.cluster_view.node_location(*host)));

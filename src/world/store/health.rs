@@ -46,7 +46,7 @@ impl Store {
     }
 
     /// Makes a pod that exists at the start of the run, and its replacements, stay Pending.
-    pub(crate) fn mark_never_starting(&mut self, pod: PodId, initial_pod_index: usize) {
+    pub(crate) fn mark_pod_stuck_pending(&mut self, pod: PodId, initial_pod_index: usize) {
         let app = self.pods.app(pod);
         Arc::make_mut(&mut self.layout).apps[app.index()].pods[initial_pod_index].health = PodHealth::NotStarting;
         match self.unhealthy_pods.binary_search_by_key(&pod, |unhealthy| unhealthy.pod) {
@@ -55,8 +55,8 @@ impl Store {
         }
     }
 
-    /// The quota that one more pod of this workload would exceed. Terminating pods still count, and the pods that the
-    /// scenario lists were admitted earlier. Source: kubernetes `pkg/quota/v1/evaluator/core/pods.go`, `QuotaV1Pod`.
+    /// The quota that a new pod of this workload would exceed. Terminating pods count as usage. Initial pods listed in
+    /// the scenario always fit. Source: kubernetes `pkg/quota/v1/evaluator/core/pods.go`, `QuotaV1Pod`.
     pub(crate) fn exceeded_quota(&self, app: AppId) -> Option<&QuotaLimit> {
         if (self.workload_infos[app].pods_created as usize) < self.layout.workload_layout(app).pods.len() {
             return None;

@@ -103,8 +103,8 @@ impl ChangeLog {
         later.take_while(move |entry| entry.revision <= to).map(|entry| entry.modified_object)
     }
 
-    /// The changes to one node and its pods after `from`, up to and including `to`. However old `from` is, returns
-    /// `None` only if the log was compacted since or one of those entries was dropped.
+    /// The changes to one node and its pods after revision `from`, up to and including `to`. Returns `None` only if the
+    /// log was compacted after `from`, or if one of those changes was dropped from it.
     pub(super) fn node_changes_between(&self, node: NodeId, from: Revision, to: Revision) -> Option<Vec<Touched>> {
         if from < self.compacted_revision {
             return None;

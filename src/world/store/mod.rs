@@ -18,7 +18,7 @@ pub use change::{ApiError, Change, Delivery};
 pub use history::{Revision, Versions};
 pub use local_volumes::LocalVolume;
 pub use objects::*;
-pub(crate) use operators::{ApplicationStatus, PdbDecision};
+pub(crate) use operators::{PdbDecision, ReplicatedAppStatus};
 pub use pods::Pods;
 
 use std::sync::Arc;
@@ -98,7 +98,7 @@ pub struct Store {
     /// Pods that never become Ready, in order of creation.
     unhealthy_pods: Vec<health::UnhealthyPod>,
     /// What operators have published about each replicated application.
-    applications: Vec<ApplicationStatus>,
+    applications: Vec<ReplicatedAppStatus>,
 }
 
 impl Store {
@@ -109,7 +109,7 @@ impl Store {
 
     pub(crate) fn with_layout(spec: &Spec, layout: Arc<ClusterLayout>) -> Store {
         let mut store = Store {
-            applications: vec![ApplicationStatus::default(); layout.operators.applications.len()],
+            applications: vec![ReplicatedAppStatus::default(); layout.operators.applications.len()],
             layout,
             unhealthy_pods: Vec::new(),
             revision: Revision(1),

@@ -2,14 +2,14 @@
 
 use super::{ApiError, Store, Touched};
 use crate::world::ids::{AppId, PodId};
-use crate::world::spec::{OperatorPdbPolicy, ServiceSelection};
+use crate::world::spec::{OperatorPdbPolicy, PodsSelectedByService};
 
 /// The state that an operator publishes in the API for a replicated application: its leader label and PDB decisions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct ApplicationStatus {
+pub(crate) struct ReplicatedAppStatus {
     /// The pod that is labelled as the leader. It keeps the label until another member has taken over.
     pub(crate) leader: Option<PodId>,
-    /// The pods that one of the operator's PodDisruptionBudgets selects, in ascending order.
+    /// Each pod that an operator-managed PDB selects, and whether its eviction is blocked. Sorted by pod.
     pub(crate) pdb_decisions: Vec<PdbDecision>,
 }
 
@@ -23,13 +23,13 @@ pub(crate) struct PdbDecision {
 
 impl Store {
     /// The leader label and PDB decisions that the operator has published for the workload's replicated application.
-    pub(crate) fn application_status(&self, app: AppId) -> Option<&ApplicationStatus> {
+    pub(crate) fn replicated_app_status(&self, app: AppId) -> Option<&ReplicatedAppStatus> {
         self.applications.get(*self.layout.operators.application_index.get(&app)?)
     }
 
     /// Replaces the published state of the application at `application_index`. This is a new revision, so that drains
     /// retry their evictions. Returns whether the leader label moved, which the EndpointSlice controller must see.
-    pub(crate) fn set_application_status(&mut self, application_index: usize, status: ApplicationStatus) -> bool {
+    pub(crate) fn set_replicated_app_status(&mut self, application_index: usize, status: ReplicatedAppStatus) -> bool {
         let is_relabelled = self.applications[application_index].leader != status.leader;
         self.applications[application_index] = status;
         self.revision.0 += 1;
@@ -41,25 +41,28 @@ impl Store {
         is_relabelled
     }
 
-    /// Whether drains evict the pods of `app` although it is simulated as a DaemonSet, because an operator creates the
-    /// real pods.
+    /// Whether drains evict the pods of `app` even if it is simulated as a DaemonSet. This holds if an operator manages
+    /// its PDBs, because the real pods then belong to the operator.
     pub(crate) fn drains_evict_daemon_set(&self, app: AppId) -> bool {
         self.layout.operators.pdb_of(app) != OperatorPdbPolicy::None
     }
 
     pub(crate) fn service_selects_by_role(&self, app: AppId) -> bool {
-        self.layout.operators.application_of(app).is_some_and(|it| it.service_role() != ServiceSelection::All)
+        self.layout
+            .operators
+            .replicated_app_of(app)
+            .is_some_and(|it| it.pods_service_selects() != PodsSelectedByService::All)
     }
 
     /// Whether the pod has the role that the Service of its workload `app` selects.
     #[inline]
-    pub(crate) fn matches_service_role(&self, app: AppId, pod: PodId) -> bool {
-        let Some(application) = self.layout.operators.application_of(app) else { return true };
-        let is_leader = self.application_status(app).is_some_and(|status| status.leader == Some(pod));
-        match application.service_role() {
-            ServiceSelection::All => true,
-            ServiceSelection::Leader => is_leader,
-            ServiceSelection::Followers => !is_leader,
+    pub(crate) fn has_role_selected_by_service(&self, app: AppId, pod: PodId) -> bool {
+        let Some(application) = self.layout.operators.replicated_app_of(app) else { return true };
+        let is_leader = self.replicated_app_status(app).is_some_and(|status| status.leader == Some(pod));
+        match application.pods_service_selects() {
+            PodsSelectedByService::All => true,
+            PodsSelectedByService::Leader => is_leader,
+            PodsSelectedByService::Followers => !is_leader,
         }
     }
 
@@ -69,7 +72,7 @@ impl Store {
     /// If one of them protects the pod, or selects it together with a PodDisruptionBudget of the scenario.
     pub(crate) fn check_operator_pdb(&self, pod: PodId) -> Result<(), ApiError> {
         let app = self.pods.app(pod);
-        let Some(status) = self.application_status(app) else { return Ok(()) };
+        let Some(status) = self.replicated_app_status(app) else { return Ok(()) };
         match status.pdb_decisions.binary_search_by_key(&pod, |selected| selected.pod) {
             Ok(_) if !self.budgets_of(app).is_empty() => Err(ApiError::SeveralBudgets),
             Ok(at) if status.pdb_decisions[at].is_protected => Err(ApiError::TooManyRequests),

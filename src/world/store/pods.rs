@@ -30,7 +30,7 @@ pub struct Pods {
 
 #[derive(Clone, Copy, Debug)]
 struct WorkloadInfo {
-    /// The stable name from which the keys of the pods' random samples are derived.
+    /// The workload's stable name, which seeds the random samples of its pods.
     name: Name,
     grace_period: Span,
 }
@@ -43,7 +43,7 @@ struct DeletionRequest {
     node: u32,
 }
 
-/// The 12 bytes kept for every pod ever created.
+/// The 12 bytes kept for every pod ever created: its ReplicaSet, sequence number, and storage index or node.
 #[derive(Clone, Copy, Debug)]
 struct PodIdentity {
     set: SetId,
@@ -51,16 +51,16 @@ struct PodIdentity {
     slot_or_node: PodSlotIndexOrNodeId,
 }
 
-/// The index at which a pod's full state (`PodSlot`) is stored or, once that state is freed, the pod's node id with
-/// `POD_SLOT_FREED_BIT` set.
+/// The storage index of a pod's full state (`PodSlot`). Once that state is freed, this instead holds the id of the
+/// pod's node, with `POD_STATE_FREED_BIT` set.
 #[derive(Clone, Copy, Debug)]
 struct PodSlotIndexOrNodeId(u32);
 
 /// Flag bit in `PodSlotIndexOrNodeId`: the pod was removed, and the storage for its full state was freed.
-const POD_SLOT_FREED_BIT: u32 = 1 << 31;
+const POD_STATE_FREED_BIT: u32 = 1 << 31;
 
 /// Sentinel node id for an unbound pod.
-const UNBOUND_NODE_ID: u32 = POD_SLOT_FREED_BIT - 1;
+const UNBOUND_NODE_ID: u32 = POD_STATE_FREED_BIT - 1;
 
 /// A pod's API state, except for its deletion request, and the revision that wrote it. 32 bytes.
 #[derive(Clone, Copy, Debug)]
@@ -106,8 +106,8 @@ impl DeletionState {
 #[derive(Clone, Copy, Debug)]
 struct UndoEntry {
     pod: PodId,
-    /// Whether the change after this saved state removed the pod. Only then can dropping this entry free the pod's
-    /// stored state.
+    /// Whether the write that this entry undoes removed the pod. If so, the pod's stored state can be freed when this
+    /// entry is dropped from the undo log.
     removed_pod: bool,
     slot: PodSlot,
     deletion: Option<DeletionRequest>,
@@ -136,7 +136,7 @@ impl Pods {
             deletion_state: DeletionState::NotRequested,
         };
         let place = self.slots.put(slot);
-        debug_assert!(place < POD_SLOT_FREED_BIT, "too many pods: the simulator supports fewer than 2^31 at a time");
+        debug_assert!(place < POD_STATE_FREED_BIT, "too many pods: the simulator supports fewer than 2^31 at a time");
         self.identities.push(PodIdentity { set, ordinal, slot_or_node: PodSlotIndexOrNodeId(place) })
     }
 
@@ -186,7 +186,7 @@ impl Pods {
         if self.slots[place].written_revision < revision_as_u32(revision) {
             if self.undo_log.len() == MAX_RETAINED_OLD_VERSIONS {
                 self.drop_oldest_undo_entry();
-                // Dropping the oldest undo entry may have freed this pod's stored state.
+                // Return `None` if dropping the oldest undo entry has just freed this pod's stored state.
                 self.slot_index(pod)?;
             }
             let position = self.dropped_undo_entries + self.undo_log.len() as u32;
@@ -218,7 +218,7 @@ impl Pods {
                 self.deletion_requests.free(slot.node_or_deletion_index);
             }
             let node = leaving.map_or(slot.node_or_deletion_index, |leaving| leaving.node);
-            self.identities[pod].slot_or_node = PodSlotIndexOrNodeId(POD_SLOT_FREED_BIT | node);
+            self.identities[pod].slot_or_node = PodSlotIndexOrNodeId(POD_STATE_FREED_BIT | node);
             self.slots.free(place);
         }
     }
@@ -293,11 +293,11 @@ impl Pods {
     #[inline(always)]
     fn slot_index(&self, pod: PodId) -> Option<u32> {
         let PodSlotIndexOrNodeId(place) = self.identities[pod].slot_or_node;
-        (place & POD_SLOT_FREED_BIT == 0).then_some(place)
+        (place & POD_STATE_FREED_BIT == 0).then_some(place)
     }
 
-    /// The newest undo entry, written at or before revision `revision`, of the pod whose state is stored at index
-    /// `slot_index`.
+    /// Searches the undo log for a pod's newest saved state that was written at or before `revision`. `slot_index` is
+    /// where the pod's current state is stored.
     fn undo_entry_at(&self, slot_index: u32, revision: Revision) -> Option<&UndoEntry> {
         let mut older = self.slots[slot_index].previous_index;
         while older != NO_OLDER_OBJECT_VERSION && older >= self.dropped_undo_entries {
@@ -340,7 +340,7 @@ impl Pods {
     #[cold]
     fn freed_pod_object(&self, pod: PodId) -> PodObject {
         let PodIdentity { set, ordinal, slot_or_node: PodSlotIndexOrNodeId(place) } = self.identities[pod];
-        let node = place & !POD_SLOT_FREED_BIT;
+        let node = place & !POD_STATE_FREED_BIT;
         PodObject {
             app: self.app_by_set[set],
             set,

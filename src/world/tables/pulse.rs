@@ -1,4 +1,4 @@
-//! Node heartbeats without events: each node's last lease renewal is computed from its phase and the renewal period.
+//! Node Lease renewals (kubelet heartbeats), computed from a per-node offset and the period instead of as events.
 
 use crate::base::{IdSet, IdVec, Span, Time};
 use crate::world::ids::NodeId;

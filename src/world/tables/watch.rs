@@ -15,7 +15,7 @@ pub enum ClientKind {
     Router(PodId, NodeId),
     /// The kube-controller-manager or kube-scheduler on a control-plane node.
     Elected(Component, MasterId),
-    /// An upgrade tool or other operator-run client.
+    /// An upgrade tool, or another API client that a cluster administrator runs.
     Operator(crate::world::ids::ActorId),
 }
 

@@ -13,7 +13,7 @@ use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::fact::Loss;
 use crate::world::purpose::Purpose;
-use crate::world::spec::{AddressCache, DnsCacheRefresh};
+use crate::world::spec::{DnsCacheRefresh, DnsCacheSettings};
 use crate::world::store::Endpoint;
 
 /// Backoff after the first failed DNS lookup. Source, also for the multiplier and the maximum: gRPC
@@ -25,7 +25,7 @@ const MAX_DNS_BACKOFF: Span = Span::secs(120);
 
 #[derive(Clone, Debug)]
 pub(super) struct AddressCaches {
-    spec: AddressCache,
+    spec: DnsCacheSettings,
     clients: BTreeMap<ClientLocation, CachedAddresses>,
     /// The time for which the client group's DNS lookup timer was last scheduled.
     timer: Option<Time>,
@@ -70,7 +70,7 @@ impl CalledWorkloadView<'_, '_> {
 }
 
 impl AddressCaches {
-    pub(super) fn new(spec: AddressCache) -> AddressCaches {
+    pub(super) fn new(spec: DnsCacheSettings) -> AddressCaches {
         AddressCaches { spec, clients: BTreeMap::new(), timer: None }
     }
 
@@ -92,7 +92,7 @@ impl AddressCaches {
                 backoff: INITIAL_DNS_BACKOFF,
             };
             cache.look_up_in_dns(spec, target);
-            // A client that exists at the start of the run made its last lookup at an unknown earlier time.
+            // An initial client last queried DNS before the run, so periodic lookups start at a random offset.
             if ctx.now == Time::ZERO {
                 cache.earliest_lookup_at = match spec.refresh {
                     DnsCacheRefresh::OnDisconnect => Time::ZERO,
@@ -126,7 +126,7 @@ impl AddressCaches {
 
 impl CachedAddresses {
     /// Sets the time of the next DNS lookup if the cached pod addresses call for one.
-    fn schedule_lookup_if_needed(&mut self, spec: AddressCache, target: CalledWorkloadView<'_, '_>) {
+    fn schedule_lookup_if_needed(&mut self, spec: DnsCacheSettings, target: CalledWorkloadView<'_, '_>) {
         let now = target.ctx.now;
         let is_lost = |(pod, is_connected): (&PodId, &bool)| !is_connected || !target.is_connected(*pod, false);
         self.next_lookup_at = self.next_lookup_at.or_else(|| match spec.refresh {
@@ -140,7 +140,7 @@ impl CachedAddresses {
 
     /// Replaces the cached pod addresses. A DNS lookup that fails or finds no pod keeps them, and is repeated after a
     /// back-off.
-    fn look_up_in_dns(&mut self, spec: AddressCache, target: CalledWorkloadView<'_, '_>) {
+    fn look_up_in_dns(&mut self, spec: DnsCacheSettings, target: CalledWorkloadView<'_, '_>) {
         let now = target.ctx.now;
         if target.backends.is_name_unresolvable(target.app) || target.ready_pods().next().is_none() {
             self.next_lookup_at = Some(now + self.backoff);
@@ -152,7 +152,7 @@ impl CachedAddresses {
         (self.earliest_lookup_at, self.next_lookup_at, self.backoff) = (now + spec.interval, None, INITIAL_DNS_BACKOFF);
     }
 
-    fn connect_outcomes(&self, spec: AddressCache, target: CalledWorkloadView<'_, '_>) -> ConnectOutcomes {
+    fn connect_outcomes(&self, spec: DnsCacheSettings, target: CalledWorkloadView<'_, '_>) -> ConnectOutcomes {
         let is_used = |(_, is_connected): &(&PodId, &bool)| spec.refresh == DnsCacheRefresh::Periodic || **is_connected;
         let count = self.connected_by_pod.iter().filter(is_used).count();
         if count == 0 {

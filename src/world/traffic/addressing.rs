@@ -60,7 +60,7 @@ impl ClientGroup {
         }
     }
 
-    /// Completes an update of clients that depend on DNS. Returns the time of the next lookup if a new timer is needed.
+    /// Finishes recomputing clients that use DNS. Returns the next DNS lookup time if a timer must be set for it.
     #[inline(never)]
     pub(super) fn finish_dns_client_refresh(&mut self, now: Time) -> Option<Time> {
         match self.addressing.as_deref_mut()? {

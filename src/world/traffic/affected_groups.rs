@@ -1,10 +1,10 @@
-//! Decides which cluster changes affect a client group. The group's requests are counted only at those changes.
+//! Decides which cluster changes affect a group of identical clients. Only those update its request totals.
 
 use super::backends::Backends;
 use super::even_shares::{EndpointPeriods, TrafficSplit};
 use super::groups::ClientGroup;
-use super::interval_outcomes::InFlightInterval;
-use super::mode::RequestSimulationMode;
+use super::interval_outcomes::InFlightRequestBatch;
+use super::mode::RequestMode;
 use super::target_classes::LbEntryTarget;
 use crate::base::{IdSet, Time};
 use crate::world::ids::{AppId, NodeId, PodId};
@@ -12,19 +12,18 @@ use crate::world::messages::effects::Ctx;
 use crate::world::spec::{Connections, Place};
 
 impl ClientGroup {
-    /// Whether the group has recently sent requests to the pod or can send some now.
+    /// Whether a change to the pod can affect these clients: they use DNS, can reach it, or recently sent to it.
     pub(super) fn is_affected_by_pod(&self, pod: PodId) -> bool {
         let periods = self.endpoint_periods_of(pod);
         self.in_flight_intervals.iter().any(|past| self.interval_has_requests_to(past, pod, &periods))
             || self.can_reach_pod(pod)
             || self.addressing.is_some()
     }
-    /// Whether the group's outcomes depend only on the endpoints in its clients' kube-proxy rules, and not on earlier
-    /// requests. If so, a refresh can be skipped while those endpoints are unchanged.
+    /// Whether request losses depend only on the endpoints in the clients' kube-proxy rules, and not on earlier
+    /// requests. If so, loss probabilities need no recomputing while those endpoints are unchanged.
     pub(super) fn depends_only_on_endpoints(&self, ctx: &Ctx<'_>) -> bool {
-        let is_plain = self.proxy_tier.is_none()
-            && self.mode == RequestSimulationMode::Aggregated
-            && self.endpoint_sets.is_empty();
+        let is_plain =
+            self.proxy_tier.is_none() && self.mode == RequestMode::Aggregated && self.endpoint_sets.is_empty();
         let on_nodes = matches!(ctx.spec.groups[self.id].place, Place::Pool(_));
         is_plain
             && on_nodes
@@ -33,14 +32,13 @@ impl ClientGroup {
             && self.counted_until > Time::ZERO
             && !self.outcome_totals_changed
     }
-    /// Whether the clients are outside the cluster and their cached chances of losing a request are up to date. Load
-    /// balancer targets that route alike form one class, and a kube-proxy sync then matters only if it changes the
-    /// class.
+    /// Whether a kube-proxy sync affects these clients only if it changes how a load balancer's target node forwards
+    /// connections. This holds for external clients that open a new connection per request and are counted per time
+    /// interval, unless a proxying pod is involved or load balancer retries hide a failing pod.
     pub(super) fn depends_only_on_lb_forwarding(&self, ctx: &Ctx<'_>) -> bool {
         let spec = &ctx.spec.groups[self.id];
-        let is_plain = self.proxy_tier.is_none()
-            && self.mode == RequestSimulationMode::Aggregated
-            && spec.connections == Connections::New;
+        let is_plain =
+            self.proxy_tier.is_none() && self.mode == RequestMode::Aggregated && spec.connections == Connections::New;
         is_plain
             && spec.place == Place::Outside
             && self.clients.iter().all(|client| !client.connect_outcomes.retries_hide_failures)
@@ -56,9 +54,9 @@ impl ClientGroup {
         }) || self.proxy_tier.as_ref().is_some_and(|tier| tier.routes_to_backend(pod))
             || self.single_requests.any_in_flight_at_pod(pod)
     }
-    /// Whether any request of the time interval went to or through the pod. The interval's request fractions are sorted
-    /// by pod unless they pass through a proxying pod or a load balancer target.
-    fn interval_has_requests_to(&self, interval: &InFlightInterval, pod: PodId, periods: &EndpointPeriods) -> bool {
+    /// Whether any request sent during `interval` went to or through the pod. Uses a binary search if the requests
+    /// passed no proxying pod or load balancer node, because their per-pod list is then sorted by pod.
+    fn interval_has_requests_to(&self, interval: &InFlightRequestBatch, pod: PodId, periods: &EndpointPeriods) -> bool {
         match &interval.shares {
             TrafficSplit::PerPod(shares) => {
                 match self.proxy_tier.is_none() && shares.last().is_some_and(|it| it.via == LbEntryTarget::Direct) {
@@ -69,8 +67,8 @@ impl ClientGroup {
             TrafficSplit::Even(_) => interval.request_fraction_at_pod(pod, periods) > 0.0,
         }
     }
-    /// Whether a power or network change on a node that runs `pods`, of the workloads `hosted_workloads`, can affect
-    /// the group.
+    /// Whether a change to a node's power or network link can affect this client group's requests. `pods` are the pods
+    /// on that node, and `hosted_workloads` are their workloads.
     pub(super) fn is_affected_by_host_change(
         &self,
         node: NodeId,
@@ -87,7 +85,7 @@ impl ClientGroup {
         let runs_there = matches!(ctx.spec.groups[self.id].place, Place::App(app) if hosted_workloads.contains(app));
         place
             || self.proxy_tier.is_some()
-            || self.mode == RequestSimulationMode::Streams
+            || self.mode == RequestMode::Streams
             || runs_there && self.clients.iter().any(|client| client.location.node() == Some(node))
             || hosted_workloads.contains(self.app)
                 && pods

@@ -26,18 +26,19 @@ pub(super) struct Backends {
     /// Whether the CPUs shared by all hosts are contended.
     pub(super) cpus_contended: bool,
     pub(super) dns_down: bool,
-    /// The workloads of cluster DNS while none of their pods answers. Otherwise empty.
+    /// The workloads that serve cluster DNS, if none of their pods currently answers. Empty while DNS works.
     pub(super) stopped_dns: Vec<AppId>,
     /// Whether any ReplicaSet seen so far returns errors, or a replicated application may do so.
     pub(super) may_return_errors: bool,
     /// For each workload of a replicated application, which of its pods can currently serve requests.
-    pub(super) availability: std::collections::BTreeMap<AppId, crate::world::tables::app_availability::AppAvailability>,
+    pub(super) availability:
+        std::collections::BTreeMap<AppId, crate::world::tables::app_availability::ReplicaAvailability>,
     /// Whether any ReplicaSet seen so far is slower than its workload's configured latency.
     pub(super) has_slow_replica_set: bool,
     /// Whether any pod has ever been warming up or on a CPU-starved node.
     pub(super) has_had_slow_pod: bool,
-    /// Forces per-pod request shares even for very large workloads, so that tests can check that the equal-share
-    /// optimization does not change outcomes.
+    /// For tests: keeps one request fraction per pod even for very large workloads, which normally share a single
+    /// fraction. The simulated request outcomes must be the same either way.
     pub(super) forces_per_pod_shares: bool,
 }
 
@@ -52,9 +53,9 @@ pub(super) struct PodProcess {
     pub(super) stage: ProcessStage,
 }
 
-const PACKED_NODE_ID_BITS: u32 = 30;
+const PACKED_NODE_ID_BIT_WIDTH: u32 = 30;
 /// Sentinel node ID for an unbound pod. No run has this many nodes.
-const UNBOUND_NODE_ID: u32 = (1 << PACKED_NODE_ID_BITS) - 1;
+const UNBOUND_NODE_ID: u32 = (1 << PACKED_NODE_ID_BIT_WIDTH) - 1;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ServingSpeed {
@@ -67,7 +68,7 @@ pub(super) enum ServingSpeed {
 
 impl PodProcess {
     fn not_started(set: SetId) -> PodProcess {
-        let pace_and_node = (ServingSpeed::Full as u32) << PACKED_NODE_ID_BITS | UNBOUND_NODE_ID;
+        let pace_and_node = (ServingSpeed::Full as u32) << PACKED_NODE_ID_BIT_WIDTH | UNBOUND_NODE_ID;
         PodProcess {
             set,
             speed_and_node: pace_and_node,
@@ -84,18 +85,18 @@ impl PodProcess {
         let node = node.map_or(UNBOUND_NODE_ID, |node| node.0.min(UNBOUND_NODE_ID));
         self.speed_and_node = self.speed_and_node & !UNBOUND_NODE_ID | node;
     }
-    pub(super) fn speed(self) -> ServingSpeed {
-        match self.speed_and_node >> PACKED_NODE_ID_BITS {
+    pub(super) fn serving_speed(self) -> ServingSpeed {
+        match self.speed_and_node >> PACKED_NODE_ID_BIT_WIDTH {
             0 => ServingSpeed::WarmingUp,
             1 => ServingSpeed::CpuStarved,
             _ => ServingSpeed::Full,
         }
     }
-    pub(super) fn set_speed(&mut self, speed: ServingSpeed) {
-        self.speed_and_node = self.speed_and_node & UNBOUND_NODE_ID | (speed as u32) << PACKED_NODE_ID_BITS;
+    pub(super) fn set_serving_speed(&mut self, speed: ServingSpeed) {
+        self.speed_and_node = self.speed_and_node & UNBOUND_NODE_ID | (speed as u32) << PACKED_NODE_ID_BIT_WIDTH;
     }
     pub(super) fn is_at_full_speed(self) -> bool {
-        self.speed() == ServingSpeed::Full
+        self.serving_speed() == ServingSpeed::Full
     }
     /// Returns the process generation, which increases on every start and exit. Events for older generations are
     /// ignored.
@@ -204,7 +205,7 @@ impl Backends {
     /// Adds an entry for the pod if needed, and records the node that it is bound to.
     pub(super) fn track_pod(&mut self, pod: PodId, ctx: &Ctx<'_>) {
         self.add_new_nodes(ctx);
-        // A pod whose IP address responds is already recorded with its node, so there is nothing to add.
+        // Nothing to add: a pod whose IP address responds and whose node is known is already fully recorded.
         if self.pods.get(pod).is_some_and(|known| known.serving != Serving::Silent && known.node().is_some()) {
             return;
         }

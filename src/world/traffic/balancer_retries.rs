@@ -3,7 +3,7 @@
 //! A refused attempt takes no time, and an unanswered one takes the load balancer's connect timeout. The request is
 //! lost if the client times out first. Requests sent on an established connection cannot be retried on another target.
 
-use super::connect_outcomes::{ConnectFailureProbabilities, ConnectOutcomes};
+use super::connect_outcomes::{ConnectFailureOdds, ConnectOutcomes};
 use super::groups::ClientGroup;
 use super::interruptions::InFlightOutcome;
 use super::time_at_risk::LossRisk;
@@ -11,19 +11,19 @@ use crate::world::messages::effects::Ctx;
 use crate::world::messages::fact::Loss;
 use crate::world::spec::{Connections, Place};
 
-impl ConnectFailureProbabilities {
-    /// Computes a target's failure probabilities. `loss_fractions` and `target_fraction` are both fractions of all
-    /// connections.
-    pub(super) fn from_losses(loss_fractions: &[(LossRisk, f64)], target_fraction: f64) -> ConnectFailureProbabilities {
+impl ConnectFailureOdds {
+    /// Computes one load balancer target's probabilities of refusal and timeout. `target_fraction` is the fraction of
+    /// all connections that it gets, and `loss_fractions` are the fractions of all connections that fail on it.
+    pub(super) fn from_losses(loss_fractions: &[(LossRisk, f64)], target_fraction: f64) -> ConnectFailureOdds {
         let part = |silent: bool| {
             let loss_fractions = loss_fractions.iter().filter(|((_, loss), _)| (*loss == Loss::BlackHole) == silent);
             loss_fractions.map(|(_, part)| part / target_fraction).sum::<f64>().min(1.0)
         };
-        ConnectFailureProbabilities { refused: part(false), timed_out: part(true) }
+        ConnectFailureOdds { refused: part(false), timed_out: part(true) }
     }
 
-    /// Adds `count` targets with these probabilities to a list of distinct probabilities and their target counts.
-    pub(super) fn add_to_target_counts(self, targets: &mut Vec<(ConnectFailureProbabilities, usize)>, count: usize) {
+    /// Adds `count` load balancer targets to `targets`, which counts the targets with equal failure probabilities.
+    pub(super) fn add_to_target_counts(self, targets: &mut Vec<(ConnectFailureOdds, usize)>, count: usize) {
         match targets.iter_mut().find(|(other, _)| *other == self) {
             Some((_, known)) => *known += count,
             None => targets.push((self, count)),
@@ -40,19 +40,19 @@ struct BalancerRetryProbabilities {
 }
 
 impl BalancerRetryProbabilities {
-    /// Adds `count` load balancer targets that fail alike. Their number among n targets tried is hypergeometric.
-    fn add_targets(&mut self, failure_odds: ConnectFailureProbabilities, count: usize) {
+    /// Adds `count` load balancer targets with equal failure odds. How many of them get tried is hypergeometric.
+    fn add_targets(&mut self, failure_odds: ConnectFailureOdds, count: usize) {
         let (columns, before, all) = (self.columns, self.target_count, self.target_count + count);
         let rows = (self.failure_probabilities.len() / columns).min(all + 1);
-        // In each round below, `new` of the load balancer targets tried are newly added ones. `given` holds the failure
-        // probabilities under that condition, and `chance` the condition's probability for each number of targets
-        // tried.
+        // Each round below assumes that exactly `new` of the tried load balancer targets are among those being added.
+        // `given` holds the failure probabilities under that assumption. `chance[n]` is the probability that the
+        // assumption holds when n targets are tried.
         let mut given = self.failure_probabilities.clone();
         let mut chance = vec![0.0; rows];
         self.failure_probabilities.fill(0.0);
         for new in 0..rows.min(count + 1) {
-            // The probabilities that `new - 1` and that `new` of the first `chosen - 1` targets tried are newly added
-            // ones.
+            // Among the first `chosen - 1` targets tried, `with_fewer` is the probability that `new - 1` are newly
+            // added ones, and `with_same` that `new` are.
             let (mut with_fewer, mut with_same) = (0.0, 0.0);
             for (chosen, chance) in chance.iter_mut().enumerate() {
                 let next_is_old = with_same * (before + new + 1).saturating_sub(chosen) as f64;
@@ -78,7 +78,7 @@ impl BalancerRetryProbabilities {
 
 /// Returns the probabilities that a connection is finally refused and that it times out. The load balancer tries up to
 /// `tries` distinct targets in random order, and the client can wait through `max_timeouts` connect timeouts.
-fn loss_probabilities(targets: &[(ConnectFailureProbabilities, usize)], tries: u32, max_timeouts: u64) -> (f64, f64) {
+fn loss_probabilities(targets: &[(ConnectFailureOdds, usize)], tries: u32, max_timeouts: u64) -> (f64, f64) {
     let tries = (tries as usize).min(targets.iter().map(|(_, count)| count).sum());
     let patience = max_timeouts.min(tries as u64) as usize;
     let columns = patience + 2;
@@ -90,8 +90,8 @@ fn loss_probabilities(targets: &[(ConnectFailureProbabilities, usize)], tries: u
     attempts.failure_probabilities[0] = 1.0;
     targets.iter().for_each(|(fails, count)| attempts.add_targets(*fails, *count));
     let failing: Vec<&[f64]> = attempts.failure_probabilities.chunks(columns).collect();
-    // Any connection attempt is equally likely to be the last. `patience` is the number of connect timeouts that the
-    // client can wait through; it gives up during the next one.
+    // The client waits through `patience` connect timeouts and gives up at the next. `given_up` is the probability that
+    // this happens at attempt `tried`; each attempt is equally likely to be the last.
     let given_up = |tried: usize| failing[tried][patience + 1] * (patience + 1) as f64 / tried as f64;
     let in_silence = |silent: usize| failing[tries][silent] * silent as f64 / tries as f64;
     let silenced = (1..=tries).map(given_up).sum::<f64>() + (0..=patience).map(in_silence).sum::<f64>();
@@ -104,7 +104,7 @@ impl ConnectOutcomes {
     /// Adjusts the outcome probabilities for a load balancer that tries up to `tries` targets per connection.
     pub(super) fn apply_balancer_retries(
         &mut self,
-        targets: &[(ConnectFailureProbabilities, usize)],
+        targets: &[(ConnectFailureOdds, usize)],
         tries: u32,
         max_timeouts: u64,
     ) {
@@ -131,8 +131,8 @@ impl ConnectOutcomes {
 }
 
 impl ClientGroup {
-    /// Turns the loss of a connection that was still being opened into a resend, if the load balancer retries another
-    /// target before the client times out.
+    /// Changes `outcome` from lost to resent for a refused or black-holed new connection, if the load balancer tries
+    /// another target before the client times out.
     pub(super) fn outcome_after_balancer_retry(&self, outcome: InFlightOutcome, ctx: &Ctx<'_>) -> InFlightOutcome {
         let spec = &ctx.spec.groups[self.id];
         let balancer = match (spec.place, spec.connections) {
@@ -152,19 +152,18 @@ impl ClientGroup {
 mod tests {
     use super::*;
 
-    const HEALTHY_TARGET: ConnectFailureProbabilities = ConnectFailureProbabilities { refused: 0.0, timed_out: 0.0 };
-    const REFUSING_TARGET: ConnectFailureProbabilities = ConnectFailureProbabilities { refused: 1.0, timed_out: 0.0 };
-    const UNRESPONSIVE_TARGET: ConnectFailureProbabilities =
-        ConnectFailureProbabilities { refused: 0.0, timed_out: 1.0 };
+    const HEALTHY_TARGET: ConnectFailureOdds = ConnectFailureOdds { refused: 0.0, timed_out: 0.0 };
+    const REFUSING_TARGET: ConnectFailureOdds = ConnectFailureOdds { refused: 1.0, timed_out: 0.0 };
+    const UNRESPONSIVE_TARGET: ConnectFailureOdds = ConnectFailureOdds { refused: 0.0, timed_out: 1.0 };
 
-    fn loss_probabilities(targets: &[ConnectFailureProbabilities], tries: u32, max_timeouts: u64) -> (f64, f64) {
+    fn loss_probabilities(targets: &[ConnectFailureOdds], tries: u32, max_timeouts: u64) -> (f64, f64) {
         let mut distinct = Vec::new();
         targets.iter().for_each(|fails| fails.add_to_target_counts(&mut distinct, 1));
         super::loss_probabilities(&distinct, tries, max_timeouts)
     }
 
     /// Enumerates every order in which the load balancer can try the targets.
-    fn enumerated_loss_chances(targets: &[ConnectFailureProbabilities], tries: u32, max_timeouts: u64) -> (f64, f64) {
+    fn enumerated_loss_chances(targets: &[ConnectFailureOdds], tries: u32, max_timeouts: u64) -> (f64, f64) {
         let (mut refused, mut silenced) = (0.0, 0.0);
         for (index, target) in targets.iter().enumerate() {
             let rest = [&targets[..index], &targets[index + 1..]].concat();
@@ -186,20 +185,15 @@ mod tests {
             tries in 1_u32..5,
             max_timeouts in 0_u64..4,
         ) {
-            let mixed = ConnectFailureProbabilities { refused: 0.25, timed_out: 0.5 };
+            let mixed = ConnectFailureOdds { refused: 0.25, timed_out: 0.5 };
             let all = [HEALTHY_TARGET, REFUSING_TARGET, UNRESPONSIVE_TARGET, mixed];
-            let targets: Vec<ConnectFailureProbabilities> = kinds.into_iter().map(|kind| all[kind]).collect();
+            let targets: Vec<ConnectFailureOdds> = kinds.into_iter().map(|kind| all[kind]).collect();
             assert_loss_chances(&targets, tries, max_timeouts, enumerated_loss_chances(&targets, tries, max_timeouts));
         }
     }
 
     #[track_caller]
-    fn assert_loss_chances(
-        targets: &[ConnectFailureProbabilities],
-        tries: u32,
-        max_timeouts: u64,
-        expected: (f64, f64),
-    ) {
+    fn assert_loss_chances(targets: &[ConnectFailureOdds], tries: u32, max_timeouts: u64, expected: (f64, f64)) {
         let (refused, silenced) = expected;
         let (was_refused, was_silenced) = loss_probabilities(targets, tries, max_timeouts);
         let near = |one: f64, other: f64| (one - other).abs() < 1e-12;
@@ -216,8 +210,8 @@ mod tests {
     #[test]
     fn unresponsive_targets_lose_requests_when_the_client_times_out_first() {
         assert_loss_chances(&[HEALTHY_TARGET, UNRESPONSIVE_TARGET, HEALTHY_TARGET], 3, 0, (0.0, 1.0 / 3.0));
-        // The two unresponsive targets come first in one of six cases, and the client cannot wait through a second
-        // timeout.
+        // One request in six tries both unresponsive targets first. It is lost, because the client can wait through
+        // only one connect timeout.
         assert_loss_chances(
             &[HEALTHY_TARGET, UNRESPONSIVE_TARGET, HEALTHY_TARGET, UNRESPONSIVE_TARGET],
             3,
@@ -243,7 +237,7 @@ mod tests {
     /// Every node can forward to the same bad pod, so each attempt fails independently.
     #[test]
     fn attempts_on_partly_failing_targets_fail_independently() {
-        let third = ConnectFailureProbabilities { refused: 1.0 / 3.0, timed_out: 0.0 };
+        let third = ConnectFailureOdds { refused: 1.0 / 3.0, timed_out: 0.0 };
         assert_loss_chances(&[third; 5], 3, 1, (1.0 / 27.0, 0.0));
     }
 }

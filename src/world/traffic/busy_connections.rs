@@ -13,7 +13,7 @@ const CONNECTION_IDLE_TIMEOUT: Span = Span::secs(90);
 /// At or above this mean number of busy connections, a normal approximation replaces the table of exact probabilities.
 const MIN_BUSY_MEAN_FOR_NORMAL_APPROX: f64 = 64.0;
 /// Maximum number of earlier requests modeled as Bernoulli trials. Beyond it, the Poisson distribution is used.
-const MAX_BERNOULLI_TRIALS: usize = 4096;
+const MAX_REQUESTS_MODELED_EXACTLY: usize = 4096;
 const NEGLIGIBLE_PROBABILITY: f64 = 1e-12;
 
 /// The distribution of the number of busy connections that a new request finds, excluding its own.
@@ -52,7 +52,7 @@ impl BusyConnectionDistribution {
         let mean = per_second * share * (time.mean_secs() + delay.as_secs_f64());
         let within_idle = per_second * share * CONNECTION_IDLE_TIMEOUT.as_secs_f64();
         let trials = match arrivals {
-            Arrivals::Constant => in_service_probabilities(rate.gap(), share, time, delay),
+            Arrivals::Constant => earlier_request_in_flight_odds(rate.gap(), share, time, delay),
             Arrivals::Poisson => None,
         };
         let tails = match trials {
@@ -128,9 +128,9 @@ impl BusyConnectionDistribution {
     }
 }
 
-/// Returns, for each earlier request, the probability that this client sent it and it is still in service. Returns
-/// `None` if there are more than `MAX_BERNOULLI_TRIALS`.
-fn in_service_probabilities(
+/// Returns, for each earlier request, the probability that it is one given client's and is still in flight. Returns
+/// `None` if more than `MAX_REQUESTS_MODELED_EXACTLY` earlier requests could still be in flight.
+fn earlier_request_in_flight_odds(
     arrival_gap: Span,
     client_fraction: f64,
     time: ServiceTime,
@@ -138,7 +138,7 @@ fn in_service_probabilities(
 ) -> Option<Vec<f64>> {
     let reach = (time.max_time_in_flight() + delay).as_nanos();
     let last = reach.checked_div(arrival_gap.as_nanos())?;
-    let last = usize::try_from(last).ok().filter(|last| *last <= MAX_BERNOULLI_TRIALS)?;
+    let last = usize::try_from(last).ok().filter(|last| *last <= MAX_REQUESTS_MODELED_EXACTLY)?;
     let held = |place: usize| {
         let age = arrival_gap * place as u64;
         client_fraction * if age < delay { 1.0 } else { time.fraction_in_flight_beyond(age - delay) }

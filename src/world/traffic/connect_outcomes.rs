@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::backends::{Backends, ConnectResponse};
 use super::routing_tables::RoutingTables;
 use super::target_classes::{ForwardingClassSnapshot, LbEntryTarget, LbNodeForwarding};
-use super::time_at_risk::{LossRisk, risk_sort_key};
+use super::time_at_risk::{LossRisk, loss_risk_sort_key};
 use crate::base::Span;
 use crate::world::ids::{AppId, NodeId, PodId, SetId};
 use crate::world::messages::effects::Ctx;
@@ -31,7 +31,7 @@ impl ConnectionPath {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub(super) struct ConnectFailureProbabilities {
+pub(super) struct ConnectFailureOdds {
     pub(super) refused: f64,
     pub(super) timed_out: f64,
 }
@@ -43,11 +43,11 @@ pub(super) struct ConnectOutcomes {
     pub(super) successes: Vec<(ConnectionPath, f64)>,
     /// Ways in which the connection fails, with their probabilities.
     pub(super) failures: Vec<(LossRisk, f64)>,
-    /// Whether some pod fails connections but is not listed among the failures, because the load balancer's retries
-    /// always succeed elsewhere.
+    /// Whether connections to some pod fail although `failures` does not list that pod. This happens when the load
+    /// balancer's retry on another target always succeeds.
     pub(super) retries_hide_failures: bool,
-    /// If set, the successful paths name no node: there is one for each pod and class of equivalent load balancer node
-    /// targets of this workload.
+    /// Set for load balancer traffic: the workload, and its target nodes grouped into classes that forward alike.
+    /// `successes` then has one path per class and pod, instead of one per node.
     target_classes: Option<(AppId, Arc<[ForwardingClassSnapshot]>)>,
 }
 
@@ -74,7 +74,7 @@ impl ConnectOutcomes {
             return self.failures.push(((None, Loss::Dns), 1.0));
         }
         if let Some(members) = backends.client_failover_pods(app) {
-            return self.add_direct_members(node, members, backends);
+            return self.add_failover_pod_outcomes(node, members, backends);
         }
         let add = |pod, part| self.add_outcome_for_pod(ConnectionPath { via: Some(node), pod }, part, backends);
         if let Err(loss) = for_each_forwarded_pod(node, app, ExternalPolicy::Cluster, views, backends, add) {
@@ -102,12 +102,12 @@ impl ConnectOutcomes {
             let before = picks.failures.len();
             picks.add_outcome_for_pod(ConnectionPath { via: None, pod }, 1.0 / targets, backends);
             if retries.is_some() {
-                ConnectFailureProbabilities::from_losses(&picks.failures[before..], 1.0 / targets)
+                ConnectFailureOdds::from_losses(&picks.failures[before..], 1.0 / targets)
                     .add_to_target_counts(&mut fails, 1);
             }
         }
         let mut classes = Vec::new();
-        for (id, class) in balancer.target_classes() {
+        for (id, class) in balancer.lb_forwarding_classes() {
             let (first_path, before, share) =
                 (picks.successes.len(), picks.failures.len(), f64::from(class.node_count) / targets);
             match &class.forwarding {
@@ -121,7 +121,7 @@ impl ConnectOutcomes {
                 }
             }
             if retries.is_some() {
-                ConnectFailureProbabilities::from_losses(&picks.failures[before..], share)
+                ConnectFailureOdds::from_losses(&picks.failures[before..], share)
                     .add_to_target_counts(&mut fails, class.node_count as usize);
             }
             classes.push(ForwardingClassSnapshot {
@@ -158,7 +158,8 @@ impl ConnectOutcomes {
         let mut good = self.successes[..classes[0].paths.start].to_vec();
         for target in balancer.targets() {
             let Target::Node(node) = *target else { continue };
-            let Some(class) = classes.iter().find(|class| Some(class.id) == balancer.target_class_of(node)) else {
+            let Some(class) = classes.iter().find(|class| Some(class.id) == balancer.node_forwarding_class(node))
+            else {
                 continue;
             };
             let via_node = |(path, part): &(ConnectionPath, f64)| {
@@ -173,7 +174,7 @@ impl ConnectOutcomes {
             target_classes: None,
         })
     }
-    /// Makes these fractions of all connections fail, and scales down the other outcomes to match.
+    /// Makes each fraction of connections in `failures` fail, and scales down the other outcomes to keep a sum of 1.
     pub(super) fn inject_failures(&mut self, failures: impl Iterator<Item = (LossRisk, f64)> + Clone) {
         let diverted: f64 = failures.clone().map(|(_, share)| share).sum();
         self.successes.iter_mut().for_each(|(_, share)| *share *= 1.0 - diverted);
@@ -181,7 +182,7 @@ impl ConnectOutcomes {
         self.failures.extend(failures);
         self.merge_duplicate_failures();
     }
-    /// Adds the outcome of the `share` of connections that take `path`.
+    /// Records whether connections on `path` succeed, are refused or time out. `share` is their probability.
     #[inline]
     pub(super) fn add_outcome_for_pod(&mut self, path: ConnectionPath, share: f64, backends: &Backends) {
         match backends.connect_response(path.via, path.pod) {
@@ -191,7 +192,7 @@ impl ConnectOutcomes {
         }
     }
     fn merge_duplicate_failures(&mut self) {
-        self.failures.sort_by_key(|(risk, _)| risk_sort_key(risk));
+        self.failures.sort_by_key(|(risk, _)| loss_risk_sort_key(risk));
         self.failures.dedup_by(|later, first| {
             let same = later.0 == first.0;
             if same {
@@ -253,7 +254,7 @@ impl ConnectOutcomes {
             }
             left -= share;
         }
-        // Rounding left the probabilities summing to just under 1, so use the last path or else the last failure.
+        // Rounding made the probabilities sum to just under 1. Fall back to the last success, or else the last failure.
         match (self.successes.last(), self.failures.last()) {
             (Some((path, _)), _) => Ok(*path),
             (None, Some((risk, _))) => Err(*risk),
@@ -295,7 +296,7 @@ fn for_each_forwarded_pod(
     backends: &Backends,
     mut add: impl FnMut(PodId, f64),
 ) -> Result<(), Loss> {
-    // Without a matching kube-proxy rule, the packet is sent to the unassigned Service IP and dropped.
+    // Without a kube-proxy rule for the Service, packets to its cluster IP are dropped: a black hole.
     let view = views
         .node_endpoint_view(node, app)
         .filter(|view| view.is_synced() && !view.awaits_nat_commit())

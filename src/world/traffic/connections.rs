@@ -166,7 +166,7 @@ impl ConnectionPool {
         match &self.busy_distribution {
             Some(busy) if self.open.is_empty() => {
                 let filled = busy.sample_pool_size(draw.unit());
-                self.open_as_most_recent(filled, connect_odds, backends, draw);
+                self.open_mru_connections(filled, connect_odds, backends, draw);
             }
             Some(_) => {}
             None => self.open_connections(self.empty_slots(), connect_odds, backends, draw),
@@ -182,7 +182,7 @@ impl ConnectionPool {
         draw: &mut Draw,
     ) -> ConnectionPoolLosses {
         if let Some(busy) = self.busy_distribution.clone() {
-            return self.send_requests_unbounded(requests, connect_odds, backends, idempotent, &busy, draw);
+            return self.send_requests_on_mru_pool(requests, connect_odds, backends, idempotent, &busy, draw);
         }
         let RequestCount { sent, expected: mean } = requests;
         let mut used = ConnectionPoolLosses::default();
@@ -407,8 +407,8 @@ fn add_expected_losses(
     }
 }
 
-/// Distributes the attempts that left no open connection over the failure causes. The remainder were answered by a
-/// draining pod.
+/// Splits the connection attempts that added no connection to the pool among the causes of failure, at random. Attempts
+/// left over did not fail: a draining pod answered them and then closed the connection.
 pub(super) fn assign_failure_causes(
     attempts: &ConnectAttempts,
     connect_odds: &ConnectOutcomes,

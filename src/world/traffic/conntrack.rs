@@ -18,13 +18,13 @@ const TCP_SOURCE_PORT_COUNT: f64 = 14_116.0;
 /// Mean step through the usable source ports. The kernel starts each search 2 to 16 port numbers further on, which is 1
 /// to 8 usable ports. Source: `net/ipv4/inet_hashtables.c`, `__inet_hash_connect`, Linux 5.18.
 const MEAN_SOURCE_PORT_INCREMENT: f64 = 4.5;
-/// Source port cycles shorter than this many seconds are treated as continuous: the same hits are spread over a
-/// conntrack entry's lifetime. Each distinct cycle adds two intervals, so a black hole adds at most 32 at any request
-/// rate.
+/// If a client cycles through its source ports in fewer seconds than this, its hits on a stale conntrack entry are
+/// spread evenly over the entry's lifetime. Each separately simulated cycle adds two time intervals, so this limits a
+/// black hole to 32 of them at any request rate.
 const MIN_SOURCE_PORT_CYCLE_SECS: f64 = 7.5;
 
-/// Limits on the number of recorded time ranges of conntrack entries, and of pods listed in them. Above either limit,
-/// the ranges closest in time are merged, which bounds the cost of a long black hole.
+/// Maximum number of time ranges in which a client's stale conntrack entries are recorded. Beyond this or the pod limit
+/// below, the ranges closest in time are merged, which bounds the cost of a long black hole.
 const MAX_CONNTRACK_BATCHES: usize = 128;
 const MAX_PODS_IN_CONNTRACK_BATCHES: usize = 8_192;
 
@@ -38,7 +38,7 @@ pub(super) struct StaleConntrack {
     version: u64,
 }
 
-/// The conntrack entries of one time range, during which attempts went to the same pods in the same proportions.
+/// The stale conntrack entries created in one time range with a constant rate and mix of black-holed pods.
 #[derive(Clone, Debug)]
 struct ConntrackEntryBatch {
     from: Time,
@@ -224,7 +224,7 @@ impl ConntrackEntryBatch {
             return self.from <= now && now < self.to + SYN_SENT_TIMEOUT;
         }
         let passed = |since: Time| now.secs_f64() - since.secs_f64();
-        // The timer for when hits start or stop is truncated to whole nanoseconds, so allow 1 ns of slack.
+        // Allow 1 ns of slack: the times at which conntrack hits start or stop are truncated to whole nanoseconds.
         self.port_reuse_delays_secs().any(|by| passed(self.from) + 1e-9 >= by && passed(self.to) + 1e-9 < by)
     }
     fn next_misrouting_change_at(&self, now: Time) -> Option<Time> {
@@ -232,8 +232,8 @@ impl ConntrackEntryBatch {
         let turns = self.port_reuse_delays_secs().flat_map(|by| [later(self.from, by), later(self.to, by)]);
         turns.filter(|at| *at > now).min()
     }
-    /// Returns how often connection attempts hit these conntrack entries between `from` and `to`, as the equivalent
-    /// number of entries spread over all source ports.
+    /// Returns how often connection attempts between `from` and `to` hit these stale conntrack entries. The result is a
+    /// number of entries: divide it by the number of source ports to get a probability.
     fn mean_hit_entries(&self, from: Time, to: Time) -> f64 {
         if self.port_cycle_secs < MIN_SOURCE_PORT_CYCLE_SECS {
             return self.mean_live_entries(from, to);
@@ -277,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_live_for_two_minutes_after_the_attempt() {
+    fn conntrack_entries_live_two_minutes_after_the_attempt() {
         let mut stale = StaleConntrack::default();
         stale.record_attempts(at_secs(0), at_secs(38), 10_000.0, &shared_pod_fractions(&[(PodId(3), 1.0 / 300.0)]));
         let share = |from, to| stale.hit_fractions(at_secs(from), at_secs(to)).first().map_or(0.0, |(_, share)| *share);
@@ -311,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_changing_black_hole_keeps_the_number_of_batches_bounded() {
+    fn a_long_changing_black_hole_keeps_the_conntrack_batch_count_bounded() {
         let mut stale = StaleConntrack::default();
         for second in 0..1000 {
             let part = if second % 2 == 0 { 0.01 } else { 0.03 };
@@ -355,7 +355,7 @@ mod tests {
     }
 
     #[test]
-    fn stale_entry_hit_fractions_sum_to_at_most_one() {
+    fn conntrack_hit_fractions_sum_to_at_most_one() {
         let mut stale = StaleConntrack::default();
         stale.record_attempts(
             at_secs(0),

@@ -1,8 +1,8 @@
-//! Cluster DNS: outages that in-cluster clients suffer from, and queries that stale UDP conntrack entries misroute.
+//! Cluster DNS: outages that affect in-cluster clients, and queries that stale UDP conntrack entries misroute.
 //!
-//! Clients of other workloads are affected only while no DNS pod answers, because a resolver sends a failed query
-//! again. Shorter and partial failures are measured by the DNS workload's own client groups. A DNS pod that moves
-//! therefore costs nothing per calling workload.
+//! Resolvers retry failed queries, so clients of other workloads fail only while no DNS pod answers. Moving a DNS pod
+//! therefore costs no simulation work for those clients. Shorter and partial DNS failures are measured by the clients
+//! that query the DNS workload directly.
 
 use super::Traffic;
 use super::backends::{Backends, ConnectResponse};
@@ -57,7 +57,7 @@ impl DnsQueryState {
         DnsQueryState { spec, delayed_clients: Vec::new(), delay_periods: TimeIntervals::default() }
     }
 
-    /// Applies the node's stale conntrack entries to a client's outcomes. `queries_per_sec` is its queries per second.
+    /// Applies the effect of the node's stale conntrack entries to a client that sends `queries_per_sec` DNS queries.
     pub(super) fn apply_stale_conntrack(
         &mut self,
         client: &mut Client,
@@ -96,7 +96,7 @@ impl DnsQueryState {
         backends: &Backends,
         ctx: &Ctx<'_>,
     ) -> Vec<PodId> {
-        // An eBPF proxy picks a pod for each socket, and keeps no entry that a later socket could match.
+        // Whether conntrack still sends queries to the pod. With an eBPF proxy, only sockets that stay open do so.
         let has_entries = |pod: &PodId| {
             let is_recent = |deleted: Time| ctx.now < deleted + UDP_CONNTRACK_TIMEOUT;
             self.spec.reuses_ports
@@ -115,8 +115,8 @@ impl DnsQueryState {
 }
 
 impl ClientGroup {
-    /// Whether a new connection needs cluster DNS: for an in-cluster client, or for a frontend that watches no
-    /// endpoints.
+    /// Whether the clients' new connections need cluster DNS. They do if the clients are in the cluster, or if they go
+    /// through a frontend that calls a Service by name (not an ingress controller).
     fn resolves_service_names(&self, spec: &Spec) -> bool {
         let clients = &spec.groups[self.id];
         clients.place != Place::Outside || clients.via.is_some_and(|front| spec.apps[front].router.is_none())
@@ -126,7 +126,7 @@ impl ClientGroup {
 impl Traffic {
     /// Starts or ends a DNS outage if necessary, after a change to the pods or endpoints of `app`.
     #[inline]
-    pub(crate) fn on_workload_changed(&mut self, app: AppId, ctx: &mut Ctx<'_>) {
+    pub(crate) fn update_dns_after_app_change(&mut self, app: AppId, ctx: &mut Ctx<'_>) {
         if ctx.store.layout().network.dns_apps.contains(&app) {
             self.update_cluster_dns(ctx);
         }

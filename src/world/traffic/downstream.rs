@@ -1,13 +1,13 @@
-//! Failures after a request has reached the pod that the client connected to: an ingress controller or frontend fails
-//! to forward it, or a pod with a faulty template returns an error. With Poisson arrivals, splitting the count by
-//! probability is exact.
+//! Requests that fail after connecting: an ingress controller or frontend cannot forward them, or a pod with a faulty
+//! template returns an error. These failures are sampled as fractions of the request count, which is exact for Poisson
+//! arrivals.
 
 use std::sync::Arc;
 
 use super::backends::Backends;
 use super::even_shares::TrafficSplit;
 use super::groups::ClientGroup;
-use super::mode::RequestSimulationMode;
+use super::mode::RequestMode;
 use super::request_shares::RequestShare;
 use super::service_time::ServiceTimes;
 use super::time_at_risk::LossRisk;
@@ -51,7 +51,7 @@ pub struct Served {
     pub p99: Span,
 }
 
-/// Returns the metrics of the requests that `groups` send to the ReplicaSet's pods, or `None` if there are none.
+/// Returns the request rate, error rate and p99 latency of a ReplicaSet's pods, or `None` if they get no requests.
 pub(super) fn replica_set_metrics<'g>(
     groups: impl Iterator<Item = &'g ClientGroup>,
     set: SetId,
@@ -59,7 +59,7 @@ pub(super) fn replica_set_metrics<'g>(
     spec: &Spec,
 ) -> Option<Served> {
     let (mut rate, mut errors, mut p99) = (0.0, 0.0, Span::ZERO);
-    for group in groups.filter(|group| group.mode != RequestSimulationMode::Streams) {
+    for group in groups.filter(|group| group.mode != RequestMode::Streams) {
         for share in group.current_request_shares().iter().filter(|share| backends.pods[share.pod].set == set) {
             let (of, sort) =
                 (share.fraction * group.arrival_process.rate.as_f64(), backends.serving_profile(share.pod));
@@ -67,7 +67,7 @@ pub(super) fn replica_set_metrics<'g>(
             rate += of;
             errors += of * sort.error_fraction;
             let time = ServiceTimes::new(&spec.apps[sort.app], warm, spec.groups[group.id].timeout)
-                .for_contention(backends.cpus_contended);
+                .for_cpu_contention(backends.cpus_contended);
             p99 = p99.max(time.slowed_by(sort.slowdown_factor).quantile(0.99));
         }
     }
@@ -77,7 +77,7 @@ pub(super) fn replica_set_metrics<'g>(
 impl ClientGroup {
     /// Recomputes how successfully connected requests are distributed over pods, and which fractions of them still
     /// fail.
-    pub(super) fn update_traffic_split(&mut self, backends: &Backends) {
+    pub(super) fn update_request_distribution(&mut self, backends: &Backends) {
         let shares = self.outcome_totals.request_shares();
         let Some(tier) = &self.proxy_tier else {
             if backends.may_return_errors {
@@ -121,7 +121,7 @@ impl ClientGroup {
             return Vec::new();
         }
         let (mut left, mut share) = (count, 1.0);
-        let last = if self.shares.explicit_shares().is_empty() { self.downstream_losses.len() } else { 0 };
+        let last = if self.shares.per_pod_request_shares().is_empty() { self.downstream_losses.len() } else { 0 };
         let split = self.downstream_losses.iter().enumerate().map(|(place, (risk, part))| {
             let all = place + 1 == last;
             let count = if all { left } else { draw.binomial(left, (part / share).min(1.0)) };
@@ -131,7 +131,7 @@ impl ClientGroup {
         split.collect()
     }
 
-    /// Samples the final pod of a request that connected to `connected_pod`, or the way in which the request fails.
+    /// Samples which pod answers a request sent to `connected_pod` (which may be a proxy), or why the request fails.
     pub(super) fn sample_answering_pod(
         &self,
         connected_pod: PodId,

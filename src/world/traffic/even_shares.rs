@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use super::backends::{Backends, ConnectResponse};
 use super::groups::{Client, ClientGroup, ClientLocation};
-use super::interval_outcomes::InFlightInterval;
-use super::mode::RequestSimulationMode;
+use super::interval_outcomes::InFlightRequestBatch;
+use super::mode::RequestMode;
 use super::request_shares::RequestShare;
 use super::routing_tables::{EndpointView, RoutingTables};
 use super::target_classes::LbEntryTarget;
@@ -63,7 +63,7 @@ pub(super) struct EndpointPeriods(Vec<Vec<EndpointPeriod>>);
 
 impl TrafficSplit {
     /// Returns the explicit per-pod shares, or an empty slice for `TrafficSplit::Even`.
-    pub(super) fn explicit_shares(&self) -> &[RequestShare] {
+    pub(super) fn per_pod_request_shares(&self) -> &[RequestShare] {
         match self {
             TrafficSplit::PerPod(shares) => shares,
             TrafficSplit::Even(_) => &[],
@@ -97,7 +97,7 @@ impl EndpointSet {
             self.count -= 1;
         }
     }
-    /// Discards the pod's history, because no earlier request to it is still in flight.
+    /// Forgets when the pod was an endpoint before `now`. Call this when no earlier request to it is in flight.
     fn clear_history_of(&mut self, pod: PodId, now: Time) {
         let there = self.contains(pod);
         let periods: Vec<Time> = self.periods_of(pod).map(|period| period.from).collect();
@@ -108,7 +108,7 @@ impl EndpointSet {
             self.periods.insert((pod, now), Time::NEVER);
         }
     }
-    /// Discards endpoint periods that ended by `before`. Does nothing until ended periods outnumber current ones.
+    /// Forgets endpoints that were removed by `before`. Does nothing until removed endpoints outnumber current ones.
     fn prune_history(&mut self, before: Time) {
         if self.periods.len() > 2 * self.count {
             self.periods.retain(|_, until| *until > before);
@@ -116,7 +116,7 @@ impl EndpointSet {
     }
 }
 
-impl InFlightInterval {
+impl InFlightRequestBatch {
     /// Returns the fraction of this interval's requests that went to or through the pod.
     pub(super) fn request_fraction_at_pod(&self, pod: PodId, periods: &EndpointPeriods) -> f64 {
         match &self.shares {
@@ -133,17 +133,17 @@ impl InFlightInterval {
 }
 
 /// Whether the client has at least `MIN_ENDPOINTS_FOR_EVEN_SPLIT` endpoints, all healthy and evenly weighted.
-fn has_many_equal_endpoints(client: &Client, app: AppId, views: &RoutingTables) -> bool {
+fn has_many_equal_weight_endpoints(client: &Client, app: AppId, views: &RoutingTables) -> bool {
     let ClientLocation::Node(node) = client.location else { return false };
     client.connect_outcomes.successes.len() >= MIN_ENDPOINTS_FOR_EVEN_SPLIT
         && client.connect_outcomes.failures.is_empty()
         && client.stale_conntrack.is_empty()
-        && views.node_endpoint_view(node, app).is_some_and(EndpointView::is_evenly_weighted)
+        && views.node_endpoint_view(node, app).is_some_and(EndpointView::spreads_connections_evenly)
 }
 
 /// Expands each client's equal per-endpoint fraction of requests into an explicit per-pod list. `includes_period`
 /// selects pods by the period during which they were endpoints.
-fn expand_even_shares(
+fn expand_even_traffic_split(
     per_endpoint_fractions: &[f64],
     endpoint_sets: &[EndpointSet],
     includes_period: impl Fn(EndpointPeriod) -> bool,
@@ -168,16 +168,16 @@ fn expand_even_shares(
 }
 
 impl ClientGroup {
-    /// Stops tracking request fractions per pod if every client of the group spreads its requests evenly over many
-    /// healthy endpoints.
+    /// Saves work by storing one request fraction per client instead of one per pod. Does so only if every client
+    /// spreads its requests evenly over many healthy endpoints.
     pub(super) fn try_use_even_traffic_split(&mut self, views: &RoutingTables, backends: &Backends, ctx: &Ctx<'_>) {
         let are_crowds =
-            |clients: &[Client]| clients.iter().all(|client| has_many_equal_endpoints(client, self.app, views));
+            |clients: &[Client]| clients.iter().all(|client| has_many_equal_weight_endpoints(client, self.app, views));
         let may = !self.clients.is_empty()
             && are_crowds(&self.clients)
             && self.proxy_tier.is_none()
             && self.addressing.is_none()
-            && self.mode == RequestSimulationMode::Aggregated
+            && self.mode == RequestMode::Aggregated
             && ctx.spec.groups[self.id].connections == Connections::New
             && !backends.dns_down
             && !backends.may_return_errors
@@ -214,7 +214,7 @@ impl ClientGroup {
         }
         let (Ok(place), app) = (self.find_client(ClientLocation::Node(node)), self.app) else { return false };
         let Some(endpoint_set) = self.endpoint_sets.get_mut(place) else { return false };
-        let Some(view) = views.node_endpoint_view(node, app).filter(|view| view.is_evenly_weighted()) else {
+        let Some(view) = views.node_endpoint_view(node, app).filter(|view| view.spreads_connections_evenly()) else {
             return false;
         };
         for pod in ctx.store.endpoints_touched(from, to).filter(|pod| ctx.store.pods().app(*pod) == app) {
@@ -233,9 +233,9 @@ impl ClientGroup {
         goes_on
     }
 
-    /// Whether the group is tracked as spreading requests evenly over all endpoints, and still can be after this pod's
-    /// change.
-    pub(super) fn even_split_stays_valid(&self, pod: PodId, backends: &Backends) -> bool {
+    /// Whether the clients can keep using one equal request fraction for all endpoints after `pod` has changed. `false`
+    /// if they do not use one now.
+    pub(super) fn even_traffic_split_stays_valid(&self, pod: PodId, backends: &Backends) -> bool {
         let serves = |(client, endpoint_set): (&Client, &EndpointSet)| {
             !endpoint_set.contains(pod)
                 || backends.connect_response(client.location.node(), pod) == ConnectResponse::Accept
@@ -255,7 +255,7 @@ impl ClientGroup {
             if let TrafficSplit::Even(parts) = &past.shares {
                 let at = past.requests.from;
                 past.shares = TrafficSplit::PerPod(
-                    expand_even_shares(parts, &endpoint_sets, |period| period.contains(at)).into(),
+                    expand_even_traffic_split(parts, &endpoint_sets, |period| period.contains(at)).into(),
                 );
             }
         }
@@ -266,7 +266,9 @@ impl ClientGroup {
     pub(super) fn current_request_shares(&self) -> Vec<RequestShare> {
         match &self.shares {
             TrafficSplit::PerPod(shares) => shares.to_vec(),
-            TrafficSplit::Even(parts) => expand_even_shares(parts, &self.endpoint_sets, EndpointPeriod::is_ongoing),
+            TrafficSplit::Even(parts) => {
+                expand_even_traffic_split(parts, &self.endpoint_sets, EndpointPeriod::is_ongoing)
+            }
         }
     }
 
@@ -299,8 +301,8 @@ impl ClientGroup {
         }
     }
 
-    /// Returns the periods during which the pod was each client's endpoint. Empty if the group tracks request fractions
-    /// per pod.
+    /// Returns, for each client, the periods during which the pod was one of its endpoints. This history is kept only
+    /// while requests are spread evenly over all endpoints; otherwise the result is empty.
     #[inline]
     pub(super) fn endpoint_periods_of(&self, pod: PodId) -> EndpointPeriods {
         if self.endpoint_sets.is_empty() {
@@ -311,7 +313,7 @@ impl ClientGroup {
 
     /// Returns the pods that may have in-flight requests, for a group that is tracked as spreading requests evenly over
     /// all endpoints.
-    pub(super) fn pods_in_even_split(&self) -> impl Iterator<Item = PodId> + '_ {
+    pub(super) fn pods_in_even_traffic_split(&self) -> impl Iterator<Item = PodId> + '_ {
         let asked =
             |period: EndpointPeriod| self.in_flight_intervals.iter().any(|past| period.contains(past.requests.from));
         let of = move |endpoint_set: &'_ EndpointSet| {

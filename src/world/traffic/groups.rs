@@ -14,9 +14,9 @@ use super::connect_outcomes::ConnectOutcomes;
 use super::connections::ConnectionPool;
 use super::conntrack::StaleConntrack;
 use super::even_shares::{EndpointSet, TrafficSplit};
-use super::interval_outcomes::{InFlightInterval, RequestBatch};
+use super::interval_outcomes::{InFlightRequestBatch, RequestBatch};
 use super::ledger::Ledger;
-use super::mode::{RequestSimulationMode, request_simulation_mode};
+use super::mode::{RequestMode, request_simulation_mode};
 use super::outcome_totals::{ClientOutcomeTotals, ClientRequestOutcomes};
 use super::proxy_tier::ProxyTier;
 use super::routing_tables::RoutingTables;
@@ -41,7 +41,7 @@ pub(super) struct ClientGroup {
     pub(super) app: AppId,
     /// The proxying workload (such as an ingress controller) that requests pass through, if any.
     pub(super) proxy_tier: Option<Box<ProxyTier>>,
-    pub(super) mode: RequestSimulationMode,
+    pub(super) mode: RequestMode,
     /// The clients, sorted by location. Each sends an equal share of the group's requests.
     pub(super) clients: Vec<Client>,
     pub(super) arrival_process: ArrivalProcess,
@@ -57,7 +57,7 @@ pub(super) struct ClientGroup {
     pub(super) shares: TrafficSplit,
     /// The classes of equivalent load balancer targets that `shares` refers to.
     pub(super) target_classes: Option<Arc<[ForwardingClassSnapshot]>>,
-    /// Each client's endpoints while requests are tracked as spread evenly over many healthy pods. Otherwise empty.
+    /// Each client's endpoints, if all clients spread requests evenly over many healthy pods. Otherwise empty.
     pub(super) endpoint_sets: Vec<EndpointSet>,
     /// Causes of failure after connecting, each with its fraction of the requests that reach a pod.
     pub(super) downstream_losses: Arc<[(LossRisk, f64)]>,
@@ -72,7 +72,7 @@ pub(super) struct ClientGroup {
     /// Total requests sent over keep-alive connections, as `(count, expected count)`.
     pub(super) keep_alive_sent: (u64, f64),
     /// Recent intervals whose requests are counted as answered but may still be in flight.
-    pub(super) in_flight_intervals: VecDeque<InFlightInterval>,
+    pub(super) in_flight_intervals: VecDeque<InFlightRequestBatch>,
     /// Whether the recorded in-flight intervals may be out of time order, which only retries cause.
     pub(super) is_in_flight_unsorted: bool,
     /// Failed attempts that are waiting for their retry.
@@ -108,11 +108,11 @@ pub(super) struct Client {
     pub(super) black_holed_pods: Arc<[(PodId, f64)]>,
     pub(super) pool: ConnectionPool,
     pub(super) stale_conntrack: StaleConntrack,
-    /// The version of the client's stale conntrack entries when its contribution to the group's totals was last
-    /// computed.
+    /// The change counter of `stale_conntrack` when this client's request loss probabilities were last computed. If the
+    /// counter has moved since, they are out of date.
     counted_conntrack_version: u64,
     contribution: ClientRequestOutcomes,
-    /// The group's `keep_alive_sent` when this client's connection pool was last updated. Used while the pool refills.
+    /// The client group's total keep-alive requests (actual, expected) when this client's pool was last updated.
     sent_at_last_pool_update: (u64, f64),
 }
 
@@ -134,8 +134,8 @@ impl Client {
     pub(super) fn is_refilling_pool(&self) -> bool {
         self.contribution.is_refilling_pool
     }
-    /// Returns the group's requests since the last call as `(count, expected count)`, given its running total
-    /// `running_total`.
+    /// Returns how many requests the client's group has sent since the last call, as `(count, expected count)`.
+    /// `running_total` is the group's total so far.
     pub(super) fn take_requests_since_last_call(&mut self, running_total: (u64, f64)) -> (u64, f64) {
         let (count, mean) = std::mem::replace(&mut self.sent_at_last_pool_update, running_total);
         (running_total.0 - count, running_total.1 - mean)
@@ -191,7 +191,7 @@ impl ClientGroup {
             retries: Vec::new(),
             max_time_in_flight: time(app.warm_up.is_zero()).slowed_by(app.flaw.slower).max_in_flight() + delay,
             timeout_fractions: [false, true]
-                .map(|work| [false, true].map(|warm| time(warm).for_contention(work).timeout_fraction())),
+                .map(|work| [false, true].map(|warm| time(warm).for_cpu_contention(work).timeout_fraction())),
             time_at_risk: TimeAtRisk::default(),
             outage_start: None,
             single_requests: SingleRequests::default(),
@@ -216,7 +216,7 @@ impl ClientGroup {
     pub(super) fn backend_workload(&self) -> AppId {
         self.proxy_tier.as_ref().map_or(self.app, |tier| tier.backend_app)
     }
-    pub(super) fn front_tier_latency(&self, ctx: &Ctx<'_>) -> Span {
+    pub(super) fn proxy_tier_latency(&self, ctx: &Ctx<'_>) -> Span {
         self.proxy_tier.as_ref().map_or(Span::ZERO, |tier| tier.added_latency(ClientGroup::network_delay(ctx)))
     }
     /// Recomputes the group's clients and their connection outcome probabilities from the cluster state. Call
@@ -230,14 +230,14 @@ impl ClientGroup {
         ledger: &mut Ledger,
         ctx: &mut Ctx<'_>,
     ) {
-        // Per-pod request fractions are not kept while requests are spread evenly over all endpoints, so refresh every
-        // client.
+        // If the clients shared one request fraction for all pods until now, their per-pod fractions are missing. Then
+        // recompute every client, not only those on `changed_node`.
         let changed_node = if self.use_per_pod_traffic_split() { None } else { changed_node };
         match changed_node {
-            Some(node) => self.sync_client_on(node, backends, views, ledger, ctx),
+            Some(node) => self.sync_client_on_node(node, backends, views, ledger, ctx),
             None => self.add_and_remove_clients(backends, views, ledger, ctx),
         }
-        let affects_all_clients = self.initial_connections_opened && self.update_busy_distribution(backends, ctx);
+        let affects_all_clients = self.initial_connections_opened && self.update_busy_connection_dist(backends, ctx);
         let changed_node = if affects_all_clients { None } else { changed_node };
         let (places, app) = (self.affected_client_range(changed_node), self.app);
         for place in places.clone() {
@@ -265,17 +265,17 @@ impl ClientGroup {
             {
                 client.black_holed_pods = client.connect_outcomes.black_holed_pods();
             }
-            if ctx.now == Time::ZERO && self.mode != RequestSimulationMode::Streams {
+            if ctx.now == Time::ZERO && self.mode != RequestMode::Streams {
                 let mut draw = ctx.draws.at(Purpose::Placement as u16, self.name.with(client.name), 0);
                 client.pool.open_initial_connections(&client.connect_outcomes, backends, &mut draw);
             }
         }
-        if self.mode == RequestSimulationMode::Streams {
+        if self.mode == RequestMode::Streams {
             self.reopen_streams(backends, ledger, ctx);
         }
         for place in places {
             if self.clients[place].location.is_affected_by(changed_node) {
-                self.update_client_loss_chances(place, backends, ctx);
+                self.update_client_request_outcomes(place, backends, ctx);
             }
         }
         self.schedule_dns_or_conntrack_timer(ctx);
@@ -283,7 +283,7 @@ impl ClientGroup {
         if let Some(tier) = &mut self.proxy_tier {
             tier.refresh_connect_outcomes(&self.clients, self.id, backends, views, ctx);
         }
-        self.update_traffic_split(backends);
+        self.update_request_distribution(backends);
         self.time_at_risk.set_loss_risks(self.id, self.loss_risks(), ctx.now, &mut ctx.out.facts);
         self.track_longest_outage(ledger, ctx.now);
         self.start_request_arrivals(ctx);
@@ -291,7 +291,7 @@ impl ClientGroup {
         self.outcome_totals_changed = false;
     }
     /// Updates the distribution of busy connections for unbounded connection pools. Returns whether it changed.
-    fn update_busy_distribution(&mut self, backends: &Backends, ctx: &Ctx<'_>) -> bool {
+    fn update_busy_connection_dist(&mut self, backends: &Backends, ctx: &Ctx<'_>) -> bool {
         let spec = &ctx.spec.groups[self.id];
         if spec.connections != Connections::LastUsed {
             return false;
@@ -301,8 +301,8 @@ impl ClientGroup {
             return false;
         }
         let time = ServiceTimes::new(&ctx.spec.apps[self.backend_workload()], true, spec.timeout)
-            .for_contention(backends.cpus_contended);
-        let time = time.with_added_delay(self.front_tier_latency(ctx));
+            .for_cpu_contention(backends.cpus_contended);
+        let time = time.with_added_delay(self.proxy_tier_latency(ctx));
         let busy =
             Arc::new(BusyConnectionDistribution::new(spec.arrivals, of.0, of.1, time, ClientGroup::network_delay(ctx)));
         self.clients.iter_mut().for_each(|client| client.pool.busy_distribution = Some(busy.clone()));
@@ -312,7 +312,7 @@ impl ClientGroup {
     /// Opens the initial connections of unbounded connection pools. Runs once, after all clients are known.
     pub(super) fn open_initial_connections(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
         if std::mem::replace(&mut self.initial_connections_opened, true)
-            || !self.update_busy_distribution(backends, ctx)
+            || !self.update_busy_connection_dist(backends, ctx)
         {
             return;
         }
@@ -321,17 +321,17 @@ impl ClientGroup {
             client.pool.open_initial_connections(&client.connect_outcomes, backends, &mut draw);
         }
         for place in 0..self.clients.len() {
-            self.update_client_loss_chances(place, backends, ctx);
+            self.update_client_request_outcomes(place, backends, ctx);
         }
-        self.update_traffic_split(backends);
+        self.update_request_distribution(backends);
     }
     /// Updates unbounded connection pools after the request rate or the service time has changed.
     pub(super) fn update_unbounded_connection_pools(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
-        if self.initial_connections_opened && self.update_busy_distribution(backends, ctx) {
+        if self.initial_connections_opened && self.update_busy_connection_dist(backends, ctx) {
             for place in 0..self.clients.len() {
-                self.update_client_loss_chances(place, backends, ctx);
+                self.update_client_request_outcomes(place, backends, ctx);
             }
-            self.update_traffic_split(backends);
+            self.update_request_distribution(backends);
         }
     }
     /// Returns the index range of the clients that a change on node `changed_node` (`None`: anywhere) may affect.
@@ -349,7 +349,7 @@ impl ClientGroup {
         self.clients.binary_search_by_key(&location, |client| client.location)
     }
     /// Recomputes what the client at index `client_index` contributes to the group's summed outcome probabilities.
-    pub(super) fn update_client_loss_chances(&mut self, client_index: usize, backends: &Backends, ctx: &Ctx<'_>) {
+    pub(super) fn update_client_request_outcomes(&mut self, client_index: usize, backends: &Backends, ctx: &Ctx<'_>) {
         let client = &mut self.clients[client_index];
         let part = ClientRequestOutcomes::from_client(
             client,
@@ -358,7 +358,7 @@ impl ClientGroup {
             ctx.now,
             backends,
         );
-        self.outcome_totals.replace(client.location, &client.contribution, &part);
+        self.outcome_totals.replace_client(client.location, &client.contribution, &part);
         if part.is_refilling_pool && !client.contribution.is_refilling_pool {
             client.sent_at_last_pool_update = self.keep_alive_sent;
         }
@@ -373,10 +373,10 @@ impl ClientGroup {
         for location in self.outcome_totals.clients_with_varying_outcomes() {
             let Ok(place) = self.find_client(location) else { continue };
             let client = &self.clients[place];
-            if self.mode == RequestSimulationMode::PerRequest
+            if self.mode == RequestMode::PerRequest
                 || client.counted_conntrack_version != client.stale_conntrack.change_counter()
             {
-                self.update_client_loss_chances(place, backends, ctx);
+                self.update_client_request_outcomes(place, backends, ctx);
             }
         }
     }
@@ -402,7 +402,7 @@ impl ClientGroup {
             self.add_client(location, backends, ctx);
         }
     }
-    fn sync_client_on(
+    fn sync_client_on_node(
         &mut self,
         node: NodeId,
         backends: &Backends,
@@ -412,7 +412,7 @@ impl ClientGroup {
     ) {
         match ctx.spec.groups[self.id].place {
             Place::Pool(pool) => {
-                if backends.is_powered_in_pool(node, pool) && self.has_proxy_rules(node, views, ctx) {
+                if backends.is_powered_in_pool(node, pool) && self.track_and_check_rules(node, views, ctx) {
                     self.add_client(ClientLocation::Node(node), backends, ctx);
                 } else {
                     self.remove_client(ClientLocation::Node(node), backends, ledger, ctx);
@@ -457,21 +457,21 @@ impl ClientGroup {
         );
     }
     /// Whether kube-proxy has programmed the node. Also subscribes the client group to changes in those rules.
-    fn has_proxy_rules(&self, node: NodeId, views: &mut RoutingTables, ctx: &Ctx<'_>) -> bool {
+    fn track_and_check_rules(&self, node: NodeId, views: &mut RoutingTables, ctx: &Ctx<'_>) -> bool {
         views.track_proxy_rules(node, self.app, self.id, ctx).is_synced()
     }
     fn client_locations(&self, backends: &Backends, views: &mut RoutingTables, ctx: &Ctx<'_>) -> Vec<ClientLocation> {
         match ctx.spec.groups[self.id].place {
             Place::Pool(pool) => backends
                 .powered_on_nodes(pool)
-                .filter(|node| self.has_proxy_rules(*node, views, ctx))
+                .filter(|node| self.track_and_check_rules(*node, views, ctx))
                 .map(ClientLocation::Node)
                 .collect(),
             Place::App(app) => {
                 let location = |pod: &PodId| backends.pods[*pod].node().map(|node| ClientLocation::Pod(*pod, node));
                 let locations: Vec<ClientLocation> = backends.accepting_pods(app).iter().filter_map(location).collect();
                 for node in locations.iter().filter_map(|location| location.node()) {
-                    self.has_proxy_rules(node, views, ctx);
+                    self.track_and_check_rules(node, views, ctx);
                 }
                 locations
             }
@@ -492,8 +492,8 @@ impl ClientGroup {
             self.abandon_requests_of(location, backends, ledger, ctx);
         }
         let client = self.clients.remove(place);
-        self.outcome_totals.remove(location, &client.contribution);
-        if self.mode == RequestSimulationMode::Streams {
+        self.outcome_totals.remove_client(location, &client.contribution);
+        if self.mode == RequestMode::Streams {
             let streams: u64 = client.pool.open.iter().map(|open| open.count).sum();
             ledger.in_flight -= streams;
             if finishes { ledger.ok += streams } else { ledger.abandoned += streams }
@@ -567,7 +567,7 @@ impl ClientGroup {
     }
 
     pub(super) fn request_rate_to(&self, pod: PodId) -> f64 {
-        if self.mode == RequestSimulationMode::Streams {
+        if self.mode == RequestMode::Streams {
             return 0.0;
         }
         self.request_fraction_at_pod(pod) * self.arrival_process.rate.as_f64()
@@ -575,12 +575,12 @@ impl ClientGroup {
     /// Returns the keep-alive connections to the pod as `(count, requests per second on each)`.
     pub(super) fn connection_loads_to(&self, pod: PodId) -> impl Iterator<Item = (u64, f64)> + '_ {
         let rate = self.arrival_process.rate.as_f64() / self.clients.len().max(1) as f64;
-        let kept = self.clients.iter().filter(|_| self.mode != RequestSimulationMode::Streams);
+        let kept = self.clients.iter().filter(|_| self.mode != RequestMode::Streams);
         kept.flat_map(move |client| client.pool.connection_loads_to(pod))
             .map(move |(count, share)| (count, share * rate))
     }
     pub(super) fn streams_to(&self, pod: PodId) -> u64 {
-        if self.mode != RequestSimulationMode::Streams {
+        if self.mode != RequestMode::Streams {
             0
         } else {
             self.clients.iter().map(|client| client.pool.connection_count_to(pod)).sum()

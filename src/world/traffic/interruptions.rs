@@ -1,15 +1,15 @@
 //! Interrupts in-flight requests that were already counted as answered.
 //!
-//! A request belongs to the interval in which it was sent. An interruption samples the requests of each recent interval
-//! that are still in flight, based on the service time distribution. It never resamples the interval itself.
+//! Requests are counted per time interval, by send time. When a pod or connection fails, the service time distribution
+//! determines how many of each recent interval's requests are still in flight. The intervals are not counted again.
 
 use super::backends::Backends;
 use super::even_shares::TrafficSplit;
 use super::groups::{ClientGroup, ClientLocation};
-use super::interval_outcomes::{InFlightInterval, RequestBatch};
+use super::interval_outcomes::{InFlightRequestBatch, RequestBatch};
 use super::ledger::{Latency, Ledger};
 use super::load_balancers::LbTargetRequestFilter;
-use super::mode::RequestSimulationMode;
+use super::mode::RequestMode;
 use super::service_time::{ServiceTime, ServiceTimes};
 use super::time_at_risk::LossRisk;
 use crate::base::{Span, Time};
@@ -23,7 +23,7 @@ use crate::world::tables::targets::Target;
 
 /// What a pod's shutdown step or failure does to its connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ConnectionInterruption {
+pub(super) enum Interruption {
     /// The process has exited, so all connections are reset.
     ResetConnections,
     /// The process keeps serving but tells clients to reconnect elsewhere: streams immediately, others in their next
@@ -32,7 +32,7 @@ pub(super) enum ConnectionInterruption {
     /// The process stops accepting connections, closes idle ones and finishes in-flight requests.
     CloseListener,
     /// The process stops accepting connections, after all keep-alive clients have been told to reconnect.
-    CloseAfterAnnounce,
+    CloseAnnounced,
     /// The pod becomes unreachable, and its packets are dropped.
     BlackHole,
 }
@@ -42,8 +42,8 @@ pub(super) enum RequestStage {
     /// The request is in transit to the pod: it was sent less than one network delay ago.
     InTransit,
     Processing,
-    /// The request is in the listen backlog: it arrived less than this long ago and is not yet accepted, because the
-    /// shared CPUs are contended.
+    /// The request waits in the listen backlog because shared CPUs are contended. The `Span` is the wait for `accept`,
+    /// so the request arrived less than that long ago.
     ListenBacklog(Span),
 }
 
@@ -67,7 +67,7 @@ pub(super) enum InFlightOutcome {
 /// request in transit is the idle-close race, after which only idempotent requests are resent (Go `net/http` Transport
 /// `shouldRetryRequest`, RFC 9110 section 9.2.2).
 pub(super) fn in_flight_outcome(
-    interruption: ConnectionInterruption,
+    interruption: Interruption,
     stage: RequestStage,
     connections: Connections,
     idempotent: bool,
@@ -78,42 +78,35 @@ pub(super) fn in_flight_outcome(
     };
     match (interruption, stage) {
         (
-            ConnectionInterruption::BlackHole,
+            Interruption::BlackHole,
             RequestStage::InTransit | RequestStage::Processing | RequestStage::ListenBacklog(_),
         ) => InFlightOutcome::Lost(Loss::BlackHole),
-        (ConnectionInterruption::ResetConnections, RequestStage::Processing | RequestStage::ListenBacklog(_)) => {
+        (Interruption::ResetConnections, RequestStage::Processing | RequestStage::ListenBacklog(_)) => {
             InFlightOutcome::Lost(Loss::Reset)
         }
         (
-            ConnectionInterruption::AnnounceClose,
+            Interruption::AnnounceClose,
             RequestStage::InTransit | RequestStage::Processing | RequestStage::ListenBacklog(_),
         ) => InFlightOutcome::Unaffected,
         // Closing a listening socket resets connections that it has not yet accepted: tcp(7), listen(2).
+        (Interruption::CloseListener | Interruption::CloseAnnounced, RequestStage::ListenBacklog(_)) if !kept => {
+            InFlightOutcome::Lost(Loss::Reset)
+        }
+        (Interruption::CloseListener | Interruption::CloseAnnounced, RequestStage::ListenBacklog(_)) => {
+            InFlightOutcome::Unaffected
+        }
+        (Interruption::CloseListener | Interruption::CloseAnnounced, RequestStage::Processing) => {
+            InFlightOutcome::Unaffected
+        }
         (
-            ConnectionInterruption::CloseListener | ConnectionInterruption::CloseAfterAnnounce,
-            RequestStage::ListenBacklog(_),
-        ) if !kept => InFlightOutcome::Lost(Loss::Reset),
-        (
-            ConnectionInterruption::CloseListener | ConnectionInterruption::CloseAfterAnnounce,
-            RequestStage::ListenBacklog(_),
-        ) => InFlightOutcome::Unaffected,
-        (
-            ConnectionInterruption::CloseListener | ConnectionInterruption::CloseAfterAnnounce,
-            RequestStage::Processing,
-        ) => InFlightOutcome::Unaffected,
-        (
-            ConnectionInterruption::ResetConnections
-            | ConnectionInterruption::CloseListener
-            | ConnectionInterruption::CloseAfterAnnounce,
+            Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAnnounced,
             RequestStage::InTransit,
         ) if !kept => InFlightOutcome::Lost(Loss::Refused),
-        (ConnectionInterruption::CloseAfterAnnounce, RequestStage::InTransit) => InFlightOutcome::Unaffected,
-        (ConnectionInterruption::ResetConnections | ConnectionInterruption::CloseListener, RequestStage::InTransit)
-            if idempotent =>
-        {
+        (Interruption::CloseAnnounced, RequestStage::InTransit) => InFlightOutcome::Unaffected,
+        (Interruption::ResetConnections | Interruption::CloseListener, RequestStage::InTransit) if idempotent => {
             InFlightOutcome::Resent
         }
-        (ConnectionInterruption::ResetConnections | ConnectionInterruption::CloseListener, RequestStage::InTransit) => {
+        (Interruption::ResetConnections | Interruption::CloseListener, RequestStage::InTransit) => {
             InFlightOutcome::Lost(Loss::Reset)
         }
     }
@@ -125,23 +118,22 @@ impl ClientGroup {
     pub(super) fn interrupt_pod_requests(
         &mut self,
         pod: PodId,
-        interruption: ConnectionInterruption,
+        interruption: Interruption,
         backends: &Backends,
         ledger: &mut Ledger,
         ctx: &mut Ctx<'_>,
     ) {
-        if self.mode == RequestSimulationMode::Streams {
+        if self.mode == RequestMode::Streams {
             return self.interrupt_streams(pod, interruption, ledger, ctx);
         }
-        if self.resends_to_another_member(backends, ctx) {
+        if self.resends_requests_to_another_pod(backends, ctx) {
             return;
         }
         let at_end = self.proxy_tier.is_some() && backends.workload_of(pod) == self.backend_workload();
         let (time, delay) = self.service_times_and_delay(pod, backends, ctx);
         let periods = self.endpoint_periods_of(pod);
-        let part = move |past: &InFlightInterval| past.request_fraction_at_pod(pod, &periods);
-        let closes =
-            matches!(interruption, ConnectionInterruption::CloseListener | ConnectionInterruption::CloseAfterAnnounce);
+        let part = move |past: &InFlightRequestBatch| past.request_fraction_at_pod(pod, &periods);
+        let closes = matches!(interruption, Interruption::CloseListener | Interruption::CloseAnnounced);
         let backlog = RequestStage::ListenBacklog(self.accept_backlog_delay(ctx));
         for stage in [RequestStage::InTransit, RequestStage::Processing].into_iter().chain(closes.then_some(backlog)) {
             let spec = &ctx.spec.groups[self.id];
@@ -165,12 +157,11 @@ impl ClientGroup {
             );
         }
         self.interrupt_single_requests_to(pod, interruption, ledger, ctx);
-        if matches!(interruption, ConnectionInterruption::ResetConnections | ConnectionInterruption::BlackHole) {
-            // The pod has no in-flight requests left, so a later failure must not count them again.
+        if matches!(interruption, Interruption::ResetConnections | Interruption::BlackHole) {
+            // Forget the pod's recent requests: none is in flight now, and a later failure must not count them.
             self.remove_pod_from_request_history(pod, ctx.now);
         }
-        if !at_end && !matches!(interruption, ConnectionInterruption::BlackHole | ConnectionInterruption::AnnounceClose)
-        {
+        if !at_end && !matches!(interruption, Interruption::BlackHole | Interruption::AnnounceClose) {
             self.clients.iter_mut().for_each(|client| client.pool.close_connections_to(pod, backends));
         }
     }
@@ -191,7 +182,7 @@ impl ClientGroup {
                 tier.delay_to_backend,
             ),
             Some(_) => {
-                let passes = self.shares.explicit_shares().iter().find(|share| share.proxy_pod == Some(pod));
+                let passes = self.shares.per_pod_request_shares().iter().find(|share| share.proxy_pod == Some(pod));
                 let behind = passes.map_or(pod, |share| share.pod);
                 (self.end_to_end_times(behind, backends, ctx), delay)
             }
@@ -201,10 +192,10 @@ impl ClientGroup {
 
     /// Interrupts the in-flight requests through a load balancer target, because its node became unreachable or the
     /// load balancer closed its connections.
-    pub(super) fn interrupt_target_requests(
+    pub(super) fn interrupt_lb_target_requests(
         &mut self,
         target: Target,
-        interruption: ConnectionInterruption,
+        interruption: Interruption,
         backends: &Backends,
         ledger: &mut Ledger,
         ctx: &mut Ctx<'_>,
@@ -214,7 +205,7 @@ impl ClientGroup {
             return;
         }
         let through = LbTargetRequestFilter::new(target, self.app, backends, ctx.now);
-        // Requests behind a load balancer never use `TrafficSplit::Even`, so the per-pod lists cover all of them.
+        // Search only the per-pod request lists: traffic through a load balancer never uses `TrafficSplit::Even`.
         let before = self
             .in_flight_intervals
             .iter()
@@ -225,7 +216,7 @@ impl ClientGroup {
             return;
         };
         let time = self.end_to_end_times(pod, backends, ctx);
-        let part = |past: &InFlightInterval| through.request_fraction_via_target(past);
+        let part = |past: &InFlightRequestBatch| through.request_fraction_via_target(past);
         let spec = &ctx.spec.groups[self.id];
         let of = |stage| in_flight_outcome(interruption, stage, spec.connections, spec.idempotent);
         for (stage, outcome) in [
@@ -254,11 +245,11 @@ impl ClientGroup {
         ctx: &mut Ctx<'_>,
     ) {
         let on_node = self.clients.iter().filter(|client| client.location.node() == Some(node)).count();
-        if on_node == 0 || self.mode == RequestSimulationMode::Streams {
+        if on_node == 0 || self.mode == RequestMode::Streams {
             return;
         }
         let Some(time) = self.first_serving_pod().map(|pod| self.end_to_end_times(pod, backends, ctx)) else { return };
-        let part = move |past: &InFlightInterval| (on_node as f64 / past.client_count as f64).min(1.0);
+        let part = move |past: &InFlightRequestBatch| (on_node as f64 / past.client_count as f64).min(1.0);
         for stage in [RequestStage::InTransit, RequestStage::Processing] {
             self.apply_in_flight_outcome(
                 None,
@@ -282,7 +273,7 @@ impl ClientGroup {
         ctx: &mut Ctx<'_>,
     ) {
         let Some(time) = self.first_serving_pod().map(|pod| self.end_to_end_times(pod, backends, ctx)) else { return };
-        let part = |past: &InFlightInterval| (1.0 / past.client_count as f64).min(1.0);
+        let part = |past: &InFlightRequestBatch| (1.0 / past.client_count as f64).min(1.0);
         for stage in [RequestStage::InTransit, RequestStage::Processing] {
             let progress = RequestProgress { stage, network_delay: ClientGroup::network_delay(ctx) };
             let gone: u64 =
@@ -296,18 +287,18 @@ impl ClientGroup {
     }
 
     /// At the end of the run, moves the requests that are still in flight from `ok` to `in_flight`.
-    pub(super) fn count_in_flight_at_end(&mut self, backends: &Backends, ledger: &mut Ledger, ctx: &Ctx<'_>) {
+    pub(super) fn count_requests_left_in_flight(&mut self, backends: &Backends, ledger: &mut Ledger, ctx: &Ctx<'_>) {
         let listed = self
             .in_flight_intervals
             .iter()
-            .flat_map(|past| past.shares.explicit_shares().iter().map(|share| share.pod));
-        let mut pods: Vec<PodId> = listed.chain(self.pods_in_even_split()).collect();
+            .flat_map(|past| past.shares.per_pod_request_shares().iter().map(|share| share.pod));
+        let mut pods: Vec<PodId> = listed.chain(self.pods_in_even_traffic_split()).collect();
         pods.sort_unstable();
         pods.dedup();
         for pod in pods {
             let time = self.end_to_end_times(pod, backends, ctx);
             let periods = self.endpoint_periods_of(pod);
-            let part = move |past: &InFlightInterval| match &past.shares {
+            let part = move |past: &InFlightRequestBatch| match &past.shares {
                 TrafficSplit::PerPod(shares) => {
                     shares.iter().filter(|share| share.pod == pod).map(|share| share.fraction).sum::<f64>()
                 }
@@ -333,15 +324,15 @@ impl ClientGroup {
     pub(super) fn compute_latency_percentiles(&self, ledger: &mut Ledger, ctx: &Ctx<'_>) {
         let time =
             ServiceTime::new(ctx.spec.apps[self.backend_workload()].latency, true, ctx.spec.groups[self.id].timeout);
-        let time = time.with_added_delay(self.front_tier_latency(ctx));
-        if self.mode != RequestSimulationMode::Streams && ledger.ok > 0 {
+        let time = time.with_added_delay(self.proxy_tier_latency(ctx));
+        if self.mode != RequestMode::Streams && ledger.ok > 0 {
             let max = time.quantile(1.0 - 1.0 / ledger.ok as f64);
             ledger.latency = Latency { p50: time.quantile(0.5), p99: time.quantile(0.99), max };
         }
     }
 
-    /// Applies `outcome` to the in-flight requests at `position`. `affected_fraction` gives the affected
-    /// fraction of the requests sent in each past time interval.
+    /// Applies `outcome` (lost, resent or unaffected) to requests at the stage `position`, such as in transit.
+    /// `affected_fraction` returns which fraction of a past time interval's requests is affected.
     #[allow(clippy::too_many_arguments)]
     fn apply_in_flight_outcome(
         &mut self,
@@ -349,7 +340,7 @@ impl ClientGroup {
         outcome: InFlightOutcome,
         position: RequestProgress,
         service_times: ServiceTimes,
-        affected_fraction: &dyn Fn(&InFlightInterval) -> f64,
+        affected_fraction: &dyn Fn(&InFlightRequestBatch) -> f64,
         ledger: &mut Ledger,
         ctx: &mut Ctx<'_>,
     ) {
@@ -373,13 +364,13 @@ impl ClientGroup {
                         RequestStage::InTransit => delay,
                         RequestStage::ListenBacklog(waits) => delay + waits,
                         RequestStage::Processing => {
-                            service_times.for_contention(flow.is_cpu_contended).max_time_in_flight() + delay
+                            service_times.for_cpu_contention(flow.is_cpu_contended).max_time_in_flight() + delay
                         }
                     };
                     let from = flow.from.max(ctx.now - since);
                     self.retry_or_count_as_lost(
                         (pod, loss),
-                        RequestBatch { from, ..flow }.retimed_if_retryable(ctx.now),
+                        RequestBatch { from, ..flow }.resent_now_if_retries_left(ctx.now),
                         ledger,
                         ctx,
                     );
@@ -387,11 +378,11 @@ impl ClientGroup {
             }
         }
         if let (InFlightOutcome::Lost(loss), Some(began)) = (outcome, began) {
-            self.record_time_at_risk((pod, loss), began, position, service_times.for_contention(busy), ctx);
+            self.record_time_at_risk((pod, loss), began, position, service_times.for_cpu_contention(busy), ctx);
         }
     }
 
-    /// Retroactively records time at risk for the period in which the interrupted requests could have been sent.
+    /// Records the past period in which a request could have been sent and then lost to this interruption.
     fn record_time_at_risk(
         &mut self,
         risk: LossRisk,
@@ -414,13 +405,13 @@ impl ClientGroup {
         }
     }
 
-    /// Removes and returns the recently sent requests that are now at `position`. `affected_fraction` gives the
-    /// affected fraction of the requests sent in each past time interval.
+    /// Removes and returns the in-flight requests that are at the stage `position`, such as in transit.
+    /// `affected_fraction` returns which fraction of a past time interval's requests is affected.
     fn take_in_flight_requests(
         &mut self,
         position: RequestProgress,
         service_times: ServiceTimes,
-        affected_fraction: &dyn Fn(&InFlightInterval) -> f64,
+        affected_fraction: &dyn Fn(&InFlightRequestBatch) -> f64,
         ctx: &Ctx<'_>,
     ) -> Vec<RequestBatch> {
         let RequestProgress { stage, network_delay: delay } = position;
@@ -434,7 +425,7 @@ impl ClientGroup {
                     past.requests,
                     ctx.now,
                     delay,
-                    service_times.for_contention(past.requests.is_cpu_contended),
+                    service_times.for_cpu_contention(past.requests.is_cpu_contended),
                 );
             if share <= 0.0 {
                 continue;
@@ -451,18 +442,12 @@ impl ClientGroup {
         taken
     }
 
-    fn interrupt_streams(
-        &mut self,
-        pod: PodId,
-        interruption: ConnectionInterruption,
-        ledger: &mut Ledger,
-        ctx: &mut Ctx<'_>,
-    ) {
+    fn interrupt_streams(&mut self, pod: PodId, interruption: Interruption, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
         let streams = self.streams_to(pod);
         let lost = match interruption {
-            ConnectionInterruption::CloseListener => return,
-            ConnectionInterruption::ResetConnections | ConnectionInterruption::BlackHole => streams,
-            ConnectionInterruption::AnnounceClose | ConnectionInterruption::CloseAfterAnnounce => 0,
+            Interruption::CloseListener => return,
+            Interruption::ResetConnections | Interruption::BlackHole => streams,
+            Interruption::AnnounceClose | Interruption::CloseAnnounced => 0,
         };
         for client in &mut self.clients {
             client.pool.open.retain(|open| open.path.pod != pod);
@@ -500,7 +485,7 @@ impl ClientGroup {
 
 impl RequestBatch {
     /// Moves requests that have retries left to `now`, the time at which their clients notice the failure.
-    fn retimed_if_retryable(self, now: Time) -> RequestBatch {
+    fn resent_now_if_retries_left(self, now: Time) -> RequestBatch {
         if self.retries_left > 0 { RequestBatch { from: now, to: now, ..self } } else { self }
     }
 }

@@ -1,8 +1,8 @@
-//! Settling: assigns outcomes to the requests of an interval in which nothing changed for the client group.
+//! Decides which requests are answered or lost during a time interval in which nothing changed for their clients.
 //!
 //! Arrivals are counted and then split over the loss causes, with one binomial sample per cause in a fixed order. The
 //! remainder are answered. This is exact for Poisson arrivals if requests do not influence endpoint selection (marking
-//! of a Poisson process). Empty or unhealthy keep-alive slots are few, so they are simulated individually.
+//! of a Poisson process). Missing or unhealthy keep-alive connections are few, so they are simulated individually.
 
 use std::sync::Arc;
 
@@ -11,11 +11,11 @@ use super::connections::RequestCount;
 use super::even_shares::TrafficSplit;
 use super::groups::{Client, ClientGroup};
 use super::ledger::Ledger;
-use super::mode::RequestSimulationMode;
+use super::mode::RequestMode;
 use super::request_shares::RequestShare;
 use super::service_time::ServiceTimes;
 use super::target_classes::ForwardingClassSnapshot;
-use super::time_at_risk::{LossRisk, risk_sort_key};
+use super::time_at_risk::{LossRisk, loss_risk_sort_key};
 use crate::base::{Span, Time};
 use crate::engine::Draw;
 use crate::world::ids::{NodeId, PodId};
@@ -39,9 +39,9 @@ pub(super) struct RequestBatch {
     pub(super) is_cpu_contended: bool,
 }
 
-/// The requests of a past interval that are counted as answered but may still be in flight.
+/// Requests sent during one past time interval. They are counted as answered but may still be in flight.
 #[derive(Clone, Debug)]
-pub(super) struct InFlightInterval {
+pub(super) struct InFlightRequestBatch {
     pub(super) requests: RequestBatch,
     /// How the requests of this time interval were distributed over pods.
     pub(super) shares: TrafficSplit,
@@ -57,13 +57,13 @@ pub(super) struct InFlightInterval {
 struct RequestOutcomeRngs {
     outcomes: Draw,
     connections: Draw,
-    /// If set, the cluster change that ends the interval affects only the clients on this node.
+    /// If set, only the clients on this node are affected by the cluster change that is about to be applied.
     changed_node: Option<NodeId>,
 }
 
 impl ClientGroup {
-    /// Assigns outcomes to all requests sent up to now. If `changed_node` is set, the upcoming change affects only that
-    /// node's clients.
+    /// Counts the requests sent up to now as answered, lost or abandoned, before a cluster change is applied. If
+    /// `changed_node` is set, that change affects only the clients on that node.
     pub(super) fn count_requests_until_now(
         &mut self,
         changed_node: Option<NodeId>,
@@ -78,7 +78,7 @@ impl ClientGroup {
         self.open_initial_connections(backends, ctx);
         self.counted_until = to;
         self.prune_in_flight_intervals(to);
-        if self.clients.is_empty() || self.mode == RequestSimulationMode::Streams {
+        if self.clients.is_empty() || self.mode == RequestMode::Streams {
             return;
         }
         let tries = ctx.spec.groups[self.id].retries;
@@ -91,7 +91,7 @@ impl ClientGroup {
             is_resend: false,
             is_cpu_contended: backends.cpus_contended,
         };
-        if self.mode == RequestSimulationMode::PerRequest {
+        if self.mode == RequestMode::PerRequest {
             // Individually simulated requests get their outcomes from events, so only record their distribution over
             // pods.
             return self.record_answered_batch(fresh);
@@ -142,7 +142,7 @@ impl ClientGroup {
         ctx: &mut Ctx<'_>,
     ) {
         let lost = match ctx.spec.groups[self.id].connections {
-            Connections::New if self.outcome_totals.no_connect_can_fail() => Vec::new(),
+            Connections::New if self.outcome_totals.connections_always_succeed() => Vec::new(),
             Connections::New => self.new_connection_losses(&batch, rngs, backends),
             Connections::KeptAlive { .. } | Connections::LastUsed => {
                 self.keep_alive_losses(&batch, rngs, backends, ctx)
@@ -195,7 +195,7 @@ impl ClientGroup {
         if batch.count == 0 {
             return expected_losses_by_cause(&classes, batch.expected_count);
         }
-        classes.sort_by_key(|(risk, _)| risk_sort_key(risk));
+        classes.sort_by_key(|(risk, _)| loss_risk_sort_key(risk));
         classes.dedup_by(|later, first| {
             let same = later.0 == first.0;
             if same {
@@ -260,10 +260,10 @@ impl ClientGroup {
             );
             lost.extend(used.lost);
             client.record_stale_conntrack(batch, used.expected_attempts, seconds);
-            self.update_client_loss_chances(place, backends, ctx);
+            self.update_client_request_outcomes(place, backends, ctx);
         }
         if !locations.is_empty() {
-            self.update_traffic_split(backends);
+            self.update_request_distribution(backends);
         }
         lost
     }
@@ -314,7 +314,7 @@ impl ClientGroup {
     fn record_answered_batch(&mut self, batch: RequestBatch) {
         self.is_in_flight_unsorted |= self.in_flight_intervals.back().is_some_and(|last| last.requests.to > batch.to);
         let classes = self.target_classes.clone();
-        self.in_flight_intervals.push_back(InFlightInterval {
+        self.in_flight_intervals.push_back(InFlightRequestBatch {
             requests: batch,
             shares: self.shares.clone(),
             target_classes: classes,
@@ -324,7 +324,7 @@ impl ClientGroup {
     }
     fn prune_in_flight_intervals(&mut self, now: Time) {
         let reach = self.max_time_in_flight;
-        let is_over = |past: &InFlightInterval| past.requests.to + reach <= now;
+        let is_over = |past: &InFlightRequestBatch| past.requests.to + reach <= now;
         while self.in_flight_intervals.front().is_some_and(is_over) {
             self.in_flight_intervals.pop_front();
         }
@@ -338,7 +338,7 @@ impl ClientGroup {
     }
     /// Returns the latency distributions of this group's requests to a backend pod, including any ingress or frontend.
     pub(super) fn end_to_end_times(&self, pod: PodId, backends: &Backends, ctx: &Ctx<'_>) -> ServiceTimes {
-        self.service_times(pod, backends, ctx).with_added_delay(self.front_tier_latency(ctx))
+        self.service_times(pod, backends, ctx).with_added_delay(self.proxy_tier_latency(ctx))
     }
     /// Returns the pod's service time distributions, truncated at this group's timeout.
     pub(super) fn service_times(&self, pod: PodId, backends: &Backends, ctx: &Ctx<'_>) -> ServiceTimes {
@@ -355,7 +355,7 @@ impl ClientGroup {
                 share.fraction
                     * self
                         .end_to_end_times(share.pod, backends, ctx)
-                        .for_contention(backends.cpus_contended)
+                        .for_cpu_contention(backends.cpus_contended)
                         .timeout_fraction()
             }
         };
@@ -382,8 +382,8 @@ impl Client {
     }
 }
 
-/// Returns the expected losses of an interval with no actual requests. They are grouped by cause only, since no pod is
-/// reported.
+/// Returns the expected number of lost requests per cause, for a time interval in which no request was actually sent.
+/// The losses are not attributed to pods.
 fn expected_losses_by_cause(
     loss_probabilities: &[(LossRisk, f64)],
     expected_requests: f64,

@@ -7,10 +7,10 @@ use super::backends::Backends;
 use super::connect_outcomes::node_forwarding;
 use super::even_shares::TrafficSplit;
 use super::groups::ClientGroup;
-use super::interruptions::ConnectionInterruption;
-use super::interval_outcomes::InFlightInterval;
+use super::interruptions::Interruption;
+use super::interval_outcomes::InFlightRequestBatch;
 use super::ledger::Ledger;
-use super::mode::RequestSimulationMode;
+use super::mode::RequestMode;
 use super::request_shares::RequestShare;
 use super::target_classes::{BalancerTargets, ClassId, ForwardingClassSnapshot, LbEntryTarget, LbForwardingHistory};
 use crate::base::Time;
@@ -23,16 +23,16 @@ impl Traffic {
     /// Applies a change to the targets of the workload's external load balancer.
     pub fn targets_changed(&mut self, app: AppId, ctx: &mut Ctx<'_>) {
         let before = self.backends.balancer_targets(app).map_or(0, |classes| classes.targets().len());
-        self.on_some_targets_changed(
+        self.on_lb_target_list_spliced(
             app,
             &TargetListChange { removed: 0..before, added_count: ctx.targets.of(app).len() },
             ctx,
         );
     }
 
-    /// Applies a change to the workload's load balancer targets, like [`Traffic::targets_changed`] but only for
-    /// `splice`.
-    pub(crate) fn on_some_targets_changed(&mut self, app: AppId, splice: &TargetListChange, ctx: &mut Ctx<'_>) {
+    /// Updates the external clients of a workload after part of its load balancer's target list was replaced
+    /// (`splice`). [`Traffic::targets_changed`] does the same for the whole list.
+    pub(crate) fn on_lb_target_list_spliced(&mut self, app: AppId, splice: &TargetListChange, ctx: &mut Ctx<'_>) {
         let groups = self.external_client_groups(app, ctx.spec);
         self.count_requests_until_now(&groups, ctx);
         self.apply_target_changes(app, splice, &groups, ctx);
@@ -44,7 +44,7 @@ impl Traffic {
         let groups = self.external_client_groups(app, ctx.spec);
         self.count_requests_until_now(&groups, ctx);
         for id in groups.iter().copied() {
-            self.groups[id].cut_target_connections(target, &self.backends, &mut self.ledgers[id], ctx);
+            self.groups[id].cut_lb_target_connections(target, &self.backends, &mut self.ledgers[id], ctx);
         }
         if let Target::Node(node) = target {
             self.mark_target_interrupted(app, node, ctx.now);
@@ -86,9 +86,9 @@ impl Traffic {
         self.forwarding_class_of(node, app) != Some(before)
     }
 
-    /// Regroups the node with equivalent targets on all load balancers after its power or network link changed.
-    /// `was_up` says whether it carried requests until now.
-    pub(super) fn regroup_node_after_host_change(&mut self, node: NodeId, was_up: bool, ctx: &Ctx<'_>) {
+    /// After a node's power or network link changed, updates how it forwards traffic for each load balancer that
+    /// targets it. `was_up` says whether the node carried requests until now.
+    pub(super) fn reclassify_lb_node_after_host_change(&mut self, node: NodeId, was_up: bool, ctx: &Ctx<'_>) {
         for app in self.backends.load_balanced_workloads() {
             if was_up {
                 self.mark_target_interrupted(app, node, ctx.now);
@@ -103,7 +103,7 @@ impl Traffic {
     }
 
     fn forwarding_class_of(&self, node: NodeId, app: AppId) -> Option<ClassId> {
-        self.backends.balancer_targets(app)?.target_class_of(node)
+        self.backends.balancer_targets(app)?.node_forwarding_class(node)
     }
 
     fn subscribe_to_proxy_rules(&mut self, node: NodeId, app: AppId, groups: &[GroupId], ctx: &Ctx<'_>) {
@@ -142,16 +142,22 @@ impl Traffic {
 }
 
 impl ClientGroup {
-    fn cut_target_connections(&mut self, target: Target, backends: &Backends, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
+    fn cut_lb_target_connections(
+        &mut self,
+        target: Target,
+        backends: &Backends,
+        ledger: &mut Ledger,
+        ctx: &mut Ctx<'_>,
+    ) {
         let open = self.clients.iter().flat_map(|client| &client.pool.open);
         let cut: u64 = open.filter(|open| open.path.goes_through_lb_target(target)).map(|open| open.count).sum();
         for client in &mut self.clients {
             client.pool.open.retain(|open| !open.path.goes_through_lb_target(target));
         }
         match self.mode {
-            RequestSimulationMode::Streams => self.end_streams(None, cut, cut, ledger, ctx),
-            RequestSimulationMode::Aggregated | RequestSimulationMode::PerRequest => {
-                self.interrupt_target_requests(target, ConnectionInterruption::ResetConnections, backends, ledger, ctx)
+            RequestMode::Streams => self.end_streams(None, cut, cut, ledger, ctx),
+            RequestMode::Aggregated | RequestMode::PerRequest => {
+                self.interrupt_lb_target_requests(target, Interruption::ResetConnections, backends, ledger, ctx)
             }
         }
     }
@@ -165,7 +171,7 @@ pub(super) struct LbTargetRequestFilter {
 impl LbTargetRequestFilter {
     pub(super) fn new(target: Target, app: AppId, backends: &Backends, now: Time) -> LbTargetRequestFilter {
         let history = match (target, backends.balancer_targets(app)) {
-            (Target::Node(node), Some(classes)) => classes.class_history(node, now),
+            (Target::Node(node), Some(classes)) => classes.forwarding_history(node, now),
             (Target::Node(_), None) | (Target::Pod(_), _) => LbForwardingHistory::default(),
         };
         LbTargetRequestFilter { target, history }
@@ -176,8 +182,8 @@ impl LbTargetRequestFilter {
         shares: &'s TrafficSplit,
         sent_at: Time,
     ) -> impl Iterator<Item = &'s RequestShare> {
-        let class = self.history.target_class_at(sent_at);
-        shares.explicit_shares().iter().filter(move |share| self.share_uses_target(share, class))
+        let class = self.history.forwarding_class_at(sent_at);
+        shares.per_pod_request_shares().iter().filter(move |share| self.share_uses_target(share, class))
     }
 
     fn share_uses_target(&self, share: &RequestShare, class: Option<ClassId>) -> bool {
@@ -190,17 +196,17 @@ impl LbTargetRequestFilter {
         }
     }
 
-    pub(super) fn request_fraction_via_target(&self, interval: &InFlightInterval) -> f64 {
+    pub(super) fn request_fraction_via_target(&self, interval: &InFlightRequestBatch) -> f64 {
         self.request_shares_via_target(&interval.shares, interval.requests.from)
             .map(|share| share.fraction / f64::from(lb_target_count_of_share(share, interval)))
             .sum()
     }
 
-    pub(super) fn remove_target_requests_from(&self, interval: &mut InFlightInterval) {
+    pub(super) fn remove_target_requests_from(&self, interval: &mut InFlightRequestBatch) {
         if self.request_shares_via_target(&interval.shares, interval.requests.from).next().is_none() {
             return;
         }
-        let class = self.history.target_class_at(interval.requests.from);
+        let class = self.history.forwarding_class_at(interval.requests.from);
         let rest = |share: &RequestShare| match (
             self.share_uses_target(share, class),
             f64::from(lb_target_count_of_share(share, interval)),
@@ -210,7 +216,8 @@ impl LbTargetRequestFilter {
                 (targets > 1.0).then(|| RequestShare { fraction: share.fraction - share.fraction / targets, ..*share })
             }
         };
-        interval.shares = TrafficSplit::PerPod(interval.shares.explicit_shares().iter().filter_map(rest).collect());
+        interval.shares =
+            TrafficSplit::PerPod(interval.shares.per_pod_request_shares().iter().filter_map(rest).collect());
         let without = |snapshot: &ForwardingClassSnapshot| {
             let members = snapshot.node_count - u32::from(class == Some(snapshot.id));
             ForwardingClassSnapshot { node_count: members, ..snapshot.clone() }
@@ -220,9 +227,9 @@ impl LbTargetRequestFilter {
     }
 }
 
-/// Returns the number of load balancer targets over which `share`, a fraction of the requests sent in `interval`, is
-/// spread.
-fn lb_target_count_of_share(share: &RequestShare, interval: &InFlightInterval) -> u32 {
+/// Returns how many load balancer targets carried the requests in `share`. `interval` is the past time interval in
+/// which those requests were sent.
+fn lb_target_count_of_share(share: &RequestShare, interval: &InFlightRequestBatch) -> u32 {
     match share.via {
         LbEntryTarget::Direct | LbEntryTarget::Node(_) => 1,
         LbEntryTarget::Class(id) => {

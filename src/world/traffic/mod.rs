@@ -265,11 +265,11 @@ impl Traffic {
         let groups: Vec<GroupId> = self.groups.ids().filter(stands).collect();
         self.count_requests_until_now(&groups, ctx);
         self.backends.set_node_identity(node, name, pool);
-        self.recompute_outcomes_for_node(Some(node), &groups, ctx);
+        self.recompute_connect_odds_for_node(Some(node), &groups, ctx);
     }
 
-    /// Returns each client group's request totals, up to the last change that affected the group. Time at risk and
-    /// latency are filled in by [`Traffic::finish`].
+    /// Returns the request totals of each group of clients, up to the last change that affected it. Latency and the
+    /// time at risk of losing requests are filled in by [`Traffic::finish`].
     pub fn ledgers(&self) -> &IdVec<GroupId, Ledger> {
         &self.ledgers
     }
@@ -284,7 +284,7 @@ impl Traffic {
                 self.handle_sigterm(pod, ctx)
             }
             TrafficEvent::Closes { pod, process } if self.is_current_process(pod, process) => {
-                self.close_listener(pod, interruptions::ConnectionInterruption::CloseAfterAnnounce, ctx);
+                self.close_listener(pod, interruptions::Interruption::CloseAnnounced, ctx);
             }
             TrafficEvent::Exits { pod, process } if self.is_current_process(pod, process) => {
                 self.exit_when_idle(pod, ctx)
@@ -352,7 +352,7 @@ impl Traffic {
     }
     /// Applies a change in a node's power state or network link.
     pub fn host_changed(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        self.apply_host_change(node, ctx);
+        self.sync_node_power_and_link(node, ctx);
     }
     /// Applies a kube-proxy sync that moved a node's rules from EndpointSlice revision `from` to `to`.
     pub fn rules_changed(&mut self, node: NodeId, from: Revision, to: Revision, ctx: &mut Ctx<'_>) {
@@ -371,7 +371,7 @@ impl Traffic {
         changes: &mut ProxyRuleChanges,
         ctx: &mut Ctx<'_>,
     ) {
-        // A node's first kube-proxy sync adds a client, which changes every other client's share of the requests.
+        // A node's first kube-proxy sync (from revision 0) adds a client, so it affects the clients on all nodes.
         self.count_requests_for_node((from != Revision(0)).then_some(node), &changes.groups, ctx);
         if self.routing_tables.update_proxy_rules(node, changes, from, to, ctx) {
             let mut draw = ctx.draw(Purpose::ProxySync, self.backends.node_name(node).part(1), to.0);
@@ -385,7 +385,7 @@ impl Traffic {
                 || group.depends_only_on_lb_forwarding(ctx) && !reclassified.contains(&group.app);
             from == Revision(0) || !rests && !group.apply_proxy_sync_to_even_split(node, from, to, views, backends, ctx)
         });
-        self.recompute_outcomes_for_node(Some(node), &changes.groups, ctx);
+        self.recompute_connect_odds_for_node(Some(node), &changes.groups, ctx);
     }
     fn on_nat_table_committed(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let ProxyRuleChanges { apps, groups, .. } = self.routing_tables.changes_awaiting_nat_commit(node);
@@ -394,7 +394,7 @@ impl Traffic {
         for app in apps {
             self.reclassify_node_target(node, app, ctx);
         }
-        self.recompute_outcomes_for_node(Some(node), &groups, ctx);
+        self.recompute_connect_odds_for_node(Some(node), &groups, ctx);
     }
     /// Marks the CPUs shared by all hosts as contended until `until`.
     pub fn processors_work(&mut self, until: Time, ctx: &mut Ctx<'_>) {
@@ -457,7 +457,7 @@ impl Traffic {
             let (group, ledger) = (&mut self.groups[id], &mut self.ledgers[id]);
             group.finalize_request_totals(ledger, ctx);
             if !self.skips_latency_percentiles {
-                group.count_in_flight_at_end(&self.backends, ledger, ctx);
+                group.count_requests_left_in_flight(&self.backends, ledger, ctx);
                 group.compute_latency_percentiles(ledger, ctx);
             }
         }
@@ -494,9 +494,9 @@ impl Traffic {
         }
     }
     fn recompute_connect_outcomes(&mut self, groups: &[GroupId], ctx: &mut Ctx<'_>) {
-        self.recompute_outcomes_for_node(None, groups, ctx);
+        self.recompute_connect_odds_for_node(None, groups, ctx);
     }
-    fn recompute_outcomes_for_node(&mut self, changed_node: Option<NodeId>, groups: &[GroupId], ctx: &mut Ctx<'_>) {
+    fn recompute_connect_odds_for_node(&mut self, changed_node: Option<NodeId>, groups: &[GroupId], ctx: &mut Ctx<'_>) {
         for id in groups.iter().copied() {
             self.groups[id].refresh_clients_and_outcomes(
                 changed_node,
@@ -524,7 +524,7 @@ impl Traffic {
     fn release_pod_worker(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(desk) = self.queues.get_mut(&pod) else { return };
         desk.busy_workers = desk.busy_workers.saturating_sub(1);
-        while let Some((group, call, generation)) = ClientGroup::next_in_queue(&mut self.queues, pod) {
+        while let Some((group, call, generation)) = ClientGroup::pop_queued_request(&mut self.queues, pod) {
             if self.groups[group].start_processing(pod, call, generation, &self.backends, ctx) {
                 if let Some(desk) = self.queues.get_mut(&pod) {
                     desk.busy_workers += 1;

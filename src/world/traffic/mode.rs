@@ -5,7 +5,7 @@ use crate::world::ids::AppId;
 use crate::world::spec::{Connections, GroupSpec, Settling, Spec};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum RequestSimulationMode {
+pub(super) enum RequestMode {
     /// Requests are counted per time interval, without an event for each request.
     Aggregated,
     /// Each request is simulated individually, with its own events.
@@ -28,23 +28,23 @@ fn can_reach_concurrency_limit(app: AppId, spec: &Spec) -> bool {
             sent * (group.timeout.as_secs_f64() + longest)
         })
         .sum();
-    // Poisson arrivals are bursty. Requests in flight practically never exceed the mean plus ten standard deviations.
+    // Allow for bursts: with Poisson arrivals, in-flight requests stay below the mean plus ten standard deviations.
     f64::from(limit) < under_way + 10.0 * libm::sqrt(under_way) + 10.0
 }
 
 /// Selects how requests are simulated: individually if they affect each other through a pod's queue or a retry budget.
-pub(super) fn request_simulation_mode(spec: &GroupSpec, cluster: &Spec) -> RequestSimulationMode {
+pub(super) fn request_simulation_mode(spec: &GroupSpec, cluster: &Spec) -> RequestMode {
     match (spec.connections, spec.settling) {
-        (Connections::Stream { .. }, _) => RequestSimulationMode::Streams,
+        (Connections::Stream { .. }, _) => RequestMode::Streams,
         (Connections::New | Connections::KeptAlive { .. } | Connections::LastUsed, Settling::PerRequest) => {
-            RequestSimulationMode::PerRequest
+            RequestMode::PerRequest
         }
         (Connections::New | Connections::KeptAlive { .. } | Connections::LastUsed, Settling::Interval) => {
             let budget = spec.retries > 0 && spec.retry_budget.is_some();
             if budget || can_reach_concurrency_limit(spec.app, cluster) {
-                RequestSimulationMode::PerRequest
+                RequestMode::PerRequest
             } else {
-                RequestSimulationMode::Aggregated
+                RequestMode::Aggregated
             }
         }
     }

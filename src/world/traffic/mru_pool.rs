@@ -22,7 +22,7 @@ use crate::world::messages::fact::Loss;
 
 /// Maximum number of missing connections that are opened one at a time. Any further ones are opened in bulk.
 const MAX_CONNECTIONS_OPENED_ONE_BY_ONE: u64 = 256;
-/// Maximum number of groups into which new connections are split for sampling, to mix their order in the pool.
+/// New pooled connections are sampled in at most this many batches, which interleaves their pods in the pool.
 const MAX_NEW_CONNECTION_BATCHES: u64 = 32;
 /// Maximum number of connection pool entries kept in order of use. Older ones are merged with others on the same path.
 const MAX_MRU_ORDERED_POOL_ENTRIES: usize = 256;
@@ -41,7 +41,7 @@ impl ConnectionPool {
         })
     }
 
-    pub(super) fn send_requests_unbounded(
+    pub(super) fn send_requests_on_mru_pool(
         &mut self,
         requests: RequestCount,
         connect_odds: &ConnectOutcomes,
@@ -63,7 +63,7 @@ impl ConnectionPool {
                 ConnectionHealth::Reset if idempotent => None,
                 ConnectionHealth::Reset => Some(Loss::Reset),
             };
-            // Each unhealthy connection is closed by the first request that uses it.
+            // The probability that any request uses this unhealthy connection. The first such request closes it.
             let hit = |requests: f64| -libm::expm1(-requests * share);
             let count = draw.binomial(open.count, hit(sent as f64)).min(left);
             let expected = open.count as f64 * hit(mean);
@@ -115,16 +115,16 @@ impl ConnectionPool {
         let first = outcome.lost.len();
         assign_failure_causes(&tries, connect_odds, 1.0 - fills, draw, outcome);
         if !alone {
-            // A black-holed attempt loses no request, because the request takes an existing connection once it is idle.
+            // `waits`: a black-holed connection attempt loses no request, which instead waits for an idle connection.
             let waits = |(_, loss): LossRisk| loss == Loss::BlackHole;
             let tried = outcome.lost.split_off(first);
             outcome.lost.extend(tried.into_iter().filter(|(risk, _, _)| !waits(*risk)));
         }
         outcome.expected_attempts = tries.expected_total;
-        self.open_as_most_recent(tries.added_to_pool, connect_odds, backends, draw);
+        self.open_mru_connections(tries.added_to_pool, connect_odds, backends, draw);
     }
-    /// Samples connection attempts in bulk while the connection pool is far too small, when nearly every request opens
-    /// a connection. Returns the number of requests left.
+    /// Opens many connections in one step if the pool is far too small, because nearly every request then opens one.
+    /// Returns how many of `requests` remain to be sent.
     fn open_connections_in_bulk(
         &mut self,
         requests: u64,
@@ -148,7 +148,7 @@ impl ConnectionPool {
         (attempts.added_to_pool, attempts.not_added_to_pool, *open_count) = (missing, fails, *open_count + missing);
         requests - missing - fails
     }
-    pub(super) fn open_as_most_recent(
+    pub(super) fn open_mru_connections(
         &mut self,
         count: u64,
         connect_odds: &ConnectOutcomes,

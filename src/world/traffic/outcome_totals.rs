@@ -8,10 +8,10 @@ use std::sync::Arc;
 use super::backends::{Backends, ConnectResponse};
 use super::connections::ConnectionHealth;
 use super::groups::{Client, ClientLocation};
-use super::mode::RequestSimulationMode;
+use super::mode::RequestMode;
 use super::request_shares::{PackedRequestShare, RequestShare, RequestShareMultiset};
 use super::target_classes::LbEntryTarget;
-use super::time_at_risk::{LossRisk, risk_sort_key};
+use super::time_at_risk::{LossRisk, loss_risk_sort_key};
 use crate::base::Time;
 use crate::world::ids::NodeId;
 use crate::world::messages::fact::Loss;
@@ -26,8 +26,8 @@ pub(super) struct ClientRequestOutcomes {
     risks: Vec<LossRisk>,
     all_requests_fail: bool,
     can_connect: bool,
-    /// Whether the client's outcomes change with each request or over time, so it must be re-evaluated in every
-    /// interval.
+    /// Whether the client's probability of losing a request changes with each request or over time. If so, it must be
+    /// recomputed for every time interval.
     has_changing_odds: bool,
     /// Whether the client is reopening connections with no risk of losing a request. Its pool is then updated lazily,
     /// only when another change affects it.
@@ -50,7 +50,7 @@ impl ClientRequestOutcomes {
     /// Computes what one client contributes to its group's summed outcome probabilities, from its current state.
     pub(super) fn from_client(
         client: &Client,
-        mode: RequestSimulationMode,
+        mode: RequestMode,
         idempotent: bool,
         now: Time,
         backends: &Backends,
@@ -59,7 +59,7 @@ impl ClientRequestOutcomes {
         let from_node = client.location.node().is_some();
         let has_stale = !client.stale_conntrack.is_empty();
         let leaves = from_node && client.connect_outcomes.failures.iter().any(holes);
-        let streams = mode == RequestSimulationMode::Streams;
+        let streams = mode == RequestMode::Streams;
         let moves = !streams && !client.pool.is_full_and_healthy(backends);
         let safe =
             client.connect_outcomes.failures.is_empty() && !has_stale && !client.pool.has_broken_connection(backends);
@@ -108,7 +108,7 @@ fn client_loss_risks(
     backends: &Backends,
 ) -> Vec<LossRisk> {
     let mut risks = Vec::new();
-    // A stream that fails to connect is opened on another pod, so it is at risk only if no pod is reachable.
+    // A stream that fails to connect retries another pod, so failed connects can lose it only if no pod is reachable.
     if !streams || client.connect_outcomes.successes.is_empty() {
         risks.extend(client.connect_outcomes.failures.iter().map(|(risk, _)| *risk));
     }
@@ -130,14 +130,14 @@ fn client_loss_risks(
             ConnectResponse::DropPackets => risks.push((Some(pod), Loss::BlackHole)),
         }
     }
-    // The loss risks were appended from lists that are already sorted, and the stable sort is fast on sorted runs.
-    risks.sort_by_key(risk_sort_key);
+    // Use the stable sort: it is fast here, because `risks` is a concatenation of already sorted lists.
+    risks.sort_by_key(loss_risk_sort_key);
     risks.dedup();
     risks
 }
 
 impl ClientOutcomeTotals {
-    pub(super) fn replace(
+    pub(super) fn replace_client(
         &mut self,
         location: ClientLocation,
         old: &ClientRequestOutcomes,
@@ -145,11 +145,11 @@ impl ClientOutcomeTotals {
     ) {
         if old != new {
             self.shares.replace(&old.request_shares, &new.request_shares);
-            self.subtract_failures_and_counts(location, old);
-            self.add(location, new);
+            self.subtract_client_failure_counts(location, old);
+            self.add_client(location, new);
         }
     }
-    fn add(&mut self, location: ClientLocation, contribution: &ClientRequestOutcomes) {
+    fn add_client(&mut self, location: ClientLocation, contribution: &ClientRequestOutcomes) {
         for (risk, share) in &contribution.failures {
             *self.failure_counts.entry((*risk, share.to_bits())).or_default() += 1;
         }
@@ -165,11 +165,11 @@ impl ClientOutcomeTotals {
             self.refilling_clients.insert(location);
         }
     }
-    pub(super) fn remove(&mut self, location: ClientLocation, contribution: &ClientRequestOutcomes) {
+    pub(super) fn remove_client(&mut self, location: ClientLocation, contribution: &ClientRequestOutcomes) {
         self.shares.replace(&contribution.request_shares, &[]);
-        self.subtract_failures_and_counts(location, contribution);
+        self.subtract_client_failure_counts(location, contribution);
     }
-    fn subtract_failures_and_counts(&mut self, location: ClientLocation, contribution: &ClientRequestOutcomes) {
+    fn subtract_client_failure_counts(&mut self, location: ClientLocation, contribution: &ClientRequestOutcomes) {
         for (risk, share) in &contribution.failures {
             decrement_count(&mut self.failure_counts, &(*risk, share.to_bits()));
         }
@@ -190,7 +190,7 @@ impl ClientOutcomeTotals {
     pub(super) fn is_unchanged_by_requests(&self) -> bool {
         self.changing_clients.is_empty() && self.refilling_clients.is_empty()
     }
-    pub(super) fn no_connect_can_fail(&self) -> bool {
+    pub(super) fn connections_always_succeed(&self) -> bool {
         self.failure_counts.is_empty() && self.changing_clients.is_empty()
     }
     /// Returns the clients whose chances of losing a request change with each request or over time, sorted.

@@ -2,7 +2,7 @@
 
 use super::backends::{ProcessStage, ServingSpeed};
 use super::groups::ClientGroup;
-use super::interruptions::ConnectionInterruption;
+use super::interruptions::Interruption;
 use super::service_time::ServiceTimes;
 use super::{Traffic, TrafficEvent};
 use crate::base::{IdSet, Name, Span};
@@ -16,11 +16,11 @@ use crate::world::tables::serving::Serving;
 use crate::world::tables::targets::Target;
 
 /// Upper bound on how long a draining process waits to announce its shutdown on every connection.
-const MAX_CLOSE_NOTICE_WAIT: Span = Span::mins(60);
+const MAX_SHUTDOWN_ANNOUNCE_TIME: Span = Span::mins(60);
 /// How long a draining process announces its shutdown to most-recently-used connection pools. Such a pool keeps spare
 /// connections that carry no request for minutes, which a server closes as idle instead of waiting for them.
 /// Source: rollproof's measurement of a Go server that sent `Connection: close` for 2 s and lost no request.
-const MRU_POOL_DRAIN_WAIT: Span = Span::secs(2);
+const MRU_POOL_SHUTDOWN_WAIT: Span = Span::secs(2);
 
 impl Traffic {
     /// Applies `interruption` to the pod's connections, then moves its process and IP address to the new state.
@@ -29,7 +29,7 @@ impl Traffic {
         pod: PodId,
         stage: ProcessStage,
         serving: Serving,
-        interruption: Option<ConnectionInterruption>,
+        interruption: Option<Interruption>,
         ctx: &mut Ctx<'_>,
     ) {
         let before = self.backends.pods[pod];
@@ -39,7 +39,7 @@ impl Traffic {
             self.count_requests_until_now(&groups, ctx);
             groups.retain(|id| self.interrupt_connections_to_pod(*id, pod, interruption, ctx));
         }
-        if interruption == Some(ConnectionInterruption::ResetConnections) {
+        if interruption == Some(Interruption::ResetConnections) {
             self.queues.remove(&pod);
         }
         self.backends.pods[pod].stage = stage;
@@ -54,20 +54,20 @@ impl Traffic {
             self.leave_connections_half_open(pod);
         }
         for id in groups {
-            if !self.groups[id].even_split_stays_valid(pod, &self.backends) {
+            if !self.groups[id].even_traffic_split_stays_valid(pod, &self.backends) {
                 self.recompute_connect_outcomes(&[id], ctx);
             }
         }
-        self.on_workload_changed(self.backends.workload_of(pod), ctx);
+        self.update_dns_after_app_change(self.backends.workload_of(pod), ctx);
     }
 
-    /// Applies `interruption` to one client group's connections to the pod. Returns whether the group needs a refresh
-    /// afterwards.
+    /// Applies `interruption` to one client group's connections to the pod. Returns whether the group's probabilities
+    /// of connection success and failure must then be recomputed.
     fn interrupt_connections_to_pod(
         &mut self,
         group_id: GroupId,
         pod: PodId,
-        interruption: Option<ConnectionInterruption>,
+        interruption: Option<Interruption>,
         ctx: &mut Ctx<'_>,
     ) -> bool {
         let group = &mut self.groups[group_id];
@@ -93,7 +93,7 @@ impl Traffic {
         groups
     }
 
-    /// Orphans the connections to an unreachable pod whose process has died, since clients cannot be notified.
+    /// Marks connections to an unreachable pod as half-open: its process has died, but clients cannot be notified.
     fn leave_connections_half_open(&mut self, pod: PodId) {
         let app = self.backends.workload_of(pod);
         for id in &self.groups_by_target_app[app] {
@@ -145,7 +145,7 @@ impl Traffic {
         if process.stage != ProcessStage::Starting {
             return;
         }
-        process.set_speed(match process.node() {
+        process.set_serving_speed(match process.node() {
             _ if !warm_up.is_zero() => ServingSpeed::WarmingUp,
             Some(node) if self.cpu_starved_nodes.contains(&node) => ServingSpeed::CpuStarved,
             Some(_) | None => ServingSpeed::Full,
@@ -164,7 +164,7 @@ impl Traffic {
         self.count_requests_until_now(&groups, ctx);
         let process = &mut self.backends.pods[pod];
         let slow = process.node().is_some_and(|node| self.cpu_starved_nodes.contains(&node));
-        process.set_speed(if slow { ServingSpeed::CpuStarved } else { ServingSpeed::Full });
+        process.set_serving_speed(if slow { ServingSpeed::CpuStarved } else { ServingSpeed::Full });
     }
 
     /// Marks a node as CPU-starved, or clears the mark. Its pods then take twice as long per request, as during
@@ -180,8 +180,8 @@ impl Traffic {
             let groups = self.client_groups_affected_by(pod, false);
             self.count_requests_until_now(&groups, ctx);
             let process = &mut self.backends.pods[pod];
-            if process.speed() != ServingSpeed::WarmingUp {
-                process.set_speed(if slow { ServingSpeed::CpuStarved } else { ServingSpeed::Full });
+            if process.serving_speed() != ServingSpeed::WarmingUp {
+                process.set_serving_speed(if slow { ServingSpeed::CpuStarved } else { ServingSpeed::Full });
             }
         }
     }
@@ -211,18 +211,18 @@ impl Traffic {
                 self.transition_pod_process(pod, ProcessStage::Running, Serving::Leaving, None, ctx)
             }
             OnSigterm::Ignore => {}
-            OnSigterm::Exit => self.exit_process(pod, Some(ConnectionInterruption::ResetConnections), ctx),
+            OnSigterm::Exit => self.exit_process(pod, Some(Interruption::ResetConnections), ctx),
             OnSigterm::CloseIdle | OnSigterm::Drain if !listens => self.exit_process(pod, None, ctx),
-            OnSigterm::CloseIdle => self.close_listener(pod, ConnectionInterruption::CloseListener, ctx),
+            OnSigterm::CloseIdle => self.close_listener(pod, Interruption::CloseListener, ctx),
             OnSigterm::Drain => {
                 let is_last_used = |group: &ClientGroup| ctx.spec.groups[group.id].connections == Connections::LastUsed;
-                let last_used = self.sample_drain_time(pod, is_last_used, ctx).min(MRU_POOL_DRAIN_WAIT);
+                let last_used = self.sample_drain_time(pod, is_last_used, ctx).min(MRU_POOL_SHUTDOWN_WAIT);
                 let wait = self.sample_drain_time(pod, |group| !is_last_used(group), ctx).max(last_used);
                 self.transition_pod_process(
                     pod,
                     ProcessStage::Draining,
                     Serving::Leaving,
-                    Some(ConnectionInterruption::AnnounceClose),
+                    Some(Interruption::AnnounceClose),
                     ctx,
                 );
                 ctx.after(wait, Event::Traffic(TrafficEvent::Closes { pod, process: process.generation() }));
@@ -232,7 +232,7 @@ impl Traffic {
 
     /// Stops accepting connections and schedules the exit after the last response. Open streams block the exit until
     /// SIGKILL.
-    pub(super) fn close_listener(&mut self, pod: PodId, interruption: ConnectionInterruption, ctx: &mut Ctx<'_>) {
+    pub(super) fn close_listener(&mut self, pod: PodId, interruption: Interruption, ctx: &mut Ctx<'_>) {
         let (process, sort) = (self.backends.pods[pod], self.backends.serving_profile(pod));
         let app = &ctx.spec.apps[sort.app];
         let (fronts, wait_behind) = self.proxied_groups_and_drain_time(pod, ctx);
@@ -246,7 +246,7 @@ impl Traffic {
         if rate > 0.0 {
             let mut draw = ctx.draw(Purpose::InFlight, ctx.store.pods().name(pod), u64::from(process.generation()));
             let time = ServiceTimes::new(app, process.is_at_full_speed(), timeout)
-                .for_contention(self.backends.cpus_contended)
+                .for_cpu_contention(self.backends.cpus_contended)
                 .slowed_by(sort.slowdown_factor);
             wait = wait.max(time.time_to_last_response(rate, draw.unit()));
         }
@@ -270,7 +270,7 @@ impl Traffic {
                 u64::from(process.generation()),
             );
             let time = group.first_serving_pod().map(|pod| {
-                group.end_to_end_times(pod, &self.backends, ctx).for_contention(self.backends.cpus_contended)
+                group.end_to_end_times(pod, &self.backends, ctx).for_cpu_contention(self.backends.cpus_contended)
             });
             time.map_or(Span::ZERO, |time| time.time_to_last_response(group.request_rate_to(pod), draw.unit()))
         });
@@ -288,7 +288,7 @@ impl Traffic {
         self.exit_process(pod, None, ctx);
     }
 
-    fn exit_process(&mut self, pod: PodId, interruption: Option<ConnectionInterruption>, ctx: &mut Ctx<'_>) {
+    fn exit_process(&mut self, pod: PodId, interruption: Option<Interruption>, ctx: &mut Ctx<'_>) {
         let silent = self.backends.pods[pod].serving == Serving::Silent;
         let serving = if silent { Serving::Silent } else { Serving::Refusing };
         self.transition_pod_process(pod, ProcessStage::None, serving, interruption, ctx);
@@ -302,13 +302,7 @@ impl Traffic {
             return;
         }
         let serving = if process.serving == Serving::Silent { Serving::Silent } else { Serving::Refusing };
-        self.transition_pod_process(
-            pod,
-            ProcessStage::None,
-            serving,
-            Some(ConnectionInterruption::ResetConnections),
-            ctx,
-        );
+        self.transition_pod_process(pod, ProcessStage::None, serving, Some(Interruption::ResetConnections), ctx);
     }
 
     pub(super) fn set_sandbox_exists(&mut self, pod: PodId, exists: bool, ctx: &mut Ctx<'_>) {
@@ -318,13 +312,13 @@ impl Traffic {
             (true, Serving::Silent) => self.transition_pod_process(pod, process.stage, Serving::Refusing, None, ctx),
             (true, Serving::Refusing | Serving::Open | Serving::Leaving | Serving::Closing) => {}
             (false, _) => {
-                let interruption = (process.stage != ProcessStage::None).then_some(ConnectionInterruption::BlackHole);
+                let interruption = (process.stage != ProcessStage::None).then_some(Interruption::BlackHole);
                 self.transition_pod_process(pod, ProcessStage::None, Serving::Silent, interruption, ctx);
             }
         }
     }
 
-    pub(super) fn apply_host_change(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+    pub(super) fn sync_node_power_and_link(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         self.backends.add_new_nodes(ctx);
         let (before, now) = (self.backends.host_state(node), ctx.net.host(node));
         if before == now {
@@ -341,18 +335,12 @@ impl Traffic {
                 let is_called = hosted.contains(group.app) || hosted.contains(group.backend_workload());
                 for pod in pods.iter().copied().filter(|_| is_called) {
                     if group.sends_requests_to(self.backends.workload_of(pod)) && group.is_affected_by_pod(pod) {
-                        group.interrupt_pod_requests(
-                            pod,
-                            ConnectionInterruption::BlackHole,
-                            &self.backends,
-                            ledger,
-                            ctx,
-                        );
+                        group.interrupt_pod_requests(pod, Interruption::BlackHole, &self.backends, ledger, ctx);
                     }
                 }
-                group.interrupt_target_requests(
+                group.interrupt_lb_target_requests(
                     Target::Node(node),
-                    ConnectionInterruption::BlackHole,
+                    Interruption::BlackHole,
                     &self.backends,
                     ledger,
                     ctx,
@@ -378,7 +366,7 @@ impl Traffic {
                 ctx.notify(Notice::Serves(pod, Serving::Silent));
             }
         }
-        self.regroup_node_after_host_change(node, before.powered && before.linked, ctx);
+        self.reclassify_lb_node_after_host_change(node, before.powered && before.linked, ctx);
         self.recompute_connect_outcomes(&concerned, ctx);
         self.update_cluster_dns(ctx);
     }
@@ -404,15 +392,16 @@ impl Traffic {
                 |(count, rate): &(u64, f64)| *count as f64 * libm::log(-libm::expm1(-rate * after.as_secs_f64()));
             held.iter().map(told).sum::<f64>() >= log_uniform
         };
-        // The connection drain time lies between the times for the highest and the lowest per-connection request rate,
-        // which are usually equal.
+        // The time to drain the keep-alive connections depends on the request rate per connection. It lies between the
+        // results for the highest and the lowest rate, which are usually equal.
         let connections: u64 = held.iter().map(|(count, _)| count).sum();
         let requests = -libm::log(-libm::expm1(log_uniform / connections as f64));
-        let bounds =
-            held.iter().map(|(_, rate)| ((requests / rate * 1e9) as u64).min(MAX_CLOSE_NOTICE_WAIT.as_nanos() - 1));
+        let bounds = held
+            .iter()
+            .map(|(_, rate)| ((requests / rate * 1e9) as u64).min(MAX_SHUTDOWN_ANNOUNCE_TIME.as_nanos() - 1));
         let mut low = bounds.clone().min().filter(|low| !all_told(Span::nanos(*low))).map_or(0, |low| low + 1);
         let high = bounds.max().map(|high| high + 1).filter(|high| all_told(Span::nanos(*high)));
-        let mut high = high.unwrap_or(MAX_CLOSE_NOTICE_WAIT.as_nanos());
+        let mut high = high.unwrap_or(MAX_SHUTDOWN_ANNOUNCE_TIME.as_nanos());
         while low < high {
             let middle = low + (high - low) / 2;
             if all_told(Span::nanos(middle)) { high = middle } else { low = middle + 1 }

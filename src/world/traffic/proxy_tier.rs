@@ -7,7 +7,7 @@
 use super::backends::{Backends, ConnectResponse};
 use super::connect_outcomes::{ConnectOutcomes, ConnectionPath};
 use super::groups::Client;
-use super::interruptions::{ConnectionInterruption, InFlightOutcome, RequestStage};
+use super::interruptions::{InFlightOutcome, Interruption, RequestStage};
 use super::request_shares::RequestShare;
 use super::routing_tables::{EndpointView, RoutingTables};
 use super::time_at_risk::LossRisk;
@@ -133,7 +133,7 @@ impl ProxyTier {
     /// `proxy_next_upstream error timeout`.
     pub(super) fn outcome_of_backend_failure(
         &self,
-        interruption: ConnectionInterruption,
+        interruption: Interruption,
         stage: RequestStage,
         idempotent: bool,
     ) -> InFlightOutcome {
@@ -141,62 +141,50 @@ impl ProxyTier {
         let keeps = self.router.as_ref().is_some_and(|router| router.keeps);
         match (interruption, stage) {
             (
-                ConnectionInterruption::BlackHole,
+                Interruption::BlackHole,
                 RequestStage::InTransit | RequestStage::Processing | RequestStage::ListenBacklog(_),
             ) => InFlightOutcome::Lost(Loss::BlackHole),
             (
-                ConnectionInterruption::AnnounceClose,
+                Interruption::AnnounceClose,
                 RequestStage::InTransit | RequestStage::Processing | RequestStage::ListenBacklog(_),
             ) => InFlightOutcome::Unaffected,
+            (Interruption::CloseListener | Interruption::CloseAnnounced, RequestStage::ListenBacklog(_)) if keeps => {
+                InFlightOutcome::Unaffected
+            }
             (
-                ConnectionInterruption::CloseListener | ConnectionInterruption::CloseAfterAnnounce,
-                RequestStage::ListenBacklog(_),
-            ) if keeps => InFlightOutcome::Unaffected,
-            (
-                ConnectionInterruption::ResetConnections
-                | ConnectionInterruption::CloseListener
-                | ConnectionInterruption::CloseAfterAnnounce,
+                Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAnnounced,
                 RequestStage::ListenBacklog(_),
             ) if tries && idempotent => InFlightOutcome::Resent,
             (
-                ConnectionInterruption::ResetConnections
-                | ConnectionInterruption::CloseListener
-                | ConnectionInterruption::CloseAfterAnnounce,
+                Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAnnounced,
                 RequestStage::ListenBacklog(_),
             ) => InFlightOutcome::Lost(Loss::Reset),
-            (
-                ConnectionInterruption::CloseListener | ConnectionInterruption::CloseAfterAnnounce,
-                RequestStage::Processing,
-            ) => InFlightOutcome::Unaffected,
-            (ConnectionInterruption::ResetConnections, RequestStage::Processing) if tries && idempotent => {
+            (Interruption::CloseListener | Interruption::CloseAnnounced, RequestStage::Processing) => {
+                InFlightOutcome::Unaffected
+            }
+            (Interruption::ResetConnections, RequestStage::Processing) if tries && idempotent => {
                 InFlightOutcome::Resent
             }
-            (ConnectionInterruption::ResetConnections, RequestStage::Processing) => InFlightOutcome::Lost(Loss::Reset),
+            (Interruption::ResetConnections, RequestStage::Processing) => InFlightOutcome::Lost(Loss::Reset),
             (
-                ConnectionInterruption::ResetConnections
-                | ConnectionInterruption::CloseListener
-                | ConnectionInterruption::CloseAfterAnnounce,
+                Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAnnounced,
                 RequestStage::InTransit,
             ) if keeps && !(tries && idempotent) => InFlightOutcome::Lost(Loss::Reset),
             (
-                ConnectionInterruption::ResetConnections
-                | ConnectionInterruption::CloseListener
-                | ConnectionInterruption::CloseAfterAnnounce,
+                Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAnnounced,
                 RequestStage::InTransit,
             ) if tries => InFlightOutcome::Resent,
             (
-                ConnectionInterruption::ResetConnections
-                | ConnectionInterruption::CloseListener
-                | ConnectionInterruption::CloseAfterAnnounce,
+                Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAnnounced,
                 RequestStage::InTransit,
             ) => InFlightOutcome::Lost(Loss::Refused),
         }
     }
 }
 
-/// Returns a router's outcome probabilities. It selects one side of the traffic split by weight, then a random pod of
-/// that side, and retries only within that side. Source: ingress-nginx `balancer.lua`, which keeps a request's backend
-/// across retries.
+/// Returns the success and failure probabilities of an ingress controller's backend connections. It picks the canary or
+/// stable pods by weight, then a random pod, and retries only within that set. Source: ingress-nginx `balancer.lua`,
+/// which keeps a request's backend across retries.
 fn ingress_connect_outcomes(
     ingress_pod: PodId,
     view: &EndpointView,
@@ -275,7 +263,7 @@ mod tests {
 
     #[test]
     fn loss_probabilities_stay_cheap_for_a_thousand_pods_and_attempts() {
-        // Two thirds of the pods refuse or ignore connections, so 2,000 attempts almost certainly reach a healthy one.
+        // Only 2,000 of the 3,000 pods refuse or ignore connections, so 2,000 tries almost surely find a healthy pod.
         let (refused, silenced) = proxy_retry_loss_probabilities([1_000, 1_000, 1_000], 2_000, 10_000);
         assert!(refused + silenced < 1e-9, "{refused} {silenced}");
         let (refused, silenced) = proxy_retry_loss_probabilities([0, 500, 500], 1_000, 10_000);

@@ -7,11 +7,11 @@ use super::groups::ClientGroup;
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::spec::Place;
-use crate::world::tables::app_availability::AppAvailability;
+use crate::world::tables::app_availability::ReplicaAvailability;
 
 impl Traffic {
     /// Updates whether a replicated workload is available to its clients, and which members they connect to directly.
-    pub(crate) fn set_client_access(&mut self, app: AppId, mut access: AppAvailability, ctx: &mut Ctx<'_>) {
+    pub(crate) fn set_workload_availability(&mut self, app: AppId, mut access: ReplicaAvailability, ctx: &mut Ctx<'_>) {
         let known = self.backends.availability.get(&app);
         if let Some(known) = known.filter(|_| access.failover_pods.is_empty()) {
             // While no member is up, clients keep retrying the members that they last knew. `is_unavailable` decides
@@ -48,7 +48,7 @@ impl Backends {
 
 impl ConnectOutcomes {
     /// Adds the connection outcomes for a client on `node` that retries until one of the pods `members` answers.
-    pub(super) fn add_direct_members(&mut self, node: NodeId, members: &[PodId], backends: &Backends) {
+    pub(super) fn add_failover_pod_outcomes(&mut self, node: NodeId, members: &[PodId], backends: &Backends) {
         let serves = |pod: &PodId| backends.connect_response(Some(node), *pod) == ConnectResponse::Accept;
         let serving: Vec<PodId> = members.iter().copied().filter(serves).collect();
         let pods = if serving.is_empty() { members } else { &serving };
@@ -60,7 +60,7 @@ impl ConnectOutcomes {
 impl ClientGroup {
     /// Whether the clients resend an interrupted request to another pod of the application, so that a pod's exit loses
     /// none.
-    pub(super) fn resends_to_another_member(&self, backends: &Backends, ctx: &Ctx<'_>) -> bool {
+    pub(super) fn resends_requests_to_another_pod(&self, backends: &Backends, ctx: &Ctx<'_>) -> bool {
         backends.client_failover_pods(self.app).is_some() && ctx.spec.groups[self.id].place != Place::Outside
     }
 }

@@ -86,9 +86,9 @@ impl RequestShareMultiset {
         let mut all = Vec::with_capacity(self.share_counts.len() + new.len());
         for &(flow, count) in &self.share_counts {
             while let Some(&first) = new.first().filter(|first| **first < flow) {
-                all.push((first, take_leading_equal_shares(&mut new, first)));
+                all.push((first, take_equal_request_shares(&mut new, first)));
             }
-            let count = count + take_leading_equal_shares(&mut new, flow) - take_leading_equal_shares(&mut old, flow);
+            let count = count + take_equal_request_shares(&mut new, flow) - take_equal_request_shares(&mut old, flow);
             if count > 0 {
                 all.push((flow, count));
             }
@@ -110,7 +110,7 @@ fn normalized_shares(counted: &[(PackedRequestShare, u32)]) -> Arc<[RequestShare
     };
     let (count, all) = ways().fold((0, 0.0), |(count, all), way| (count + 1, all + part(way)));
     let mut ways = ways();
-    // An iterator of known length lets `collect` write directly into the `Arc`.
+    // Mapping this closure over a range gives `collect` a known length, so it writes directly into the `Arc`.
     let next = |_: usize| {
         let way = ways.next().unwrap_or(counted);
         RequestShare { fraction: part(way) / all, ..way[0].0.combined_share(1) }
@@ -118,7 +118,7 @@ fn normalized_shares(counted: &[(PackedRequestShare, u32)]) -> Arc<[RequestShare
     (0..count).map(next).collect()
 }
 
-fn take_leading_equal_shares(shares: &mut &[PackedRequestShare], share: PackedRequestShare) -> u32 {
+fn take_equal_request_shares(shares: &mut &[PackedRequestShare], share: PackedRequestShare) -> u32 {
     let count = shares.iter().take_while(|other| **other == share).count();
     *shares = &shares[count..];
     count as u32
@@ -129,7 +129,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shares_reflect_only_the_current_clients() {
+    fn request_shares_reflect_only_the_current_clients() {
         let flow = |pod, share| PackedRequestShare::new(LbEntryTarget::Direct, PodId(pod), share);
         let (even, moved) = ([flow(1, 0.5), flow(2, 0.5)], [flow(0, 0.25), flow(0, 0.25), flow(2, 0.5)]);
         let mut flows = RequestShareMultiset::default();

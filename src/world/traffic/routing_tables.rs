@@ -12,8 +12,8 @@ use crate::world::store::{Endpoint, Revision};
 /// The kube-proxy rules and ingress routes that client traffic passes through.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RoutingTables {
-    /// Each workload's kube-proxy rules on the nodes where they are tracked. All nodes apply a change to one workload
-    /// at about the same time, so this order keeps the affected rules together in memory.
+    /// The tracked kube-proxy rules, by workload and then by node. Indexing by workload first improves memory locality,
+    /// because all nodes apply a workload's change at about the same time.
     rules: IdVec<AppId, CopyOnWrite<BTreeMap<NodeId, TrackedProxyRules>>>,
     nodes: IdVec<NodeId, NodeProxyRuleIndex>,
     pods: PodsByApp,
@@ -21,7 +21,7 @@ pub(super) struct RoutingTables {
     routes: BTreeMap<(PodId, AppId), EndpointView>,
     /// The client groups that use each entry of `routes`.
     groups_by_route: BTreeMap<(PodId, AppId), Vec<GroupId>>,
-    /// The EndpointSlice revision that each router pod has applied.
+    /// The EndpointSlice revision that each ingress controller pod has applied to its routes.
     ingress_revisions: BTreeMap<PodId, Revision>,
 }
 
@@ -63,7 +63,7 @@ pub(super) struct ProxyRuleChanges {
 struct NodeProxyRuleIndex {
     /// The workloads whose kube-proxy rules are tracked on the node.
     apps: IdSet<AppId>,
-    /// Includes every workload for which kube-proxy has committed the iptables filter table but not yet the nat table.
+    /// Workloads whose iptables filter rules kube-proxy has committed, but not yet their nat rules. May list others.
     awaiting_nat_commit: Vec<AppId>,
 }
 
@@ -73,7 +73,7 @@ struct TrackedProxyRules {
     view: EndpointView,
     /// The client groups that use these kube-proxy rules. A rule change affects only these groups.
     client_groups: Vec<GroupId>,
-    /// Whether the last kube-proxy sync left the destinations of the node's own new connections unchanged.
+    /// Whether new connections from this node go to the same pods as before the last kube-proxy sync.
     last_sync_kept_destinations: bool,
 }
 
@@ -88,7 +88,7 @@ pub(super) struct EndpointView {
     /// Whether kube-proxy has removed the Service's reject rule but not yet added its forwarding rule
     /// ([`NAT_COMMIT_DELAY`]).
     awaits_nat_commit: bool,
-    /// A weighted traffic split: the pods of this ReplicaSet get this percentage.
+    /// A weighted (canary) traffic split: a ReplicaSet, and the percentage of new connections that its pods get.
     traffic_split: Option<(SetId, u32)>,
 }
 
@@ -99,7 +99,7 @@ pub(super) struct EndpointView {
 pub(super) const NAT_COMMIT_DELAY: Dist = Dist::Uniform { low: Span::millis(4), high: Span::millis(12) };
 
 impl EndpointView {
-    /// Builds a router's view of the workload at a revision. Routers use only ready endpoints.
+    /// Builds the workload's endpoints as an ingress controller sees them at revision `at`. It uses only ready ones.
     fn for_ingress_controller(app: AppId, at: Revision, pods: &mut PodsByApp, ctx: &Ctx<'_>) -> EndpointView {
         let (endpoints, weight) = (pods.endpoints(app, at, ctx), traffic_split(app, at, ctx));
         EndpointView {
@@ -110,7 +110,7 @@ impl EndpointView {
             traffic_split: weight,
         }
     }
-    /// Builds a node's rules for the workload at a revision.
+    /// Builds the workload's endpoints as a node's kube-proxy rules have them at store revision `at`.
     fn for_node(node: NodeId, app: AppId, at: Revision, pods: &mut PodsByApp, ctx: &Ctx<'_>) -> EndpointView {
         EndpointView {
             falls_back_to_terminating: uses_terminating_endpoints(node, ctx),
@@ -145,8 +145,8 @@ impl EndpointView {
             visit(pod, even);
         }
     }
-    /// Returns each side of a weighted traffic split as `(fraction of new connections, pods)`, or a single side without
-    /// a split. A side with no pods yields its fraction to the other.
+    /// Returns the pods as `(fraction of new connections, pods)`: two groups under a weighted (canary) traffic split,
+    /// otherwise one. If one group has no pods, the other gets all connections.
     pub(super) fn weighted_pod_groups(
         &self,
         pod_filter: impl Fn(PodId) -> bool,
@@ -180,7 +180,7 @@ impl EndpointView {
         if ready.is_empty() && self.falls_back_to_terminating { of(Endpoint::Terminating) } else { ready }
     }
     /// Whether new connections are spread evenly over all ready pods.
-    pub(super) fn is_evenly_weighted(&self) -> bool {
+    pub(super) fn spreads_connections_evenly(&self) -> bool {
         self.synced && !self.awaits_nat_commit && self.traffic_split.is_none()
     }
     /// Returns the number of ready and terminating endpoints.
@@ -250,11 +250,11 @@ impl RoutingTables {
         }
         &self.rules[app][&node].view
     }
-    /// Returns a router pod's routes to the workload, if they are tracked.
+    /// Returns the workload's endpoints as an ingress controller pod knows them, if its routes are tracked.
     pub(super) fn ingress_endpoint_view(&self, ingress_pod: PodId, app: AppId) -> Option<&EndpointView> {
         self.routes.get(&(ingress_pod, app))
     }
-    /// Starts tracking a router pod's routes to the workload and subscribes `group` to them.
+    /// Starts tracking an ingress controller pod's routes to the workload, and records that client `group` uses them.
     pub(super) fn track_ingress_routes(&mut self, ingress_pod: PodId, app: AppId, group: GroupId, ctx: &Ctx<'_>) {
         let passing = self.groups_by_route.entry((ingress_pod, app)).or_default();
         if let Err(place) = passing.binary_search(&group) {
@@ -354,8 +354,8 @@ impl RoutingTables {
                 continue;
             }
             let was_rejecting = view.awaits_nat_commit || view.has_no_usable_endpoint();
-            *same_picks =
-                view.is_evenly_weighted() && view.endpoints.iter().any(|(_, endpoint)| *endpoint == Endpoint::Ready);
+            *same_picks = view.spreads_connections_evenly()
+                && view.endpoints.iter().any(|(_, endpoint)| *endpoint == Endpoint::Ready);
             (view.falls_back_to_terminating, view.traffic_split) = (falls_back, traffic_split(app, to, ctx));
             let own = &touched[touched.partition_point(|(other, _)| *other < app)..];
             for &(_, pod) in own.iter().take_while(|(other, _)| *other == app) {
@@ -375,7 +375,7 @@ impl RoutingTables {
         }
         gains_first
     }
-    /// Whether the last kube-proxy sync left the destinations of the node's new connections to the workload unchanged.
+    /// Whether the node's new connections to the workload go to the same pods as before the last kube-proxy sync.
     pub(super) fn last_sync_kept_destinations(&self, node: NodeId, app: AppId) -> bool {
         self.tracked_proxy_rules(node, app).is_some_and(|kept| kept.last_sync_kept_destinations)
     }

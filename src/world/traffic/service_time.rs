@@ -7,7 +7,7 @@ use crate::world::spec::AppSpec;
 /// Tail probability at which unbounded service time distributions are truncated.
 const TRUNCATION_TAIL_PROBABILITY: f64 = 1e-12;
 const P99_Z_SCORE: f64 = 2.326_347_874_040_841;
-/// The z-score with a tail probability of 1e-12.
+/// The z-score at which service time distributions are truncated: a tail probability of 1e-12.
 const TAIL_TRUNCATION_Z_SCORE: f64 = 7.034_484_090_4;
 
 /// A workload's service time distribution, truncated at the client's timeout.
@@ -39,7 +39,7 @@ impl ServiceTime {
         let longest = longest_modeled_duration(self.dist).as_nanos().saturating_mul(self.slowdown_factor);
         longest.saturating_add(self.initial_delay.as_nanos()).min(self.timeout.as_nanos()).into_span()
     }
-    /// Returns a request's median time in flight, which is used to compute how long requests were at risk.
+    /// Returns a request's median time in flight. Used to compute the time at risk of losing requests.
     pub(super) fn median(self) -> Span {
         (self.dist.median() * self.slowdown_factor + self.initial_delay).min(self.timeout)
     }
@@ -84,8 +84,8 @@ impl ServiceTime {
         let kept = open - given_up * (to - from).as_secs_f64();
         if given_up < 1.0 { (kept / (1.0 - given_up)).max(0.0) } else { 0.0 }
     }
-    /// Samples the time until the last in-flight request completes, at `rate` requests per second. The result is the
-    /// `uniform` quantile of the distribution function exp(-rate * E(S - x)+).
+    /// Samples the time until the last in-flight request completes, at `rate` requests per second. `uniform` is a
+    /// sample in [0, 1). The time's CDF at x is exp(-rate * E[max(S - x, 0)]), where S is the service time.
     pub(super) fn time_to_last_response(self, rate: f64, uniform: f64) -> Span {
         let open = |x: Span| rate * self.mean_secs_in_flight_between(x, self.timeout);
         let wanted = -libm::log(uniform.max(f64::MIN_POSITIVE));
@@ -119,7 +119,7 @@ impl ServiceTimes {
         let of = |works| ServiceTime::new(service_time_dist(app, works), warm, timeout);
         ServiceTimes([of(false), of(true)])
     }
-    pub(super) fn for_contention(self, is_contended: bool) -> ServiceTime {
+    pub(super) fn for_cpu_contention(self, is_contended: bool) -> ServiceTime {
         self.0[usize::from(is_contended)]
     }
     pub(super) fn slowed_by(self, factor: u32) -> ServiceTimes {

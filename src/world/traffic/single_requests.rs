@@ -8,10 +8,10 @@ use super::backends::Backends;
 use super::connect_outcomes::ConnectionPath;
 use super::connections::CheckoutResult;
 use super::groups::{ClientGroup, ClientLocation};
-use super::interruptions::{ConnectionInterruption, InFlightOutcome, RequestStage, in_flight_outcome};
+use super::interruptions::{InFlightOutcome, Interruption, RequestStage, in_flight_outcome};
 use super::interval_outcomes::failure_detection_delay;
 use super::ledger::Ledger;
-use super::mode::RequestSimulationMode;
+use super::mode::RequestMode;
 use super::service_time::service_time_dist;
 use super::time_at_risk::LossRisk;
 use crate::base::{Ratio, Span, Time};
@@ -165,12 +165,12 @@ impl SingleRequests {
 impl ClientGroup {
     /// Schedules the next arrival if the group's requests are simulated individually and none is scheduled.
     pub(super) fn start_request_arrivals(&mut self, ctx: &mut Ctx<'_>) {
-        if self.mode == RequestSimulationMode::PerRequest && !self.single_requests.arrival_scheduled {
+        if self.mode == RequestMode::PerRequest && !self.single_requests.arrival_scheduled {
             self.schedule_next_arrival(ctx);
         }
     }
     pub(super) fn reschedule_arrival(&mut self, ctx: &mut Ctx<'_>) {
-        if self.mode == RequestSimulationMode::PerRequest {
+        if self.mode == RequestMode::PerRequest {
             self.single_requests.sent_since_rate_change = 0;
             self.schedule_next_arrival(ctx);
         }
@@ -252,8 +252,8 @@ impl ClientGroup {
         {
             client.stale_conntrack.record_attempt(pod, ctx.now, connects);
         }
-        self.update_client_loss_chances(place, backends, ctx);
-        self.update_traffic_split(backends);
+        self.update_client_request_outcomes(place, backends, ctx);
+        self.update_request_distribution(backends);
         if retries_left == 0 {
             ledger.expected_lost += chance + (1.0 - chance) * self.post_connect_loss_fraction();
         }
@@ -271,7 +271,7 @@ impl ClientGroup {
             CheckoutResult::Failed(risk) => self.on_attempt_failed(risk, call, ledger, ctx),
             CheckoutResult::Acquired(path) => match self.sample_answering_pod(path.pod, backends, &mut draw) {
                 Err(risk) => self.on_attempt_failed(risk, call, ledger, ctx),
-                Ok(pod) => self.begin_service(RequestRoute { path, pod }, call, backends, queues, ledger, ctx),
+                Ok(pod) => self.process_or_enqueue(RequestRoute { path, pod }, call, backends, queues, ledger, ctx),
             },
             CheckoutResult::WaitsForIdle((pod, _)) => {
                 let (place, generation) =
@@ -291,7 +291,7 @@ impl ClientGroup {
         }
     }
 
-    fn begin_service(
+    fn process_or_enqueue(
         &mut self,
         route: RequestRoute,
         request: SingleRequest,
@@ -307,7 +307,7 @@ impl ClientGroup {
         let held = (spec.connections == Connections::LastUsed).then_some(path);
         let request = SingleRequest { path: held, proxy_pod: front, routing_node: path.via, ..request };
         let Some(limit) = ctx.spec.apps[self.backend_workload()].concurrency else {
-            let lasting = self.sample_service_time(pod, request, backends, ctx) + self.front_tier_latency(ctx);
+            let lasting = self.sample_service_time(pod, request, backends, ctx) + self.proxy_tier_latency(ctx);
             if lasting > timeout {
                 ledger.in_flight -= 1;
                 ledger.abandoned += 1;
@@ -350,7 +350,7 @@ impl ClientGroup {
     ) -> bool {
         let Some(call) = self.single_requests.get(slot_index, generation) else { return false };
         let lasting = self.sample_service_time(pod, call, backends, ctx);
-        let answered_in = lasting + self.front_tier_latency(ctx);
+        let answered_in = lasting + self.proxy_tier_latency(ctx);
         let gives_up_at = call.started_at + ctx.spec.groups[self.id].timeout;
         let in_time = ctx.now + answered_in <= gives_up_at;
         if let Some(slab) = self.single_requests.slots.get_mut(slot_index as usize)
@@ -394,11 +394,11 @@ impl ClientGroup {
             let name = self.name.part(u64::from(waiting.retries_left)).part(1);
             let mut draw = ctx.draw(Purpose::Outcomes, name, waiting.sequence_number);
             return match self.sample_answering_pod(path.pod, backends, &mut draw) {
-                Ok(pod) => self.begin_service(RequestRoute { path, pod }, waiting, backends, queues, ledger, ctx),
+                Ok(pod) => self.process_or_enqueue(RequestRoute { path, pod }, waiting, backends, queues, ledger, ctx),
                 Err(risk) => self.on_attempt_failed(risk, waiting, ledger, ctx),
             };
         }
-        self.update_client_loss_chances(client, backends, ctx);
+        self.update_client_request_outcomes(client, backends, ctx);
     }
     /// Handles a client timeout: the request queued too long, never got a connection, or was processed too slowly.
     pub(super) fn on_client_timeout(
@@ -412,8 +412,8 @@ impl ClientGroup {
         self.single_requests.remove(slot_index);
         match call.state {
             SingleRequestState::Queued(pod) => {
-                // Overload depends on the request rate, so only the time that this request actually waited counts as
-                // time at risk.
+                // Overload depends on the request rate, so count only this request's actual wait as time at risk of
+                // losing requests.
                 self.time_at_risk.add_period_at_risk(call.started_at, ctx.now);
                 let (group, lasting) = (self.id, ctx.now.since(call.started_at));
                 ctx.note(Fact::Exposed { group, pod: Some(pod), loss: Loss::Overload, lasting });
@@ -459,7 +459,7 @@ impl ClientGroup {
             && within_retry_budget(spec.retry_budget, self.single_requests.retried, self.single_requests.sent)
         {
             self.single_requests.retried += 1;
-            // A request that timed out in an overloaded pod's queue has already waited for the client's timeout.
+            // No further delay for `Overload`: that request has already waited in the pod's queue until it timed out.
             let known = if loss == Loss::Overload { Span::ZERO } else { failure_detection_delay(loss, spec.timeout) };
             let wait = known + spec.retry_backoff;
             let again =
@@ -476,12 +476,12 @@ impl ClientGroup {
         ctx.note(Fact::RequestsLost { group: self.id, pod, loss, count: 1, since: request.started_at });
     }
 
-    /// Applies a pod's shutdown or failure to its individually simulated requests. Actual losses also count as expected
-    /// losses.
+    /// Applies a pod's shutdown or failure to its individually simulated requests. Each request that is lost is also
+    /// added to the expected number of lost requests.
     pub(super) fn interrupt_single_requests_to(
         &mut self,
         pod: PodId,
-        interruption: ConnectionInterruption,
+        interruption: Interruption,
         ledger: &mut Ledger,
         ctx: &mut Ctx<'_>,
     ) {
@@ -513,7 +513,7 @@ impl ClientGroup {
     pub(super) fn interrupt_single_requests_via(
         &mut self,
         target: Target,
-        interruption: ConnectionInterruption,
+        interruption: Interruption,
         ledger: &mut Ledger,
         ctx: &mut Ctx<'_>,
     ) {
@@ -568,7 +568,7 @@ impl ClientGroup {
             self.on_attempt_failed((None, Loss::BlackHole), call, ledger, ctx);
         }
     }
-    pub(super) fn next_in_queue(queues: &mut PodQueues, pod: PodId) -> Option<SingleRequestId> {
+    pub(super) fn pop_queued_request(queues: &mut PodQueues, pod: PodId) -> Option<SingleRequestId> {
         queues.get_mut(&pod)?.queue.pop_front()
     }
 }

@@ -20,7 +20,7 @@ crate::ids! {
 /// What a node does with a new connection from the load balancer.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum LbNodeForwarding {
-    /// The connection fails on the node itself.
+    /// The load balancer's connection fails at the target node, before it reaches any pod.
     Fails(Loss),
     /// The connection is forwarded to one of these pods, each with its probability.
     ToPods(Vec<(PodId, f64)>),
@@ -81,8 +81,8 @@ pub(super) struct BalancerTargets {
     max_time_in_flight: Span,
 }
 
-/// The classes of equivalent load balancer targets that one node was in while requests that may still be in flight were
-/// sent.
+/// The recent history of how one load balancer target node forwarded connections. It reaches back as far as any request
+/// may still be in flight.
 #[derive(Debug, Default)]
 pub(super) struct LbForwardingHistory {
     membership: NodeTargetState,
@@ -91,8 +91,8 @@ pub(super) struct LbForwardingHistory {
 }
 
 impl LbForwardingHistory {
-    /// Returns the node's class of equivalent targets at time `sent`, or `None` if it carries no request sent then.
-    pub(super) fn target_class_at(&self, sent: Time) -> Option<ClassId> {
+    /// Returns how the node forwarded load balancer traffic at time `sent`. `None` if no request of that time remains.
+    pub(super) fn forwarding_class_at(&self, sent: Time) -> Option<ClassId> {
         let next_move = self.class_changes.iter().take_while(|change| change.at > sent).last();
         next_move
             .map_or(self.membership.class, |change| change.previous_class)
@@ -126,12 +126,12 @@ impl BalancerTargets {
     }
 
     /// The non-empty classes of load balancer target nodes that forward connections in the same way.
-    pub(super) fn target_classes(&self) -> impl Iterator<Item = (ClassId, &LbForwardingClass)> {
+    pub(super) fn lb_forwarding_classes(&self) -> impl Iterator<Item = (ClassId, &LbForwardingClass)> {
         self.classes.entries().filter(|(_, class)| class.node_count > 0)
     }
 
     /// The node's class of equivalent load balancer targets, or `None` if it is not an active target.
-    pub(super) fn target_class_of(&self, node: NodeId) -> Option<ClassId> {
+    pub(super) fn node_forwarding_class(&self, node: NodeId) -> Option<ClassId> {
         self.nodes.get(node)?.class
     }
 
@@ -141,14 +141,14 @@ impl BalancerTargets {
         let added = splice.added_targets(targets).iter().copied();
         for target in Vec::from_iter(self.targets.splice(splice.removed.clone(), added)) {
             if let Target::Node(node) = target {
-                self.move_to_target_class(node, None, now);
+                self.move_to_forwarding_class(node, None, now);
             }
         }
     }
 
     /// Puts an active node target into the class of targets that forward connections as `forwarding` describes.
     pub(super) fn classify_node_target(&mut self, node: NodeId, forwarding: LbNodeForwarding, now: Time) {
-        let known = self.target_classes().find(|(_, class)| class.forwarding == forwarding).map(|(id, _)| id);
+        let known = self.lb_forwarding_classes().find(|(_, class)| class.forwarding == forwarding).map(|(id, _)| id);
         let id = known.unwrap_or_else(|| {
             let (class, empty) = (
                 LbForwardingClass { forwarding, node_count: 0 },
@@ -162,10 +162,10 @@ impl BalancerTargets {
                 None => self.classes.push(class),
             }
         });
-        self.move_to_target_class(node, Some(id), now);
+        self.move_to_forwarding_class(node, Some(id), now);
     }
 
-    fn move_to_target_class(&mut self, node: NodeId, to: Option<ClassId>, now: Time) {
+    fn move_to_forwarding_class(&mut self, node: NodeId, to: Option<ClassId>, now: Time) {
         let from = std::mem::replace(&mut self.nodes.entry(node, NodeTargetState::default()).class, to);
         if from == to {
             return;
@@ -184,7 +184,7 @@ impl BalancerTargets {
     }
 
     /// Returns the classes of equivalent load balancer targets that the node has recently been in.
-    pub(super) fn class_history(&self, node: NodeId, now: Time) -> LbForwardingHistory {
+    pub(super) fn forwarding_history(&self, node: NodeId, now: Time) -> LbForwardingHistory {
         let recent = self.class_changes.iter().rev().take_while(|change| change.at + self.max_time_in_flight > now);
         let moves = recent.filter(|change| change.node == node).copied().collect();
         LbForwardingHistory { membership: self.nodes.get(node).copied().unwrap_or_default(), class_changes: moves }
@@ -211,18 +211,18 @@ mod tests {
         );
         classes.classify_node_target(node, to_pod(), at_ms(0));
         classes.classify_node_target(other, to_pod(), at_ms(0));
-        assert_eq!(classes.target_classes().map(|(_, class)| class.node_count).collect::<Vec<_>>(), [2]);
+        assert_eq!(classes.lb_forwarding_classes().map(|(_, class)| class.node_count).collect::<Vec<_>>(), [2]);
 
         classes.classify_node_target(node, LbNodeForwarding::Fails(Loss::NoEndpoint), at_ms(100));
         classes.splice_targets(&TargetListChange { removed: 0..1, added_count: 0 }, &[Target::Node(other)], at_ms(200));
-        let history = classes.class_history(node, at_ms(300));
+        let history = classes.forwarding_history(node, at_ms(300));
         assert_eq!(
-            [99, 100, 200].map(|sent| history.target_class_at(at_ms(sent))),
+            [99, 100, 200].map(|sent| history.forwarding_class_at(at_ms(sent))),
             [Some(ClassId(0)), Some(ClassId(1)), None]
         );
 
         classes.mark_requests_interrupted(other, at_ms(300));
-        let history = classes.class_history(other, at_ms(400));
-        assert_eq!([299, 300].map(|sent| history.target_class_at(at_ms(sent))), [None, Some(ClassId(0))]);
+        let history = classes.forwarding_history(other, at_ms(400));
+        assert_eq!([299, 300].map(|sent| history.forwarding_class_at(at_ms(sent))), [None, Some(ClassId(0))]);
     }
 }

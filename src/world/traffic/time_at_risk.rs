@@ -8,7 +8,7 @@ use crate::world::messages::fact::{Fact, Loss};
 pub(super) type LossRisk = (Option<PodId>, Loss);
 
 /// Returns a single-word sort key consistent with the tuple's `Ord`. Sorting dominates the cost of a large black hole.
-pub(super) fn risk_sort_key((pod, loss): &LossRisk) -> u64 {
+pub(super) fn loss_risk_sort_key((pod, loss): &LossRisk) -> u64 {
     pod.map_or(0, |pod| u64::from(pod.0) + 1) << 8 | *loss as u64
 }
 
@@ -24,7 +24,7 @@ pub(super) struct TimeAtRisk {
 impl TimeAtRisk {
     /// Sets the ways in which requests can be lost from `at` on, and emits a trace event for each that began or ended.
     pub(super) fn set_loss_risks(&mut self, group: GroupId, mut risks: Vec<LossRisk>, at: Time, facts: &mut Vec<Fact>) {
-        risks.sort_unstable_by_key(risk_sort_key);
+        risks.sort_unstable_by_key(loss_risk_sort_key);
         risks.dedup();
         if risks == self.current_risks {
             return;
@@ -57,7 +57,7 @@ impl TimeAtRisk {
         self.past_periods.splice(first..after, [(from, to)]);
     }
 
-    /// Returns the total time at risk, including a period that is still open at `at`.
+    /// Returns the total time at risk of losing requests up to `at`, including a period that has not ended.
     pub(super) fn total_duration(&self, at: Time) -> Span {
         let past = |from: Time, to: Time| to.since(from);
         if self.current_risks.is_empty() {
@@ -78,11 +78,11 @@ mod tests {
     }
 
     #[test]
-    fn the_risk_sort_key_is_consistent_with_ord() {
+    fn the_loss_risk_sort_key_is_consistent_with_ord() {
         let pods = [None, Some(PodId(0)), Some(PodId(1)), Some(PodId(u32::MAX))];
         let all: Vec<LossRisk> = pods.into_iter().flat_map(|pod| Loss::ALL.map(|loss| (pod, loss))).collect();
         for (one, other) in all.iter().flat_map(|one| all.iter().map(move |other| (one, other))) {
-            assert_eq!(risk_sort_key(one).cmp(&risk_sort_key(other)), one.cmp(other), "{one:?} {other:?}");
+            assert_eq!(loss_risk_sort_key(one).cmp(&loss_risk_sort_key(other)), one.cmp(other), "{one:?} {other:?}");
         }
     }
 

@@ -53,7 +53,7 @@ fn cleared(mut outcome: Outcome) -> Outcome {
     outcome
 }
 
-fn base_outcome() -> Outcome {
+fn empty_outcome() -> Outcome {
     cleared(COMPLETED_RUN.clone())
 }
 

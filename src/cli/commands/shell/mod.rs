@@ -30,7 +30,7 @@ use input::{CommandReader, ReadLineOutcome};
 
 const SHELL_HELP_TEXT: &str = include_str!("help.txt");
 /// The HTML file that the shell's `replay` command writes by default.
-const REPLAY_FILE: &str = "replay.html";
+const HTML_REPLAY_FILE: &str = "replay.html";
 /// The name that reports show for a shell session's runbook until the user saves it to a file.
 const UNSAVED_RUNBOOK_NAME: &str = "shell";
 
@@ -335,7 +335,7 @@ impl Shell<'_> {
 
     fn write_html_replay(&mut self, arguments: &str) -> Result<(), Failure> {
         let arguments =
-            if matches!(arguments, "" | "--force") { &format!("{arguments} {REPLAY_FILE}") } else { arguments };
+            if matches!(arguments, "" | "--force") { &format!("{arguments} {HTML_REPLAY_FILE}") } else { arguments };
         let path = parse_output_file_argument("replay", arguments, None, |text| {
             text.starts_with("<!") && text.contains("rollproof")
         })?;

@@ -18,7 +18,6 @@ struct ContainerStopEvent<'a> {
     pod: &'a str,
     container: Option<&'a str>,
     failed: bool,
-    /// Seconds since the Unix epoch.
     unix_seconds: Option<u64>,
     yaml: YamlRef<'a>,
 }
@@ -84,7 +83,7 @@ fn parse_stop_event<'a>(event: &Object<'a>) -> Option<ContainerStopEvent<'a>> {
 /// Whether a pod belongs to the workload. A deleted pod is not in the input, so the pod's name decides.
 fn is_pod_of_workload(app: &App<'_>, pod_name: &str) -> bool {
     let Some(rest) = pod_name.strip_prefix(app.object.name) else { return false };
-    // Generated parts of a name contain no vowels, which tells `web-x7k2p` from a pod of `web-api`.
+    // Generated pod name suffixes have no vowels. This distinguishes `web-x7k2p` from a pod of `web-api`.
     let is_generated = |part: &str| !part.is_empty() && !part.contains(['a', 'e', 'i', 'o', 'u', '-']);
     let is_suffix = |part: &str| part.len() == POD_NAME_SUFFIX_LENGTH && is_generated(part);
     let Some(rest) = rest.strip_prefix('-') else { return rest.is_empty() && app.workload_kind == WorkloadKind::Pod };

@@ -56,7 +56,7 @@ pub(crate) fn is_mesh_proxy(container: &YamlRef<'_>) -> bool {
     KNOWN_SERVICE_MESHES.iter().any(|mesh| container.text_at("name") == Some(mesh.container_name))
 }
 
-/// Sets `sidecar` if the pod spec contains a mesh proxy or the mesh will inject one.
+/// Sets the workload's `sidecar` setting if its pods have a service mesh proxy, or the mesh will inject one.
 pub(crate) fn import_mesh_sidecar<'a>(app: &mut App<'a>, lookup: &ObjectIndex<'a>, version: Option<Version>) {
     let serves =
         matches!(app.workload_kind, WorkloadKind::Deployment | WorkloadKind::StatefulSet | WorkloadKind::DaemonSet);
@@ -83,7 +83,7 @@ fn sidecar_toml_value(is_native: bool, pre_stop_seconds: u64) -> String {
     }
 }
 
-/// Returns the `sidecar` value for a proxy that is already in the pod spec, as in a live pod.
+/// Returns the scenario's `sidecar` setting for a service mesh proxy that is already in the pod spec.
 fn existing_sidecar_toml_value(app: &App<'_>, mesh: &MeshProxyConventions) -> Option<(String, Origin)> {
     let proxy = app.containers().find(|container| container.text_at("name") == Some(mesh.container_name))?;
     let waits =
@@ -114,7 +114,7 @@ fn sidecar_injection_marker<'a>(
     (!matches!(word, "false" | "disabled")).then_some(mark)
 }
 
-/// Returns the `sidecar` value for a proxy that the mesh injects into each new pod.
+/// Returns the scenario's `sidecar` setting for a proxy that the service mesh injects into each new pod.
 fn injected_sidecar_toml_value<'a>(
     app: &App<'a>,
     lookup: &ObjectIndex<'a>,

@@ -3,17 +3,17 @@
 use crate::base::{Collect, DynSort};
 use crate::import::apps::{App, parse_timestamp_to_unix_seconds};
 use crate::import::objects::Object;
-use crate::import::output::gaps::{Gap, UnsimulatedPart};
+use crate::import::output::gaps::{Gap, UnsimulatedKind};
 use crate::import::output::tables::toml_seconds;
 use crate::import::syntax::tree::{Location, YamlRef};
 
-/// The longest start-up that is measured, in seconds beyond what the probes allow; an estimate. A pod that became Ready
-/// later is assumed to have recovered from a failure.
+/// How many seconds a pod may take to become Ready, beyond what its probes allow, and still count as a start-up sample;
+/// an estimate. A slower pod is assumed to have recovered from a failure.
 const MAX_START_UP_SAMPLE_SECONDS: u64 = 600;
 /// The default of a scenario's `start_up`; an estimate for a small web server.
 const ASSUMED_START_UP_TIME_TOML: &str = "{ uniform = [\"500ms\", \"2s\"] }";
 
-/// The timing of a probe, in seconds and counts.
+/// The delay, period and thresholds of a container's readiness, liveness or startup probe.
 #[derive(Clone, Copy, Debug)]
 struct Probe<'a> {
     yaml: YamlRef<'a>,
@@ -48,7 +48,7 @@ impl<'a> Probe<'a> {
         self.initial_delay_seconds + self.period_seconds * (self.failure_threshold - 1)
     }
 
-    /// The probe as an inline table with the keys that differ from the defaults.
+    /// Formats the probe's timing as a TOML inline table, omitting the fields that are unset or zero.
     fn to_toml(self) -> String {
         let time = |field| nonzero_probe_field(self.yaml, field).map(toml_seconds);
         let count = |field| nonzero_probe_field(self.yaml, field).map(|count| count.min(1000).to_string());
@@ -89,8 +89,8 @@ pub(crate) fn import_probe_settings(app: &mut App<'_>) {
     let restarts = if startup.is_some() { "startup" } else { "liveness" };
     for (key, probe) in [("readiness", readiness), ("liveness", liveness), ("startup", startup)] {
         let Some(probe) = probe else { continue };
-        // A simulated container fails every probe until it serves, but the real one survived its slow start. Delay the
-        // probe so that it does not kill the container.
+        // If the live pods start so slowly that this probe would restart the simulated container, raise its initial
+        // delay. The real container was not restarted.
         match measured.filter(|start_up| key == restarts && start_up.max_seconds > probe.seconds_until_failure()) {
             Some(start_up) => app.table.add_assumed(
                 key,
@@ -144,7 +144,7 @@ fn undefined_probe_port_report(app: &App<'_>) -> Option<Gap> {
         port.text()?
     );
     let fix = "give one of the container's `ports` that name, or use the port number in the probe";
-    Some(Gap::for_object(UnsimulatedPart::Field("port"), &app.object, message, fix).with_location(port.location()))
+    Some(Gap::for_object(UnsimulatedKind::Field("port"), &app.object, message, fix).with_location(port.location()))
 }
 
 /// Estimates the start-up time from the median live pod. `None` without a readiness or startup probe, because the pod
@@ -164,11 +164,11 @@ fn estimate_start_up_from_pods(
     samples.retain(|(time, _)| *time <= MAX_START_UP_SAMPLE_SECONDS + allowed);
     samples.dyn_sort();
     let (time, spot) = *samples.get(samples.len() / 2)?;
-    // The container began to serve within one period before the first of the successes that made it Ready.
-    // Timestamps have whole seconds, so a time of 0 means less than 1 s.
+    // Upper bound on the start-up time: the time until Ready, minus the probe periods of the extra required successes.
+    // Use at least 1 s, because timestamps have whole seconds.
     let most = time.saturating_sub(last.period_seconds * (last.success_threshold - 1)).max(1);
     let least = most.saturating_sub(last.period_seconds);
-    // If the very first probe passed, the container may have served at any time before that probe.
+    // If the first probe passed, the container may have been serving at any earlier time, so the lower bound is 0.
     Some(StartUpTimeBounds {
         min_seconds: if least < last.initial_delay_seconds { 0 } else { least },
         max_seconds: most,

@@ -172,7 +172,7 @@ impl ContainerProcess<'_> {
         let is_dash = matches!(shell, "sh" | "dash") && !image.contains("alpine") && !image.contains("busybox");
         let is_simple = !last.iter().any(|word| word.contains(['|', '&']) || matches!(*word, "wait" | "done"));
         let mentions = |name: &str| commands.iter().flatten().any(|word| *word == name);
-        // A shell that the script starts is not analyzed, which bounds the recursion.
+        // Detect a nested shell in the script's last command. It is not analyzed, which bounds the recursion.
         let is_nested = last.iter().any(|word| SHELLS.contains(&path_base_name(word)));
         if mentions("trap") || is_nested {
             DEFAULT_SIGTERM_REACTION

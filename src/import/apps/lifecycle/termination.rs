@@ -15,7 +15,7 @@ use crate::import::syntax::tree::YamlRef;
 /// The first Kubernetes minor version that enables the preStop `sleep` action by default. Source: KEP-3960.
 pub(crate) const SLEEP_ACTION_SINCE_K8S_MINOR: u16 = 30;
 /// The default terminationGracePeriodSeconds. Source: kubernetes/api `core/v1/types.go`.
-pub(crate) const DEFAULT_GRACE_SECONDS: u64 = 30;
+pub(crate) const DEFAULT_GRACE_PERIOD_SECONDS: u64 = 30;
 
 /// The inputs needed to decide whether a preStop hook works, and to report one that does not.
 pub(crate) struct TerminationContext<'c, 'a> {
@@ -53,8 +53,8 @@ pub(crate) fn import_pod_termination<'a>(
         let delay = |(_, pre_stop): &(YamlRef<'_>, Option<PreStopHook<'_>>)| {
             pre_stop.map_or(0, |it| it.effect.sigterm_delay_millis())
         };
-        // Requests fail once the first server container stops. Without clients, only the slowest hook matters, because
-        // it delays the pod's deletion.
+        // With clients, use the shortest preStop hook: requests fail once the first container stops. Without clients,
+        // use the longest hook, which delays the pod's deletion.
         let decisive = if app.has_clients() { hooks.min_by_key(delay) } else { hooks.max_by_key(delay) };
         let grace = app.pod_spec.u64_at("terminationGracePeriodSeconds");
         let is_hook_known = shutdown::import_shutdown_from_profile(app, context.object_index, context.profiles);
@@ -129,7 +129,7 @@ fn hook_needs_missing_shell_or_sleep(container: YamlRef<'_>, hook: YamlRef<'_>) 
     image.contains("distroless") && !image.contains("debug") && matches!(program, Some("sh" | "bash" | "sleep"))
 }
 
-/// Sets `pre_stop` and `pre_stop_kind`. `grace_seconds` is the termination grace period in seconds.
+/// Writes the preStop hook's duration and type to the workload's table. `grace_seconds` is the pod's grace period.
 fn write_pre_stop_settings(
     app: &mut App<'_>,
     PreStopHook { effect: hook, yaml: at }: PreStopHook<'_>,

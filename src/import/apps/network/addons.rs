@@ -23,11 +23,11 @@ const CNI_PLUGINS: [&str; 11] = [
     "ovnkube-node",
 ];
 /// The namespace and name of the Service of cluster DNS in Kubernetes and in OpenShift.
-const DNS_SERVICES: [(&str, &str); 2] = [("kube-system", "kube-dns"), ("openshift-dns", "dns-default")];
+const CLUSTER_DNS_SERVICES: [(&str, &str); 2] = [("kube-system", "kube-dns"), ("openshift-dns", "dns-default")];
 /// The label that identifies the cluster DNS Service in distributions where it is not named `kube-dns`.
 const CLUSTER_DNS_SERVICE_LABEL: (&str, &str) = ("k8s-app", "kube-dns");
 
-/// Sets `addon` on kube-proxy, the CNI plugin and the DNS servers.
+/// Marks kube-proxy, the CNI plugin and the DNS servers as network add-ons, with the scenario key `addon`.
 pub(crate) fn mark_network_addon_workloads<'a>(
     apps: &mut [App<'a>],
     services: &[Service<'a>],
@@ -87,7 +87,7 @@ fn kube_proxy_replacement_setting(app: &App<'_>, lookup: &ObjectIndex<'_>, profi
 pub(crate) fn is_cluster_dns(service: &Service<'_>) -> bool {
     let object = &service.object;
     let is_labelled = object.namespace == "kube-system" && object.labels().contains(&CLUSTER_DNS_SERVICE_LABEL);
-    (is_labelled || DNS_SERVICES.contains(&(object.namespace, object.name))) && service.has_port("53")
+    (is_labelled || CLUSTER_DNS_SERVICES.contains(&(object.namespace, object.name))) && service.has_port("53")
 }
 
 /// Whether pods send their DNS queries to a cache on their node, which reaches cluster DNS over TCP.

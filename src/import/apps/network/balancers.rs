@@ -23,10 +23,10 @@ const CLOUD_ANNOTATION_PREFIXES: [(&str, Cloud); 5] = [
 ];
 /// Namespace labels that make the AWS Load Balancer Controller and EKS Auto Mode inject readiness gates. Source of the
 /// first label: aws-load-balancer-controller `docs/deploy/pod_readiness_gate.md`.
-pub(crate) const READINESS_GATE_LABELS: [&str; 2] =
+pub(crate) const AWS_READINESS_GATE_LABELS: [&str; 2] =
     ["elbv2.k8s.aws/pod-readiness-gate-inject", "eks.amazonaws.com/pod-readiness-gate-inject"];
 /// The draining timeout of a Classic ELB that enables draining without setting one, in seconds; AWS's default.
-const ELB_DRAINING_SECONDS: u64 = 300;
+const DEFAULT_ELB_DRAIN_SECONDS: u64 = 300;
 
 /// The health check keys of a scenario's `load_balancer` table. Each cloud's array of health check settings uses the
 /// same order.
@@ -134,8 +134,8 @@ impl LoadBalancer {
         };
         let origin = class.or(kind).map_or(cloud.origin, |at| Origin::Taken(at.location()));
         let mut balancer = LoadBalancer::new(preset, targets, origin, source_location);
-        // The presets with node targets use the cloud provider's health check defaults, which differ from those of the
-        // AWS Load Balancer Controller.
+        // The NLB presets have the AWS cloud provider's health check defaults. Override the values for which the AWS
+        // Load Balancer Controller has a different default.
         match preset {
             "nlb" if by_controller => balancer.set_setting_from_manifest("interval", toml_seconds(10), source_location),
             "nlb-local" if by_controller => {
@@ -147,7 +147,7 @@ impl LoadBalancer {
         if preset != "elb-classic" {
             balancer.apply_target_group_attributes(find("target-group-attributes"));
         } else if let Some(enabled) = find("connection-draining-enabled").filter(|at| at.as_bool() == Some(true)) {
-            balancer.set_setting_from_manifest("draining", toml_seconds(ELB_DRAINING_SECONDS), enabled.location());
+            balancer.set_setting_from_manifest("draining", toml_seconds(DEFAULT_ELB_DRAIN_SECONDS), enabled.location());
             balancer.set_setting_from_manifest("on_down", toml_string("keep"), enabled.location());
             balancer.set_draining_timeout(find("connection-draining-timeout"));
         }
@@ -165,7 +165,7 @@ impl LoadBalancer {
         balancer
     }
 
-    /// Makes every node a usable target, whatever the Service's policy, because every node runs a proxy.
+    /// Ignores the Service's `externalTrafficPolicy`: every node runs a proxy, so every node can accept requests.
     pub(crate) fn with_proxy_on_every_node(mut self) -> LoadBalancer {
         self.table.lines.retain(|row| row.key != "load_balancer.external_traffic_policy");
         self
@@ -351,7 +351,7 @@ fn aws_readiness_gate_source<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> Opt
     let labels =
         lookup.get_cluster_scoped("Namespace", app.object.namespace).and_then(|it| it.yaml.get("metadata.labels"));
     let label =
-        READINESS_GATE_LABELS.iter().find_map(|name| labels?.field(name).filter(|at| at.text() == Some("enabled")));
+        AWS_READINESS_GATE_LABELS.iter().find_map(|name| labels?.field(name).filter(|at| at.text() == Some("enabled")));
     let specs = app.pods.iter().filter_map(|pod| pod.yaml.field("spec")).chain([app.pod_spec]);
     let is_aws = |gate: &YamlRef<'_>| gate.text_at("conditionType").is_some_and(|it| it.starts_with("target-health."));
     label.or_else(|| specs.flat_map(|spec| spec.items_at("readinessGates")).find(is_aws))

@@ -46,8 +46,8 @@ pub(crate) fn find_caller_callee_pairs(
     found
 }
 
-/// The namespace and name of each Service that a text may refer to: every word, in `namespace` or in the namespace that
-/// the next word names.
+/// Returns the namespace and name of each Service that `text` may refer to. Every word is tried as a name, both in
+/// `namespace` and with the next word as its namespace.
 fn service_names_in_text<'t>(text: &'t str, namespace: &'t str) -> impl Iterator<Item = (&'t str, &'t str)> {
     let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '-');
     let qualified = words.clone().skip(1).zip(words.clone());
@@ -55,7 +55,7 @@ fn service_names_in_text<'t>(text: &'t str, namespace: &'t str) -> impl Iterator
     hosts.into_iter()
 }
 
-/// The name and value of each environment variable of a workload, and its arguments with an empty name.
+/// Returns a workload's environment variables and arguments as (name, value) pairs. Arguments have an empty name.
 fn env_and_args<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> Vec<(&'a str, &'a str)> {
     let mut all = Vec::new();
     let config = |name: Option<&str>| lookup.get("ConfigMap", app.object.namespace, name?)?.yaml.field("data");

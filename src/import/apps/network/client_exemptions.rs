@@ -8,11 +8,11 @@ use crate::import::apps::scheduling::live;
 use crate::import::apps::{App, WorkloadKind, image_name, pdbs};
 use crate::import::syntax::tree::YamlRef;
 
-/// Images of control planes whose proxies and agents keep working on their last configuration.
+/// Images of service mesh, ingress and CNI control planes. Their proxies and agents keep working without them.
 const PROXY_CONTROL_PLANE_IMAGES: [&str; 6] =
     ["istio/pilot", "istio-release/pilot", "envoyproxy/gateway", "/contour", "calico/typha", "linkerd/controller"];
 /// Labels with which distributions mark the add-ons that they manage.
-const ADD_ON_LABELS: [&str; 4] = [
+const MANAGED_ADD_ON_LABELS: [&str; 4] = [
     "addonmanager.kubernetes.io/mode",
     "kubernetes.io/cluster-service",
     "eks.amazonaws.com/component",
@@ -47,8 +47,8 @@ impl NoClientsReason {
         }
     }
 
-    /// Whether this reason for simulating no clients also excludes calls from workloads that are configured with the
-    /// Service's address.
+    /// Whether a workload that gets no simulated clients for this reason also gets no simulated calls from other
+    /// workloads.
     pub(crate) const fn also_excludes_in_cluster_callers(self) -> bool {
         !matches!(self, NoClientsReason::AddOn | NoClientsReason::ReplicatedStore)
     }
@@ -71,7 +71,7 @@ pub(crate) fn reason_for_no_clients(app: &App<'_>, service: &Service<'_>) -> Opt
         None
     } else if is_node_agent(app, service) {
         Some(NoClientsReason::NodeAgent)
-    } else if is_add_on(app) {
+    } else if is_system_add_on(app) {
         Some(NoClientsReason::AddOn)
     } else {
         let is_store = app.workload_kind == WorkloadKind::StatefulSet && service.is_headless();
@@ -85,11 +85,11 @@ pub(crate) fn is_proxy_control_plane(app: &App<'_>) -> bool {
         let image = container.text_at("image").unwrap_or_default();
         PROXY_CONTROL_PLANE_IMAGES.iter().any(|name| image.contains(&format!("{name}:")) || image.ends_with(name))
     };
-    // The pods of Contour's and Envoy Gateway's proxies have a helper container with the control plane's image.
+    // Exclude Envoy pods: the proxies of Contour and Envoy Gateway have a helper with the control plane's image.
     app.containers().any(is_known) && !app.containers().any(|container| image_name(container) == "envoy")
 }
 
-/// Whether the workload is a DaemonSet that serves only its own node. A drain evicts its clients before it stops.
+/// Whether the workload is a DaemonSet that serves only pods on its own node, which a drain evicts before it stops.
 fn is_node_agent(app: &App<'_>, service: &Service<'_>) -> bool {
     let is_local = service.object.yaml.text_at("spec.internalTrafficPolicy") == Some("Local");
     let uses_host = app.pod_spec.is_true_at("hostNetwork")
@@ -101,8 +101,8 @@ fn is_node_agent(app: &App<'_>, service: &Service<'_>) -> bool {
 
 /// Whether the workload is a managed or critical add-on in `kube-system`. CoreDNS is excluded, because every
 /// application depends on it.
-pub(crate) fn is_add_on(app: &App<'_>) -> bool {
-    let is_managed = app.object.labels().iter().chain(&app.labels).any(|(key, _)| ADD_ON_LABELS.contains(key));
+pub(crate) fn is_system_add_on(app: &App<'_>) -> bool {
+    let is_managed = app.object.labels().iter().chain(&app.labels).any(|(key, _)| MANAGED_ADD_ON_LABELS.contains(key));
     let is_critical = app.pod_spec.text_at("priorityClassName").is_some_and(|class| class.starts_with("system-"));
     let is_coredns = app.containers().any(|container| image_name(container).contains("coredns"));
     app.object.namespace == "kube-system" && (is_managed || is_critical) && !is_coredns

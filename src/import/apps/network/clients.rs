@@ -111,8 +111,8 @@ pub(crate) fn import_clients_and_balancers<'a>(
     let served = pairs()
         .filter(|(service, index)| client_exemptions::reason_for_no_clients(&apps[*index], service).is_none())
         .collect_vec();
-    // A NodePort Service adds clients only to a workload without external ones, and a ClusterIP Service only to a
-    // workload without any.
+    // Add simulated clients in order of Service type. A NodePort Service counts only if the workload has no external
+    // clients yet, and a ClusterIP Service only if it has no clients at all.
     for kind in ["LoadBalancer", "NodePort", "ClusterIP"] {
         for &(service, index) in served.iter().filter(|(service, _)| service.service_type() == kind) {
             let own = &mut entries[index];
@@ -138,7 +138,7 @@ pub(crate) fn import_clients_and_balancers<'a>(
     needs_pool
 }
 
-/// Adds the clients that measure cluster DNS itself. A DaemonSet is left out, because it serves its own node first.
+/// Adds simulated clients for cluster DNS. A DNS DaemonSet gets none, because it serves its own node first.
 fn add_dns_clients(apps: &[App<'_>], services: &[Service<'_>], profiles: &Profiles, entries: &mut [TrafficSources]) {
     let is_measured =
         |index: &&usize| apps[**index].workload_kind != WorkloadKind::DaemonSet && live::has_ready_pod(&apps[**index]);
@@ -157,8 +157,8 @@ pub(crate) fn has_grpc_clients(app: &App<'_>) -> bool {
         .any(|row| row.key.ends_with(".address_cache") || row.value.contains(GRPC_CLIENT_SETTINGS_TOML))
 }
 
-/// Adds simulated clients to the backend of an Ingress or route. Being routed to shows that a workload receives
-/// requests, whatever its role.
+/// Adds simulated clients to the backend of an Ingress or route. Even a workload that would otherwise get no clients
+/// gets them, because the route shows that it receives requests.
 fn add_clients_for_route(
     route: &ExternalRoute<'_, '_>,
     apps: &[App<'_>],

@@ -6,7 +6,7 @@ use crate::import::objects::lookup::ObjectIndex;
 use crate::import::output::tables::{Origin, Sourced};
 use crate::import::syntax::tree::YamlRef;
 
-/// A cloud provider whose load balancers have presets.
+/// A cloud provider for whose load balancers the simulator has built-in models.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Cloud {
     Aws,
@@ -18,17 +18,17 @@ pub(crate) enum Cloud {
 /// Cloud provider names as they appear at the start of a Node's `spec.providerID` and in kOps configurations.
 const CLOUD_BY_PROVIDER_ID_PREFIX: [(&str, Cloud); 3] =
     [("aws", Cloud::Aws), ("gce", Cloud::Google), ("azure", Cloud::Azure)];
-/// Prefixes of the node labels that managed services set.
+/// Prefixes of the node labels that EKS, GKE and AKS set, each with its cloud provider.
 const CLOUD_BY_NODE_LABEL_PREFIX: [(&str, Cloud); 3] = [
     ("eks.amazonaws.com/", Cloud::Aws),
     ("cloud.google.com/gke-", Cloud::Google),
     ("kubernetes.azure.com/", Cloud::Azure),
 ];
-/// Name prefixes of the upgrade strategies that imply a cloud's load balancer. Other than EKS Auto Mode, EKS strategies
-/// imply none: it depends on whether the AWS Load Balancer Controller is installed.
+/// Maps prefixes of upgrade strategy names to the cloud that provides the load balancers. For EKS, only Auto Mode is
+/// listed: other EKS clusters may or may not run the AWS Load Balancer Controller.
 const CLOUD_BY_STRATEGY_PREFIX: [(&str, Cloud); 3] =
     [("eks-auto", Cloud::AwsAutoMode), ("gke-", Cloud::Google), ("aks-", Cloud::Azure)];
-/// The Terraform resource types that imply a cloud's load balancer.
+/// Maps Terraform resource types to the cloud that provides the cluster's load balancers.
 const CLOUD_BY_TERRAFORM_RESOURCE_TYPE: [(&str, Cloud); 3] =
     [(EKS_NODE_GROUP_TF_TYPE, Cloud::Aws), (GKE_CLUSTER_TF_TYPE, Cloud::Google), (AKS_CLUSTER_TF_TYPE, Cloud::Azure)];
 

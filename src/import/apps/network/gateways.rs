@@ -97,7 +97,7 @@ impl<'p, 'a> Gateway<'p, 'a> {
         defaults.map(Some).into_iter().chain(references.map(resolve)).collect()
     }
 
-    /// The objects that the controller would create. `None` if the input configures them in an unknown way.
+    /// Generates the objects that the Gateway's controller would create. `None` if their configuration is unknown.
     fn generate_data_plane_manifests(
         &self,
         controller_namespace: &str,
@@ -207,7 +207,7 @@ fn parse_strategic_merge_patch(value: YamlRef<'_>) -> Option<YamlNode> {
     matches!(patch.value, YamlValue::Map(_)).then_some(patch)
 }
 
-/// The field at a dotted path, in which a number selects an item of a list. Missing mappings are created.
+/// Returns the YAML node at a dotted path, creating missing mappings. A number in the path is a list index.
 fn yaml_field_mut<'n>(node: &'n mut YamlNode, path: &str) -> Option<&'n mut YamlNode> {
     path.split('.').filter(|key| !key.is_empty()).try_fold(node, |node, key| match &mut node.value {
         YamlValue::List(items) => items.get_mut(key.parse::<usize>().ok()?),

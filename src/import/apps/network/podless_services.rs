@@ -6,7 +6,7 @@ use super::services::{PortPurpose, Service};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
 use crate::import::objects::{Labels, Object, labels_at};
-use crate::import::output::gaps::{Gap, UnsimulatedPart};
+use crate::import::output::gaps::{Gap, UnsimulatedKind};
 use crate::import::output::tables::ScenarioTable;
 
 const MISSING_PODS_FIX_HINT: &str = "add the missing manifests or, if the pods get their labels at run time, read the \
@@ -48,8 +48,8 @@ impl<'a> PodlessServiceReporter<'a> {
         PodlessServiceReporter { has_live_pods, non_serving_pod_labels: other_pods, reported_services: BTreeSet::new() }
     }
 
-    /// Whether the object comes from a live export with pods. A Service without pods then had no endpoints before the
-    /// upgrade either.
+    /// Whether the object comes from a live cluster export that includes pods. If so, a Service that selects no pods
+    /// already had no endpoints before the upgrade.
     fn is_from_export_with_pods(&self, object: &Object<'_>) -> bool {
         self.has_live_pods && object.yaml.get("metadata.uid").is_some()
     }
@@ -81,7 +81,7 @@ impl<'a> PodlessServiceReporter<'a> {
                 route.display_name()
             );
             cluster.unsimulated_inputs.push(Gap::for_object(
-                UnsimulatedPart::PodlessService { namespace, service: name },
+                UnsimulatedKind::PodlessService { namespace, service: name },
                 route,
                 message,
                 MISSING_PODS_FIX_HINT,
@@ -109,7 +109,7 @@ impl<'a> PodlessServiceReporter<'a> {
             } else {
                 let message =
                     format!("{} selects no pod in the input, so its requests are not simulated", object.display_name());
-                let topic = UnsimulatedPart::PodlessService { namespace: object.namespace, service: object.name };
+                let topic = UnsimulatedKind::PodlessService { namespace: object.namespace, service: object.name };
                 cluster.unsimulated_inputs.push(Gap::for_object(topic, object, message, MISSING_PODS_FIX_HINT));
             }
         }

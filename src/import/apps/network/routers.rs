@@ -136,7 +136,7 @@ impl<'r, 'a> ProxyWorkloads<'r, 'a> {
                 && pod_label_value(app, GATEWAY_CLASS_LABEL).is_none_or(|class| class == gateway.class_name)
                 && gateway.controller.is_some_and(|(it, _)| it.has_network_rule_for(app, |rule| rule.router.is_some()))
         };
-        // Istio and Envoy Gateway create a proxy for each Gateway; the other products share one proxy among Gateways.
+        // Match a shared proxy by the Gateway's class or controller name. Istio and Envoy Gateway do not share proxies.
         let is_shared_by_name = |router: &&ProxyWorkload| {
             let (class, names) = (router.product.class_keyword, [Some(gateway.class_name), gateway.controller_name()]);
             gateway.data_plane() != Some(DataPlane::Deployment)

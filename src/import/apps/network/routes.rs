@@ -11,7 +11,7 @@ use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
-use crate::import::output::gaps::{Gap, UnsimulatedPart};
+use crate::import::output::gaps::{Gap, UnsimulatedKind};
 use crate::import::output::tables::ScenarioTable;
 use crate::import::profiles::Profiles;
 use crate::import::profiles::network::DataPlane;
@@ -167,7 +167,7 @@ impl<'a> RouteResolver<'_, 'a> {
         }
     }
 
-    /// The Gateways of a route whose proxies run in the cluster but are not among the workloads.
+    /// Returns a route's Gateways that need an in-cluster proxy, but have none among the imported workloads.
     fn gateways_without_proxies(&self, route: &Object<'a>) -> Vec<Object<'a>> {
         let is_unknown =
             |parent: &YamlRef<'a>| matches!(self.gateway_frontend(*parent, route.namespace), RouteFrontend::Unknown);
@@ -184,7 +184,7 @@ fn missing_gateway_proxy_report(gateway: &Object<'_>) -> Gap {
         gateway.display_name()
     );
     let fix = "read the cluster with --context NAME, which includes the proxies that the gateway controller creates";
-    Gap::for_object(UnsimulatedPart::GatewayProxies, gateway, message, fix)
+    Gap::for_object(UnsimulatedKind::GatewayProxies, gateway, message, fix)
 }
 
 /// Collects the namespace and name of each Service that a route refers to: `backend.service.name`,

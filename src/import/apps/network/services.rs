@@ -9,7 +9,7 @@ use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::objects::selector::Selector;
 use crate::import::objects::{Object, ObjectId};
-use crate::import::output::gaps::{Gap, UnsimulatedPart};
+use crate::import::output::gaps::{Gap, UnsimulatedKind};
 use crate::import::syntax::tree::YamlRef;
 
 /// The port on which the API server calls a Service by default. Source: kubernetes/api `ServiceReference`.
@@ -19,8 +19,8 @@ const WEBHOOK_PORTS: [&str; 3] = ["443", "8443", "9443"];
 /// Words in the names of ports that only monitoring systems connect to.
 const MONITORING_PORT_NAME_KEYWORDS: [&str; 7] =
     ["prometheus", "monitoring", "health", "healthz", "healthcheck", "profiling", "pprof"];
-/// Endings that mark a port as an application's own despite one of [`MONITORING_PORT_NAME_KEYWORDS`], as in
-/// `health-api`.
+/// Port name suffixes that mark an application port, even if the name contains one of
+/// [`MONITORING_PORT_NAME_KEYWORDS`], as in `health-api`.
 const APPLICATION_PORT_NAME_SUFFIXES: [&str; 3] = ["-api", "-ui", "-web"];
 /// Endings of the names of Services that only monitoring systems connect to.
 const MONITORING_SERVICE_NAME_SUFFIXES: [&str; 3] = ["-metrics", "-metrics-service", "-exporter"];
@@ -117,7 +117,7 @@ fn partial_pod_selection_report(service: &Object<'_>, selected_pod_count: usize)
         service.display_name()
     );
     let fix = "check that the clients tolerate a failover when a selected pod is evicted";
-    Gap::for_object(UnsimulatedPart::Field("selector"), service, message, fix)
+    Gap::for_object(UnsimulatedKind::Field("selector"), service, message, fix)
 }
 
 #[derive(Clone, Copy, Debug)]

@@ -14,7 +14,7 @@ use crate::import::apps::scheduling::node_sizing::ASSUMED_POOL_ZONE_COUNT;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Labels, Object};
-use crate::import::output::gaps::{Gap, UnsimulatedPart};
+use crate::import::output::gaps::{Gap, UnsimulatedKind};
 use crate::import::output::tables::{Origin, ScenarioTable, toml_array, toml_string};
 use crate::import::syntax::tree::{Location, YamlRef};
 
@@ -88,7 +88,7 @@ impl<'a> AffinityResolver<'_, 'a> {
             let message =
                 format!("the required pod affinity of {} matches no pod in the input", app.object.display_name());
             let gap = Gap::for_object(
-                UnsimulatedPart::Field("podAffinity"),
+                UnsimulatedKind::Field("podAffinity"),
                 &app.object,
                 message,
                 "add the workload that it refers to",
@@ -156,7 +156,7 @@ impl<'a> AffinityResolver<'_, 'a> {
         let message =
             format!("{} may have too few topology domains for its pods: {problem}", app.object.display_name());
         let gap = Gap::for_object(
-            UnsimulatedPart::Field("topologyKey"),
+            UnsimulatedKind::Field("topologyKey"),
             &app.object,
             message,
             "add the Node objects to the input",

@@ -160,7 +160,7 @@ impl NodeInventory {
         format!("{{ {} }}", parts.join(", "))
     }
 
-    /// Formats the labels that pass `is_wanted` and that some workload refers to as a TOML inline table.
+    /// Formats node labels as a TOML inline table. Keeps only those that a workload refers to and `is_wanted` accepts.
     fn used_labels_to_inline_toml(&self, labels: &Labels, is_wanted: impl Fn(&str, &str) -> bool) -> Option<String> {
         let used = labels.iter().filter(|(key, value)| self.used_keys.contains(key) && is_wanted(key, value));
         let unique: std::collections::BTreeMap<&String, &String> = used.map(|(key, value)| (key, value)).collect_map();

@@ -61,12 +61,12 @@ pub(crate) fn limit_range_rejects_pod(
         let whole = RequestAndLimit { request: sum(|it| it.request), limit: sum(|it| it.limit) };
         let mut containers = amounts("containers").chain(amounts("initContainers"));
         containers.any(|container| {
-            limit_range_items(limit_range, "Container").any(|item| violates_limit(container, item, resource))
-        }) || limit_range_items(limit_range, "Pod").any(|item| violates_limit(whole, item, resource))
+            limit_range_items(limit_range, "Container").any(|item| violates_limit_range(container, item, resource))
+        }) || limit_range_items(limit_range, "Pod").any(|item| violates_limit_range(whole, item, resource))
     })
 }
 
-fn violates_limit(
+fn violates_limit_range(
     RequestAndLimit { request, limit }: RequestAndLimit,
     limit_range_item: YamlRef<'_>,
     resource: &str,

@@ -5,16 +5,16 @@ use crate::import::cluster::NodePool;
 use crate::import::cluster::instance_types::TYPICAL_NODE_MILLICORES_AND_MIB;
 use crate::import::output::tables::Sourced;
 
-/// The zone count of an assumed node pool, and the minimum of an estimated node count. An estimate for a regional
-/// cluster.
+/// The number of zones assumed for a node pool; an estimate for a regional cluster. Also the minimum node count when a
+/// pool's size is estimated.
 pub(crate) const ASSUMED_POOL_ZONE_COUNT: u32 = 3;
 /// The scenario comment that marks a node size as estimated from the pods' requests.
 pub(crate) const ESTIMATED_NODE_SIZE_REASON: &str = "node size not found in the input; sized to fit the largest pods";
 pub(crate) const ESTIMATED_NODE_COUNT_REASON: &str =
     "node count not found in the input; enough for all pods plus 50% headroom";
 
-/// The pods' demand: the largest request, the per-node DaemonSet requests, the totals, and the most replicas that need
-/// separate nodes. Requests are in millicores and MiB.
+/// The resources that the workloads' pods need, used to estimate node size and count. CPU is in millicores and memory
+/// in MiB.
 struct PodResourceDemand {
     largest_pod_requests: (u32, u32),
     daemon_set_requests: (u32, u32),

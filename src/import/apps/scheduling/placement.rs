@@ -1,13 +1,13 @@
 //! Which nodes a workload's pods may run on: node selectors, required node affinity, `nodeName` and tolerations.
 
 use crate::base::Collect;
-use crate::config::selector::{HOSTNAME_LABEL, LabelRequirement, NODE_NAME_FIELD, Selector, SelectorOperator};
+use crate::config::selector::{HOSTNAME_LABEL, LabelRequirement, NODE_NAME_SELECTOR_KEY, Selector, SelectorOperator};
 use crate::config::taint::{Taint, Toleration};
 use crate::import::apps::scheduling::inventory::NodeInventory;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::kinds::Kind;
-use crate::import::objects::selector::{NODE_AFFINITY_TERMS_PATH, node_selector_terms};
-use crate::import::output::gaps::{Gap, UnsimulatedPart};
+use crate::import::objects::selector::{NODE_AFFINITY_PATH, node_selector_terms};
+use crate::import::output::gaps::{Gap, UnsimulatedKind};
 use crate::import::output::tables::{toml_array, toml_string};
 use crate::import::syntax::tree::YamlRef;
 
@@ -37,7 +37,7 @@ pub(crate) fn workload_node_selector_terms(app: &App<'_>) -> Vec<Selector> {
     let is_daemon_pod = app.object.kind == Kind::Pod && app.workload_kind == WorkloadKind::DaemonSet;
     node_selector_terms(app.pod_spec)
         .into_iter()
-        .map(|term| term.without_keys(|key| is_daemon_pod && key == NODE_NAME_FIELD))
+        .map(|term| term.without_keys(|key| is_daemon_pod && key == NODE_NAME_SELECTOR_KEY))
         .collect_vec()
 }
 
@@ -56,14 +56,14 @@ fn import_node_selector(
     if let Some(name) = pinned_node_name.and_then(YamlRef::text) {
         terms = vec![Selector {
             requirements: vec![LabelRequirement {
-                key: NODE_NAME_FIELD.to_owned(),
+                key: NODE_NAME_SELECTOR_KEY.to_owned(),
                 operator: SelectorOperator::In(vec![name.to_owned()]),
             }],
         }];
     }
     let spot = pinned_node_name
         .or(app.pod_spec.field("nodeSelector"))
-        .or(app.pod_spec.get(NODE_AFFINITY_TERMS_PATH))
+        .or(app.pod_spec.get(NODE_AFFINITY_PATH))
         .unwrap_or(app.pod_spec)
         .location();
     let unknown = terms
@@ -73,7 +73,7 @@ fn import_node_selector(
         .map(str::to_owned);
     let names_nodes = |rule: &LabelRequirement| {
         matches!(rule.operator, SelectorOperator::In(_))
-            && [HOSTNAME_LABEL, NODE_NAME_FIELD].contains(&rule.key.as_str())
+            && [HOSTNAME_LABEL, NODE_NAME_SELECTOR_KEY].contains(&rule.key.as_str())
     };
     let is_pinned_to_unknown =
         !inventory.has_real_labels && terms.iter().flat_map(|term| &term.requirements).any(names_nodes);
@@ -94,7 +94,7 @@ fn import_node_selector(
         } else {
             let message = format!("{} is simulated as fitting any node: {problem}", app.object.display_name());
             let gap = Gap::for_object(
-                UnsimulatedPart::Field("nodeSelector"),
+                UnsimulatedKind::Field("nodeSelector"),
                 &app.object,
                 message,
                 "add the Node objects to the input",

@@ -6,7 +6,7 @@ use crate::import::apps::App;
 use crate::import::apps::label_index::WorkloadLabelIndex;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
-use crate::import::output::gaps::{Gap, UnsimulatedPart};
+use crate::import::output::gaps::{Gap, UnsimulatedKind};
 use crate::import::output::tables::{ScenarioTable, toml_string};
 use crate::import::syntax::quantity::{parse_mebibytes, parse_millicores};
 use crate::import::syntax::tree::YamlRef;
@@ -136,7 +136,7 @@ impl NamespaceWorkloadsAndLimits<'_, '_> {
                 let message = format!("{} is used up, and quotas with scopes are not simulated", quota.display_name());
                 let fix = "raise the quota, so that a replacement pod fits while the evicted pod terminates";
                 gaps.push(
-                    Gap::for_object(UnsimulatedPart::Field("scopes"), quota, message, fix).with_location(at.location()),
+                    Gap::for_object(UnsimulatedKind::Field("scopes"), quota, message, fix).with_location(at.location()),
                 );
             }
         }

@@ -110,7 +110,7 @@ fn placement_of_claim(claim: YamlRef<'_>, lookup: &ObjectIndex<'_>) -> Sourced<V
     }
 }
 
-/// The name of the StorageClass that a claim asks for, and that class or the default one if it is in the input.
+/// Returns a PVC's requested StorageClass name, and the StorageClass object (the default one if none is named).
 pub(crate) fn storage_class_of<'c, 'a>(
     claim: YamlRef<'c>,
     lookup: &ObjectIndex<'a>,

@@ -17,7 +17,7 @@ const AKS_DRAIN_TIMEOUT_MINUTES_RANGE: RangeInclusive<i64> = 5..=1440;
 /// The node soak durations that AKS accepts, in minutes.
 const NODE_SOAK_MINUTES_RANGE: RangeInclusive<i64> = 0..=30;
 
-pub(super) fn read_managed_cluster(cluster: &mut Cluster, resource: Resource<'_>) {
+pub(super) fn read_terraform_aks_cluster(cluster: &mut Cluster, resource: Resource<'_>) {
     let strategy = cluster.strategy.get_or_insert(UpgradeTool {
         name: resource.with_source_location(AKS_UPGRADE_STRATEGY_NAME),
         setting_lines: Vec::new(),
@@ -32,8 +32,8 @@ pub(super) fn read_managed_cluster(cluster: &mut Cluster, resource: Resource<'_>
     }
 }
 
-pub(super) fn read_node_pool(reader: &mut NodePoolReader<'_>, resource: Resource<'_>) -> NodePool {
-    let group = resource.name_or_address_suffix("name");
+pub(super) fn read_aks_node_pool(reader: &mut NodePoolReader<'_>, resource: Resource<'_>) -> NodePool {
+    let group = resource.name_or_terraform_name("name");
     let mut pool = reader.new_pool(resource, group, AKS_UPGRADE_STRATEGY_NAME);
     let (min, max) = (resource.u32_at("min_count"), resource.u32_at("max_count"));
     resource.set_node_count_and_limits(&mut pool, NodePoolSize { count: resource.u32_at("node_count"), min, max });
@@ -48,7 +48,7 @@ pub(super) fn read_node_pool(reader: &mut NodePoolReader<'_>, resource: Resource
     pool.unsupported_fields
         .extend((resource.text_at("priority") == Some("Spot")).then(|| resource.unsupported_spot_field()));
     read_aks_upgrade_settings(&mut pool, resource);
-    read_subnets(reader, &mut pool, resource);
+    read_aks_subnets(reader, &mut pool, resource);
     pool
 }
 
@@ -81,7 +81,7 @@ fn read_aks_upgrade_settings(pool: &mut NodePool, resource: Resource<'_>) {
 }
 
 /// Records which address ranges the pool's nodes use. Source: AKS documentation, "IP address planning".
-fn read_subnets(reader: &mut NodePoolReader<'_>, pool: &mut NodePool, resource: Resource<'_>) {
+fn read_aks_subnets(reader: &mut NodePoolReader<'_>, pool: &mut NodePool, resource: Resource<'_>) {
     let network = |key: &str| reader.cluster_resource?.attribute(&format!("network_profile.{key}"));
     let is_flat = network("network_plugin").and_then(YamlRef::text) == Some("azure")
         && network("network_plugin_mode")
@@ -107,7 +107,7 @@ fn read_subnets(reader: &mut NodePoolReader<'_>, pool: &mut NodePool, resource: 
     let pods = network("pod_cidr").filter(|_| !is_flat).and_then(|at| AddressRange::from_cidr_blocks("pods", at));
     let per_node = if pods_share_subnet { AddressesPerNode::NodeAndPods(max_pods) } else { AddressesPerNode::Fixed(1) };
     for (range, per_node) in [(nodes, per_node), (pods, AddressesPerNode::Fixed(POD_CIDR_ADDRESSES_PER_NODE))] {
-        let group = resource.name_or_address_suffix("name").to_owned();
+        let group = resource.name_or_terraform_name("name").to_owned();
         reader.cluster.subnet_uses.extend(range.map(|range| NodeGroupSubnet { range, group, per_node }));
     }
 }

@@ -6,7 +6,7 @@ use crate::import::cluster::{Cluster, NodePool, UpgradeTool};
 use crate::import::output::tables::{toml_int_or_percent, toml_string};
 use crate::import::syntax::tree::YamlRef;
 
-pub(super) fn read_managed_cluster(cluster: &mut Cluster, resource: Resource<'_>) {
+pub(super) fn read_terraform_eks_cluster(cluster: &mut Cluster, resource: Resource<'_>) {
     let is_auto = resource.is_true_at("compute_config.enabled");
     if is_auto && !cluster.pools.is_empty() {
         let reason = "nodes that EKS Auto Mode provisions are not included in the scenario";
@@ -16,8 +16,8 @@ pub(super) fn read_managed_cluster(cluster: &mut Cluster, resource: Resource<'_>
     cluster.strategy.get_or_insert(UpgradeTool { name, setting_lines: Vec::new() });
 }
 
-pub(super) fn read_node_group(reader: &mut NodePoolReader<'_>, resource: Resource<'_>) -> NodePool {
-    let group = resource.name_or_address_suffix("node_group_name");
+pub(super) fn read_eks_node_group(reader: &mut NodePoolReader<'_>, resource: Resource<'_>) -> NodePool {
+    let group = resource.name_or_terraform_name("node_group_name");
     let is_minimal = resource.text_at("update_config.update_strategy") == Some("MINIMAL");
     let mut pool = reader.new_pool(resource, group, if is_minimal { "eks-managed-minimal" } else { "eks-managed" });
     let size = |key: &str| resource.u32_at(&format!("scaling_config.{key}"));

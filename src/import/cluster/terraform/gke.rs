@@ -14,7 +14,7 @@ const REGIONAL_CLUSTER_ZONE_COUNT: u32 = 3;
 const GKE_DEFAULT_MAX_PODS: u32 = 110;
 const BLUE_GREEN_SETTINGS_PATH: &str = "upgrade_settings.blue_green_settings";
 
-pub(super) fn read_managed_cluster(cluster: &mut Cluster, resource: Resource<'_>) {
+pub(super) fn read_terraform_gke_cluster(cluster: &mut Cluster, resource: Resource<'_>) {
     let name = resource.with_source_location(if resource.is_true_at("enable_autopilot") {
         "gke-autopilot"
     } else {
@@ -23,8 +23,8 @@ pub(super) fn read_managed_cluster(cluster: &mut Cluster, resource: Resource<'_>
     cluster.strategy.get_or_insert(UpgradeTool { name, setting_lines: Vec::new() });
 }
 
-pub(super) fn read_node_pool(reader: &mut NodePoolReader<'_>, resource: Resource<'_>) -> NodePool {
-    let (group, cluster) = (resource.name_or_address_suffix("name"), reader.cluster_resource);
+pub(super) fn read_gke_node_pool(reader: &mut NodePoolReader<'_>, resource: Resource<'_>) -> NodePool {
+    let (group, cluster) = (resource.name_or_terraform_name("name"), reader.cluster_resource);
     let is_blue_green = resource.text_at("upgrade_settings.strategy") == Some("BLUE_GREEN");
     let mut pool = reader.new_pool(resource, group, if is_blue_green { "gke-blue-green" } else { "gke-surge" });
     let zones = node_pool_zone_count(resource, cluster);
@@ -116,8 +116,8 @@ fn read_blue_green_settings(pool: &mut NodePool, resource: Resource<'_>) {
     pool.add_upgrade_tool_setting("batch_soak_duration", soak, toml_duration);
 }
 
-/// A pool's use of its pod range. Each node takes a block with at least twice as many addresses as it can run pods.
-/// Source: GKE documentation, "Configure maximum Pods per node".
+/// Reads a GKE node pool's pod IP range. Each node takes at least twice as many addresses as it can run pods. Source:
+/// GKE documentation, "Configure maximum Pods per node".
 fn read_pod_ip_range(pool: Resource<'_>, cluster: Option<Resource<'_>>, max_pods: u32) -> Option<NodeGroupSubnet> {
     let policy = |key: &str| cluster?.attribute(&format!("ip_allocation_policy.{key}"));
     let is_set = |at: Option<YamlRef<'_>>| at.and_then(YamlRef::as_bool) == Some(true);
@@ -134,7 +134,7 @@ fn read_pod_ip_range(pool: Resource<'_>, cluster: Option<Resource<'_>>, max_pods
     let range = AddressRange::from_cidr_blocks("pods", block)?;
     Some(NodeGroupSubnet {
         range,
-        group: pool.name_or_address_suffix("name").to_owned(),
+        group: pool.name_or_terraform_name("name").to_owned(),
         per_node: AddressesPerNode::Fixed(addresses),
     })
 }

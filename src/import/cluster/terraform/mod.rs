@@ -67,7 +67,7 @@ impl<'a> Resource<'a> {
     }
 
     /// The Terraform attribute at `path` or, if it is sensitive or not known yet, the resource's own Terraform name.
-    fn name_or_address_suffix(self, path: &str) -> &'a str {
+    fn name_or_terraform_name(self, path: &str) -> &'a str {
         self.text_at(path).unwrap_or_else(|| self.0.name.rsplit('.').next().unwrap_or_default())
     }
 
@@ -80,7 +80,7 @@ impl<'a> Resource<'a> {
         self.unsupported_field("spot", reason)
     }
 
-    /// The labels at `path`, and the label `pool_label` with which the provider names the node pool `group`.
+    /// Returns the node labels at `path`, plus the provider's node pool label `pool_label` with the value `group`.
     fn labels_with_pool_label(self, path: &str, pool_label: &str, group: &str) -> Vec<(String, String)> {
         let given =
             self.attribute(path).into_iter().flat_map(YamlRef::map_entries).filter(|(key, _)| *key != pool_label);
@@ -146,9 +146,9 @@ pub(super) fn read_terraform_cluster(objects: &[Object<'_>]) -> Cluster {
     let mut reader = NodePoolReader { cluster_resource: definition, cluster: Cluster::default(), names };
     for resource in pools.iter().copied() {
         let pool = match resource.0.kind_name {
-            EKS_NODE_GROUP_TF_TYPE => eks::read_node_group(&mut reader, resource),
-            GKE_NODE_POOL_TF_TYPE => gke::read_node_pool(&mut reader, resource),
-            AKS_NODE_POOL_TF_TYPE => aks::read_node_pool(&mut reader, resource),
+            EKS_NODE_GROUP_TF_TYPE => eks::read_eks_node_group(&mut reader, resource),
+            GKE_NODE_POOL_TF_TYPE => gke::read_gke_node_pool(&mut reader, resource),
+            AKS_NODE_POOL_TF_TYPE => aks::read_aks_node_pool(&mut reader, resource),
             _ => continue,
         };
         if pool.count.as_ref().is_some_and(|count| count.value == 0) {
@@ -161,11 +161,11 @@ pub(super) fn read_terraform_cluster(objects: &[Object<'_>]) -> Cluster {
     let mut cluster = reader.cluster;
     cluster.strategy = strategy_of_largest_pool(&cluster.pools);
     if let Some(resource) = definition {
-        cluster.name = Some(resource.with_source_location(resource.name_or_address_suffix("name").to_owned()));
+        cluster.name = Some(resource.with_source_location(resource.name_or_terraform_name("name").to_owned()));
         match resource.0.kind_name {
-            EKS_CLUSTER_TF_TYPE => eks::read_managed_cluster(&mut cluster, resource),
-            GKE_CLUSTER_TF_TYPE => gke::read_managed_cluster(&mut cluster, resource),
-            AKS_CLUSTER_TF_TYPE => aks::read_managed_cluster(&mut cluster, resource),
+            EKS_CLUSTER_TF_TYPE => eks::read_terraform_eks_cluster(&mut cluster, resource),
+            GKE_CLUSTER_TF_TYPE => gke::read_terraform_gke_cluster(&mut cluster, resource),
+            AKS_CLUSTER_TF_TYPE => aks::read_terraform_aks_cluster(&mut cluster, resource),
             _ => {}
         }
     }

@@ -16,7 +16,7 @@ use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
 
 /// The number of hash digits in the ClusterRole's name. An estimate: enough for the few roles of one cluster.
-const ROLE_NAME_HASH_DIGITS: usize = 6;
+const CLUSTER_ROLE_NAME_HASH_DIGITS: usize = 6;
 
 pub(super) struct UnlistedResourcesReport {
     pub(super) warnings: Vec<Message>,
@@ -91,7 +91,7 @@ impl<'a> ClusterRole<'a> {
             }
         }
         let hash = blake3::hash(json!([rules, user]).to_string().as_bytes()).to_hex();
-        ClusterRole { name: format!("rollproof-reader-{}", &hash[..ROLE_NAME_HASH_DIGITS]), rules, user }
+        ClusterRole { name: format!("rollproof-reader-{}", &hash[..CLUSTER_ROLE_NAME_HASH_DIGITS]), rules, user }
     }
 
     /// Renders the ClusterRole and its binding. Names from the cluster are quoted as JSON, which is always valid YAML.

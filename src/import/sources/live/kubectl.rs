@@ -165,7 +165,7 @@ impl<'a> Kubectl<'a> {
             .filter(move |line| !is_harmless(line) && !self.harmless_stderr_lines.contains(*line))
     }
 
-    /// Builds the error for a call that reads no objects, whose stderr is therefore safe to show.
+    /// Builds the error for a failed kubectl call that reads no objects. Such a call's stderr is safe to show.
     fn connection_failed_error(&self, output: &ProgramOutput) -> Message {
         let cause = self.stderr_failure_lines(output).collect_vec().join("; ");
         let help = match cause.contains("context") && cause.contains("does not exist") {

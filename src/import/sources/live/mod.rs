@@ -23,7 +23,7 @@ pub use resources::GATHER;
 /// limit of 32,767 characters.
 const RESOURCES_PER_KUBECTL_CALL: usize = 200;
 
-/// Only warnings about pods can report a failed hook, and a busy cluster has very many other Events.
+/// Lists only Warning Events about pods: only they report a failed lifecycle hook, and other Events are numerous.
 const POD_WARNING_EVENT_SELECTOR_FLAG: &str = "--field-selector=type=Warning,involvedObject.kind=Pod";
 
 #[derive(Clone, Debug)]

@@ -41,7 +41,7 @@ const BUILT_IN_API_GROUPS: [&str; 17] = [
     "storage.k8s.io",
 ];
 
-/// Built-in groups that serve a second copy of another group's objects.
+/// Built-in API groups that serve the same objects as another API group.
 const DUPLICATE_ALIAS_API_GROUPS: [&str; 2] = ["events.k8s.io", "extensions"];
 
 /// A custom kind or group whose lower-case name contains one of these words may hold credentials.

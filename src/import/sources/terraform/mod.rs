@@ -32,7 +32,7 @@ const CLUSTER_TF_RESOURCE_SUFFIXES: [&str; 12] = [
     "rancher2_cluster_v2",
 ];
 
-/// Parts of the sources of public modules that create a cluster, from the registry or from Git.
+/// Substrings of the `source` (registry or Git) of public Terraform modules that create a cluster.
 const CLUSTER_TF_MODULE_SOURCES: [&str; 6] = [
     "terraform-aws-modules/eks/aws",
     "terraform-aws-modules/terraform-aws-eks",
@@ -81,8 +81,8 @@ impl Files {
         describes_a_cluster
     }
 
-    /// Drops the warnings about configuration and state files once the output of `terraform show -json` stands in for
-    /// them.
+    /// Drops the warnings about unread Terraform configuration and state files if the output of `terraform show -json`
+    /// was read instead.
     fn drop_unread_tf_file_warnings(&mut self) {
         let resources = self.documents.iter().filter(|document| show::is_terraform_resource(&document.node));
         let read = resources.map(|document| self.file_names[document.file_index as usize].as_str()).collect_set();

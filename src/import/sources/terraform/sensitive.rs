@@ -13,7 +13,7 @@ use crate::import::syntax::tree::{YamlNode, YamlValue};
 /// The shortest sensitive text, in bytes, that is also withheld where it is not marked. Shorter ones, such as "1" or
 /// "10%", equal unrelated settings by chance. Estimate.
 const MIN_SECRET_BYTES_FOR_EXACT_MATCH: usize = 4;
-/// The shortest sensitive text, in bytes, that is also withheld as part of a longer text. Estimate.
+/// The minimum length in bytes at which a Terraform secret is also redacted inside longer strings. Estimate.
 const MIN_SECRET_BYTES_FOR_SUBSTRING_MATCH: usize = 8;
 
 /// A JSON value with the masks that mark its sensitive parts.
@@ -68,7 +68,7 @@ impl<'j> MaskedJson<'j> {
 pub(super) struct SensitiveStrings<'j>(BTreeSet<&'j str>);
 
 pub(super) struct RedactedCopy {
-    /// The value without its sensitive parts, or `None` if nothing is left or it is not set.
+    /// The Terraform attribute without its sensitive parts. `None` if it is not set or entirely sensitive.
     pub(super) node: Option<YamlNode>,
     pub(super) is_incomplete: bool,
 }

@@ -55,7 +55,7 @@ pub struct Comparison {
     pub winner: Option<String>,
     /// Why no compared variant is the winner.
     pub no_winner: Option<NoWinner>,
-    /// The criterion that ranks the second row behind the first. `None` if all criteria are equal.
+    /// The metric that ranks the second-best upgrade variant behind the best. `None` if all metrics are equal.
     pub lead: Option<Difference>,
     /// The settings that the comparison varies. Empty if the variants were not built as a grid.
     pub factors: Vec<Factor>,
@@ -79,7 +79,7 @@ pub struct Comparison {
     pub ties: Vec<Tie>,
     /// The defaults that differ between variants, and the settings that a variant ignores.
     pub differences: Vec<SettingDifference>,
-    /// Sentences on the infrastructure that variants were given in place of their strategy's defaults.
+    /// Sentences that name the infrastructure settings that all variants share in place of their own defaults.
     pub shared_infrastructure: Vec<String>,
     /// The unsimulated input and assumed values of the top-ranked variant.
     #[serde(flatten)]
@@ -101,24 +101,24 @@ impl Comparison {
     /// Whether the ranking can be relied on: `undecided` if unsimulated input (or, in a strict scenario, an assumed
     /// value) could change the ranking, and otherwise `holds`.
     pub fn verdict(&self) -> Verdict {
-        self.caveats.adjusted_verdict(Verdict::Holds)
+        self.caveats.caveat_adjusted_verdict(Verdict::Holds)
     }
 }
 
-/// Two variants on the same seeds. Differences are the second's figures minus the first's.
+/// A comparison of two upgrade variants on the same seeds. Differences are the second's metric minus the first's.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Pair {
     /// The name of the first variant.
     pub first: String,
     /// The name of the second variant.
     pub second: String,
-    /// The number of seeds that refute only the first variant, and only the second variant.
+    /// The number of seeds on which only the first variant fails, and the number on which only the second fails.
     pub only: (u64, u64),
-    /// The p-value of the difference in refuted seeds (exact McNemar test). It is Holm-corrected for all pairs of
-    /// variants, because the same runs decide which variant comes first.
+    /// The p-value of the difference in the variants' failing seeds (exact McNemar test). It is Holm-corrected for all
+    /// pairs of variants, because the same runs decide which variant comes first.
     pub p: f64,
-    /// Confidence interval of the median difference in time at risk, in seconds. Not corrected for multiple
-    /// comparisons.
+    /// Confidence interval of the two variants' median difference in time at risk of dropping requests, in seconds. Not
+    /// corrected for multiple comparisons.
     pub exposed_s: Option<(f64, f64)>,
     /// Confidence interval of the median difference in duration, over the seeds on which both variants completed.
     pub seconds: Option<(f64, f64)>,
@@ -140,7 +140,7 @@ pub fn compare(
     compare_grid(base, variants, &Grid::default(), seeds, confidence, work)
 }
 
-/// Like [`compare`], for the variants that [`expand`](crate::scenario::grid::expand) built.
+/// Simulates and ranks the variants that [`expand`](crate::scenario::grid::expand) built, like [`compare`].
 ///
 /// # Errors
 /// If a run could not finish.
@@ -155,7 +155,7 @@ pub fn compare_grid(
     compare_risks(base, variants, grid, seeds, confidence, None, work)
 }
 
-/// Like [`compare_grid`]. With `risk`, it also proves each variant with one fault, and ranks by the chance of harm.
+/// Ranks variants like [`compare_grid`] or, with `risk`, by the probability that one injected fault does harm.
 ///
 /// # Errors
 /// If a run could not finish.
@@ -289,7 +289,12 @@ fn simulate_variants_on_seeds(
         runner.report_progress(&stage, all_runs.iter().map(|runs| runs.len() as u64).sum(), total);
         let job = |(variant, seed): (usize, u64)| {
             let name = format!("{}/{seed}", variant + 1);
-            PendingRun { variant_index: variant, seed, stored_result: runner.stored_run(&name), storage_key: name }
+            PendingRun {
+                variant_index: variant,
+                seed,
+                stored_result: runner.stored_variant_run(&name),
+                storage_key: name,
+            }
         };
         let due = (0..variants.len()).flat_map(|variant| round.iter().map(move |seed| (variant, *seed)));
         let jobs = due.map(job).collect_vec();
@@ -310,7 +315,7 @@ fn simulate_variants_on_seeds(
         });
         for (job, run) in jobs.iter().zip(runs) {
             let run = run?;
-            runner.store_run(&job.storage_key, &run)?;
+            runner.store_variant_run(&job.storage_key, &run)?;
             all_runs[job.variant_index].push(run);
         }
     }

@@ -6,7 +6,7 @@ use super::Variant;
 use crate::prove::ask::Ask;
 use crate::prove::assess::risk::{Chance, FailureRate, Risk};
 use crate::prove::explore::screening::FaultSampleScreening;
-use crate::prove::explore::search::{self, AnalysisDepth};
+use crate::prove::explore::search::{self, FaultAnalysisDepth};
 use crate::prove::stored::batch::{Failed, NoJournal, Work};
 use crate::prove::{Manner, Proof};
 use crate::sim::outcome::Verdict;
@@ -29,14 +29,14 @@ pub struct VariantRisk {
     pub flaw_total: Option<Chance>,
     /// The chance per upgrade that a fault causes unavoidable harm (a residual risk). `None` if none was found.
     pub residual_total: Option<Chance>,
-    /// Harm that the variant could avoid, worst first. `prove` adds the causes and fixes.
+    /// Harm from one fault that the upgrade variant could avoid, worst first. Only `prove` adds causes and fixes.
     pub flaws: Vec<Risk>,
     /// Harm that no plan avoids, worst first.
     pub residual_risks: Vec<Risk>,
 }
 
-/// Proves a variant with one fault. `None` if the variant fails without faults, or if the proof cannot measure its
-/// risk.
+/// Measures an upgrade variant's risk with a search that injects one fault per run. `None` if the variant fails without
+/// faults, or if the search cannot measure the risk.
 pub(super) fn measure_single_fault_risk(
     variant: &Variant,
     options: &RiskOptions,
@@ -51,7 +51,7 @@ pub(super) fn measure_single_fault_risk(
         &ask,
         Manner::default(),
         FaultSampleScreening::Disabled,
-        AnalysisDepth::VulnerableWindows,
+        FaultAnalysisDepth::VulnerableWindows,
         &mut work,
     )?;
     risks.assume(options.failure_rate);

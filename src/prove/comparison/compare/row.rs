@@ -20,7 +20,7 @@ use crate::statistics::quantiles;
 const P5_QUANTILE: Ratio = Ratio::from_ppm(50_000);
 const MEDIAN_QUANTILE: Ratio = Ratio::from_ppm(500_000);
 const P95_QUANTILE: Ratio = Ratio::from_ppm(950_000);
-/// The number of upgrade phases that the explanation of a variant's result names.
+/// The number of slowest upgrade phases that are listed in the explanation of a variant's result.
 const MAX_LISTED_UPGRADE_PHASES: usize = 3;
 
 /// The distribution of a metric over seeds.
@@ -94,8 +94,8 @@ pub struct Row {
     /// The median time until a control-plane node runs the new version and cannot be rolled back, in seconds. `None` if
     /// no such node is upgraded, or for a managed control plane.
     pub no_return_s: Option<f64>,
-    /// The variant's risk under one fault. `None` if that was not requested, if the variant fails without faults, or if
-    /// its proof is undecided.
+    /// The risk that one fault does harm during this variant's upgrade. `None` if it was not requested, if the variant
+    /// fails without faults, or if its fault search was undecided.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub risk: Option<VariantRisk>,
     /// The state of the cluster after the first seed on which the upgrade did not complete.
@@ -105,7 +105,7 @@ pub struct Row {
     /// Whether the variant is on the Pareto front: no other variant is at least as good in both time at risk and
     /// duration, and better in one.
     pub front: bool,
-    /// Lines that explain the first refuted seed, or else name the longest upgrade phases.
+    /// Lines that explain the variant's first failing seed. If no seed fails, they name the longest upgrade phases.
     pub mechanism: Vec<String>,
     /// The variant's scenario as TOML.
     #[serde(skip)]
@@ -298,7 +298,7 @@ impl VariantRuns<'_> {
                 lines.push(format!("seed {seed}: {}", reason.message));
                 lines.extend(root_and_last.map(|line| format!("  {}", line.trim())));
             }
-            None => lines.extend(longest_phases(&finished.outcome)),
+            None => lines.extend(longest_upgrade_phases(&finished.outcome)),
         }
         Ok(lines)
     }
@@ -331,7 +331,7 @@ fn format_shares(mut parts: Vec<(&str, f64)>, max_parts: usize) -> String {
     shares.collect_vec().join(", ")
 }
 
-fn longest_phases(outcome: &Outcome) -> Option<String> {
+fn longest_upgrade_phases(outcome: &Outcome) -> Option<String> {
     let mut phases: BTreeMap<&str, f64> = BTreeMap::new();
     for step in &outcome.upgrade.steps {
         *phases.entry(&step.phase).or_default() += step.end_s.unwrap_or(step.start_s) - step.start_s;

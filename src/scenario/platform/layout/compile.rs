@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::nodes::{Labels, ParsedNode, ParsedNodeGroup};
 use super::pods::{ParsedPodPlacement, ParsedTopologyTerm};
 use crate::base::{Collect, DynSort, Id};
-use crate::config::selector::{HOSTNAME_LABEL, NODE_NAME_FIELD, Selector, ZONE_LABEL};
+use crate::config::selector::{HOSTNAME_LABEL, NODE_NAME_SELECTOR_KEY, Selector, ZONE_LABEL};
 use crate::config::taint::{CONTROL_PLANE_TAINT_KEY, Taint, Toleration};
 use crate::config::{Diagnostics, Problem, code};
 use crate::world::ids::{AppId, NodeId, PoolId, ZoneId};
@@ -66,7 +66,7 @@ pub(in crate::scenario) fn compile_cluster_layout(
 
 fn update_spec_from_layout(spec: &mut Spec, layout: &ClusterLayout) {
     let groups = || std::iter::once(None).chain(spec.pools.ids().map(Some));
-    // Zone faults take the zone count from the spec, so raise it: `nodes` lists can span more zones than any one group.
+    // Count the zones of all node pools for zone faults: `nodes` lists can span more zones than any single pool.
     let zones = layout.pools.iter().flat_map(|pool| &pool.nodes).map(|node| node.zone.0 + 1).max().unwrap_or(0);
     let nodes_of = |app: AppId| {
         let sites = groups().flat_map(|pool| layout.initial_node_locations(spec, pool));
@@ -169,7 +169,7 @@ impl<'k> LayoutCompiler<'k> {
         }
     }
 
-    /// A new node gets the labels that the `nodes` entries of its group and zone all share, except for their names.
+    /// The labels that all listed nodes of the new node's group and zone share, except the node name and hostname.
     fn labels_for_new_node(
         &self,
         parsed_group: &ParsedNodeGroup,
@@ -182,7 +182,7 @@ impl<'k> LayoutCompiler<'k> {
             return std::iter::once((ZONE_LABEL.to_owned(), name)).chain(parsed_group.labels.clone()).collect_map();
         };
         peers.for_each(|labels| shared.retain(|key, value| labels.get(key) == Some(value)));
-        shared.retain(|key, _| key != HOSTNAME_LABEL && key != NODE_NAME_FIELD);
+        shared.retain(|key, _| key != HOSTNAME_LABEL && key != NODE_NAME_SELECTOR_KEY);
         shared
     }
 
@@ -308,7 +308,7 @@ fn selectors_and_tolerations(app: &ParsedPodPlacement) -> SelectorsAndToleration
 /// All labels of a node in a `nodes` list. Its own labels override its group's, which override those derived from its
 /// name and zone.
 fn effective_node_labels(group: &ParsedNodeGroup, node: &ParsedNode) -> Labels {
-    let names = [HOSTNAME_LABEL, NODE_NAME_FIELD].map(|key| (key.to_owned(), node.name.name.clone()));
+    let names = [HOSTNAME_LABEL, NODE_NAME_SELECTOR_KEY].map(|key| (key.to_owned(), node.name.name.clone()));
     let zone = node.zone.clone().map(|zone| (ZONE_LABEL.to_owned(), zone));
     names.into_iter().chain(zone).chain(group.labels.clone()).chain(node.labels.clone()).collect_map()
 }

@@ -21,7 +21,7 @@ pub(in crate::scenario) struct ParsedNodeGroup {
     /// The taints of the group's nodes, or `None` if the `taints` key is absent.
     pub(super) taints: Option<Vec<Taint>>,
     pub(super) nodes: Vec<ParsedNode>,
-    /// The keys that the scenario sets, as lines of TOML.
+    /// The `labels`, `taints` and `nodes` keys that the scenario sets for this node group, as lines of TOML.
     pub(in crate::scenario) toml_lines: Vec<String>,
 }
 

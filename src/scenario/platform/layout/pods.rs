@@ -33,7 +33,7 @@ pub(in crate::scenario) struct ParsedPodPlacement {
     pub(super) spreads: Vec<ParsedSpreadConstraint>,
     pub(super) pods: Vec<ParsedInitialPod>,
     pub(super) pods_location: Place,
-    /// The keys that the scenario sets, as lines of TOML.
+    /// The scheduling and initial pod keys that the scenario sets for this workload, as lines of TOML.
     pub(in crate::scenario) toml_lines: Vec<String>,
 }
 

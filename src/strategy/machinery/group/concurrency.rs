@@ -9,7 +9,7 @@ use crate::strategy::actor::{NotYet, Poll};
 use crate::strategy::checks::annotations::HonoredAnnotations;
 use crate::strategy::checks::pdb_checks;
 use crate::strategy::machinery::condition::count_unready_nodes;
-use crate::strategy::machinery::order::node_agent_poll_schedule;
+use crate::strategy::machinery::order::reboot_lock_poll_schedule;
 use crate::strategy::machinery::plan::*;
 use crate::strategy::turn::Turn;
 use crate::world::ids::NodeId;
@@ -63,7 +63,7 @@ impl GroupUpgrade {
         count_unready_nodes(self.group, |node| own.binary_search(&node).is_ok(), turn.seen)
     }
 
-    /// Returns the index in `pending` of the next node to upgrade. With a reboot lock, its agent must be polling now.
+    /// Returns the index in `pending` of the next node to upgrade. With a reboot lock, it must be polling now.
     pub(super) fn next_pending_node_index(&self, stage: &Stage, turn: &Turn<'_, '_>) -> Option<usize> {
         let now = turn.now();
         let admitted = |node: &NodeId| {
@@ -77,7 +77,7 @@ impl GroupUpgrade {
             (Pace::Lock { .. }, _) => self
                 .pending
                 .iter()
-                .position(|node| node_agent_poll_schedule(*node, stage, turn).is_some_and(|poll| poll.ticks_at(now))),
+                .position(|node| reboot_lock_poll_schedule(*node, stage, turn).is_some_and(|poll| poll.ticks_at(now))),
             (_, Order::EmptyFirst) => {
                 let empty = |node: &NodeId| turn.seen.pods_to_move(*node) == 0 && admitted(node);
                 self.pending.iter().position(empty).or_else(|| self.pending.iter().position(admitted))
@@ -103,7 +103,7 @@ impl GroupUpgrade {
             .filter_map(|node| self.drain_options.honored_annotations.protection_blocking_node(*node, seen))
             .peekable();
         if protections.peek().is_some() {
-            turn.poll(Poll { phase: turn.now(), period: BLOCKED_NODE_POLL_INTERVAL }, Sight::Anything);
+            turn.poll(Poll { phase: turn.now(), period: BLOCKING_NODE_RECHECK_INTERVAL }, Sight::Anything);
         }
         for protection in protections {
             turn.until(protection.until);
@@ -135,20 +135,20 @@ impl GroupUpgrade {
                 if self.reboot_lock_holder_count(ttl, now) >= capacity.max(1) as usize {
                     return;
                 }
-                let looks = self.pending.iter().filter_map(|node| node_agent_poll_schedule(*node, stage, turn));
+                let looks = self.pending.iter().filter_map(|node| reboot_lock_poll_schedule(*node, stage, turn));
                 if let Some(next) = looks.map(|poll| poll.after(now)).min() {
                     turn.until(next);
                     turn.blocked(NotYet::Pause);
                 }
             }
             Pace::Window { brake: true, .. } if !self.pending.is_empty() => {
-                turn.poll(Poll { phase: now, period: BLOCKED_NODE_POLL_INTERVAL }, Sight::Machines);
+                turn.poll(Poll { phase: now, period: BLOCKING_NODE_RECHECK_INTERVAL }, Sight::Machines);
                 if self.running.is_empty() {
                     turn.blocked(NotYet::Gate("some nodes in the node group are not ready".to_owned()));
                 }
             }
             Pace::Budget { most, during } if !self.pending.is_empty() => {
-                turn.poll(Poll { phase: now, period: BLOCKED_NODE_POLL_INTERVAL }, Sight::Machines);
+                turn.poll(Poll { phase: now, period: BLOCKING_NODE_RECHECK_INTERVAL }, Sight::Machines);
                 if let Some(closes) = during.and_then(|(window, _)| window.closing_time_if_open(now)) {
                     turn.until(closes);
                 }
@@ -188,4 +188,4 @@ fn allowed_node_disruptions(
 }
 
 /// How often a controller rechecks a node that is holding up the upgrade. Estimate: real controllers use a watch.
-const BLOCKED_NODE_POLL_INTERVAL: Span = Span::secs(1);
+const BLOCKING_NODE_RECHECK_INTERVAL: Span = Span::secs(1);

@@ -57,7 +57,7 @@ impl GroupUpgrade {
             None => {
                 let result = health_check.evaluate_if_due(gate, self.health_check_scope(), turn);
                 self.state = GroupState::AwaitingSurgeNodes(health_check);
-                self.state_after_failed_check(result?, gate.class, stage, turn)
+                self.state_after_health_check(result?, gate.class, stage, turn)
             }
         };
         turn.end(self.group.unit(), StepPhase::SurgeWait);

@@ -19,8 +19,8 @@ impl GroupUpgrade {
         self.result().is_some() && !self.rollback_reason.is_empty()
     }
 
-    /// Rolls back because another node group in the same stage of the upgrade plan has, provided that this group has
-    /// surge nodes and still has all its old ones.
+    /// Rolls this node group back after another group in the same upgrade stage has rolled back. Does nothing unless
+    /// this group is upgrading, has surge nodes and still has all its old nodes.
     pub(in crate::strategy::machinery) fn join_rollback_of_other_groups(&mut self, turn: &mut Turn<'_, '_>) {
         let has_old_nodes =
             !self.old_nodes_deleted && self.selected.iter().all(|node| turn.seen.instance(*node).running);

@@ -14,7 +14,7 @@ use crate::world::messages::reported::Sight;
 /// The control-plane processes in stop order: clients before their servers.
 const PROCESS_STOP_ORDER: [MasterProcess; 4] =
     [MasterProcess::ControllerManager, MasterProcess::Scheduler, MasterProcess::ApiServer, MasterProcess::Etcd];
-/// Number of entries in `PROCESS_STOP_ORDER` that are stopped before etcd.
+/// Number of control-plane processes that the restart script stops before etcd.
 const PROCESSES_STOPPED_BEFORE_ETCD: usize = PROCESS_STOP_ORDER.len() - 1;
 
 #[derive(Clone, Debug)]
@@ -23,13 +23,12 @@ pub(super) struct ControlPlaneRestart {
     node: NodeId,
     /// Whether the node's version changes, in which case its kubelet is restarted too.
     changes_version: bool,
-    /// When the node's first process was stopped.
     stopped_at: Time,
     startup_delay: CommandStartupDelay,
     state: RestartState,
 }
 
-/// Polling interval while waiting for processes to exit. Estimate.
+/// Polling interval while the restart script waits for control-plane processes to exit. Estimate.
 const PROCESS_EXIT_POLL_INTERVAL: Span = Span::millis(50);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -49,7 +49,7 @@ static MANUAL_RESTART_CATALOG_ENTRY: Entry = Entry {
 
 const PROCESS_DOWNTIME_ESTIMATE_SOURCE: &str =
     "rollproof's estimate of how long a node's processes stay stopped: the time to install a package";
-const DURATION_SETTING_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+const DURATION_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 
 const fn duration_setting(
     key: &'static str,
@@ -57,7 +57,7 @@ const fn duration_setting(
     about: &'static str,
     source: &'static str,
 ) -> Setting {
-    Setting { key, about, kind: DURATION_SETTING_KIND, default, unit: "", source }
+    Setting { key, about, kind: DURATION_KIND, default, unit: "", source }
 }
 
 static MANUAL_RESTART_SETTINGS: [Setting; 17] = [

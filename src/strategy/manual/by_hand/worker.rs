@@ -12,12 +12,13 @@ use crate::world::messages::fact::{StepPhase, Unit};
 use crate::world::messages::reported::Sight;
 use crate::world::store::NodeReady;
 
-/// Polling interval while waiting for the node to be Ready. The first check is immediate. Estimate.
+/// Polling interval while the restart script waits for a Ready worker. The first check is immediate. Estimate.
 const NODE_READY_POLL_INTERVAL: Span = Span::secs(1);
 
 /// A worker's processes in stop order. `None` is the container runtime; stopping it has no simulated effect, because
 /// its containers keep running.
-const PROCESS_STOP_ORDER: [Option<NodeProcess>; 3] = [Some(NodeProcess::Proxy), Some(NodeProcess::Kubelet), None];
+const WORKER_PROCESS_STOP_ORDER: [Option<NodeProcess>; 3] =
+    [Some(NodeProcess::Proxy), Some(NodeProcess::Kubelet), None];
 
 #[derive(Clone, Debug)]
 pub(super) struct WorkerRestart {
@@ -32,7 +33,7 @@ pub(super) struct WorkerRestart {
 enum RestartState {
     Begin,
     Drain(Drain),
-    /// Stopping the processes; this many entries of [`PROCESS_STOP_ORDER`] are done.
+    /// Stopping the processes; this many entries of [`WORKER_PROCESS_STOP_ORDER`] are done.
     StoppingProcesses(usize),
     WaitingUntil {
         at: Time,
@@ -208,7 +209,7 @@ impl WorkerRestart {
         turn: &mut Turn<'_, '_>,
     ) -> Option<RestartState> {
         self.enter_phase(Some(StepPhase::Transition), turn);
-        let Some(process) = PROCESS_STOP_ORDER.get(stopped_count) else {
+        let Some(process) = WORKER_PROCESS_STOP_ORDER.get(stopped_count) else {
             return Some(RestartState::WaitingUntil {
                 at: turn.now() + settings.worker_downtime,
                 then: DelayedRestartAction::StartRuntime,

@@ -13,7 +13,7 @@ use crate::world::ids::FaultId;
 /// The most text that expanding a runbook's loops and variables may produce, in bytes. A kubeadm upgrade of 5,000 nodes
 /// needs about a fifth of it.
 const MAX_EXPANDED_RUNBOOK_BYTES: usize = 32 << 20;
-/// Bytes that each command and loop iteration counts towards [`MAX_EXPANDED_RUNBOOK_BYTES`], in addition to its words.
+/// Fixed size added per command and loop iteration when checking the limit [`MAX_EXPANDED_RUNBOOK_BYTES`].
 const EXPANSION_OVERHEAD_BYTES_PER_COMMAND: usize = 64;
 /// The deepest nesting of `ssh` commands, which bounds the recursion.
 const MAX_SSH_DEPTH: usize = 3;
@@ -34,7 +34,7 @@ struct ShellState {
     host: Option<String>,
     /// In a shell that `ssh` starts, the byte offset of the end of the outermost `ssh` command.
     outermost_ssh_end_offset: Option<usize>,
-    /// The number of `ssh` commands around this shell.
+    /// The number of nested `ssh` commands that this shell runs inside.
     ssh_depth: usize,
     /// The number of shells that `sudo -i` has opened on the node, each of which takes one `exit`.
     root_shells: usize,
@@ -84,7 +84,7 @@ impl RunbookExpander {
         self.expanded_bytes <= MAX_EXPANDED_RUNBOOK_BYTES
     }
 
-    /// Makes the runbook continue after the steps from index `first_step` on if one of them fails.
+    /// Implements `|| true`: if a runbook step from `first_step` on fails, the runbook resumes after the last of them.
     fn tolerate_failures_since(&mut self, first_step: usize) {
         let next = self.runbook.steps.len();
         for step in &mut self.runbook.steps[first_step..] {
@@ -92,8 +92,8 @@ impl RunbookExpander {
         }
     }
 
-    /// Expands a sequence of statements. If it is inside a statement that ends with `|| true` (`may_fail`), only the
-    /// status of its last statement counts, as in bash.
+    /// Expands shell statements into runbook steps. `may_fail` means that an enclosing statement ends with `|| true`.
+    /// Then, as in bash, only the exit status of the last of `statements` counts.
     fn expand_statements(&mut self, statements: &[Statement], shell: &mut ShellState, may_fail: bool) {
         for (index, statement) in statements.iter().enumerate() {
             let first = self.runbook.steps.len();

@@ -30,8 +30,8 @@ pub(super) enum Token {
     Separator,
 }
 
-/// A backslash and a newline. Inside double quotes they stay in the word, so that a command for `ssh` keeps its line
-/// numbers.
+/// A backslash followed by a newline. Inside double quotes the lexer keeps both characters, so that errors in a quoted
+/// `ssh` command get the right line number.
 pub(super) const LINE_CONTINUATION: &str = "\\\n";
 
 impl Word {

@@ -10,7 +10,6 @@ use std::ops::Range;
 use super::tools::RunbookAction;
 use crate::base::Collect;
 
-/// The maximum size of a runbook's text, in bytes.
 pub(crate) const MAX_RUNBOOK_BYTES: usize = 1 << 20;
 
 #[derive(Debug, Default)]
@@ -29,7 +28,7 @@ pub(crate) struct Runbook {
 pub(crate) struct RunbookStep {
     /// The 1-based line on which the command starts.
     pub(crate) line: usize,
-    /// The byte offset at which a further argument can be inserted into the runbook's text.
+    /// The byte offset in the runbook's text at which a further argument can be appended to this step's command.
     pub(crate) end_offset: usize,
     /// The program and its subcommands, such as `kubectl drain`.
     pub(crate) name: String,
@@ -46,7 +45,7 @@ pub(crate) struct RunbookStep {
 #[derive(Clone, Debug)]
 pub(crate) struct FaultCommand {
     pub(crate) line: usize,
-    /// The keys and values of the equivalent `[[fault]]` table, without its trigger.
+    /// The fault's settings, as keys and values of a scenario's `[[fault]]` table. Excludes when it is injected.
     pub(crate) key_values: Vec<(String, String)>,
 }
 

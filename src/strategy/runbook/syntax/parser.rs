@@ -43,7 +43,6 @@ pub(super) fn parse_script(text: &str, first_line: usize, errors: &mut Vec<Synta
 
 struct Parser<'e> {
     tokens: Peekable<std::vec::IntoIter<(Token, usize)>>,
-    /// The line of the last consumed token.
     line: usize,
     /// The byte offset just past the last consumed word.
     end_offset: usize,

@@ -4,7 +4,7 @@ use super::arguments::{CommandArguments, UsageError, parse_version};
 use super::ssh;
 use crate::base::{Time, Version};
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, ExitResult, RunningCommand, StartResult, continue_as_running_command,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, continue_command,
 };
 use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
@@ -13,7 +13,6 @@ use crate::world::messages::fact::{StepPhase, Unit};
 /// The exit code of every apt error. Source: apt-get(8), "Diagnostics".
 const APT_ERROR_EXIT_CODE: u8 = 100;
 
-/// The names of the packages, in the order of [`Package`].
 const APT_PACKAGE_NAMES: [&str; 3] = ["kubeadm", "kubelet", "kubectl"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -132,7 +131,7 @@ pub(super) fn parse_apt(arguments: &mut CommandArguments) -> Result<AptCommand, 
 }
 
 impl AptCommand {
-    pub(super) fn start(&self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> StartResult {
+    pub(super) fn start(&self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         match self {
             AptCommand::Update => context.print("Reading package lists... Done"),
             AptCommand::Mark { packages, hold } => {
@@ -162,7 +161,7 @@ impl AptCommand {
 }
 
 impl AptInstallCommand {
-    fn start(&self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> StartResult {
+    fn start(&self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         let (installed, target) =
             (*NodePackages::of_node_mut(node, context), context.actor_context.seen.spec.control_plane.to);
         let refuse = |message: &str, fix: String| {
@@ -188,7 +187,7 @@ impl AptInstallCommand {
             return Ok(None);
         }
         context.enter_phase(Unit::Node(node), StepPhase::Premarked);
-        continue_as_running_command(RunningAptInstall {
+        continue_command(RunningAptInstall {
             node,
             changes,
             unpacked_at: context.actor_context.now() + context.config.package_install_time,
@@ -208,7 +207,7 @@ struct RunningAptInstall {
 }
 
 impl RunningCommand for RunningAptInstall {
-    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
+    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         context.sleep_until(self.unpacked_at).then_some(())?;
         let node = self.node;
         let kubelet = self.changes.iter().rfind(|(package, _)| *package == Package::Kubelet);

@@ -4,7 +4,7 @@ use super::CommandAwaitingResponse;
 use super::arguments::{CommandArguments, UsageError};
 use crate::strategy::runbook::cluster::control_plane_nodes;
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, ExitResult, StartResult, continue_as_running_command,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, continue_command,
 };
 use crate::world::ids::{MasterId, NodeId};
 use crate::world::messages::command::Command;
@@ -15,7 +15,7 @@ use crate::world::messages::fact::{StepPhase, Unit};
 const IGNORED_ETCDCTL_FLAGS: [&str; 7] =
     ["--endpoints", "--cacert", "--cert", "--key", "--data-dir", "--write-out", "-w"];
 /// etcdctl's error if the local member does not respond or has no quorum.
-const DEADLINE_EXCEEDED_MESSAGE: &str = "Error: context deadline exceeded";
+const ETCDCTL_TIMEOUT_MESSAGE: &str = "Error: context deadline exceeded";
 
 #[derive(Clone, Debug)]
 pub(crate) struct SavedEtcdSnapshot {
@@ -67,26 +67,26 @@ pub(super) fn parse_etcdctl(arguments: &mut CommandArguments) -> Result<EtcdctlC
 }
 
 impl EtcdctlCommand {
-    pub(super) fn start(&self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> StartResult {
+    pub(super) fn start(&self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         let seen = context.actor_context.seen;
         let Some(master) = seen.instance(node).master else {
-            return Err(CommandError::new(DEADLINE_EXCEEDED_MESSAGE)
+            return Err(CommandError::new(ETCDCTL_TIMEOUT_MESSAGE)
                 .with_fix("run etcdctl on a control-plane node, where etcd runs"));
         };
         let serves = |master: MasterId| seen.static_pod(master, MasterProcess::Etcd).ready;
         match self {
             EtcdctlCommand::Save(_) | EtcdctlCommand::MemberList if !serves(master) => {
-                return Err(CommandError::new(DEADLINE_EXCEEDED_MESSAGE));
+                return Err(CommandError::new(ETCDCTL_TIMEOUT_MESSAGE));
             }
             EtcdctlCommand::Save(path) => {
                 let revision = seen.store().revision().0;
                 context.state.snapshots.push(SavedEtcdSnapshot { node, path: path.clone(), revision });
                 let (order, on_success) =
                     (context.actor_context.give(Command::Snapshot), format!("Snapshot saved at {path}"));
-                return continue_as_running_command(CommandAwaitingResponse {
+                return continue_command(CommandAwaitingResponse {
                     request_id: order,
                     on_success,
-                    on_error: |_| CommandError::new(DEADLINE_EXCEEDED_MESSAGE),
+                    on_error: |_| CommandError::new(ETCDCTL_TIMEOUT_MESSAGE),
                 });
             }
             EtcdctlCommand::Status(path) => {
@@ -119,13 +119,13 @@ fn find_snapshot(node: NodeId, path: &str, context: &CommandContext<'_, '_, '_>)
     })
 }
 
-fn start_snapshot_restore(node: NodeId, path: &str, context: &mut CommandContext<'_, '_, '_>) -> StartResult {
+fn start_snapshot_restore(node: NodeId, path: &str, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
     if find_snapshot(node, path, context)? + 1 < context.state.snapshots.len() {
         let failure = CommandError::not_simulated("the simulation keeps only the most recent snapshot");
         return Err(failure.with_fix("restore the snapshot that was saved last"));
     }
     context.enter_phase(Unit::Masters, StepPhase::Transition);
-    continue_as_running_command(CommandAwaitingResponse {
+    continue_command(CommandAwaitingResponse {
         request_id: context.actor_context.give(Command::Restore),
         on_success: format!(
             "restored snapshot {path}\n(rollproof: restored every member and restarted the API servers)"
@@ -138,7 +138,7 @@ fn start_snapshot_restore(node: NodeId, path: &str, context: &mut CommandContext
 fn print_etcd_member_health(
     members: impl Iterator<Item = (NodeId, bool)>,
     context: &mut CommandContext<'_, '_, '_>,
-) -> ExitResult {
+) -> CommandExitResult {
     let mut exit = Ok(());
     for (node, is_healthy) in members {
         let health = if is_healthy { "healthy: successfully committed" } else { "unhealthy: failed to commit" };

@@ -15,10 +15,10 @@ use crate::strategy::runbook::cluster::{
     control_plane_nodes, is_listed_by_kubectl, kubectl_visible_nodes, node_name, oldest_api_server_version,
 };
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, ExitResult, PollSchedule, RunningCommand, StartResult, continue_as_running_command,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, PollSchedule, RunningCommand, continue_command,
 };
 use crate::strategy::self_hosted::kops::{
-    API_SERVER_POLL_INTERVAL, InstanceGroupRoles, KopsRelease, RollingUpdate, RollingUpdateOptions,
+    InstanceGroupRoles, KOPS_API_WAIT_POLL_INTERVAL, KopsRelease, RollingUpdate, RollingUpdateOptions,
 };
 use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
@@ -98,7 +98,7 @@ fn parse_rolling_update_flags(arguments: &mut CommandArguments) -> Result<Rollin
         match role.to_lowercase().as_str() {
             "master" | "control-plane" | "controlplane" => control_plane = true,
             "node" => workers = true,
-            // The simulated cluster has no instance groups with these roles.
+            // Accept these roles after a supported one, but ignore them: no simulated instance group has them.
             "apiserver" | "bastion" if control_plane || workers => {}
             _ => {
                 return Err(UsageError::unsupported(
@@ -140,7 +140,7 @@ impl KopsCommand {
         )
     }
 
-    pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> StartResult {
+    pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         let seen = context.actor_context.seen;
         let plane = &seen.spec.control_plane;
         if plane.managed {
@@ -197,8 +197,8 @@ impl KopsCommand {
             KopsCommand::Validate { wait, count } => {
                 let now = context.actor_context.now();
                 context.print("Validating cluster");
-                let watch = PollSchedule::new(now, API_SERVER_POLL_INTERVAL, Some(*wait));
-                return continue_as_running_command(RunningKopsValidation {
+                let watch = PollSchedule::new(now, KOPS_API_WAIT_POLL_INTERVAL, Some(*wait));
+                return continue_command(RunningKopsValidation {
                     poll_schedule: watch,
                     required_successes: *count,
                     consecutive_successes: 0,
@@ -214,7 +214,7 @@ fn set_cluster_spec_version(
     version: Version,
     state: KopsState,
     context: &mut CommandContext<'_, '_, '_>,
-) -> ExitResult {
+) -> CommandExitResult {
     if let Err(refusal) = plan_check(oldest_api_server_version(context.actor_context.seen), version) {
         let fix = match refusal {
             Refusal::SkippedMinor { from, .. } => {
@@ -233,7 +233,7 @@ fn run_upgrade_cluster(
     has_yes_flag: bool,
     state: KopsState,
     context: &mut CommandContext<'_, '_, '_>,
-) -> ExitResult {
+) -> CommandExitResult {
     if version <= state.cluster_spec_version {
         context.print("No upgrade required");
         return Ok(());
@@ -252,7 +252,7 @@ fn run_upgrade_cluster(
     Ok(())
 }
 
-/// Sets the launch templates to the versions in `state`.
+/// Simulates `kops update cluster`: with `--yes`, sets the launch templates to the Kubernetes versions in `state`.
 fn run_update_cluster(state: KopsState, has_yes_flag: bool, context: &mut CommandContext<'_, '_, '_>) {
     if !has_yes_flag {
         return context.print("Must specify --yes to apply changes");
@@ -316,7 +316,7 @@ fn start_rolling_update(
     state: KopsState,
     has_yes_flag: bool,
     context: &mut CommandContext<'_, '_, '_>,
-) -> StartResult {
+) -> CommandStartResult {
     let seen = context.actor_context.seen;
     let is_needed = print_instance_groups(options, state, context)? || options.force;
     if !is_needed || !has_yes_flag {
@@ -328,7 +328,7 @@ fn start_rolling_update(
         return Ok(None);
     }
     context.state.kops = Some(state);
-    // The rolling update identifies a control-plane instance group by the label of its current instance.
+    // Map each control-plane instance group's name to its current instance's label, as the rolling update expects.
     let label = |name: &String| {
         let node = control_plane_nodes(seen).find(|(node, _)| instance_group_name(*node, seen) == *name);
         node.map_or(name, |(node, _)| &seen.instance(node).label).clone()
@@ -340,7 +340,7 @@ fn start_rolling_update(
         ..options.clone()
     };
     let goal = Goal { plane: state.control_plane_template_version, nodes: state.worker_template_version, ..seen.goal };
-    continue_as_running_command(RunningRollingUpdate { update: release.rolling_update(options), goal })
+    continue_command(RunningRollingUpdate { update: release.rolling_update(options), goal })
 }
 
 #[derive(Clone, Debug)]
@@ -351,7 +351,7 @@ struct RunningRollingUpdate {
 }
 
 impl RunningCommand for RunningRollingUpdate {
-    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
+    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         let (phases, commands) =
             (context.actor_context.orders.phases.len(), context.actor_context.orders.commands.len());
         context.actor_context.with_upgrade_goal(self.goal, |turn| self.update.advance_update(turn));
@@ -384,7 +384,6 @@ impl RunningCommand for RunningRollingUpdate {
 #[derive(Clone, Debug)]
 struct RunningKopsValidation {
     poll_schedule: PollSchedule,
-    /// The number of consecutive successful cluster validations that the command requires.
     required_successes: u32,
     consecutive_successes: u32,
     /// The earliest time of the next `kops validate cluster` attempt.
@@ -392,7 +391,7 @@ struct RunningKopsValidation {
 }
 
 impl RunningCommand for RunningKopsValidation {
-    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
+    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         context.sleep_until(self.next_validation_at).then_some(())?;
         let seen = context.actor_context.seen;
         let failure = first_validation_failure(seen, ValidatedInstanceGroups::All).map(|failure| failure.message(seen));

@@ -12,9 +12,9 @@ use crate::strategy::runbook::cluster::{
     control_plane_nodes, kubectl_visible_nodes, node_name, oldest_api_server_version,
 };
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, ExitResult, RunningCommand, StartResult, continue_as_running_command,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, continue_command,
 };
-use crate::strategy::self_hosted::kubeadm::{STATIC_POD_TIMEOUT, control_plane_steps};
+use crate::strategy::self_hosted::kubeadm::{STATIC_POD_READY_TIMEOUT, control_plane_steps};
 use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
 use crate::world::messages::disturbance::MasterProcess;
@@ -68,7 +68,7 @@ pub(super) fn parse_kubeadm(arguments: &mut CommandArguments) -> Result<KubeadmC
 }
 
 impl KubeadmCommand {
-    pub(super) fn start(&self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> StartResult {
+    pub(super) fn start(&self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         let own = NodePackages::kubeadm_version(node, context);
         match self {
             KubeadmCommand::Version { is_short: true } => context.print(format!("v{own}")),
@@ -91,7 +91,7 @@ fn run_preflight_checks(
     node: NodeId,
     kubeadm_version: Version,
     context: &mut CommandContext<'_, '_, '_>,
-) -> ExitResult {
+) -> CommandExitResult {
     let seen = context.actor_context.seen;
     if seen.instance(node).master.is_none() {
         let message = "error: couldn't create a Kubernetes client from file \"/etc/kubernetes/admin.conf\"";
@@ -114,7 +114,7 @@ fn run_preflight_checks(
     Ok(())
 }
 
-fn require_api_available(cluster_view: &Reported<'_>) -> ExitResult {
+fn require_api_available(cluster_view: &Reported<'_>) -> CommandExitResult {
     cluster_view.api.map_err(|error| {
         CommandError::new(format!("error: unable to fetch the kubeadm-config ConfigMap: {}", error.name()))
     })
@@ -162,8 +162,8 @@ struct KubeadmVersionPolicyError {
     is_fatal: bool,
 }
 
-/// The first rule of kubeadm's version policy that an upgrade to `target` with `kubeadm_version` breaks, fatal rules
-/// first.
+/// Returns the first kubeadm version policy rule that forbids upgrading to `target` with `kubeadm_version`. Rules that
+/// `--force` cannot override are checked first.
 fn version_policy_error(
     target: Version,
     kubeadm_version: Version,
@@ -205,7 +205,12 @@ fn version_policy_error(
 }
 
 impl KubeadmUpgradeCommand {
-    fn start(self, node: NodeId, kubeadm_version: Version, context: &mut CommandContext<'_, '_, '_>) -> StartResult {
+    fn start(
+        self,
+        node: NodeId,
+        kubeadm_version: Version,
+        context: &mut CommandContext<'_, '_, '_>,
+    ) -> CommandStartResult {
         let seen = context.actor_context.seen;
         let version = match self.version {
             Some(version) => {
@@ -228,10 +233,14 @@ impl KubeadmUpgradeCommand {
         context.print(format!(
             "[upgrade/control-plane] Upgrading your static Pod-hosted control plane to version \"v{version}\""
         ));
-        let steps =
-            control_plane_steps(context.config.image_pull_time, self.upgrades_etcd, None, Some(STATIC_POD_TIMEOUT));
+        let steps = control_plane_steps(
+            context.config.image_pull_time,
+            self.upgrades_etcd,
+            None,
+            Some(STATIC_POD_READY_TIMEOUT),
+        );
         let run = SingleNodeStepRunner::new(node, steps, context.actor_context.now());
-        continue_as_running_command(RunningStaticPodUpgrade { run, version, is_apply: self.version.is_some() })
+        continue_command(RunningStaticPodUpgrade { run, version, is_apply: self.version.is_some() })
     }
 
     fn check_version_policy(
@@ -239,7 +248,7 @@ impl KubeadmUpgradeCommand {
         target: Version,
         kubeadm_version: Version,
         cluster_view: &Reported<'_>,
-    ) -> ExitResult {
+    ) -> CommandExitResult {
         let Some(error) = version_policy_error(target, kubeadm_version, cluster_view)
             .filter(|error| error.is_fatal || !self.is_forced)
         else {
@@ -264,7 +273,7 @@ struct RunningStaticPodUpgrade {
 }
 
 impl RunningCommand for RunningStaticPodUpgrade {
-    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
+    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         let (given, version) = (context.actor_context.orders.commands.len(), self.version);
         let goal = Goal { plane: version, ..context.actor_context.seen.goal };
         let result = context.actor_context.with_upgrade_goal(goal, |turn| self.run.advance_to_result(turn));

@@ -15,7 +15,7 @@ pub(super) use etcdctl::SavedEtcdSnapshot;
 pub(super) use kops::KopsState;
 
 use super::context::{
-    CommandContext, CommandError, ExitResult, RunningCommand, StartResult, continue_as_running_command,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, continue_command,
 };
 use crate::base::{Span, Time};
 use crate::config::quantity;
@@ -24,7 +24,7 @@ use crate::world::messages::command::Command;
 use crate::world::messages::fact::{StepPhase, Unit};
 use arguments::CommandArguments;
 
-/// The programs that a runbook can call, which the error for an unknown command suggests.
+/// The programs that a runbook can call. The error for an unknown command takes its suggestions from this list.
 const SUPPORTED_RUNBOOK_PROGRAMS: [&str; 15] = [
     "kubectl",
     "kops",
@@ -103,7 +103,7 @@ fn sleep_duration(arguments: &mut CommandArguments) -> Result<Span, UsageError> 
 
 impl RunbookAction {
     /// Starts the command. `host` is the node that `ssh` has connected to.
-    pub(super) fn start(&self, host: Option<NodeId>, context: &mut CommandContext<'_, '_, '_>) -> StartResult {
+    pub(super) fn start(&self, host: Option<NodeId>, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         match self {
             RunbookAction::Nothing => Ok(None),
             RunbookAction::Echo(text) => {
@@ -112,11 +112,11 @@ impl RunbookAction {
             }
             RunbookAction::Sleep(span) => {
                 context.enter_phase(Unit::Cluster, StepPhase::Soak);
-                continue_as_running_command(SleepUntil(context.actor_context.now() + *span))
+                continue_command(SleepUntil(context.actor_context.now() + *span))
             }
             RunbookAction::Fault(fault) => {
                 let order = context.actor_context.give(Command::InjectFault(*fault));
-                continue_as_running_command(CommandAwaitingResponse {
+                continue_command(CommandAwaitingResponse {
                     request_id: order,
                     on_success: String::new(),
                     on_error: CommandError::from_api_error,
@@ -190,7 +190,7 @@ impl RunbookAction {
 struct SleepUntil(Time);
 
 impl RunningCommand for SleepUntil {
-    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
+    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         context.sleep_until(self.0).then_some(Ok(()))
     }
 }
@@ -205,7 +205,7 @@ struct CommandAwaitingResponse {
 }
 
 impl RunningCommand for CommandAwaitingResponse {
-    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
+    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         let result = context.actor_context.answer(self.request_id)?;
         if result.is_ok() && !self.on_success.is_empty() {
             context.print(&self.on_success);

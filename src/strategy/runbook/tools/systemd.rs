@@ -4,7 +4,7 @@ use super::arguments::{CommandArguments, UsageError};
 use super::{NodePackages, SleepUntil};
 use crate::base::Span;
 use crate::strategy::machinery::restart_node_processes;
-use crate::strategy::runbook::context::{CommandContext, StartResult, continue_as_running_command};
+use crate::strategy::runbook::context::{CommandContext, CommandStartResult, continue_command};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::command::{Command, NodeProcess};
 use crate::world::messages::fact::{StepPhase, Unit};
@@ -38,7 +38,7 @@ pub(super) fn parse_systemd(arguments: &mut CommandArguments) -> Result<SystemdC
 }
 
 impl SystemdCommand {
-    pub(super) fn start(self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> StartResult {
+    pub(super) fn start(self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         match self {
             SystemdCommand::Reload => return Ok(None),
             SystemdCommand::RestartKubelet => {
@@ -57,7 +57,7 @@ impl SystemdCommand {
             context.state.undrained_upgrade.get_or_insert((context.log_index, node));
         }
         context.enter_phase(Unit::Node(node), StepPhase::Transition);
-        continue_as_running_command(SleepUntil(context.actor_context.now() + SYSTEMCTL_COMMAND_DURATION))
+        continue_command(SleepUntil(context.actor_context.now() + SYSTEMCTL_COMMAND_DURATION))
     }
 }
 

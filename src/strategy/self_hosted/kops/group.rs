@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 
-use super::instance_update::{InstanceUpdate, RollingUpdateError, SelectedInstance};
+use super::instance_update::{InstanceToReplace, InstanceUpdate, RollingUpdateError};
 use super::settings::KopsSettings;
 use super::validation_loop::ValidationLoop;
 use crate::base::{Collect, IntOrPercent, Span, Time};
@@ -22,7 +22,7 @@ pub(super) struct InstanceGroupUpdate {
     key: InstanceGroupKey,
     name: String,
     /// The instances to replace, attached ones before detached ones.
-    instances_to_replace: Vec<SelectedInstance>,
+    instances_to_replace: Vec<InstanceToReplace>,
     /// Whether no instance in the group uses the new template yet, in which case the first is replaced on its own.
     no_instance_updated: bool,
     /// Number of instances to detach up front, so that their replacements launch first.
@@ -70,7 +70,7 @@ impl InstanceGroupUpdate {
     pub(super) fn new(
         key: InstanceGroupKey,
         name: String,
-        selected: Vec<SelectedInstance>,
+        selected: Vec<InstanceToReplace>,
         size: u32,
         settings: &KopsSettings,
     ) -> InstanceGroupUpdate {
@@ -124,7 +124,7 @@ impl InstanceGroupUpdate {
         for member in &mut self.running_updates {
             let before = member.has_terminated();
             member.advance_update(settings, turn);
-            // A detached instance's replacement was already requested when it was detached.
+            // Skip detached instances: they were already recorded as removed, and replaced, when they were detached.
             if member.has_terminated() && !before && !self.detached.contains(&member.node()) {
                 self.removed_instances.push(member.node());
             }
@@ -240,8 +240,8 @@ impl InstanceGroupUpdate {
         }
     }
 
-    /// Detaches the surge instances from the end of the list. If no instance uses the new template yet, detaches only
-    /// one at first.
+    /// Detaches the last `surge_count` instances to replace from their instance group, to create surge capacity. If no
+    /// instance uses the new launch template yet, the first call detaches only one.
     fn detach_instances_for_surge(&mut self, turn: &mut Turn<'_, '_>) -> GroupUpdateState {
         let done = self.detached.len();
         let until = if self.no_instance_updated && done == 0 { 1 } else { self.surge_count };
@@ -304,7 +304,7 @@ impl InstanceGroupUpdate {
         }
     }
 
-    /// Removes the finished replacements without waiting for the others. Returns `next_state`, or aborts if any failed.
+    /// Removes finished instance updates from the running list. Returns `next_state`, or `Abort` if any of them failed.
     fn collect_finished_updates(&mut self, next_state: GroupUpdateState) -> GroupUpdateState {
         let failed =
             self.running_updates.iter().find_map(|member| member.result().and_then(|result| result.clone().err()));

@@ -45,9 +45,9 @@ impl fmt::Display for RollingUpdateError {
     }
 }
 
-/// An instance to replace, as it was when kOps listed the instance groups.
+/// An instance that kOps will replace, as it was when kOps listed the instance groups.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct SelectedInstance {
+pub(super) struct InstanceToReplace {
     pub(super) node: NodeId,
     pub(super) node_name: String,
     /// Whether the instance had a Node object. Without one, the drain is skipped.
@@ -57,7 +57,7 @@ pub(super) struct SelectedInstance {
 /// The state machine that drains and terminates one instance.
 #[derive(Clone, Debug)]
 pub(super) struct InstanceUpdate {
-    instance: SelectedInstance,
+    instance: InstanceToReplace,
     post_terminate_delay: Span,
     phase: Option<StepPhase>,
     terminated: bool,
@@ -86,7 +86,7 @@ enum InstanceUpdateState {
 }
 
 impl InstanceUpdate {
-    pub(super) fn new(machine: SelectedInstance, interval: Span) -> InstanceUpdate {
+    pub(super) fn new(machine: InstanceToReplace, interval: Span) -> InstanceUpdate {
         InstanceUpdate {
             instance: machine,
             post_terminate_delay: interval,
@@ -195,8 +195,8 @@ impl InstanceUpdate {
                 turn,
             );
         }
-        // Worker groups have no load balancer of their own; Service load balancers honor the exclusion label. A single
-        // API server must stay reachable, or its own node could not be drained (kops issue 14172).
+        // Only control-plane nodes are deregistered here; workers leave Service load balancers by the exclusion label.
+        // A sole API server stays registered, or its own node could not be drained (kops issue 14172).
         let deregisters = settings.deregister_control_plane && turn.seen.spec.control_plane.replicas > 1;
         if let Some(master) = turn.seen.instance(self.instance.node).master.filter(|_| deregisters) {
             self.enter_phase(Some(StepPhase::Detaching), turn);

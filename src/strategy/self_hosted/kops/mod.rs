@@ -22,9 +22,9 @@ use crate::strategy::actor::Actor;
 use crate::strategy::entry::{StrategyEntry, Target};
 use crate::world::ids::PoolId;
 pub(in crate::strategy) use release::{KopsRelease, RollingUpdateOptions};
-pub(in crate::strategy) use rolling_update::{API_SERVER_POLL_INTERVAL, RollingUpdate};
+pub(in crate::strategy) use rolling_update::{KOPS_API_WAIT_POLL_INTERVAL, RollingUpdate};
 pub(in crate::strategy) use settings::{InstanceGroupRoles, KopsReleaseBehavior};
-use settings::{KopsPresetDefaults, KopsSettings, kops_setting_definitions};
+use settings::{KopsPresetDefaults, KopsSettings, kops_settings_for_preset};
 
 /// The `kops` strategy: current kOps releases.
 pub static KOPS: StrategyEntry = StrategyEntry {
@@ -98,7 +98,7 @@ static KOPS_1_30_STRATEGY_INFO: Entry = Entry {
     sources: KOPS_CODE_SOURCES,
 };
 
-static CURRENT_KOPS_SETTINGS: [Setting; 17] = kops_setting_definitions(&KopsPresetDefaults {
+static CURRENT_KOPS_SETTINGS: [Setting; 17] = kops_settings_for_preset(&KopsPresetDefaults {
     control_plane_interval: "\"15s\"",
     node_interval: "\"15s\"",
     post_drain_delay: "\"5s\"",
@@ -121,7 +121,7 @@ static KOPS_1_15_STRATEGY_INFO: Entry = Entry {
     sources: KOPS_CODE_SOURCES,
 };
 
-static KOPS_1_15_SETTINGS: [Setting; 17] = kops_setting_definitions(&KopsPresetDefaults {
+static KOPS_1_15_SETTINGS: [Setting; 17] = kops_settings_for_preset(&KopsPresetDefaults {
     control_plane_interval: "\"15s\"",
     node_interval: "\"15s\"",
     post_drain_delay: "\"5s\"",
@@ -144,7 +144,7 @@ static KOPS_2018_STRATEGY_INFO: Entry = Entry {
     sources: KOPS_CODE_SOURCES,
 };
 
-static KOPS_2018_SETTINGS: [Setting; 17] = kops_setting_definitions(&KopsPresetDefaults {
+static KOPS_2018_SETTINGS: [Setting; 17] = kops_settings_for_preset(&KopsPresetDefaults {
     control_plane_interval: "\"5m\"",
     node_interval: "\"4m\"",
     post_drain_delay: "\"90s\"",

@@ -83,8 +83,8 @@ impl ReplacementNodeTracker {
     }
 }
 
-/// Returns the newest running instance with an index of at least `min_instance_index` that has taken the position of
-/// `replaced_node` in its instance group.
+/// Returns the newest running instance that has taken `replaced_node`'s position in its instance group. Ignores
+/// instances with an index below `min_instance_index`.
 fn find_replacement_instance(
     replaced_node: NodeId,
     min_instance_index: usize,

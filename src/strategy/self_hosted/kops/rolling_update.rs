@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::group::InstanceGroupUpdate;
-use super::instance_update::{RollingUpdateError, SelectedInstance};
+use super::instance_update::{InstanceToReplace, RollingUpdateError};
 use super::replacement::ReplacementNodeTracker;
 use super::settings::{InstanceGroupRoles, KopsSettings};
 use crate::base::{Collect, DynSort, Span, Time};
@@ -21,7 +21,7 @@ use crate::world::messages::reported::{Instance, Reported};
 /// `cmd/kops/reconcile_cluster.go`.
 const KOPS_API_WAIT_TIMEOUT: Span = Span::mins(10);
 /// Polling interval while waiting for the API server. Source: kops `cmd/kops/validate_cluster.go`, `--interval`.
-pub(in crate::strategy) const API_SERVER_POLL_INTERVAL: Span = Span::secs(10);
+pub(in crate::strategy) const KOPS_API_WAIT_POLL_INTERVAL: Span = Span::secs(10);
 
 /// The state machine of a kOps upgrade: `kops reconcile cluster`, or before 1.31 `kops update cluster` and then `kops
 /// rolling-update cluster`.
@@ -37,10 +37,9 @@ pub(in crate::strategy) struct RollingUpdate {
     /// Whether the workers' launch templates and instance groups are still to be updated after the control plane.
     workers_still_to_update: bool,
     replacements: Vec<ReplacementNodeTracker>,
-    /// The cluster's change counter (`Reported::mark`) and the number of replacement instances when the replacements
-    /// were last checked. The next check is skipped if neither has changed.
+    /// The cluster's change counter (`Reported::mark`) and the number of replacement instances, as of the last check of
+    /// those instances' progress. The next check is skipped if neither number has changed.
     last_checked_counters: Option<(u64, usize)>,
-    /// Error messages of the instance groups whose update failed.
     errors: Vec<String>,
 }
 
@@ -148,7 +147,7 @@ impl RollingUpdate {
     }
 
     fn await_api_server(&mut self, since: Time, turn: &mut Turn<'_, '_>) {
-        let looks = Poll { phase: since, period: API_SERVER_POLL_INTERVAL };
+        let looks = Poll { phase: since, period: KOPS_API_WAIT_POLL_INTERVAL };
         let due = looks.ticks_at(turn.now());
         if turn.seen.api.is_ok() && due {
             self.stage = RollingUpdateStage::Rolling;
@@ -312,7 +311,7 @@ fn build_group_update_if_needed(
     let old = |(_, machine): &(NodeId, &Instance)| {
         settings.force || machine.detached || machine.version != cluster_view.target(machine.pool)
     };
-    let select = |(node, machine): (NodeId, &Instance)| SelectedInstance {
+    let select = |(node, machine): (NodeId, &Instance)| InstanceToReplace {
         node,
         node_name: machine.label.clone(),
         has_node_object: cluster_view.node(node).is_some(),

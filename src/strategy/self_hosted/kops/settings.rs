@@ -6,9 +6,9 @@ use crate::strategy::start::START;
 
 /// Delay after a failed cluster validation. Source: kops `cmd/kops/rolling-update_cluster.go`, ValidateTickDuration.
 pub(super) const KOPS_VALIDATE_RETRY_DELAY: Span = Span::secs(30);
-/// Delay between consecutive successful validations. Source: kops `cmd/kops/rolling-update_cluster.go`,
+/// Delay between consecutive successful kOps cluster validations. Source: kops `cmd/kops/rolling-update_cluster.go`,
 /// ValidateSuccessDuration (kops PR 8088).
-pub(super) const DELAY_AFTER_PASSED_VALIDATION: Span = Span::secs(10);
+pub(super) const KOPS_DELAY_AFTER_PASSED_VALIDATION: Span = Span::secs(10);
 
 /// Behavior that differs between kOps releases, other than flag defaults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -164,16 +164,16 @@ pub(super) struct KopsPresetDefaults {
 }
 
 const KOPS_CLI_FLAGS_SOURCE: &str = "kops cmd/kops/rolling-update_cluster.go";
-const ROLLING_UPDATE_SPEC_SOURCE: &str = "kops pkg/instancegroups/settings.go";
+const KOPS_ROLLING_UPDATE_SPEC_SOURCE: &str = "kops pkg/instancegroups/settings.go";
 
-const DURATION_SETTING_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(7 * 24 * 60) };
+const DURATION_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(7 * 24 * 60) };
 
 const fn cli_flag_setting(key: &'static str, kind: Kind, default: &'static str, about: &'static str) -> Setting {
     Setting { key, about, kind, default, unit: "", source: KOPS_CLI_FLAGS_SOURCE }
 }
 
-const fn spec_field_setting(key: &'static str, kind: Kind, default: &'static str, about: &'static str) -> Setting {
-    Setting { key, about, kind, default, unit: "", source: ROLLING_UPDATE_SPEC_SOURCE }
+const fn kops_spec_field_setting(key: &'static str, kind: Kind, default: &'static str, about: &'static str) -> Setting {
+    Setting { key, about, kind, default, unit: "", source: KOPS_ROLLING_UPDATE_SPEC_SOURCE }
 }
 
 const CONTROL_PLANE_INTERVAL_HELP: &str =
@@ -206,30 +206,20 @@ const INSTANCE_GROUPS_HELP: &str = "Comma-separated instance groups to update (-
 const INSTANCE_GROUP_ROLES_HELP: &str = "Update only instance groups with this role (--instance-group-roles).";
 
 /// Returns the definitions of all kOps settings, with a preset's defaults.
-pub(super) const fn kops_setting_definitions(preset_defaults: &KopsPresetDefaults) -> [Setting; 17] {
+pub(super) const fn kops_settings_for_preset(preset_defaults: &KopsPresetDefaults) -> [Setting; 17] {
     [
         START,
         cli_flag_setting(
             "control_plane_interval",
-            DURATION_SETTING_KIND,
+            DURATION_KIND,
             preset_defaults.control_plane_interval,
             CONTROL_PLANE_INTERVAL_HELP,
         ),
-        cli_flag_setting(
-            "node_interval",
-            DURATION_SETTING_KIND,
-            preset_defaults.node_interval,
-            NODE_INTERVAL_FLAG_HELP,
-        ),
-        cli_flag_setting(
-            "post_drain_delay",
-            DURATION_SETTING_KIND,
-            preset_defaults.post_drain_delay,
-            POST_DRAIN_DELAY_HELP,
-        ),
+        cli_flag_setting("node_interval", DURATION_KIND, preset_defaults.node_interval, NODE_INTERVAL_FLAG_HELP),
+        cli_flag_setting("post_drain_delay", DURATION_KIND, preset_defaults.post_drain_delay, POST_DRAIN_DELAY_HELP),
         cli_flag_setting(
             "validation_timeout",
-            DURATION_SETTING_KIND,
+            DURATION_KIND,
             preset_defaults.validation_timeout,
             VALIDATION_TIMEOUT_HELP,
         ),
@@ -242,19 +232,19 @@ pub(super) const fn kops_setting_definitions(preset_defaults: &KopsPresetDefault
                 VALIDATE_COUNT_FLAG_HELP,
             )
         },
-        cli_flag_setting("drain_timeout", DURATION_SETTING_KIND, preset_defaults.drain_timeout, DRAIN_TIMEOUT_HELP),
+        cli_flag_setting("drain_timeout", DURATION_KIND, preset_defaults.drain_timeout, DRAIN_TIMEOUT_HELP),
         cli_flag_setting("fail_on_drain_error", Kind::Bool, "true", FAIL_ON_DRAIN_ERROR_HELP),
         cli_flag_setting("fail_on_validate_error", Kind::Bool, "true", FAIL_ON_VALIDATE_ERROR_HELP),
         cli_flag_setting("cloudonly", Kind::Bool, "false", CLOUDONLY_FLAG_HELP),
         cli_flag_setting("force", Kind::Bool, "false", KOPS_FORCE_FLAG_HELP),
-        spec_field_setting("max_surge", Kind::IntOrPercent, preset_defaults.max_surge, MAX_SURGE_SETTING_HELP),
-        spec_field_setting(
+        kops_spec_field_setting("max_surge", Kind::IntOrPercent, preset_defaults.max_surge, MAX_SURGE_SETTING_HELP),
+        kops_spec_field_setting(
             "max_unavailable",
             Kind::IntOrPercent,
             preset_defaults.max_unavailable,
             MAX_UNAVAILABLE_HELP,
         ),
-        spec_field_setting("drain_and_terminate", Kind::Bool, "true", DRAIN_AND_TERMINATE_HELP),
+        kops_spec_field_setting("drain_and_terminate", Kind::Bool, "true", DRAIN_AND_TERMINATE_HELP),
         Setting {
             source: "kops pkg/instancegroups/instancegroups.go",
             ..cli_flag_setting(

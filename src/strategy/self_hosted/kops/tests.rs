@@ -33,7 +33,7 @@ fn two_pool_spec() -> Spec {
     spec
 }
 
-fn update_result(harness: &Harness) -> Result<(), String> {
+fn kops_update_result(harness: &Harness) -> Result<(), String> {
     harness.outcome.clone().unwrap_or_else(|| panic!("not ended:\n{}", harness.transcript())).1
 }
 
@@ -58,7 +58,7 @@ fn updating_one_control_plane_node_and_one_worker_follows_the_kops_sequence() {
 fn control_plane_nodes_are_replaced_one_at_a_time_with_two_validations_each() {
     let mut stage = kops_harness(cluster_spec(3, 0), "kops", "");
     stage.run_until(time_at_hours(1));
-    assert_eq!(update_result(&stage), Ok(()));
+    assert_eq!(kops_update_result(&stage), Ok(()));
     let ends: Vec<Time> = (1..=3).map(|n| expect_logged_at(&stage, &format!("order terminate master-{n}"))).collect();
     // Time between terminations: the 15 s interval; four retries 30 s apart, as the node is healthy after 115 s; a
     // second validation after 10 s; the next group's first validation; three API calls of 10 ms (taint, cordon, label);
@@ -73,7 +73,7 @@ fn control_plane_nodes_are_replaced_one_at_a_time_with_two_validations_each() {
 fn workers_are_untouched_until_the_control_plane_is_updated() {
     let mut stage = kops_harness(cluster_spec(3, 2), "kops", "");
     stage.run_until(time_at_hours(2));
-    assert_eq!(update_result(&stage), Ok(()));
+    assert_eq!(kops_update_result(&stage), Ok(()));
     let first =
         expect_logged_at(&stage, "order taint workers-1").min(expect_logged_at(&stage, "order detach workers-2"));
     assert!(first > expect_logged_at(&stage, "end   gate master-3"), "{}", stage.transcript());
@@ -90,7 +90,7 @@ fn a_drain_timeout_fails_its_group_and_the_next_group_starts() {
     let node = stage.node_id_by_name("clients-1");
     assert!(stage.store.nodes().now(node).unschedulable && stage.instances[node].running);
     assert!(expect_logged_at(&stage, "order terminate workers-1") > ended);
-    let why = update_result(&stage).expect_err("a group failed");
+    let why = kops_update_result(&stage).expect_err("a group failed");
     assert!(why.starts_with("instance group clients: failed to drain node clients-1"), "{why}");
 }
 
@@ -99,7 +99,7 @@ fn an_ignored_drain_failure_still_terminates_the_instance() {
     let mut stage = kops_harness(two_pool_spec(), "kops", "fail_on_drain_error = false\ninstance_groups = \"clients\"");
     stage.add_ready_pod_on_node("clients-1");
     stage.run_until(time_at_hours(2));
-    assert_eq!(update_result(&stage), Ok(()));
+    assert_eq!(kops_update_result(&stage), Ok(()));
     assert_eq!(stage.count_logged("order terminate clients-1"), 1);
     assert_eq!(stage.count_logged("order terminate workers-1"), 0);
 }
@@ -111,7 +111,7 @@ fn a_blocked_control_plane_drain_stops_the_whole_update() {
     stage.run_until(time_at_hours(2));
     let ended = expect_logged_at(&stage, "end   draining master-1");
     assert_eq!(stage.outcome.as_ref().map(|(at, _)| *at), Some(ended), "{}", stage.transcript());
-    assert!(update_result(&stage).is_err());
+    assert!(kops_update_result(&stage).is_err());
     assert_eq!(stage.count_logged("order cordon master-2") + stage.count_logged("order taint workers-1"), 0);
 }
 
@@ -152,7 +152,7 @@ fn an_unready_worker_in_another_group_blocks_kops_1_15_but_not_current_kops() {
             stage.set_node_ready(stage.node_id_by_name("workers-1"), NodeReady::Unknown)
         });
         stage.run_until(time_at_hours(2));
-        assert_eq!(update_result(&stage).is_ok(), passes, "{preset}:\n{}", stage.transcript());
+        assert_eq!(kops_update_result(&stage).is_ok(), passes, "{preset}:\n{}", stage.transcript());
     }
 }
 
@@ -162,7 +162,7 @@ fn a_control_plane_group_error_stops_current_kops_but_not_kops_2018() {
         let mut stage = kops_harness(Harness::with_two_pdbs(cluster_spec(3, 0)), preset, "");
         stage.add_ready_pod_on_node("master-1");
         stage.run_until(time_at_hours(2));
-        let why = update_result(&stage).expect_err("a group failed");
+        let why = kops_update_result(&stage).expect_err("a group failed");
         assert!(why.contains("instance group master-1: failed to drain node master-1"), "{why}");
         assert_eq!(stage.count_logged("order terminate master-1"), 0);
         assert_eq!(stage.count_logged("order terminate master-2"), touched, "{preset}:\n{}", stage.transcript());
@@ -219,7 +219,7 @@ fn a_waiting_kops_validation_is_woken_only_by_cluster_changes() {
 fn the_first_instance_of_an_outdated_group_is_detached_and_validated_alone() {
     let mut stage = kops_harness(cluster_spec(1, 4), "kops", "max_surge = 2\ninstance_groups = \"workers\"");
     stage.run_until(time_at_hours(2));
-    assert_eq!(update_result(&stage), Ok(()));
+    assert_eq!(kops_update_result(&stage), Ok(()));
     let (canary, second) =
         (expect_logged_at(&stage, "order detach workers-4"), expect_logged_at(&stage, "order detach workers-3"));
     assert!(second > canary + Span::secs(110), "{}", stage.transcript());
@@ -234,7 +234,7 @@ fn without_surge_the_first_drained_instance_is_replaced_and_validated_alone() {
     let mut stage =
         kops_harness(cluster_spec(1, 4), "kops", "max_surge = 0\nmax_unavailable = 2\ninstance_groups = \"workers\"");
     stage.run_until(time_at_hours(2));
-    assert_eq!(update_result(&stage), Ok(()));
+    assert_eq!(kops_update_result(&stage), Ok(()));
     let cordoned = |n| expect_logged_at(&stage, &format!("order cordon workers-{n}"));
     assert!(cordoned(2) > expect_logged_at(&stage, "end   joining workers-1"), "{}", stage.transcript());
     assert_eq!(cordoned(2), cordoned(3), "{}", stage.transcript());
@@ -245,7 +245,7 @@ fn surge_and_unavailable_both_zero_mean_one_at_a_time() {
     let settings = "max_surge = 0\nmax_unavailable = \"1%\"\ninstance_groups = \"workers\"";
     let mut stage = kops_harness(cluster_spec(1, 2), "kops", settings);
     stage.run_until(time_at_hours(1));
-    assert_eq!(update_result(&stage), Ok(()));
+    assert_eq!(kops_update_result(&stage), Ok(()));
     assert!(expect_logged_at(&stage, "order cordon workers-2") > expect_logged_at(&stage, "end   joining workers-1"));
     assert_eq!(IntOrPercent::Percent(1).of_rounding_down(2), 0);
 }
@@ -257,7 +257,7 @@ fn a_cluster_at_the_target_version_is_not_updated_unless_forced() {
         same.control_plane.from = same.control_plane.to;
         let mut stage = kops_harness(same, "kops", text);
         stage.run_until(time_at_hours(1));
-        assert_eq!(update_result(&stage), Ok(()));
+        assert_eq!(kops_update_result(&stage), Ok(()));
         assert_eq!(stage.count_logged("order terminate master-1"), terminated);
         assert_eq!(stage.count_logged("remark: no rolling update needed: all nodes are up to date"), 1 - terminated);
     }
@@ -267,7 +267,7 @@ fn a_cluster_at_the_target_version_is_not_updated_unless_forced() {
 fn selecting_an_unknown_instance_group_is_an_error_not_a_no_op() {
     let mut stage = kops_harness(cluster_spec(1, 1), "kops", "instance_groups = \"master-1, wrokers\"");
     stage.run_until(time_at_hours(1));
-    assert_eq!(update_result(&stage), Err("unknown instance group `wrokers`".to_owned()));
+    assert_eq!(kops_update_result(&stage), Err("unknown instance group `wrokers`".to_owned()));
     assert_eq!(stage.count_logged("order terminate master-1"), 0);
 }
 
@@ -277,7 +277,7 @@ fn an_excluded_pool_keeps_its_template_and_its_nodes() {
     spec.pools[PoolId(1)].upgrade = false;
     let mut stage = kops_harness(spec, "kops", "");
     stage.run_until(time_at_hours(1));
-    assert_eq!(update_result(&stage), Ok(()));
+    assert_eq!(kops_update_result(&stage), Ok(()));
     assert!(!stage.log.iter().any(|(_, line)| line.contains("clients")), "{}", stage.transcript());
 }
 
@@ -299,7 +299,7 @@ fn an_api_outage_at_the_start_fails_the_update_but_a_later_one_is_waited_out() {
         let mut dead = kops_harness(cluster_spec(1, 0), preset, "");
         dead.set_api_availability(Err(ApiError::Timeout));
         dead.run_until(time_at_hours(1));
-        assert_eq!(update_result(&dead), Err(said.to_owned()));
+        assert_eq!(kops_update_result(&dead), Err(said.to_owned()));
         let ended = dead.outcome.as_ref().map(|(at, _)| *at);
         assert!(
             ended.is_some_and(|at| at >= time_at_secs(60) + after && at <= time_at_secs(100) + after),
@@ -311,7 +311,7 @@ fn an_api_outage_at_the_start_fails_the_update_but_a_later_one_is_waited_out() {
     back.schedule_action(time_at_secs(70), |stage| stage.set_api_availability(Err(ApiError::Refused)));
     back.schedule_action(time_at_secs(500), |stage| stage.set_api_availability(Ok(())));
     back.run_until(time_at_hours(1));
-    assert_eq!(update_result(&back), Ok(()), "{}", back.transcript());
+    assert_eq!(kops_update_result(&back), Ok(()), "{}", back.transcript());
 }
 
 #[test]

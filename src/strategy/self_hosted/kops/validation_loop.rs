@@ -4,7 +4,7 @@
 //! Source: kops `pkg/instancegroups/instancegroups.go`, `validateClusterWithTimeout`. Its 2018 and 2019 predecessor,
 //! `ValidateClusterWithDuration`, uses a ticker that starts at the first attempt, and gives up exactly at the timeout.
 
-use super::settings::{DELAY_AFTER_PASSED_VALIDATION, KOPS_VALIDATE_RETRY_DELAY, KopsSettings};
+use super::settings::{KOPS_DELAY_AFTER_PASSED_VALIDATION, KOPS_VALIDATE_RETRY_DELAY, KopsSettings};
 use crate::base::Time;
 use crate::strategy::actor::{NotYet, Poll};
 use crate::strategy::checks::validation::{
@@ -18,7 +18,6 @@ use crate::world::messages::reported::Sight;
 pub(super) struct ValidationLoop {
     timeline_unit: Unit,
     relevant_groups: ValidatedInstanceGroups,
-    /// Number of consecutive successful cluster validations required.
     required_successes: u64,
     deadline: Time,
     stops_exactly_at_deadline: bool,
@@ -118,7 +117,7 @@ impl ValidationLoop {
         }
         let Some(failure) = found else {
             self.consecutive_successes += 1;
-            self.next_validation = NextValidationTime::At(now + DELAY_AFTER_PASSED_VALIDATION);
+            self.next_validation = NextValidationTime::At(now + KOPS_DELAY_AFTER_PASSED_VALIDATION);
             return (self.consecutive_successes >= self.required_successes).then_some(Ok(()));
         };
         self.consecutive_successes = 0;

@@ -77,8 +77,8 @@ pub fn operation_and_resource(change: &Change, ctx: &Ctx<'_>) -> Option<(&'stati
         | Change::PreferNoSchedule { .. }
         | Change::ExcludeFromBalancers { .. }
         | Change::OutOfService { .. } => ("UPDATE", "nodes"),
-        // Attachments are modelled in the Node's `status.volumesAttached`; CSI VolumeAttachment objects are not
-        // simulated.
+        // Volume operations count as Node status updates, because attachments are modelled in `status.volumesAttached`.
+        // CSI VolumeAttachment objects are not simulated.
         Change::NodeStatus { .. }
         | Change::AttachVolume { .. }
         | Change::DetachVolume { .. }
@@ -89,9 +89,9 @@ pub fn operation_and_resource(change: &Change, ctx: &Ctx<'_>) -> Option<(&'stati
     })
 }
 
-/// Returns the workload whose namespace contains the written object. Returns `None` for writes that belong to no
-/// workload, which a `namespaceSelector` never excludes.
-fn owning_workload(change: &Change, ctx: &Ctx<'_>) -> Option<AppId> {
+/// Returns the workload that the written object belongs to, for matching a webhook's `namespaceSelector`. `None` if
+/// there is no such workload; the selector never excludes those writes.
+fn workload_of_write(change: &Change, ctx: &Ctx<'_>) -> Option<AppId> {
     match change {
         Change::CreatePod { set } | Change::CreatePodAt { set, .. } | Change::ScaleSet { set, .. } => {
             Some(ctx.store.sets().now(*set).app)
@@ -152,7 +152,7 @@ impl Api {
         let Some(pending) = self.requests.get_mut(id) else { return false };
         let (server, change) = (pending.server, pending.change.clone());
         let Some(write) = operation_and_resource(&change, ctx) else { return false };
-        let of = owning_workload(&change, ctx);
+        let of = workload_of_write(&change, ctx);
         let asked = |spec: &WebhookSpec| {
             spec.rules.iter().any(|rule| rule.matches(write.0, write.1))
                 && !of.is_some_and(|app| spec.exempt.contains(&app))
@@ -288,8 +288,8 @@ impl Api {
         self.propose_to_etcd(id, ctx);
     }
 
-    /// Returns the pod to evict and the webhooks whose failed calls were ignored. Returns `None` if the request is not
-    /// an eviction, or if a failed webhook call rejects it.
+    /// If request `id` is an eviction, returns its pod and the webhooks that failed under `failurePolicy: Ignore`.
+    /// Returns `None` for any other request, or if a failed webhook call rejects the eviction.
     pub(crate) fn eviction_in_admission(&mut self, id: RequestId) -> Option<(PodId, Vec<WebhookId>)> {
         let pending =
             self.requests.get_mut(id).filter(|pending| pending.failed.iter().all(|call| call.failure_policy_ignore))?;

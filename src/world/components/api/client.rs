@@ -29,7 +29,7 @@ const PRE_1_18_WATCH_RECONNECT_INTERVAL: Span = Span::secs(1);
 const KUBELET_HEARTBEAT_TIMEOUT: Span = Span::secs(10);
 /// Number of failed attempts of one heartbeat after which the kubelet closes its connections.
 /// Source: kubernetes PR 63492.
-const MAX_HEARTBEAT_FAILURES: u64 = 2;
+const MAX_KUBELET_HEARTBEAT_FAILURES: u64 = 2;
 /// Timeout of a request that gets no response: the API server's `--request-timeout`, and the value that tools set.
 pub(super) const API_REQUEST_TIMEOUT: Span = Span::secs(60);
 /// How long client-go waits before retrying a request that an overloaded API server rejected.
@@ -75,7 +75,7 @@ pub(super) struct ApiClient {
     pub(super) running: bool,
     /// Whether the process of a leader-elected component has exited since it connected. It will open a new connection.
     pub(super) exited_since_connect: bool,
-    /// Whether the client's component was last told that its writes succeed.
+    /// Whether this client's API writes succeed, as last reported to the process that owns the client.
     pub(super) can_write: bool,
     pub(super) writes_failing_since: Time,
     /// The value last reported for this client in a `Fact::ClientServed` trace event.
@@ -114,8 +114,8 @@ struct RateLimitClass {
     last_arrival_at: Time,
 }
 
-/// Identifier of the rate-limit class for requests that are not rate-limited.
-const NO_RATE_LIMIT_CLASS_ID: u8 = 8;
+/// ID of the class of API requests that bypass the client's rate limit.
+const UNLIMITED_REQUEST_CLASS_ID: u8 = 8;
 
 /// Returns how long a process of this version takes to detect that a connection has silently died.
 pub(super) fn dead_connection_timeout_of(version: Version) -> Span {
@@ -181,13 +181,13 @@ impl ApiClient {
         let full = Bucket::new(qps_and_burst.0, qps_and_burst.1);
         self.rate_limit_classes
             .iter_mut()
-            .filter(|lane| lane.class_id != NO_RATE_LIMIT_CLASS_ID)
+            .filter(|lane| lane.class_id != UNLIMITED_REQUEST_CLASS_ID)
             .for_each(|lane| lane.bucket = full);
     }
 
     fn rate_limit_class_mut(&mut self, class_index: u8) -> &mut RateLimitClass {
         let place = self.rate_limit_classes.iter().position(|lane| lane.class_id == class_index).unwrap_or_else(|| {
-            let (qps, burst) = if class_index == NO_RATE_LIMIT_CLASS_ID { (0, 0) } else { self.qps_and_burst };
+            let (qps, burst) = if class_index == UNLIMITED_REQUEST_CLASS_ID { (0, 0) } else { self.qps_and_burst };
             let bucket = Bucket::new(qps, burst);
             self.rate_limit_classes.reserve_exact(1);
             self.rate_limit_classes.push(RateLimitClass { class_id: class_index, bucket, last_arrival_at: Time::ZERO });
@@ -207,12 +207,12 @@ impl ApiClient {
         let (lane, tokens) = match change {
             Change::PodStatus { .. } if self.status_needs_get => (0, 2),
             Change::PodStatus { .. } => (0, 1),
-            // The kubelet's heartbeat client is not rate-limited, and leader election uses a separate client.
+            // These writes bypass the rate limit: kubelet heartbeats and leader election use separate API clients.
             Change::NodeStatus { .. }
             | Change::RegisterNode { .. }
             | Change::UnmountVolume { .. }
             | Change::Renew { .. }
-            | Change::Lease { .. } => (NO_RATE_LIMIT_CLASS_ID, 1),
+            | Change::Lease { .. } => (UNLIMITED_REQUEST_CLASS_ID, 1),
             Change::NodeTaints { .. } | Change::DeleteNode { .. } => (1, 1),
             Change::CreatePod { .. } | Change::CreatePodAt { .. } | Change::DeletePod { .. } => (2, 1),
             Change::Endpoints { .. } => (3, 1),
@@ -257,7 +257,7 @@ impl ApiClient {
                 Some(ctx.now + KUBELET_HEARTBEAT_TIMEOUT)
             }
             ClientKind::Kubelet(node) if self.closes_on_failed_heartbeat => {
-                let tries = KUBELET_HEARTBEAT_TIMEOUT * MAX_HEARTBEAT_FAILURES;
+                let tries = KUBELET_HEARTBEAT_TIMEOUT * MAX_KUBELET_HEARTBEAT_FAILURES;
                 Some((ctx.pulses.next(node, self.writes_failing_since) + tries).max(ctx.now))
             }
             ClientKind::Kubelet(_)

@@ -15,7 +15,7 @@ use crate::world::tables::watch::ClientKind;
 impl Api {
     /// Starts a client's process at `version` and connects it to an API server.
     pub fn client_starts(&mut self, client: ClientId, version: Version, ctx: &mut Ctx<'_>) {
-        self.count_skipped_reconnects(client, ctx);
+        self.count_deferred_reconnects(client, ctx);
         self.awaits(client, ctx);
         let who = &mut self.clients[client];
         who.apply_version(version);
@@ -53,7 +53,7 @@ impl Api {
 
     /// Stops a client's process and closes its connection.
     pub fn client_stops(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
-        self.count_skipped_reconnects(client, ctx);
+        self.count_deferred_reconnects(client, ctx);
         self.awaits(client, ctx);
         let who = &mut self.clients[client];
         who.running = false;
@@ -85,7 +85,7 @@ impl Api {
 
     /// Connects the client to an API server. On failure, returns the error and how long the attempt took.
     pub(super) fn dial(&mut self, client: ClientId, ctx: &mut Ctx<'_>) -> Result<MasterId, (ApiError, Span)> {
-        self.count_skipped_reconnects(client, ctx);
+        self.count_deferred_reconnects(client, ctx);
         match self.pick_server(client, ctx) {
             Ok(master) => {
                 self.on_connected(client, master, ctx);
@@ -157,10 +157,10 @@ impl Api {
         who.reconnect_delay(attempt_time, retry, |base| draw.span_below(base))
     }
 
-    /// Accounts for the failed connection attempts that a client waiting for its local API server would have made up to
-    /// now. They are not scheduled as events (see `DeferredReconnect`).
+    /// Counts the failed connection attempts so far of a client whose local API server is down. The attempts are
+    /// counted afterwards, because they are not scheduled as events (see `DeferredReconnect`).
     #[inline]
-    pub(super) fn count_skipped_reconnects(&mut self, client: ClientId, ctx: &Ctx<'_>) {
+    pub(super) fn count_deferred_reconnects(&mut self, client: ClientId, ctx: &Ctx<'_>) {
         if let Some(parked) = self.clients[client].deferred_reconnect.filter(|parked| parked.next_attempt_at < ctx.now)
         {
             let is_current = parked.generation == self.clients[client].generation;
@@ -189,7 +189,7 @@ impl Api {
             if self.clients[client].route != Route::Local(server_id) {
                 continue;
             }
-            self.count_skipped_reconnects(client, ctx);
+            self.count_deferred_reconnects(client, ctx);
             let who = &mut self.clients[client];
             let (parked, generation) = (who.deferred_reconnect.take(), who.generation);
             if let Some(parked) = parked.filter(|parked| parked.generation == generation && who.running) {
@@ -306,7 +306,7 @@ impl Api {
         }
     }
 
-    /// Recomputes whether the client's writes succeed, and notifies its component of any change.
+    /// Recomputes whether the API client's writes succeed, and notifies the process that owns it if that changed.
     pub(super) fn update_client_access(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         let who = &self.clients[client];
         let served = match who.connection {
@@ -340,7 +340,7 @@ impl Api {
         self.close_connection(client, ctx);
     }
 
-    /// Notifies all clients of this API server whether their writes succeed.
+    /// Recomputes, for each client connected to this API server, whether the client's API writes succeed.
     pub(super) fn update_clients_api_access(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         for client in self.clients.ids() {
             if self.clients[client].connection == ConnectionState::Connected(server_id) {

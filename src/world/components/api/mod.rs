@@ -122,7 +122,7 @@ pub enum ApiEvent {
     LivenessFails {
         /// The API server's control-plane node.
         master: MasterId,
-        /// The event is ignored if etcd's availability has changed, or the API server got SIGTERM or exited, since.
+        /// The event is ignored after any later change of etcd's availability, or SIGTERM or exit of the API server.
         generation: u32,
     },
     /// An API server starts again after a liveness failure.
@@ -152,8 +152,8 @@ pub enum ApiEvent {
     Deregistered {
         /// The control-plane node being deregistered.
         master: MasterId,
-        /// The event is ignored if the API server has been registered with or deregistered from the load balancer
-        /// since.
+        /// The API server's count of load balancer registrations and deregistrations. The event is ignored if the count
+        /// has changed since the event was scheduled.
         generation: u32,
     },
     /// The load balancer's flapping health checks of an API server switch between failing and passing.
@@ -461,7 +461,9 @@ impl Api {
         ctx.note(Fact::ServerInRotation { master: server_id, used: in_rotation });
         match ctx.spec.control_plane.load_balancer.balance {
             Balance::Held { preferred } => self.fail_over_virtual_ip(preferred, ctx),
-            Balance::Random | Balance::RoundRobin if !in_rotation => self.cut_connections_if_configured(server_id, ctx),
+            Balance::Random | Balance::RoundRobin if !in_rotation => {
+                self.cut_lb_connections_if_configured(server_id, ctx)
+            }
             Balance::Random | Balance::RoundRobin => {}
         }
         self.trace_availability(ctx);

@@ -95,11 +95,12 @@ impl Api {
                 Touched::Pod(pod) => {
                     controllers = true;
                     let now = ctx.store.pods().now(pod);
-                    let same = ctx.store.pods().at(pod, before).is_some_and(|old| same_node_and_deletion(&old, &now));
+                    let same =
+                        ctx.store.pods().at(pod, before).is_some_and(|old| same_node_and_deletion_state(&old, &now));
                     scheduler |= !same;
-                    // Status-only changes normally come from the kubelet itself and need no delivery. If a webhook can
-                    // reject Lease renewals, a connected node can be considered lost, and other clients then overwrite
-                    // its pod statuses.
+                    // Skip the kubelet for status-only pod changes, which it normally wrote itself. The exception is a
+                    // webhook that can reject Lease renewals: a connected node may then be considered lost, and other
+                    // clients overwrite its pod statuses.
                     if !same || ctx.spec.asks_about_leases() {
                         kubelet = kubelet.or(now.node);
                     }
@@ -169,8 +170,8 @@ impl Api {
         coming.drain(..many).next_back().map(|(_, revision)| revision)
     }
 
-    /// Turns the client's buffered watch deliveries that are still in transit into scheduled events. Called when the
-    /// client stops being busy or loses its connection.
+    /// Schedules an event for each buffered watch update that has not reached the client yet. Called when the client
+    /// stops being busy (as in a kube-proxy sync) or loses its connection.
     pub fn awaits(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         let coming = &mut self.watchers.buffered_deliveries[client];
         if coming.is_empty() {
@@ -196,6 +197,6 @@ impl Api {
 
 /// Whether two versions of a pod have the same node and deletion state, so that neither its kubelet nor the scheduler
 /// needs to act.
-fn same_node_and_deletion(old: &PodObject, new: &PodObject) -> bool {
+fn same_node_and_deletion_state(old: &PodObject, new: &PodObject) -> bool {
     old.node == new.node && old.deleting == new.deleting && old.grace == new.grace && old.gone == new.gone
 }

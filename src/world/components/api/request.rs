@@ -46,12 +46,11 @@ pub struct Requests {
     older_indexes: BTreeMap<u32, u32>,
 }
 
-/// Maximum length of the `Requests::recent_indexes` index per request in flight. Beyond that, its oldest entries move
-/// to `Requests::older_indexes`.
-const RECENT_IDS_PER_PENDING_REQUEST: usize = 32;
+/// `Requests::recent_indexes` holds at most this many entries per API request in flight. Beyond that, its oldest
+/// entries move to `Requests::older_indexes`.
+const MAX_INDEXED_IDS_PER_PENDING_REQUEST: usize = 32;
 
 impl Requests {
-    /// Adds a request and returns its new id.
     #[inline]
     pub fn add(&mut self, pending: PendingRequest) -> RequestId {
         self.recent_indexes.push_front(Some(self.pending.put(Some(pending))));
@@ -77,7 +76,7 @@ impl Requests {
         };
         self.in_flight_count -= 1;
         while self.recent_indexes.back() == Some(&None)
-            || self.recent_indexes.len() > self.in_flight_count * RECENT_IDS_PER_PENDING_REQUEST
+            || self.recent_indexes.len() > self.in_flight_count * MAX_INDEXED_IDS_PER_PENDING_REQUEST
         {
             if let Some(Some(stays)) = self.recent_indexes.pop_back() {
                 self.older_indexes.insert(self.next_id - 1 - self.recent_indexes.len() as u32, stays);
@@ -123,7 +122,7 @@ mod tests {
         let first = requests.add(pending.clone());
         assert!(requests.remove(first).is_some());
         let second = requests.add(pending.clone());
-        for _ in 0..2 * RECENT_IDS_PER_PENDING_REQUEST {
+        for _ in 0..2 * MAX_INDEXED_IDS_PER_PENDING_REQUEST {
             let brief = requests.add(pending.clone());
             requests.remove(brief);
         }

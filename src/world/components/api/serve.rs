@@ -23,7 +23,7 @@ impl Api {
         if !self.clients[client].running {
             return;
         }
-        self.count_skipped_reconnects(client, ctx);
+        self.count_deferred_reconnects(client, ctx);
         self.clients[client].requests_sent += 1;
         let one_way = self.sample_network_delay(client, ctx);
         let (departs, arrives) = self.clients[client].reserve_send_and_arrival_times(&change, ctx.now, one_way);
@@ -222,8 +222,8 @@ impl Api {
 
     /// Starts the API server process of control-plane node `master` on machine `node`.
     pub fn start(&mut self, master: MasterId, node: NodeId, version: Version, ctx: &mut Ctx<'_>) {
-        // A previous process that has closed its listener would not block the new one. As a simplification it exits
-        // now, which ends its remaining watches slightly early.
+        // End the previous API server process first. As a simplification, one that has only closed its listener also
+        // exits now, which ends its remaining watches slightly early.
         self.exit_process(master, ctx);
         let server = &mut self.servers[master];
         server.node = node;
@@ -233,12 +233,12 @@ impl Api {
         server.starts += 1;
         server.in_flight = 0;
         (server.etcd_leaderless_since, server.watch_caches_ready_at) = (None, Time::ZERO);
-        let wait = ctx.spec.control_plane.api_server.listen.sample(&mut self.startup_rng(master, 0, ctx));
+        let wait = ctx.spec.control_plane.api_server.listen.sample(&mut self.server_startup_rng(master, 0, ctx));
         let generation = self.servers[master].generation;
         ctx.after(wait, Event::Api(ApiEvent::Listens { master, generation }));
     }
 
-    fn startup_rng(&self, server_id: MasterId, stream_index: u64, ctx: &Ctx<'_>) -> crate::engine::Draw {
+    fn server_startup_rng(&self, server_id: MasterId, stream_index: u64, ctx: &Ctx<'_>) -> crate::engine::Draw {
         let server = &self.servers[server_id];
         ctx.draw(Purpose::ProcessStart, server.name, u64::from(server.starts) * 2 + stream_index)
     }
@@ -259,7 +259,7 @@ impl Api {
     }
 
     fn schedule_server_readiness(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
-        let wait = ctx.spec.control_plane.api_server.ready.sample(&mut self.startup_rng(server_id, 1, ctx));
+        let wait = ctx.spec.control_plane.api_server.ready.sample(&mut self.server_startup_rng(server_id, 1, ctx));
         let generation = self.servers[server_id].generation;
         ctx.after(wait, Event::Api(ApiEvent::Readies { master: server_id, generation }));
     }
@@ -384,8 +384,8 @@ impl Api {
         ctx.at(at, Event::Api(ApiEvent::LivenessFails { master: server_id, generation }));
     }
 
-    /// Records `now` as the time at which writes began to fail for this API server's clients. Most clients notice only
-    /// if the outage lasts.
+    /// Records `now` as the time at which writes began to fail for this API server's clients. Most clients are not
+    /// notified of a short outage.
     pub(super) fn record_outage_start(&mut self, server_id: MasterId, now: Time) {
         for client in self.clients.iter_mut() {
             if client.connection == ConnectionState::Connected(server_id) && client.can_write {

@@ -35,7 +35,7 @@ const SHUTDOWN_CONNECTION_POLL_INTERVAL: Span = Span::millis(500);
 const MAX_API_ENDPOINT_REMOVAL_TIME: Span = Span::millis(100);
 /// How long an API server without etcd tries to remove itself from the `kubernetes` Service. Source:
 /// `kubernetesservice/controller.go`, twice the EndpointInterval of `pkg/controlplane/instance.go`.
-const API_ENDPOINT_REMOVAL_TIMEOUT: Span = Span::secs(20);
+const API_SERVICE_ENDPOINT_REMOVAL_TIMEOUT: Span = Span::secs(20);
 /// Maximum time that a terminating API server waits for open watches.
 /// Source: `secure_serving.go` RunServer, the shutdown timeout.
 const WATCH_SHUTDOWN_TIMEOUT: Span = Span::secs(60);
@@ -51,7 +51,7 @@ impl Api {
             match (Behaviour::of(server.version).deregisters_first, server.etcd_available) {
                 (false, _) => ctx.now,
                 (true, true) => ctx.now + server.sample_endpoint_removal_time(ctx),
-                (true, false) => ctx.now + API_ENDPOINT_REMOVAL_TIMEOUT,
+                (true, false) => ctx.now + API_SERVICE_ENDPOINT_REMOVAL_TIMEOUT,
             };
         let (ends, generation) = (server.shutdown_deadlines.listener_closes_at(), server.generation);
         ctx.at(ends, Event::Api(ApiEvent::StopsListening { master: server_id, generation }));
@@ -68,7 +68,7 @@ impl Api {
             true => {
                 server.shutdown_deadlines.endpoint_removed_at.min(ctx.now + server.sample_endpoint_removal_time(ctx))
             }
-            false => ctx.now + API_ENDPOINT_REMOVAL_TIMEOUT,
+            false => ctx.now + API_SERVICE_ENDPOINT_REMOVAL_TIMEOUT,
         };
         let (ends, generation) = (server.shutdown_deadlines.listener_closes_at(), server.generation);
         ctx.at(ends, Event::Api(ApiEvent::StopsListening { master: server_id, generation }));
@@ -158,7 +158,7 @@ impl Api {
 
     /// Closes the existing connections to an API server that was taken out of rotation, if the load balancer is
     /// configured to do so (`OnDown::Cut`).
-    pub(super) fn cut_connections_if_configured(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+    pub(super) fn cut_lb_connections_if_configured(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         if ctx.spec.control_plane.load_balancer.on_down == OnDown::Cut {
             self.servers[server_id].has_lingering_watches = false;
             self.exit_if_drained(server_id, ctx);

@@ -50,7 +50,7 @@ impl Api {
         let (before, now) = (self.load_balancer.last_picked_server, self.load_balancer.virtual_ip_holder(prefer_first));
         self.load_balancer.last_picked_server = now;
         if let Some(last) = before.filter(|_| before != now) {
-            self.cut_connections_if_configured(last, ctx);
+            self.cut_lb_connections_if_configured(last, ctx);
         }
     }
 }

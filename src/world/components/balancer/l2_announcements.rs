@@ -128,8 +128,8 @@ impl L2AnnouncementState {
         let Some(node) = ctx.store.pods().now(pod).node else { return };
         let workload = &ctx.spec.apps[app];
         if workload.is_cni && ctx.serving.answers(pod) && self.nodes[node].pod_network_ready_at == Time::NEVER {
-            // Estimate how long the CNI plugin takes to set up routes from its readiness probe's initial delay, the
-            // only hint.
+            // Estimate that the CNI plugin needs its readiness probe's initial delay to set up routes. No better figure
+            // is available.
             let at = ctx.now + workload.readiness.map_or(Span::ZERO, |probe| probe.initial_delay);
             self.nodes[node].pod_network_ready_at = at;
             for &app in self.addresses.keys() {
@@ -190,8 +190,8 @@ impl L2AnnouncementState {
         let winner = match address.spec.election {
             L2AnnouncerElection::Hash => self.elect_announcing_node(app, |_| true, ctx),
             L2AnnouncerElection::Lease => {
-                // If a webhook intercepts Lease renewals, they are simulated as individual writes, so `is_beating` does
-                // not show whether the node can reach the API.
+                // If a webhook can reject Lease renewals, `is_beating` does not show whether the node reaches the API
+                // (renewals are then individual writes). In that case, assume that it does.
                 let reaches_api = |node| ctx.pulses.is_beating(node) || ctx.spec.asks_about_leases();
                 let holder = address.announcing_node.filter(|holder| self.can_announce(*holder, app, ctx));
                 holder.or_else(|| self.elect_announcing_node(app, reaches_api, ctx))
@@ -278,7 +278,7 @@ fn announcer_needs_local_pod(app: AppId, spec: &L2Announcement, ctx: &Ctx<'_>) -
     spec.requires_local_endpoint && has_local_traffic_policy(app, ctx)
 }
 
-/// Whether the node has a serving endpoint of the workload. A terminating pod is one until it is no longer Ready.
+/// Whether the node has a serving endpoint of the workload. A terminating pod counts while it is still Ready.
 fn has_endpoint_on(node: NodeId, app: AppId, ctx: &Ctx<'_>) -> bool {
     let pods = ctx.store.pods();
     ctx.store.pods_on(node).iter().any(|pod| pods.app(*pod) == app && pods.endpoint(*pod) != Endpoint::Absent)

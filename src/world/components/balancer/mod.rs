@@ -45,8 +45,8 @@ pub enum BalancerEvent {
         app: AppId,
         /// The target's index in the load balancer.
         target: u32,
-        /// The load balancer target's count of registration and health changes. The event is ignored if it has changed
-        /// since.
+        /// The load balancer target's count of registration and health changes. The event is ignored if the count has
+        /// changed since the event was scheduled.
         generation: u32,
     },
     /// The connection draining timeout of a deregistered target expires.
@@ -55,8 +55,8 @@ pub enum BalancerEvent {
         app: AppId,
         /// The target's index in the load balancer.
         target: u32,
-        /// The load balancer target's count of registration and health changes. The event is ignored if it has changed
-        /// since.
+        /// The load balancer target's count of registration and health changes. The event is ignored if the count has
+        /// changed since the event was scheduled.
         generation: u32,
     },
     /// The load balancer controller polls the health of a target whose pod waits at a readiness gate. For a Service
@@ -90,7 +90,7 @@ pub struct Balancers {
     is_sync_scheduled: bool,
     /// The version-specific behaviour and the API client of the leading controller manager, if there is one.
     service_controller: Option<(Behaviour, ClientId)>,
-    /// The time of one of the service controller's periodic node syncs. All others are whole sync periods away from it.
+    /// The service controller's periodic node syncs run at `sync_phase + k * period`, for any integer `k`.
     sync_phase: Time,
     /// Number of service controller node syncs that node changes have triggered. Seeds each sync's random delay.
     triggered_syncs: u64,
@@ -252,8 +252,8 @@ impl Balancers {
         self.apps[app].as_mut().map(|balancer| &mut balancer.group)
     }
 
-    /// Marks a load balancer target as registered once its registration delay has passed, even if a health check change
-    /// has made the scheduled event stale.
+    /// Marks a load balancer target as registered once its registration delay has passed. This happens even if the
+    /// target's health has changed since the registration event was scheduled.
     fn complete_registration(&mut self, app: AppId, target_index: u32, ctx: &mut Ctx<'_>) {
         let is_due = |backend: &LbTargetState| {
             backend.should_register && !backend.is_registered() && backend.registered_at <= ctx.now
@@ -328,7 +328,7 @@ impl Balancers {
         }
     }
 
-    /// Re-evaluates a node's health checks on all load balancers after its rules, power or network link changed.
+    /// Re-evaluates a node's load balancer health checks after its kube-proxy rules, power or network link changed.
     pub fn node_changed(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         self.recheck_l2_announcements(node, ctx);
         let Some(index) = self.nodes.target_index(node) else { return };

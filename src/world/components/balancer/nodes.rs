@@ -28,7 +28,7 @@ struct NodeTarget {
     should_register: bool,
     /// Whether an operator has deregistered the node. No sync registers it again.
     is_deregistered: bool,
-    /// How many entries of `NodeTargets::pod_removals` the node's load balancer health checks already reflect.
+    /// The number of pod removals (`NodeTargets::pod_removals`) already applied to this node's load balancer checks.
     pod_removals_seen: usize,
 }
 
@@ -40,7 +40,7 @@ pub(super) struct NodeTargets {
     assigned_index_count: u32,
     /// The store revision of the service controller's last node sync. With `None`, the next sync evaluates every node.
     synced_revision: Option<Revision>,
-    /// The workload of each pod that was removed from behind a load balancer with node targets, in order.
+    /// One workload ID per removed pod, in removal order. Covers only workloads whose load balancer targets nodes.
     pod_removals: Vec<AppId>,
 }
 
@@ -56,8 +56,8 @@ impl NodeTargets {
         self.nodes.get(node)?.index
     }
 
-    /// Makes the next load balancer node sync evaluate every node, as another controller version may select other
-    /// nodes.
+    /// Makes the service controller's next sync evaluate every node. A controller of another version may select
+    /// different nodes as load balancer targets.
     pub(super) fn force_full_node_sync(&mut self) {
         self.synced_revision = None;
     }
@@ -107,7 +107,7 @@ impl NodeTargets {
         self.pod_removals.push(app);
     }
 
-    /// The load-balanced workloads that have lost a pod since the previous call for this node.
+    /// Returns the load-balanced workloads that have had a pod removed since the previous call for `node`.
     pub(super) fn take_pod_removals(&mut self, node: NodeId) -> &[AppId] {
         let seen = std::mem::replace(&mut self.nodes[node].pod_removals_seen, self.pod_removals.len());
         &self.pod_removals[seen..]

@@ -10,7 +10,7 @@ pub(super) struct LbTargetState {
     pub(super) target: Target,
     /// The target's stable name, which seeds its random samples.
     pub(super) name: Name,
-    /// The time of one health check. All others are a multiple of the check interval before or after it.
+    /// The load balancer checks this target's health at `health_check_offset + k * interval`, for any integer `k`.
     pub(super) health_check_offset: Time,
     /// Whether the service controller wants the target to be registered.
     pub(super) should_register: bool,
@@ -69,7 +69,7 @@ pub(super) struct TargetGroup {
     /// The sorted indices of the targets that were active at the last call of `publish_active_targets`.
     published_indices: Vec<u32>,
     was_failing_open: bool,
-    /// Covers the indices of all targets that became active or inactive since the last call of
+    /// An index range that includes every load balancer target that became active or inactive since the last call of
     /// `publish_active_targets`.
     changed_index_range: Option<Range<u32>>,
 }

@@ -18,10 +18,10 @@ struct Harness {
 impl Harness {
     /// Creates `nodes` nodes, with a ready pod on the first.
     fn new(policy: ExternalPolicy, nodes: u32) -> Harness {
-        Harness::with_fail_open(policy, nodes, false)
+        Harness::with_lb_fail_open(policy, nodes, false)
     }
     /// Creates `nodes` nodes, with a ready pod on the first, behind a load balancer that fails open if `fail_open`.
-    fn with_fail_open(policy: ExternalPolicy, nodes: u32, fail_open: bool) -> Harness {
+    fn with_lb_fail_open(policy: ExternalPolicy, nodes: u32, fail_open: bool) -> Harness {
         let mut spec = small_spec();
         spec.apps[TEST_WORKLOAD_ID].balancer = Some(ServiceBalancerSpec {
             policy,
@@ -108,7 +108,7 @@ fn a_node_enters_service_after_its_health_checks_once_it_has_a_ready_pod() {
 #[test]
 fn without_a_healthy_target_only_a_fail_open_load_balancer_uses_all_targets() {
     for (fail_open, left) in [(true, 2), (false, 0)] {
-        let mut scene = Harness::with_fail_open(ExternalPolicy::Local, 2, fail_open);
+        let mut scene = Harness::with_lb_fail_open(ExternalPolicy::Local, 2, fail_open);
         let pod = PodId(0);
         scene.apply_to_store(&Change::Endpoints { app: TEST_WORKLOAD_ID, pods: vec![(pod, Endpoint::Absent)] });
         scene.sync_proxy_rules(NodeId(0));
@@ -119,7 +119,7 @@ fn without_a_healthy_target_only_a_fail_open_load_balancer_uses_all_targets() {
 
 #[test]
 fn a_fail_open_load_balancer_uses_an_unhealthy_target_only_once_it_is_registered() {
-    let mut scene = Harness::with_fail_open(ExternalPolicy::Local, 1, true);
+    let mut scene = Harness::with_lb_fail_open(ExternalPolicy::Local, 1, true);
     scene.apply_to_store(&Change::Endpoints { app: TEST_WORKLOAD_ID, pods: vec![(PodId(0), Endpoint::Absent)] });
     scene.sync_proxy_rules(NodeId(0));
     let node = scene.add_node();

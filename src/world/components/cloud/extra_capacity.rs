@@ -7,20 +7,20 @@ use crate::base::{Id, Span, Time};
 use crate::world::ids::{NodeId, PoolId};
 use crate::world::messages::effects::Ctx;
 
-/// The instances beyond their normal size (such as surge nodes) that all node groups have used so far.
+/// Tracks how many extra instances (such as surge nodes) the node groups have run, and for how long.
 #[derive(Clone, Debug, Default)]
-pub(super) struct ExtraCapacity {
+pub(super) struct SurgeCapacityUsage {
     /// Surge instances and when each became one: detached instances that run beside their replacements, and instances
     /// added by scaling out.
     surge_start_times: Vec<(NodeId, Time)>,
     /// Extra capacity used by each node group: the control plane first, then each node pool.
-    group_usage: Vec<NodeGroupUsage>,
+    group_usage: Vec<NodeGroupSurgeUsage>,
     /// The highest total number of instances above their node groups' initial sizes.
     peak_extra_instances: u32,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct NodeGroupUsage {
+struct NodeGroupSurgeUsage {
     /// Total running time of the node group's surge instances that no longer run.
     finished_surge_time: Span,
     /// Instances launched minus instances terminated.
@@ -35,11 +35,11 @@ fn counts_toward_extra_capacity(pool: Option<PoolId>, ctx: &Ctx<'_>) -> bool {
     pool.is_some() || !ctx.spec.control_plane.managed
 }
 
-impl ExtraCapacity {
-    fn usage_mut(&mut self, pool: Option<PoolId>) -> &mut NodeGroupUsage {
+impl SurgeCapacityUsage {
+    fn usage_mut(&mut self, pool: Option<PoolId>) -> &mut NodeGroupSurgeUsage {
         let position = node_group_index(pool);
         if self.group_usage.len() <= position {
-            self.group_usage.resize(position + 1, NodeGroupUsage::default());
+            self.group_usage.resize(position + 1, NodeGroupSurgeUsage::default());
         }
         &mut self.group_usage[position]
     }
@@ -86,12 +86,12 @@ impl Cloud {
         }
     }
 
-    /// Stops counting extra (surge) instance time when `node` powers off: for `node` itself or, if its node group
-    /// shrank, for an instance that was added to the group.
+    /// Stops counting one surge instance's running time when the detached `node` powers off. That instance is `node`
+    /// itself if it was surge capacity, or else an instance added to the same node group.
     pub(super) fn stop_counting_surge(&mut self, node: NodeId, ctx: &Ctx<'_>) {
         let pool = self.instances[node].pool;
         if !self.instances[node].detached {
-            // The node group replaces the instance, so the group's size stays the same.
+            // No surge ends here: the node group replaces an attached instance, so its size stays the same.
             return;
         }
         let own = self.extra_capacity.surge_start_times.iter().position(|(surged, _)| *surged == node);

@@ -21,7 +21,7 @@ pub(super) enum LaunchRequest {
 
 /// Launch state of all node groups: conditions that block launches, and requests waiting for a retry.
 #[derive(Clone, Debug, Default)]
-pub(super) struct LaunchState {
+pub(super) struct InstanceLaunchState {
     launch_blockers: Vec<Trouble>,
     /// Instances that are shutting down. They still count against the quota and zone capacity.
     stopping_instances: Vec<NodeId>,
@@ -33,7 +33,7 @@ pub(super) struct LaunchState {
     cancelled_requests: Vec<LaunchRequest>,
 }
 
-impl LaunchState {
+impl InstanceLaunchState {
     pub(super) fn failed_launches(&self) -> &[RefusedLaunch] {
         &self.refused_launches
     }
@@ -43,7 +43,7 @@ impl LaunchState {
     pub(super) fn mark_terminated(&mut self, node: NodeId) {
         self.stopping_instances.retain(|other| *other != node);
     }
-    fn remove_request(&mut self, request: LaunchRequest) {
+    fn remove_launch_request(&mut self, request: LaunchRequest) {
         if let Some(at) = self.awaiting_retry.iter().position(|(waiting, _)| *waiting == request) {
             self.awaiting_retry.remove(at);
             self.refused_launches.remove(at);
@@ -71,7 +71,7 @@ impl Cloud {
         if let Some(pool) = pool {
             self.pool_size_deltas[pool] -= 1;
         }
-        self.launches.remove_request(LaunchRequest::ScaleUp(pool, slot));
+        self.launches.remove_launch_request(LaunchRequest::ScaleUp(pool, slot));
         self.launches.cancelled_requests.push(LaunchRequest::ScaleUp(pool, slot));
     }
 
@@ -93,7 +93,7 @@ impl Cloud {
         let at = self.launches.awaiting_retry.iter().position(|(waiting, _)| *waiting == request);
         match self.pick_launch_zone(pool, zone, ctx) {
             Ok(zone) => {
-                self.launches.remove_request(request);
+                self.launches.remove_launch_request(request);
                 Some(zone)
             }
             Err(why) => {

@@ -16,10 +16,10 @@ use crate::world::messages::reported::{Instance, RefusedLaunch};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{MachineSpec, NodeGroupSpec};
 use crate::world::tables::instance_index::InstanceIndex;
-use extra_capacity::ExtraCapacity;
+use extra_capacity::SurgeCapacityUsage;
 pub use faults::{CloudDisturbance, Flaw, Trouble};
 use instance_health::InstanceHealth;
-use launches::{LaunchRequest, LaunchState};
+use launches::{InstanceLaunchState, LaunchRequest};
 use rebalance::ZoneRebalancingState;
 
 /// An instance lifecycle change that other components must react to.
@@ -112,8 +112,8 @@ pub struct Cloud {
     pool_templates: IdVec<PoolId, Version>,
     /// Each node pool's desired size minus its initial size.
     pool_size_deltas: IdVec<PoolId, i32>,
-    extra_capacity: ExtraCapacity,
-    launches: LaunchState,
+    extra_capacity: SurgeCapacityUsage,
+    launches: InstanceLaunchState,
     health: InstanceHealth,
     /// Instances in graceful node shutdown. The option is `None` for a termination and `Some(wipe the disk)` for a
     /// reboot.
@@ -192,7 +192,7 @@ impl Cloud {
         let same_place = |other: &&Instance| other.pool == old.pool && other.master == old.master;
         let incarnation = self.instances_in_group_slot(old.slot).filter(same_place).count() as u32;
         let version = old.pool.map_or(self.control_plane_template, |pool| self.pool_templates[pool]);
-        // Only a replacement instance's label ends in a `.N` suffix to strip. A real node name may contain dots too.
+        // Strip a `.N` suffix only from a replacement instance's label, because a real node name may contain dots too.
         let first = old.label.rsplit_once('.').filter(|_| incarnation > 1).map_or(&*old.label, |(first, _)| first);
         let label = format!("{first}.{incarnation}");
         (Instance { version, label, detached: false, running: true, ..old.clone() }, incarnation)
@@ -212,7 +212,7 @@ impl Cloud {
         )
     }
 
-    /// Failed launches that have not succeeded since.
+    /// The instance launches that have failed and have not yet succeeded on a retry.
     pub fn refused(&self) -> &[RefusedLaunch] {
         self.launches.failed_launches()
     }

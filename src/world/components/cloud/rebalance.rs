@@ -27,8 +27,8 @@ pub(super) struct ZoneRebalancingState {
     scheduled_pools: Vec<PoolId>,
     /// Running instances that were taken out of their node groups.
     removed_instances: Vec<NodeId>,
-    /// For each node pool that got a second node group, the total number of instances launched before that group was
-    /// added.
+    /// For each node pool with a second node group, the first instance index that can belong to that group. It equals
+    /// the number of instances launched before the group was added.
     second_group_first_index: BTreeMap<PoolId, usize>,
 }
 
@@ -91,8 +91,8 @@ impl Cloud {
         self.schedule_rebalance(pool, ctx);
     }
 
-    /// The zone to rebalance into: the one with the fewest instances, provided that the pool is at its desired size,
-    /// another zone has at least two more, and a launch there would succeed.
+    /// Returns the zone with the fewest of the pool's instances, if the pool should rebalance into it. The pool must be
+    /// at its desired size, another zone must have at least two more instances, and the launch must be possible.
     fn zone_to_rebalance_into(&self, pool: PoolId, ctx: &Ctx<'_>) -> Option<ZoneId> {
         if !node_group_spec(Some(pool), ctx).rebalance || self.has_old_and_new_node_groups(pool) {
             return None;

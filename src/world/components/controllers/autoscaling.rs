@@ -25,7 +25,7 @@ const SCALE_DOWN_STABILIZATION_WINDOW: Span = Span::mins(5);
 const METRICS_SERVER_RESOLUTION: Span = Span::secs(15);
 /// Scale-up limit per sync, as (pods to add, factor to multiply by). The larger result applies.
 /// Source: `autoscaling/v2` `defaults.go` scaleUp policies.
-const SCALE_UP_MAX_PODS_AND_FACTOR: (u32, u32) = (4, 2);
+const HPA_SCALE_UP_MAX_PODS_AND_FACTOR: (u32, u32) = (4, 2);
 
 #[derive(Clone, Debug)]
 struct HpaState {
@@ -157,7 +157,7 @@ impl HpaController {
             return;
         }
         let wanted = load.desired_replicas(current, hpa.target.micros());
-        let limit = (current + SCALE_UP_MAX_PODS_AND_FACTOR.0).max(current * SCALE_UP_MAX_PODS_AND_FACTOR.1);
+        let limit = (current + HPA_SCALE_UP_MAX_PODS_AND_FACTOR.0).max(current * HPA_SCALE_UP_MAX_PODS_AND_FACTOR.1);
         let (lasting, held_until) = self.scalers[at].stabilize_recommendation(wanted, ctx.now);
         let next = if wanted > current { wanted.min(limit) } else { lasting.min(current) }.clamp(hpa.min, hpa.max);
         if let Some(until) = held_until {
@@ -178,8 +178,8 @@ impl HpaState {
         if self.recommendations.last().is_none_or(|(_, last)| *last != desired_replicas) {
             self.recommendations.push((now, desired_replicas));
         }
-        // An HPA replica recommendation was last made one sync before the next one, and expires one stabilization
-        // window later.
+        // Returns when the HPA replica recommendation at index `at` expires. It was last made one sync period before
+        // the next entry in `history`, and stays valid for one stabilization window.
         let leaves = |at: usize, history: &[(Time, u32)]| {
             history.get(at + 1).map(|(next, _)| {
                 Time::ZERO + (*next + SCALE_DOWN_STABILIZATION_WINDOW).since(Time::ZERO + HPA_SYNC_PERIOD)
@@ -217,7 +217,7 @@ mod tests {
     use super::*;
     use crate::base::Rate;
 
-    fn observed_load(requests_per_sec: u64, ready: u32, unready: u32) -> HpaObservedLoad {
+    fn hpa_observed_load(requests_per_sec: u64, ready: u32, unready: u32) -> HpaObservedLoad {
         HpaObservedLoad {
             request_rate_micros: Rate::per_sec(requests_per_sec).micros(),
             ready_pods: ready,
@@ -230,17 +230,17 @@ mod tests {
     #[test]
     fn the_hpa_does_not_scale_within_ten_percent_of_its_target() {
         let target = Rate::per_sec(50).micros();
-        assert_eq!(observed_load(165, 3, 0).desired_replicas(3, target), 3);
-        assert_eq!(observed_load(166, 3, 0).desired_replicas(3, target), 4);
-        assert_eq!(observed_load(135, 3, 0).desired_replicas(3, target), 3);
-        assert_eq!(observed_load(100, 3, 0).desired_replicas(3, target), 2);
+        assert_eq!(hpa_observed_load(165, 3, 0).desired_replicas(3, target), 3);
+        assert_eq!(hpa_observed_load(166, 3, 0).desired_replicas(3, target), 4);
+        assert_eq!(hpa_observed_load(135, 3, 0).desired_replicas(3, target), 3);
+        assert_eq!(hpa_observed_load(100, 3, 0).desired_replicas(3, target), 2);
     }
 
     #[test]
     fn the_hpa_counts_unready_pods_as_idle_when_scaling_up() {
         let target = Rate::per_sec(50).micros();
-        assert_eq!(observed_load(200, 2, 2).desired_replicas(4, target), 4, "two more are on their way");
-        assert_eq!(observed_load(400, 2, 2).desired_replicas(4, target), 8);
+        assert_eq!(hpa_observed_load(200, 2, 2).desired_replicas(4, target), 4, "two more are on their way");
+        assert_eq!(hpa_observed_load(400, 2, 2).desired_replicas(4, target), 8);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Reconcile context: the controller manager process, its last observed revision and its API client.
+//! The context in which controllers reconcile: their process, its API client and the last revision it watched.
 
 use crate::base::{Id, IdVec, Name, Version};
 use crate::world::behaviour::Behaviour;
@@ -23,7 +23,7 @@ pub(super) struct InstanceInfo {
 
 /// A kind of controller write that does not go through a work queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum UnqueuedWrite {
+pub(super) enum NonWorkqueueWrite {
     MarkNodeUnknown,
     MarkPodNotReady,
     /// Deletes a pod from a node with a NoExecute taint.
@@ -43,7 +43,7 @@ pub(super) enum ApiWriteOrigin {
     /// A write made while reconciling this work queue key.
     Reconcile(Key),
     /// A write outside the work queues, concerning this node.
-    Unqueued(UnqueuedWrite, NodeId),
+    Unqueued(NonWorkqueueWrite, NodeId),
 }
 
 /// Context passed to controllers: the controller manager process, its API client and its view of the cluster.
@@ -90,15 +90,15 @@ impl ControllerContext<'_> {
     }
     /// Sends a write outside the work queues. Only a failure produces a response, which is decoded as
     /// [`ApiWriteOrigin::Unqueued`].
-    pub(super) fn write_for_node(&self, write: UnqueuedWrite, node: NodeId, change: Change, ctx: &mut Ctx<'_>) {
+    pub(super) fn write_for_node(&self, write: NonWorkqueueWrite, node: NodeId, change: Change, ctx: &mut Ctx<'_>) {
         let kind = match write {
-            UnqueuedWrite::MarkNodeUnknown => 6,
-            UnqueuedWrite::MarkPodNotReady => 7,
-            UnqueuedWrite::TaintEviction => 8,
-            UnqueuedWrite::OrphanPodDeletion => 9,
-            UnqueuedWrite::NodeDeletion => 10,
-            UnqueuedWrite::PodEviction => 11,
-            UnqueuedWrite::VolumeAttachDetach => 12,
+            NonWorkqueueWrite::MarkNodeUnknown => 6,
+            NonWorkqueueWrite::MarkPodNotReady => 7,
+            NonWorkqueueWrite::TaintEviction => 8,
+            NonWorkqueueWrite::OrphanPodDeletion => 9,
+            NonWorkqueueWrite::NodeDeletion => 10,
+            NonWorkqueueWrite::PodEviction => 11,
+            NonWorkqueueWrite::VolumeAttachDetach => 12,
         };
         let token = pack_reply_token(kind, self.incarnation, node.index());
         ctx.write(
@@ -119,13 +119,13 @@ pub(super) fn decode_write_token(kind: u32, index: usize) -> Option<ApiWriteOrig
         3 => ApiWriteOrigin::Reconcile(Key::Set(Id::from_index(index))),
         4 => ApiWriteOrigin::Reconcile(Key::Budget(Id::from_index(index))),
         5 => ApiWriteOrigin::Reconcile(Key::Taints(node)),
-        6 => ApiWriteOrigin::Unqueued(UnqueuedWrite::MarkNodeUnknown, node),
-        7 => ApiWriteOrigin::Unqueued(UnqueuedWrite::MarkPodNotReady, node),
-        8 => ApiWriteOrigin::Unqueued(UnqueuedWrite::TaintEviction, node),
-        9 => ApiWriteOrigin::Unqueued(UnqueuedWrite::OrphanPodDeletion, node),
-        10 => ApiWriteOrigin::Unqueued(UnqueuedWrite::NodeDeletion, node),
-        11 => ApiWriteOrigin::Unqueued(UnqueuedWrite::PodEviction, node),
-        12 => ApiWriteOrigin::Unqueued(UnqueuedWrite::VolumeAttachDetach, node),
+        6 => ApiWriteOrigin::Unqueued(NonWorkqueueWrite::MarkNodeUnknown, node),
+        7 => ApiWriteOrigin::Unqueued(NonWorkqueueWrite::MarkPodNotReady, node),
+        8 => ApiWriteOrigin::Unqueued(NonWorkqueueWrite::TaintEviction, node),
+        9 => ApiWriteOrigin::Unqueued(NonWorkqueueWrite::OrphanPodDeletion, node),
+        10 => ApiWriteOrigin::Unqueued(NonWorkqueueWrite::NodeDeletion, node),
+        11 => ApiWriteOrigin::Unqueued(NonWorkqueueWrite::PodEviction, node),
+        12 => ApiWriteOrigin::Unqueued(NonWorkqueueWrite::VolumeAttachDetach, node),
         _ => return None,
     })
 }

@@ -231,7 +231,7 @@ fn active_daemon_pods_on<'a>(
     store.pods_of(app).iter().copied().filter(here)
 }
 
-/// Resolves the DaemonSet's `maxSurge` for a single node. The result is only meaningful as zero or non-zero.
+/// Resolves the DaemonSet's `maxSurge` as if it had one node. Use the result only to test whether surge is enabled.
 fn max_surge(app: AppId, ctx: &Ctx<'_>) -> u32 {
     ctx.spec.apps[app].rollout.max_surge.of_rounding_up(1)
 }
@@ -288,7 +288,7 @@ impl DaemonRolloutSnapshot {
         }
     }
 
-    fn resolve_against_node_count(&self, limit: crate::base::IntOrPercent) -> usize {
+    fn resolve_limit_against_node_count(&self, limit: crate::base::IntOrPercent) -> usize {
         limit.of_rounding_up(self.nodes.len() as u32) as usize
     }
 
@@ -299,7 +299,7 @@ impl DaemonRolloutSnapshot {
         if rollout.kind == RolloutKind::OnDelete {
             return Vec::new();
         }
-        let most = self.resolve_against_node_count(rollout.max_unavailable);
+        let most = self.resolve_limit_against_node_count(rollout.max_unavailable);
         let (mut unavailable, mut broken, mut candidates) = (0, Vec::new(), Vec::new());
         for (_, pair) in &self.nodes {
             match (pair.old, pair.new) {
@@ -317,8 +317,8 @@ impl DaemonRolloutSnapshot {
         broken
     }
 
-    /// Rolling update with `maxSurge`: creates new pods next to the old ones, and returns the old pods whose
-    /// replacement is available for deletion.
+    /// Runs one step of a rolling update with `maxSurge`: creates new pods next to the old ones. Returns the old pods
+    /// that can be deleted because their replacements are available.
     fn roll_with_surge(
         &self,
         app: AppId,
@@ -332,7 +332,7 @@ impl DaemonRolloutSnapshot {
         if rollout.kind == RolloutKind::OnDelete {
             return Vec::new();
         }
-        let most = self.resolve_against_node_count(rollout.max_surge);
+        let most = self.resolve_limit_against_node_count(rollout.max_surge);
         let (mut surging, mut creates, mut candidates, mut deletes) = (0, Vec::new(), Vec::new(), Vec::new());
         for (node, pair) in &self.nodes {
             match (pair.old, pair.new) {

@@ -4,7 +4,7 @@
 //! its write is answered. Changes observed in the meantime go into the next write.
 
 use super::context::ControllerContext;
-use super::workqueue::{SyncOutcome, Workqueue};
+use super::workqueue::{ReconcileOutcome, Workqueue};
 use super::{Key, cache};
 use crate::base::IdVec;
 use crate::world::behaviour::Behaviour;
@@ -23,7 +23,7 @@ struct PendingSliceChanges {
 /// Returns the state that the pod should have in the EndpointSlice, which is absent if the Service does not select it.
 fn desired_endpoint(id: PodId, pod: &PodObject, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Endpoint {
     let selected = ctx.store.routes().at(pod.app, manager.watch_revision).and_then(|route| route.selected);
-    if selected.is_some_and(|set| set != pod.set) || !ctx.store.matches_service_role(pod.app, id) {
+    if selected.is_some_and(|set| set != pod.set) || !ctx.store.has_role_selected_by_service(pod.app, id) {
         Endpoint::Absent
     } else {
         cache::desired_endpoint(pod)
@@ -131,12 +131,12 @@ impl EndpointSliceController {
     /// Handles the response to an EndpointSlice write. After a failure, the write's pods are compared with the observed
     /// slices and written again.
     ///
-    /// After a success, changes that arrived in the meantime are synced immediately. That usually happens before the
-    /// watch has confirmed the write, which from 1.19 also counts as a failed sync and causes a backoff.
+    /// After a success, pod changes that arrived during the write are synced immediately. The watch has usually not
+    /// confirmed the write by then. From 1.19, a sync on such a stale cache fails and causes a backoff.
     pub(super) fn on_write_finished(
         &mut self,
         app: AppId,
-        outcome: &mut SyncOutcome,
+        outcome: &mut ReconcileOutcome,
         manager: &ControllerContext<'_>,
         ctx: &Ctx<'_>,
     ) {

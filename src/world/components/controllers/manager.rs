@@ -3,13 +3,13 @@
 use super::autoscaling::HpaController;
 use super::cache::PodCache;
 use super::cloud_nodes::CloudNodeLifecycle;
-use super::context::{ApiWriteOrigin, ControllerContext, InstanceInfo, UnqueuedWrite, decode_write_token};
+use super::context::{ApiWriteOrigin, ControllerContext, InstanceInfo, NonWorkqueueWrite, decode_write_token};
 use super::daemon_sets::DaemonSetController;
 use super::deployment::{self, DeploymentController};
 use super::endpoints::EndpointSliceController;
 use super::node_lifecycle::NodeLifecycle;
 use super::pod_gc::PodGc;
-use super::progress::{self, ProgressTracker};
+use super::progress::{self, RolloutProgressTracker};
 use super::replica_sets::ReplicaSetController;
 use super::taint_eviction::TaintEviction;
 use super::volumes::AttachDetachController;
@@ -24,7 +24,7 @@ use crate::world::purpose::Purpose;
 use crate::world::spec::{RolloutKind, WorkloadKind};
 use crate::world::store::{ApiError, BudgetObject, Change, Revision, Touched};
 
-/// The longest period of the controllers' timers. Their phase offset is sampled within this period.
+/// The longest period of any controller's timer. The timers' random start offset is below this value.
 const MAX_CONTROLLER_TIMER_PERIOD: Span = Span::secs(20);
 
 #[derive(Clone, Debug)]
@@ -39,11 +39,11 @@ pub(super) struct ControllerManager {
     /// Whether the sampled informer cache sync time has passed. The controllers also need a connected watch to start.
     cache_sync_time_elapsed: bool,
     cache: PodCache,
-    /// Nodes last observed to exist and be in service. Their pods are skipped by the check for orphaned pods.
+    /// Nodes that were last observed to exist and not be out of service. The orphaned pod check skips their pods.
     in_service_nodes: IdSet<NodeId>,
     queue: Workqueue,
     deployments: DeploymentController,
-    progress: ProgressTracker,
+    progress: RolloutProgressTracker,
     daemon_sets: DaemonSetController,
     replica_sets: ReplicaSetController,
     endpoints: EndpointSliceController,
@@ -70,7 +70,7 @@ macro_rules! controller_context {
 }
 
 impl ControllerManager {
-    /// Creates the state of a process that has just become leader, and samples the phase of its timers.
+    /// Creates the state of a newly elected controller manager, with a random start offset for its periodic timers.
     pub(super) fn new(master: MasterId, client: ClientId, election: &Election, ctx: &Ctx<'_>) -> ControllerManager {
         let version = election.version(master);
         let apps = ctx.spec.apps.len();
@@ -90,7 +90,7 @@ impl ControllerManager {
             in_service_nodes: IdSet::default(),
             queue: Workqueue::new(ctx.spec),
             deployments: DeploymentController::default(),
-            progress: ProgressTracker::default(),
+            progress: RolloutProgressTracker::default(),
             daemon_sets: DaemonSetController::new(ctx),
             replica_sets: ReplicaSetController::default(),
             endpoints: EndpointSliceController::new(apps),
@@ -103,15 +103,15 @@ impl ControllerManager {
         }
     }
 
-    /// Sets up the leader at the start of a run, with synced caches and empty work queues.
+    /// Sets up the leading controller manager at simulation start, with synced caches and empty work queues.
     pub(super) fn start_as_synced_leader(&mut self, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
         self.watch_revision = ctx.store.revision();
         (self.cache_sync_time_elapsed, self.controllers_started) = (true, true);
         self.fill_informer_caches(Time::ZERO, instances, ctx);
     }
 
-    /// Starts a new leader's controllers once the cache sync time has passed and its watch is connected. The leader
-    /// resets the grace period of all nodes and checks every object once.
+    /// Starts a newly elected controller manager's controllers once its informer caches have had time to sync and its
+    /// watch is connected. Restarts every node's monitor grace period and checks every object once.
     pub(super) fn try_start_controllers(&mut self, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
         if self.controllers_started || !self.cache_sync_time_elapsed || !ctx.watches.is_connected(self.client) {
             return;
@@ -143,8 +143,8 @@ impl ControllerManager {
         }
         self.autoscaling.schedule_first_syncs(&manager, ctx);
         if ctx.spec.asks_about_leases() {
-            // When Lease renewals are individual writes, a webhook can block them without this controller being
-            // notified, so start the periodic node health checks.
+            // Start the periodic node health checks. When each Lease renewal is simulated as an API write, a webhook
+            // can block the renewals without this controller being notified.
             self.nodes.schedule_health_check_from(ctx.now, &manager, ctx);
         }
     }
@@ -427,13 +427,13 @@ impl ControllerManager {
             // No retry is needed if the write succeeded or the object no longer exists.
             Some(ApiWriteOrigin::Unqueued(..)) if result.is_ok() || result == Err(ApiError::NotFound) => {}
             Some(ApiWriteOrigin::Unqueued(errand, node)) => match errand {
-                UnqueuedWrite::MarkNodeUnknown => self.nodes.on_status_write_failed(node, false, &manager, ctx),
-                UnqueuedWrite::MarkPodNotReady => self.nodes.on_status_write_failed(node, true, &manager, ctx),
-                UnqueuedWrite::TaintEviction => self.taints.on_delete_failed(node, &manager, ctx),
-                UnqueuedWrite::OrphanPodDeletion => self.gc.on_delete_failed(node, &manager, ctx),
-                UnqueuedWrite::NodeDeletion => self.cloud.on_delete_failed(node, &manager, ctx),
-                UnqueuedWrite::VolumeAttachDetach => self.volumes.on_write_failed(VolumeId(node.0), &manager, ctx),
-                UnqueuedWrite::PodEviction => self.nodes.on_eviction_failed(node, &manager, ctx),
+                NonWorkqueueWrite::MarkNodeUnknown => self.nodes.on_status_write_failed(node, false, &manager, ctx),
+                NonWorkqueueWrite::MarkPodNotReady => self.nodes.on_status_write_failed(node, true, &manager, ctx),
+                NonWorkqueueWrite::TaintEviction => self.taints.on_delete_failed(node, &manager, ctx),
+                NonWorkqueueWrite::OrphanPodDeletion => self.gc.on_delete_failed(node, &manager, ctx),
+                NonWorkqueueWrite::NodeDeletion => self.cloud.on_delete_failed(node, &manager, ctx),
+                NonWorkqueueWrite::VolumeAttachDetach => self.volumes.on_write_failed(VolumeId(node.0), &manager, ctx),
+                NonWorkqueueWrite::PodEviction => self.nodes.on_eviction_failed(node, &manager, ctx),
             },
             None => {}
         }

@@ -272,7 +272,7 @@ impl Controllers {
             manager.on_watch_events(from, to, machines, ctx);
         }
     }
-    /// Makes a leading controller manager relist all objects at revision `at`.
+    /// Makes the controller manager on `master` relist all API objects at revision `at`, if it is the leader.
     pub fn listed(&mut self, master: MasterId, at: Revision, ctx: &mut Ctx<'_>) {
         if let Some((manager, machines)) = self.active_manager(master) {
             manager.relist(at, machines, ctx);

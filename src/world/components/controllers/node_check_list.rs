@@ -7,19 +7,19 @@ use crate::world::ids::{NodeId, ZoneId};
 
 /// The nodes that the next node health check must examine, and the nodes known to be healthy in each zone.
 #[derive(Clone, Debug, Default)]
-pub(super) struct NodeCheckList {
+pub(super) struct NodeHealthCheckList {
     needs_check: IdSet<NodeId>,
     healthy_by_zone: IdVec<ZoneId, IdSet<NodeId>>,
 }
 
-impl NodeCheckList {
-    pub(super) fn mark_for_check(&mut self, node: NodeId) {
+impl NodeHealthCheckList {
+    pub(super) fn mark_for_health_check(&mut self, node: NodeId) {
         self.needs_check.set_membership(node, true);
     }
 
     /// Prepares a node health check: a node no longer counts as known to be healthy if it was marked for checking or is
     /// not in `renewing_lease`.
-    pub(super) fn select_nodes_to_check(&mut self, renewing_lease: &IdSet<NodeId>) {
+    pub(super) fn select_nodes_to_health_check(&mut self, renewing_lease: &IdSet<NodeId>) {
         for well in self.healthy_by_zone.iter_mut() {
             for word in 0..well.bit_word_count() {
                 for node in ids_in_bit_word(
@@ -33,7 +33,7 @@ impl NodeCheckList {
         }
     }
 
-    pub(super) fn nodes_to_check(&self) -> impl Iterator<Item = NodeId> {
+    pub(super) fn nodes_to_health_check(&self) -> impl Iterator<Item = NodeId> {
         self.needs_check.iter()
     }
 

@@ -5,8 +5,8 @@
 //! only when it could detect a change. Its result does not depend on whether earlier ticks were skipped.
 
 use super::cache::is_terminal_phase;
-use super::context::{ControllerContext, UnqueuedWrite};
-use super::node_check_list::NodeCheckList;
+use super::context::{ControllerContext, NonWorkqueueWrite};
+use super::node_check_list::NodeHealthCheckList;
 use super::workqueue::Workqueue;
 use super::zones::{self, NODE_EVICTION_QUEUE_PERIOD, ZoneEvictions, ZoneState};
 use super::{ControllersEvent, Key};
@@ -25,7 +25,7 @@ struct NodeHealth {
     ready: Option<NodeReady>,
     /// Earliest start of the node's grace period: when a new leader started, or when a full zone disruption ended.
     earliest_grace_start: Time,
-    /// Whether the node should have the NoExecute taint. Without taint-based eviction, whether its pods were deleted.
+    /// Whether the node should be tainted NoExecute. If taint-based eviction is off: whether its pods were deleted.
     wants_no_execute_taint: bool,
     /// Whether marking some of the node's pods not Ready failed. The next health check retries.
     retry_marking_pods: bool,
@@ -56,7 +56,7 @@ pub(super) struct NodeLifecycle {
     /// Time of the next scheduled health check, or `Time::NEVER`.
     next_check_at: Time,
     nodes: Vec<NodeHealth>,
-    check_list: NodeCheckList,
+    check_list: NodeHealthCheckList,
     zones: Vec<ZoneEvictions>,
     all_zones_fully_disrupted: bool,
     /// Schedules every periodic health check. Tests use this to check that skipping them does not change results.
@@ -73,15 +73,15 @@ impl NodeLifecycle {
             default_eviction: if behaviour.taint_eviction { Eviction::Taints } else { Eviction::Timeout },
             next_check_at: Time::NEVER,
             nodes: Vec::new(),
-            check_list: NodeCheckList::default(),
+            check_list: NodeHealthCheckList::default(),
             zones: Vec::new(),
             all_zones_fully_disrupted: false,
             runs_every_check: false,
         }
     }
 
-    /// Initializes a node's state from a new leader's initial list. The node's grace period starts no earlier than
-    /// `grace_start`.
+    /// Initializes a node's health state when a new controller manager leader first lists the nodes. The node monitor
+    /// grace period starts no earlier than `grace_start`.
     pub(super) fn init_node(
         &mut self,
         node: NodeId,
@@ -159,12 +159,12 @@ impl NodeLifecycle {
             return;
         }
         self.next_check_at = Time::NEVER;
-        self.check_list.select_nodes_to_check(ctx.pulses.renewing_nodes());
+        self.check_list.select_nodes_to_health_check(ctx.pulses.renewing_nodes());
         let well = |zone: usize| (self.check_list.healthy_count_in(ZoneId::from_index(zone)), 0);
         let mut counts: Vec<(u32, u32)> = (0..self.zones.len()).map(well).collect();
         let mut queued = IdSet::default();
         self.zones.iter().flat_map(|zone| &zone.queue).for_each(|node| queued.set_membership(*node, true));
-        for node in self.check_list.nodes_to_check().collect::<Vec<NodeId>>() {
+        for node in self.check_list.nodes_to_health_check().collect::<Vec<NodeId>>() {
             let watched = &self.nodes[node.index()];
             if watched.ready.is_none() {
                 if !watched.retry_marking_pods {
@@ -190,7 +190,7 @@ impl NodeLifecycle {
                     mark_pods_not_ready(node, manager, ctx);
                 }
             }
-            let zone = self.ensure_zone(zone);
+            let zone = self.ensure_zone_index(zone);
             counts.resize(self.zones.len(), (0, 0));
             if self.nodes[node.index()].ready == Some(NodeReady::True) {
                 counts[zone].0 += 1;
@@ -219,7 +219,7 @@ impl NodeLifecycle {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
-        let index = self.ensure_zone(zone);
+        let index = self.ensure_zone_index(zone);
         if self.zones[index].next_queue_run_at != ctx.now {
             return;
         }
@@ -232,8 +232,8 @@ impl NodeLifecycle {
                     Eviction::Timeout => delete_pods_on_node(node, manager, ctx),
                 }
             } else if self.node_health_mut(node).ready != Some(NodeReady::True) {
-                // The watch has not delivered the Unknown condition yet. The next health check requeues the node
-                // (`SetRemove`).
+                // Skip the node for now: the watch has not delivered its Unknown condition yet. The next health check
+                // queues the node for eviction again (`SetRemove`).
                 self.schedule_health_check_from(ctx.now + Span::nanos(1), manager, ctx);
             }
         }
@@ -274,7 +274,7 @@ impl NodeLifecycle {
         watched.ready = Some(NodeReady::Unknown);
         watched.retry_marking_pods = false;
         manager.write_for_node(
-            UnqueuedWrite::MarkNodeUnknown,
+            NonWorkqueueWrite::MarkNodeUnknown,
             node,
             Change::NodeStatus { node, ready: NodeReady::Unknown },
             ctx,
@@ -320,7 +320,7 @@ impl NodeLifecycle {
         let was = std::mem::replace(&mut self.all_zones_fully_disrupted, all);
         if all && !was {
             for node in manager.instances.ids() {
-                let zone = self.ensure_zone(manager.instances[node].zone);
+                let zone = self.ensure_zone_index(manager.instances[node].zone);
                 self.mark_node_reachable(node, zone, queue, manager, ctx);
             }
             self.zones.iter_mut().for_each(|zone| zone.stop_evictions(ctx.now));
@@ -356,8 +356,8 @@ impl NodeLifecycle {
 
     fn schedule_next_health_check(&mut self, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         let later = ctx.now + Span::nanos(1);
-        let retry = self.check_list.nodes_to_check().any(|node| self.nodes[node.index()].retry_marking_pods);
-        let known = || self.check_list.nodes_to_check().filter(|node| self.nodes[node.index()].ready.is_some());
+        let retry = self.check_list.nodes_to_health_check().any(|node| self.nodes[node.index()].retry_marking_pods);
+        let known = || self.check_list.nodes_to_health_check().filter(|node| self.nodes[node.index()].ready.is_some());
         let detections = known()
             .filter(|node| !ctx.pulses.is_beating(*node))
             .filter_map(|node| self.pending_unreachable_at(node, manager, ctx))
@@ -452,10 +452,10 @@ impl NodeLifecycle {
         if self.nodes.len() <= node.index() {
             self.nodes.resize(node.index() + 1, UNOBSERVED_NODE_HEALTH);
         }
-        self.check_list.mark_for_check(node);
+        self.check_list.mark_for_health_check(node);
         &mut self.nodes[node.index()]
     }
-    fn ensure_zone(&mut self, zone: ZoneId) -> usize {
+    fn ensure_zone_index(&mut self, zone: ZoneId) -> usize {
         while self.zones.len() <= zone.index() {
             self.zones.push(ZoneEvictions::new());
         }
@@ -468,7 +468,7 @@ fn mark_pods_not_ready(node: NodeId, manager: &ControllerContext<'_>, ctx: &mut 
     for (pod, object) in cached_pods_on(node, manager, ctx) {
         if object.ready {
             let change = Change::PodStatus { pod, phase: object.phase, ready: false };
-            manager.write_for_node(UnqueuedWrite::MarkPodNotReady, node, change, ctx);
+            manager.write_for_node(NonWorkqueueWrite::MarkPodNotReady, node, change, ctx);
         }
     }
 }
@@ -478,7 +478,7 @@ fn mark_pods_not_ready(node: NodeId, manager: &ControllerContext<'_>, ctx: &mut 
 fn delete_pods_on_node(node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
     for (pod, object) in cached_pods_on(node, manager, ctx) {
         if object.is_live() && !is_terminal_phase(object.phase) && !ctx.spec.apps[object.app].is_daemon() {
-            manager.write_for_node(UnqueuedWrite::PodEviction, node, Change::DeletePod { pod, grace: None }, ctx);
+            manager.write_for_node(NonWorkqueueWrite::PodEviction, node, Change::DeletePod { pod, grace: None }, ctx);
         }
     }
 }

@@ -3,7 +3,7 @@
 //! Source: `pkg/controller/podgc/gc_controller.go` `gcOrphaned`, `gcTerminating`, `gcCheckPeriod`, `quarantineTime`.
 
 use super::ControllersEvent;
-use super::context::{ControllerContext, UnqueuedWrite};
+use super::context::{ControllerContext, NonWorkqueueWrite};
 use super::node_lifecycle::cached_pods_on;
 use crate::base::{Id, Span, Time};
 use crate::world::behaviour::Behaviour;
@@ -58,7 +58,7 @@ impl PodGc {
         }
         *self.orphan_gc_time_mut(node) = None;
         for pod in orphaned_pods(node, manager, ctx) {
-            manager.write_for_node(UnqueuedWrite::OrphanPodDeletion, node, Change::RemovePod { pod }, ctx);
+            manager.write_for_node(NonWorkqueueWrite::OrphanPodDeletion, node, Change::RemovePod { pod }, ctx);
         }
     }
     /// Retries a failed pod removal in the next garbage collection run.

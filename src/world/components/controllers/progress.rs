@@ -30,11 +30,11 @@ struct TrackedRollout {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct ProgressTracker {
+pub(super) struct RolloutProgressTracker {
     rollouts: Vec<TrackedRollout>,
 }
 
-impl ProgressTracker {
+impl RolloutProgressTracker {
     /// Records any progress of the workload's rollout. If `start_tracking` is set, starts tracking a rollout that is
     /// not tracked yet.
     pub(super) fn record_progress(
@@ -114,7 +114,7 @@ pub(super) fn write_progress_deadline_exceeded(
     manager.write_for_queue_key(Key::Deployment(app), change, ctx);
 }
 
-/// Returns the desired pod template, the rollout's pod counts, and whether the rollout is complete.
+/// Returns the desired pod template's revision, the rollout's pod counts, and whether the rollout is complete.
 fn rollout_status(
     app: AppId,
     cache: &PodCache,

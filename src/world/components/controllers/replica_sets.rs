@@ -10,7 +10,7 @@
 
 use super::cache::{PodCache, PodChange};
 use super::context::ControllerContext;
-use super::workqueue::{SyncOutcome, Workqueue};
+use super::workqueue::{ReconcileOutcome, Workqueue};
 use super::{ControllersEvent, Key, scale_down};
 use crate::base::{Id, Span, Time};
 use crate::world::ids::{PodId, SetId};
@@ -23,7 +23,7 @@ use crate::world::store::Change;
 const MAX_POD_WRITES_PER_SYNC: u32 = 500;
 /// Size of the first batch of pod creations. Each successful batch doubles the size of the next.
 /// Source: `controller_utils.go` `SlowStartInitialBatchSize`.
-const SLOW_START_BATCH_SIZE: u32 = 1;
+const FIRST_POD_CREATION_BATCH_SIZE: u32 = 1;
 /// Initial and maximum backoff of a Job after a pod failure. The backoff doubles with each failure.
 /// Source: `job_controller.go` DefaultJobPodFailureBackOff, MaxJobPodFailureBackOff.
 const JOB_BACKOFF_BASE_AND_MAX: (Span, Span) = (Span::secs(10), Span::mins(10));
@@ -122,7 +122,7 @@ impl ReplicaSetController {
         if active < replicas {
             let missing = (replicas - active).min(MAX_POD_WRITES_PER_SYNC);
             (work.expected_creations, work.unsent_creations, work.next_batch_size) =
-                (missing, missing, SLOW_START_BATCH_SIZE);
+                (missing, missing, FIRST_POD_CREATION_BATCH_SIZE);
             work.create_batch(set, queue, manager, ctx);
         } else if active > replicas {
             let surplus = (active - replicas).min(MAX_POD_WRITES_PER_SYNC);
@@ -139,7 +139,7 @@ impl ReplicaSetController {
     pub(super) fn on_batch_finished(
         &mut self,
         set: SetId,
-        outcome: SyncOutcome,
+        outcome: ReconcileOutcome,
         queue: &mut Workqueue,
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,

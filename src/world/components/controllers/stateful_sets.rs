@@ -90,7 +90,7 @@ impl StatefulSetSync<'_, '_, '_> {
     }
     /// Returns the revision for a new pod. Ordinals below `partition` keep the old template even when the pod is
     /// recreated.
-    fn revision_for(&self, ordinal: u32) -> SetId {
+    fn revision_for_ordinal(&self, ordinal: u32) -> SetId {
         let rollout = &self.ctx.spec.apps[self.app].rollout;
         let held = rollout.kind == RolloutKind::RollingUpdate && ordinal < rollout.partition;
         if held { self.oldest_revision } else { self.update_revision }
@@ -103,7 +103,7 @@ impl StatefulSetSync<'_, '_, '_> {
             let ordinal = ordinal as u32;
             let waits = match place {
                 None => {
-                    self.send_write(Change::CreatePodAt { set: self.revision_for(ordinal), index: ordinal });
+                    self.send_write(Change::CreatePodAt { set: self.revision_for_ordinal(ordinal), index: ordinal });
                     true
                 }
                 Some((pod, object)) if is_terminal_phase(object.phase) => {

@@ -6,7 +6,7 @@
 
 use super::ControllersEvent;
 use super::cache::is_terminal_phase;
-use super::context::{ControllerContext, UnqueuedWrite};
+use super::context::{ControllerContext, NonWorkqueueWrite};
 use super::node_lifecycle::cached_pods_on;
 use crate::base::{Id, Span, Time};
 use crate::world::ids::NodeId;
@@ -28,7 +28,7 @@ impl TaintEviction {
     /// Starts or cancels a node's eviction timer according to its observed taints.
     pub(super) fn on_node_changed(&mut self, node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         let object = manager.cached_node(node, ctx);
-        // No pod tolerates the `out-of-service` taint.
+        // No pod tolerates the `out-of-service` taint, so pods on such a node are evicted without a toleration delay.
         let abandoned = object.is_some_and(|object| object.out_of_service);
         let tainted = abandoned || object.is_some_and(|object| object.no_execute.is_some());
         let toleration = if abandoned { Span::ZERO } else { ctx.spec.control_plane.controllers.toleration };
@@ -52,7 +52,12 @@ impl TaintEviction {
             }
             // DaemonSet pods tolerate the not-ready and unreachable taints indefinitely (`util/daemonset_util.go`).
             if object.is_live() && !is_terminal_phase(object.phase) && !ctx.spec.apps[object.app].is_daemon() {
-                manager.write_for_node(UnqueuedWrite::TaintEviction, node, Change::DeletePod { pod, grace: None }, ctx);
+                manager.write_for_node(
+                    NonWorkqueueWrite::TaintEviction,
+                    node,
+                    Change::DeletePod { pod, grace: None },
+                    ctx,
+                );
             }
         }
     }

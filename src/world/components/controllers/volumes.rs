@@ -10,7 +10,7 @@
 
 use super::ControllersEvent;
 use super::cache::is_terminal_phase;
-use super::context::{ControllerContext, UnqueuedWrite};
+use super::context::{ControllerContext, NonWorkqueueWrite};
 use crate::base::{Id, Name, Span, Time};
 use crate::world::ids::{NodeId, VolumeId};
 use crate::world::messages::effects::Ctx;
@@ -30,7 +30,7 @@ const ATTACH_DETACH_LOOP_PERIOD: Span = Span::millis(100);
 const DETACH_BACKOFF_BASE_AND_MAX: (Span, Span) = (Span::millis(500), Span::secs(122));
 
 /// Returns the first retry at or after `now` of a detach that first failed at `first_attempt_at`.
-fn next_detach_retry(first_attempt_at: Time, now: Time) -> Time {
+fn next_detach_retry_time(first_attempt_at: Time, now: Time) -> Time {
     let (mut at, mut pause) = (first_attempt_at, DETACH_BACKOFF_BASE_AND_MAX.0);
     while at < now {
         at += pause;
@@ -121,7 +121,7 @@ impl AttachDetachController {
             | VolumeOperation::DetachStuck(_) => return,
         };
         self.current_operations[volume.index()] = VolumeOperation::None;
-        manager.write_for_node(UnqueuedWrite::VolumeAttachDetach, NodeId(volume.0), change, ctx);
+        manager.write_for_node(NonWorkqueueWrite::VolumeAttachDetach, NodeId(volume.0), change, ctx);
     }
 
     /// Resumes the node's hanging detach operations, each at its next retry.
@@ -132,7 +132,7 @@ impl AttachDetachController {
             if ctx.store.volume(volume).attached == Some(node) {
                 self.start_operation(
                     volume,
-                    VolumeOperation::Detaching(next_detach_retry(since, ctx.now)),
+                    VolumeOperation::Detaching(next_detach_retry_time(since, ctx.now)),
                     manager,
                     ctx,
                 );

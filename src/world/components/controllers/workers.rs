@@ -1,8 +1,8 @@
 //! Concurrency limits of the controllers. Each has a few workers, and a worker holds its object until all writes for it
 //! are answered.
 //!
-//! When a controller reaches its client rate limit, objects therefore wait in the queue instead of writes, so each
-//! write reflects the latest observed state.
+//! A rate-limited controller therefore builds up a backlog of objects, not of writes. Each write then reflects the
+//! latest observed state.
 
 use std::collections::VecDeque;
 

@@ -67,7 +67,7 @@ const IDLE_WORKQUEUE_ITEM: WorkqueueItemState = WorkqueueItemState {
 
 /// The outcome of a controller's sync of one object, once all of its writes have been answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct SyncOutcome {
+pub(super) struct ReconcileOutcome {
     pub(super) failed: bool,
     /// Whether the object changed while the writes were in flight, so that it needs another sync.
     pub(super) dirty: bool,
@@ -145,14 +145,14 @@ impl Workqueue {
     }
     /// Records the response to one write for this object. After the last response, returns the
     /// outcome of the sync.
-    pub(super) fn record_response(&mut self, key: Key, succeeded: bool) -> Option<SyncOutcome> {
+    pub(super) fn record_response(&mut self, key: Key, succeeded: bool) -> Option<ReconcileOutcome> {
         let slot = self.item_mut(key);
         slot.failed |= !succeeded;
         slot.writes_in_flight = slot.writes_in_flight.checked_sub(1)?;
         if slot.writes_in_flight > 0 {
             return None;
         }
-        let settled = SyncOutcome { failed: slot.failed, dirty: slot.dirty };
+        let settled = ReconcileOutcome { failed: slot.failed, dirty: slot.dirty };
         (slot.failed, slot.dirty) = (false, false);
         Some(settled)
     }
@@ -160,7 +160,7 @@ impl Workqueue {
     pub(super) fn finish_sync(
         &mut self,
         key: Key,
-        outcome: SyncOutcome,
+        outcome: ReconcileOutcome,
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {

@@ -18,7 +18,7 @@ const LARGE_ZONE_NODE_THRESHOLD: u32 = 50;
 /// Percentage of not Ready nodes at which a zone is partially disrupted: `--unhealthy-zone-threshold` of 0.55.
 const UNHEALTHY_ZONE_THRESHOLD_PERCENT: u32 = 55;
 /// A zone is partially disrupted only if more than this many nodes are not Ready. Source: `ComputeZoneState`.
-const ZONE_UNHEALTHY_NODE_THRESHOLD: u32 = 2;
+const DISRUPTED_ZONE_UNREADY_NODE_THRESHOLD: u32 = 2;
 /// Interval at which the zones' eviction queues are processed. Source: `scheduler.NodeEvictionPeriod`.
 pub(super) const NODE_EVICTION_QUEUE_PERIOD: Span = Span::millis(100);
 
@@ -37,7 +37,7 @@ pub(super) enum ZoneState {
 pub(super) fn compute_zone_state(ready: u32, not_ready: u32) -> ZoneState {
     if ready == 0 && not_ready > 0 {
         ZoneState::FullDisruption
-    } else if not_ready > ZONE_UNHEALTHY_NODE_THRESHOLD
+    } else if not_ready > DISRUPTED_ZONE_UNREADY_NODE_THRESHOLD
         && not_ready * 100 >= UNHEALTHY_ZONE_THRESHOLD_PERCENT * (ready + not_ready)
     {
         ZoneState::PartialDisruption

@@ -81,7 +81,7 @@ impl Etcd {
         self.pending_writes[write_index].progress = place;
         let in_time = match (place, self.members[origin].leader) {
             (EtcdWriteProgress::Appended(index, _), Some(lead)) => {
-                self.commits_by(lead.into(), index, self.pending_writes[write_index].deadline)
+                self.will_commit_by(lead.into(), index, self.pending_writes[write_index].deadline)
             }
             (EtcdWriteProgress::AwaitingLeader | EtcdWriteProgress::Dropped | EtcdWriteProgress::Appended(..), _) => {
                 false

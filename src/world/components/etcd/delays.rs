@@ -17,13 +17,13 @@ pub(super) const ETCD_CLIENT_DRAIN_TIMEOUT_BASE: Span = ETCD_REQUEST_TIMEOUT_BAS
 pub(super) const LEADER_TRANSFER_POLL_INTERVAL: Span = Span::millis(100);
 /// Time from the end of the leadership transfer until the process exits. Closing peer connections and the backend takes
 /// up to 1 s; this is our estimate of the typical case. Source: etcd `server/embed/etcd.go`, `Close`.
-pub(super) const ETCD_PEER_CLOSE_DURATION: Span = Span::millis(500);
+pub(super) const ETCD_PEER_CONNECTION_CLOSE_TIME: Span = Span::millis(500);
 /// Interval at which a newly started member polls for two active peers, after which it shortens its first election
 /// timeout. Source: etcd `server.go`, `adjustTicks`.
-pub(super) const ETCD_PEER_POLL_INTERVAL: Span = Span::millis(50);
+pub(super) const ETCD_STARTUP_PEER_POLL_INTERVAL: Span = Span::millis(50);
 /// How long a newly started member polls for active peers before it gives up shortening its first election timeout.
 /// Source: etcd `rafthttp/peer.go`, `ConnReadTimeout`.
-pub(super) const ETCD_PEER_POLL_TIMEOUT: Span = Span::secs(5);
+pub(super) const ETCD_STARTUP_PEER_POLL_TIMEOUT: Span = Span::secs(5);
 /// A follower that is more than this many entries behind receives a snapshot. Source: etcd `embed/config.go`,
 /// `DefaultSnapshotCatchUpEntries`.
 pub(super) const SNAPSHOT_CATCH_UP_ENTRIES: u64 = 5_000;
@@ -33,8 +33,8 @@ pub(super) const ETCD_SNAPSHOT_TRANSFER_TIME: Span = Span::secs(2);
 /// Time to transfer and write one log entry during catch-up: about 2 KiB at 100 MiB/s. Our estimate.
 pub(super) const CATCH_UP_TIME_PER_LOG_ENTRY: Span = Span::micros(20);
 
-/// The kind of message whose network delay is sampled. It is part of the random key, so different kinds get independent
-/// delays.
+/// The kind of Raft message whose network delay is sampled. The kind is part of the random seed, so different kinds get
+/// independent delays.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum RaftMessageKind {
     /// A proposal forwarded to the leader. The log index seeds its random delay.
@@ -59,7 +59,7 @@ pub(super) enum RaftMessageKind {
     LeadershipTransfer,
 }
 
-/// The kind of disk write whose fsync latency is sampled. It is part of the random key.
+/// The kind of etcd disk write whose fsync latency is sampled. The kind is part of the random seed.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum DiskWriteKind {
     /// A write of one log entry. The log index seeds its random latency.
@@ -70,8 +70,8 @@ pub(super) enum DiskWriteKind {
     CatchUp,
 }
 
-/// Number of consecutive log entries whose delays are sampled in one batch.
-const LOG_ENTRIES_PER_DELAY_BATCH: usize = 8;
+/// Number of consecutive Raft log entries whose network and fsync delays are sampled in one batch.
+const LOG_ENTRIES_PER_DELAY_SAMPLE_BATCH: usize = 8;
 
 /// Cached replication delays to one member for consecutive log entries. Each random sample is seeded by its log index,
 /// so sampling early does not change results.
@@ -79,9 +79,9 @@ const LOG_ENTRIES_PER_DELAY_BATCH: usize = 8;
 pub(super) struct ReplicationDelayCache {
     /// The leader and first log index for which the delays were sampled, or `None` if the cache is empty.
     leader_and_first_index: Option<(usize, u64)>,
-    delivery_delays: [Span; LOG_ENTRIES_PER_DELAY_BATCH],
-    fsync_delays: [Span; LOG_ENTRIES_PER_DELAY_BATCH],
-    ack_delays: [Span; LOG_ENTRIES_PER_DELAY_BATCH],
+    delivery_delays: [Span; LOG_ENTRIES_PER_DELAY_SAMPLE_BATCH],
+    fsync_delays: [Span; LOG_ENTRIES_PER_DELAY_SAMPLE_BATCH],
+    ack_delays: [Span; LOG_ENTRIES_PER_DELAY_SAMPLE_BATCH],
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -163,7 +163,7 @@ impl EtcdSettings {
         index: u64,
         cache: &mut ReplicationDelayCache,
     ) -> [Span; 3] {
-        let place = (index % LOG_ENTRIES_PER_DELAY_BATCH as u64) as usize;
+        let place = (index % LOG_ENTRIES_PER_DELAY_SAMPLE_BATCH as u64) as usize;
         let first = index - place as u64;
         if cache.leader_and_first_index != Some((leader, first)) {
             *cache = self.sample_delay_batch(ctx, leader, follower, first);
@@ -188,7 +188,7 @@ impl EtcdSettings {
             of.sample_batch(|place| ctx.draw(purpose, name, first_log_index + place as u64))
         };
         let wire = |from, follower, leg| match from == follower {
-            true => [Span::ZERO; LOG_ENTRIES_PER_DELAY_BATCH],
+            true => [Span::ZERO; LOG_ENTRIES_PER_DELAY_SAMPLE_BATCH],
             false => drawn(&self.network_latency, Purpose::Network, message_rng_stream_name(from, follower, leg)),
         };
         ReplicationDelayCache {

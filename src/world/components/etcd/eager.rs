@@ -57,8 +57,8 @@ impl Etcd {
         }
     }
 
-    /// Handles a heartbeat at follower `to`. Ignored until the follower has accepted the leader's first message on the
-    /// replication stream, which has the same effect.
+    /// Handles a heartbeat at follower `to`. Heartbeats are ignored until the follower has accepted the leader's first
+    /// message on the replication stream, because that message already acts as a heartbeat.
     pub(super) fn on_heartbeat(&mut self, from: usize, to: usize, term: Term, tick: u64, ctx: &mut Ctx<'_>) {
         let me = &self.members[to];
         let follows = me.role == RaftRole::Follower && me.leader == Some(from as u8) && me.hard_state.term == term;

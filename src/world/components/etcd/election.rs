@@ -103,7 +103,7 @@ impl Etcd {
 
     pub(super) fn on_vote_request(&mut self, from: usize, to: usize, vote_kind: Ask, term: Term, ctx: &mut Ctx<'_>) {
         let Some(ballot) = self.members[from].campaign.filter(|ballot| ballot.term == term) else { return };
-        if !self.can_deliver(from, to) {
+        if !self.can_deliver_message(from, to) {
             return;
         }
         let mine = self.members[to].hard_state.term;
@@ -169,7 +169,7 @@ impl Etcd {
             RaftMessageKind::VoteResponse,
             vote_round_rng_key(Ask::Pre, campaign.term),
         );
-        // A rejection carries the voter's own term. A newer term ends the campaign; the candidate ignores an older one.
+        // A pre-vote rejection carries the voter's term: a newer term ends the campaign, and an older one is ignored.
         let asker = campaign.term - 1;
         if granted || term == asker {
             let answer =
@@ -210,7 +210,7 @@ impl Etcd {
         if granted && vote_kind != Ask::Pre {
             self.history.record_vote(from, term, to);
         }
-        let wired = self.can_deliver(from, to);
+        let wired = self.can_deliver_message(from, to);
         let (members, quorum) = (self.membership_known_to(to).voter_count() as u32, self.quorum_size(to) as u32);
         let me = &mut self.members[to];
         let stands = match vote_kind {
@@ -237,7 +237,7 @@ impl Etcd {
         }
     }
 
-    fn can_deliver(&self, from: usize, to: usize) -> bool {
+    fn can_deliver_message(&self, from: usize, to: usize) -> bool {
         let (sender, me) = (&self.members[from], &self.members[to]);
         me.is_running() && self.has_network_path(from, to) && !me.removed && !sender.removed
     }
@@ -284,7 +284,7 @@ impl Etcd {
         me.leader_state = Some(LeaderState::new(ctx.now, first, members));
         let fsync = self.sample_fsync(ctx, member, DiskWriteKind::Entry, first);
         let me = &mut self.members[member];
-        let durable = (ctx.now + fsync).max(me.log.last_durable_at());
+        let durable = (ctx.now + fsync).max(me.log.last_entry_durable_at());
         me.log.append(term, ctx.now, durable);
         self.schedule_leader_self_ack(member, first, durable, ctx);
         for to in 0..self.members.len() {

@@ -112,13 +112,13 @@ impl Etcd {
 
     /// Returns how many times the member's process has started, or `None` if corrupt data is preventing it from
     /// starting.
-    pub(crate) fn start_count_unless_corrupt(&self, member: MasterId) -> Option<u32> {
+    pub(crate) fn process_start_count_unless_corrupt(&self, member: MasterId) -> Option<u32> {
         self.members.get(member.0 as usize).filter(|me| me.version_awaiting_repair.is_none()).map(|me| me.start_count)
     }
 
     /// Returns whether corrupt data prevents the member from starting. If so, records a trace event and saves `version`
     /// for a start after the repair.
-    pub(super) fn detect_corruption(&mut self, member: usize, version: Version, ctx: &mut Ctx<'_>) -> bool {
+    pub(super) fn block_start_if_corrupt(&mut self, member: usize, version: Version, ctx: &mut Ctx<'_>) -> bool {
         if !self.members[member].corrupt {
             return false;
         }

@@ -1,6 +1,6 @@
 //! The Raft leader's state: each follower's replication progress and most recent response.
 
-use super::log::{LogIndex, Term, drop_done_prefix_but_last, last_position_where};
+use super::log::{LogIndex, Term, drop_leading_done_items_but_last, last_position_where};
 use crate::base::Time;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,8 +31,8 @@ pub(super) struct ReplicationStream {
     pub(super) opened_at: Time,
     /// When the follower accepted the leader. Only heartbeats sent after this time count.
     pub(super) accepted_at: Time,
-    /// When the leader last received a response from the follower. While heartbeats are flowing, this holds the time of
-    /// the first response; it is updated when the stream closes.
+    /// When the leader last received a response from the follower. Heartbeats do not update this: it holds the time of
+    /// the first response until the replication stream closes.
     pub(super) last_response_at: Time,
     /// The highest acknowledged log index as of the last pruning of `acks`.
     pub(super) match_index: LogIndex,
@@ -89,7 +89,7 @@ impl ReplicationStream {
     /// active.
     #[inline]
     pub(super) fn prune_acks(&mut self, now: Time) {
-        if let Some(newest) = drop_done_prefix_but_last(&mut self.acks, |ack| ack.arrives_at <= now) {
+        if let Some(newest) = drop_leading_done_items_but_last(&mut self.acks, |ack| ack.arrives_at <= now) {
             self.match_index = self.match_index.max(newest.index);
         }
     }
@@ -98,7 +98,7 @@ impl ReplicationStream {
 #[derive(Clone, Debug)]
 pub(super) struct LeaderState {
     pub(super) elected_at: Time,
-    /// Raft ticks of the first quorum-check interval that had already elapsed when the member became leader.
+    /// Raft ticks already elapsed when the member became leader. They shorten the wait for its first quorum check.
     pub(super) ticks_elapsed_at_election: u32,
     /// Index of the empty entry that the leader appended when elected. The leader serves requests once it is committed.
     pub(super) noop_entry_index: LogIndex,

@@ -43,9 +43,9 @@ pub(super) fn last_position_where<T>(items: &[T], predicate: impl Fn(&T) -> bool
     }
 }
 
-/// Removes the leading items for which `done` is true, except the last of them, and returns that item.
+/// Removes the leading items for which `done` is true, but keeps the last such item and returns it.
 #[inline]
-pub(super) fn drop_done_prefix_but_last<T: Copy>(items: &mut Vec<T>, done: impl Fn(&T) -> bool) -> Option<T> {
+pub(super) fn drop_leading_done_items_but_last<T: Copy>(items: &mut Vec<T>, done: impl Fn(&T) -> bool) -> Option<T> {
     let over = last_position_where(items, done)?;
     match items[over..] {
         [last] => items[0] = last,
@@ -88,7 +88,7 @@ impl RaftLog {
     }
 
     #[inline]
-    pub(super) fn last_durable_at(&self) -> Time {
+    pub(super) fn last_entry_durable_at(&self) -> Time {
         self.writes.last().map_or(Time::ZERO, |write| write.durable_at)
     }
 
@@ -132,11 +132,11 @@ impl RaftLog {
         later.flat_map(|write| (write.first_index..=write.last_index).map(|index| (index, write.arrives_at))).collect()
     }
 
-    /// Discards the timing records of entries that are already durable. Keeps the newest, because its arrival may be
-    /// the last contact with the leader.
+    /// Discards the arrival and fsync times of log entries that are already on disk. Keeps the newest such record,
+    /// because its arrival time may be the member's last contact with the leader.
     #[inline]
     pub(super) fn prune_write_times(&mut self, now: Time) {
-        drop_done_prefix_but_last(&mut self.writes, |write| write.durable_at <= now);
+        drop_leading_done_items_but_last(&mut self.writes, |write| write.durable_at <= now);
     }
 
     /// Extends this log to `upto` if `other` merely continues it in the same term, and returns whether it did. Records

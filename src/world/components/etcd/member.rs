@@ -2,7 +2,7 @@
 
 use super::delays::{DiskWriteKind, EtcdSettings};
 use super::leader_state::LeaderState;
-use super::log::{LogIndex, RaftLog, Term, drop_done_prefix_but_last};
+use super::log::{LogIndex, RaftLog, Term, drop_leading_done_items_but_last};
 use super::membership::EtcdMemberSet;
 use crate::base::{Span, Time, Version};
 use crate::world::messages::effects::Ctx;
@@ -100,10 +100,11 @@ pub(super) struct Member {
     pub(super) election_timer_reset_at: Time,
     /// Number of ticks by which the election timer was fast-forwarded after startup.
     pub(super) fast_forwarded_ticks: u32,
-    /// When the election timer was advanced after startup. Only a reset at or after this time undoes that.
+    /// When the election timer was fast-forwarded after startup. Only a timer reset from then on undoes the
+    /// fast-forward.
     pub(super) fast_forwarded_at: Time,
     pub(super) election_timeout_ticks: u32,
-    /// Number of times the election timeout has been sampled in the current term.
+    /// Number of times the randomized Raft election timeout has been sampled in the current term.
     pub(super) timeout_sample_count: u32,
     /// Generation of the election timer. A `Campaign` event with a different generation is ignored.
     pub(super) timer_generation: u32,
@@ -257,7 +258,7 @@ impl Member {
                 .fsync_delay(ctx, member, DiskWriteKind::HardState, u64::from(hard_state.term))
                 .max(self.min_fsync_latency))
         .max(before);
-        drop_done_prefix_but_last(&mut self.hard_state_writes, |(_, durable)| *durable <= at);
+        drop_leading_done_items_but_last(&mut self.hard_state_writes, |(_, durable)| *durable <= at);
         self.hard_state_writes.push((hard_state, durable));
         durable
     }

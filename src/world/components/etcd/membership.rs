@@ -76,7 +76,7 @@ impl MembershipConfig {
     /// Returns the smallest value `v` such that `value_of(voter) <= v` for a quorum of voters, or `None` if there are
     /// no voters.
     #[inline]
-    pub(super) fn quorum_threshold_value<T: Copy + Ord>(self, value_of: impl Fn(usize) -> T) -> Option<T> {
+    pub(super) fn min_value_covering_quorum<T: Copy + Ord>(self, value_of: impl Fn(usize) -> T) -> Option<T> {
         let mut voting = self.voter_indices();
         // Fast path: this runs for every write, and almost every cluster has three voters.
         if let [Some(a), Some(b), Some(c), None] = [voting.next(), voting.next(), voting.next(), voting.next()] {
@@ -107,14 +107,14 @@ pub(super) struct PendingMemberChange {
 
 /// The etcd cluster version, and any pending increase with the time at which it takes effect.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct ClusterVersion {
+pub(super) struct EtcdClusterVersion {
     current: Version,
     pending_increase: Option<(Version, Time)>,
 }
 
-impl ClusterVersion {
-    pub(super) fn new(version: Version) -> ClusterVersion {
-        ClusterVersion { current: without_patch_number(version), pending_increase: None }
+impl EtcdClusterVersion {
+    pub(super) fn new(version: Version) -> EtcdClusterVersion {
+        EtcdClusterVersion { current: without_patch_number(version), pending_increase: None }
     }
     fn effective_at(self, now: Time) -> Version {
         self.pending_increase.filter(|(_, at)| *at <= now).map_or(self.current, |(version, _)| version)
@@ -384,7 +384,7 @@ impl Etcd {
 
     /// Returns whether a member may start with this etcd version: the cluster's data must not be lost, the member must
     /// belong to the cluster, and its minor version must not be below the cluster version.
-    pub(super) fn may_start(&self, member: usize, version: Version) -> bool {
+    pub(super) fn member_may_start(&self, member: usize, version: Version) -> bool {
         !self.all_data_lost
             && self.latest_membership().contains(member)
             && !self.members[member].removed
@@ -401,6 +401,6 @@ impl Etcd {
         let next = oldest.filter(|oldest| *oldest > known && members().all(|(_, me)| me.is_running()));
         let round = (self.now + Span::nanos(1)).next_tick(Time::ZERO, ETCD_VERSION_CHECK_INTERVAL);
         self.cluster_version =
-            ClusterVersion { current: known, pending_increase: next.map(|version| (version, round)) };
+            EtcdClusterVersion { current: known, pending_increase: next.map(|version| (version, round)) };
     }
 }

@@ -40,7 +40,7 @@ use self::invariants::RaftSafetyHistory;
 use self::leader_state::{LeaderState, ReplicationStreamState};
 use self::log::{LogIndex, Term};
 use self::member::{EtcdProcessState, Member};
-use self::membership::{ClusterVersion, EtcdMemberSet, MembershipConfig, PendingMemberChange};
+use self::membership::{EtcdClusterVersion, EtcdMemberSet, MembershipConfig, PendingMemberChange};
 use self::peer_connections::StreamCloseReason;
 use crate::base::{Span, Time};
 use crate::world::behaviour::etcd_pre_vote;
@@ -107,7 +107,7 @@ pub enum EtcdEvent {
     Exit { member: u8, start: u32 },
     /// The process of a member that was removed from the cluster exits.
     Expelled { member: u8, start: u32 },
-    /// A leadership transfer that an operator requested times out.
+    /// An etcd leadership transfer that was requested with `move-leader` times out.
     TransferLate { member: u8, term: u32 },
     /// A member's Raft clock ticks. Scheduled only by tests that simulate every tick (eager mode).
     Tick { member: u8, start: u32 },
@@ -137,7 +137,7 @@ pub struct Etcd {
     /// Every committed membership configuration, oldest first, with the index of the log entry that introduced it.
     configs: Vec<(LogIndex, MembershipConfig)>,
     pending_member_change: Option<PendingMemberChange>,
-    cluster_version: ClusterVersion,
+    cluster_version: EtcdClusterVersion,
     /// Bit mask of the voters that cannot reach any other voter. Their campaigns reach no peer, so they are computed on
     /// demand instead of being scheduled as events.
     isolated_voters: EtcdMemberSet,
@@ -185,7 +185,7 @@ impl Etcd {
             history: RaftSafetyHistory::initial(leader, MembershipConfig::with_voters(count).voters, ctx.now),
             configs: vec![(0, MembershipConfig::with_voters(count))],
             pending_member_change: None,
-            cluster_version: ClusterVersion::new(spec.from),
+            cluster_version: EtcdClusterVersion::new(spec.from),
             reported_status: ReportedEtcdStatus::default(),
             partitioned_pairs: Vec::new(),
             isolated_voters: 0,
@@ -248,7 +248,7 @@ impl Etcd {
             EtcdEvent::Probed { from, to, term } => self.on_first_append_from_leader(from.into(), to.into(), term, ctx),
             EtcdEvent::Joined { from, to, term } => self.finish_follower_catch_up(from.into(), to.into(), term, ctx),
             EtcdEvent::Committed { member, alarm } => {
-                let steady = self.is_status_unaffected_by_commits();
+                let steady = self.commits_cannot_change_cluster_status();
                 self.on_commit_timer(member.into(), alarm, ctx);
                 if steady {
                     return self.check_leader_append_only(ctx.now);
@@ -262,7 +262,7 @@ impl Etcd {
             EtcdEvent::Leaving { member, start, polls } => self.poll_leader_transfer(member.into(), start, polls, ctx),
             EtcdEvent::Exit { member, start } => self.finish_shutdown(member.into(), start, ctx),
             EtcdEvent::Expelled { member, start } => self.stop_removed_member(member.into(), start, ctx),
-            EtcdEvent::TransferLate { member, term } => self.on_transfer_timeout(member.into(), term),
+            EtcdEvent::TransferLate { member, term } => self.on_leader_transfer_timeout(member.into(), term),
             EtcdEvent::Tick { member, start } => self.on_tick(member.into(), start, ctx),
             EtcdEvent::Beat { from, to, term, tick } => self.on_heartbeat(from.into(), to.into(), term, tick, ctx),
             EtcdEvent::BeatAnswered { from, to, term } => self.on_heartbeat_response(from.into(), to.into(), term, ctx),
@@ -280,7 +280,8 @@ impl Etcd {
     pub fn propose(&mut self, member: MasterId, request: RequestId, ctx: &mut Ctx<'_>) {
         self.replay_isolated_election_timeouts(ctx);
         self.accept_write(member.0 as usize, request, ctx);
-        // A write can change the leader or quorum status only if some voter is isolated and may have timed out.
+        // A write can change the leader or quorum status only if a voter is isolated and its election timer may have
+        // expired.
         if self.isolated_voters != 0 {
             self.report_status_changes(ctx);
         }
@@ -288,7 +289,7 @@ impl Etcd {
 
     /// Returns whether a commit cannot change the reported cluster status: every member is either serving or stopped,
     /// none is isolated, and no membership change is pending.
-    fn is_status_unaffected_by_commits(&self) -> bool {
+    fn commits_cannot_change_cluster_status(&self) -> bool {
         let serves = |(member, me): (usize, &Member)| match me.process {
             EtcdProcessState::Up => self.reported_status.serving & (1 << member) != 0,
             EtcdProcessState::Draining | EtcdProcessState::Exiting => false,
@@ -438,8 +439,8 @@ impl Etcd {
         leaders.map(|m| (m as u8, self.members[m].hard_state.term)).max_by_key(|(_, term)| *term)
     }
 
-    /// Reports changes of leader, quorum and serving members to the rest of the simulation. Also ends shutdown waits
-    /// that have no clients left.
+    /// Reports changes of etcd's leader, quorum and serving members to the rest of the simulation. Also continues the
+    /// shutdown of terminating members that have no clients left.
     fn report_status_changes(&mut self, ctx: &mut Ctx<'_>) {
         self.now = ctx.now;
         self.finish_idle_client_drains(ctx);

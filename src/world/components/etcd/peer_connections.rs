@@ -222,7 +222,7 @@ impl Etcd {
             let arrives = sent + self.settings.network_delay(ctx, leader, follower, RaftMessageKind::Heartbeat, tick);
             (arrives <= limit).then_some(arrives)
         });
-        // Count only the entries sent by now, which are those that have arrived in the leader's own log.
+        // Count only the log entries that the leader has sent by now. It sends an entry as soon as it receives it.
         let sent = self.members[leader].log.received_index(ctx.now);
         let mut log = self.members[follower].log.clone();
         if on_wire_counts {
@@ -261,8 +261,8 @@ impl Etcd {
         stream.last_response_at.max(answer).max(acked)
     }
 
-    /// Searches an open stream's heartbeats from newest to oldest, calling `accept_heartbeat` with the send time and
-    /// tick number. Returns the first `Some` result, or `Time::ZERO` if there is none.
+    /// Calls `accept_heartbeat` with the send time and tick number of each heartbeat that the leader sent to this
+    /// follower, newest first. Returns the first `Some` result, or `Time::ZERO` if there is none.
     fn find_last_heartbeat(
         &self,
         leader: usize,

@@ -6,8 +6,8 @@
 //! within the request timeout, etcd PR 8267); `server/etcdserver/server.go`, `TransferLeadership`, `adjustTicks`.
 
 use super::delays::{
-    ETCD_PEER_CLOSE_DURATION, ETCD_PEER_POLL_INTERVAL, ETCD_PEER_POLL_TIMEOUT, LEADER_TRANSFER_POLL_INTERVAL,
-    RaftMessageKind, member_rng_stream_name,
+    ETCD_PEER_CONNECTION_CLOSE_TIME, ETCD_STARTUP_PEER_POLL_INTERVAL, ETCD_STARTUP_PEER_POLL_TIMEOUT,
+    LEADER_TRANSFER_POLL_INTERVAL, RaftMessageKind, member_rng_stream_name,
 };
 use super::leader_state::{ReplicationStream, ReplicationStreamState};
 use super::member::EtcdProcessState;
@@ -57,7 +57,7 @@ impl Etcd {
                 LEADER_TRANSFER_POLL_INTERVAL,
                 EtcdEvent::Leaving { member: member as u8, start: start_count, polls: 1 },
             ),
-            false => (ETCD_PEER_CLOSE_DURATION, EtcdEvent::Exit { member: member as u8, start: start_count }),
+            false => (ETCD_PEER_CONNECTION_CLOSE_TIME, EtcdEvent::Exit { member: member as u8, start: start_count }),
         };
         self.schedule_after(event.0, event.1, ctx);
     }
@@ -104,7 +104,7 @@ impl Etcd {
         let done = (!me.is_leader() && me.leader.is_some()) || waited >= limit || polls == u8::MAX;
         if done {
             self.schedule_after(
-                ETCD_PEER_CLOSE_DURATION,
+                ETCD_PEER_CONNECTION_CLOSE_TIME,
                 EtcdEvent::Exit { member: member as u8, start: start_count },
                 ctx,
             );
@@ -129,8 +129,8 @@ impl Etcd {
         self.report_status_changes(ctx);
     }
 
-    /// Aborts an operator-requested leadership transfer that has timed out.
-    pub(super) fn on_transfer_timeout(&mut self, member: usize, term: u32) {
+    /// Aborts an etcd leadership transfer (`move-leader`) that has timed out.
+    pub(super) fn on_leader_transfer_timeout(&mut self, member: usize, term: u32) {
         let me = &mut self.members[member];
         if me.process == EtcdProcessState::Up
             && me.hard_state.term == term
@@ -171,10 +171,10 @@ impl Etcd {
             return;
         }
         self.kill(member, ctx);
-        if self.detect_corruption(member, version, ctx) {
+        if self.block_start_if_corrupt(member, version, ctx) {
             return;
         }
-        if !self.may_start(member, version) {
+        if !self.member_may_start(member, version) {
             let cluster = self.cluster_version();
             return ctx.note(Fact::MemberRefused { member: MasterId(member as u32), version, cluster });
         }
@@ -203,17 +203,17 @@ impl Etcd {
         self.schedule_tick(member, ctx);
     }
 
-    /// Schedules the fast-forward of a newly started member's election timer for its next poll, once it has two active
-    /// peers.
+    /// Once a newly started etcd member has two active peers, schedules a fast-forward of its election timer. The
+    /// fast-forward shortens the first election timeout and happens when the member next polls for peers.
     pub(super) fn schedule_election_fast_forward(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         let reach = self.reachable_voter_count(member);
         let me = &mut self.members[member];
         let age = ctx.now.since(me.started_at);
-        if me.fast_forward_handled || !me.is_running() || reach < 3 || age >= ETCD_PEER_POLL_TIMEOUT {
+        if me.fast_forward_handled || !me.is_running() || reach < 3 || age >= ETCD_STARTUP_PEER_POLL_TIMEOUT {
             return;
         }
         me.fast_forward_handled = true;
-        let look = (ctx.now + Span::nanos(1)).next_tick(me.started_at, ETCD_PEER_POLL_INTERVAL);
+        let look = (ctx.now + Span::nanos(1)).next_tick(me.started_at, ETCD_STARTUP_PEER_POLL_INTERVAL);
         let event = EtcdEvent::Advance { member: member as u8, start: me.start_count };
         self.schedule_at(look, event, ctx);
     }

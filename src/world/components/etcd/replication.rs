@@ -97,7 +97,7 @@ impl Etcd {
         let me = &mut self.members[to];
         // The follower must also persist its new term before it acknowledges.
         let saved = me.hard_state_writes.last().map_or(ctx.now, |(_, durable)| *durable).max(ctx.now);
-        let written = (ctx.now + fsync).max(me.log.last_durable_at()).max(saved);
+        let written = (ctx.now + fsync).max(me.log.last_entry_durable_at()).max(saved);
         me.log.copy_from(&source, upto, ctx.now, written);
         me.reset_election_timer(ctx.now);
         let durable = me.log.durable_at(upto).max(saved);
@@ -137,7 +137,7 @@ impl Etcd {
         let arrives = (sent_at + there).max(stream.last_entry_arrives_at);
         stream.last_entry_arrives_at = arrives;
         let log = &mut self.members[follower].log;
-        let durable = (arrives + fsync).max(log.last_durable_at());
+        let durable = (arrives + fsync).max(log.last_entry_durable_at());
         log.append(term, arrives, durable);
         log.prune_write_times(ctx.now);
         let at = (durable + back).max(before);
@@ -186,7 +186,7 @@ impl Etcd {
             leading.last_proposal_arrives_at = arrives;
         }
         me.log.prune_write_times(ctx.now);
-        let durable = (arrives + fsync).max(me.log.last_durable_at());
+        let durable = (arrives + fsync).max(me.log.last_entry_durable_at());
         me.log.append(term, arrives, durable);
         self.schedule_leader_self_ack(leader, index, durable, ctx);
         for to in 0..self.members.len() {
@@ -211,11 +211,14 @@ impl Etcd {
             true => self.members[leader].log.durable_at(index),
             false => leading.streams[member].ack_arrival(index),
         };
-        config.quorum_threshold_value(held_from).unwrap_or(Time::NEVER).max(self.leader_disk_ready_at(leader, index))
+        config
+            .min_value_covering_quorum(held_from)
+            .unwrap_or(Time::NEVER)
+            .max(self.leader_disk_allows_commit_at(leader, index))
     }
 
     /// Returns whether the leader will commit entry `index` by `deadline` if nothing changes.
-    pub(super) fn commits_by(&self, leader: usize, index: LogIndex, deadline: Time) -> bool {
+    pub(super) fn will_commit_by(&self, leader: usize, index: LogIndex, deadline: Time) -> bool {
         let armed = self.members[leader].leader_state.as_ref().and_then(|leading| leading.next_commit);
         let at = armed.filter(|(next, _)| *next == index).map_or_else(|| self.commit_time(leader, index), |(_, at)| at);
         at <= deadline
@@ -225,7 +228,7 @@ impl Etcd {
     /// blocked on its disk processes no commits (etcd `server/etcdserver/raft.go`, `start`: `Save` runs between two
     /// `Ready` batches). Returns zero without a slow-disk fault, because the quorum's acknowledgements then arrive
     /// later anyway.
-    fn leader_disk_ready_at(&self, leader: usize, index: LogIndex) -> Time {
+    fn leader_disk_allows_commit_at(&self, leader: usize, index: LogIndex) -> Time {
         let me = &self.members[leader];
         if me.min_fsync_latency == Span::ZERO { Time::ZERO } else { me.log.durable_at(index) }
     }
@@ -316,6 +319,6 @@ impl Etcd {
 /// Returns the highest log index that a quorum of voters has acknowledged. A newly added member that is missing from
 /// `match_indices` counts as 0.
 fn quorum_match_index(config: MembershipConfig, match_indices: &[LogIndex]) -> LogIndex {
-    let held = config.quorum_threshold_value(|member| Reverse(match_indices.get(member).copied().unwrap_or(0)));
+    let held = config.min_value_covering_quorum(|member| Reverse(match_indices.get(member).copied().unwrap_or(0)));
     held.map_or(0, |Reverse(index)| index)
 }

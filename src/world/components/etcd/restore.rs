@@ -8,7 +8,7 @@ use super::Etcd;
 use super::invariants::RaftSafetyHistory;
 use super::log::RaftLog;
 use super::member::{HardState, Member};
-use super::membership::{ClusterVersion, MembershipConfig};
+use super::membership::{EtcdClusterVersion, MembershipConfig};
 use crate::world::messages::effects::Ctx;
 
 impl Etcd {
@@ -59,7 +59,7 @@ impl Etcd {
             };
         }
         let oldest = self.members.iter().filter(|member| !member.removed).map(|member| member.version).min();
-        self.cluster_version = ClusterVersion::new(oldest.unwrap_or_default());
+        self.cluster_version = EtcdClusterVersion::new(oldest.unwrap_or_default());
         self.configs = vec![(0, config)];
         self.history = RaftSafetyHistory::after_restore(term, config.voters, ctx.now);
         (self.pending_member_change, self.isolated_voters, self.all_data_lost) = (None, 0, false);

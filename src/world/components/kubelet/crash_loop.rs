@@ -8,7 +8,7 @@ use crate::world::messages::effects::{Ctx, Notice};
 use crate::world::messages::event::Event;
 
 impl Kubelets {
-    /// Makes the containers of `whom` that start from now on crash once they have run for `after`.
+    /// Injects a crash loop: each container that `whom` selects crashes after running for `after`, from its next start.
     pub fn doom(&mut self, whom: Doomed, after: Span) {
         self.spare(whom);
         self.crash_faults.push((whom, after));

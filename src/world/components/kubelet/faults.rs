@@ -60,8 +60,8 @@ impl Kubelets {
         }
     }
 
-    /// Makes the targeted containers crash `after` each future start. If `at_once` is set, also kills those running
-    /// now.
+    /// Injects a crash loop: the containers that `whom` selects crash once they have run for `after`. This applies to
+    /// future starts. If `at_once` is set, the containers that are running now are also killed.
     pub fn containers_end(&mut self, whom: Doomed, after: Span, at_once: bool, ctx: &mut Ctx<'_>) {
         self.doom(whom, after);
         let pods = match whom {

@@ -142,10 +142,13 @@ impl Kubelet {
             (KubeletProcessState::Synced, true, true, true);
         (self.runtime_ready, self.cni_configured) = (true, true);
         self.relist_phase = Time::ZERO + self.sample_timer_offset(0, PLEG_RELIST_PERIOD, ctx);
-        // Kubelets that were started at the same time share the phases of the timers that begin at process start.
+        // With `kubelets_together`, all kubelets share one random seed, so their periodic timers fire at the same
+        // times.
         let started = if ctx.spec.timings.kubelets_together { Name::new("kubelets") } else { self.name };
-        self.status_sync_phase = Time::ZERO + self.sample_timer_offset_for(started, 1, STATUS_MANAGER_SYNC_PERIOD, ctx);
-        self.container_gc_phase = Time::ZERO + self.sample_timer_offset_for(started, 2, CONTAINER_GC_PERIOD, ctx);
+        self.status_sync_phase =
+            Time::ZERO + self.sample_timer_offset_by_rng_name(started, 1, STATUS_MANAGER_SYNC_PERIOD, ctx);
+        self.container_gc_phase =
+            Time::ZERO + self.sample_timer_offset_by_rng_name(started, 2, CONTAINER_GC_PERIOD, ctx);
     }
     /// Sets the version of the next kubelet process, and records whether that changes the container hash algorithm.
     fn set_version(&mut self, version: Version, now: Time) {
@@ -165,7 +168,7 @@ impl Kubelet {
         self.pod_network_ready
     }
     /// Whether the kubelet process is active and is the one identified by `incarnation`.
-    pub(super) fn is_initialized_incarnation(&self, incarnation: u32) -> bool {
+    pub(super) fn is_active_with_incarnation(&self, incarnation: u32) -> bool {
         self.incarnation == incarnation && self.is_initialized()
     }
     pub(super) fn is_initialized(&self) -> bool {
@@ -184,7 +187,7 @@ impl Kubelet {
         now.next_tick(self.container_gc_phase, CONTAINER_GC_PERIOD)
     }
     /// Whether the kubelet process has been active for less than `age` at time `at_time`.
-    pub(super) fn is_younger_than(&self, age: Span, at_time: Time) -> bool {
+    pub(super) fn is_uptime_less_than(&self, age: Span, at_time: Time) -> bool {
         self.active_since.is_some_and(|since| at_time.since(since) < age)
     }
     pub(super) fn has_image(&self, app: AppId) -> bool {
@@ -200,9 +203,9 @@ impl Kubelet {
     }
 
     fn sample_timer_offset(&self, timer_id: u64, period: Span, ctx: &Ctx<'_>) -> Span {
-        self.sample_timer_offset_for(self.name, timer_id, period, ctx)
+        self.sample_timer_offset_by_rng_name(self.name, timer_id, period, ctx)
     }
-    fn sample_timer_offset_for(&self, rng_name: Name, timer_id: u64, period: Span, ctx: &Ctx<'_>) -> Span {
+    fn sample_timer_offset_by_rng_name(&self, rng_name: Name, timer_id: u64, period: Span, ctx: &Ctx<'_>) -> Span {
         ctx.draw(Purpose::Phase, rng_name.part(timer_id), u64::from(self.incarnation)).span_below(period)
     }
     /// Launches a new kubelet process, which becomes active after a sampled startup delay.
@@ -345,23 +348,23 @@ impl Kubelets {
             ctx.notify(Notice::Kubelet(KubeletNotice::Pulse(node, served)));
         }
         if served {
-            self.stop_awaiting_status_watch(node);
+            self.stop_awaiting_pod_status_updates(node);
             self.initial_sync(node, ctx);
             self.schedule_status_sync(node, ctx);
         }
     }
 
-    /// Stops waiting for the watch to confirm the last status update of each pod on the node. That watch has ended, so
-    /// the status observed from now on is taken as current.
-    fn stop_awaiting_status_watch(&mut self, node: NodeId) {
+    /// Stops waiting for the kubelet's watch to confirm its pod status updates. Called when that watch has ended, so
+    /// any pod status observed from now on is treated as current.
+    fn stop_awaiting_pod_status_updates(&mut self, node: NodeId) {
         for place in 0..self.nodes[node].pods.len() {
-            self.stop_awaiting_status_of(self.nodes[node].pods[place]);
+            self.stop_awaiting_pod_status_update(self.nodes[node].pods[place]);
         }
     }
 
     /// Stops waiting for the watch to confirm this pod's last status update, for example because another client has
     /// overwritten it.
-    pub(crate) fn stop_awaiting_status_of(&mut self, pod: PodId) {
+    pub(crate) fn stop_awaiting_pod_status_update(&mut self, pod: PodId) {
         if self.workers.get(pod).is_some_and(|worker| !worker.status_confirmed)
             && let Some(worker) = self.workers.get_mut(pod)
         {
@@ -382,7 +385,7 @@ impl Kubelets {
         kubelet.process = KubeletProcessState::Down;
         for pod in &kubelet.pods {
             if let Some(worker) = self.workers.get_mut(*pod) {
-                worker.cancel_events();
+                worker.cancel_pending_events();
             }
         }
     }
@@ -467,9 +470,13 @@ impl Kubelets {
                 }
             },
             (false, false, true) => self.begin_pod_cleanup(pod, ctx),
-            (false, false, false) => {
-                self.enter_stage_for(pod, PodWorkerStage::Waiting, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx)
-            }
+            (false, false, false) => self.enter_timed_stage(
+                pod,
+                PodWorkerStage::Waiting,
+                ctx.spec.timings.pod_worker,
+                Purpose::PodWorker,
+                ctx,
+            ),
         }
     }
 }

@@ -215,7 +215,7 @@ impl Kubelets {
                 PodWorker {
                     last_sent_status: posted,
                     never_ready: unhealthy,
-                    ..PodWorker::ready_since_before_run(node)
+                    ..PodWorker::ready_before_simulation_start(node)
                 },
             );
             self.workers.compact_if_idle(*pod, &ctx.spec.apps[object.app], ctx.now);
@@ -240,18 +240,18 @@ impl Kubelets {
                 }
             }
             KubeletEvent::Registers { node, incarnation } => {
-                if self.nodes[node].is_initialized_incarnation(incarnation) {
+                if self.nodes[node].is_active_with_incarnation(incarnation) {
                     self.register_node(node, ctx);
                 }
             }
             KubeletEvent::Joins { node, incarnation } => {
-                if self.nodes[node].is_initialized_incarnation(incarnation) {
+                if self.nodes[node].is_active_with_incarnation(incarnation) {
                     self.on_runtime_ready(node, ctx);
                 }
             }
             KubeletEvent::Renews { node, generation } => self.renew_lease(node, generation, ctx),
             KubeletEvent::StatusTick { node, incarnation } => {
-                if self.nodes[node].is_initialized_incarnation(incarnation) {
+                if self.nodes[node].is_active_with_incarnation(incarnation) {
                     self.sync_pod_statuses(node, ctx);
                 }
             }
@@ -260,7 +260,7 @@ impl Kubelets {
                 if self
                     .workers
                     .get(pod)
-                    .is_some_and(|worker| self.nodes[worker.node].is_initialized_incarnation(incarnation))
+                    .is_some_and(|worker| self.nodes[worker.node].is_active_with_incarnation(incarnation))
                 {
                     self.on_pleg_relist(pod, ctx);
                 }
@@ -378,7 +378,7 @@ impl Kubelets {
     }
 
     /// Moves the pod worker to `stage` for a time sampled from `duration` and scaled by the node's slowdown factor.
-    fn enter_stage_for(
+    fn enter_timed_stage(
         &mut self,
         pod: PodId,
         stage: PodWorkerStage,

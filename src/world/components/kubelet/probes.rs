@@ -20,7 +20,7 @@ impl ProbeSchedule {
         before(to).saturating_sub(before(from))
     }
     /// Returns the time of the `n`-th probe attempt at or after `from`, counting from 1.
-    fn nth_attempt(self, from: Time, n: u32) -> Time {
+    fn nth_attempt_time(self, from: Time, n: u32) -> Time {
         from.next_tick(self.first_probe_at, self.period) + self.period * u64::from(n.saturating_sub(1))
     }
 }
@@ -42,7 +42,7 @@ pub(super) struct ProbeState {
 }
 
 impl ProbeState {
-    pub(super) const fn idle() -> ProbeState {
+    pub(super) const fn not_probing() -> ProbeState {
         ProbeState { counted_until: Time::NEVER, consecutive_results: 0, last_succeeded: false, next_succeeds: false }
     }
     /// Returns a probe state whose attempts start at `from`, and succeed if `succeeds` is set.
@@ -90,7 +90,7 @@ impl ProbeState {
         let have = if self.last_succeeded == self.next_succeeds { self.consecutive_results } else { 0 };
         match threshold.max(1).saturating_sub(have) {
             0 => Time::ZERO,
-            need => schedule.nth_attempt(self.counted_until, need),
+            need => schedule.nth_attempt_time(self.counted_until, need),
         }
     }
 

@@ -42,8 +42,8 @@ impl Kubelets {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         let app = &ctx.spec.apps[ctx.store.pods().app(pod)];
         worker.startup_passed = app.startup.is_none();
-        worker.liveness = ProbeState::idle();
-        worker.readiness = ProbeState::idle();
+        worker.liveness = ProbeState::not_probing();
+        worker.readiness = ProbeState::not_probing();
         if let Some(probe) = app.startup {
             worker.readiness =
                 ProbeState::starting_at(first_counted_probe_at(worker, probe, ctx.now), ctx.serving.answers(pod));
@@ -58,7 +58,7 @@ impl Kubelets {
         let app = &ctx.spec.apps[ctx.store.pods().app(pod)];
         let sees = ctx.serving.answers(pod);
         worker.startup_passed = true;
-        worker.readiness = ProbeState::idle();
+        worker.readiness = ProbeState::not_probing();
         worker.ready = app.readiness.is_none();
         if let Some(probe) = app.readiness {
             let from = first_counted_probe_at(worker, probe, ctx.now);
@@ -205,7 +205,7 @@ impl Kubelets {
         let kubelet = &self.nodes[worker.node];
         let jitters = kubelet.version_behaviour().probe_jitter_always
             || worker.added_at == Time::ZERO
-            || kubelet.is_younger_than(spec.period, worker.added_at);
+            || kubelet.is_uptime_less_than(spec.period, worker.added_at);
         let jitter = match jitters {
             true => {
                 let name = ctx.store.pods().name(pod).part(kind as u64);

@@ -22,7 +22,7 @@ impl Kubelets {
         self.missing_images.extend(missing.then_some(app));
     }
 
-    /// The state of the registry for pulls of a workload's image.
+    /// Returns the image registry's state for this workload. A missing image counts as the registry being down.
     fn registry_for(&self, app: AppId) -> Registry {
         if self.missing_images.contains(&app) { Registry::Down } else { self.registry }
     }

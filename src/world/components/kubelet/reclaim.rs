@@ -14,10 +14,10 @@ use crate::world::purpose::Purpose;
 /// Time for the pod worker to reclaim a pod's resources, counted from the PLEG relist that it waits for. Volumes are
 /// unmounted during that wait. Source: `pkg/kubelet/pod_workers.go` (podCache.GetNewerThan), `pkg/kubelet/kubelet.go`
 /// SyncTerminatedPod.
-const POD_WORKER_POD_CLEANUP_TIME: Dist = Dist::Uniform { low: Span::millis(10), high: Span::millis(100) };
+const POD_CLEANUP_TIME_IN_POD_WORKER: Dist = Dist::Uniform { low: Span::millis(10), high: Span::millis(100) };
 /// Time to reclaim a pod's resources in versions where the housekeeping loop does it, volumes and cgroups first.
 /// Source: `pkg/kubelet/kubelet.go` housekeepingPeriod, 2 s.
-const HOUSEKEEPING_POD_CLEANUP_TIME: Dist = Dist::Uniform { low: Span::millis(500), high: Span::secs(3) };
+const POD_CLEANUP_TIME_IN_HOUSEKEEPING: Dist = Dist::Uniform { low: Span::millis(500), high: Span::secs(3) };
 
 impl Kubelets {
     /// Begins unmounting the pod's volumes and deleting its dead containers.
@@ -32,8 +32,8 @@ impl Kubelets {
         let (node, kubelet) = (worker.node, &self.nodes[worker.node]);
         let name = ctx.store.pods().name(pod);
         let (from, by_version) = match kubelet.version_behaviour().worker_reclaims {
-            true => (kubelet.next_pleg_relist(ctx.now), POD_WORKER_POD_CLEANUP_TIME),
-            false => (ctx.now, HOUSEKEEPING_POD_CLEANUP_TIME),
+            true => (kubelet.next_pleg_relist(ctx.now), POD_CLEANUP_TIME_IN_POD_WORKER),
+            false => (ctx.now, POD_CLEANUP_TIME_IN_HOUSEKEEPING),
         };
         let (from, lasting) = ctx.spec.timings.reclaim.map_or((from, by_version), |own| (ctx.now, own));
         let lasting = lasting.sample(&mut ctx.draw(Purpose::Reclaim, name, kubelet.random_sample_key(&worker)));
@@ -43,7 +43,8 @@ impl Kubelets {
             at = at.max(sandbox_deletion_seen_at(kubelet, exit, ctx.now));
         }
         self.enter_stage_until(pod, PodWorkerStage::CleaningUp, at, ctx);
-        // Time spent waiting for garbage collection and later relists does not count as container runtime load.
+        // The runtime is busy until the cleanup ends. Waiting for garbage collection or later PLEG relists adds no
+        // load.
         self.mark_runtime_busy(node, from + lasting, ctx);
     }
 

@@ -119,7 +119,7 @@ impl Kubelets {
         let waits = |pod: &PodId| self.workers.get(*pod).is_some_and(|worker| worker.stage == PodWorkerStage::Waiting);
         let waiting: Vec<PodId> = self.nodes[node].pods.iter().copied().filter(waits).collect();
         for pod in waiting {
-            self.enter_stage_for(pod, PodWorkerStage::Waiting, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx);
+            self.enter_timed_stage(pod, PodWorkerStage::Waiting, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx);
         }
     }
 

@@ -131,8 +131,8 @@ fn container_restart_time(worker: &PodWorker, now: Time, retry_interval: impl Fn
     first_retry_after_backoff(worker.backoff_step, worker.stage_timestamp, now, retry_interval)
 }
 
-/// Returns the time of the pod worker's first retry after backoff step `backoff_step`, which began at `backoff_start`,
-/// has expired.
+/// Returns when the pod worker first retries once the backoff has expired. The backoff began at `backoff_start`, and
+/// its length doubles with each `backoff_step`, up to a maximum.
 fn first_retry_after_backoff(
     backoff_step: u8,
     backoff_start: Time,

@@ -29,7 +29,7 @@ impl Kubelets {
             },
         );
         push_growing_in_small_steps(&mut self.nodes[node].pods, pod);
-        self.enter_stage_for(pod, PodWorkerStage::Waiting, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx);
+        self.enter_timed_stage(pod, PodWorkerStage::Waiting, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx);
     }
 
     /// Handles a pod that is already terminating when first observed: nothing is started, and the Pod object is removed
@@ -74,7 +74,7 @@ impl Kubelets {
             return;
         }
         self.send_pod_status(pod, ctx);
-        self.enter_stage_for(pod, PodWorkerStage::CreatingSandbox, ctx.spec.timings.sandbox, Purpose::Sandbox, ctx);
+        self.enter_timed_stage(pod, PodWorkerStage::CreatingSandbox, ctx.spec.timings.sandbox, Purpose::Sandbox, ctx);
     }
 
     /// Resumes the startup of pods that were waiting for `volume` to be attached to the node.
@@ -85,7 +85,7 @@ impl Kubelets {
         };
         let waiting: Vec<PodId> = self.nodes[node].pods.iter().copied().filter(waits).collect();
         for pod in waiting {
-            self.enter_stage_for(pod, PodWorkerStage::Waiting, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx);
+            self.enter_timed_stage(pod, PodWorkerStage::Waiting, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx);
         }
     }
 
@@ -98,7 +98,7 @@ impl Kubelets {
     }
 
     pub(super) fn start_container(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        self.enter_stage_for(
+        self.enter_timed_stage(
             pod,
             PodWorkerStage::Starting,
             ctx.spec.timings.container_start,
@@ -113,7 +113,7 @@ impl Kubelets {
         worker.enter_stage(PodWorkerStage::Running);
         (worker.process_running, worker.seen_by_pleg, worker.ready) = (true, false, false);
         worker.started_at = ctx.now;
-        worker.cancel_events();
+        worker.cancel_pending_events();
         ctx.note(if worker.restarts > 0 { Fact::PodRestarted { pod } } else { Fact::PodStarted { pod } });
         ctx.notify(Notice::Kubelet(KubeletNotice::ContainerStarted(pod)));
         self.on_cni_started(pod, ctx);

@@ -19,7 +19,7 @@ use crate::world::store::PodObject;
 const MIN_SIGTERM_GRACE: Span = Span::secs(2);
 /// Effective grace period of a pod whose grace period is zero.
 /// Source: `pkg/kubelet/pod_workers.go` calculateEffectiveGracePeriod.
-const EFFECTIVE_ZERO_GRACE_PERIOD: Span = Span::secs(1);
+const GRACE_PERIOD_USED_FOR_ZERO: Span = Span::secs(1);
 /// Time for the container runtime to start the process of an exec preStop hook. Estimate.
 const PRE_STOP_HOOK_START_DELAY: Dist = Dist::Uniform { low: Span::millis(30), high: Span::millis(150) };
 /// Delay from a process's exit until the runtime reports the container as exited: containerd first has the shim delete
@@ -78,7 +78,7 @@ impl Kubelets {
         if !keeps {
             worker.set_grace_period(Span::ZERO);
         } else if !worker.deleting {
-            worker.set_grace_period(ctx.spec.apps[ctx.store.pods().app(pod)].grace.max(EFFECTIVE_ZERO_GRACE_PERIOD));
+            worker.set_grace_period(ctx.spec.apps[ctx.store.pods().app(pod)].grace.max(GRACE_PERIOD_USED_FOR_ZERO));
         }
         match stage {
             PodWorkerStage::PreStopHook | PodWorkerStage::Stopping if keeps => {}
@@ -134,7 +134,7 @@ impl Kubelets {
 
     /// Schedules the pod worker to begin terminating the pod, and stops its liveness and startup probes.
     pub(super) fn schedule_termination(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        self.enter_stage_for(
+        self.enter_timed_stage(
             pod,
             PodWorkerStage::DeletionObserved,
             ctx.spec.timings.pod_worker,
@@ -222,7 +222,7 @@ impl Kubelets {
         if let Some(worker) = self.workers.get_mut(pod) {
             worker.stage_timestamp = Time::NEVER;
         }
-        self.enter_stage_for(
+        self.enter_timed_stage(
             pod,
             PodWorkerStage::RemovingSandbox,
             ctx.spec.timings.sandbox_removal,

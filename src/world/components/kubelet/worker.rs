@@ -106,8 +106,8 @@ impl PodWorker {
             started_at: now,
             stage_timestamp: now,
             backoff_used_at: Time::ZERO,
-            readiness: ProbeState::idle(),
-            liveness: ProbeState::idle(),
+            readiness: ProbeState::not_probing(),
+            liveness: ProbeState::not_probing(),
             backoff_step: 0,
             failed_pulls: 0,
             restarts: 0,
@@ -130,7 +130,7 @@ impl PodWorker {
     }
 
     /// Creates the worker for a pod that has been running and Ready since long before the run began.
-    pub(super) const fn ready_since_before_run(node: NodeId) -> PodWorker {
+    pub(super) const fn ready_before_simulation_start(node: NodeId) -> PodWorker {
         PodWorker {
             stage: PodWorkerStage::Running,
             last_sent_status: (Phase::Running, true),
@@ -187,7 +187,7 @@ impl PodWorker {
         }
     }
     /// Invalidates all pending stage and probe events of this pod worker.
-    pub(super) fn cancel_events(&mut self) {
+    pub(super) fn cancel_pending_events(&mut self) {
         self.generation = self.generation.wrapping_add(1);
         self.probe_generation = self.probe_generation.wrapping_add(1);
     }

@@ -139,9 +139,10 @@ impl CompactPodWorker {
         if worker.started_at + delays.max().unwrap_or(Span::ZERO) <= now {
             calm.started_at = Time::ZERO;
         }
-        calm.readiness = normalize_success_count(worker.readiness, app.readiness.map(|probe| probe.successes), now);
+        calm.readiness =
+            normalize_probe_success_count(worker.readiness, app.readiness.map(|probe| probe.successes), now);
         // The number of past liveness successes has no effect on when the probe reaches its failure threshold.
-        calm.liveness = normalize_success_count(worker.liveness, app.liveness.map(|_| 0), now);
+        calm.liveness = normalize_probe_success_count(worker.liveness, app.liveness.map(|_| 0), now);
         let resting = CompactPodWorker {
             added_at: worker.added_at,
             node: worker.node,
@@ -157,14 +158,14 @@ impl CompactPodWorker {
             added_at: self.added_at,
             generation: u32::from(self.generation),
             probe_generation: u32::from(self.probe_generation),
-            ..PodWorker::ready_since_before_run(self.node)
+            ..PodWorker::ready_before_simulation_start(self.node)
         }
     }
 }
 
 /// Normalizes a probe to `ProbeState::succeeding()` if it has reached its success threshold or if the workload has no
 /// such probe (`success_threshold` is `None`). In both cases the exact count no longer matters.
-fn normalize_success_count(probe: ProbeState, success_threshold: Option<u32>, now: Time) -> ProbeState {
+fn normalize_probe_success_count(probe: ProbeState, success_threshold: Option<u32>, now: Time) -> ProbeState {
     match success_threshold {
         Some(success_threshold) if !probe.is_stably_succeeding(success_threshold, now) => probe,
         Some(_) | None => ProbeState::succeeding(),
@@ -179,16 +180,16 @@ mod tests {
     const TEST_POD_ID: PodId = PodId(3);
 
     #[test]
-    fn a_compact_worker_stays_within_its_size_limit() {
+    fn a_compact_pod_worker_takes_16_bytes() {
         assert_eq!(size_of::<CompactPodWorker>(), 16);
     }
 
     #[test]
-    fn a_worker_is_unchanged_after_compaction_and_expansion() {
+    fn a_pod_worker_is_unchanged_after_compaction_and_expansion() {
         let spec = small_spec();
         let (app, now) = (&spec.apps[crate::world::ids::AppId(0)], Time::ZERO + Span::secs(9));
         let mut workers = PodWorkers::default();
-        let worker = PodWorker { added_at: now, generation: 7, ..PodWorker::ready_since_before_run(NodeId(5)) };
+        let worker = PodWorker { added_at: now, generation: 7, ..PodWorker::ready_before_simulation_start(NodeId(5)) };
         workers.insert(TEST_POD_ID, PodWorker { started_at: now, ..worker.clone() });
         let before = Some(worker);
         workers.compact_if_idle(TEST_POD_ID, app, now);
@@ -204,12 +205,14 @@ mod tests {
     }
 
     #[test]
-    fn a_worker_is_not_compacted_until_the_api_has_its_ready_status() {
+    fn a_pod_worker_is_not_compacted_until_the_api_has_its_ready_status() {
         let spec = small_spec();
         let app = &spec.apps[crate::world::ids::AppId(0)];
         let mut workers = PodWorkers::default();
-        workers
-            .insert(TEST_POD_ID, PodWorker { status_confirmed: false, ..PodWorker::ready_since_before_run(NodeId(5)) });
+        workers.insert(
+            TEST_POD_ID,
+            PodWorker { status_confirmed: false, ..PodWorker::ready_before_simulation_start(NodeId(5)) },
+        );
         workers.compact_if_idle(TEST_POD_ID, app, Time::ZERO);
         assert!(workers.compact.is_empty());
     }

@@ -1,22 +1,22 @@
-//! One replicated application: combines its members or volumes and its leader into what clients and the API see.
+//! The state of one replicated application, such as a database: its availability, role labels and PDBs.
 
 use super::leader::{ElectionInputs, LeadershipState};
-use super::members::{Member, Members};
+use super::members::{AppMembers, Member};
 use super::volumes::ReplicatedVolumes;
 use super::{QuorumCount, RandomSampler};
 use crate::base::Time;
 use crate::world::ids::{AppId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::fact::Fact;
-use crate::world::spec::{OperatorPdbPolicy, ReplicatedApp, ServiceSelection};
-use crate::world::store::ApplicationStatus;
-use crate::world::tables::app_availability::AppAvailability;
+use crate::world::spec::{OperatorPdbPolicy, PodsSelectedByService, ReplicatedApp};
+use crate::world::store::ReplicatedAppStatus;
+use crate::world::tables::app_availability::ReplicaAvailability;
 
 /// Where a replicated application stores its data: with its member pods, or in volumes on the nodes.
 #[derive(Clone, Debug)]
 enum AppDataPlacement {
     /// The data belongs to the application's members, wherever their pods run.
-    Members(Members),
+    Members(AppMembers),
     /// The data is in replicated volumes that stay on the nodes' disks.
     Volumes(ReplicatedVolumes),
 }
@@ -44,9 +44,9 @@ impl ApplicationState {
         let mut sampler = RandomSampler::new("replication", &ctx.spec.apps[application.app].name);
         let data = match &application.node_storage {
             Some(storage) => AppDataPlacement::Volumes(ReplicatedVolumes::new(application, storage, &mut sampler, ctx)),
-            None => AppDataPlacement::Members(Members::new(application, ctx)),
+            None => AppDataPlacement::Members(AppMembers::new(application, ctx)),
         };
-        let labelled = ctx.store.application_status(application.app).and_then(|status| status.leader);
+        let labelled = ctx.store.replicated_app_status(application.app).and_then(|status| status.leader);
         if labelled.is_some() {
             ctx.note(Fact::AppLeaderIs { app: application.app, leader: labelled });
         }
@@ -62,7 +62,7 @@ impl ApplicationState {
         }
     }
 
-    fn members(&self) -> Option<&Members> {
+    fn members(&self) -> Option<&AppMembers> {
         match &self.data {
             AppDataPlacement::Members(members) => Some(members),
             AppDataPlacement::Volumes(_) => None,
@@ -85,7 +85,10 @@ impl ApplicationState {
         let (quorum, lagging) = match &mut self.data {
             AppDataPlacement::Members(members) => {
                 members.refresh_member_processes(application, &mut self.sampler, ctx);
-                (members.tightest_quorum(application, |_| true), members.ready_but_lagging_count(application, ctx))
+                (
+                    members.quorum_closest_to_loss(application, |_| true),
+                    members.ready_but_lagging_count(application, ctx),
+                )
             }
             AppDataPlacement::Volumes(volumes) => {
                 volumes.update_copy_states(application, &mut self.sampler, ctx);
@@ -133,7 +136,8 @@ impl ApplicationState {
         ctx: &Ctx<'_>,
     ) -> bool {
         let Some(members) = self.members().filter(|members| members.find_by_pod(pod).is_some()) else { return true };
-        let quorum = members.tightest_quorum(application, |member| member.pod() != Some(pod) && stays_up(member));
+        let quorum =
+            members.quorum_closest_to_loss(application, |member| member.pod() != Some(pod) && stays_up(member));
         quorum.is_none_or(|quorum| quorum.tolerable_failures() >= 0)
             || application.tolerated_member_failures(ctx.spec) == Some(0)
     }
@@ -153,32 +157,32 @@ impl ApplicationState {
         }
     }
 
-    /// Whether the application can serve its clients. Followers serve reads without a leader or a quorum.
+    /// Whether the application can serve its clients. A Service that selects followers needs no leader or quorum.
     fn is_available(&self, application: &ReplicatedApp, quorum: Option<QuorumCount>) -> bool {
         let is_running = self
             .members()
             .is_none_or(|members| application.members.iter().any(|app| members.running_pods_of(*app).next().is_some()));
         let is_led = application.leader.is_none() || self.leadership.leader().is_some();
         let accepts_writes = is_led && quorum.is_none_or(|quorum| quorum.tolerable_failures() >= 0);
-        is_running && (accepts_writes || application.service_role() == ServiceSelection::Followers)
+        is_running && (accepts_writes || application.pods_service_selects() == PodsSelectedByService::Followers)
     }
 
     /// Returns which pods of `app`, one of the application's workloads, can currently serve requests.
-    pub(crate) fn app_availability(&self, application: &ReplicatedApp, app: AppId, now: Time) -> AppAvailability {
+    pub(crate) fn app_availability(&self, application: &ReplicatedApp, app: AppId, now: Time) -> ReplicaAvailability {
         let retries = !application.client_retry_period.is_zero();
         let members = self.members().filter(|_| retries).into_iter();
-        AppAvailability {
+        ReplicaAvailability {
             is_unavailable: self.unavailable_since.is_some_and(|since| since + application.client_retry_period <= now),
             only_serving_pod: self
                 .leadership
                 .leader()
-                .filter(|_| !retries && application.service_role() == ServiceSelection::Leader),
+                .filter(|_| !retries && application.pods_service_selects() == PodsSelectedByService::Leader),
             failover_pods: members.flat_map(|members| members.running_pods_of(app)).collect(),
         }
     }
 
     /// The pod role labels and PodDisruptionBudgets that the application's operator would publish now.
-    pub(crate) fn status(&self, application: &ReplicatedApp, ctx: &Ctx<'_>) -> ApplicationStatus {
+    pub(crate) fn status(&self, application: &ReplicatedApp, ctx: &Ctx<'_>) -> ReplicatedAppStatus {
         let pods: Vec<PodId> = application.workloads().flat_map(|app| ctx.store.pods_of(app)).copied().collect();
         let mut selected = match (&self.data, application.pdb) {
             (AppDataPlacement::Volumes(volumes), _) => volumes.pdb_decisions(&pods, application, ctx),
@@ -191,14 +195,14 @@ impl ApplicationState {
             (AppDataPlacement::Members(_), OperatorPdbPolicy::None | OperatorPdbPolicy::PerNode(_)) => Vec::new(),
         };
         selected.sort_unstable();
-        ApplicationStatus { leader: self.labelled_leader, pdb_decisions: selected }
+        ReplicatedAppStatus { leader: self.labelled_leader, pdb_decisions: selected }
     }
 
-    /// When the application next changes without an external event: data catches up, a leader takes over or clients
-    /// stop retrying.
+    /// When the application's state next changes on its own: a data copy catches up, a new leader takes over, or
+    /// clients stop retrying.
     pub(super) fn next_change_at(&self, application: &ReplicatedApp, now: Time) -> Option<Time> {
         let data = match &self.data {
-            AppDataPlacement::Members(members) => members.next_in_sync_at(),
+            AppDataPlacement::Members(members) => members.next_member_in_sync_at(),
             AppDataPlacement::Volumes(volumes) => volumes.next_change_at(now),
         };
         let clients_give_up = self.unavailable_since.map(|since| since + application.client_retry_period);

@@ -1,11 +1,11 @@
 //! The leader of a replicated application: planned handovers (switchovers) and elections after a loss (failovers).
 
 use super::RandomSampler;
-use super::members::Members;
+use super::members::AppMembers;
 use crate::base::{Span, Time};
 use crate::world::ids::PodId;
 use crate::world::messages::effects::Ctx;
-use crate::world::spec::{LeaderSpec, LeaderSwitchover, PodHealth, ReplicatedApp};
+use crate::world::spec::{AppLeadershipSpec, LeaderSwitchover, PodHealth, ReplicatedApp};
 
 /// Which pod leads a replicated application, or the progress of a change to a new leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,8 +28,8 @@ pub(super) enum LeadershipState {
 #[derive(Clone, Copy)]
 pub(super) struct ElectionInputs<'a> {
     pub(super) application: &'a ReplicatedApp,
-    pub(super) spec: &'a LeaderSpec,
-    pub(super) members: &'a Members,
+    pub(super) spec: &'a AppLeadershipSpec,
+    pub(super) members: &'a AppMembers,
     /// Whether the operator can reach the Kubernetes API, where it sees cordons.
     pub(super) can_reach_api: bool,
 }
@@ -118,8 +118,8 @@ impl ElectionInputs<'_> {
         }
     }
 
-    /// Whether every follower is Ready on another node than the leader's, or is not expected to become Ready. Source:
-    /// cloudnative-pg `internal/controller/replicas.go`, which postpones a switchover until then.
+    /// Whether each follower is either Ready on a different node from the leader, or not expected to become Ready.
+    /// Source: cloudnative-pg `internal/controller/replicas.go`, which postpones a switchover until then.
     fn are_followers_ready_or_stuck(self, leader: PodId, ctx: &Ctx<'_>) -> bool {
         let leader_node = ctx.store.pods().now(leader).node;
         let has_settled = |pod: &&PodId| {

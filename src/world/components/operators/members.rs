@@ -15,9 +15,9 @@ use crate::world::store::PdbDecision;
 
 /// The fewest members for which an operator limits the eviction of followers. Source: cloudnative-pg
 /// `pkg/specs/poddisruptionbudget.go`.
-const FOLLOWER_PDB_MIN_MEMBERS: usize = 3;
+const MIN_MEMBERS_FOR_FOLLOWER_PDB: usize = 3;
 
-/// One membership slot of a replicated application. It persists when its pod is replaced.
+/// One member of a replicated application, such as a database instance. It outlives the pods that run it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Member {
     app: AppId,
@@ -47,8 +47,8 @@ impl Member {
         self.process.is_some_and(|process| process.in_sync_at.is_none())
     }
 
-    /// Whether the member is in sync and its pod has been Ready, so that it counts towards the voter majority. Voters
-    /// catch up quickly, so the readiness probe is the better estimate of how long rejoining takes.
+    /// Whether the member is in sync and its pod has been Ready, so that it counts towards the voter majority.
+    /// Readiness is required because voters sync quickly, so the probe better estimates the time to rejoin.
     fn has_rejoined(&self) -> bool {
         self.is_in_sync() && self.process.is_some_and(|process| process.has_been_ready)
     }
@@ -59,17 +59,17 @@ impl Member {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Members(Vec<Member>);
+pub(super) struct AppMembers(Vec<Member>);
 
-impl Members {
+impl AppMembers {
     /// Creates one member for each replica of the application's workloads. None is up yet.
-    pub(super) fn new(application: &ReplicatedApp, ctx: &Ctx<'_>) -> Members {
+    pub(super) fn new(application: &ReplicatedApp, ctx: &Ctx<'_>) -> AppMembers {
         let of_workload = |app: AppId| {
             let (holds_data, votes) = (application.members.contains(&app), application.voters.contains(&app));
             let member = Member { app, holds_data, is_voter: votes, node: None, process: None };
             std::iter::repeat_n(member, ctx.spec.apps[app].replicas as usize)
         };
-        Members(application.workloads().flat_map(of_workload).collect())
+        AppMembers(application.workloads().flat_map(of_workload).collect())
     }
 
     pub(super) fn len(&self) -> usize {
@@ -98,11 +98,11 @@ impl Members {
     }
 
     /// The earliest time at which a lagging member will be in sync.
-    pub(super) fn next_in_sync_at(&self) -> Option<Time> {
+    pub(super) fn next_member_in_sync_at(&self) -> Option<Time> {
         self.0.iter().filter_map(|member| member.process?.in_sync_at).min()
     }
 
-    /// Updates the members for processes that have stopped, started or caught up.
+    /// Updates each application member's state after its process has stopped, started or finished syncing its data.
     pub(super) fn refresh_member_processes(
         &mut self,
         application: &ReplicatedApp,
@@ -149,22 +149,22 @@ impl Members {
         self.0[at].process = Some(MemberProcess { pod, in_sync_at, has_been_ready: object.ready, is_stopping: false });
     }
 
-    /// The voters that are up, among the members for which `stays_up` holds. `None` if no majority is needed.
+    /// Counts the available and required voters, or `None` without voters. Only those passing `stays_up` are available.
     pub(super) fn voter_quorum_count(
         &self,
         application: &ReplicatedApp,
         stays_up: impl Fn(&Member) -> bool,
     ) -> Option<QuorumCount> {
         let voters = self.0.iter().filter(|member| member.is_voter);
-        // With a minimum of in-sync copies, votes cover only metadata, which syncs quickly, so any running member
-        // counts.
+        // If the application requires a minimum of in-sync data copies, voters replicate only metadata. That syncs
+        // quickly, so every running voter counts towards the majority.
         let counts = |it: &&Member| if application.min_in_sync > 0 { it.process.is_some() } else { it.has_rejoined() };
         let (all, up) = (voters.clone().count() as u32, voters.filter(counts).filter(|it| stays_up(it)).count() as u32);
         (all > 0).then_some(QuorumCount { up, needed: all / 2 + 1 })
     }
 
-    /// The in-sync and required copy counts of the data with the fewest copies. `None` if no minimum is configured.
-    fn in_sync_copy_count(
+    /// Counts the worst-replicated data's in-sync copies and the minimum required. `None` if no minimum is configured.
+    fn in_sync_copy_quorum(
         &self,
         application: &ReplicatedApp,
         stays_up: impl Fn(&Member) -> bool,
@@ -178,18 +178,18 @@ impl Members {
         (needed > 0).then_some(QuorumCount { up: copies.saturating_sub(out), needed })
     }
 
-    /// Returns the quorum (voter majority or minimum in-sync copies) closest to being lost, counting only the members
-    /// for which `stays_up` holds.
-    pub(super) fn tightest_quorum(
+    /// Returns the quorum that is closest to being lost: the voter majority or the minimum of in-sync data copies. Only
+    /// members for which `stays_up` is true count as available.
+    pub(super) fn quorum_closest_to_loss(
         &self,
         application: &ReplicatedApp,
         stays_up: impl Fn(&Member) -> bool,
     ) -> Option<QuorumCount> {
-        let both = [self.in_sync_copy_count(application, &stays_up), self.voter_quorum_count(application, &stays_up)];
+        let both = [self.in_sync_copy_quorum(application, &stays_up), self.voter_quorum_count(application, &stays_up)];
         both.into_iter().flatten().min_by_key(|count| count.tolerable_failures())
     }
 
-    /// The number of pods that Kubernetes counts as healthy although they are still starting or catching up.
+    /// The number of pods that are Ready in Kubernetes while the application is still starting or syncing its data.
     pub(super) fn ready_but_lagging_count(&self, application: &ReplicatedApp, ctx: &Ctx<'_>) -> u32 {
         let is_lagging = |pod: &&PodId| {
             let object = ctx.store.pods().now(**pod);
@@ -214,13 +214,14 @@ impl Members {
                 return Some(PdbDecision { pod, is_protected: true });
             }
             let left = followers - usize::from(is_healthy_follower(pod));
-            (self.len() >= FOLLOWER_PDB_MIN_MEMBERS).then(|| PdbDecision { pod, is_protected: left < self.len() - 2 })
+            (self.len() >= MIN_MEMBERS_FOR_FOLLOWER_PDB)
+                .then(|| PdbDecision { pod, is_protected: left < self.len() - 2 })
         };
         pods.iter().copied().filter_map(select).collect()
     }
 
-    /// Decides which pods a PodDisruptionBudget protects if it blocks evictions while any other failure domain is out
-    /// of sync. Sources: cloud-on-k8s `pkg/controller/elasticsearch/pdb`; rook
+    /// Decides which pods a PodDisruptionBudget protects. A pod is protected while a member in another failure domain
+    /// is out of sync or unhealthy. Sources: cloud-on-k8s `pkg/controller/elasticsearch/pdb`; rook
     /// `design/ceph/ceph-managed-disruptionbudgets.md`.
     pub(super) fn pdb_decisions_by_sync_state(
         &self,

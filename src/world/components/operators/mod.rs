@@ -24,8 +24,8 @@ use crate::world::spec::{EvictionHook, EvictionHookResponse, PodHealth, Replicat
 use crate::world::store::ApiError;
 use application::ApplicationState;
 
-/// The pseudo actor id for operator timers, which use `Event::Actor` because adding a variant to the public `Event`
-/// would break the API. Timers are numbered by application index first, followed by one per eviction webhook.
+/// Placeholder actor id that marks an `Event::Actor` as an operator timer; a new `Event` variant would break the public
+/// API. There is one timer per replicated application, followed by one per eviction webhook.
 pub(crate) const OPERATOR_TIMER_ACTOR_ID: ActorId = ActorId(u32::MAX / 2);
 
 /// How many members or copies count towards a quorum (`up`), and how many the quorum requires (`needed`).
@@ -160,8 +160,8 @@ impl Operators {
         self.set_timer(self.applications.len() + hook_index, at, ctx);
     }
 
-    /// Runs one reconciliation of the operator behind the eviction webhook at `hook_index`. Returns the pod that it
-    /// deletes.
+    /// Runs one reconciliation of the operator that owns eviction webhook `hook_index`. Returns the pod that the
+    /// operator deletes, if any.
     pub(crate) fn reconcile_eviction_hook(&mut self, hook_index: usize, ctx: &mut Ctx<'_>) -> Option<PodId> {
         self.intercepted_pods[hook_index].retain(|pod| ctx.store.pods().now(*pod).is_live());
         if !self.intercepted_pods[hook_index].is_empty() {
@@ -170,7 +170,7 @@ impl Operators {
         self.intercepted_pods[hook_index].iter().copied().find(|pod| self.operator_may_restart_pod(*pod, ctx))
     }
 
-    /// Whether all of a pod's peers are Ready, and the quorum holds without the pod.
+    /// Whether the application's other pods are all Ready, and it keeps its quorum without `pod`.
     fn operator_may_restart_pod(&self, pod: PodId, ctx: &Ctx<'_>) -> bool {
         let (app, layout) = (ctx.store.pods().app(pod), &ctx.store.layout().operators);
         let are_others_ready = |peers: AppId| {

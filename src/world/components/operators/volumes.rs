@@ -22,7 +22,7 @@ struct VolumeCopy {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum VolumeCopyState {
     Healthy,
-    /// The copy is healthy and is being copied to node `to`. The new copy replaces it at `until`.
+    /// The volume copy is healthy and is being moved to node `to`. The move completes at `until`.
     Moving {
         to: NodeId,
         until: Time,
@@ -30,7 +30,7 @@ enum VolumeCopyState {
     Rebuilding {
         until: Time,
     },
-    /// The copy has failed. `is_current` is set if it was the volume's last healthy copy, so it has missed no write.
+    /// The volume copy has failed. `is_current` means that it was the last healthy copy and so has missed no writes.
     Failed {
         since: Time,
         is_current: bool,
@@ -74,19 +74,21 @@ impl StorageNodes {
     }
 
     /// Whether the node's storage pod is up and not terminating, and the node is not cordoned.
-    fn is_up_and_undrained(&self, node: NodeId) -> bool {
+    fn is_up_and_not_draining(&self, node: NodeId) -> bool {
         self.0.get(&node).is_some_and(|host| !host.is_cordoned && !host.is_terminating)
     }
 
     /// Picks a node for a new copy of a volume. The search starts at `after` and wraps around, to spread the copies.
     fn node_for_new_copy(&self, copies: &[VolumeCopy], after: NodeId) -> Option<NodeId> {
         let mut nodes = self.0.range(after..).chain(self.0.range(..after)).map(|(node, _)| *node);
-        nodes.find(|node| self.is_up_and_undrained(*node) && !copies.iter().any(|copy| copy.is_on_or_moving_to(*node)))
+        nodes.find(|node| {
+            self.is_up_and_not_draining(*node) && !copies.iter().any(|copy| copy.is_on_or_moving_to(*node))
+        })
     }
 
     /// Whether a volume has a healthy copy on a node that is not being drained.
-    fn has_undrained_healthy_copy(&self, copies: &[VolumeCopy]) -> bool {
-        copies.iter().any(|copy| copy.is_healthy() && self.is_up_and_undrained(copy.node))
+    fn has_healthy_copy_on_undrained_node(&self, copies: &[VolumeCopy]) -> bool {
+        copies.iter().any(|copy| copy.is_healthy() && self.is_up_and_not_draining(copy.node))
     }
 }
 
@@ -142,7 +144,7 @@ impl ReplicatedVolumes {
         self.copies_by_volume.iter().flatten().filter_map(due).filter(|at| *at > now).min()
     }
 
-    /// The healthy and required copy counts of the volume that is closest to losing quorum. `None` if there are no
+    /// Counts the healthy and required copies of the volume that is closest to losing quorum. `None` if there are no
     /// volumes.
     pub(super) fn worst_volume_quorum(&self, application: &ReplicatedApp) -> Option<QuorumCount> {
         let count = |copies: &Vec<VolumeCopy>| QuorumCount {
@@ -159,7 +161,7 @@ impl ReplicatedVolumes {
         match application.pdb {
             OperatorPdbPolicy::None | OperatorPdbPolicy::ByRole => Vec::new(),
             OperatorPdbPolicy::PerNode(policy) => {
-                let needed = self.nodes_keeping_pdb(policy, application, &hosts, ctx);
+                let needed = self.nodes_keeping_storage_pdb(policy, application, &hosts, ctx);
                 let has_pdb = |node: NodeId| !ctx.store.nodes().now(node).unschedulable || needed.contains(&node);
                 placed.filter(|it| has_pdb(it.1)).map(|(pod, _)| PdbDecision { pod, is_protected: true }).collect()
             }
@@ -176,7 +178,7 @@ impl ReplicatedVolumes {
 
     /// The nodes that keep their PodDisruptionBudget even when cordoned, because they have a volume mounted or hold a
     /// copy that `policy` protects.
-    fn nodes_keeping_pdb(
+    fn nodes_keeping_storage_pdb(
         &self,
         policy: LastVolumeCopyPolicy,
         application: &ReplicatedApp,
@@ -185,7 +187,7 @@ impl ReplicatedVolumes {
     ) -> BTreeSet<NodeId> {
         let is_protected = |copies: &&Vec<VolumeCopy>| match policy {
             LastVolumeCopyPolicy::Block | LastVolumeCopyPolicy::Move => {
-                !storage_nodes.has_undrained_healthy_copy(copies)
+                !storage_nodes.has_healthy_copy_on_undrained_node(copies)
             }
             LastVolumeCopyPolicy::MoveAll => true,
             LastVolumeCopyPolicy::Allow => false,
@@ -224,7 +226,7 @@ impl VolumeCopyPlanner<'_> {
                 VolumeCopyState::Failed { since: now, is_current: !has_source }
             }
             VolumeCopyState::Healthy => {
-                match self.must_move(copies, copy).then(|| self.hosts.node_for_new_copy(copies, copy.node)) {
+                match self.must_leave_node(copies, copy).then(|| self.hosts.node_for_new_copy(copies, copy.node)) {
                     Some(Some(to)) => VolumeCopyState::Moving { to, until: finish_time() },
                     Some(None) | None => VolumeCopyState::Healthy,
                 }
@@ -253,12 +255,12 @@ impl VolumeCopyPlanner<'_> {
     }
 
     /// Whether the storage system's node drain policy moves this healthy volume copy off its node.
-    fn must_move(&self, copies: &[VolumeCopy], copy: VolumeCopy) -> bool {
+    fn must_leave_node(&self, copies: &[VolumeCopy], copy: VolumeCopy) -> bool {
         let is_cordoned = self.hosts.0.get(&copy.node).is_some_and(|host| host.is_cordoned);
         match self.application.pdb {
             OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::MoveAll) => is_cordoned,
             OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::Move) => {
-                is_cordoned && !self.hosts.has_undrained_healthy_copy(copies)
+                is_cordoned && !self.hosts.has_healthy_copy_on_undrained_node(copies)
             }
             OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::Block | LastVolumeCopyPolicy::Allow)
             | OperatorPdbPolicy::None

@@ -4,9 +4,9 @@
 //! until it is removed, but not for topology spread (`podtopologyspread/common.go`).
 
 use super::cached_node::{CachedNode, StaticNodeInfo};
-use super::classes::{PodClass, PodClasses};
+use super::classes::{PodClassScores, ScoresByPodClass};
 use super::pod_counts::WorkloadPodCounts;
-use super::search_order::SearchOrder;
+use super::search_order::NodeSearchOrder;
 use crate::base::{Id, IdVec};
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
@@ -26,16 +26,16 @@ struct CachedPod {
 struct PackedPod(u32);
 
 impl PackedPod {
-    const NOT_DELETED_BIT: u32 = 1 << 31;
-    const ASSUMED_BIT: u32 = 1 << 30;
+    const NON_TERMINATING_BIT: u32 = 1 << 31;
+    const ASSUMED_ON_NODE_BIT: u32 = 1 << 30;
     /// Sentinel for "no node". No run has this many nodes.
-    const NO_NODE: u32 = PackedPod::ASSUMED_BIT - 1;
+    const NO_NODE: u32 = PackedPod::ASSUMED_ON_NODE_BIT - 1;
 
     fn pack(pod: CachedPod) -> PackedPod {
         let node = pod.node.map_or(PackedPod::NO_NODE, |node| node.0.min(PackedPod::NO_NODE));
         let (live, assumed) = (
-            u32::from(pod.non_terminating) * PackedPod::NOT_DELETED_BIT,
-            u32::from(pod.assumed) * PackedPod::ASSUMED_BIT,
+            u32::from(pod.non_terminating) * PackedPod::NON_TERMINATING_BIT,
+            u32::from(pod.assumed) * PackedPod::ASSUMED_ON_NODE_BIT,
         );
         PackedPod(node | live | assumed)
     }
@@ -43,8 +43,8 @@ impl PackedPod {
         let node = self.0 & PackedPod::NO_NODE;
         CachedPod {
             node: (node != PackedPod::NO_NODE).then_some(NodeId(node)),
-            non_terminating: self.0 & PackedPod::NOT_DELETED_BIT != 0,
-            assumed: self.0 & PackedPod::ASSUMED_BIT != 0,
+            non_terminating: self.0 & PackedPod::NON_TERMINATING_BIT != 0,
+            assumed: self.0 & PackedPod::ASSUMED_ON_NODE_BIT != 0,
         }
     }
 }
@@ -54,8 +54,8 @@ pub(super) struct SchedulerCache {
     pub(super) nodes: Vec<CachedNode>,
     pods: IdVec<PodId, PackedPod>,
     pod_counts: IdVec<AppId, WorkloadPodCounts>,
-    pub(super) search_order: SearchOrder,
-    classes: PodClasses,
+    pub(super) search_order: NodeSearchOrder,
+    classes: ScoresByPodClass,
 }
 
 impl SchedulerCache {
@@ -65,8 +65,8 @@ impl SchedulerCache {
             nodes: Vec::new(),
             pods: IdVec::new(),
             pod_counts: ctx.spec.apps.iter().map(|_| WorkloadPodCounts::default()).collect(),
-            search_order: SearchOrder::default(),
-            classes: PodClasses::new(ctx, taint_weight),
+            search_order: NodeSearchOrder::default(),
+            classes: ScoresByPodClass::new(ctx, taint_weight),
         }
     }
     pub(super) fn pod_counts(&self, app: AppId) -> &WorkloadPodCounts {
@@ -95,8 +95,8 @@ impl SchedulerCache {
         let old = (record.exists, record.cordoned, record.tainted, record.prefer_no_schedule);
         record.exists = object.exists;
         record.cordoned = object.unschedulable;
-        // The NoExecute taint outlasts the node's return to Ready by up to one health check, but does not keep pods
-        // away, because every pod tolerates it. Source: `plugin/pkg/admission/defaulttolerationseconds`.
+        // Ignore the NoExecute taint, which every pod tolerates. It can remain for up to one health check after the
+        // node is Ready again. Source: `plugin/pkg/admission/defaulttolerationseconds`.
         record.tainted = object.no_schedule;
         record.prefer_no_schedule = object.prefer_no_schedule;
         let new = (record.exists, record.cordoned, record.tainted, record.prefer_no_schedule);
@@ -163,7 +163,7 @@ impl SchedulerCache {
         self.classes.refresh_scores(app, &self.nodes, node_infos, ctx);
     }
     /// The node feasibility and scores for a workload's pods, as of the last `refresh_scores`.
-    pub(super) fn pod_class(&self, app: AppId) -> &PodClass {
+    pub(super) fn pod_class(&self, app: AppId) -> &PodClassScores {
         self.classes.class_of(app)
     }
 

@@ -40,7 +40,7 @@ impl CachedNode {
     }
 }
 
-/// The filter by which a node's cordon, taints or labels exclude a workload's pods.
+/// Returns the scheduler filter that rejects the workload's pods due to the node's cordon, taints or labels, if any.
 #[inline]
 pub(super) fn cordon_taint_or_label_filter(
     spec: &Spec,
@@ -59,8 +59,8 @@ pub(super) fn cordon_taint_or_label_filter(
     (!access.selected).then_some(Filter::Pool)
 }
 
-/// The resource that a node has too little of. A pod that requests none of a resource fits on an overcommitted node.
-/// Source: `noderesources/fit.go`, `fitsRequest`.
+/// Returns the filter for a resource that the node lacks for this pod, if any. A resource that the pod does not request
+/// is never lacking, even if overcommitted. Source: `noderesources/fit.go`, `fitsRequest`.
 pub(super) fn insufficient_resource(
     app: &AppSpec,
     cached_node: &CachedNode,

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::cached_node::{CachedNode, StaticNodeInfo, cordon_taint_or_label_filter, insufficient_resource};
-use super::scores::BlockScores;
+use super::scores::NodeBlockScores;
 use crate::base::id_set::{IDS_PER_BITSET_WORD, word_index_and_bit_mask};
 use crate::base::{Id, IdSet, IdVec};
 use crate::world::ids::{AppId, NodeId};
@@ -18,28 +18,28 @@ const NODE_SCORES_VERIFIED_IN_DEBUG_BUILDS: usize = 64;
 
 /// Workloads grouped into classes by their pods' resource requests and node constraints.
 #[derive(Clone, Debug)]
-pub(super) struct PodClasses {
-    classes: Vec<PodClass>,
+pub(super) struct ScoresByPodClass {
+    classes: Vec<PodClassScores>,
     class_index_by_app: IdVec<AppId, usize>,
     /// Weight of the score that favours nodes without a PreferNoSchedule taint.
     taint_weight: i32,
-    /// Counts calls to `refresh_scores`, to rotate the nodes whose cached scores debug builds verify.
+    /// Number of `refresh_scores` calls. Debug builds use it to verify different nodes' cached scores on each call.
     refresh_count: usize,
 }
 
 /// Cached node feasibility and scores for the pods that have the same requests and node constraints.
 #[derive(Clone, Debug, Default)]
-pub(super) struct PodClass {
+pub(super) struct PodClassScores {
     /// Each node's scheduler score with one more pod of this class, in blocks of 64 nodes.
-    scores: Vec<BlockScores>,
+    scores: Vec<NodeBlockScores>,
     /// Nodes that changed since they were scored. `stale_node_set` holds the same nodes as a set.
     stale_nodes: Vec<NodeId>,
     stale_node_set: IdSet<NodeId>,
 }
 
-impl PodClasses {
+impl ScoresByPodClass {
     /// Groups the workloads into classes with equal requests and node constraints. No node is scored yet.
-    pub(super) fn new(ctx: &Ctx<'_>, taint_weight: i32) -> PodClasses {
+    pub(super) fn new(ctx: &Ctx<'_>, taint_weight: i32) -> ScoresByPodClass {
         let mut known = BTreeMap::new();
         let mut of_app = IdVec::new();
         for (id, app) in ctx.spec.apps.entries() {
@@ -50,8 +50,8 @@ impl PodClasses {
             );
             of_app.push(*known.entry(key).or_insert(next));
         }
-        let classes = vec![PodClass::default(); known.len()];
-        PodClasses { classes, class_index_by_app: of_app, taint_weight, refresh_count: 0 }
+        let classes = vec![PodClassScores::default(); known.len()];
+        ScoresByPodClass { classes, class_index_by_app: of_app, taint_weight, refresh_count: 0 }
     }
 
     /// Marks a node's cached score as stale for every class of pods.
@@ -63,7 +63,7 @@ impl PodClasses {
     }
 
     /// The node feasibility and scores for a workload's pods, as of the last `refresh_scores`.
-    pub(super) fn class_of(&self, app: AppId) -> &PodClass {
+    pub(super) fn class_of(&self, app: AppId) -> &PodClassScores {
         &self.classes[self.class_index_by_app[app]]
     }
 
@@ -90,7 +90,7 @@ impl PodClasses {
             Some(node_resource_score(asked, record, machine) + untainted)
         };
         let class = &mut self.classes[self.class_index_by_app[app]];
-        class.scores.resize_with(nodes.len().div_ceil(IDS_PER_BITSET_WORD), BlockScores::default);
+        class.scores.resize_with(nodes.len().div_ceil(IDS_PER_BITSET_WORD), NodeBlockScores::default);
         for node in class.stale_nodes.drain(..) {
             let (word, bit) = word_index_and_bit_mask(node);
             class.scores[word].set_score(bit, anew(node));
@@ -112,8 +112,8 @@ impl PodClasses {
     }
 }
 
-impl PodClass {
-    pub(super) fn block_scores(&self, block_index: usize) -> &BlockScores {
+impl PodClassScores {
+    pub(super) fn block_scores(&self, block_index: usize) -> &NodeBlockScores {
         &self.scores[block_index]
     }
 }

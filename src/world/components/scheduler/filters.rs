@@ -67,7 +67,7 @@ impl<'a> Filters<'a> {
 
     /// Whether the filters' result depends only on the node itself, so that the cached feasibility of the node is
     /// enough.
-    pub(super) fn depends_only_on_node(&self) -> bool {
+    pub(super) fn result_depends_only_on_node(&self) -> bool {
         self.pod_filter.has_no_rules() && self.volume.allows_any_node()
     }
 
@@ -91,8 +91,8 @@ impl<'a> Filters<'a> {
             .or_else(by_other_pods)
     }
 
-    /// Counts the nodes that each filter rejects, to explain why the pod fits nowhere. Skips nodes that a real cluster
-    /// would not list.
+    /// Counts the nodes that each scheduler filter rejects, to explain why the pod is unschedulable. Skips nodes that a
+    /// real scheduler would not see.
     pub(super) fn unschedulable_reasons(&self) -> Unschedulable {
         let mut why = Unschedulable { volume: self.volume.zone, ..Unschedulable::default() };
         let is_visible =

@@ -21,9 +21,9 @@ use crate::world::store::{Change, PodObject, Revision, Touched};
 
 /// The request kind that identifies an API response as the reply to a pod binding.
 pub(super) const BIND_REQUEST_KIND: u32 = 1;
-/// The first minor version in which a Node update retries only the pods that the node could take. Source:
-/// `pkg/scheduler/eventhandlers.go`, `preCheckForNode`, which queueing hints replace from 1.32.
-const NODE_EVENT_FILTER_SINCE_MINOR: u16 = 22;
+/// The first Kubernetes minor version in which a Node update retries only the unschedulable pods that may fit that
+/// node. Source: `pkg/scheduler/eventhandlers.go`, `preCheckForNode`; queueing hints replace it from 1.32.
+const NODE_UPDATE_PRECHECK_SINCE_MINOR: u16 = 22;
 
 /// A scheduler that is the leader, or the one that places the initial pods before a run.
 #[derive(Clone, Debug)]
@@ -32,7 +32,7 @@ pub(super) struct Scheduler {
     client: ClientId,
     incarnation: u32,
     behaviour: Behaviour,
-    /// Whether a Node update retries only the unschedulable pods that the node could take.
+    /// Whether a Node update retries only the unschedulable pods that may fit that node, instead of all of them.
     filters_node_events: bool,
     watch_cursor: Revision,
     cache: SchedulerCache,
@@ -61,7 +61,7 @@ impl Scheduler {
             client,
             incarnation,
             behaviour,
-            filters_node_events: version.minor >= NODE_EVENT_FILTER_SINCE_MINOR,
+            filters_node_events: version.minor >= NODE_UPDATE_PRECHECK_SINCE_MINOR,
             watch_cursor: Revision(0),
             cache: SchedulerCache::new(ctx, behaviour.taint_weight),
             node_picker: NodePicker::default(),
@@ -91,7 +91,7 @@ impl Scheduler {
         for pod in ctx.store.pods().ids() {
             if let Some(object) = ctx.store.pods().at(pod, revision) {
                 self.cache.update_pod(pod, &object, ctx);
-                self.update_queue(pod, &object, enqueue_unbound, ctx);
+                self.update_pod_in_queue(pod, &object, enqueue_unbound, ctx);
             }
         }
         if enqueue_unbound {
@@ -123,7 +123,7 @@ impl Scheduler {
                 Touched::Pod(pod) => {
                     let Some(object) = store.pods().at(pod, to) else { continue };
                     helps_all |= self.cache.update_pod(pod, &object, ctx);
-                    self.update_queue(pod, &object, enqueue_unbound, ctx);
+                    self.update_pod_in_queue(pod, &object, enqueue_unbound, ctx);
                 }
                 Touched::Node(node) => {
                     let Some(object) = store.nodes().at(node, to) else { continue };
@@ -285,7 +285,7 @@ impl Scheduler {
         }
     }
 
-    fn update_queue(&mut self, pod: PodId, object: &PodObject, enqueue_unbound: bool, ctx: &Ctx<'_>) {
+    fn update_pod_in_queue(&mut self, pod: PodId, object: &PodObject, enqueue_unbound: bool, ctx: &Ctx<'_>) {
         if object.node.is_some() || !object.is_live() {
             self.queue.remove(pod);
             if !self.unschedulable_reasons.is_empty() {
@@ -303,8 +303,8 @@ impl Scheduler {
         }
     }
 
-    /// Retries the unschedulable pods that an update of one of the `updated_nodes` nodes may help, or all of them for
-    /// `None`.
+    /// Retries the unschedulable pods that may now fit on one of `updated_nodes`. With `None`, retries all
+    /// unschedulable pods.
     fn retry_unschedulable(
         &mut self,
         updated_nodes: Option<&[NodeId]>,

@@ -193,7 +193,7 @@ impl Schedulers {
     pub fn served(&mut self, master: MasterId, served: bool, ctx: &mut Ctx<'_>) {
         self.election.set_api_access(master, served, ctx);
     }
-    /// Sets a control-plane node's clock rate, as a percentage of the true rate.
+    /// Sets the clock speed of a scheduler for leader election, as a percentage of normal speed.
     pub fn set_pace(&mut self, master: MasterId, pace: u32) {
         self.election.set_clock_speed(master, pace);
     }

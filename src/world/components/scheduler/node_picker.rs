@@ -6,10 +6,10 @@ use std::ops::Range;
 
 use super::cache::SchedulerCache;
 use super::cached_node::StaticNodeInfo;
-use super::classes::{MAX_NODE_SCORE, PodClass};
+use super::classes::{MAX_NODE_SCORE, PodClassScores};
 use super::filters::{CacheSnapshot, Filters};
 use super::pod_counts::WorkloadPodCounts;
-use super::search_order::{NodeBitmask, SearchOrder};
+use super::search_order::{NodeBitmask, NodeSearchOrder};
 use super::unschedulable::Unschedulable;
 use super::volume_affinity::VolumeAffinity;
 use crate::base::id_set::word_index_and_bit_mask;
@@ -24,9 +24,9 @@ use crate::world::spec::Spread;
 const MIN_FEASIBLE_NODES_TO_FIND: usize = 100;
 /// Base of the adaptive `percentageOfNodesToScore`, which is 50 - nodes/125, at least 5. Source:
 /// `numFeasibleNodesToFind`.
-const BASE_FEASIBLE_NODES_PERCENT: usize = 50;
+const BASE_PERCENTAGE_OF_NODES_TO_SCORE: usize = 50;
 const MIN_FEASIBLE_NODES_PERCENT: usize = 5;
-const NODES_PER_FEASIBLE_PERCENT_DROP: usize = 125;
+const NODES_PER_SCORING_PERCENT_DECREASE: usize = 125;
 /// Weight of the topology spread score. Source: `algorithmprovider/registry.go`.
 const TOPOLOGY_SPREAD_WEIGHT: i32 = 2;
 /// Soft default constraints: `maxSkew` 3 over hosts and 5 over zones. Source: `podtopologyspread/plugin.go`.
@@ -38,23 +38,23 @@ fn feasible_nodes_to_find(nodes: usize) -> usize {
     if nodes < MIN_FEASIBLE_NODES_TO_FIND {
         return nodes;
     }
-    let percent = BASE_FEASIBLE_NODES_PERCENT
-        .saturating_sub(nodes / NODES_PER_FEASIBLE_PERCENT_DROP)
+    let percent = BASE_PERCENTAGE_OF_NODES_TO_SCORE
+        .saturating_sub(nodes / NODES_PER_SCORING_PERCENT_DECREASE)
         .max(MIN_FEASIBLE_NODES_PERCENT);
     (nodes * percent / 100).max(MIN_FEASIBLE_NODES_TO_FIND)
 }
 
-/// Scratch buffers for scheduling decisions, reused to avoid allocation, and the position of the next search.
+/// Picks a node for a pod. Holds reusable buffers and the position at which the next node search starts.
 #[derive(Debug, Default)]
 pub(super) struct NodePicker {
     /// Position in the node list at which the next search for feasible nodes starts. Rotates to cover every node.
     next_start_index: usize,
     /// The feasible nodes, narrowed to the best-scoring ones at the end of a scheduling decision.
     feasible: Vec<NodeBitmask>,
-    /// For each block of 64 node ids, the best-scoring feasible nodes among those with the same topology spread score.
+    /// Candidate nodes: the best-scoring feasible nodes for each topology spread score in each block of 64 node ids.
     candidates: Vec<EqualScoreNodes>,
     /// Topology spread scores, indexed by zone and by the number of the workload's non-terminating pods on the node.
-    spread_scores: Vec<SpreadScore>,
+    spread_scores: Vec<TopologySpreadScore>,
 }
 
 impl Clone for NodePicker {
@@ -74,7 +74,7 @@ struct EqualScoreNodes {
 /// The topology spread score shared by the nodes of one zone that have the same number of the workload's
 /// non-terminating pods.
 #[derive(Clone, Copy, Debug, Default)]
-struct SpreadScore {
+struct TopologySpreadScore {
     /// Whether any feasible node has this combination of zone and pod count.
     fits: bool,
     cost: f64,
@@ -97,7 +97,8 @@ impl NodePicker {
         let rules = ctx.store.layout().pod_rules(ctx.spec, app);
         let filters = Filters::new(app, volume, &rules, CacheSnapshot { cache, node_infos }, ctx);
         let (class, spots) = (cache.pod_class(app), cache.pod_counts(app));
-        let (start, plain) = (self.next_start_index % cache.search_order.len().max(1), filters.depends_only_on_node());
+        let (start, plain) =
+            (self.next_start_index % cache.search_order.len().max(1), filters.result_depends_only_on_node());
         let fits = |node: &NodeId| filters.rejecting_filter(*node).is_none();
         let fitting = |stretch: NodeBitmask| {
             let open =
@@ -124,7 +125,7 @@ impl NodePicker {
     fn find_feasible_nodes(
         &mut self,
         start: usize,
-        order: &SearchOrder,
+        order: &NodeSearchOrder,
         feasible_mask: impl Fn(NodeBitmask) -> u64,
     ) -> usize {
         self.feasible.clear();
@@ -132,8 +133,8 @@ impl NodePicker {
         for mut places in [start..order.len(), 0..start] {
             let mut step = 0;
             while !places.is_empty() {
-                // The search needs `missing` more feasible nodes, so scanning that many is safe. Scanning more may
-                // overshoot and be undone, but is faster when few nodes fit.
+                // Scanning `missing` nodes cannot find too many feasible ones. A larger step is faster when few nodes
+                // fit, but must be undone if it reaches the required number.
                 let (missing, before) = (enough - found, self.feasible.len());
                 step = step.max(missing).min(places.len());
                 let more = self.collect_feasible_in_range(places.start..places.start + step, order, &feasible_mask);
@@ -157,7 +158,7 @@ impl NodePicker {
     fn collect_feasible_in_range(
         &mut self,
         positions: Range<usize>,
-        order: &SearchOrder,
+        order: &NodeSearchOrder,
         feasible_mask: impl Fn(NodeBitmask) -> u64,
     ) -> usize {
         let mut found = 0;
@@ -172,11 +173,11 @@ impl NodePicker {
     }
 
     /// Computes the scheduler's score of each feasible node, excluding topology spread.
-    fn score_nodes(&mut self, pod_counts: &WorkloadPodCounts, class: &PodClass, zones: usize) {
+    fn score_nodes(&mut self, pod_counts: &WorkloadPodCounts, class: &PodClassScores, zones: usize) {
         let numbers = pod_counts.distinct_pod_count_values();
         self.candidates.clear();
         self.spread_scores.clear();
-        self.spread_scores.resize(zones * numbers, SpreadScore::default());
+        self.spread_scores.resize(zones * numbers, TopologySpreadScore::default());
         for stretch in &self.feasible {
             pod_counts.group_nodes_by_pod_count(stretch.block_index, stretch.bits, |alike, live| {
                 let spreading = stretch.zone.index() * numbers + live as usize;

@@ -4,14 +4,14 @@ use crate::base::Id;
 use crate::base::id_set::{IDS_PER_BITSET_WORD, word_index_and_bit_mask};
 use crate::world::ids::{NodeId, ZoneId};
 
-/// The most common (all pods, non-terminating pods) counts of a workload on a node. Each node stores a 2-bit index into
-/// this array, where 3 means any other count.
+/// The most common values of a workload's pod counts on one node, as (all pods, non-terminating pods). Each node stores
+/// a 2-bit index into this array. Index 3 means that the node has other counts.
 const COMMON_PER_NODE_POD_COUNTS: [(u32, u32); 3] = [(0, 0), (1, 1), (1, 0)];
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct WorkloadPodCounts {
-    /// Each node's 2-bit index into [`COMMON_PER_NODE_POD_COUNTS`], stored as low and high bitmasks per 64 nodes. This
-    /// is fast because a decision reads hundreds of nodes, and most have at most one pod of the workload.
+    /// Each node's 2-bit index into [`COMMON_PER_NODE_POD_COUNTS`], as [low bits, high bits] per 64 nodes. Bitmasks are
+    /// fast because scheduling a pod reads hundreds of nodes, most with at most one pod of the workload.
     common_count_indices: Vec<[u64; 2]>,
     /// The pod counts of the nodes that `COMMON_PER_NODE_POD_COUNTS` cannot represent, sorted by node.
     overflow_list: Vec<(NodeId, (u32, u32))>,
@@ -27,7 +27,7 @@ impl WorkloadPodCounts {
         let (word, bit) = word_index_and_bit_mask(node);
         let [low, high] = self.common_count_indices.get(word).copied().unwrap_or_default();
         let mark = usize::from(low & bit != 0) + 2 * usize::from(high & bit != 0);
-        COMMON_PER_NODE_POD_COUNTS.get(mark).copied().unwrap_or_else(|| self.counts_from_overflow_list(node))
+        COMMON_PER_NODE_POD_COUNTS.get(mark).copied().unwrap_or_else(|| self.pod_counts_from_overflow_list(node))
     }
     /// Groups the nodes in `node_mask` by their number of non-terminating pods, and calls `visit` with each group.
     #[inline]
@@ -52,7 +52,7 @@ impl WorkloadPodCounts {
         }
     }
     #[inline(never)]
-    fn counts_from_overflow_list(&self, node: NodeId) -> (u32, u32) {
+    fn pod_counts_from_overflow_list(&self, node: NodeId) -> (u32, u32) {
         self.search_overflow_list(node).map_or((0, 0), |place| self.overflow_list[place].1)
     }
     pub(super) fn count_in_zone(&self, zone: ZoneId) -> u32 {

@@ -55,7 +55,7 @@ struct PodQueueRank {
 pub(super) struct SchedulingQueue {
     pods: BTreeMap<PodId, QueuedPod>,
     active: BTreeSet<PodQueueRank>,
-    /// The pods in back-off that an idle scheduler takes early. Excludes those whose binding failed.
+    /// The pods that an idle scheduler may schedule before their back-off expires. Excludes pods whose binding failed.
     poppable_backoff: BTreeSet<PodQueueRank>,
     /// Whether an idle scheduler takes pods before their back-off has expired.
     pops_from_backoff: bool,
@@ -91,8 +91,8 @@ impl SchedulingQueue {
         waiting.attempts += 1;
         Some((pod, waiting.attempts))
     }
-    /// Requeues a pod for which no node was found, or whose binding failed (`after_error`). `max_unschedulable` is the
-    /// maximum time in the unschedulable queue. Returns when to flush the pod.
+    /// Requeues a pod that fit no node or whose binding failed (`after_error`). `max_unschedulable` limits its time in
+    /// the unschedulable queue. Returns when the pod is due to return to the active queue.
     pub(super) fn requeue(
         &mut self,
         pod: PodId,
@@ -111,8 +111,8 @@ impl SchedulingQueue {
         }
         Some(waiting.flush_at)
     }
-    /// Reactivates the unschedulable pods that a cluster change may help. Pods with back-off remaining move to the
-    /// back-off queue and are returned with their flush times.
+    /// Retries the unschedulable pods for which `may_help` is true. Pods whose back-off has not expired move to the
+    /// back-off queue; these are returned, each with the time at which it leaves that queue.
     pub(super) fn retry_unschedulable(&mut self, now: Time, may_help: impl Fn(PodId) -> bool) -> Vec<(PodId, Time)> {
         let mut backing_off = Vec::new();
         for (pod, waiting) in &mut self.pods {
@@ -132,7 +132,7 @@ impl SchedulingQueue {
         }
         backing_off
     }
-    /// Moves a pod to the active queue if its flush is due at `now`. Stale flush events are ignored.
+    /// Moves a pod to the active queue if its back-off or unschedulable wait ends at `now`. Otherwise does nothing.
     pub(super) fn activate_if_due(&mut self, pod: PodId, now: Time) {
         let Some(waiting) = self.pods.get_mut(&pod).filter(|waiting| waiting.flush_at == now) else { return };
         match waiting.stage {

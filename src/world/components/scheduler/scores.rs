@@ -7,13 +7,13 @@ const NODE_SCORE_BITS: usize = 9;
 
 /// The scheduler's scores of 64 nodes. Each node is identified by one bit of a `u64`.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct BlockScores {
+pub(super) struct NodeBlockScores {
     /// Bitmask of the feasible nodes. Infeasible nodes have no score.
     feasible_nodes: u64,
     score_bit_slices: [u64; NODE_SCORE_BITS],
 }
 
-impl BlockScores {
+impl NodeBlockScores {
     pub(super) const fn feasible_mask(&self) -> u64 {
         self.feasible_nodes
     }
@@ -57,7 +57,7 @@ mod tests {
                 prop::collection::vec((0..64_usize, prop::option::of(prop_oneof![0..=500, 499..=500])), 1..200),
             asked: u64,
         ) {
-            let (mut scores, mut plain) = (BlockScores::default(), [None; 64]);
+            let (mut scores, mut plain) = (NodeBlockScores::default(), [None; 64]);
             for (node, score) in node_scores {
                 scores.set_score(1 << node, score);
                 plain[node] = score;

@@ -12,7 +12,7 @@ use crate::world::ids::{NodeId, ZoneId};
 
 /// The existing nodes in the order in which the scheduler searches them: round-robin over zones.
 #[derive(Clone, Debug, Default)]
-pub(super) struct SearchOrder {
+pub(super) struct NodeSearchOrder {
     zones: IdVec<ZoneId, ZoneNodes>,
     len: usize,
 }
@@ -40,7 +40,7 @@ impl NodeBitmask {
     }
 }
 
-impl SearchOrder {
+impl NodeSearchOrder {
     pub(super) const fn len(&self) -> usize {
         self.len
     }
@@ -71,8 +71,10 @@ impl SearchOrder {
     /// Calls `visit` with the nodes at `positions` of the scheduler's search order, zone by zone and in id order.
     #[inline]
     pub(super) fn for_each_block(&self, positions: Range<usize>, mut visit: impl FnMut(NodeBitmask)) {
-        let (from, to) =
-            (self.round_and_zone_at_position(positions.start), self.round_and_zone_at_position(positions.end));
+        let (from, to) = (
+            self.in_zone_index_and_zone_at_position(positions.start),
+            self.in_zone_index_and_zone_at_position(positions.end),
+        );
         for (zone, ZoneNodes { nodes, set }) in self.zones.entries() {
             let before = |(turn, next): (usize, ZoneId)| nodes.len().min(turn + usize::from(zone < next));
             let nodes = &nodes[before(from)..before(to)];
@@ -87,13 +89,13 @@ impl SearchOrder {
     }
 
     /// Converts a position in the scheduler's node search order to the node's index within its zone, and that zone.
-    fn round_and_zone_at_position(&self, position: usize) -> (usize, ZoneId) {
+    fn in_zone_index_and_zone_at_position(&self, position: usize) -> (usize, ZoneId) {
         if position == 0 || position >= self.len {
             return (position, ZoneId(0));
         }
         let (mut turn, mut left) = (0, position);
         loop {
-            // Each round-robin pass over the zones has the same length until a zone runs out of nodes.
+            // Skip whole round-robin passes: each pass visits the same number of zones until a zone runs out of nodes.
             let longer = self.zone_sizes().filter(|size| *size > turn);
             let (round, until) = longer.fold((0, usize::MAX), |(round, until), size| (round + 1, until.min(size)));
             if left < round * (until - turn) {
@@ -115,14 +117,17 @@ impl SearchOrder {
         let count = |blocks: &[NodeBitmask], (round, zone): (usize, ZoneId)| -> usize {
             blocks
                 .iter()
-                .map(|some| self.nodes_before_position(*some, round, zone))
+                .map(|some| self.mask_of_nodes_searched_before(*some, round, zone))
                 .filter(|bits| *bits != 0)
                 .map(|bits| bits.count_ones() as usize)
                 .sum()
         };
         let all: usize = blocks.iter().map(|some| some.len()).sum();
-        let mut left =
-            if all > 1 { (count(blocks, self.round_and_zone_at_position(start)) + pick_index(all)) % all } else { 0 };
+        let mut left = if all > 1 {
+            (count(blocks, self.in_zone_index_and_zone_at_position(start)) + pick_index(all)) % all
+        } else {
+            0
+        };
         while blocks.len() > 1 {
             // Quickselect: partition the candidates around the middle node of one zone, and keep one side.
             let of_zone = || (0..blocks.len()).filter(|place| blocks[*place].zone == blocks[0].zone);
@@ -137,8 +142,8 @@ impl SearchOrder {
             }
             let is_before = left < before;
             blocks.retain_mut(|some| {
-                some.bits =
-                    self.nodes_before_position(*some, round, middle.zone) ^ if is_before { 0 } else { some.bits };
+                some.bits = self.mask_of_nodes_searched_before(*some, round, middle.zone)
+                    ^ if is_before { 0 } else { some.bits };
                 some.bits != 0
             });
             left -= if is_before { 0 } else { before + 1 };
@@ -146,9 +151,9 @@ impl SearchOrder {
         blocks.first()?.nodes().nth(left)
     }
 
-    /// The bitmask of the nodes in `block` that the scheduler searches before the `round`-th node of `zone`.
+    /// Returns a bitmask of the nodes in `block` that the scheduler examines before node number `round` of `zone`.
     #[inline]
-    fn nodes_before_position(&self, block: NodeBitmask, round: usize, zone: ZoneId) -> u64 {
+    fn mask_of_nodes_searched_before(&self, block: NodeBitmask, round: usize, zone: ZoneId) -> u64 {
         let Some(first) = self.zones[block.zone].nodes.get(round + usize::from(block.zone < zone)) else {
             return block.bits;
         };
@@ -177,7 +182,7 @@ mod tests {
             zones in prop::collection::vec(prop::option::of(prop_oneof![0..5_u32, Just(2)]), 0..300),
             ends: [prop::sample::Index; 3],
         ) {
-            let mut order = SearchOrder::default();
+            let mut order = NodeSearchOrder::default();
             for (node, zone) in (0..).zip(zones) {
                 order.set_node(NodeId(node), ZoneId(zone.unwrap_or(1)), true);
                 order.set_node(NodeId(node), ZoneId(zone.unwrap_or(1)), zone.is_some());

@@ -212,7 +212,7 @@ fn pods_are_scheduled_one_after_the_other() {
     let mut play = Harness::new(spec_with_spread(Spread::Default), 3, 1);
     play.elect_leader();
     let pods: Vec<PodId> = (0..10).map(|_| play.create_pod(WEB_APP_ID)).collect();
-    // Each scheduling cycle takes 2 ms.
+    // Each scheduling cycle takes 2 ms, so five pods are scheduled within 11 ms.
     play.run_until(Span::millis(11));
     assert_eq!(pods.iter().filter(|pod| play.node_of(**pod).is_some()).count(), 5);
     play.run_until(Span::secs(1));
@@ -237,8 +237,8 @@ fn an_unschedulable_pod_waits_for_an_uncordon_and_its_back_off() {
     assert_eq!(play.node_of(pod), Some(NodeId(0)));
 }
 
-/// A cluster of this minor version whose only node is cordoned and fits one pod, and two pods that wait for it. The
-/// first has failed often enough to have the longest back-off.
+/// Creates a cluster with two Pending pods and one cordoned node that has capacity for one of them. The first pod has
+/// already reached the maximum scheduling back-off. `minor` is the Kubernetes minor version.
 fn two_pods_pending_on_one_node(minor: u16) -> (Harness, [PodId; 2]) {
     let mut spec = spec_with_spread(Spread::OnePerHost);
     spec.control_plane.from = Version::new(1, minor, 0);

@@ -15,7 +15,6 @@ pub(super) struct VolumeAffinity {
 }
 
 impl VolumeAffinity {
-    /// Looks up the volume constraint of a pod that is about to be scheduled.
     pub(super) fn for_pod(pod: PodId, ctx: &Ctx<'_>) -> VolumeAffinity {
         let zone = ctx.store.volume_of(pod).and_then(|volume| ctx.store.volume(volume).zone);
         VolumeAffinity { zone, node: ctx.store.local_volume(pod).map(|volume| volume.node) }

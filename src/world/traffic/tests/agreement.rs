@@ -1,4 +1,4 @@
-//! Checks that per-interval counts agree with individually simulated requests for the same cluster history.
+//! Checks that counting requests per time interval gives the same losses as simulating each request.
 
 use super::harness::{Harness, at_ms, set_on_sigterm, set_request_rate, spec_with_one_group, use_keep_alive};
 use crate::base::Span;
@@ -31,10 +31,10 @@ fn assert_modes_match_mean_and_variance(change: impl Fn(&mut Spec, &mut crate::w
     assert_simulation_modes_agree(true, change);
 }
 
-/// Asserts that both simulation modes agree in means only, for cases where per-interval counts have more variance. With
-/// evenly spaced arrivals, counts treat send times as independent. With a mostly busy pool, counts ignore that a
-/// connection carries one request at a time.
-fn assert_mode_means_agree(change: impl Fn(&mut Spec, &mut crate::world::spec::GroupSpec)) {
+/// Asserts that counting requests per interval and simulating each one give the same mean request counts. Variances are
+/// not compared, because per-interval counting overstates them in these cases. It treats evenly spaced send times as
+/// independent, and it ignores that a busy pooled connection carries one request at a time.
+fn assert_sim_modes_match_in_mean(change: impl Fn(&mut Spec, &mut crate::world::spec::GroupSpec)) {
     assert_simulation_modes_agree(false, change);
 }
 
@@ -55,14 +55,14 @@ fn assert_simulation_modes_agree(
     for (place, (one, other)) in counts.into_iter().zip(calls).enumerate() {
         let error = libm::sqrt((one.1 + other.1) / f64::from(SEEDS_PER_TRAFFIC_MODE));
         let z = (one.0 - other.0) / error.max(1e-9);
-        // With 24 comparisons of means across six settings, a limit of 3.5 standard errors fails one run in 90 by
-        // chance.
+        // Allow 3.5 standard errors. The tests compare 24 means across six settings, so one test run in 90 then fails
+        // by chance.
         assert!(z.abs() < 3.5, "means of {place}: {one:?} against {other:?}, z = {z}");
         if !compare_variances {
             continue;
         }
-        // A Poisson sample's variance has relative variance (1/mean + 2)/(n-1). The tolerance doubles that for heavier
-        // tails.
+        // Compare the variances by ratio. For Poisson counts, the sample variance has a relative variance of (1/mean +
+        // 2)/(n-1); the tolerance doubles that for heavier tails.
         let ratio = one.1.max(0.05) / other.1.max(0.05);
         let of_one = |mean: f64| 1.0 / mean.max(0.05) + 2.0;
         let wide = 3.5 * libm::sqrt(2.0 * (of_one(one.0) + of_one(other.0)) / f64::from(SEEDS_PER_TRAFFIC_MODE));
@@ -88,7 +88,7 @@ fn interval_and_per_request_modes_agree_for_mru_pools() {
 
 #[test]
 fn interval_and_per_request_modes_agree_for_mru_pools_with_even_arrivals() {
-    assert_mode_means_agree(|spec, group| {
+    assert_sim_modes_match_in_mean(|spec, group| {
         spec.apps[AppId(0)].latency = Dist::Uniform { low: Span::millis(2), high: Span::millis(12) };
         group.connections = Connections::LastUsed;
         group.arrivals = Arrivals::Constant;
@@ -104,7 +104,7 @@ fn interval_and_per_request_modes_agree_under_cpu_contention() {
         app.latency_busy = Some(Dist::Uniform { low: Span::millis(15), high: Span::millis(60) });
     };
     assert_modes_match_mean_and_variance(|spec, _| busy(spec));
-    assert_mode_means_agree(|spec, group| {
+    assert_sim_modes_match_in_mean(|spec, group| {
         busy(spec);
         (group.connections, group.idempotent) = (Connections::LastUsed, false);
     });

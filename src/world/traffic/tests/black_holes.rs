@@ -16,7 +16,7 @@ fn cut_network_link(harness: &mut Harness) {
 }
 
 fn lost_and_sent_counts(harness: &mut Harness, millis: u64) -> (u64, u64) {
-    // A rate-change event makes the model count the requests sent so far, without changing anything else.
+    // The rate-change event below only makes the traffic model update its request totals up to `millis`.
     harness.run_until(millis);
     let group = crate::world::traffic::TrafficEvent::RateTurns { group: GroupId(0) };
     harness.call_traffic_at(millis, |traffic, ctx| traffic.step(group, ctx));
@@ -34,8 +34,8 @@ fn stale_conntrack_entries_fail_a_tenth_of_new_connections_after_a_black_hole() 
     let after = lost_and_sent_counts(&mut scene, 80_000);
     let share = (after.0 - before.0) as f64 / (after.1 - before.1) as f64;
     assert!((0.07..=0.13).contains(&share), "{share}");
-    // The client cycles through its source ports in 31.4 s. Stale conntrack entries are hit for the third and last time
-    // 94 s after their creation, which ends the time at risk.
+    // The client reuses each source port every 31.4 s. It last hits a stale conntrack entry three cycles (94 s) after
+    // the entry's creation. From then on, no request can be lost.
     let ended = lost_and_sent_counts(&mut scene, 168_001).0;
     let ledger = scene.finish_run_at(300_000);
     assert_eq!(ledger.lost_in_all(), ended);

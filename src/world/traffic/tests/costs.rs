@@ -48,7 +48,7 @@ fn an_unchanged_workload_schedules_no_events_at_any_request_rate() {
 fn requests_are_not_counted_until_a_change_affects_their_clients() {
     let mut scene = Harness::new(spec_with_one_group(|_, _| {}), 1, 4);
     let sent = |scene: &Harness| scene.traffic.ledgers().iter().map(|ledger| ledger.sent).sum::<u64>();
-    // A pod that has just started is in no node's kube-proxy rules, so it triggers no counting of requests.
+    // No kube-proxy rule lists a new pod yet, so adding one must not make the model update its request totals.
     scene.add_ready_pod(0, 20_000);
     scene.run_until(30_000);
     assert_eq!(sent(&scene), 0);

@@ -9,11 +9,11 @@ use crate::world::spec::{Arrivals, Connections, GroupSpec, OnSigterm, Spec};
 use crate::world::store::Endpoint;
 use crate::world::testkit::fixed_ms;
 
-const SEED_COUNT: u64 = 400;
+const RUNS_PER_ESTIMATE: u64 = 400;
 
 /// Builds a spec with 200 evenly spaced requests per second that take 5 ms each, or `contended_latency` under CPU
 /// contention.
-fn contention_spec(contended_latency: Option<Dist>, change: impl FnOnce(&mut Spec, &mut GroupSpec)) -> Spec {
+fn cpu_contention_spec(contended_latency: Option<Dist>, change: impl FnOnce(&mut Spec, &mut GroupSpec)) -> Spec {
     spec_with_one_group(|spec, group| {
         set_on_sigterm(spec, OnSigterm::Exit);
         let app = &mut spec.apps[AppId(0)];
@@ -28,7 +28,7 @@ fn contention_spec(contended_latency: Option<Dist>, change: impl FnOnce(&mut Spe
 /// `contention_lead_ms` ms before the exit until 10.4 s, and the client's rules are updated after 50 ms.
 fn mean_resets_and_refusals(spec: &Spec, contention_lead_ms: u64) -> (f64, f64) {
     let (mut cut, mut refused) = (0, 0);
-    for seed in 0..SEED_COUNT {
+    for seed in 0..RUNS_PER_ESTIMATE {
         let mut scene = Harness::new(spec.clone(), seed, 4);
         if contention_lead_ms > 0 {
             scene.call_traffic_at(10_000 - contention_lead_ms, |traffic, ctx| {
@@ -40,14 +40,14 @@ fn mean_resets_and_refusals(spec: &Spec, contention_lead_ms: u64) -> (f64, f64) 
         cut += ledger.lost_by(Loss::Reset);
         refused += ledger.lost_by(Loss::Refused);
     }
-    (cut as f64 / SEED_COUNT as f64, refused as f64 / SEED_COUNT as f64)
+    (cut as f64 / RUNS_PER_ESTIMATE as f64, refused as f64 / RUNS_PER_ESTIMATE as f64)
 }
 
 #[test]
 fn an_exit_resets_more_requests_the_longer_cpus_have_been_contended() {
-    // The pod gets 50 requests per second. Those in flight were sent in the last 5 ms (no contention), 30 ms (the lead
-    // time) or 50 ms (the contended service time).
-    let busy = contention_spec(Some(fixed_ms(50)), |_, _| {});
+    // The pod gets 50 requests per second. At its exit, those of the last 5 ms are in flight without CPU contention, of
+    // the last 30 ms if contention began 30 ms earlier, and at most of the last 50 ms (the contended service time).
+    let busy = cpu_contention_spec(Some(fixed_ms(50)), |_, _| {});
     for (lead, expected) in [(0, 0.25), (30, 1.5), (200, 2.5)] {
         let (cut, _) = mean_resets_and_refusals(&busy, lead);
         assert!((cut - expected).abs() < 0.25, "{lead} ms before: {cut}, expected {expected}");
@@ -56,7 +56,7 @@ fn an_exit_resets_more_requests_the_longer_cpus_have_been_contended() {
 
 #[test]
 fn a_pool_that_grows_for_slow_requests_hits_the_dead_pod_more_often() {
-    let kept = |busy| contention_spec(busy, |_, group| group.connections = Connections::LastUsed);
+    let kept = |busy| cpu_contention_spec(busy, |_, group| group.connections = Connections::LastUsed);
     let (calm, busy) =
         (mean_resets_and_refusals(&kept(None), 100), mean_resets_and_refusals(&kept(Some(fixed_ms(50))), 100));
     assert!(calm.0 < 1.0 && calm.1 < 0.5, "{calm:?}");
@@ -65,7 +65,7 @@ fn a_pool_that_grows_for_slow_requests_hits_the_dead_pod_more_often() {
 
 #[test]
 fn a_workload_on_dedicated_cpus_is_unaffected_by_contention() {
-    let spec = contention_spec(None, |_, _| {});
+    let spec = cpu_contention_spec(None, |_, _| {});
     let run = |works: bool| {
         let mut scene = Harness::new(spec.clone(), 3, 4);
         if works {
@@ -79,7 +79,7 @@ fn a_workload_on_dedicated_cpus_is_unaffected_by_contention() {
 
 #[test]
 fn cpu_contention_ends_with_the_last_overlapping_busy_period() {
-    let mut scene = Harness::new(contention_spec(Some(fixed_ms(50)), |_, _| {}), 1, 4);
+    let mut scene = Harness::new(cpu_contention_spec(Some(fixed_ms(50)), |_, _| {}), 1, 4);
     scene.call_traffic_at(1_000, |traffic, ctx| traffic.processors_work(at_ms(2_000), ctx));
     scene.call_traffic_at(1_500, |traffic, ctx| traffic.processors_work(at_ms(1_800), ctx));
     scene.call_traffic_at(1_900, |traffic, ctx| traffic.processors_work(at_ms(2_500), ctx));
@@ -92,7 +92,7 @@ fn cpu_contention_ends_with_the_last_overlapping_busy_period() {
 
 #[test]
 fn a_graceful_exit_waits_for_the_slow_requests() {
-    let spec = contention_spec(Some(fixed_ms(80)), |spec, _| set_on_sigterm(spec, OnSigterm::CloseIdle));
+    let spec = cpu_contention_spec(Some(fixed_ms(80)), |spec, _| set_on_sigterm(spec, OnSigterm::CloseIdle));
     let exit = |works: bool| {
         let mut scene = Harness::new(spec.clone(), 5, 4);
         if works {

@@ -43,8 +43,8 @@ fn a_retry_reaches_a_healthy_pod_three_times_in_four() {
             (ledger.lost_in_all(), ledger.attempts - ledger.sent)
         };
         let (once, twice) = (lost(0), lost(1));
-        // 2000/s x 200.5 ms / 4 = 100 failed attempts. 95% are retried before kube-proxy updates, and a quarter of
-        // those fail.
+        // Expect 2000/s x 200.5 ms / 4 = 100 failed attempts. 95% of them are retried before kube-proxy removes the
+        // stopped pod, and a quarter of those retries fail too.
         assert!(once.0.abs_diff(100) < 50 && once.1 == 0, "{settling:?} {once:?}");
         assert!(twice.0.abs_diff(24) < 25 && twice.1.abs_diff(100) < 50, "{settling:?} {twice:?}");
     }

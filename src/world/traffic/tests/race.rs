@@ -43,9 +43,9 @@ fn simulated_refused_requests(trials: u64) -> (f64, f64) {
     (mean, normal_quantile(0.999_95) * deviation)
 }
 
-/// Returns the expected number of refused requests, at one request per second to the pod. If c and r are the rates of
-/// the listener close and the kube-proxy update, the update comes last with probability c / (c + r), by 1 / r on
-/// average.
+/// Returns the expected number of refused requests, at one request per second to the pod. Let 1/c and 1/r be the mean
+/// delays until the listener closes and until kube-proxy removes the endpoint. The removal comes last with probability
+/// c / (c + r), and requests are then refused for 1/r on average.
 fn expected_refused_requests() -> f64 {
     let [c, r] = [MEAN_LISTENER_CLOSE_DELAY, MEAN_ENDPOINT_REMOVAL_DELAY].map(|mean| 1.0 / mean.as_secs_f64());
     c / (r * (c + r))

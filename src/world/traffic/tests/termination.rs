@@ -25,8 +25,8 @@ fn an_exit_without_pre_stop_causes_refusals_resets_and_black_holes() {
         set_request_rate(group, 400);
     });
     let mut lost = [0; 4];
-    const SEED_COUNT: u64 = 100;
-    for seed in 0..SEED_COUNT {
+    const SIMULATION_RUNS: u64 = 100;
+    for seed in 0..SIMULATION_RUNS {
         let mut scene = Harness::new(spec.clone(), seed, 4);
         scene.delete_first_pod(1_000);
         let ledger = scene.finish_run_at(11_000);
@@ -38,7 +38,7 @@ fn an_exit_without_pre_stop_causes_refusals_resets_and_black_holes() {
     // their 5 ms of service, and black-holed from 205 ms to 1 s. Stale conntrack entries are not hit yet, because a
     // source port cycle takes 7.8 s at 400 per second. Each tolerance is five standard deviations.
     let near = |lost: u64, a_run: f64| {
-        let mean = a_run * SEED_COUNT as f64;
+        let mean = a_run * SIMULATION_RUNS as f64;
         assert!((lost as f64 - mean).abs() < 5.0 * libm::sqrt(mean), "{lost} for {mean}");
     };
     near(lost[0], 100.0 * 0.2005);
@@ -121,7 +121,7 @@ fn non_idempotent_requests_lose_the_idle_close_race_for_one_network_delay() {
     for seed in 0..40 {
         let ledger = run(100_000, seed);
         assert_eq!(ledger.lost_in_all(), ledger.lost_by(Loss::Reset));
-        // Requests are at risk for one network delay, or not at all if no connection went to the pod.
+        // Requests can be lost for one network delay (500 µs), or not at all if no connection went to the pod.
         assert!(ledger.exposed == Span::micros(500) || ledger.exposed.is_zero());
         lost += ledger.lost_in_all();
         expected += ledger.expected_lost;
@@ -142,8 +142,8 @@ fn expected_losses_equal_the_mean_over_seeds() {
             }
         });
         let (mut lost, mut squares, mut expected) = (0.0, 0.0, 0.0);
-        const SEED_COUNT: u32 = 400;
-        for seed in 0..SEED_COUNT {
+        const SIMULATION_RUNS: u32 = 400;
+        for seed in 0..SIMULATION_RUNS {
             let ledger = run_pod_deletion(spec.clone(), u64::from(seed), 700).0;
             let off = ledger.lost_in_all() as f64 - ledger.expected_lost;
             lost += off;
@@ -152,7 +152,7 @@ fn expected_losses_equal_the_mean_over_seeds() {
         }
         let z = lost / libm::sqrt(squares);
         assert!(z.abs() < 3.5, "kept alive: {keeps}, z = {z}");
-        assert!(expected > 0.5 * f64::from(SEED_COUNT), "{expected}");
+        assert!(expected > 0.5 * f64::from(SIMULATION_RUNS), "{expected}");
     }
 }
 

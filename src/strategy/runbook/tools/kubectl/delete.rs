@@ -8,7 +8,7 @@ use crate::base::Span;
 use crate::strategy::actor::NotYet;
 use crate::strategy::machinery::parts::WATCHES;
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, ExitResult, PollSchedule, RunningCommand, StartResult, continue_as_running_command,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, PollSchedule, RunningCommand, continue_command,
 };
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::world::ids::PodId;
@@ -54,7 +54,7 @@ fn has_generated_suffix(pod_name: &str) -> bool {
 }
 
 impl DeleteCommand {
-    pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> StartResult {
+    pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         let pods = self.selection.existing_pods(context)?;
         if self.selection.names.iter().any(|name| has_generated_suffix(name)) && self.selection.pods(context).is_err() {
             let failure =
@@ -65,7 +65,7 @@ impl DeleteCommand {
         }
         // kubectl deletes the named pods that exist even if another named pod does not.
         let missing = self.selection.pods(context).err().filter(|_| !self.ignores_missing);
-        continue_as_running_command(RunningPodDelete {
+        continue_command(RunningPodDelete {
             grace_period: self.grace_period,
             to_await: if self.waits { pods.clone() } else { Vec::new() },
             to_delete: pods.into(),
@@ -90,7 +90,7 @@ struct RunningPodDelete {
 }
 
 impl RunningCommand for RunningPodDelete {
-    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
+    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         while let Some(&pod) = self.to_delete.front() {
             let order = *self
                 .request_id

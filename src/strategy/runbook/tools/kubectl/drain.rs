@@ -9,7 +9,7 @@ use super::selection::find_nodes;
 use crate::base::{Collect, Span};
 use crate::strategy::drain::{Drain, DrainError, DrainSettings, Drained, SkipWait};
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, ExitResult, RunningCommand, StartResult, continue_as_running_command,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, continue_command,
 };
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::world::ids::{NodeId, PodId};
@@ -22,7 +22,7 @@ use crate::world::store::ApiError;
 type WorkloadPredicate = fn(&AppSpec) -> bool;
 
 /// The kinds of pods that a drain warns about, each with kubectl's warning.
-const DRAIN_WARNINGS: [(WorkloadPredicate, &str); 3] = [
+const KUBECTL_DRAIN_WARNINGS: [(WorkloadPredicate, &str); 3] = [
     (AppSpec::is_daemon, "ignoring DaemonSet-managed Pods"),
     (|app| app.local_data && !app.is_daemon(), "deleting Pods with local storage"),
     (|app| app.keeper == Keeper::Nobody, "deleting Pods that declare no controller"),
@@ -64,9 +64,9 @@ fn drain_settings(arguments: &mut CommandArguments) -> Result<DrainSettings, Usa
 }
 
 impl CordonOrDrainCommand {
-    pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> StartResult {
+    pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         let nodes = VecDeque::from(find_nodes(&self.nodes, context)?);
-        continue_as_running_command(RunningCordonOrDrain {
+        continue_command(RunningCordonOrDrain {
             unschedulable: self.unschedulable,
             settings: self.drain,
             to_patch: nodes.clone(),
@@ -82,18 +82,16 @@ impl CordonOrDrainCommand {
 struct RunningCordonOrDrain {
     unschedulable: bool,
     settings: Option<DrainSettings>,
-    /// The nodes that are yet to be cordoned or uncordoned.
     to_patch: VecDeque<NodeId>,
     /// The ID of the cordon or uncordon request for the first node in `to_patch`, once it is sent.
     request_id: Option<u32>,
     to_drain: VecDeque<NodeId>,
     current: Option<NodeDrain>,
-    /// The error of the first node drain that failed.
     failure: Option<CommandError>,
 }
 
 impl RunningCommand for RunningCordonOrDrain {
-    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
+    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         while let Some(&node) = self.to_patch.front() {
             self.patch_unschedulable(node, context)?;
             self.to_patch.pop_front();
@@ -155,7 +153,7 @@ impl NodeDrain {
         NodeDrain { node, settings, drain: Drain::of_cordoned(node, settings), pods: None, blocked: Vec::new() }
     }
 
-    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
+    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         let drained = self.drain.step(context.actor_context);
         let has_failed = drained.as_ref().is_some_and(|drained| !drained.errors.is_empty());
         if self.pods.is_none() && !has_failed {
@@ -173,11 +171,11 @@ impl NodeDrain {
         Some(Ok(()))
     }
 
-    /// Prints the warnings and the pods to evict, and returns those pods.
+    /// Prints `kubectl drain`'s warnings and the pods that it will evict, and returns those pods.
     fn print_pods_to_evict(&self, context: &mut CommandContext<'_, '_, '_>) -> Vec<PodId> {
         let seen = context.actor_context.seen;
         let on_node = seen.pods_on(self.node).iter().copied();
-        for (applies, warning) in DRAIN_WARNINGS {
+        for (applies, warning) in KUBECTL_DRAIN_WARNINGS {
             let pods = on_node.clone().filter(|pod| applies(&seen.spec.apps[context.workload_of(*pod)]));
             let names = pods.map(|pod| context.qualified_pod_name(pod)).collect_vec();
             if !names.is_empty() {
@@ -234,7 +232,7 @@ impl NodeDrain {
         }
     }
 
-    /// kubectl's message for one error, or for the pods that one filter has rejected. `errors` is not empty.
+    /// kubectl's message for one drain error, or for all pods rejected by one drain filter. `errors` is not empty.
     fn kubectl_error_message(&self, errors: &[DrainError], context: &CommandContext<'_, '_, '_>) -> String {
         let timeout = format!("global timeout reached: {}", self.settings.timeout.unwrap_or_default());
         let waiting = |pod: PodId| {

@@ -4,14 +4,13 @@ use super::selection::{ObjectSelection, ResourceKind};
 use crate::base::{Collect, DynSort, Id, Time};
 use crate::strategy::machinery::rollout::RolloutCounts;
 use crate::strategy::runbook::cluster::{DEFAULT_NAMESPACE, control_plane_nodes};
-use crate::strategy::runbook::context::{CommandContext, CommandError, ExitResult};
+use crate::strategy::runbook::context::{CommandContext, CommandError, CommandExitResult};
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::world::ids::{AppId, BudgetId, NodeId, PodId};
 use crate::world::messages::disturbance::MasterProcess;
 use crate::world::spec::BudgetRule;
 use crate::world::store::{NodeReady, Phase};
 
-/// The namespace of the control plane's static pods.
 const SYSTEM_NAMESPACE: &str = "kube-system";
 const EMPTY_CELL_PLACEHOLDER: &str = "<none>";
 
@@ -53,7 +52,7 @@ pub(super) fn parse_get(arguments: &mut CommandArguments, namespace: String) -> 
 }
 
 impl GetCommand {
-    pub(super) fn print(&self, context: &mut CommandContext<'_, '_, '_>) -> ExitResult {
+    pub(super) fn print(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandExitResult {
         let resource = self.selection.resource;
         let mut rows = self.table_rows(context)?;
         if self.selection.names.is_empty() {

@@ -9,7 +9,7 @@ mod wait;
 
 use super::arguments::{CommandArguments, UsageError};
 use crate::strategy::runbook::cluster::{DEFAULT_NAMESPACE, oldest_api_server_version};
-use crate::strategy::runbook::context::{CommandContext, StartResult};
+use crate::strategy::runbook::context::{CommandContext, CommandStartResult};
 
 #[derive(Debug)]
 pub(crate) enum KubectlCommand {
@@ -36,7 +36,7 @@ pub(super) fn parse_kubectl(arguments: &mut CommandArguments) -> Result<KubectlC
 }
 
 impl KubectlCommand {
-    pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> StartResult {
+    pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         context.require_api_available()?;
         match self {
             KubectlCommand::Version => {

@@ -10,7 +10,7 @@ use crate::strategy::actor::NotYet;
 use crate::strategy::machinery::parts::WATCHES;
 use crate::strategy::machinery::rollout::{RolloutCounts, RolloutStatus, RolloutWait, rollout_status};
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, ExitResult, PollSchedule, RunningCommand, StartResult, continue_as_running_command,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, PollSchedule, RunningCommand, continue_command,
 };
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::world::ids::AppId;
@@ -40,13 +40,13 @@ pub(super) fn parse_rollout(arguments: &mut CommandArguments, namespace: String)
 }
 
 impl RolloutCommand {
-    pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> StartResult {
+    pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         let (resource, apps) = (self.selection.resource, self.selection.workloads(context)?.into());
         if self.is_restart {
-            return continue_as_running_command(RunningRolloutRestart { resource, apps, request_id: None });
+            return continue_command(RunningRolloutRestart { resource, apps, request_id: None });
         }
         let watch = PollSchedule::new(context.actor_context.now(), WATCHES, self.timeout);
-        continue_as_running_command(RunningRolloutStatus { resource, apps, poll_schedule: watch, last_printed: None })
+        continue_command(RunningRolloutStatus { resource, apps, poll_schedule: watch, last_printed: None })
     }
 }
 
@@ -59,7 +59,7 @@ struct RunningRolloutRestart {
 }
 
 impl RunningCommand for RunningRolloutRestart {
-    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
+    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         while let Some(&app) = self.apps.front() {
             let order =
                 *self.request_id.get_or_insert_with(|| context.actor_context.give(Command::RestartRollout(app)));
@@ -85,7 +85,7 @@ struct RunningRolloutStatus {
 }
 
 impl RunningCommand for RunningRolloutStatus {
-    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
+    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         let seen = context.actor_context.seen;
         while let Some(&app) = self.apps.front() {
             let object = format!("{} \"{}\"", self.resource.singular(), context.workload_name(app));

@@ -8,7 +8,7 @@ use crate::strategy::actor::NotYet;
 use crate::strategy::machinery::parts::WATCHES;
 use crate::strategy::machinery::rollout::RolloutCounts;
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, ExitResult, PollSchedule, RunningCommand, StartResult, continue_as_running_command,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, PollSchedule, RunningCommand, continue_command,
 };
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::world::ids::{AppId, NodeId, PodId};
@@ -58,7 +58,7 @@ pub(super) fn parse_wait(arguments: &mut CommandArguments, namespace: String) ->
 }
 
 impl WaitCommand {
-    pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> StartResult {
+    pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         let (selection, condition) = (&self.selection, self.condition);
         let objects: VecDeque<KubectlWaitObject> = match (condition, selection.resource) {
             (WaitCondition::Deleted, _) => {
@@ -76,12 +76,7 @@ impl WaitCommand {
             return Err(CommandError::new("error: no matching resources found"));
         }
         let watch = PollSchedule::new(context.actor_context.now(), WATCHES, Some(self.timeout));
-        continue_as_running_command(RunningKubectlWait {
-            resource: selection.resource,
-            objects,
-            condition,
-            poll_schedule: watch,
-        })
+        continue_command(RunningKubectlWait { resource: selection.resource, objects, condition, poll_schedule: watch })
     }
 }
 
@@ -136,7 +131,7 @@ struct RunningKubectlWait {
 }
 
 impl RunningCommand for RunningKubectlWait {
-    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<ExitResult> {
+    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         let seen = context.actor_context.seen;
         while let Some(&object) = self.objects.front() {
             let name = object.name(context);

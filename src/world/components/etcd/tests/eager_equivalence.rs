@@ -1,5 +1,5 @@
-//! Compares the normal mode with eager mode, which schedules every tick, heartbeat, append and acknowledgement as an
-//! event.
+//! Checks that the etcd model gives the same results as its eager mode, a reference implementation that schedules every
+//! Raft tick, heartbeat, append and acknowledgement as an event.
 
 use proptest::prelude::*;
 

@@ -21,8 +21,8 @@ fn member_statuses(harness: &Harness) -> Vec<Option<Membership>> {
     (0..harness.etcd.members.len() as u32).map(|member| harness.etcd.standing(MasterId(member))).collect()
 }
 
-const VOTER_STATUS: Option<Membership> = Some(Membership::Voter);
-const LEARNER_STATUS: Option<Membership> = Some(Membership::Learner);
+const VOTER_MEMBERSHIP: Option<Membership> = Some(Membership::Voter);
+const LEARNER_MEMBERSHIP: Option<Membership> = Some(Membership::Learner);
 
 #[test]
 fn a_learner_does_not_count_toward_quorum_until_it_is_promoted() {
@@ -31,7 +31,7 @@ fn a_learner_does_not_count_toward_quorum_until_it_is_promoted() {
     assert_eq!(lab.change_membership(MemberChange::AddLearner(new), 1), Ok(()));
     lab.run_for(Span::millis(100));
     assert_eq!(lab.write_result(1).map(|(_, result)| result), Some(Ok(())));
-    assert_eq!(member_statuses(&lab), [VOTER_STATUS, VOTER_STATUS, VOTER_STATUS, LEARNER_STATUS]);
+    assert_eq!(member_statuses(&lab), [VOTER_MEMBERSHIP, VOTER_MEMBERSHIP, VOTER_MEMBERSHIP, LEARNER_MEMBERSHIP]);
     lab.start_member(new);
     lab.run_for(Span::secs(1));
     assert!(!lab.etcd.serves(new), "a learner takes no requests");
@@ -46,8 +46,8 @@ fn a_learner_does_not_count_toward_quorum_until_it_is_promoted() {
     assert!(lab.trace_events.iter().any(|(_, fact)| matches!(fact, Fact::QuorumIs { up: 4, voters: 4 })));
 }
 
-// Includes a promotion request sent to a follower that learned of the previous membership change's commit before it
-// received that log entry.
+// Also covers a race: the follower that gets the promotion request learns that the previous membership change is
+// committed before it receives that change's log entry.
 #[test]
 fn a_learner_is_promoted_whichever_member_receives_the_request() {
     let network = Dist::Exponential { base: Span::micros(100), mean: Span::millis(5) };
@@ -266,7 +266,7 @@ proptest! {
         }
         lab.run_for(Span::secs(30));
         for member in 0..lab.etcd.members.len() as u32 {
-            if lab.etcd.standing(MasterId(member)) == VOTER_STATUS {
+            if lab.etcd.standing(MasterId(member)) == VOTER_MEMBERSHIP {
                 prop_assert!(lab.etcd.serves(MasterId(member)), "{member} does not serve: {:?}", lab.etcd);
             }
         }

@@ -98,7 +98,7 @@ impl Harness {
             self.fake.now = popped.at;
             let Event::Etcd(event) = popped.event else { panic!("only etcd is on this fake") };
             self.processed_events += 1;
-            if !self.is_stale(event)
+            if !self.is_stale_timer(event)
                 && let Some(trace) = &mut self.trace
             {
                 trace.push((popped.at, event));
@@ -109,7 +109,7 @@ impl Harness {
         self.fake.now = at;
     }
     /// Returns whether `event` belongs to a timer that has since been cancelled or rescheduled.
-    fn is_stale(&self, event: EtcdEvent) -> bool {
+    fn is_stale_timer(&self, event: EtcdEvent) -> bool {
         let member = |member: u8| &self.etcd.members[usize::from(member)];
         let leading = |of: u8| member(of).leader_state.as_ref().map(|leading| leading.timer_generation);
         match event {

@@ -66,7 +66,7 @@ fn a_terminating_member_exits_once_its_api_server_stops_watching() {
     assert_ne!(lab.leader(), leader);
     lab.run_for(Span::secs(1));
     assert!(!lab.etcd.is_running(leader));
-    // The leftover 7 s shutdown timer must have no effect on the restarted process.
+    // Restart the member. The old process's 7 s shutdown timer is still pending and must not stop the new process.
     lab.start_member(leader);
     lab.run_for(Span::secs(10));
     assert!(lab.etcd.serves(leader));

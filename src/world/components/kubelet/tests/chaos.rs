@@ -147,8 +147,8 @@ proptest! {
         prop_assert!(bench.fake.node_heartbeats.is_beating(TEST_NODE_ID));
     }
 
-    // While the kubelet is down, a pod worker stays in its stage although the runtime completes its operation. The
-    // per-step check is therefore skipped after a restart or power loss; the final check still applies.
+    // After a kubelet restart or power loss, only the final idle state is checked, not each step. While the kubelet is
+    // down, a pod worker still appears to wait although the container runtime has finished.
     #[test]
     fn the_runtime_is_busy_while_a_pod_worker_waits_for_it_and_ends_idle(
         steps in proptest::collection::vec((0_u64..3_000, any_chaos_action()), 1..30),

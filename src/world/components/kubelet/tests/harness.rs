@@ -177,7 +177,7 @@ impl Harness {
             AppProcessAction::Exit => self.crash_container(pod),
         }
     }
-    /// Processes pending notices and API writes until none are left.
+    /// Processes the kubelet's pending notifications and API writes until none are left.
     fn flush_effects(&mut self) {
         loop {
             let now = self.fake.now;
