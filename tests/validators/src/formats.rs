@@ -1,12 +1,12 @@
 //! SARIF and OpenMetrics output, read by third-party parsers.
 
-use crate::{rollproof, shipped_run_result};
+use crate::{run_rollproof, shipped_run_result};
 
 /// The file that `--write FORMAT` produces for a run that loses requests.
 fn report_file(format: &str, file: &str) -> String {
     let out = tempfile::tempdir().expect("a temporary directory");
     let path = out.path().to_string_lossy();
-    let output = rollproof(&["run", "scenarios/no-prestop.toml", "--seed", "2", "--write", format, "--out", &path]);
+    let output = run_rollproof(&["run", "scenarios/no-prestop.toml", "--seed", "2", "--write", format, "--out", &path]);
     assert_eq!(output.status.code(), Some(1), "{output:?}");
     let mut runs = out.path().join("no-prestop").read_dir().expect("the scenario has a folder").flatten();
     runs.find_map(|run| std::fs::read_to_string(run.path().join(file)).ok()).expect("the file was written")

@@ -19,7 +19,7 @@ fn run_rollproof(arguments: &[&str]) -> Output {
 
 /// Runs a command that prints JSON and exits 0 or 1.
 fn run_and_parse_json(arguments: &[&str]) -> Json {
-    let output = rollproof(arguments);
+    let output = run_rollproof(arguments);
     assert!(matches!(output.status.code(), Some(0 | 1)), "{arguments:?}: {output:?}");
     serde_json::from_slice(&output.stdout).expect("the output is JSON")
 }
@@ -28,5 +28,5 @@ fn run_and_parse_json(arguments: &[&str]) -> Json {
 fn shipped_run_result(name: &str, overrides: &[&str]) -> Json {
     let mut arguments = vec!["run", name, "--seed", "2", "--no-out", "--output", "json"];
     arguments.extend(overrides.iter().flat_map(|setting| ["--set", setting]));
-    json(&arguments)
+    run_and_parse_json(&arguments)
 }

@@ -2,15 +2,15 @@
 
 use serde_json::Value as Json;
 
-use crate::{json, shipped_run_result};
+use crate::{run_and_parse_json, shipped_run_result};
 
 fn result_schema_json() -> Json {
-    json(&["schema", "result"])
+    run_and_parse_json(&["schema", "result"])
 }
 
 #[test]
 fn run_results_conform_to_the_schema() {
-    let schema = jsonschema::validator_for(&schema()).expect("it is a JSON Schema");
+    let schema = jsonschema::validator_for(&result_schema_json()).expect("it is a JSON Schema");
     let hidden = ["strategy={ name = \"gke-surge\" }"];
     let refuted = ["app.web.pre_stop=\"0s\"", "app.web.on_sigterm=\"exit\""];
     let runs =
@@ -25,7 +25,7 @@ fn run_results_conform_to_the_schema() {
 
 #[test]
 fn schema_rejects_missing_keys_and_invalid_values() {
-    let schema = jsonschema::validator_for(&schema()).expect("it is a JSON Schema");
+    let schema = jsonschema::validator_for(&result_schema_json()).expect("it is a JSON Schema");
     let sound = shipped_run_result("book-ch18", &[]);
     for key in sound.as_object().expect("an object").keys() {
         let mut lacks = sound.clone();

@@ -2,10 +2,10 @@
 
 use serde_json::Value as Json;
 
-use crate::{json, rollproof};
+use crate::{run_and_parse_json, run_rollproof};
 
 fn scenario_schema_json() -> Json {
-    json(&["schema"])
+    run_and_parse_json(&["schema"])
 }
 
 fn toml_to_json(text: &str) -> Json {
@@ -16,15 +16,15 @@ fn toml_to_json(text: &str) -> Json {
 fn is_accepted_by_parser(text: &str) -> bool {
     let file = tempfile::Builder::new().suffix(".toml").tempfile().expect("a temporary file");
     std::fs::write(&file, text).expect("the file is written");
-    rollproof(&["check", &file.path().to_string_lossy()]).status.code() != Some(2)
+    run_rollproof(&["check", &file.path().to_string_lossy()]).status.code() != Some(2)
 }
 
 #[test]
 fn schema_errors_name_the_wrong_key_in_tagged_tables() {
-    let schema = jsonschema::validator_for(&schema()).expect("it is a JSON Schema");
+    let schema = jsonschema::validator_for(&scenario_schema_json()).expect("it is a JSON Schema");
     let told = |table: &str| -> Vec<String> {
         let text = format!("schema = 1\ncluster.version = {{ from = '1.14.10', to = '1.15.7' }}\n{table}");
-        schema.iter_errors(&as_json(&text)).map(|error| format!("{}: {error}", error.instance_path())).collect()
+        schema.iter_errors(&toml_to_json(&text)).map(|error| format!("{}: {error}", error.instance_path())).collect()
     };
     let strategy = "strategy.name = 'kops'\n";
     for (table, place, wrong) in [
@@ -58,9 +58,9 @@ fn schema_errors_name_the_wrong_key_in_tagged_tables() {
 
 #[test]
 fn schema_accepts_the_same_versions_as_the_parser() {
-    let schema = jsonschema::validator_for(&schema()).expect("it is a JSON Schema");
+    let schema = jsonschema::validator_for(&scenario_schema_json()).expect("it is a JSON Schema");
     for to in ["1.15.7", "1.15", "v1.15.7", "1.15.7-eks-113cf36", "v1.15.7+k3s1", "1", "1.15.x", "latest", ""] {
         let text = format!("schema = 1\ncluster.version = {{ from = '1.14.10', to = '{to}' }}\nstrategy.name = 'kops'");
-        assert_eq!(schema.is_valid(&as_json(&text)), is_accepted_by_parser(&text), "{to}");
+        assert_eq!(schema.is_valid(&toml_to_json(&text)), is_accepted_by_parser(&text), "{to}");
     }
 }
