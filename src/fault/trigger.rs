@@ -57,21 +57,6 @@ pub struct UnknownMoment {
     pub help: String,
 }
 
-const ALL_UPGRADE_STEP_PHASES: [StepPhase; 12] = [
-    StepPhase::Premarked,
-    StepPhase::SurgeWait,
-    StepPhase::Cordoned,
-    StepPhase::Draining,
-    StepPhase::Detaching,
-    StepPhase::Transition,
-    StepPhase::Booting,
-    StepPhase::Joining,
-    StepPhase::Gate,
-    StepPhase::Soak,
-    StepPhase::Rollback,
-    StepPhase::Rebalancing,
-];
-
 impl Trigger {
     /// Parses a `unit:phase` trigger, such as `master-2:transition`.
     ///
@@ -120,8 +105,8 @@ impl PlanUnit {
 }
 
 fn parse_upgrade_phase(name: &str) -> Result<StepPhase, UnknownMoment> {
-    let names = ALL_UPGRADE_STEP_PHASES.map(StepPhase::name);
-    ALL_UPGRADE_STEP_PHASES.into_iter().find(|phase| phase.name() == name).ok_or_else(|| UnknownMoment {
+    let names = StepPhase::ALL.map(StepPhase::name);
+    StepPhase::ALL.into_iter().find(|phase| phase.name() == name).ok_or_else(|| UnknownMoment {
         what: format!("unknown upgrade phase `{name}`"),
         help: match nearest(name, names) {
             Some(meant) => format!("did you mean `{meant}`?"),

@@ -96,12 +96,11 @@ pub(crate) fn version_shade(index: usize, count: usize) -> Rgba {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::history::lanes::PHASES_IN_LEGEND_ORDER;
 
     #[test]
     fn each_phase_and_loss_cause_has_a_unique_colour() {
-        for (index, &one) in PHASES_IN_LEGEND_ORDER.iter().enumerate() {
-            for &other in &PHASES_IN_LEGEND_ORDER[..index] {
+        for (index, &one) in StepPhase::ALL.iter().enumerate() {
+            for &other in &StepPhase::ALL[..index] {
                 assert_ne!(phase_color(one), phase_color(other), "{one:?} {other:?}");
             }
         }

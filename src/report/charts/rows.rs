@@ -4,7 +4,7 @@ use super::panels::{PanelArea, SMALL_FONT_PX, TimeAxis, draw_panel_labels};
 use crate::base::{Collect, Version};
 use crate::report::charts::canvas::{Align, Canvas, text_width, truncate_to};
 use crate::report::charts::palette::{self, AXIS_LINE_COLOR, MUTED_TEXT_COLOR, TEXT_COLOR, WHITE};
-use crate::report::history::lanes::{Interval, PHASES_IN_LEGEND_ORDER, TimelineLane};
+use crate::report::history::lanes::{Interval, TimelineLane};
 use crate::world::messages::fact::StepPhase;
 
 pub(crate) const MIN_NODE_ROW_HEIGHT_PX: i32 = 16;
@@ -123,7 +123,7 @@ pub(crate) fn draw_pool(
     let bins = (axis.width() / AREA_CHART_COLUMN_WIDTH_PX).max(1);
     let seconds = (axis.end_secs - axis.start_secs) / f64::from(bins);
     let (mut by_version, mut by_phase) =
-        (NodeAreaChart::new(bins, versions.len() + 1), NodeAreaChart::new(bins, PHASES_IN_LEGEND_ORDER.len()));
+        (NodeAreaChart::new(bins, versions.len() + 1), NodeAreaChart::new(bins, StepPhase::ALL.len()));
     for lane in lanes {
         lane.unready.iter().for_each(|stretch| by_version.count_node_during(axis, seconds, *stretch, versions.len()));
         for &(life, version) in &lane.ready {
@@ -131,7 +131,7 @@ pub(crate) fn draw_pool(
             by_version.count_node_during(axis, seconds, life, series);
         }
         for &(stretch, phase) in &lane.phases {
-            let series = PHASES_IN_LEGEND_ORDER.iter().position(|&other| other == phase).unwrap_or_default();
+            let series = StepPhase::ALL.iter().position(|&other| other == phase).unwrap_or_default();
             by_phase.count_node_during(axis, seconds, stretch, series);
         }
     }
@@ -154,14 +154,7 @@ pub(crate) fn draw_pool(
     }
     let most = (most - FLOAT_ROUNDING_TOLERANCE).max(1.0);
     draw_panel_labels(canvas, axis, below, "nodes in progress", &format!("at most {} at once", most.ceil() as u64));
-    by_phase.draw(
-        canvas,
-        axis,
-        below,
-        AREA_CHART_COLUMN_WIDTH_PX,
-        most,
-        &PHASES_IN_LEGEND_ORDER.map(palette::phase_color),
-    );
+    by_phase.draw(canvas, axis, below, AREA_CHART_COLUMN_WIDTH_PX, most, &StepPhase::ALL.map(palette::phase_color));
 }
 
 /// Mean node counts by column and series, for a stacked area chart.
@@ -247,5 +240,5 @@ impl NodeAreaChart {
 /// The upgrade phases that occur in the lanes, in the order of the legend.
 pub(crate) fn phases_used(lanes: &[TimelineLane]) -> Vec<StepPhase> {
     let used = |phase: &StepPhase| lanes.iter().any(|lane| lane.phases.iter().any(|(_, other)| other == phase));
-    PHASES_IN_LEGEND_ORDER.into_iter().filter(used).collect_vec()
+    StepPhase::ALL.into_iter().filter(used).collect_vec()
 }

@@ -9,22 +9,6 @@ use crate::world::ids::NodeId;
 use crate::world::messages::fact::{Fact, StepPhase};
 use crate::world::store::NodeReady;
 
-/// All upgrade phases, in the order of the legend.
-pub(crate) const PHASES_IN_LEGEND_ORDER: [StepPhase; 12] = [
-    StepPhase::Premarked,
-    StepPhase::SurgeWait,
-    StepPhase::Cordoned,
-    StepPhase::Draining,
-    StepPhase::Detaching,
-    StepPhase::Transition,
-    StepPhase::Booting,
-    StepPhase::Joining,
-    StepPhase::Gate,
-    StepPhase::Soak,
-    StepPhase::Rollback,
-    StepPhase::Rebalancing,
-];
-
 /// A time interval as (start, end) in seconds.
 pub(crate) type Interval = (f64, f64);
 
@@ -76,7 +60,7 @@ pub(crate) fn build_timeline_lanes(outcome: &Outcome, trace: &Trace) -> Vec<Time
         });
     }
     for step in &outcome.upgrade.steps {
-        let Some(&phase) = PHASES_IN_LEGEND_ORDER.iter().find(|phase| phase.name() == step.phase) else { continue };
+        let Some(&phase) = StepPhase::ALL.iter().find(|phase| phase.name() == step.phase) else { continue };
         let base =
             if places.contains_key(step.unit.as_str()) { step.unit.as_str() } else { base_node_name(&step.unit) };
         let index = *places.entry(base.to_owned()).or_insert_with(|| {

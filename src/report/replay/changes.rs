@@ -10,7 +10,6 @@ use super::events::is_etcd_event;
 use crate::base::{Collect, DynSort, Id};
 use crate::observe::trace::{Record, Trace};
 use crate::report::history::api_clients::{self, ApiClientSeries};
-use crate::report::history::lanes::PHASES_IN_LEGEND_ORDER;
 use crate::report::history::series;
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::fact::{Fact, Loss, StepPhase, Unit};
@@ -37,7 +36,7 @@ pub(super) fn round_to_microseconds(seconds: f64) -> f64 {
 
 /// The index of an upgrade phase in the HTML replay page's list of phases.
 pub(super) fn upgrade_phase_index(phase: StepPhase) -> usize {
-    PHASES_IN_LEGEND_ORDER.iter().position(|one| *one == phase).unwrap_or_default()
+    StepPhase::ALL.iter().position(|one| *one == phase).unwrap_or_default()
 }
 
 /// The index of a cause of request loss in the HTML replay page's list of causes.

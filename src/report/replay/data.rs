@@ -11,7 +11,7 @@ use super::{events, findings};
 use crate::base::{Collect, Id};
 use crate::observe::trace::Trace;
 use crate::report::charts::palette;
-use crate::report::history::lanes::{PHASES_IN_LEGEND_ORDER, build_timeline_lanes};
+use crate::report::history::lanes::build_timeline_lanes;
 use crate::report::history::series;
 use crate::report::sections::caveats;
 use crate::report::sections::finding_list::affected_workload_count_text;
@@ -21,6 +21,7 @@ use crate::report::sections::versions::pool_name_from_node_label;
 use crate::sim::Outcome;
 use crate::sim::outcome::{Share, UpgradeResult, Verdict};
 use crate::world::ids::NodeId;
+use crate::world::messages::fact::StepPhase;
 use crate::world::messages::fact::{Fact, Loss};
 
 /// In runs with more pods than this, the HTML replay page shows pod counts per node instead of individual pods.
@@ -147,9 +148,9 @@ pub(super) fn replay_data(outcome: &Outcome, trace: &Trace, command: &str) -> Re
             .collect_vec(),
         next: suggested_next_steps(outcome).iter().map(|hint| escape_control_chars(hint)).collect_vec(),
         tables: summary_tables(outcome),
-        phases: PHASES_IN_LEGEND_ORDER.iter().map(|phase| phase.name()).collect_vec(),
-        phase_colors: PHASES_IN_LEGEND_ORDER.iter().map(|phase| color(*phase)).collect_vec(),
-        phase_legend: PHASES_IN_LEGEND_ORDER.iter().map(|phase| phase_with_meaning(phase.name())).collect_vec(),
+        phases: StepPhase::ALL.iter().map(|phase| phase.name()).collect_vec(),
+        phase_colors: StepPhase::ALL.iter().map(|phase| color(*phase)).collect_vec(),
+        phase_legend: StepPhase::ALL.iter().map(|phase| phase_with_meaning(phase.name())).collect_vec(),
         losses: Loss::ALL.iter().map(|loss| loss.name()).collect_vec(),
         start: if first < end { round_to_microseconds((first - (end - first) * 0.02).max(0.0)) } else { 0.0 },
         end: round_to_microseconds(end),

@@ -130,6 +130,22 @@ pub enum StepPhase {
 }
 
 impl StepPhase {
+    /// All upgrade phases, in the order of declaration.
+    pub(crate) const ALL: [StepPhase; 12] = [
+        StepPhase::Premarked,
+        StepPhase::SurgeWait,
+        StepPhase::Cordoned,
+        StepPhase::Draining,
+        StepPhase::Detaching,
+        StepPhase::Transition,
+        StepPhase::Booting,
+        StepPhase::Joining,
+        StepPhase::Gate,
+        StepPhase::Soak,
+        StepPhase::Rollback,
+        StepPhase::Rebalancing,
+    ];
+
     /// The name of this upgrade phase, as shown in reports.
     pub const fn name(self) -> &'static str {
         match self {
