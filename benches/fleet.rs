@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::time::Instant;
 
 use rollproof::scenario;
-use rollproof::sim::{self, Watch};
+use rollproof::sim::{self, RunOptions};
 
 /// The number of worker nodes in the benchmark scenario at scale factor 1.
 const BASE_WORKER_NODE_COUNT: u64 = 5_000;
@@ -24,7 +24,7 @@ fn main() {
         Err(refused) => panic!("the fleet does not load:\n{refused}"),
     };
     let start = Instant::now();
-    let finished = match sim::run(&scenario, 1, Watch::default()) {
+    let finished = match sim::run(&scenario, 1, RunOptions::default()) {
         Ok(finished) => finished,
         Err(error) => panic!("{error}"),
     };

@@ -13,7 +13,7 @@ use std::sync::atomic::AtomicBool;
 use micro::time;
 use rollproof::Session;
 use rollproof::scenario::{self, Scenario};
-use rollproof::sim::{self, Watch};
+use rollproof::sim::{self, RunOptions};
 use rollproof::strategy::CATALOG;
 
 /// Seeds per sweep: a tenth of the 10,000 in the performance target.
@@ -53,7 +53,7 @@ fn bench_runs_with_new_seeds(name: &str, scenario: &Scenario) {
     let mut seed = 0;
     time(name, || {
         seed += 1;
-        sim::run(black_box(scenario), seed, Watch::default()).map(|finished| finished.outcome.events)
+        sim::run(black_box(scenario), seed, RunOptions::default()).map(|finished| finished.outcome.events)
     });
 }
 

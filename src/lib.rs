@@ -99,38 +99,38 @@ pub mod cli;
 pub mod guide;
 
 pub use api::{
-    App, BaselineCheck, BaselineError, Fault, ImportError, Pool, ScenarioBuilder, Session, SessionError, Traffic,
-    Unanswered as SearchError, VerdictError, Verification,
+    App, BaselineCheck, BaselineError, Fault, ImportError, Pool, ScenarioBuilder, SearchError, Session, SessionError,
+    Traffic, VerdictError, Verification,
 };
 #[cfg(feature = "proptest")]
 pub use api::{Search, cases};
 pub use import::Options as ImportOptions;
-pub use observe::own::{Law as Invariant, Truth as ClusterState};
-pub use prove::advise::{Advice, Question as AdviseOptions};
-pub use prove::ask::{Ask as ProveOptions, kinds as fault_kinds};
+pub use observe::own::{ClusterState, Invariant};
+pub use prove::advise::{Advice, AdviseOptions};
+pub use prove::ask::{ProveOptions, kinds as fault_kinds};
 pub use prove::baseline::BaselineFile;
 pub use prove::certificate::CertificateFile;
 pub use prove::compare::{Comparison, Variant};
 pub use prove::report::Proof;
 pub use report::json::render as to_json;
-pub use scenario::{Refused as ScenarioError, Scenario};
+pub use scenario::{Scenario, ScenarioError};
 pub use sim::findings::Finding;
 pub use sim::outcome::{Outcome, Verdict};
-pub use sim::{InternalError as RunError, MODEL_VERSION};
+pub use sim::{MODEL_VERSION, RunError};
 
 /// The types of the fields of [`Outcome`], [`Proof`], [`Advice`], [`Comparison`] and other results.
 pub mod results {
     #[cfg(feature = "proptest")]
-    pub use crate::api::{Found, Unsound};
-    pub use crate::api::{Reply, VerificationMethod};
-    pub use crate::prove::advise::{Came, Fix, Needed, Remains, WithFaults};
-    pub use crate::prove::baseline::{Accepted, Baseline};
+    pub use crate::api::{FailingCase, PropertyTestError};
+    pub use crate::api::{SessionReply, VerificationMethod};
+    pub use crate::prove::advise::{AdvisedChange, Fix, RemainingProblem, SeedResults, SingleFaultResults};
+    pub use crate::prove::baseline::{AcceptedResult, Baseline};
     pub use crate::prove::certificate::Certificate;
-    pub use crate::prove::compare::{FinalState, Pair, Row, SettingDifference, Spread};
+    pub use crate::prove::compare::{FinalState, MetricSpread, PairedComparison, SettingDifference, VariantResult};
     pub use crate::prove::counterexample::Counterexample;
-    pub use crate::prove::report::{Scope, Stage};
+    pub use crate::prove::report::{ProofStage, Scope};
     pub use crate::prove::risk::{Risk, Risks};
-    pub use crate::prove::tally::Tally;
+    pub use crate::prove::tally::RunTotals;
     pub use crate::scenario::{Gap, ObjectName, Severity, Warnings};
     pub use crate::sim::caveats::{Assumption, Caveats, Coverage};
     pub use crate::sim::outcome::{
@@ -138,6 +138,17 @@ pub mod results {
         Requests, RestoreFigures, ScenarioId, Share, Step, Upgrade, UpgradeResult,
     };
     pub use crate::sim::runbook::{ClusterStatus, CommandResult, EtcdStatus, RunbookLine};
+
+    // The names of earlier releases.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
+    pub use self::{
+        AcceptedResult as Accepted, AdvisedChange as Needed, MetricSpread as Spread, PairedComparison as Pair,
+        ProofStage as Stage, RemainingProblem as Remains, RunTotals as Tally, SeedResults as Came,
+        SessionReply as Reply, SingleFaultResults as WithFaults, VariantResult as Row,
+    };
+    #[cfg(feature = "proptest")]
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
+    pub use self::{FailingCase as Found, PropertyTestError as Unsound};
 }
 
 /// The types with which a program adds its own upgrade strategy or fault kind.
@@ -145,15 +156,24 @@ pub mod results {
 /// Start at [`StrategyEntry`](extend::StrategyEntry) or [`FaultEntry`](extend::FaultEntry).
 pub mod extend {
     pub use crate::base::{Name, Span, Time, Version};
-    pub use crate::config::{Entry, Kind, Setting, Values};
+    pub use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
     pub use crate::engine::Draw;
-    pub use crate::fault::{Aim, FaultEntry, FaultSet, Lasting, Strike, Victim};
-    pub use crate::scenario::Own;
-    pub use crate::strategy::{Actor, NotYet, Orders, StrategyEntry, Target, Wait, machinery};
-    pub use crate::world::messages::command::{Answer, Command};
+    pub use crate::fault::{FaultActions, FaultDuration, FaultEntry, FaultSet, FaultTargetKind, ResolvedTarget};
+    pub use crate::scenario::Extensions;
+    pub use crate::strategy::{Actor, Orders, StrategyEntry, TargetVersionUse, WaitReason, Wakeups, machinery};
+    pub use crate::world::messages::command::{Command, CommandResponse};
     pub use crate::world::messages::disturbance::Disturbance;
-    pub use crate::world::messages::reported::Reported;
+    pub use crate::world::messages::reported::ReportedState;
     pub use crate::world::purpose::Purpose;
+
+    // The names of earlier releases.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
+    pub use self::{
+        CatalogEntry as Entry, CommandResponse as Answer, Extensions as Own, FaultActions as Strike,
+        FaultDuration as Lasting, FaultTargetKind as Aim, ReportedState as Reported, ResolvedTarget as Victim,
+        SettingKind as Kind, SettingValues as Values, TargetVersionUse as Target, WaitReason as NotYet,
+        Wakeups as Wait,
+    };
 }
 
 /// Runs the README's examples as doctests.

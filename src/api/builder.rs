@@ -5,7 +5,7 @@ use super::toml_values::{append_to_table_array, empty_table, ensure_subtable, se
 use crate::config::printed::document;
 use crate::config::{Table, ValueKind};
 use crate::fault::FaultEntry;
-use crate::scenario::{self, Own, SCHEMA, Scenario};
+use crate::scenario::{self, Extensions, SCHEMA, Scenario};
 use crate::strategy::StrategyEntry;
 use crate::{Invariant, ScenarioError};
 
@@ -16,7 +16,7 @@ pub struct ScenarioBuilder {
     root: Table,
     strategy: Option<String>,
     overrides: Vec<String>,
-    custom_definitions: Own,
+    custom_definitions: Extensions,
 }
 
 impl Scenario {
@@ -26,7 +26,7 @@ impl Scenario {
         set_key(&mut root, "schema", ValueKind::Integer(i64::from(SCHEMA)));
         set_key(&mut root, "name", toml_string_value(name));
         set_key(&mut root, "cluster", ValueKind::Table(empty_table()));
-        ScenarioBuilder { root, strategy: None, overrides: Vec::new(), custom_definitions: Own::new() }
+        ScenarioBuilder { root, strategy: None, overrides: Vec::new(), custom_definitions: Extensions::new() }
     }
 
     /// Returns a builder that starts from this scenario, to change it or to generate variations of it.
@@ -46,14 +46,14 @@ impl Scenario {
     /// # Errors
     /// Returns every problem in the text, each with its location.
     pub fn from_toml(text: &str) -> Result<Scenario, ScenarioError> {
-        Scenario::from_toml_with(text, &Own::new())
+        Scenario::from_toml_with(text, &Extensions::new())
     }
 
     /// Parses a scenario from TOML text that may refer to the custom strategies and fault kinds registered in `own`.
     ///
     /// # Errors
     /// Returns every problem in the text, each with its location.
-    pub fn from_toml_with(text: &str, own: &Own) -> Result<Scenario, ScenarioError> {
+    pub fn from_toml_with(text: &str, own: &Extensions) -> Result<Scenario, ScenarioError> {
         scenario::parse_with("scenario.toml", text, (&[], None), own)
     }
 }

@@ -12,7 +12,7 @@ use super::parts::{App, Fault, Pool, Traffic};
 use super::{Problems, ScenarioBuilder};
 use crate::base::Collect;
 use crate::scenario::{self, Scenario, document};
-use crate::sim::{InternalError, Outcome};
+use crate::sim::{Outcome, RunError};
 
 /// A test case: the scenario and seed that define one simulation run.
 #[derive(Clone)]
@@ -28,7 +28,7 @@ impl Case {
     ///
     /// # Errors
     /// Fails if the cluster never became healthy, or because of a simulator bug.
-    pub fn run(&self) -> Result<Outcome, InternalError> {
+    pub fn run(&self) -> Result<Outcome, RunError> {
         self.scenario.run(self.seed)
     }
     /// Formats the scenario as a TOML file.

@@ -35,28 +35,28 @@ pub struct Search {
 
 /// The reason that a property test did not pass.
 #[derive(Clone, Debug, thiserror::Error)]
-pub enum Unsound {
+pub enum PropertyTestError {
     /// A generated case violates the property.
     #[error(transparent)]
-    Fails(Box<Found>),
+    Fails(Box<FailingCase>),
     /// Too many generated cases were rejected to test the property. Holds proptest's reason.
     #[error("could not generate enough test cases: {0}")]
     Undrawn(String),
 }
 
-impl Unsound {
+impl PropertyTestError {
     /// Returns the failing case, if there is one.
-    pub fn found(self) -> Option<Box<Found>> {
+    pub fn found(self) -> Option<Box<FailingCase>> {
         match self {
-            Unsound::Fails(found) => Some(found),
-            Unsound::Undrawn(_) => None,
+            PropertyTestError::Fails(found) => Some(found),
+            PropertyTestError::Undrawn(_) => None,
         }
     }
 }
 
 /// A test case that violates the property, after shrinking.
 #[derive(Clone, Debug)]
-pub struct Found {
+pub struct FailingCase {
     /// The property's name.
     pub name: String,
     /// The shrunk scenario and seed.
@@ -69,7 +69,7 @@ pub struct Found {
     pub file: Result<PathBuf, String>,
 }
 
-impl Found {
+impl FailingCase {
     /// Returns the `rollproof run` command that reproduces the failure.
     pub fn command(&self) -> String {
         let file = self.file.as_ref().map_or("SCENARIO".to_owned(), |file| file.display().to_string());
@@ -77,9 +77,9 @@ impl Found {
     }
 }
 
-impl std::error::Error for Found {}
+impl std::error::Error for FailingCase {}
 
-impl fmt::Display for Found {
+impl fmt::Display for FailingCase {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "property {} failed on test case {}: {}", self.name, self.drawn, self.why)?;
         if let Err(why) = &self.file {
@@ -120,7 +120,7 @@ impl Search {
         &self,
         cases: &impl Strategy<Value = Case>,
         property: impl Fn(&Case) -> Result<(), TestCaseError>,
-    ) -> Result<u32, Unsound> {
+    ) -> Result<u32, PropertyTestError> {
         let config = Config { cases: self.case_count, failure_persistence: None, ..Config::default() };
         let mut runner = TestRunner::new_with_rng(config, TestRng::deterministic_rng(RngAlgorithm::ChaCha));
         let (drawn, failed) = (Cell::new(0), Cell::new(false));
@@ -132,14 +132,14 @@ impl Search {
         });
         let (why, case) = match tried {
             Ok(()) => return Ok(drawn.get()),
-            Err(TestError::Abort(why)) => return Err(Unsound::Undrawn(why.message().to_owned())),
+            Err(TestError::Abort(why)) => return Err(PropertyTestError::Undrawn(why.message().to_owned())),
             Err(TestError::Fail(why, case)) => (why.message().to_owned(), case),
         };
         let fails = |case: &Case| matches!(property(case), Err(TestCaseError::Fail(_)));
         let case = if self.removes_unneeded_keys { minimize_case(case, fails) } else { case };
         let file = self.write_failing_scenario_file(&case);
-        let found = Found { name: self.name.clone(), case, why, drawn: drawn.get(), file };
-        Err(Unsound::Fails(Box::new(found)))
+        let found = FailingCase { name: self.name.clone(), case, why, drawn: drawn.get(), file };
+        Err(PropertyTestError::Fails(Box::new(found)))
     }
 
     fn write_failing_scenario_file(&self, case: &Case) -> Result<PathBuf, String> {

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
 use crate::base::Collect;
-use crate::config::{Place, Problem};
+use crate::config::{Diagnostic, InputLocation};
 use crate::import::{self, Imported, Input, Message};
 use crate::{ImportOptions, Scenario, ScenarioError, scenario};
 
@@ -15,7 +15,7 @@ use crate::{ImportOptions, Scenario, ScenarioError, scenario};
 pub enum ImportError {
     /// The manifests are missing, damaged or contradictory, or do not match the options.
     #[error(transparent)]
-    Manifests(#[from] import::Unusable),
+    Manifests(#[from] import::UnusableInput),
     /// The manifests describe a cluster or an upgrade that is not valid.
     #[error(transparent)]
     Scenario(#[from] ScenarioError),
@@ -73,8 +73,8 @@ impl Scenario {
     }
 }
 
-fn warning_from_import_message(message: &Message) -> Problem {
+fn warning_from_import_message(message: &Message) -> Diagnostic {
     let separator = if message.place.is_empty() { "" } else { ": " };
     let text = format!("{}{separator}{}", message.place, message.text);
-    message.help.iter().fold(Problem::warning(message.code, text, Place::Nowhere), Problem::help)
+    message.help.iter().fold(Diagnostic::warning(message.code, text, InputLocation::Nowhere), Diagnostic::help)
 }

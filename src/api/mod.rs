@@ -39,15 +39,15 @@ pub(crate) mod session;
 mod toml_values;
 mod verification;
 
-pub use crate::observe::own::{Law, Truth};
-pub use crate::scenario::{Own, Refused as Problems};
+pub use crate::observe::own::{ClusterState, ClusterState as Truth, Invariant, Invariant as Law};
+pub use crate::scenario::{Extensions, Extensions as Own, ScenarioError as Problems};
 pub use assertions::VerdictError;
 pub use builder::ScenarioBuilder;
 #[cfg(feature = "proptest")]
-pub use check::{Found, Search, Unsound};
+pub use check::{FailingCase, FailingCase as Found, PropertyTestError, PropertyTestError as Unsound, Search};
 pub use load::ImportError;
-pub use operations::Unanswered;
+pub use operations::{SearchError, SearchError as Unanswered};
 pub use parts::{App, Fault, Pool, Traffic};
 pub use regressions::{BaselineCheck, BaselineError};
-pub use session::{Reply, Session, SessionError};
+pub use session::{Session, SessionError, SessionReply, SessionReply as Reply};
 pub use verification::{Verification, VerificationMethod};

@@ -3,24 +3,21 @@
 use std::sync::atomic::AtomicBool;
 
 use crate::prove::compare::{RiskOptions, compare_risks};
-use crate::prove::{self, Failed, FaultSampleScreening, Manner, NoJournal, Work};
+use crate::prove::{self, ExecOptions, FaultSampleScreening, NoJournal, SearchFailure, SearchOptions};
 use crate::scenario::grid::Grid;
-use crate::sim::{Finished, Watch};
-use crate::{
-    Advice, AdviseOptions, Comparison, Invariant, Outcome, Proof, ProveOptions, RunError, Scenario, SearchError,
-    Variant,
-};
+use crate::sim::{FinishedRun, RunOptions};
+use crate::{Advice, AdviseOptions, Comparison, Invariant, Outcome, Proof, ProveOptions, RunError, Scenario, Variant};
 
 /// The error from `prove`, `compare`, `verify` or `advise` when it cannot produce a result.
 #[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
-pub enum Unanswered {
+pub enum SearchError {
     /// The arguments are invalid: for example too many faults, zero seeds or a confidence of 1.
     #[error("{0}")]
     Mistaken(String),
     /// A simulation run could not be completed.
     #[error(transparent)]
-    Failed(#[from] Failed),
+    Failed(#[from] SearchFailure),
 }
 
 impl Scenario {
@@ -48,7 +45,7 @@ impl Scenario {
     /// # Errors
     /// Fails if the cluster never became healthy, or because of a simulator bug.
     pub fn run(&self, seed: u64) -> Result<Outcome, RunError> {
-        self.run_with_observers(seed, Watch::default(), &|_, _, _| {}).map(|finished| finished.outcome)
+        self.run_with_observers(seed, RunOptions::default(), &|_, _, _| {}).map(|finished| finished.outcome)
     }
 
     /// Simulates one seed like [`Scenario::run`], with optional tracing and cancellation. Values that the manifest
@@ -56,9 +53,9 @@ impl Scenario {
     pub(crate) fn run_with_observers(
         &self,
         seed: u64,
-        watch: Watch<'_>,
+        watch: RunOptions<'_>,
         on_stage_progress: &dyn Fn(&str, u64, u64),
-    ) -> Result<Finished, RunError> {
+    ) -> Result<FinishedRun, RunError> {
         prove::review::run_with_progress(self, seed, watch, on_stage_progress)
     }
 
@@ -84,11 +81,11 @@ impl Scenario {
     pub(crate) fn advise_with_exec_options(
         &self,
         options: &AdviseOptions,
-        work: &mut Work<'_>,
+        work: &mut ExecOptions<'_>,
     ) -> Result<Advice, SearchError> {
         let unknown = options.unknown(self);
         if !unknown.is_empty() {
-            return Err(Unanswered::Mistaken(unknown.join("\n")));
+            return Err(SearchError::Mistaken(unknown.join("\n")));
         }
         let mut advice = prove::advise::advise(self, options, work)?;
         advice.places = self.manifest_locations.as_deref().cloned().unwrap_or_default();
@@ -117,7 +114,7 @@ impl Scenario {
     /// Fails if `options` is invalid, or if a run could not be completed.
     pub fn prove(&self, options: &ProveOptions) -> Result<Proof, SearchError> {
         with_default_exec_options(|work| {
-            self.prove_with_exec_options(options, Manner::default(), FaultSampleScreening::Disabled, work)
+            self.prove_with_exec_options(options, SearchOptions::default(), FaultSampleScreening::Disabled, work)
         })
     }
 
@@ -125,12 +122,12 @@ impl Scenario {
     pub(crate) fn prove_with_exec_options(
         &self,
         options: &ProveOptions,
-        search_mode: Manner,
+        search_mode: SearchOptions,
         screening: FaultSampleScreening,
-        work: &mut Work<'_>,
+        work: &mut ExecOptions<'_>,
     ) -> Result<Proof, SearchError> {
         match options.mistake() {
-            Some(mistake) => Err(Unanswered::Mistaken(mistake)),
+            Some(mistake) => Err(SearchError::Mistaken(mistake)),
             None => Ok(prove::prove_with_screening(self, options, search_mode, screening, work)?),
         }
     }
@@ -169,19 +166,25 @@ impl Scenario {
         seeds: u64,
         confidence: f64,
         risk: Option<&RiskOptions>,
-        work: &mut Work<'_>,
+        work: &mut ExecOptions<'_>,
     ) -> Result<Comparison, SearchError> {
         if variants.is_empty() || seeds == 0 || !(confidence > 0.0 && confidence < 1.0) {
             let said =
                 "a comparison needs at least one variant, at least one seed, and a confidence strictly between 0 and 1";
-            return Err(Unanswered::Mistaken(said.to_owned()));
+            return Err(SearchError::Mistaken(said.to_owned()));
         }
         Ok(compare_risks(self, variants, grid, seeds, confidence, risk, work)?)
     }
 }
 
 /// Calls `operation` with default options: all CPU cores, and no progress reporting, cancellation or saved runs.
-pub(super) fn with_default_exec_options<T>(operation: impl FnOnce(&mut Work<'_>) -> T) -> T {
+pub(super) fn with_default_exec_options<T>(operation: impl FnOnce(&mut ExecOptions<'_>) -> T) -> T {
     let stop = AtomicBool::new(false);
-    operation(&mut Work { jobs: 0, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal })
+    operation(&mut ExecOptions {
+        jobs: 0,
+        progress: &|_, _, _| {},
+        stop: &stop,
+        over: &|| false,
+        journal: &mut NoJournal,
+    })
 }

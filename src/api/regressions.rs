@@ -1,7 +1,7 @@
 //! Reads a baseline (a file of accepted proof results) and checks a new result against it for regressions.
 
 use crate::config::escaped;
-use crate::prove::baseline::{Accepted, Baseline, plan_of};
+use crate::prove::baseline::{AcceptedResult, Baseline, baseline_key};
 use crate::{BaselineFile, Proof, Verdict};
 
 /// The result of checking a `prove` result for regressions against the previously accepted result (the baseline).
@@ -63,8 +63,8 @@ impl BaselineFile {
     /// # Errors
     /// Fails if the accepted result comes from a proof with other options.
     pub fn check(&self, proof: &Proof) -> Result<BaselineCheck, BaselineError> {
-        let now = Accepted::of(proof);
-        let Some(before) = self.entry_with_same_proof_options(&plan_of(proof), now.question())? else {
+        let now = AcceptedResult::of(proof);
+        let Some(before) = self.entry_with_same_proof_options(&baseline_key(proof), now.question())? else {
             let note = "the baseline has no entry for this scenario and strategy; add one with --update-baseline";
             return Ok(BaselineCheck { verdict: proof.verdict, regressions: Vec::new(), notes: vec![note.to_owned()] });
         };
@@ -80,7 +80,7 @@ impl BaselineFile {
         };
         let mut notes = Vec::new();
         if regressions.is_empty() {
-            let is_same = Accepted { asked: now.asked.clone(), ..before.clone() } == now;
+            let is_same = AcceptedResult { asked: now.asked.clone(), ..before.clone() } == now;
             notes.push(match is_same {
                 true => "the result matches the baseline".to_owned(),
                 false => "the result is better than the baseline; save it with --update-baseline".to_owned(),
@@ -111,7 +111,7 @@ impl BaselineFile {
         &self,
         scenario_name: &str,
         proof_options: &str,
-    ) -> Result<Option<&Accepted>, BaselineError> {
+    ) -> Result<Option<&AcceptedResult>, BaselineError> {
         match self.baseline.plans.get(scenario_name) {
             Some(before) if before.question() != proof_options => {
                 Err(BaselineError::OtherOptions(before.apart(proof_options)))

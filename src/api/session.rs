@@ -6,10 +6,10 @@
 use std::sync::atomic::AtomicBool;
 
 use crate::base::{Collect, Span};
-use crate::scenario::{Refused, Scenario};
+use crate::scenario::{Scenario, ScenarioError};
 use crate::sim::outcome::Upgrade;
 use crate::sim::runbook::{ClusterStatus, CommandResult, simulate_runbook_commands};
-use crate::sim::{InternalError, Watch};
+use crate::sim::{RunError, RunOptions};
 use crate::strategy::runbook::{Runbook, RunbookStep, statement_ranges};
 
 /// The first line of a session's runbook.
@@ -46,7 +46,7 @@ pub struct Session {
 /// The result of entering commands in a simulated shell session.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
-pub struct Reply {
+pub struct SessionReply {
     /// The commands of the input that were simulated.
     pub commands: Vec<CommandResult>,
     /// Whether a command would have waited forever, and was given [`Session::TIMEOUT`].
@@ -61,7 +61,7 @@ pub struct Reply {
 pub enum SessionError {
     /// The input has a command that cannot be simulated.
     #[error("{0}")]
-    Invalid(#[from] Refused),
+    Invalid(#[from] ScenarioError),
     /// The input ends inside a quote, a loop or a continued line.
     #[error("the command is incomplete")]
     Incomplete,
@@ -70,7 +70,7 @@ pub enum SessionError {
     Stuck(Box<CommandResult>),
     /// The simulation failed or was cancelled.
     #[error("{0}")]
-    Run(#[from] InternalError),
+    Run(#[from] RunError),
 }
 
 /// A simulation of a runbook up to its last command.
@@ -122,7 +122,7 @@ impl Session {
     ///
     /// # Errors
     /// If the input cannot be simulated.
-    pub fn enter(&mut self, input: &str, stop: &AtomicBool) -> Result<Reply, SessionError> {
+    pub fn enter(&mut self, input: &str, stop: &AtomicBool) -> Result<SessionReply, SessionError> {
         let input = format!("{}\n", input.trim_end_matches('\n'));
         let statements = statement_ranges(&input).ok_or(SessionError::Incomplete)?;
         let mut text = self.runbook();
@@ -156,7 +156,7 @@ impl Session {
             last_trial.map_or_else(|| self.simulate_runbook(RUNBOOK_NAME_IN_ERRORS, &text, stop), Ok)?;
         self.runbook_entries.extend((text.len() > start).then(|| text[start..].to_owned()));
         let commands = upgrade.commands.into_iter().filter(|command| command.line >= first_line).collect_vec();
-        Ok(Reply { commands, timed_out, status })
+        Ok(SessionReply { commands, timed_out, status })
     }
 
     /// Removes the last input, and returns its text.
@@ -173,7 +173,7 @@ impl Session {
     ///
     /// # Errors
     /// If the cluster cannot be upgraded by any runbook.
-    pub fn scenario(&self, file: &str) -> Result<Scenario, Refused> {
+    pub fn scenario(&self, file: &str) -> Result<Scenario, ScenarioError> {
         self.cluster.with_runbook(file, &self.runbook())
     }
 
@@ -190,7 +190,7 @@ impl Session {
     ) -> Result<SimulatedRunbook, SessionError> {
         let scenario = self.cluster.with_runbook(runbook_name, runbook)?;
         let (upgrade, status) =
-            simulate_runbook_commands(&scenario, self.seed, Watch { stop: Some(stop), ..Watch::default() })?;
+            simulate_runbook_commands(&scenario, self.seed, RunOptions { stop: Some(stop), ..RunOptions::default() })?;
         Ok(SimulatedRunbook { scenario, upgrade, status })
     }
 }

@@ -1,16 +1,16 @@
 //! Helpers that build TOML values in memory. The values have no source location until they are printed and parsed.
 
-use crate::config::{Key, Place, Table, Value, ValueKind};
+use crate::config::{InputLocation, Key, Table, Value, ValueKind};
 
 pub(super) const fn empty_table() -> Table {
-    Table { entries: Vec::new(), place: Place::Nowhere }
+    Table { entries: Vec::new(), place: InputLocation::Nowhere }
 }
 
 pub(super) fn set_key(table: &mut Table, name: &str, kind: ValueKind) {
-    let value = Value { kind, place: Place::Nowhere };
+    let value = Value { kind, place: InputLocation::Nowhere };
     match table.entries.iter_mut().find(|(key, _)| key.name == name) {
         Some((_, before)) => *before = value,
-        None => table.entries.push((Key { name: name.to_owned(), place: Place::Nowhere }, value)),
+        None => table.entries.push((Key { name: name.to_owned(), place: InputLocation::Nowhere }, value)),
     }
 }
 
@@ -39,7 +39,7 @@ pub(super) fn ensure_subtable<'t>(table: &'t mut Table, name: &str) -> &'t mut T
 }
 
 pub(super) fn append_to_table_array(table: &mut Table, name: &str, element: Table) {
-    let value = Value { kind: ValueKind::Table(element), place: Place::Nowhere };
+    let value = Value { kind: ValueKind::Table(element), place: InputLocation::Nowhere };
     match table.get_mut(name) {
         Some(Value { kind: ValueKind::Array(items), .. }) => items.push(value),
         _ => set_key(table, name, ValueKind::Array(vec![value])),

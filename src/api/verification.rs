@@ -3,9 +3,9 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::operations::with_default_exec_options;
-use crate::prove::certificate::{Unusable, Verifier};
-use crate::prove::{Failed, NoJournal, Work};
-use crate::scenario::Own;
+use crate::prove::certificate::{UnusableCertificate, Verifier};
+use crate::prove::{ExecOptions, NoJournal, SearchFailure};
+use crate::scenario::Extensions;
 use crate::{CertificateFile, ProveOptions, Scenario, SearchError};
 
 /// The result of checking a stored proof certificate against repeated simulation runs.
@@ -57,21 +57,24 @@ impl CertificateFile {
     /// # Errors
     /// Fails if this release cannot check the certificate, or if a run could not be completed.
     pub fn verify(&self) -> Result<Verification, SearchError> {
-        self.verify_with(&Own::default())
+        self.verify_with(&Extensions::default())
     }
 
     /// Repeats the recorded runs, like [`verify`](Self::verify), with custom invariants, strategies or faults in `own`.
     ///
     /// # Errors
     /// Fails if this release cannot check the certificate, or if a run could not be completed.
-    pub fn verify_with(&self, own: &Own) -> Result<Verification, SearchError> {
+    pub fn verify_with(&self, own: &Extensions) -> Result<Verification, SearchError> {
         let (scenario, options) =
             self.recorded_scenario_and_options(own).map_err(|why| SearchError::Mistaken(why.0))?;
         Ok(with_default_exec_options(|work| self.verify_with_exec_options(&scenario, &options, 1, work))?)
     }
 
     /// The scenario and the `rollproof prove` options that the certificate records.
-    pub(crate) fn recorded_scenario_and_options(&self, extensions: &Own) -> Result<(Scenario, ProveOptions), Unusable> {
+    pub(crate) fn recorded_scenario_and_options(
+        &self,
+        extensions: &Extensions,
+    ) -> Result<(Scenario, ProveOptions), UnusableCertificate> {
         let certificate = &self.certificate;
         if certificate.is_of_older_model() {
             certificate.question_anew(extensions)
@@ -87,8 +90,8 @@ impl CertificateFile {
         scenario: &Scenario,
         options: &ProveOptions,
         batch_stride: usize,
-        work: &Work<'_>,
-    ) -> Result<Verification, Failed> {
+        work: &ExecOptions<'_>,
+    ) -> Result<Verification, SearchFailure> {
         let certificate = &self.certificate;
         if let discrepancy @ Some(_) = certificate.forged(scenario) {
             return Ok(Verification { discrepancy, method: VerificationMethod::Hash, batches: 0, runs: 0 });
@@ -97,9 +100,10 @@ impl CertificateFile {
         // recorded search.
         let checks = AtomicU64::new(0);
         let over = &|| certificate.was_over(checks.fetch_add(1, Ordering::Relaxed));
-        let Work { jobs, progress, stop, .. } = *work;
-        let prove =
-            |journal| certificate.prove_again(scenario, options, &mut Work { jobs, progress, stop, over, journal });
+        let ExecOptions { jobs, progress, stop, .. } = *work;
+        let prove = |journal| {
+            certificate.prove_again(scenario, options, &mut ExecOptions { jobs, progress, stop, over, journal })
+        };
         let (mut no_journal, mut verifier) =
             (NoJournal, Verifier::new(certificate, batch_stride).with_risks(&self.risks));
         if certificate.is_of_older_model() {
@@ -113,13 +117,15 @@ impl CertificateFile {
         }
         let repeated = prove(&mut verifier);
         let discrepancy = match (verifier.differing.first(), repeated) {
-            (_, Err(failed @ (Failed::Stopped | Failed::Threads(_) | Failed::Journal(_)))) => return Err(failed),
+            (_, Err(failed @ (SearchFailure::Stopped | SearchFailure::Threads(_) | SearchFailure::Journal(_)))) => {
+                return Err(failed);
+            }
             (Some(batch), _) => {
                 Some(format!("running batch {batch} again gives a different result than the certificate records"))
             }
             // Only some batches of runs were repeated, and they all match the stored result. So the run that cannot be
             // reproduced is in a skipped batch.
-            (None, Err(Failed::Broken { why, .. })) if batch_stride > 1 => {
+            (None, Err(SearchFailure::Broken { why, .. })) if batch_stride > 1 => {
                 Some(format!("a run recorded in the certificate cannot be reproduced: {why}"))
             }
             (None, Err(failed)) => return Err(failed),

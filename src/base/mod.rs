@@ -22,7 +22,7 @@ pub(crate) use id_set::IdSet;
 pub use name::Name;
 pub(crate) use ordering::DynSort;
 pub use pages::Pages;
-pub use pool::Pool;
+pub use pool::{SlotPool, SlotPool as Pool};
 pub use quantity::{IntOrPercent, Rate, Ratio};
 pub use time::{Span, Time};
 pub use version::Version;

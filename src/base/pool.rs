@@ -4,22 +4,25 @@ use std::ops::{Index, IndexMut};
 
 use super::IdVec;
 
+// The names of earlier releases.
+pub use self::SlotPool as Pool;
+
 crate::ids! {
-    /// The index of a slot in a [`Pool`].
+    /// The index of a slot in a [`SlotPool`].
     Spot,
 }
 
 /// A vector that reuses freed slots. The caller keeps the slot index that `put` returns.
 #[derive(Clone, Debug)]
-pub struct Pool<T> {
+pub struct SlotPool<T> {
     items: IdVec<Spot, T>,
     free_slots: Vec<u32>,
 }
 
-impl<T> Pool<T> {
+impl<T> SlotPool<T> {
     /// Creates an empty pool.
     pub const fn new() -> Self {
-        Pool { items: IdVec::new(), free_slots: Vec::new() }
+        SlotPool { items: IdVec::new(), free_slots: Vec::new() }
     }
     /// Stores an item, in a freed slot if there is one, and returns the slot's index.
     pub fn put(&mut self, item: T) -> u32 {
@@ -45,13 +48,13 @@ impl<T> Pool<T> {
     }
 }
 
-impl<T> Default for Pool<T> {
+impl<T> Default for SlotPool<T> {
     fn default() -> Self {
-        Pool::new()
+        SlotPool::new()
     }
 }
 
-impl<T> Index<u32> for Pool<T> {
+impl<T> Index<u32> for SlotPool<T> {
     type Output = T;
     #[inline]
     fn index(&self, place: u32) -> &T {
@@ -59,7 +62,7 @@ impl<T> Index<u32> for Pool<T> {
     }
 }
 
-impl<T> IndexMut<u32> for Pool<T> {
+impl<T> IndexMut<u32> for SlotPool<T> {
     #[inline]
     fn index_mut(&mut self, place: u32) -> &mut T {
         &mut self.items[Spot(place)]
@@ -72,7 +75,7 @@ mod tests {
 
     #[test]
     fn a_freed_pool_slot_is_reused() {
-        let mut pool = Pool::new();
+        let mut pool = SlotPool::new();
         let (first, second) = (pool.put("first"), pool.put("second"));
         pool.free(first);
         let third = pool.put("third");

@@ -3,6 +3,9 @@
 use std::fmt;
 use std::str::FromStr;
 
+// The names of earlier releases.
+pub use self::ParseVersionError as NotAVersion;
+
 /// A version such as `1.14.10`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Version {
@@ -35,15 +38,15 @@ impl fmt::Display for Version {
 /// The error returned when a string cannot be parsed as a version. Holds the rejected string.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("`{0}` is not a valid version; use two or three numbers, such as \"1.34\" or \"1.14.10\"")]
-pub struct NotAVersion(pub String);
+pub struct ParseVersionError(pub String);
 
 impl FromStr for Version {
-    type Err = NotAVersion;
+    type Err = ParseVersionError;
 
     /// Parses forms such as `v1.33.4`, `1.33`, `1.33.5-eks-113cf36` and `v1.32.4+k3s1`. Vendor suffixes are ignored
     /// because they affect no simulated behaviour. A missing patch version is 0.
-    fn from_str(text: &str) -> Result<Version, NotAVersion> {
-        let wrong = || NotAVersion(text.to_owned());
+    fn from_str(text: &str) -> Result<Version, ParseVersionError> {
+        let wrong = || ParseVersionError(text.to_owned());
         let plain = text.strip_prefix('v').unwrap_or(text);
         let plain = plain.find(['-', '+']).map_or(plain, |end| &plain[..end]);
         let numbers = plain

@@ -1,7 +1,7 @@
 //! Formats durations, counts and lists for sentences.
 
 /// A rounded duration: `0.4 s`, `12 s`, `31 min 12 s`, `2 h 05 min`.
-pub fn length(seconds: f64) -> String {
+pub fn format_duration(seconds: f64) -> String {
     let millis = seconds_to_rounded_millis(seconds);
     let whole = (millis + 500) / 1000;
     match millis {
@@ -17,7 +17,7 @@ pub fn length(seconds: f64) -> String {
 }
 
 /// A number with thousands separators: `1,204,331`.
-pub fn count(n: u64) -> String {
+pub fn format_count(n: u64) -> String {
     let digits = n.to_string();
     let mut text = String::with_capacity(digits.len() + digits.len() / 3);
     for (index, digit) in digits.chars().enumerate() {
@@ -31,7 +31,7 @@ pub fn count(n: u64) -> String {
 
 /// A number with a noun whose plural ends in `s`: `1 request`, `2 requests`.
 pub fn counted(n: u64, thing: &str) -> String {
-    format!("{} {thing}{}", count(n), if n == 1 { "" } else { "s" })
+    format!("{} {thing}{}", format_count(n), if n == 1 { "" } else { "s" })
 }
 
 /// A list in a sentence: `a, b and c`.

@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use crate::base::Collect;
-use rollproof::config::Record;
-use rollproof::prove::Failed;
+use rollproof::config::DiagnosticRecord;
+use rollproof::prove::SearchFailure;
 use rollproof::report::safe::escaped;
 use rollproof::sim::outcome::Verdict;
-use rollproof::world::cluster::begin::NeverHealthy;
+use rollproof::world::cluster::begin::UnschedulableAtStart;
 use serde_json::{Map, Value, json};
 
 /// The name of the journal, the file of completed runs that lets a search resume. Write errors mention it.
@@ -59,7 +59,7 @@ pub(crate) enum Failure {
         /// All validation errors, formatted as for [`Failure::Input`].
         text: String,
         /// The validation errors as structured records, for JSON output.
-        problems: Vec<Record>,
+        problems: Vec<DiagnosticRecord>,
     },
     /// An output could not be written.
     Output {
@@ -144,12 +144,12 @@ impl fmt::Display for Failure {
     }
 }
 
-pub(crate) fn search_error_to_failure(failed: Failed) -> Failure {
+pub(crate) fn search_error_to_failure(failed: SearchFailure) -> Failure {
     match failed {
-        Failed::Broken { why, never_healthy: true, .. } => {
-            Failure::Input(format!("error: {}\n  help: {}", escaped(&why), NeverHealthy::fix_for(&why)))
+        SearchFailure::Broken { why, never_healthy: true, .. } => {
+            Failure::Input(format!("error: {}\n  help: {}", escaped(&why), UnschedulableAtStart::fix_for(&why)))
         }
-        Failed::Broken { why, seed, faults, .. } => {
+        SearchFailure::Broken { why, seed, faults, .. } => {
             let fault = |keys: &Vec<(String, String)>| {
                 keys.iter().map(|(key, value)| format!("{key} = {value}")).collect_vec().join(", ")
             };
@@ -157,9 +157,9 @@ pub(crate) fn search_error_to_failure(failed: Failed) -> Failure {
             let with = if with.is_empty() { String::new() } else { format!(" with [[fault]] {}", with.join("; ")) };
             Failure::Internal { message: format!("{why}{with}"), seed: Some(seed) }
         }
-        Failed::Limit { .. } => Failure::Inconclusive(failed.to_string()),
-        Failed::Stopped => Failure::Interrupted("the simulation stopped before it produced a result".to_owned()),
-        Failed::Journal(why) => Failure::write_failed(JOURNAL_FILE, &why),
+        SearchFailure::Limit { .. } => Failure::Inconclusive(failed.to_string()),
+        SearchFailure::Stopped => Failure::Interrupted("the simulation stopped before it produced a result".to_owned()),
+        SearchFailure::Journal(why) => Failure::write_failed(JOURNAL_FILE, &why),
         _ => Failure::Internal { message: failed.to_string(), seed: None },
     }
 }
@@ -217,12 +217,17 @@ mod tests {
     fn failed_self_check_exits_70_and_never_healthy_cluster_exits_2() {
         let broken = |never_healthy| {
             let faults = vec![vec![("kind".to_owned(), "\"api-cut\"".to_owned())]];
-            search_error_to_failure(Failed::Broken { why: "two leaders".to_owned(), seed: 3, faults, never_healthy })
+            search_error_to_failure(SearchFailure::Broken {
+                why: "two leaders".to_owned(),
+                seed: 3,
+                faults,
+                never_healthy,
+            })
         };
         assert_eq!(broken(false).exit_code() as u8, 70);
         assert!(broken(false).to_string().contains("seed 3") && broken(false).to_string().contains("api-cut"));
         assert_eq!(broken(true).exit_code() as u8, 2);
-        assert_eq!(search_error_to_failure(Failed::Stopped).exit_code() as u8, 130);
-        assert_eq!(search_error_to_failure(Failed::Journal("full".to_owned())).exit_code() as u8, 5);
+        assert_eq!(search_error_to_failure(SearchFailure::Stopped).exit_code() as u8, 130);
+        assert_eq!(search_error_to_failure(SearchFailure::Journal("full".to_owned())).exit_code() as u8, 5);
     }
 }

@@ -5,8 +5,8 @@ use std::convert::Infallible;
 use crate::base::Collect;
 use clap::builder::RangedI64ValueParser;
 use rollproof::base::Span;
-use rollproof::observe::laws::{self, Law};
-use rollproof::prove::Part;
+use rollproof::observe::laws::{self, BuiltinInvariant};
+use rollproof::prove::Shard;
 use rollproof::prove::ask::RATE_MAX;
 use rollproof::report::compare_formats::{self, ComparisonFormat};
 use rollproof::report::formats::{self, Format};
@@ -40,7 +40,7 @@ fn parse_format_matching(name: &str, is_supported: impl Fn(&Format) -> bool) -> 
 /// Resolves an invariant's name or alias to its canonical name. An unknown name is returned unchanged, so that `prove`
 /// can suggest the nearest one.
 pub(super) fn parse_invariant_name(term: &str) -> Result<String, Infallible> {
-    let names = laws::CATALOG.iter().map(Law::name).collect_vec();
+    let names = laws::CATALOG.iter().map(BuiltinInvariant::name).collect_vec();
     Ok(aliases::resolve_name_or_alias(AliasedArgument::Show, term, &names).unwrap_or(term).to_owned())
 }
 
@@ -80,10 +80,10 @@ pub(super) fn parse_load_factor(text: &str) -> Result<f64, String> {
 }
 
 /// Parses a shard such as `2/4`.
-pub(super) fn parse_shard(text: &str) -> Result<Part, String> {
+pub(super) fn parse_shard(text: &str) -> Result<Shard, String> {
     let numbers = text.split_once('/').and_then(|(number, of)| Some((number.parse().ok()?, of.parse().ok()?)));
     match numbers {
-        Some((number, of)) if (1..=of).contains(&number) && of <= MAX_SHARD_COUNT => Ok(Part { number, of }),
+        Some((number, of)) if (1..=of).contains(&number) && of <= MAX_SHARD_COUNT => Ok(Shard { number, of }),
         _ => Err(format!("expected K/N for shard K of N, such as 2/4, with N at most {MAX_SHARD_COUNT}")),
     }
 }

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::diagnostic::{Diagnostics, Place, Problem, Severity, code};
+use super::diagnostic::{Diagnostic, Diagnostics, InputLocation, Severity, code};
 use super::value::{Table, Value, ValueKind};
 use crate::base::Collect;
 
@@ -21,19 +21,21 @@ impl Diagnostics {
         let of_one_value = std::mem::take(&mut reported.malformed_value_indexes);
         let problems = &mut reported.problems;
         // Only errors about conflicting values can follow from another error. The rest concern one value, key or name.
-        let may_follow = |(at, problem): (usize, &Problem)| {
+        let may_follow = |(at, problem): (usize, &Diagnostic)| {
             problem.code == code::VALUE
                 && problem.severity == Severity::Error
                 && of_one_value.binary_search(&at).is_err()
         };
         let may_follow = problems.iter().enumerate().map(may_follow).collect_vec();
         let parts = if may_follow.contains(&true) { toml_sections_by_location(root) } else { BTreeMap::new() };
-        let is_mistake = |(problem, follower): &(&Problem, &bool)| !**follower && problem.severity == Severity::Error;
+        let is_mistake =
+            |(problem, follower): &(&Diagnostic, &bool)| !**follower && problem.severity == Severity::Error;
         let mistakes =
             problems.iter().zip(&may_follow).filter(is_mistake).map(|(problem, _)| problem.place).collect_set();
         let broken = mistakes.iter().filter_map(|place| parts.get(place).copied()).collect_set();
-        let follows =
-            |place: &Place| mistakes.contains(place) || parts.get(place).is_some_and(|part| broken.contains(part));
+        let follows = |place: &InputLocation| {
+            mistakes.contains(place) || parts.get(place).is_some_and(|part| broken.contains(part))
+        };
         let mut told = BTreeSet::new();
         let mut may_follow = may_follow.into_iter();
         problems.retain(|problem| {
@@ -44,7 +46,7 @@ impl Diagnostics {
 }
 
 /// Maps the location of each TOML key and value to the section of the file that contains it.
-fn toml_sections_by_location(root: &Table) -> BTreeMap<Place, TomlSectionIndexes> {
+fn toml_sections_by_location(root: &Table) -> BTreeMap<InputLocation, TomlSectionIndexes> {
     let mut parts = BTreeMap::new();
     for (top, (key, value)) in root.entries.iter().enumerate() {
         parts.insert(key.place, (top, None));
@@ -57,7 +59,7 @@ fn toml_sections_by_location(root: &Table) -> BTreeMap<Place, TomlSectionIndexes
 fn map_locations_to_toml_section(
     value: &Value,
     section: TomlSectionIndexes,
-    section_by_location: &mut BTreeMap<Place, TomlSectionIndexes>,
+    section_by_location: &mut BTreeMap<InputLocation, TomlSectionIndexes>,
 ) {
     section_by_location.insert(value.place, section);
     // A scalar value belongs to the same section of the TOML file as its enclosing table.
@@ -87,7 +89,7 @@ fn map_locations_to_toml_section(
 
 #[cfg(test)]
 mod tests {
-    use crate::config::{Diagnostics, Problem, Reader, Sources, code, parse};
+    use crate::config::{Diagnostic, Diagnostics, Reader, Sources, code, parse};
 
     /// Reports a consistency error for every `pool` table in the TOML `text`. Returns the messages that remain after
     /// errors caused by other errors are suppressed.
@@ -102,7 +104,7 @@ mod tests {
             pool.finish();
         }
         reader.finish();
-        problems.report(Problem::warning(code::VALUE, "doubtful", root.place));
+        problems.report(Diagnostic::warning(code::VALUE, "doubtful", root.place));
         problems.drop_followers(&root);
         problems.sorted().into_iter().map(|problem| problem.message).collect()
     }

@@ -3,8 +3,8 @@
 use std::ops::RangeInclusive;
 
 use crate::base::Span;
-use crate::config::quantity::LONGEST;
-use crate::config::{Entry, Kind, Resource, Setting};
+use crate::config::quantity::MAX_DURATION;
+use crate::config::{CatalogEntry, Resource, Setting, SettingKind};
 
 /// Builds the citation for a setting's default value that is rollproof's own estimate, from the reasoning behind it.
 macro_rules! estimate {
@@ -17,7 +17,7 @@ pub(crate) use estimate;
 /// Defines a setting whose value needs no separate unit label, such as a duration.
 pub const fn setting(
     key: &'static str,
-    kind: Kind,
+    kind: SettingKind,
     default: &'static str,
     about: &'static str,
     source: &'static str,
@@ -31,7 +31,7 @@ pub(crate) const fn dist_setting(
     about: &'static str,
     source: &'static str,
 ) -> Setting {
-    setting(key, Kind::Dist, default, about, source)
+    setting(key, SettingKind::Dist, default, about, source)
 }
 
 /// Defines a duration setting that may be zero.
@@ -41,7 +41,7 @@ pub(crate) const fn duration_setting(
     about: &'static str,
     source: &'static str,
 ) -> Setting {
-    setting(key, Kind::Duration { min: Span::ZERO, max: LONGEST }, default, about, source)
+    setting(key, SettingKind::Duration { min: Span::ZERO, max: MAX_DURATION }, default, about, source)
 }
 
 /// Defines a duration setting of at least one millisecond, for periods and timeouts.
@@ -51,7 +51,7 @@ pub(crate) const fn interval_setting(
     about: &'static str,
     source: &'static str,
 ) -> Setting {
-    setting(key, Kind::Duration { min: Span::millis(1), max: LONGEST }, default, about, source)
+    setting(key, SettingKind::Duration { min: Span::millis(1), max: MAX_DURATION }, default, about, source)
 }
 
 pub(crate) const fn bool_setting(
@@ -60,7 +60,7 @@ pub(crate) const fn bool_setting(
     about: &'static str,
     source: &'static str,
 ) -> Setting {
-    setting(key, Kind::Bool, default, about, source)
+    setting(key, SettingKind::Bool, default, about, source)
 }
 
 /// Defines an integer setting with a unit and an inclusive range.
@@ -72,7 +72,10 @@ pub(crate) const fn count_setting(
     about: &'static str,
     source: &'static str,
 ) -> Setting {
-    Setting { unit, ..setting(key, Kind::Count { min: *range.start(), max: *range.end() }, default, about, source) }
+    Setting {
+        unit,
+        ..setting(key, SettingKind::Count { min: *range.start(), max: *range.end() }, default, about, source)
+    }
 }
 
 /// A unitless pod request below this many millicores or MiB gets a warning, because it probably means cores or GiB.
@@ -91,7 +94,7 @@ pub(crate) const fn resource_setting(
     about: &'static str,
     source: &'static str,
 ) -> Setting {
-    let kind = Kind::Resource { of: resource, min: *range.start(), max: *range.end(), rare: warn_below };
+    let kind = SettingKind::Resource { of: resource, min: *range.start(), max: *range.end(), rare: warn_below };
     Setting { unit: resource.unit(), ..setting(key, kind, default, about, source) }
 }
 
@@ -101,6 +104,6 @@ pub(crate) const fn define_table(
     about: &'static str,
     settings: &'static [Setting],
     sources: &'static [&'static str],
-) -> Entry {
-    Entry { name, about, details: "", settings, sources }
+) -> CatalogEntry {
+    CatalogEntry { name, about, details: "", settings, sources }
 }

@@ -5,6 +5,9 @@ use std::cell::{Cell, RefCell};
 use super::source::{SourceId, TextSpan};
 use crate::base::DynSort;
 
+// The names of earlier releases.
+pub use self::{Diagnostic as Problem, InputLocation as Place};
+
 /// Diagnostic codes for reading configuration. Codes are stable: a code is never reused with another meaning.
 pub mod code {
     /// The file cannot be read: it is missing, not a regular file, or too large.
@@ -44,7 +47,7 @@ pub enum Severity {
 
 /// A location in the input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Place {
+pub enum InputLocation {
     /// A byte range of a source.
     At(SourceId, TextSpan),
     /// An entire source, such as a file that cannot be read.
@@ -53,13 +56,13 @@ pub enum Place {
     Nowhere,
 }
 
-impl Place {
+impl InputLocation {
     /// Extends this location to the end of `last`. Returns it unchanged unless both are ranges of the same source.
-    pub fn to(self, last: Place) -> Place {
-        if let (Place::At(source, from), Place::At(other, to)) = (self, last)
+    pub fn to(self, last: InputLocation) -> InputLocation {
+        if let (InputLocation::At(source, from), InputLocation::At(other, to)) = (self, last)
             && source == other
         {
-            return Place::At(source, TextSpan::new(from.start, to.end.max(from.end)));
+            return InputLocation::At(source, TextSpan::new(from.start, to.end.max(from.end)));
         }
         self
     }
@@ -69,14 +72,14 @@ impl Place {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Label {
     /// The location that the note refers to.
-    pub place: Place,
+    pub place: InputLocation,
     /// The note, such as "first defined here".
     pub text: String,
 }
 
 /// One error or warning about the input.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Problem {
+pub struct Diagnostic {
     /// Whether this is an error or a warning.
     pub severity: Severity,
     /// A stable code such as `E0204`; see [`code`].
@@ -84,29 +87,29 @@ pub struct Problem {
     /// A one-line description of the problem. Quoted input need not be escaped; the renderer does that.
     pub message: String,
     /// The primary location in the input.
-    pub place: Place,
+    pub place: InputLocation,
     /// Related locations, such as the first definition of a duplicate key.
     pub labels: Vec<Label>,
     /// A suggestion for how to fix the input.
     pub help: Option<String>,
 }
 
-impl Problem {
+impl Diagnostic {
     /// Creates an error with no labels or help text.
-    pub fn error(code: &'static str, message: impl Into<String>, place: Place) -> Problem {
-        Problem { severity: Severity::Error, code, message: message.into(), place, labels: Vec::new(), help: None }
+    pub fn error(code: &'static str, message: impl Into<String>, place: InputLocation) -> Diagnostic {
+        Diagnostic { severity: Severity::Error, code, message: message.into(), place, labels: Vec::new(), help: None }
     }
     /// Creates a warning with no labels or help text.
-    pub fn warning(code: &'static str, message: impl Into<String>, place: Place) -> Problem {
-        Problem { severity: Severity::Warning, ..Problem::error(code, message, place) }
+    pub fn warning(code: &'static str, message: impl Into<String>, place: InputLocation) -> Diagnostic {
+        Diagnostic { severity: Severity::Warning, ..Diagnostic::error(code, message, place) }
     }
     /// Sets the help text.
-    pub fn help(mut self, text: impl Into<String>) -> Problem {
+    pub fn help(mut self, text: impl Into<String>) -> Diagnostic {
         self.help = Some(text.into());
         self
     }
     /// Adds a secondary location with a note.
-    pub fn label(mut self, place: Place, text: impl Into<String>) -> Problem {
+    pub fn label(mut self, place: InputLocation, text: impl Into<String>) -> Diagnostic {
         self.labels.push(Label { place, text: text.into() });
         self
     }
@@ -118,7 +121,7 @@ const MAX_STORED_DIAGNOSTICS: usize = 10_000;
 /// The stored diagnostics, in the order in which they were reported.
 #[derive(Clone, Debug, Default)]
 pub(super) struct StoredProblems {
-    pub(super) problems: Vec<Problem>,
+    pub(super) problems: Vec<Diagnostic>,
     /// Indexes into `problems` of the errors about a single malformed value, as opposed to a conflict between values.
     pub(super) malformed_value_indexes: Vec<usize>,
 }
@@ -142,13 +145,13 @@ impl Diagnostics {
     }
 
     /// Records a diagnostic.
-    pub fn report(&self, problem: Problem) {
+    pub fn report(&self, problem: Diagnostic) {
         let problems = &mut self.reported.borrow_mut().problems;
         if problems.len() < MAX_STORED_DIAGNOSTICS { problems.push(problem) } else { self.add_to_omitted_count(1) }
     }
 
     /// Records an error about a malformed value, which the caller then replaces with a default.
-    pub(super) fn report_malformed_value(&self, problem: Problem) {
+    pub(super) fn report_malformed_value(&self, problem: Diagnostic) {
         let place = self.reported.borrow().problems.len();
         if place < MAX_STORED_DIAGNOSTICS {
             self.reported.borrow_mut().malformed_value_indexes.push(place);
@@ -157,12 +160,12 @@ impl Diagnostics {
     }
 
     /// Applies `reword` to each stored diagnostic.
-    pub fn reword(&self, reword: impl FnMut(&mut Problem)) {
+    pub fn reword(&self, reword: impl FnMut(&mut Diagnostic)) {
         self.reported.borrow_mut().problems.iter_mut().for_each(reword);
     }
 
     /// Keeps only the diagnostics for which `keep` returns `true`.
-    pub fn retain(&self, keep: impl FnMut(&Problem) -> bool) {
+    pub fn retain(&self, keep: impl FnMut(&Diagnostic) -> bool) {
         self.reported.borrow_mut().problems.retain(keep);
     }
 
@@ -190,13 +193,13 @@ impl Diagnostics {
 
     /// Returns the diagnostics sorted by source, then position, then errors before warnings. Those without a location
     /// come last.
-    pub fn sorted(&self) -> Vec<Problem> {
+    pub fn sorted(&self) -> Vec<Diagnostic> {
         let mut all = self.reported.borrow().problems.clone();
         all.dyn_sort_by_key(|problem| {
             let (source, start) = match problem.place {
-                Place::Whole(source) => (source.0, 0),
-                Place::At(source, span) => (source.0, span.start),
-                Place::Nowhere => (u32::MAX, 0),
+                InputLocation::Whole(source) => (source.0, 0),
+                InputLocation::At(source, span) => (source.0, span.start),
+                InputLocation::Nowhere => (u32::MAX, 0),
             };
             (source, start, problem.severity)
         });
@@ -220,8 +223,8 @@ impl Diagnostics {
 
     /// Returns whether `place` comes after a structural TOML syntax error. A key there may belong to another table, so
     /// it should not be reported as unknown.
-    pub(super) fn follows_broken_syntax(&self, place: Place) -> bool {
-        let Place::At(source, span) = place else { return false };
+    pub(super) fn follows_broken_syntax(&self, place: InputLocation) -> bool {
+        let InputLocation::At(source, span) = place else { return false };
         self.broken_syntax_offsets.borrow().iter().any(|&(damaged, from)| source == damaged && span.end >= from)
     }
 }
@@ -233,12 +236,12 @@ mod tests {
     #[test]
     fn diagnostics_are_sorted_by_source_position() {
         let all = Diagnostics::new();
-        let at = |source, start| Place::At(SourceId(source), TextSpan::new(start, start + 1));
-        all.report(Problem::error("E1", "nowhere", Place::Nowhere));
-        all.report(Problem::error("E1", "argument", at(1, 0)));
-        all.report(Problem::warning("E1", "late warning", at(0, 9)));
-        all.report(Problem::error("E1", "late", at(0, 9)));
-        all.report(Problem::error("E1", "early", at(0, 2)));
+        let at = |source, start| InputLocation::At(SourceId(source), TextSpan::new(start, start + 1));
+        all.report(Diagnostic::error("E1", "nowhere", InputLocation::Nowhere));
+        all.report(Diagnostic::error("E1", "argument", at(1, 0)));
+        all.report(Diagnostic::warning("E1", "late warning", at(0, 9)));
+        all.report(Diagnostic::error("E1", "late", at(0, 9)));
+        all.report(Diagnostic::error("E1", "early", at(0, 2)));
         let order: Vec<String> = all.sorted().into_iter().map(|problem| problem.message).collect();
         assert_eq!(order, ["early", "late", "late warning", "argument", "nowhere"]);
         assert!(all.has_errors());
@@ -247,7 +250,7 @@ mod tests {
     #[test]
     fn a_warning_does_not_count_as_an_error() {
         let all = Diagnostics::new();
-        all.report(Problem::warning("E1", "odd", Place::Nowhere));
+        all.report(Diagnostic::warning("E1", "odd", InputLocation::Nowhere));
         assert!(!all.has_errors() && !all.is_empty());
     }
 }

@@ -36,7 +36,7 @@ pub fn utf16(bytes: &[u8]) -> Option<String> {
 /// Returns an error message and help text if the bytes, already known not to be UTF-16, are a binary file.
 ///
 /// Text with a stray invalid byte gives `None`, so that the caller can report that byte's location.
-pub fn no_text(bytes: &[u8]) -> Option<(String, &'static str)> {
+pub fn binary_file_error(bytes: &[u8]) -> Option<(String, &'static str)> {
     if let Some((_, what)) = BINARY_FILE_SIGNATURES.iter().find(|(begin, _)| bytes.starts_with(begin)) {
         return Some((
             format!("the file is {what}, not a text file"),
@@ -70,7 +70,7 @@ mod tests {
 
     #[test]
     fn binary_formats_are_identified_but_text_with_a_stray_byte_is_not() {
-        let said = |bytes: &[u8]| no_text(bytes).map(|(what, _)| what);
+        let said = |bytes: &[u8]| binary_file_error(bytes).map(|(what, _)| what);
         assert!(said(b"PK\x03\x04\x14\0\0\0plan.toml").is_some_and(|what| what.contains("a zip archive")));
         assert!(
             said(b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1\0\0\0\0")

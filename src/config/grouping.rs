@@ -1,15 +1,15 @@
 //! Groups diagnostics that report the same mistake in several places, so that it is shown once.
 
-use super::diagnostic::{Place, Problem, Severity};
+use super::diagnostic::{Diagnostic, InputLocation, Severity};
 use crate::base::Collect;
 
 pub(super) struct DiagnosticGroup {
-    pub(super) problem: Problem,
-    pub(super) other_locations: Vec<Place>,
+    pub(super) problem: Diagnostic,
+    pub(super) other_locations: Vec<InputLocation>,
 }
 
 /// Groups diagnostics whose text differs only in table names and values. Groups are ordered by first occurrence.
-pub(super) fn group_similar_problems(problems: Vec<Problem>) -> Vec<DiagnosticGroup> {
+pub(super) fn group_similar_problems(problems: Vec<Diagnostic>) -> Vec<DiagnosticGroup> {
     let mut groups: Vec<DiagnosticGroup> = Vec::new();
     let mut known: std::collections::BTreeMap<(Severity, &'static str, String), usize> = Default::default();
     for problem in problems {
@@ -51,7 +51,7 @@ mod tests {
 
     #[test]
     fn errors_are_grouped_only_if_they_are_the_same_mistake() {
-        let told = |text: &str| Problem::error("E1", text, Place::Nowhere);
+        let told = |text: &str| Diagnostic::error("E1", text, InputLocation::Nowhere);
         let groups = group_similar_problems(vec![
             told("`app.a.grace`: `30` has no unit; write \"30s\""),
             told("`app.b.grace`: `45` has no unit; write \"45s\""),

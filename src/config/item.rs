@@ -3,7 +3,7 @@
 use std::fmt::Display;
 use std::ops::RangeInclusive;
 
-use super::diagnostic::{Diagnostics, Place, Problem, code};
+use super::diagnostic::{Diagnostic, Diagnostics, InputLocation, code};
 use super::nearest::nearest;
 use super::quantity;
 use super::reader::{Reader, backticked_list};
@@ -19,7 +19,7 @@ use crate::engine::Dist;
 #[derive(Clone, Debug)]
 pub struct Item<'a> {
     value: Option<&'a Value>,
-    parent_location: Place,
+    parent_location: InputLocation,
     path: String,
     problems: &'a Diagnostics,
 }
@@ -30,7 +30,7 @@ const DISTRIBUTION_TOML_KEYS: [&str; 4] = ["fixed", "uniform", "exponential", "l
 impl<'a> Item<'a> {
     pub(super) const fn new(
         value: Option<&'a Value>,
-        parent: Place,
+        parent: InputLocation,
         path: String,
         problems: &'a Diagnostics,
     ) -> Item<'a> {
@@ -48,7 +48,7 @@ impl<'a> Item<'a> {
     }
 
     /// Returns the location of the value, or of the enclosing table if the key is absent.
-    pub fn place(&self) -> Place {
+    pub fn place(&self) -> InputLocation {
         self.value.map_or(self.parent_location, |value| value.place)
     }
 
@@ -69,7 +69,7 @@ impl<'a> Item<'a> {
 
     /// Reports an error at the value's location.
     pub fn error(&self, code: &'static str, message: impl Into<String>) {
-        self.problems.report(Problem::error(code, message, self.place()));
+        self.problems.report(Diagnostic::error(code, message, self.place()));
     }
 
     /// Reads a string.
@@ -142,7 +142,7 @@ impl<'a> Item<'a> {
         let is_plain = matches!(self.value?.kind, ValueKind::Integer(_));
         if is_plain && (1..rare).contains(&number) {
             let message = format!("`{}` is {number} without a unit, so it is read as {unit}", self.path);
-            let problem = Problem::warning(code::VALUE, message, self.place());
+            let problem = Diagnostic::warning(code::VALUE, message, self.place());
             self.problems.report(problem.help(of.either(number)));
         }
         Some(number)
@@ -153,8 +153,10 @@ impl<'a> Item<'a> {
         let kind = &self.value?.kind;
         if let ValueKind::Integer(number @ 0..) = kind {
             let message = format!("`{}` has no unit", self.path);
-            return self
-                .report_with_help(Problem::error(code::TYPE, message, self.place()), format!("write \"{number}s\""));
+            return self.report_with_help(
+                Diagnostic::error(code::TYPE, message, self.place()),
+                format!("write \"{number}s\""),
+            );
         }
         let ValueKind::String(text) = kind else { return self.report_wrong_type("a duration such as \"90s\"") };
         self.ok_or_report(quantity::span(text))
@@ -167,7 +169,7 @@ impl<'a> Item<'a> {
             return Some(span);
         }
         let wanted = match *range.end() {
-            end if end >= quantity::LONGEST => format!("a duration of at least {}", range.start()),
+            end if end >= quantity::MAX_DURATION => format!("a duration of at least {}", range.start()),
             end => format!("a duration from {} to {end}", range.start()),
         };
         self.report_wrong_value(&wanted)
@@ -229,7 +231,7 @@ impl<'a> Item<'a> {
             return Some(text);
         }
         self.report_with_help(
-            Problem::error(code::VALUE, format!("`{}` is not a valid name: \"{text}\"", self.path), self.place()),
+            Diagnostic::error(code::VALUE, format!("`{}` is not a valid name: \"{text}\"", self.path), self.place()),
             "use at most 63 lower-case letters, digits and `-`, starting and ending with a letter or digit",
         )
     }
@@ -248,7 +250,7 @@ impl<'a> Item<'a> {
             Some(meant) => format!("did you mean \"{meant}\"? Valid values: {}", backticked_list(&names)),
             None => format!("valid values: {}", backticked_list(&names)),
         };
-        self.report_with_help(Problem::error(code::UNKNOWN_CHOICE, message, self.place()), help)
+        self.report_with_help(Diagnostic::error(code::UNKNOWN_CHOICE, message, self.place()), help)
     }
 
     /// Reads a distribution of durations: `"40s"`, or a table with one of `fixed = "40s"`, `uniform = ["1s", "2s"]`,
@@ -305,7 +307,7 @@ impl<'a> Item<'a> {
     fn read_lognormal_dist(&self) -> Option<Dist> {
         let mut reader = self.table()?;
         // The median must be positive, because the distribution uses its logarithm.
-        let median = reader.required("median").span_within(Span::nanos(1)..=quantity::LONGEST);
+        let median = reader.required("median").span_within(Span::nanos(1)..=quantity::MAX_DURATION);
         let p99 = reader.required("p99").span();
         reader.finish();
         let (median, p99) = (median?, p99?);
@@ -365,7 +367,7 @@ impl<'a> Item<'a> {
     fn report_expected_but_found<T>(&self, code: &'static str, expected: &str) -> Option<T> {
         let value = self.value.filter(|value| value.kind != ValueKind::Invalid)?;
         let message = format!("`{}` must be {expected}, found {}", self.path, value.described());
-        let problem = Problem::error(code, message, self.place());
+        let problem = Diagnostic::error(code, message, self.place());
         let unquoted = match &value.kind {
             ValueKind::String(text) if code == code::TYPE => suggest_unquoted_value(text),
             _ => None,
@@ -389,11 +391,11 @@ impl<'a> Item<'a> {
     }
 
     fn report_malformed<T>(&self, code: &'static str, message: String) -> Option<T> {
-        self.problems.report_malformed_value(Problem::error(code, message, self.place()));
+        self.problems.report_malformed_value(Diagnostic::error(code, message, self.place()));
         None
     }
 
-    fn report_with_help<T>(&self, problem: Problem, help: impl Into<String>) -> Option<T> {
+    fn report_with_help<T>(&self, problem: Diagnostic, help: impl Into<String>) -> Option<T> {
         self.problems.report_malformed_value(problem.help(help));
         None
     }

@@ -1,11 +1,11 @@
-//! Generates the JSON Schema, the manual page and the listing of resolved settings from an `Entry`.
+//! Generates the JSON Schema, the manual page and the listing of resolved settings from an `CatalogEntry`.
 
 use std::fmt::Write;
 
 use serde_json::{Map, Value as Json, json};
 
 use super::render::wrap_into_lines;
-use super::settings::{Entry, Kind, Setting, Values};
+use super::settings::{CatalogEntry, Setting, SettingKind, SettingValues};
 use super::value::{Value, ValueKind};
 use crate::base::Collect;
 
@@ -18,7 +18,7 @@ const DURATION_REGEX: &str = r"^\s*(0|([0-9]+(\.[0-9]+)?\s*[a-zµ]+\s*)+)$";
 const K8S_QUANTITY_PATTERN: &str = r"^\s*([0-9]+\.?[0-9]*|\.[0-9]+)([eE][0-9]+)?([KMGTPE]i|[numkMGTP])?\s*$";
 
 /// Returns the JSON Schema (draft 2020-12) of the TOML table that holds the entry's settings.
-pub fn schema(entry: &Entry) -> Json {
+pub fn schema(entry: &CatalogEntry) -> Json {
     let mut properties = Map::new();
     for setting in entry.settings {
         properties.insert(setting.key.to_owned(), setting_json_schema(setting));
@@ -49,32 +49,32 @@ fn setting_json_schema(setting: &Setting) -> Json {
     schema
 }
 
-fn json_schema_for_kind(kind: Kind) -> Json {
+fn json_schema_for_kind(kind: SettingKind) -> Json {
     let duration = || json!({ "type": "string", "pattern": DURATION_REGEX });
     match kind {
-        Kind::Duration { .. } => duration(),
-        Kind::Count { min, max } => json!({ "type": "integer", "minimum": min, "maximum": max }),
-        Kind::Resource { min, max, .. } => json!({ "anyOf": [
+        SettingKind::Duration { .. } => duration(),
+        SettingKind::Count { min, max } => json!({ "type": "integer", "minimum": min, "maximum": max }),
+        SettingKind::Resource { min, max, .. } => json!({ "anyOf": [
             { "type": "number", "minimum": min, "maximum": max },
             { "type": "string", "pattern": K8S_QUANTITY_PATTERN },
         ] }),
-        Kind::IntOrPercent => json!({ "anyOf": [
+        SettingKind::IntOrPercent => json!({ "anyOf": [
             { "type": "integer", "minimum": 0, "maximum": i32::MAX },
             { "type": "string", "pattern": "^(100|[0-9]{1,2})%$" },
         ] }),
-        Kind::Bool => json!({ "type": "boolean" }),
-        Kind::Text => json!({ "type": "string" }),
-        Kind::Names => json!({ "anyOf": [
+        SettingKind::Bool => json!({ "type": "boolean" }),
+        SettingKind::Text => json!({ "type": "string" }),
+        SettingKind::Names => json!({ "anyOf": [
             { "type": "string" },
             { "type": "array", "items": { "type": "string" }, "minItems": 1 },
         ] }),
-        Kind::Choice(names) => json!({ "type": "string", "enum": names }),
-        Kind::Ratio => json!({ "anyOf": [
+        SettingKind::Choice(names) => json!({ "type": "string", "enum": names }),
+        SettingKind::Ratio => json!({ "anyOf": [
             { "type": "number", "minimum": 0, "maximum": 1 },
             { "type": "string", "pattern": r"^(100(\.0+)?|[0-9]{1,2}(\.[0-9]{1,4}0*)?)%$" },
         ] }),
-        Kind::Rate => json!({ "type": "number", "minimum": 0, "maximum": 1_000_000_000 }),
-        Kind::Dist => json!({ "anyOf": [duration(), {
+        SettingKind::Rate => json!({ "type": "number", "minimum": 0, "maximum": 1_000_000_000 }),
+        SettingKind::Dist => json!({ "anyOf": [duration(), {
             "type": "object",
             "minProperties": 1,
             "maxProperties": 1,
@@ -112,12 +112,12 @@ fn toml_to_json(value: &Value) -> Json {
 
 /// Formats the manual of a strategy, fault kind or other item as 80-column plain text: its description, each setting's
 /// default, unit, range and source, and the sources for its behaviour.
-pub fn manual(entry: &Entry) -> String {
+pub fn manual(entry: &CatalogEntry) -> String {
     manual_within(entry, MANUAL_WIDTH_COLUMNS)
 }
 
 /// Formats the manual of a strategy, fault kind or other item, like [`manual`], wrapped to `columns` characters.
-pub fn manual_within(entry: &Entry, columns: usize) -> String {
+pub fn manual_within(entry: &CatalogEntry, columns: usize) -> String {
     let mut text = String::new();
     let push_paragraph = |text: &mut String, indent, words: &str| push_wrapped_paragraph(text, indent, columns, words);
     push_paragraph(&mut text, 0, &format!("{}: {}", entry.name, entry.about));
@@ -147,7 +147,7 @@ pub fn manual_within(entry: &Entry, columns: usize) -> String {
 }
 
 /// Formats each setting as a line of TOML. Default values are followed by a comment that cites their source.
-pub fn resolved(values: &Values) -> Vec<String> {
+pub fn resolved(values: &SettingValues) -> Vec<String> {
     let line = |(setting, field): (&'static Setting, &super::settings::SettingValue)| {
         let line = format!("{} = {}", setting.key, field.text);
         match field.location {

@@ -3,7 +3,7 @@
 //!
 //! [`Sources`] holds the text, [`parse`] turns it into a [`Table`], [`Override`]s modify the table, a [`Reader`]
 //! extracts typed values, and [`Diagnostics`] collects the errors. When a plug-in declares its settings as an
-//! [`Entry`], its reader, JSON Schema and manual are all derived from that declaration.
+//! [`CatalogEntry`], its reader, JSON Schema and manual are all derived from that declaration.
 
 mod cascading;
 pub(crate) mod constructors;
@@ -33,18 +33,23 @@ mod tests;
 pub mod value;
 mod wildcard;
 
-pub use diagnostic::{Diagnostics, Label, Place, Problem, Severity, code};
-pub use encoding::{no_text, utf16};
+pub use diagnostic::{
+    Diagnostic, Diagnostic as Problem, Diagnostics, InputLocation, InputLocation as Place, Label, Severity, code,
+};
+pub use encoding::{binary_file_error, binary_file_error as no_text, utf16};
 pub use escape::{escaped, is_unsafe};
 pub use item::Item;
 pub use manual::{manual, manual_within, resolved, schema};
 pub use nearest::nearest;
 pub use overrides::Override;
 pub use reader::Reader;
-pub use records::{Record, records};
-pub use render::{mistakes, render, render_wrapped};
+pub use records::{DiagnosticRecord, DiagnosticRecord as Record, records};
+pub use render::{count_distinct_errors, count_distinct_errors as mistakes, render, render_wrapped};
 pub use resource::Resource;
-pub use settings::{Entry, Kind, Setting, Values, read};
+pub use settings::{
+    CatalogEntry, CatalogEntry as Entry, Setting, SettingKind, SettingKind as Kind, SettingValues,
+    SettingValues as Values, read,
+};
 pub use source::{Source, SourceId, Sources, TextSpan};
 pub use table::parse;
 pub use value::{Key, Table, Value, ValueKind};

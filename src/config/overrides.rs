@@ -1,6 +1,6 @@
 //! Overrides from the command line: `--set path=value`.
 
-use super::diagnostic::{Diagnostics, Place, Problem, code};
+use super::diagnostic::{Diagnostic, Diagnostics, InputLocation, code};
 use super::nearest::nearest;
 use super::reader::backticked_list;
 use super::source::{SourceId, Sources, floor_char_boundary};
@@ -78,7 +78,7 @@ impl Override {
         path: &[OverridePathSegment],
         root: &mut Table,
         exclusive_key_groups: &[&[&str]],
-    ) -> Result<(), Problem> {
+    ) -> Result<(), Diagnostic> {
         let mut table = root;
         let mut names: Vec<&str> = Vec::new();
         let mut rest = path;
@@ -112,9 +112,9 @@ impl Override {
         &self,
         mut slot: &'t mut Value,
         remaining_path: &mut &[OverridePathSegment],
-    ) -> Result<&'t mut Value, Problem> {
+    ) -> Result<&'t mut Value, Diagnostic> {
         while let Some((segment, further)) = remaining_path.split_first() {
-            let wrong = |message: String| Problem::error(code::OVERRIDE, message, segment.key.place);
+            let wrong = |message: String| Diagnostic::error(code::OVERRIDE, message, segment.key.place);
             let Value { kind: ValueKind::Array(items), .. } = slot else {
                 if segment.is_index {
                     return Err(wrong(format!(
@@ -188,11 +188,11 @@ fn remove_mutually_exclusive_keys(table: &mut Table, path: &[&str], exclusive_ke
 }
 
 /// Parses the path of a `path=value` argument. Also returns the byte offset at which the value starts.
-fn parse_override_path(text: &str, id: SourceId) -> Result<(Vec<OverridePathSegment>, usize), Problem> {
+fn parse_override_path(text: &str, id: SourceId) -> Result<(Vec<OverridePathSegment>, usize), Diagnostic> {
     let wrong = |at: usize, message: &str| {
         let at = floor_char_boundary(text, at);
         let width = text[at..].chars().next().map_or(0, char::len_utf8);
-        Problem::error(code::OVERRIDE, message, location_in_source(id, 0, at..at + width))
+        Diagnostic::error(code::OVERRIDE, message, location_in_source(id, 0, at..at + width))
     };
     let mut path: Vec<OverridePathSegment> = Vec::new();
     let mut at = 0;
@@ -272,7 +272,7 @@ fn parse_key_at(text: &str, start: usize) -> Option<(String, usize)> {
 
 /// Returns whether the value came from a `--set` override instead of the file.
 pub fn is_overridden(value: &Value, file: SourceId) -> bool {
-    matches!(value.place, Place::At(source, _) if source != file)
+    matches!(value.place, InputLocation::At(source, _) if source != file)
 }
 
 #[cfg(test)]
@@ -411,7 +411,7 @@ mod tests {
         let change =
             Override::parse("app.web.wait = 10", "--set #1", &mut sources, &problems).expect("a sound override");
         assert!(change.apply(&mut root, &[], &problems));
-        let app = crate::config::Item::new(root.get("app"), Place::Nowhere, "app".to_owned(), &problems);
+        let app = crate::config::Item::new(root.get("app"), InputLocation::Nowhere, "app".to_owned(), &problems);
         let (_, web) = app.entries().remove(0);
         let mut web = web.table().expect("a table");
         let wait = web.optional("wait");

@@ -2,8 +2,11 @@
 
 use crate::base::{Collect, IntOrPercent, Rate, Ratio, Span};
 
+// The names of earlier releases.
+pub use self::MAX_DURATION as LONGEST;
+
 /// Maximum accepted duration: 100 years of 365 days. The sum of a few still fits in 64-bit nanoseconds (584 years).
-pub const LONGEST: Span = Span::secs(100 * 365 * 86_400);
+pub const MAX_DURATION: Span = Span::secs(100 * 365 * 86_400);
 
 /// Maximum accepted rate: one billion per second.
 pub const HIGHEST_RATE: Rate = Rate::per_sec(1_000_000_000);
@@ -35,7 +38,7 @@ pub fn span(text: &str) -> Result<Span, String> {
         ));
     }
     match u64::try_from(parsed.as_nanos()) {
-        Ok(nanos) if Span::nanos(nanos) <= LONGEST => Ok(Span::nanos(nanos)),
+        Ok(nanos) if Span::nanos(nanos) <= MAX_DURATION => Ok(Span::nanos(nanos)),
         Ok(_) | Err(_) => Err(format!("`{shown}` exceeds the maximum duration of 100 years")),
     }
 }
@@ -177,7 +180,7 @@ mod tests {
             ("1ns", 1),
             ("0s", 0),
             ("0", 0),
-            ("36500d", LONGEST.as_nanos()),
+            ("36500d", MAX_DURATION.as_nanos()),
         ] {
             assert_eq!(span(text), Ok(Span::nanos(nanos)), "{text}");
         }
@@ -211,7 +214,7 @@ mod tests {
 
     #[test]
     fn every_printed_duration_parses_back() {
-        for nanos in [0, 1, 999, 1_001, 61_000_000_001, 3_600_000_000_000, LONGEST.as_nanos()] {
+        for nanos in [0, 1, 999, 1_001, 61_000_000_001, 3_600_000_000_000, MAX_DURATION.as_nanos()] {
             let printed = Span::nanos(nanos).to_string();
             assert_eq!(span(&printed), Ok(Span::nanos(nanos)), "{printed}");
         }

@@ -1,6 +1,6 @@
 //! Reads a TOML table key by key, reporting every problem without stopping at the first.
 
-use super::diagnostic::{Diagnostics, Place, Problem, code};
+use super::diagnostic::{Diagnostic, Diagnostics, InputLocation, code};
 use super::item::Item;
 use super::nearest::nearest;
 use super::printed::printed_key;
@@ -101,7 +101,7 @@ impl<'a> Reader<'a> {
             [(first, item), (second, other), ..] => {
                 let message =
                     format!("`{first}` and `{second}` are mutually exclusive in {}", self.table_description());
-                let problem = Problem::error(code::VALUE, message, other.place());
+                let problem = Diagnostic::error(code::VALUE, message, other.place());
                 let help = format!("keep only one of {}", backticked_list(keys));
                 self.problems
                     .report_malformed_value(problem.label(item.place(), "conflicts with this value").help(help));
@@ -121,12 +121,12 @@ impl<'a> Reader<'a> {
     }
 
     /// Returns the table's source location.
-    pub const fn place(&self) -> Place {
+    pub const fn place(&self) -> InputLocation {
         self.table.place
     }
 
     /// Returns the key's source location, or the table's if the key is absent.
-    pub fn place_of(&self, key: &str) -> Place {
+    pub fn place_of(&self, key: &str) -> InputLocation {
         self.table.entry(key).map_or(self.table.place, |(key, _)| key.place)
     }
 
@@ -142,7 +142,7 @@ impl<'a> Reader<'a> {
 
     /// Reports an error at the table's location.
     pub fn error(&self, code: &'static str, message: impl Into<String>) {
-        self.problems.report(Problem::error(code, message, self.table.place));
+        self.problems.report(Diagnostic::error(code, message, self.table.place));
     }
 
     /// Reports each key that was never requested as unknown, suggesting the closest known key or listing them all. Also
@@ -161,7 +161,7 @@ impl<'a> Reader<'a> {
                 true => format!("unknown key `{}`", key.name),
                 false => format!("unknown key `{}` in `{}`", key.name, self.path),
             };
-            let mut problem = Problem::error(code::UNKNOWN_KEY, message, key.place);
+            let mut problem = Diagnostic::error(code::UNKNOWN_KEY, message, key.place);
             suggested += 1;
             if suggested <= MAX_KEY_TYPO_SUGGESTIONS {
                 let meant = nearest(&key.name, self.known_keys.iter().copied());
@@ -191,7 +191,7 @@ impl<'a> Reader<'a> {
                 [key] => format!("`{}` is missing", self.dotted_path_of(key)),
                 _ => format!("{} needs one of {}", self.table_description(), backticked_list(group)),
             };
-            self.problems.report(Problem::error(code::MISSING, message, self.table.place));
+            self.problems.report(Diagnostic::error(code::MISSING, message, self.table.place));
         }
     }
 

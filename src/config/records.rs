@@ -2,13 +2,16 @@
 
 use serde::Serialize;
 
-use super::diagnostic::{Diagnostics, Place, Severity};
+use super::diagnostic::{Diagnostics, InputLocation, Severity};
 use super::source::Sources;
 use crate::base::Collect;
 
+// The names of earlier releases.
+pub use self::DiagnosticRecord as Record;
+
 /// One diagnostic in serializable form. The field names are stable JSON keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Record {
+pub struct DiagnosticRecord {
     /// `error` or `warning`.
     pub severity: &'static str,
     /// The stable diagnostic code, such as `E0204`.
@@ -26,15 +29,15 @@ pub struct Record {
 }
 
 /// Converts all diagnostics to records, in source order.
-pub fn records(sources: &Sources, problems: &Diagnostics) -> Vec<Record> {
-    let record = |problem: super::Problem| {
+pub fn records(sources: &Sources, problems: &Diagnostics) -> Vec<DiagnosticRecord> {
+    let record = |problem: super::Diagnostic| {
         let (source, span) = match problem.place {
-            Place::At(id, span) => (sources.get(id), Some(span)),
-            Place::Whole(id) => (sources.get(id), None),
-            Place::Nowhere => (None, None),
+            InputLocation::At(id, span) => (sources.get(id), Some(span)),
+            InputLocation::Whole(id) => (sources.get(id), None),
+            InputLocation::Nowhere => (None, None),
         };
         let at = source.zip(span).map(|(source, span)| source.line_column(span.start));
-        Record {
+        DiagnosticRecord {
             severity: match problem.severity {
                 Severity::Error => "error",
                 Severity::Warning => "warning",

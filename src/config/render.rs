@@ -2,15 +2,18 @@
 
 use std::fmt::Write;
 
-use super::diagnostic::{Diagnostics, Place, Problem, Severity};
+use super::diagnostic::{Diagnostic, Diagnostics, InputLocation, Severity};
 use super::escape::{escaped, push_escaped_char};
 use super::grouping::{DiagnosticGroup, group_similar_problems};
 use super::source::{Source, Sources, TextSpan, floor_char_boundary};
 use crate::base::Collect;
 use crate::base::text_width::{LongWordPolicy, wrap_words};
 
+// The names of earlier releases.
+pub use self::{MAX_SHOWN as SHOWN, count_distinct_errors as mistakes};
+
 /// Maximum number of diagnostics shown. The rest are only counted.
-pub const SHOWN: usize = 50;
+pub const MAX_SHOWN: usize = 50;
 
 /// Maximum width of a source excerpt, including its line number, in characters.
 const EXCERPT_WIDTH_COLUMNS: usize = 80;
@@ -19,7 +22,7 @@ const EXCERPT_WIDTH_COLUMNS: usize = 80;
 /// characters.
 const SOURCE_EXCERPT_CONTEXT_BYTES: usize = 6 * EXCERPT_WIDTH_COLUMNS;
 
-/// Renders up to [`SHOWN`] diagnostics in source order:
+/// Renders up to [`MAX_SHOWN`] diagnostics in source order:
 ///
 /// ```text
 /// plan.toml:12:1: error[E0204]: unknown key `replicsa`
@@ -41,7 +44,7 @@ pub fn render_wrapped(sources: &Sources, problems: &Diagnostics) -> String {
 }
 
 /// Returns the number of distinct mistakes, after grouping repeated ones as [`render_wrapped`] does.
-pub fn mistakes(problems: &Diagnostics) -> usize {
+pub fn count_distinct_errors(problems: &Diagnostics) -> usize {
     group_similar_problems(problems.sorted()).len()
 }
 
@@ -52,21 +55,21 @@ fn render_problem_groups(
     width: usize,
 ) -> String {
     let mut text = String::new();
-    for (index, mistake) in groups.iter().take(SHOWN).enumerate() {
+    for (index, mistake) in groups.iter().take(MAX_SHOWN).enumerate() {
         if index > 0 {
             text.push('\n');
         }
         push_problem(&mut text, sources, &mistake.problem, width);
         push_other_locations(&mut text, sources, &mistake.other_locations);
     }
-    let more = groups.len().saturating_sub(SHOWN) + problems.left_out();
+    let more = groups.len().saturating_sub(MAX_SHOWN) + problems.left_out();
     if more > 0 {
         let _ = writeln!(text, "\nand {more} more problem(s) not shown");
     }
     text
 }
 
-fn push_problem(text: &mut String, sources: &Sources, problem: &Problem, width: usize) {
+fn push_problem(text: &mut String, sources: &Sources, problem: &Diagnostic, width: usize) {
     let severity = match problem.severity {
         Severity::Error => "error",
         Severity::Warning => "warning",
@@ -89,11 +92,11 @@ fn push_problem(text: &mut String, sources: &Sources, problem: &Problem, width: 
     }
 }
 
-fn push_other_locations(text: &mut String, sources: &Sources, other_places: &[Place]) {
+fn push_other_locations(text: &mut String, sources: &Sources, other_places: &[InputLocation]) {
     const MAX_LISTED_LINE_NUMBERS: usize = 8;
-    let line = |place: &Place| match place {
-        Place::At(id, span) => sources.get(*id).map(|source| source.line_column(span.start).0.to_string()),
-        Place::Whole(_) | Place::Nowhere => None,
+    let line = |place: &InputLocation| match place {
+        InputLocation::At(id, span) => sources.get(*id).map(|source| source.line_column(span.start).0.to_string()),
+        InputLocation::Whole(_) | InputLocation::Nowhere => None,
     };
     let lines = other_places.iter().filter_map(line).take(MAX_LISTED_LINE_NUMBERS).collect_vec();
     if other_places.is_empty() {
@@ -107,35 +110,38 @@ fn push_other_locations(text: &mut String, sources: &Sources, other_places: &[Pl
     push_wrapped(text, "  ", &format!("also on {word} {}{more}", lines.join(", ")), EXCERPT_WIDTH_COLUMNS - 4);
 }
 
-fn in_same_source_text(a: Place, b: Place) -> bool {
+fn in_same_source_text(a: InputLocation, b: InputLocation) -> bool {
     match (a, b) {
-        (Place::At(a, _), Place::At(b, _)) => a == b,
-        (_, Place::Nowhere) => true,
-        (Place::At(..) | Place::Whole(_) | Place::Nowhere, Place::At(..) | Place::Whole(_)) => false,
+        (InputLocation::At(a, _), InputLocation::At(b, _)) => a == b,
+        (_, InputLocation::Nowhere) => true,
+        (
+            InputLocation::At(..) | InputLocation::Whole(_) | InputLocation::Nowhere,
+            InputLocation::At(..) | InputLocation::Whole(_),
+        ) => false,
     }
 }
 
 /// Appends the known parts of the prefix `name:line:column: `.
-fn push_location(text: &mut String, sources: &Sources, place: Place) {
+fn push_location(text: &mut String, sources: &Sources, place: InputLocation) {
     match place {
-        Place::At(id, span) => {
+        InputLocation::At(id, span) => {
             if let Some(source) = sources.get(id) {
                 let (line, column) = source.line_column(span.start);
                 let _ = write!(text, "{}:{line}:{column}: ", escaped(&source.name));
             }
         }
-        Place::Whole(id) => {
+        InputLocation::Whole(id) => {
             if let Some(source) = sources.get(id) {
                 let _ = write!(text, "{}: ", escaped(&source.name));
             }
         }
-        Place::Nowhere => {}
+        InputLocation::Nowhere => {}
     }
 }
 
 /// Appends the source line that contains `place`, and underlines the location with `underline_char`.
-fn push_source_excerpt(text: &mut String, sources: &Sources, place: Place, underline_char: char, label: &str) {
-    let Place::At(id, span) = place else { return };
+fn push_source_excerpt(text: &mut String, sources: &Sources, place: InputLocation, underline_char: char, label: &str) {
+    let InputLocation::At(id, span) = place else { return };
     let Some(source) = sources.get(id).filter(|source| !source.text.is_empty()) else { return };
     let excerpt = SourceLineExcerpt::around_span(source, span);
     let (line, _) = source.line_column(span.start);
@@ -249,7 +255,7 @@ mod tests {
     use super::*;
     use crate::config::SourceId;
 
-    fn render_single_problem(text: &str, problem: impl Fn(SourceId) -> Problem) -> String {
+    fn render_single_problem(text: &str, problem: impl Fn(SourceId) -> Diagnostic) -> String {
         let (mut sources, problems) = (Sources::new(), Diagnostics::new());
         let id = sources.add("plan.toml", text);
         problems.report(problem(id));
@@ -259,8 +265,8 @@ mod tests {
     #[test]
     fn a_problem_shows_file_line_column_caret_label_and_help() {
         let said = render_single_problem("[app]\nweb = 1\nweb = 2\n", |id| {
-            Problem::error("E0104", "duplicate key `web`", Place::At(id, TextSpan::new(14, 17)))
-                .label(Place::At(id, TextSpan::new(6, 9)), "first defined here")
+            Diagnostic::error("E0104", "duplicate key `web`", InputLocation::At(id, TextSpan::new(14, 17)))
+                .label(InputLocation::At(id, TextSpan::new(6, 9)), "first defined here")
                 .help("drop one of them")
         });
         let wanted = "plan.toml:3:1: error[E0104]: duplicate key `web`
@@ -276,7 +282,7 @@ mod tests {
     #[test]
     fn control_characters_in_the_input_are_escaped_in_diagnostics() {
         let said = render_single_problem("\ta\t= \"\u{1b}[31m\u{202e}\" # \u{9b}", |id| {
-            Problem::error("E1", "bad \u{1b}[0m", Place::At(id, TextSpan::new(1, 2))).help("\u{2066}x")
+            Diagnostic::error("E1", "bad \u{1b}[0m", InputLocation::At(id, TextSpan::new(1, 2))).help("\u{2066}x")
         });
         assert!(said.chars().all(|c| c == '\n' || escaped(&c.to_string()) == c.to_string()), "{said:?}");
         assert!(said.contains("    1 |     a\\t= \"\\u{1b}[31m\\u{202e}\" # \\u{9b}\n      |     ^\n"), "{said}");
@@ -286,8 +292,9 @@ mod tests {
     fn a_long_line_is_truncated_around_the_error() {
         let text = format!("a = \"{}\"; b = 1 # {}", "x".repeat(500), "y".repeat(500));
         let at = text.find("b = 1").expect("it is there");
-        let said =
-            render_single_problem(&text, |id| Problem::error("E1", "m", Place::At(id, TextSpan::new(at, at + 1))));
+        let said = render_single_problem(&text, |id| {
+            Diagnostic::error("E1", "m", InputLocation::At(id, TextSpan::new(at, at + 1)))
+        });
         let lines: Vec<&str> = said.lines().collect();
         assert!(lines.iter().all(|line| line.chars().count() <= EXCERPT_WIDTH_COLUMNS), "{said}");
         let column = lines[2].chars().position(|c| c == '^').expect("a caret");
@@ -298,7 +305,7 @@ mod tests {
     fn problems_beyond_fifty_are_counted_but_not_shown() {
         let problems = Diagnostics::new();
         for n in 0..53 {
-            problems.report(Problem::error("E1", format!("problem {n}"), Place::Nowhere));
+            problems.report(Diagnostic::error("E1", format!("problem {n}"), InputLocation::Nowhere));
         }
         let said = render(&Sources::new(), &problems);
         assert!(said.contains("problem 49") && !said.contains("problem 50"));
@@ -309,8 +316,8 @@ mod tests {
     fn message_and_help_are_wrapped_between_words() {
         let words = "word ".repeat(60);
         let (mut sources, problems) = (Sources::new(), Diagnostics::new());
-        let place = Place::At(sources.add("plan.toml", "a = 1"), TextSpan::new(0, 1));
-        problems.report(Problem::error("E1", words.trim(), place).help(words.trim()));
+        let place = InputLocation::At(sources.add("plan.toml", "a = 1"), TextSpan::new(0, 1));
+        problems.report(Diagnostic::error("E1", words.trim(), place).help(words.trim()));
         let said = render_wrapped(&sources, &problems);
         assert!(said.lines().all(|line| line.chars().count() <= EXCERPT_WIDTH_COLUMNS), "{said}");
         assert_eq!(said.matches("word").count(), 120);

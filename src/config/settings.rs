@@ -1,6 +1,6 @@
 //! Declarative settings. One declaration drives the typed reader here and the schema and manual in `manual.rs`.
 
-use super::diagnostic::{Diagnostics, Place};
+use super::diagnostic::{Diagnostics, InputLocation};
 use super::item::Item;
 use super::printed::printed_value;
 use super::quantity;
@@ -12,9 +12,12 @@ use super::value::Table;
 use crate::base::{Collect, IntOrPercent, Rate, Ratio, Span};
 use crate::engine::Dist;
 
+// The names of earlier releases.
+pub use self::{CatalogEntry as Entry, SettingKind as Kind, SettingValues as Values};
+
 /// The declaration of a named, configurable item, such as an upgrade strategy, a fault kind or a metric.
 #[derive(Debug)]
-pub struct Entry {
+pub struct CatalogEntry {
     /// The name that scenarios and the command line use.
     pub name: &'static str,
     /// A one-line description of the strategy, fault kind or other item.
@@ -35,7 +38,7 @@ pub struct Setting {
     /// A one-sentence description of what the setting controls.
     pub about: &'static str,
     /// The type and range of accepted values.
-    pub kind: Kind,
+    pub kind: SettingKind,
     /// The default value as TOML text, such as `"\"10s\""` or `"3"`.
     pub default: &'static str,
     /// The unit of a plain number, such as `nodes`. Empty if the value includes its own unit.
@@ -46,7 +49,7 @@ pub struct Setting {
 
 /// The type and range of a setting's values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum SettingKind {
     /// A duration such as `"90s"`, from `min` to `max`.
     Duration {
         /// The shortest accepted duration.
@@ -104,72 +107,74 @@ enum ParsedValue {
     Dist(Dist),
 }
 
-impl Kind {
+impl SettingKind {
     fn parse_value(self, item: &Item<'_>) -> Option<ParsedValue> {
         match self {
-            Kind::Duration { min, max } => item.span_within(min..=max).map(ParsedValue::Duration),
-            Kind::Count { min, max } => item.u64(min..=max).map(ParsedValue::Count),
-            Kind::Resource { of, min, max, rare } => item.resource(of, min..=max, rare).map(ParsedValue::Count),
-            Kind::IntOrPercent => item.int_or_percent().map(ParsedValue::IntOrPercent),
-            Kind::Bool => item.bool().map(ParsedValue::Bool),
-            Kind::Text => item.string().map(|text| ParsedValue::Text(text.to_owned())),
-            Kind::Names => {
+            SettingKind::Duration { min, max } => item.span_within(min..=max).map(ParsedValue::Duration),
+            SettingKind::Count { min, max } => item.u64(min..=max).map(ParsedValue::Count),
+            SettingKind::Resource { of, min, max, rare } => item.resource(of, min..=max, rare).map(ParsedValue::Count),
+            SettingKind::IntOrPercent => item.int_or_percent().map(ParsedValue::IntOrPercent),
+            SettingKind::Bool => item.bool().map(ParsedValue::Bool),
+            SettingKind::Text => item.string().map(|text| ParsedValue::Text(text.to_owned())),
+            SettingKind::Names => {
                 item.names().map(|names| ParsedValue::Names(names.into_iter().map(str::to_owned).collect_vec()))
             }
-            Kind::Choice(names) => {
+            SettingKind::Choice(names) => {
                 let offered = names.iter().map(|&name| (name, name)).collect_vec();
                 item.choice(&offered).map(ParsedValue::Choice)
             }
-            Kind::Ratio => item.ratio().map(ParsedValue::Ratio),
-            Kind::Rate => item.rate().map(ParsedValue::Rate),
-            Kind::Dist => item.dist().map(ParsedValue::Dist),
+            SettingKind::Ratio => item.ratio().map(ParsedValue::Ratio),
+            SettingKind::Rate => item.rate().map(ParsedValue::Rate),
+            SettingKind::Dist => item.dist().map(ParsedValue::Dist),
         }
     }
 
     /// Returns the value to use if a setting's declared default is invalid. Tests ensure that this never happens.
     fn fallback_value(self) -> ParsedValue {
         match self {
-            Kind::Duration { min, .. } => ParsedValue::Duration(min),
-            Kind::Count { min, .. } | Kind::Resource { min, .. } => ParsedValue::Count(min),
-            Kind::IntOrPercent => ParsedValue::IntOrPercent(IntOrPercent::Int(0)),
-            Kind::Bool => ParsedValue::Bool(false),
-            Kind::Text => ParsedValue::Text(String::new()),
-            Kind::Names => ParsedValue::Names(Vec::new()),
-            Kind::Choice(names) => ParsedValue::Choice(names.first().copied().unwrap_or_default()),
-            Kind::Ratio => ParsedValue::Ratio(Ratio::ZERO),
-            Kind::Rate => ParsedValue::Rate(Rate::ZERO),
-            Kind::Dist => ParsedValue::Dist(Dist::Fixed(Span::ZERO)),
+            SettingKind::Duration { min, .. } => ParsedValue::Duration(min),
+            SettingKind::Count { min, .. } | SettingKind::Resource { min, .. } => ParsedValue::Count(min),
+            SettingKind::IntOrPercent => ParsedValue::IntOrPercent(IntOrPercent::Int(0)),
+            SettingKind::Bool => ParsedValue::Bool(false),
+            SettingKind::Text => ParsedValue::Text(String::new()),
+            SettingKind::Names => ParsedValue::Names(Vec::new()),
+            SettingKind::Choice(names) => ParsedValue::Choice(names.first().copied().unwrap_or_default()),
+            SettingKind::Ratio => ParsedValue::Ratio(Ratio::ZERO),
+            SettingKind::Rate => ParsedValue::Rate(Rate::ZERO),
+            SettingKind::Dist => ParsedValue::Dist(Dist::Fixed(Span::ZERO)),
         }
     }
 
     /// Describes the accepted values, such as `a duration from 0s to 1h`.
     pub(super) fn describe_accepted_values(self) -> String {
         match self {
-            Kind::Duration { min, max } if max >= quantity::LONGEST => format!("a duration of at least {min}"),
-            Kind::Duration { min, max } => format!("a duration from {min} to {max}"),
-            Kind::Count { min, max } if max >= i64::MAX as u64 => format!("a whole number of at least {min}"),
-            Kind::Count { min, max } => format!("a whole number from {min} to {max}"),
-            Kind::Resource { of, min, max, .. } => {
+            SettingKind::Duration { min, max } if max >= quantity::MAX_DURATION => {
+                format!("a duration of at least {min}")
+            }
+            SettingKind::Duration { min, max } => format!("a duration from {min} to {max}"),
+            SettingKind::Count { min, max } if max >= i64::MAX as u64 => format!("a whole number of at least {min}"),
+            SettingKind::Count { min, max } => format!("a whole number from {min} to {max}"),
+            SettingKind::Resource { of, min, max, .. } => {
                 format!("a whole number from {min} to {max}, or a quantity such as {}", of.examples())
             }
-            Kind::IntOrPercent => "a count, or a whole percentage such as \"25%\"".to_owned(),
-            Kind::Bool => "true or false".to_owned(),
-            Kind::Text => "a string".to_owned(),
-            Kind::Names => "a name, or a list of names such as [\"a\", \"b\"]".to_owned(),
-            Kind::Choice(names) => {
+            SettingKind::IntOrPercent => "a count, or a whole percentage such as \"25%\"".to_owned(),
+            SettingKind::Bool => "true or false".to_owned(),
+            SettingKind::Text => "a string".to_owned(),
+            SettingKind::Names => "a name, or a list of names such as [\"a\", \"b\"]".to_owned(),
+            SettingKind::Choice(names) => {
                 format!("one of {}", names.iter().map(|name| format!("\"{name}\"")).collect_vec().join(", "))
             }
-            Kind::Ratio => "a percentage such as \"25%\", or a number from 0 to 1".to_owned(),
-            Kind::Rate => "a rate per second, from 0 to 1000000000".to_owned(),
-            Kind::Dist => "a duration, or a distribution such as { uniform = [\"1s\", \"2s\"] }".to_owned(),
+            SettingKind::Ratio => "a percentage such as \"25%\", or a number from 0 to 1".to_owned(),
+            SettingKind::Rate => "a rate per second, from 0 to 1000000000".to_owned(),
+            SettingKind::Dist => "a duration, or a distribution such as { uniform = [\"1s\", \"2s\"] }".to_owned(),
         }
     }
 }
 
 /// The values of all settings of one configurable item, such as a strategy or fault kind, whether explicit or default.
 #[derive(Clone, Debug)]
-pub struct Values {
-    entry: &'static Entry,
+pub struct SettingValues {
+    entry: &'static CatalogEntry,
     fields: Vec<SettingValue>,
 }
 
@@ -179,13 +184,16 @@ pub(super) struct SettingValue {
     /// The value formatted as TOML.
     pub(super) text: String,
     /// The value's location in the scenario. `None` if the default is used.
-    pub(super) location: Option<Place>,
+    pub(super) location: Option<InputLocation>,
 }
 
 /// Reads all settings that `entry` declares from a TOML table. Absent and invalid ones get their defaults. The caller
 /// must read any other keys and then finish the reader.
-pub fn read(entry: &'static Entry, reader: &mut Reader<'_>) -> Values {
-    Values { entry, fields: entry.settings.iter().map(|setting| setting.read_value_or_default(reader)).collect_vec() }
+pub fn read(entry: &'static CatalogEntry, reader: &mut Reader<'_>) -> SettingValues {
+    SettingValues {
+        entry,
+        fields: entry.settings.iter().map(|setting| setting.read_value_or_default(reader)).collect_vec(),
+    }
 }
 
 impl Setting {
@@ -221,10 +229,10 @@ impl Setting {
     }
 }
 
-impl Entry {
+impl CatalogEntry {
     /// Returns the default value of every setting.
-    pub fn defaults(&'static self) -> Values {
-        Values { entry: self, fields: self.settings.iter().map(Setting::default_setting_value).collect_vec() }
+    pub fn defaults(&'static self) -> SettingValues {
+        SettingValues { entry: self, fields: self.settings.iter().map(Setting::default_setting_value).collect_vec() }
     }
 
     /// Validates this declaration of settings and returns its problems: invalid defaults, malformed keys or names,
@@ -281,7 +289,7 @@ macro_rules! lookups {
     )+};
 }
 
-impl Values {
+impl SettingValues {
     lookups! {
         /// Returns the value of a duration setting.
         span, Duration, Span, Span::ZERO, |value| *value;
@@ -307,32 +315,32 @@ impl Values {
 
     /// Reads only the settings in `keys` from a TOML table, unlike [`read`]. The other settings get their defaults.
     pub(crate) fn read_listed_keys_else_defaults(
-        entry: &'static Entry,
+        entry: &'static CatalogEntry,
         keys: &[&str],
         reader: &mut Reader<'_>,
-    ) -> Values {
+    ) -> SettingValues {
         let field = |setting: &Setting| match keys.contains(&setting.key) {
             true => setting.read_value_or_default(reader),
             false => setting.default_setting_value(),
         };
-        Values { entry, fields: entry.settings.iter().map(field).collect_vec() }
+        SettingValues { entry, fields: entry.settings.iter().map(field).collect_vec() }
     }
 
     /// Merges two sets of settings: those set explicitly in `self` win, and the rest come from `base`. Both must belong
     /// to the same strategy, fault kind or other item.
-    pub(crate) fn with_unset_values_from(&self, base: &Values) -> Values {
+    pub(crate) fn with_unset_values_from(&self, base: &SettingValues) -> SettingValues {
         let fields =
             self.fields.iter().zip(&base.fields).map(|(own, base)| if own.location.is_some() { own } else { base });
-        Values { entry: self.entry, fields: fields.cloned().collect_vec() }
+        SettingValues { entry: self.entry, fields: fields.cloned().collect_vec() }
     }
 
     /// Returns the declaration of the item (such as a strategy or fault kind) that these settings belong to.
-    pub const fn entry(&self) -> &'static Entry {
+    pub const fn entry(&self) -> &'static CatalogEntry {
         self.entry
     }
 
     /// Returns the location at which the scenario sets `key`, or `None` if the default is used.
-    pub fn given(&self, key: &str) -> Option<Place> {
+    pub fn given(&self, key: &str) -> Option<InputLocation> {
         self.setting_value(key).and_then(|field| field.location)
     }
 
@@ -357,11 +365,11 @@ pub(super) mod tests {
     use super::*;
     use crate::config::render;
 
-    const fn test_setting(key: &'static str, kind: Kind, default: &'static str) -> Setting {
+    const fn test_setting(key: &'static str, kind: SettingKind, default: &'static str) -> Setting {
         Setting { key, about: "A thing that can be set.", kind, default, unit: "", source: "kubectl drain --help" }
     }
 
-    pub(in super::super) static VALID_TEST_CATALOG_ENTRY: Entry = Entry {
+    pub(in super::super) static VALID_TEST_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
         name: "rolling",
         about: "Replaces one node after another.",
         details: "It drains a node, replaces it, and waits until its successor is ready before it goes on with \
@@ -370,29 +378,33 @@ pub(super) mod tests {
             Setting {
                 unit: "nodes",
                 about: "How many nodes are replaced at once.",
-                ..test_setting("batch", Kind::Count { min: 1, max: 100 }, "1")
+                ..test_setting("batch", SettingKind::Count { min: 1, max: 100 }, "1")
             },
-            test_setting("drain_timeout", Kind::Duration { min: Span::ZERO, max: Span::secs(86_400) }, "\"10m\""),
-            test_setting("surge", Kind::IntOrPercent, "\"25%\""),
-            test_setting("force", Kind::Bool, "false"),
-            test_setting("note", Kind::Text, "\"\""),
-            test_setting("order", Kind::Choice(&["oldest", "random"]), "\"oldest\""),
-            test_setting("share", Kind::Ratio, "0.5"),
-            test_setting("attempts", Kind::Rate, "2"),
-            test_setting("boot", Kind::Dist, "{ uniform = [\"30s\", \"60s\"] }"),
+            test_setting(
+                "drain_timeout",
+                SettingKind::Duration { min: Span::ZERO, max: Span::secs(86_400) },
+                "\"10m\"",
+            ),
+            test_setting("surge", SettingKind::IntOrPercent, "\"25%\""),
+            test_setting("force", SettingKind::Bool, "false"),
+            test_setting("note", SettingKind::Text, "\"\""),
+            test_setting("order", SettingKind::Choice(&["oldest", "random"]), "\"oldest\""),
+            test_setting("share", SettingKind::Ratio, "0.5"),
+            test_setting("attempts", SettingKind::Rate, "2"),
+            test_setting("boot", SettingKind::Dist, "{ uniform = [\"30s\", \"60s\"] }"),
         ],
         sources: &["kubernetes/kubectl pkg/drain/drain.go"],
     };
 
-    static INVALID_TEST_CATALOG_ENTRY: Entry = Entry {
+    static INVALID_TEST_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
         name: "Un sound",
         about: "",
         details: "",
         settings: &[
-            test_setting("wait", Kind::Duration { min: Span::secs(1), max: Span::secs(9) }, "\"10s\""),
-            test_setting("wait", Kind::Bool, "true"),
-            test_setting("Order", Kind::Choice(&["a"]), "\"b\""),
-            test_setting("share", Kind::Ratio, "\"half"),
+            test_setting("wait", SettingKind::Duration { min: Span::secs(1), max: Span::secs(9) }, "\"10s\""),
+            test_setting("wait", SettingKind::Bool, "true"),
+            test_setting("Order", SettingKind::Choice(&["a"]), "\"b\""),
+            test_setting("share", SettingKind::Ratio, "\"half"),
         ],
         sources: &[],
     };

@@ -4,8 +4,8 @@ use std::fs::{self, File};
 use std::io::Read;
 use std::path::Path;
 
-use super::diagnostic::{Diagnostics, Place, Problem, code};
-use super::encoding::{no_text, utf16};
+use super::diagnostic::{Diagnostic, Diagnostics, InputLocation, code};
+use super::encoding::{binary_file_error, utf16};
 use super::escape::escaped;
 
 /// Maximum input file size: 64 MiB. An imported scenario has about 1 KB per workload; parsing needs about twelve
@@ -94,7 +94,7 @@ impl Sources {
             Ok(bytes) => self.add_bytes(name, &bytes, problems),
             Err(reason) => {
                 let id = self.add(name, "");
-                problems.report(Problem::error(code::UNREADABLE, reason, Place::Whole(id)));
+                problems.report(Diagnostic::error(code::UNREADABLE, reason, InputLocation::Whole(id)));
                 None
             }
         }
@@ -104,15 +104,16 @@ impl Sources {
     pub fn add_bytes(&mut self, name: String, bytes: &[u8], problems: &Diagnostics) -> Option<SourceId> {
         if bytes.len() as u64 > MAX_BYTES {
             let id = self.add(name, "");
-            problems.report(Problem::error(code::UNREADABLE, file_too_large_message(), Place::Whole(id)));
+            problems.report(Diagnostic::error(code::UNREADABLE, file_too_large_message(), InputLocation::Whole(id)));
             return None;
         }
         if let Some(text) = utf16(bytes) {
             return Some(self.add(name, &text));
         }
-        if let Some((what, help)) = no_text(bytes) {
+        if let Some((what, help)) = binary_file_error(bytes) {
             let id = self.add(name, "");
-            problems.report(Problem::error(code::ENCODING, what, Place::At(id, TextSpan::default())).help(help));
+            problems
+                .report(Diagnostic::error(code::ENCODING, what, InputLocation::At(id, TextSpan::default())).help(help));
             return None;
         }
         match std::str::from_utf8(bytes) {
@@ -125,7 +126,8 @@ impl Sources {
                 let start = at - marked.min(at);
                 let span = TextSpan::new(start, start + '\u{fffd}'.len_utf8());
                 problems.report(
-                    Problem::error(code::ENCODING, message, Place::At(id, span)).help("save the file as UTF-8"),
+                    Diagnostic::error(code::ENCODING, message, InputLocation::At(id, span))
+                        .help("save the file as UTF-8"),
                 );
                 None
             }

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use toml::de::{DeTable, DeValue, Error};
 
-use super::diagnostic::{Diagnostics, Problem, code};
+use super::diagnostic::{Diagnostic, Diagnostics, code};
 use super::nearest::nearest;
 use super::nesting;
 use super::source::{SourceId, floor_char_boundary};
@@ -111,7 +111,7 @@ impl SyntaxErrors {
             }
             last = Some(error);
             let place = location_in_source(id, offset, error.range.clone());
-            let mut problem = Problem::error(error.code, error.message.clone(), place);
+            let mut problem = Diagnostic::error(error.code, error.message.clone(), place);
             problem.help.clone_from(&error.help);
             if let Some((range, text)) = &error.label {
                 problem = problem.label(location_in_source(id, offset, range.clone()), *text);

@@ -3,7 +3,7 @@
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use super::diagnostic::{Diagnostics, Place, Problem, code};
+use super::diagnostic::{Diagnostic, Diagnostics, InputLocation, code};
 use super::nesting;
 use super::source::{SourceId, Sources, TextSpan};
 use super::syntax::{self, SyntaxErrors};
@@ -17,7 +17,7 @@ pub const MAX_VALUES: usize = 2_000_000;
 /// Parses a whole source. Reports any errors, and returns whatever could be parsed despite them.
 pub fn parse(sources: &Sources, id: SourceId, problems: &Diagnostics) -> Table {
     let text = sources.text(id);
-    let empty = Table::empty(Place::At(id, TextSpan::default()));
+    let empty = Table::empty(InputLocation::At(id, TextSpan::default()));
     if report_if_too_deep(text, id, 0, problems) {
         return empty;
     }
@@ -57,12 +57,12 @@ pub(super) fn parse_value(sources: &Sources, id: SourceId, offset: usize, proble
         return None;
     }
     let mut convert = TomlConverter { id, offset: shift, text: &line, syntax, problems, values_remaining: MAX_VALUES };
-    let mut table = convert.convert_table(parsed.into_inner(), Place::Nowhere, 1);
+    let mut table = convert.convert_table(parsed.into_inner(), InputLocation::Nowhere, 1);
     let (_, value) = table.entries.pop()?;
     if !table.entries.is_empty() {
         let help = "use a separate --set for each value";
         problems
-            .report(Problem::error(code::OVERRIDE, "the argument sets more than one value", value.place).help(help));
+            .report(Diagnostic::error(code::OVERRIDE, "the argument sets more than one value", value.place).help(help));
         return None;
     }
     Some(value).filter(|value| value.kind != ValueKind::Invalid)
@@ -73,14 +73,14 @@ fn report_if_too_deep(text: &str, id: SourceId, offset: isize, problems: &Diagno
     let place = location_in_source(id, offset, at..at + 1);
     let message = format!("tables and arrays are nested deeper than {} levels", nesting::MAX_DEPTH);
     problems.record_broken_syntax_from(id, 0);
-    problems.report(Problem::error(code::TOO_MUCH, message, place));
+    problems.report(Diagnostic::error(code::TOO_MUCH, message, place));
     true
 }
 
 /// Converts `range`, relative to a text that starts `offset` bytes into its source, to a location in that source.
-pub(super) fn location_in_source(id: SourceId, offset: isize, range: std::ops::Range<usize>) -> Place {
+pub(super) fn location_in_source(id: SourceId, offset: isize, range: std::ops::Range<usize>) -> InputLocation {
     let shift = |at: usize| at.saturating_add_signed(offset);
-    Place::At(id, TextSpan::new(shift(range.start), shift(range.end)))
+    InputLocation::At(id, TextSpan::new(shift(range.start), shift(range.end)))
 }
 
 /// Converts the `toml` crate's parse tree to this module's `Table` and `Value` types.
@@ -94,16 +94,16 @@ struct TomlConverter<'a> {
 }
 
 impl TomlConverter<'_> {
-    fn location(&self, range: std::ops::Range<usize>) -> Place {
+    fn location(&self, range: std::ops::Range<usize>) -> InputLocation {
         location_in_source(self.id, self.offset, range)
     }
 
-    fn report_invalid(&self, code: &'static str, message: String, place: Place) -> ValueKind {
-        self.problems.report(Problem::error(code, message, place));
+    fn report_invalid(&self, code: &'static str, message: String, place: InputLocation) -> ValueKind {
+        self.problems.report(Diagnostic::error(code, message, place));
         ValueKind::Invalid
     }
 
-    fn convert_table(&mut self, parsed: DeTable<'_>, place: Place, depth: usize) -> Table {
+    fn convert_table(&mut self, parsed: DeTable<'_>, place: InputLocation, depth: usize) -> Table {
         let mut pairs = parsed.into_iter().collect_vec();
         // The parser sorts keys by name; restore source order.
         pairs.dyn_sort_by_key(|(key, _)| key.span().start);
@@ -111,7 +111,7 @@ impl TomlConverter<'_> {
         for (key, value) in pairs {
             let key_place = self.location(key.span());
             let mut value = self.convert_value(value, depth);
-            if matches!(value.place, Place::At(_, TextSpan { start: 0, end: 0 })) {
+            if matches!(value.place, InputLocation::At(_, TextSpan { start: 0, end: 0 })) {
                 value.place = key_place;
                 value.kind = ValueKind::Invalid;
             }
@@ -165,7 +165,7 @@ impl TomlConverter<'_> {
         Value { kind, place }
     }
 
-    fn convert_integer(&self, digits: &str, radix: u32, place: Place) -> ValueKind {
+    fn convert_integer(&self, digits: &str, radix: u32, place: InputLocation) -> ValueKind {
         match i64::from_str_radix(digits, radix) {
             Ok(number) => ValueKind::Integer(number),
             Err(_) => {
@@ -175,7 +175,7 @@ impl TomlConverter<'_> {
         }
     }
 
-    fn convert_float(&self, digits: &str, place: Place) -> ValueKind {
+    fn convert_float(&self, digits: &str, place: InputLocation) -> ValueKind {
         match digits.parse::<f64>() {
             Ok(number) if number.is_finite() => ValueKind::Float(if number == 0.0 { 0.0 } else { number }),
             Ok(_) | Err(_) => {
@@ -192,7 +192,7 @@ impl TomlConverter<'_> {
         &self,
         date: &toml::value::Datetime,
         range: &std::ops::Range<usize>,
-        place: Place,
+        place: InputLocation,
     ) -> ValueKind {
         let written = self.text.get(range.clone()).unwrap_or_default();
         if date.time.is_some_and(|time| time.second.is_some_and(|second| second > 59)) {

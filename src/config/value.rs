@@ -1,6 +1,6 @@
 //! The parsed TOML tree, with a source location for every key and value.
 
-use super::diagnostic::Place;
+use super::diagnostic::InputLocation;
 use crate::base::{Collect, DynSort};
 
 /// A table key and its source location.
@@ -9,7 +9,7 @@ pub struct Key {
     /// The name, unquoted.
     pub name: String,
     /// The key's source location.
-    pub place: Place,
+    pub place: InputLocation,
 }
 
 /// A TOML table, with its entries in source order.
@@ -18,7 +18,7 @@ pub struct Table {
     /// The key-value pairs. Keys are unique.
     pub entries: Vec<(Key, Value)>,
     /// The location of the table's header or braces, or the start of the text for the root table.
-    pub place: Place,
+    pub place: InputLocation,
 }
 
 /// A TOML value and its source location.
@@ -27,7 +27,7 @@ pub struct Value {
     /// The value's type and contents.
     pub kind: ValueKind,
     /// The value's source location.
-    pub place: Place,
+    pub place: InputLocation,
 }
 
 /// The type and contents of a TOML value.
@@ -78,7 +78,7 @@ pub(super) fn truncate_with_ellipsis(text: &str) -> String {
 
 impl Table {
     /// Creates an empty table at this location.
-    pub const fn empty(place: Place) -> Table {
+    pub const fn empty(place: InputLocation) -> Table {
         Table { entries: Vec::new(), place }
     }
 

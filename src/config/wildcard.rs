@@ -1,6 +1,6 @@
 //! Wildcards in the path of an override, such as `app.*.pre_stop`.
 
-use super::diagnostic::{Problem, code};
+use super::diagnostic::{Diagnostic, code};
 use super::overrides::{OverridePathSegment, name_field_of_toml_table};
 use super::value::{Key, Table, Value, ValueKind};
 use crate::base::Collect;
@@ -12,7 +12,7 @@ const WILDCARD_CHAR: char = '*';
 pub(super) fn expand_wildcard_path(
     path: &[OverridePathSegment],
     root: &Table,
-) -> Result<Vec<Vec<OverridePathSegment>>, Problem> {
+) -> Result<Vec<Vec<OverridePathSegment>>, Diagnostic> {
     let Some(last) = path.iter().rposition(|segment| segment.key.name.contains(WILDCARD_CHAR)) else {
         return Ok(vec![path.to_vec()]);
     };
@@ -31,7 +31,7 @@ pub(super) fn expand_wildcard_path(
         let names = pattern.iter().map(|segment| segment.key.name.as_str()).collect_vec();
         let message = format!("`{}` matches nothing in the scenario", names.join("."));
         let help = "`*` matches existing names only, as in `app.*.pre_stop` or `node_pool.*.count`";
-        return Err(Problem::error(code::OVERRIDE, message, path[last].key.place).help(help));
+        return Err(Diagnostic::error(code::OVERRIDE, message, path[last].key.place).help(help));
     }
     Ok(found.into_iter().map(|(steps, _)| [steps.as_slice(), rest].concat()).collect_vec())
 }

@@ -24,6 +24,9 @@ use std::mem;
 
 use crate::base::Time;
 
+// The names of earlier releases.
+pub use self::PoppedEvent as Popped;
+
 /// Timestamp bits that each level of the ladder queue covers. A level has one bucket for each value of these bits.
 const TIME_BITS_PER_LADDER_LEVEL: u32 = 6;
 const BUCKETS_PER_LADDER_LEVEL: usize = 1 << TIME_BITS_PER_LADDER_LEVEL;
@@ -90,7 +93,7 @@ struct QueuedEvent<E> {
 
 /// An event removed from the queue, with its time and sequence number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Popped<E> {
+pub struct PoppedEvent<E> {
     /// The time at which the event fires.
     pub at: Time,
     /// The event's position in push order, starting at 0.
@@ -152,7 +155,7 @@ impl<E: Copy> Queue<E> {
             due.extend(self.pop());
         }
         let place = due.partition_point(|other| other.seq < earlier_push_count);
-        due.insert(place, Popped { at, seq: earlier_push_count, event });
+        due.insert(place, PoppedEvent { at, seq: earlier_push_count, event });
         for one in due {
             self.push(at, one.event);
         }
@@ -160,7 +163,7 @@ impl<E: Copy> Queue<E> {
 
     /// Removes and returns the earliest event.
     #[inline(always)]
-    pub fn pop(&mut self) -> Option<Popped<E>> {
+    pub fn pop(&mut self) -> Option<PoppedEvent<E>> {
         if self.earliest_head == self.earliest.len() {
             if self.len == 0 {
                 return None;
@@ -171,7 +174,7 @@ impl<E: Copy> Queue<E> {
         self.earliest_head += 1;
         self.len -= 1;
         self.now = entry.time;
-        Some(Popped { at: Time::from_nanos(entry.time), seq: entry.seq, event: entry.event })
+        Some(PoppedEvent { at: Time::from_nanos(entry.time), seq: entry.seq, event: entry.event })
     }
 
     /// Returns the time of the earliest pending event.
@@ -438,9 +441,9 @@ mod tests {
             self.push_count += 1;
             self.push_count - 1
         }
-        fn pop(&mut self) -> Option<Popped<u32>> {
+        fn pop(&mut self) -> Option<PoppedEvent<u32>> {
             let ((at, seq), event) = self.pending.pop_first()?;
-            Some(Popped { at: Time::from_nanos(at), seq, event })
+            Some(PoppedEvent { at: Time::from_nanos(at), seq, event })
         }
     }
 

@@ -1,15 +1,15 @@
 //! Faults of the API servers, their load balancer and their network paths.
 
-use super::entry::{FaultEntry, FaultSet, Lasting, Strike};
+use super::entry::{FaultActions, FaultDuration, FaultEntry, FaultSet};
 use super::process::{STATIC_POD_RESTART_TIME, STOP_SIGNAL_SETTINGS, process_stop_fault};
-use super::target::{Aim, Victim};
+use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
-use crate::config::{Entry, Kind, Setting, Values};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::world::components::api::ApiDisturbance;
-use crate::world::messages::disturbance::{Disturbance, MasterProcess};
+use crate::world::messages::disturbance::{ControlPlaneProcess, Disturbance};
 
 pub(super) static API_SERVER_CRASH: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "api-server-crash",
         about: "A kube-apiserver process crashes and is restarted.",
         details: "When kube-apiserver crashes, its connections close, and clients reconnect through the load balancer. \
@@ -18,18 +18,18 @@ pub(super) static API_SERVER_CRASH: FaultEntry = FaultEntry {
         sources: &["kubernetes staging/src/k8s.io/apiserver/pkg/server/genericapiserver.go"],
     },
     set: FaultSet::Core,
-    aim: Aim::Master,
+    aim: FaultTargetKind::Master,
     lasting: Some(STATIC_POD_RESTART_TIME),
     strike: api_server_crash_fault,
 };
 
-fn api_server_crash_fault(values: &Values, victim: Victim) -> Option<Strike> {
-    process_stop_fault(values, victim, MasterProcess::ApiServer)
+fn api_server_crash_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    process_stop_fault(values, victim, ControlPlaneProcess::ApiServer)
 }
 
 /// The fault in which an overloaded API server delays every write.
 pub(super) static API_OVERLOAD: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "api-overload",
         about: "An API server is overloaded: every write waits in a queue before it is processed.",
         details: "While an API server is overloaded, all writes through it (pod bindings, status updates, endpoint \
@@ -39,8 +39,8 @@ pub(super) static API_OVERLOAD: FaultEntry = FaultEntry {
         sources: &["Kubernetes documentation, \"API Priority and Fairness\""],
     },
     set: FaultSet::Correlated,
-    aim: Aim::Master,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Master,
+    lasting: Some(FaultDuration {
         default: Span::mins(5),
         source: "rollproof's estimate of how long an API server stays overloaded: the time to find a client that keeps \
              repeating expensive LIST requests",
@@ -51,16 +51,16 @@ pub(super) static API_OVERLOAD: FaultEntry = FaultEntry {
 static API_OVERLOAD_SETTINGS: [Setting; 1] = [Setting {
     key: "wait",
     about: "How long each write waits in the API server's queue.",
-    kind: Kind::Duration { min: Span::millis(10), max: Span::secs(15) },
+    kind: SettingKind::Duration { min: Span::millis(10), max: Span::secs(15) },
     default: "\"5s\"",
     unit: "",
     source: "rollproof's estimate of a write's wait in an overloaded API server: long for a client, but below the \
          queue's limit of 15 s (a quarter of the request timeout)",
 }];
 
-fn api_overload_fault(values: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Master(master) = victim else { return None };
-    Some(Strike {
+fn api_overload_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Master(master) = victim else { return None };
+    Some(FaultActions {
         disturbance: Disturbance::Api(ApiDisturbance::Overload { master, wait: values.span("wait") }),
         repair: Some(Disturbance::Api(ApiDisturbance::Overload { master, wait: Span::ZERO })),
     })
@@ -68,7 +68,7 @@ fn api_overload_fault(values: &Values, victim: Victim) -> Option<Strike> {
 
 /// The fault in which the load balancer's health checks of a healthy API server flap.
 pub(super) static LOAD_BALANCER_FLAP: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "load-balancer-flap",
         about: "The load balancer's health checks of a healthy API server alternate between failing and passing.",
         details: "While its health checks flap, the API load balancer repeatedly takes a healthy API server out of \
@@ -79,8 +79,8 @@ pub(super) static LOAD_BALANCER_FLAP: FaultEntry = FaultEntry {
         sources: &["Elastic Load Balancing user guide, health checks", "HAProxy configuration manual, on-marked-down"],
     },
     set: FaultSet::Correlated,
-    aim: Aim::Master,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Master,
+    lasting: Some(FaultDuration {
         default: Span::mins(10),
         source: "rollproof's estimate of how long health checks flap: the time for an operator to fix their network \
                  path",
@@ -92,7 +92,7 @@ static LOAD_BALANCER_FLAP_SETTINGS: [Setting; 2] = [
     Setting {
         key: "fail",
         about: "Duration of each period in which the API server's health checks fail.",
-        kind: Kind::Duration { min: Span::secs(1), max: Span::mins(60) },
+        kind: SettingKind::Duration { min: Span::secs(1), max: Span::mins(60) },
         default: "\"60s\"",
         unit: "",
         source: "rollproof's estimate of how long flapping health checks fail at a time: long enough to mark a target \
@@ -101,7 +101,7 @@ static LOAD_BALANCER_FLAP_SETTINGS: [Setting; 2] = [
     Setting {
         key: "pass",
         about: "Duration of each period in which the API server's health checks pass.",
-        kind: Kind::Duration { min: Span::secs(1), max: Span::mins(60) },
+        kind: SettingKind::Duration { min: Span::secs(1), max: Span::mins(60) },
         default: "\"60s\"",
         unit: "",
         source: "rollproof's estimate of how long flapping health checks pass at a time: as long as they fail by \
@@ -109,10 +109,10 @@ static LOAD_BALANCER_FLAP_SETTINGS: [Setting; 2] = [
     },
 ];
 
-fn load_balancer_flap_fault(values: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Master(master) = victim else { return None };
+fn load_balancer_flap_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Master(master) = victim else { return None };
     let turns = (values.span("fail"), values.span("pass"));
-    Some(Strike {
+    Some(FaultActions {
         disturbance: Disturbance::Api(ApiDisturbance::BalancerFlaps { master, turns: Some(turns) }),
         repair: Some(Disturbance::Api(ApiDisturbance::BalancerFlaps { master, turns: None })),
     })
@@ -120,7 +120,7 @@ fn load_balancer_flap_fault(values: &Values, victim: Victim) -> Option<Strike> {
 
 /// The fault in which the API load balancer reacts late to health checks and target changes.
 pub(super) static LOAD_BALANCER_LAG: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "load-balancer-lag",
         about: "The API load balancer is slow to act on health check results and on target registration changes.",
         details: "While the API load balancer lags, a stopped API server stays in rotation longer, so new connections \
@@ -134,8 +134,8 @@ pub(super) static LOAD_BALANCER_LAG: FaultEntry = FaultEntry {
         ],
     },
     set: FaultSet::Correlated,
-    aim: Aim::Cluster,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Cluster,
+    lasting: Some(FaultDuration {
         default: Span::mins(30),
         source: "rollproof's estimate of how long a load balancer lags: the length of a cloud provider incident, not \
                  of a single target's failure",
@@ -146,16 +146,16 @@ pub(super) static LOAD_BALANCER_LAG: FaultEntry = FaultEntry {
 static LOAD_BALANCER_LAG_SETTINGS: [Setting; 1] = [Setting {
     key: "by",
     about: "Extra delay before the API load balancer acts on a health check result or a target registration change.",
-    kind: Kind::Duration { min: Span::secs(1), max: Span::mins(60) },
+    kind: SettingKind::Duration { min: Span::secs(1), max: Span::mins(60) },
     default: "\"2m\"",
     unit: "",
     source: "rollproof's estimate of a lagging load balancer's extra delay: about the boot time of a control-plane \
              node",
 }];
 
-fn load_balancer_lag_fault(values: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Cluster = victim else { return None };
-    Some(Strike {
+fn load_balancer_lag_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Cluster = victim else { return None };
+    Some(FaultActions {
         disturbance: Disturbance::Api(ApiDisturbance::BalancerLags(values.span("by"))),
         repair: Some(Disturbance::Api(ApiDisturbance::BalancerLags(Span::ZERO))),
     })
@@ -163,7 +163,7 @@ fn load_balancer_lag_fault(values: &Values, victim: Victim) -> Option<Strike> {
 
 /// The fault in which a network partition makes the Kubernetes API unavailable to all clients.
 pub(super) static API_NETWORK_PARTITION: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "api-cut",
         about: "A network partition makes the Kubernetes API unavailable to all clients at once.",
         details: "A network partition cuts off the Kubernetes API: either clients of the load balancer cannot reach \
@@ -173,7 +173,7 @@ pub(super) static API_NETWORK_PARTITION: FaultEntry = FaultEntry {
             key: "from_etcd",
             about: "If true, the API servers cannot reach etcd. If false, clients of the load balancer cannot reach \
                     the API servers.",
-            kind: Kind::Bool,
+            kind: SettingKind::Bool,
             default: "false",
             unit: "",
             source: "rollproof's choice: by default the partition cuts off the load balancer, because that is \
@@ -182,8 +182,8 @@ pub(super) static API_NETWORK_PARTITION: FaultEntry = FaultEntry {
         sources: &["kubernetes issue 121793", "kubernetes PR 126287"],
     },
     set: FaultSet::Correlated,
-    aim: Aim::Api,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Api,
+    lasting: Some(FaultDuration {
         default: Span::secs(30),
         source: "rollproof's estimate of how long the Kubernetes API is cut off: shorter than the node monitor grace \
              period",
@@ -191,8 +191,11 @@ pub(super) static API_NETWORK_PARTITION: FaultEntry = FaultEntry {
     strike: api_partition_fault,
 };
 
-fn api_partition_fault(values: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Api = victim else { return None };
+fn api_partition_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Api = victim else { return None };
     let from_etcd = values.flag("from_etcd");
-    Some(Strike { disturbance: Disturbance::CutApi { from_etcd }, repair: Some(Disturbance::MendApi { from_etcd }) })
+    Some(FaultActions {
+        disturbance: Disturbance::CutApi { from_etcd },
+        repair: Some(Disturbance::MendApi { from_etcd }),
+    })
 }

@@ -1,6 +1,6 @@
 //! The catalog of built-in fault kinds.
 
-pub use super::entry::{FaultEntry, FaultSet, Lasting};
+pub use super::entry::{FaultDuration, FaultDuration as Lasting, FaultEntry, FaultSet};
 use super::{api, cloud, etcd, kubelet, leader_elected, node, pods, services, upgrade_tool};
 use crate::config::nearest;
 
@@ -89,7 +89,7 @@ pub fn find(name: &str) -> Result<&'static FaultEntry, UnknownFault> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fault::target::{Aim, Victim};
+    use crate::fault::target::{FaultTargetKind, ResolvedTarget};
     use crate::world::ids::{AppId, MasterId, NodeId, PodId, ZoneId};
 
     #[test]
@@ -99,20 +99,20 @@ mod tests {
             assert!(kind.lasting.is_none_or(|lasting| !lasting.source.is_empty()), "{}", kind.entry.name);
             let values = kind.entry.defaults();
             for (aim, victim) in [
-                (Aim::Node, Victim::Node(NodeId(3))),
-                (Aim::Master, Victim::Master(MasterId(1))),
-                (Aim::Pod, Victim::Pod(PodId(7))),
-                (Aim::Api, Victim::Api),
-                (Aim::Plan, Victim::Plan),
-                (Aim::Zone, Victim::Zone(ZoneId(1))),
-                (Aim::Group, Victim::Group(None)),
-                (Aim::Account, Victim::Account),
-                (Aim::App, Victim::App(AppId(1))),
-                (Aim::Webhook, Victim::Backend(AppId(1))),
-                (Aim::Cluster, Victim::Cluster),
+                (FaultTargetKind::Node, ResolvedTarget::Node(NodeId(3))),
+                (FaultTargetKind::Master, ResolvedTarget::Master(MasterId(1))),
+                (FaultTargetKind::Pod, ResolvedTarget::Pod(PodId(7))),
+                (FaultTargetKind::Api, ResolvedTarget::Api),
+                (FaultTargetKind::Plan, ResolvedTarget::Plan),
+                (FaultTargetKind::Zone, ResolvedTarget::Zone(ZoneId(1))),
+                (FaultTargetKind::Group, ResolvedTarget::Group(None)),
+                (FaultTargetKind::Account, ResolvedTarget::Account),
+                (FaultTargetKind::App, ResolvedTarget::App(AppId(1))),
+                (FaultTargetKind::Webhook, ResolvedTarget::Backend(AppId(1))),
+                (FaultTargetKind::Cluster, ResolvedTarget::Cluster),
             ] {
                 let strike = (kind.strike)(&values, victim);
-                let hit = aim == kind.aim || (aim, kind.aim) == (Aim::Node, Aim::VolumeHost);
+                let hit = aim == kind.aim || (aim, kind.aim) == (FaultTargetKind::Node, FaultTargetKind::VolumeHost);
                 assert_eq!(strike.is_some(), hit, "{} at {victim:?}", kind.entry.name);
                 let mends = strike.is_some_and(|strike| strike.repair.is_some());
                 assert!(!mends || kind.lasting.is_some(), "{} is repaired, so it lasts", kind.entry.name);

@@ -1,15 +1,15 @@
 //! Cloud provider faults: zone failures and failed instance launches.
 
-use super::entry::{FaultEntry, FaultSet, Lasting, Strike};
-use super::target::{Aim, Victim};
+use super::entry::{FaultActions, FaultDuration, FaultEntry, FaultSet};
+use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
-use crate::config::{Entry, Kind, Setting, Values};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::world::components::cloud::CloudDisturbance;
-use crate::world::messages::disturbance::{Disturbance, Flaw, Trouble};
+use crate::world::messages::disturbance::{Disturbance, InstanceDefect, LaunchProblem};
 
 /// The fault in which the cloud account's quota is exhausted, so no instance can launch.
 pub(super) static QUOTA_REFUSED: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "quota-refused",
         about: "The cloud account's quota is exhausted: no node group can launch an instance.",
         details: "While the cloud quota is exhausted, every instance launch is refused, and each node group retries \
@@ -22,8 +22,8 @@ pub(super) static QUOTA_REFUSED: FaultEntry = FaultEntry {
         ],
     },
     set: FaultSet::Correlated,
-    aim: Aim::Account,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Account,
+    lasting: Some(FaultDuration {
         default: Span::mins(60),
         source: "rollproof's estimate of how long a cloud quota stays exhausted: quota increases take hours, or one \
                  hour if an operator follows up",
@@ -31,13 +31,13 @@ pub(super) static QUOTA_REFUSED: FaultEntry = FaultEntry {
     strike: quota_refusal_fault,
 };
 
-fn quota_refusal_fault(_: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Account = victim else { return None };
-    Some(instance_launch_failure_fault(Trouble::Quota))
+fn quota_refusal_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Account = victim else { return None };
+    Some(instance_launch_failure_fault(LaunchProblem::Quota))
 }
 
 pub(super) static ZONE_CAPACITY_SHORTAGE: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "zone-capacity",
         about: "A zone is out of capacity: instance launches there fail (InsufficientInstanceCapacity).",
         details: "While a zone is out of capacity, launches there fail, but running instances are not affected. A node \
@@ -52,22 +52,22 @@ pub(super) static ZONE_CAPACITY_SHORTAGE: FaultEntry = FaultEntry {
         ],
     },
     set: FaultSet::Correlated,
-    aim: Aim::Zone,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Zone,
+    lasting: Some(FaultDuration {
         default: Span::mins(40),
         source: "Ministry of Justice incident, 2020-08-07: a zone was out of capacity for about 40 minutes",
     }),
     strike: zone_capacity_shortage_fault,
 };
 
-fn zone_capacity_shortage_fault(_: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Zone(zone) = victim else { return None };
-    Some(instance_launch_failure_fault(Trouble::Zone(zone)))
+fn zone_capacity_shortage_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Zone(zone) = victim else { return None };
+    Some(instance_launch_failure_fault(LaunchProblem::Zone(zone)))
 }
 
 /// The fault in which a node group's new instances terminate immediately after launch.
 pub(super) static PROVISIONING_FAILURE: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "provisioning-failure",
         about: "New instances of a node group fail to start, and the group retries with increasing back-off.",
         details: "In a provisioning failure, the cloud provider accepts an instance launch, but the instance \
@@ -78,8 +78,8 @@ pub(super) static PROVISIONING_FAILURE: FaultEntry = FaultEntry {
                     Server.InternalError)"],
     },
     set: FaultSet::Correlated,
-    aim: Aim::Group,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Group,
+    lasting: Some(FaultDuration {
         default: Span::mins(15),
         source: "rollproof's estimate of how long provisioning keeps failing: the time that EKS and Karpenter allow a \
              node to register",
@@ -87,14 +87,14 @@ pub(super) static PROVISIONING_FAILURE: FaultEntry = FaultEntry {
     strike: provisioning_failure_fault,
 };
 
-fn provisioning_failure_fault(_: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Group(pool) = victim else { return None };
-    Some(instance_launch_failure_fault(Trouble::Group(pool)))
+fn provisioning_failure_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Group(pool) = victim else { return None };
+    Some(instance_launch_failure_fault(LaunchProblem::Group(pool)))
 }
 
 /// The fault in which a node group's new instances never become Ready nodes.
 pub(super) static BAD_NODE_IMAGE: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "bad-image",
         about: "New instances of a node group never become Ready nodes: wrong image, bootstrap token or network \
                 add-on.",
@@ -111,8 +111,8 @@ pub(super) static BAD_NODE_IMAGE: FaultEntry = FaultEntry {
         ],
     },
     set: FaultSet::Correlated,
-    aim: Aim::Group,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Group,
+    lasting: Some(FaultDuration {
         default: Span::mins(60),
         source: "rollproof's estimate of how long a launch template stays broken: the time for an operator to find the \
              cause and fix it",
@@ -124,28 +124,28 @@ static BAD_NODE_IMAGE_SETTINGS: [Setting; 1] = [Setting {
     key: "effect",
     about: "How the new instances fail: the kubelet never registers, the instance never boots, or the node never \
             becomes Ready.",
-    kind: Kind::Choice(&["never-registers", "never-boots", "never-ready"]),
+    kind: SettingKind::Choice(&["never-registers", "never-boots", "never-ready"]),
     default: "\"never-registers\"",
     unit: "",
     source: "rollproof's estimate of how a broken instance usually fails: it never registers, because of a wrong \
          bootstrap token or API endpoint",
 }];
 
-fn bad_node_image_fault(values: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Group(pool) = victim else { return None };
+fn bad_node_image_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Group(pool) = victim else { return None };
     let flaw = match values.choice("effect") {
-        "never-boots" => Flaw::NeverBoots,
-        "never-ready" => Flaw::NeverReady,
-        _ => Flaw::NeverRegisters,
+        "never-boots" => InstanceDefect::NeverBoots,
+        "never-ready" => InstanceDefect::NeverReady,
+        _ => InstanceDefect::NeverRegisters,
     };
-    Some(Strike {
+    Some(FaultActions {
         disturbance: Disturbance::Cloud(CloudDisturbance::FlawedImage { pool, flaw, is: true }),
         repair: Some(Disturbance::Cloud(CloudDisturbance::FlawedImage { pool, flaw, is: false })),
     })
 }
 
 pub(super) static ZONE_OUTAGE: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "zone-outage",
         about: "A whole zone loses power: all of its nodes stop responding at once.",
         details: "A zone outage powers off every node in one zone. Control-plane nodes and node pools are distributed \
@@ -159,8 +159,8 @@ pub(super) static ZONE_OUTAGE: FaultEntry = FaultEntry {
         ],
     },
     set: FaultSet::Correlated,
-    aim: Aim::Zone,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Zone,
+    lasting: Some(FaultDuration {
         default: Span::mins(30),
         source: "rollproof's estimate of how long a zone outage lasts: longer than any controller waits for a lost \
                  node; publicly reported zone outages lasted hours",
@@ -168,13 +168,13 @@ pub(super) static ZONE_OUTAGE: FaultEntry = FaultEntry {
     strike: zone_outage_fault,
 };
 
-fn zone_outage_fault(_: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Zone(zone) = victim else { return None };
-    Some(Strike { disturbance: Disturbance::ZoneOff(zone), repair: Some(Disturbance::ZoneOn(zone)) })
+fn zone_outage_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Zone(zone) = victim else { return None };
+    Some(FaultActions { disturbance: Disturbance::ZoneOff(zone), repair: Some(Disturbance::ZoneOn(zone)) })
 }
 
 pub(super) static ZONE_NETWORK_PARTITION: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "zone-cut",
         about: "A network partition isolates all nodes in a zone; their pods keep running.",
         details: "To the rest of the cluster, a network partition of a zone looks like a zone outage, but the pods are \
@@ -189,8 +189,8 @@ pub(super) static ZONE_NETWORK_PARTITION: FaultEntry = FaultEntry {
         ],
     },
     set: FaultSet::Correlated,
-    aim: Aim::Zone,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Zone,
+    lasting: Some(FaultDuration {
         default: Span::mins(5),
         source: "rollproof's estimate of how long a zone stays partitioned: longer than the node monitor grace period, \
              but over before pod evictions begin (5 min)",
@@ -198,16 +198,16 @@ pub(super) static ZONE_NETWORK_PARTITION: FaultEntry = FaultEntry {
     strike: zone_partition_fault,
 };
 
-fn zone_partition_fault(_: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Zone(zone) = victim else { return None };
-    Some(Strike {
+fn zone_partition_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Zone(zone) = victim else { return None };
+    Some(FaultActions {
         disturbance: Disturbance::ZoneLinked { zone, linked: false },
         repair: Some(Disturbance::ZoneLinked { zone, linked: true }),
     })
 }
 
-fn instance_launch_failure_fault(trouble: Trouble) -> Strike {
-    Strike {
+fn instance_launch_failure_fault(trouble: LaunchProblem) -> FaultActions {
+    FaultActions {
         disturbance: Disturbance::Cloud(CloudDisturbance::Trouble(trouble)),
         repair: Some(Disturbance::Cloud(CloudDisturbance::Mends(trouble))),
     }

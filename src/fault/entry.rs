@@ -1,9 +1,12 @@
 //! The types that define a fault kind.
 
-use super::target::{Aim, Victim};
+use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
-use crate::config::{Entry, Values};
+use crate::config::{CatalogEntry, SettingValues};
 use crate::world::messages::disturbance::Disturbance;
+
+// The names of earlier releases.
+pub use self::{FaultActions as Strike, FaultDuration as Lasting};
 
 /// A kind of fault that scenarios can name.
 ///
@@ -52,16 +55,16 @@ use crate::world::messages::disturbance::Disturbance;
 #[derive(Debug)]
 pub struct FaultEntry {
     /// The fault kind's name, description and settings.
-    pub entry: &'static Entry,
+    pub entry: &'static CatalogEntry,
     /// The set of fault kinds that this kind belongs to.
     pub set: FaultSet,
     /// The type of target that the fault can be injected into.
-    pub aim: Aim,
+    pub aim: FaultTargetKind,
     /// The fault's default duration, or `None` if the kind has no recovery action.
-    pub lasting: Option<Lasting>,
-    /// Returns the actions that inject the fault into the affected object (`Victim`) and recover from it, or `None` if
+    pub lasting: Option<FaultDuration>,
+    /// Returns the actions that inject the fault into the affected object (`ResolvedTarget`) and recover from it, or `None` if
     /// that object is not of the type given by `aim`.
-    pub strike: fn(&Values, Victim) -> Option<Strike>,
+    pub strike: fn(&SettingValues, ResolvedTarget) -> Option<FaultActions>,
 }
 
 /// Named sets of fault kinds, as accepted by `rollproof prove --kinds`.
@@ -98,7 +101,7 @@ impl FaultSet {
 
 /// A fault kind's default duration, which a scenario can override.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Lasting {
+pub struct FaultDuration {
     /// Time from injection to recovery.
     pub default: Span,
     /// The citation or reasoning behind the default duration.
@@ -107,7 +110,7 @@ pub struct Lasting {
 
 /// The actions that inject a fault and recover from it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Strike {
+pub struct FaultActions {
     /// The change to the cluster that injects the fault.
     pub disturbance: Disturbance,
     /// The change that ends the fault, or `None` if the cluster recovers on its own.

@@ -1,17 +1,17 @@
 //! Faults of etcd members, their data and the network between them.
 
-use super::entry::{FaultEntry, FaultSet, Lasting, Strike};
+use super::entry::{FaultActions, FaultDuration, FaultEntry, FaultSet};
 use super::process::{STOP_SIGNAL_SETTINGS, process_stop_fault};
-use super::target::{Aim, Victim};
+use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
-use crate::config::{Entry, Kind, Setting, Values};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::world::components::api::ApiDisturbance;
 use crate::world::components::etcd::EtcdDisturbance;
-use crate::world::messages::disturbance::{Disturbance, MasterProcess};
+use crate::world::messages::disturbance::{ControlPlaneProcess, Disturbance};
 
 /// The fault in which an etcd member stops and later restarts with its data.
 pub(super) static ETCD_MEMBER_STOP: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "etcd-member-stop",
         about: "An etcd member stops, keeps its data, and later restarts as the same member.",
         details: "An etcd member is stopped with a signal. On SIGTERM, a leader transfers leadership after its client \
@@ -21,8 +21,8 @@ pub(super) static ETCD_MEMBER_STOP: FaultEntry = FaultEntry {
         sources: &["etcd server/embed/etcd.go (Close)", "etcd raft/raft.go"],
     },
     set: FaultSet::Core,
-    aim: Aim::Master,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Master,
+    lasting: Some(FaultDuration {
         default: Span::secs(30),
         source: "rollproof's estimate of how long a stopped etcd member stays down: several election timeouts, but \
                  well below the 80 s after which the liveness probe restarts the API server",
@@ -30,12 +30,12 @@ pub(super) static ETCD_MEMBER_STOP: FaultEntry = FaultEntry {
     strike: etcd_member_stop_fault,
 };
 
-fn etcd_member_stop_fault(values: &Values, victim: Victim) -> Option<Strike> {
-    process_stop_fault(values, victim, MasterProcess::Etcd)
+fn etcd_member_stop_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    process_stop_fault(values, victim, ControlPlaneProcess::Etcd)
 }
 
 pub(super) static ETCD_PEER_PARTITION: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "etcd-peer-cut",
         about: "A network partition separates one etcd member from its peers; other traffic to its node still works.",
         details: "If the etcd member that is cut off from its peers was the leader, the others elect a new one. The \
@@ -46,8 +46,8 @@ pub(super) static ETCD_PEER_PARTITION: FaultEntry = FaultEntry {
         sources: &["etcd documentation, \"Failure modes\": network partition", "arXiv 1901.04946 (gray failure)"],
     },
     set: FaultSet::Correlated,
-    aim: Aim::Master,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Master,
+    lasting: Some(FaultDuration {
         default: Span::mins(2),
         source: "rollproof's estimate of how long an etcd member is cut off from its peers: longer than a leader \
              election, shorter than an operator's response time",
@@ -55,9 +55,9 @@ pub(super) static ETCD_PEER_PARTITION: FaultEntry = FaultEntry {
     strike: etcd_peer_partition_fault,
 };
 
-fn etcd_peer_partition_fault(_: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Master(master) = victim else { return None };
-    Some(Strike {
+fn etcd_peer_partition_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Master(master) = victim else { return None };
+    Some(FaultActions {
         disturbance: Disturbance::EtcdPeers { master, linked: false },
         repair: Some(Disturbance::EtcdPeers { master, linked: true }),
     })
@@ -65,7 +65,7 @@ fn etcd_peer_partition_fault(_: &Values, victim: Victim) -> Option<Strike> {
 
 /// The fault in which a partial partition separates one etcd member from the leader only.
 pub(super) static ETCD_LEADER_PARTITION: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "etcd-leader-cut",
         about: "An etcd member and the etcd leader cannot reach each other, but both reach all other members.",
         details: "A partial network partition separates one etcd member from the leader only. If the target is the \
@@ -80,8 +80,8 @@ pub(super) static ETCD_LEADER_PARTITION: FaultEntry = FaultEntry {
         ],
     },
     set: FaultSet::Correlated,
-    aim: Aim::Master,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Master,
+    lasting: Some(FaultDuration {
         default: Span::mins(2),
         source: "rollproof's estimate of how long an etcd member is cut off from the leader: longer than a leader \
              election, shorter than an operator's response time",
@@ -89,16 +89,16 @@ pub(super) static ETCD_LEADER_PARTITION: FaultEntry = FaultEntry {
     strike: etcd_leader_partition_fault,
 };
 
-fn etcd_leader_partition_fault(_: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Master(master) = victim else { return None };
-    Some(Strike {
+fn etcd_leader_partition_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Master(master) = victim else { return None };
+    Some(FaultActions {
         disturbance: Disturbance::Etcd(EtcdDisturbance::CutFromLeader(master)),
         repair: Some(Disturbance::Etcd(EtcdDisturbance::MendPaths(master))),
     })
 }
 
 pub(super) static SLOW_DISK: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "etcd-slow-disk",
         about: "An etcd member's disk is slow: every write takes at least the time set in `fsync`.",
         details: "A slow disk on an etcd follower has no effect, because the quorum does not wait for it. A slow \
@@ -113,8 +113,8 @@ pub(super) static SLOW_DISK: FaultEntry = FaultEntry {
         ],
     },
     set: FaultSet::Independent,
-    aim: Aim::Master,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Master,
+    lasting: Some(FaultDuration {
         default: Span::mins(10),
         source: "rollproof's estimate of how long etcd's disk stays slow: the time until a noisy neighbor stops or the \
              disk's burst credits recover",
@@ -125,16 +125,16 @@ pub(super) static SLOW_DISK: FaultEntry = FaultEntry {
 static SLOW_DISK_SETTINGS: [Setting; 1] = [Setting {
     key: "fsync",
     about: "Minimum latency of each write to the etcd member's slow disk.",
-    kind: Kind::Duration { min: Span::millis(10), max: Span::millis(900) },
+    kind: SettingKind::Duration { min: Span::millis(10), max: Span::millis(900) },
     default: "\"500ms\"",
     unit: "",
     source: "etcd documentation, FAQ: a p99 above 10 ms is already slow; 500 ms is an estimate for a disk that has run \
              out of burst credits",
 }];
 
-fn slow_disk_fault(values: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Master(master) = victim else { return None };
-    Some(Strike {
+fn slow_disk_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Master(master) = victim else { return None };
+    Some(FaultActions {
         disturbance: Disturbance::Etcd(EtcdDisturbance::SlowDisk { master, fsync: values.span("fsync") }),
         repair: Some(Disturbance::Etcd(EtcdDisturbance::SlowDisk { master, fsync: Span::ZERO })),
     })
@@ -142,7 +142,7 @@ fn slow_disk_fault(values: &Values, victim: Victim) -> Option<Strike> {
 
 /// The fault in which an etcd member's data is corrupt, so it cannot restart.
 pub(super) static ETCD_DATA_CORRUPTION: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "etcd-corrupt-data",
         about: "An etcd member's data is corrupted: after its next restart, it stays down until the data is restored.",
         details: "Corruption of an etcd member's data goes unnoticed until the process or its node restarts. After \
@@ -153,8 +153,8 @@ pub(super) static ETCD_DATA_CORRUPTION: FaultEntry = FaultEntry {
         sources: &["etcd documentation, \"Data corruption\"", "etcd server/storage/wal (ErrCRCMismatch)"],
     },
     set: FaultSet::Independent,
-    aim: Aim::Master,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Master,
+    lasting: Some(FaultDuration {
         default: Span::mins(30),
         source: "rollproof's estimate of how long a corrupt etcd member stays down: the time for an operator to remove \
              it and add it again with data from its peers",
@@ -162,9 +162,9 @@ pub(super) static ETCD_DATA_CORRUPTION: FaultEntry = FaultEntry {
     strike: etcd_data_corruption_fault,
 };
 
-fn etcd_data_corruption_fault(_: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Master(master) = victim else { return None };
-    Some(Strike {
+fn etcd_data_corruption_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Master(master) = victim else { return None };
+    Some(FaultActions {
         disturbance: Disturbance::Etcd(EtcdDisturbance::CorruptMember { master, corrupt: true }),
         repair: Some(Disturbance::Etcd(EtcdDisturbance::CorruptMember { master, corrupt: false })),
     })
@@ -172,7 +172,7 @@ fn etcd_data_corruption_fault(_: &Values, victim: Victim) -> Option<Strike> {
 
 /// The fault in which etcd exceeds its storage quota and rejects writes.
 pub(super) static ETCD_OUT_OF_SPACE: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "etcd-no-space",
         about: "etcd exceeds its storage quota (NOSPACE alarm) and rejects all writes except deletions.",
         details: "While etcd is over its storage quota, API servers stay ready and serve reads, but every write except \
@@ -188,8 +188,8 @@ pub(super) static ETCD_OUT_OF_SPACE: FaultEntry = FaultEntry {
         ],
     },
     set: FaultSet::Correlated,
-    aim: Aim::Cluster,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Cluster,
+    lasting: Some(FaultDuration {
         default: Span::mins(10),
         source: "rollproof's estimate of how long etcd's NOSPACE alarm lasts: the time for an operator to compact and \
              defragment etcd and disarm the alarm",
@@ -197,9 +197,9 @@ pub(super) static ETCD_OUT_OF_SPACE: FaultEntry = FaultEntry {
     strike: etcd_out_of_space_fault,
 };
 
-fn etcd_out_of_space_fault(_: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Cluster = victim else { return None };
-    Some(Strike {
+fn etcd_out_of_space_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Cluster = victim else { return None };
+    Some(FaultActions {
         disturbance: Disturbance::Api(ApiDisturbance::EtcdFull { full: true }),
         repair: Some(Disturbance::Api(ApiDisturbance::EtcdFull { full: false })),
     })
@@ -207,7 +207,7 @@ fn etcd_out_of_space_fault(_: &Values, victim: Victim) -> Option<Strike> {
 
 /// The fault in which all etcd members lose their data.
 pub(super) static ETCD_DATA_LOSS: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "etcd-data-loss",
         about: "All etcd members lose their data, and the cluster must be restored from the latest snapshot.",
         details: "When etcd loses its data, all members stop and cannot start. After `lasting`, an operator restores \
@@ -218,8 +218,8 @@ pub(super) static ETCD_DATA_LOSS: FaultEntry = FaultEntry {
         sources: &["etcd op-guide/recovery", "Kubernetes documentation, Operating etcd clusters"],
     },
     set: FaultSet::Correlated,
-    aim: Aim::Api,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Api,
+    lasting: Some(FaultDuration {
         default: Span::mins(10),
         source: "rollproof's estimate of the delay before etcd is restored: the time for an operator to notice the \
                  data loss, decide to restore, and find the snapshot",
@@ -227,7 +227,7 @@ pub(super) static ETCD_DATA_LOSS: FaultEntry = FaultEntry {
     strike: etcd_data_loss_fault,
 };
 
-fn etcd_data_loss_fault(_values: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Api = victim else { return None };
-    Some(Strike { disturbance: Disturbance::LoseEtcd, repair: Some(Disturbance::RestoreEtcd) })
+fn etcd_data_loss_fault(_values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Api = victim else { return None };
+    Some(FaultActions { disturbance: Disturbance::LoseEtcd, repair: Some(Disturbance::RestoreEtcd) })
 }

@@ -1,15 +1,15 @@
 //! Faults of the kubelet and kube-proxy.
 
-use super::entry::{FaultEntry, FaultSet, Lasting, Strike};
-use super::target::{Aim, Victim};
+use super::entry::{FaultActions, FaultDuration, FaultEntry, FaultSet};
+use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
-use crate::config::{Entry, Values};
+use crate::config::{CatalogEntry, SettingValues};
 use crate::world::components::kubelet::KubeletDisturbance;
 use crate::world::messages::disturbance::Disturbance;
 
 /// The fault in which a kubelet restarts while its containers keep running.
 pub(super) static KUBELET_RESTART: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "kubelet-restart",
         about: "A kubelet restarts; the containers on its node keep running.",
         details: "A restarted kubelet has lost all probe results, so pods with a readiness probe become not Ready \
@@ -18,18 +18,18 @@ pub(super) static KUBELET_RESTART: FaultEntry = FaultEntry {
         sources: &["kubernetes pkg/kubelet/prober/prober_manager.go", "kubernetes issues 78733, 100277"],
     },
     set: FaultSet::Independent,
-    aim: Aim::Node,
+    aim: FaultTargetKind::Node,
     lasting: None,
     strike: kubelet_restart_fault,
 };
 
-fn kubelet_restart_fault(_: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Node(node) = victim else { return None };
-    Some(Strike { disturbance: Disturbance::Kubelet(KubeletDisturbance::Restart(node)), repair: None })
+fn kubelet_restart_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Node(node) = victim else { return None };
+    Some(FaultActions { disturbance: Disturbance::Kubelet(KubeletDisturbance::Restart(node)), repair: None })
 }
 
 pub(super) static KUBELET_START_FAILURE: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "kubelet-start-failure",
         about: "A node's kubelet exits and fails on every restart.",
         details: "A kubelet that fails on every start typically has a removed flag, an expired certificate or an \
@@ -44,8 +44,8 @@ pub(super) static KUBELET_START_FAILURE: FaultEntry = FaultEntry {
         ],
     },
     set: FaultSet::Independent,
-    aim: Aim::Node,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Node,
+    lasting: Some(FaultDuration {
         default: Span::mins(20),
         source: "rollproof's estimate of how long a kubelet keeps failing: the time for an operator to read its log \
                  and fix its configuration",
@@ -53,14 +53,14 @@ pub(super) static KUBELET_START_FAILURE: FaultEntry = FaultEntry {
     strike: kubelet_start_failure_fault,
 };
 
-fn kubelet_start_failure_fault(_: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Node(node) = victim else { return None };
-    Some(Strike { disturbance: Disturbance::FailKubelet(node), repair: Some(Disturbance::MendKubelet(node)) })
+fn kubelet_start_failure_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Node(node) = victim else { return None };
+    Some(FaultActions { disturbance: Disturbance::FailKubelet(node), repair: Some(Disturbance::MendKubelet(node)) })
 }
 
 /// The fault in which kube-proxy restarts while its rules stay in the kernel.
 pub(super) static KUBE_PROXY_RESTART: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "kube-proxy-restart",
         about: "A kube-proxy restarts; its existing rules stay in the kernel.",
         details: "After kube-proxy restarts, the node's Service rules do not reflect endpoint changes until it \
@@ -69,12 +69,12 @@ pub(super) static KUBE_PROXY_RESTART: FaultEntry = FaultEntry {
         sources: &["kubernetes pkg/proxy/iptables/proxier.go"],
     },
     set: FaultSet::Independent,
-    aim: Aim::Node,
+    aim: FaultTargetKind::Node,
     lasting: None,
     strike: kube_proxy_restart_fault,
 };
 
-fn kube_proxy_restart_fault(_: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Node(node) = victim else { return None };
-    Some(Strike { disturbance: Disturbance::RestartProxy(node), repair: None })
+fn kube_proxy_restart_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Node(node) = victim else { return None };
+    Some(FaultActions { disturbance: Disturbance::RestartProxy(node), repair: None })
 }

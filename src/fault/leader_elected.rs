@@ -1,14 +1,14 @@
 //! Faults of the leader-elected components: kube-controller-manager and kube-scheduler.
 
-use super::entry::{FaultEntry, FaultSet, Lasting, Strike};
+use super::entry::{FaultActions, FaultDuration, FaultEntry, FaultSet};
 use super::process::{STATIC_POD_RESTART_TIME, STOP_SIGNAL_SETTINGS, process_stop_fault};
-use super::target::{Aim, Victim};
+use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
-use crate::config::{Entry, Kind, Setting, Values};
-use crate::world::messages::disturbance::{Disturbance, MasterProcess};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::world::messages::disturbance::{ControlPlaneProcess, Disturbance};
 
 pub(super) static CONTROLLER_MANAGER_CRASH: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "controller-manager-crash",
         about: "A kube-controller-manager process crashes and is restarted.",
         details: "If the crashed kube-controller-manager was the leader, endpoints, PodDisruptionBudgets and replicas \
@@ -21,17 +21,17 @@ pub(super) static CONTROLLER_MANAGER_CRASH: FaultEntry = FaultEntry {
         ],
     },
     set: FaultSet::Core,
-    aim: Aim::Master,
+    aim: FaultTargetKind::Master,
     lasting: Some(STATIC_POD_RESTART_TIME),
     strike: controller_manager_crash_fault,
 };
 
-fn controller_manager_crash_fault(values: &Values, victim: Victim) -> Option<Strike> {
-    process_stop_fault(values, victim, MasterProcess::ControllerManager)
+fn controller_manager_crash_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    process_stop_fault(values, victim, ControlPlaneProcess::ControllerManager)
 }
 
 pub(super) static SCHEDULER_CRASH: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "scheduler-crash",
         about: "A kube-scheduler process crashes and is restarted.",
         details: "If the crashed kube-scheduler was the leader, no pods are scheduled until its lease has expired (15 \
@@ -41,18 +41,18 @@ pub(super) static SCHEDULER_CRASH: FaultEntry = FaultEntry {
         sources: &["client-go tools/leaderelection/leaderelection.go", "kubernetes PR 100305"],
     },
     set: FaultSet::Independent,
-    aim: Aim::Master,
+    aim: FaultTargetKind::Master,
     lasting: Some(STATIC_POD_RESTART_TIME),
     strike: scheduler_crash_fault,
 };
 
-fn scheduler_crash_fault(values: &Values, victim: Victim) -> Option<Strike> {
-    process_stop_fault(values, victim, MasterProcess::Scheduler)
+fn scheduler_crash_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    process_stop_fault(values, victim, ControlPlaneProcess::Scheduler)
 }
 
 /// The fault in which a control-plane node's clock runs too fast or too slow.
 pub(super) static CLOCK_DRIFT: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "clock-drift",
         about: "A control-plane node's clock runs too fast or too slow, which disturbs leader election.",
         details: "Clock drift affects the leader election of kube-controller-manager and kube-scheduler. Each \
@@ -65,8 +65,8 @@ pub(super) static CLOCK_DRIFT: FaultEntry = FaultEntry {
         sources: &["client-go tools/leaderelection/leaderelection.go (clock skew rate)"],
     },
     set: FaultSet::Independent,
-    aim: Aim::Master,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Master,
+    lasting: Some(FaultDuration {
         default: Span::mins(60),
         source: "rollproof's estimate of how long a clock drifts: the time until an operator checks the clocks",
     }),
@@ -76,17 +76,17 @@ pub(super) static CLOCK_DRIFT: FaultEntry = FaultEntry {
 static CLOCK_DRIFT_SETTINGS: [Setting; 1] = [Setting {
     key: "pace",
     about: "Rate of the node's drifting clock, as a percentage of real time: 50 is half speed, 200 is double speed.",
-    kind: Kind::Count { min: 1, max: 10_000 },
+    kind: SettingKind::Count { min: 1, max: 10_000 },
     default: "50",
     unit: "percent",
     source: "rollproof's estimate of a drifting clock's rate: slower than leader election tolerates with a 15 s lease \
          duration and a 10 s renew deadline",
 }];
 
-fn clock_drift_fault(values: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Master(master) = victim else { return None };
+fn clock_drift_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Master(master) = victim else { return None };
     let pace = values.count("pace") as u32;
-    Some(Strike {
+    Some(FaultActions {
         disturbance: Disturbance::ClockPace { master, pace },
         repair: Some(Disturbance::ClockPace { master, pace: 100 }),
     })

@@ -21,7 +21,12 @@ pub mod trigger;
 mod upgrade_tool;
 
 pub use catalog::{CATALOG, UnknownFault, find};
-pub use entry::{FaultEntry, FaultSet, Lasting, Strike};
+pub use entry::{FaultActions, FaultActions as Strike, FaultDuration, FaultDuration as Lasting, FaultEntry, FaultSet};
 pub use spec::FaultSpec;
-pub use target::{Aim, Target, UnknownTarget, Victim};
-pub use trigger::{PlanUnit, Trigger, UnknownMoment};
+pub use target::{
+    FaultTarget, FaultTarget as Target, FaultTargetKind, FaultTargetKind as Aim, ResolvedTarget,
+    ResolvedTarget as Victim, UnknownTarget,
+};
+pub use trigger::{
+    Trigger, UnknownUpgradeStep, UnknownUpgradeStep as UnknownMoment, UpgradeUnitRef, UpgradeUnitRef as PlanUnit,
+};

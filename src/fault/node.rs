@@ -1,14 +1,14 @@
 //! Faults that affect a single node.
 
-use super::entry::{FaultEntry, FaultSet, Lasting, Strike};
-use super::target::{Aim, Victim};
+use super::entry::{FaultActions, FaultDuration, FaultEntry, FaultSet};
+use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
-use crate::config::{Entry, Kind, Setting, Values};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::world::components::cloud::CloudDisturbance;
 use crate::world::messages::disturbance::Disturbance;
 
 pub(super) static NODE_POWER_OFF: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "node-power-off",
         about: "A node loses power: everything on it stops responding, and connections are not closed.",
         details: "When a node loses power, peers detect the failure through their own timeouts, and the control plane \
@@ -21,8 +21,8 @@ pub(super) static NODE_POWER_OFF: FaultEntry = FaultEntry {
         ],
     },
     set: FaultSet::Core,
-    aim: Aim::Node,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Node,
+    lasting: Some(FaultDuration {
         default: Span::mins(5),
         source: "rollproof's estimate of how long a node stays without power: long enough for the node to become \
              NotReady, but over before the default toleration expires and its pods are evicted",
@@ -30,13 +30,13 @@ pub(super) static NODE_POWER_OFF: FaultEntry = FaultEntry {
     strike: node_power_off_fault,
 };
 
-fn node_power_off_fault(_: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Node(node) = victim else { return None };
-    Some(Strike { disturbance: Disturbance::PowerOff(node), repair: Some(Disturbance::PowerOn(node)) })
+fn node_power_off_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Node(node) = victim else { return None };
+    Some(FaultActions { disturbance: Disturbance::PowerOff(node), repair: Some(Disturbance::PowerOn(node)) })
 }
 
 pub(super) static NODE_NETWORK_LINK_DOWN: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "node-link-cut",
         about: "A node loses network connectivity; its pods keep running.",
         details: "A node without network connectivity looks dead to the cluster, but its pods keep running and are \
@@ -45,8 +45,8 @@ pub(super) static NODE_NETWORK_LINK_DOWN: FaultEntry = FaultEntry {
         sources: &["kubernetes pkg/controller/nodelifecycle/node_lifecycle_controller.go"],
     },
     set: FaultSet::Independent,
-    aim: Aim::Node,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Node,
+    lasting: Some(FaultDuration {
         default: Span::mins(2),
         source: "rollproof's estimate of how long a node stays disconnected: longer than the node monitor grace period \
              (40 s; 50 s from Kubernetes 1.32)",
@@ -54,13 +54,13 @@ pub(super) static NODE_NETWORK_LINK_DOWN: FaultEntry = FaultEntry {
     strike: node_network_link_down_fault,
 };
 
-fn node_network_link_down_fault(_: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Node(node) = victim else { return None };
-    Some(Strike { disturbance: Disturbance::CutLink(node), repair: Some(Disturbance::MendLink(node)) })
+fn node_network_link_down_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Node(node) = victim else { return None };
+    Some(FaultActions { disturbance: Disturbance::CutLink(node), repair: Some(Disturbance::MendLink(node)) })
 }
 
 pub(super) static NODE_FLAPPING: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "node-flapping",
         about: "A node's network link goes down and up repeatedly, so the node flaps between Ready and NotReady.",
         details: "While a node's network link flaps, its pods keep running but are unreachable while the link is \
@@ -74,8 +74,8 @@ pub(super) static NODE_FLAPPING: FaultEntry = FaultEntry {
         ],
     },
     set: FaultSet::Independent,
-    aim: Aim::Node,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Node,
+    lasting: Some(FaultDuration {
         default: Span::mins(10),
         source: "rollproof's estimate of how long a node's network link flaps: several cycles at the default `down` \
                  and `up` times",
@@ -103,12 +103,12 @@ static NODE_FLAPPING_SETTINGS: [Setting; 2] = [
                  again",
     },
 ];
-const NODE_FLAP_DURATION_SETTING_KIND: Kind = Kind::Duration { min: Span::secs(1), max: Span::mins(60) };
+const NODE_FLAP_DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::secs(1), max: Span::mins(60) };
 
-fn node_flapping_fault(values: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Node(node) = victim else { return None };
+fn node_flapping_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Node(node) = victim else { return None };
     let (down, up) = (values.span("down"), values.span("up"));
-    Some(Strike {
+    Some(FaultActions {
         disturbance: Disturbance::Cloud(CloudDisturbance::Flap { node, down, up }),
         repair: Some(Disturbance::Cloud(CloudDisturbance::MendFlap(node))),
     })
@@ -116,7 +116,7 @@ fn node_flapping_fault(values: &Values, victim: Victim) -> Option<Strike> {
 
 /// The fault in which a node is starved of CPU and disk I/O.
 pub(super) static SLOW_NODE: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "slow-node",
         about: "A node is starved of CPU and disk I/O: its pods start, stop and respond slowly.",
         details: "On a node that is starved of CPU and disk I/O, kubelet and container runtime operations that begin \
@@ -130,8 +130,8 @@ pub(super) static SLOW_NODE: FaultEntry = FaultEntry {
         ],
     },
     set: FaultSet::Independent,
-    aim: Aim::Node,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Node,
+    lasting: Some(FaultDuration {
         default: Span::mins(10),
         source: "rollproof's estimate of how long a node stays slow: longer than a node drain",
     }),
@@ -141,17 +141,17 @@ pub(super) static SLOW_NODE: FaultEntry = FaultEntry {
 static SLOW_NODE_SETTINGS: [Setting; 1] = [Setting {
     key: "factor",
     about: "Slowdown factor for kubelet and container runtime operations on the node.",
-    kind: Kind::Count { min: 2, max: 100 },
+    kind: SettingKind::Count { min: 2, max: 100 },
     default: "4",
     unit: "times",
     source: "rollproof's estimate of a slow node's slowdown factor: milder than a disk that has run out of burst \
              credits (gp2: 100 instead of 3,000 IOPS)",
 }];
 
-fn slow_node_fault(values: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Node(node) = victim else { return None };
+fn slow_node_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Node(node) = victim else { return None };
     let factor = values.count("factor") as u32;
-    Some(Strike {
+    Some(FaultActions {
         disturbance: Disturbance::SlowNode { node, factor },
         repair: Some(Disturbance::SlowNode { node, factor: 1 }),
     })
@@ -159,7 +159,7 @@ fn slow_node_fault(values: &Values, victim: Victim) -> Option<Strike> {
 
 /// The fault in which a node hangs while booting.
 pub(super) static REBOOT_NEVER_RETURNS: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "reboot-never-returns",
         about: "A node hangs while booting: during the current boot or, if it is running, at its next reboot.",
         details: "A node that hangs while booting is typically stuck on a pending file system check, a kernel that \
@@ -172,8 +172,8 @@ pub(super) static REBOOT_NEVER_RETURNS: FaultEntry = FaultEntry {
         ],
     },
     set: FaultSet::Independent,
-    aim: Aim::Node,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Node,
+    lasting: Some(FaultDuration {
         default: Span::mins(30),
         source: "rollproof's estimate of how long a node hangs while booting: the time for an operator to be paged, \
              investigate and power-cycle it",
@@ -181,9 +181,9 @@ pub(super) static REBOOT_NEVER_RETURNS: FaultEntry = FaultEntry {
     strike: reboot_never_returns_fault,
 };
 
-fn reboot_never_returns_fault(_: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Node(node) = victim else { return None };
-    Some(Strike {
+fn reboot_never_returns_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Node(node) = victim else { return None };
+    Some(FaultActions {
         disturbance: Disturbance::Cloud(CloudDisturbance::HangBoot(node)),
         repair: Some(Disturbance::Cloud(CloudDisturbance::MendBoot(node))),
     })
@@ -191,7 +191,7 @@ fn reboot_never_returns_fault(_: &Values, victim: Victim) -> Option<Strike> {
 
 /// The fault in which volumes cannot detach from a node.
 pub(super) static VOLUME_STUCK: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "volume-stuck",
         about: "Detaching volumes from a node hangs, so the pods that use them cannot start on another node.",
         details: "While a volume cannot detach from its node, the replacement pod stays in ContainerCreating, which \
@@ -205,8 +205,8 @@ pub(super) static VOLUME_STUCK: FaultEntry = FaultEntry {
         ],
     },
     set: FaultSet::Independent,
-    aim: Aim::VolumeHost,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::VolumeHost,
+    lasting: Some(FaultDuration {
         default: Span::mins(20),
         source: "rollproof's estimate of how long volumes stay stuck: the time for an operator to force-detach them at \
              the cloud provider",
@@ -214,9 +214,9 @@ pub(super) static VOLUME_STUCK: FaultEntry = FaultEntry {
     strike: volume_stuck_fault,
 };
 
-fn volume_stuck_fault(_: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Node(node) = victim else { return None };
-    Some(Strike {
+fn volume_stuck_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Node(node) = victim else { return None };
+    Some(FaultActions {
         disturbance: Disturbance::VolumesHang { node, hang: true },
         repair: Some(Disturbance::VolumesHang { node, hang: false }),
     })

@@ -1,16 +1,16 @@
 //! Faults of pods, their containers and their sandboxes.
 
-use super::entry::{FaultEntry, FaultSet, Lasting, Strike};
-use super::target::{Aim, Victim};
+use super::entry::{FaultActions, FaultDuration, FaultEntry, FaultSet};
+use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
-use crate::config::{Entry, Kind, Setting, Values};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::world::components::kubelet::KubeletDisturbance;
-use crate::world::messages::disturbance::{Disturbance, Doomed};
+use crate::world::messages::disturbance::{CrashTarget, Disturbance};
 use crate::world::traffic::TrafficDisturbance;
 
 /// The fault in which a pod is deleted directly, bypassing PodDisruptionBudgets.
 pub(super) static POD_DELETE: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "pod-delete",
         about: "A pod is deleted directly, which bypasses PodDisruptionBudgets.",
         details: "Deleting a pod directly is equivalent to `kubectl delete pod`: the pod gets its termination grace \
@@ -19,18 +19,18 @@ pub(super) static POD_DELETE: FaultEntry = FaultEntry {
         sources: &["kubernetes pkg/registry/core/pod/strategy.go"],
     },
     set: FaultSet::Independent,
-    aim: Aim::Pod,
+    aim: FaultTargetKind::Pod,
     lasting: None,
     strike: pod_delete_fault,
 };
 
-fn pod_delete_fault(_: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Pod(pod) = victim else { return None };
-    Some(Strike { disturbance: Disturbance::DeletePod(pod), repair: None })
+fn pod_delete_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Pod(pod) = victim else { return None };
+    Some(FaultActions { disturbance: Disturbance::DeletePod(pod), repair: None })
 }
 
 pub(super) static POD_CRASH: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "pod-crash",
         about: "A pod's container crashes, and the kubelet restarts it.",
         details: "When a container crashes, its process exits immediately and its connections close. The kubelet \
@@ -40,19 +40,19 @@ pub(super) static POD_CRASH: FaultEntry = FaultEntry {
         sources: &["kubernetes pkg/kubelet/kuberuntime/kuberuntime_manager.go (doBackOff)"],
     },
     set: FaultSet::Independent,
-    aim: Aim::Pod,
+    aim: FaultTargetKind::Pod,
     lasting: None,
     strike: pod_crash_fault,
 };
 
-fn pod_crash_fault(_: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Pod(pod) = victim else { return None };
-    Some(Strike { disturbance: Disturbance::CrashPod(pod), repair: None })
+fn pod_crash_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Pod(pod) = victim else { return None };
+    Some(FaultActions { disturbance: Disturbance::CrashPod(pod), repair: None })
 }
 
 /// The fault in which a container is OOMKilled after every start.
 pub(super) static CONTAINER_OOM_KILL: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "memory-kill",
         about: "A pod's container leaks memory and is OOMKilled after every start until the leak is fixed.",
         details: "When a container runs out of memory, the kernel kills its process immediately, without a preStop \
@@ -67,8 +67,8 @@ pub(super) static CONTAINER_OOM_KILL: FaultEntry = FaultEntry {
         ],
     },
     set: FaultSet::Independent,
-    aim: Aim::Pod,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Pod,
+    lasting: Some(FaultDuration {
         default: Span::mins(10),
         source: "rollproof's estimate of how long a memory leak lasts: the time for an operator to raise the memory \
              limit or roll back the release",
@@ -79,17 +79,17 @@ pub(super) static CONTAINER_OOM_KILL: FaultEntry = FaultEntry {
 static OOM_KILL_SETTINGS: [Setting; 1] = [Setting {
     key: "fills",
     about: "Time from the container's start until it runs out of memory.",
-    kind: Kind::Duration { min: Span::ZERO, max: Span::mins(60) },
+    kind: SettingKind::Duration { min: Span::ZERO, max: Span::mins(60) },
     default: "\"60s\"",
     unit: "",
     source: "rollproof's estimate of the time until a leaking container is OOMKilled: longer than container startup, \
              but too short for the restart back-off to reset",
 }];
 
-fn oom_kill_fault(values: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Pod(pod) = victim else { return None };
-    let whom = Doomed::Pod(pod);
-    Some(Strike {
+fn oom_kill_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Pod(pod) = victim else { return None };
+    let whom = CrashTarget::Pod(pod);
+    Some(FaultActions {
         disturbance: Disturbance::Kubelet(KubeletDisturbance::ContainersEnd {
             whom,
             after: values.span("fills"),
@@ -100,7 +100,7 @@ fn oom_kill_fault(values: &Values, victim: Victim) -> Option<Strike> {
 }
 
 pub(super) static SANDBOX_CRASH: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "sandbox-crash",
         about: "A pod's sandbox (pause container) dies while the application process keeps running.",
         details: "When a pod's sandbox dies, the kubelet detects it within a second and marks the pod not Ready. It \
@@ -113,18 +113,18 @@ pub(super) static SANDBOX_CRASH: FaultEntry = FaultEntry {
         ],
     },
     set: FaultSet::Independent,
-    aim: Aim::Pod,
+    aim: FaultTargetKind::Pod,
     lasting: None,
     strike: sandbox_crash_fault,
 };
 
-fn sandbox_crash_fault(_: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Pod(pod) = victim else { return None };
-    Some(Strike { disturbance: Disturbance::Kubelet(KubeletDisturbance::CrashSandbox(pod)), repair: None })
+fn sandbox_crash_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Pod(pod) = victim else { return None };
+    Some(FaultActions { disturbance: Disturbance::Kubelet(KubeletDisturbance::CrashSandbox(pod)), repair: None })
 }
 
 pub(super) static IMAGE_CRASH_LOOP: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "image-crash-loop",
         about: "Newly started containers of a workload crash repeatedly, as with a bad image or configuration.",
         details: "A bad image makes new containers crash; running containers are not affected. Every container that \
@@ -139,8 +139,8 @@ pub(super) static IMAGE_CRASH_LOOP: FaultEntry = FaultEntry {
         ],
     },
     set: FaultSet::Correlated,
-    aim: Aim::App,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::App,
+    lasting: Some(FaultDuration {
         default: Span::mins(15),
         source: "rollproof's estimate of how long new containers keep crashing: the time for an operator to fix the \
                  image",
@@ -151,17 +151,17 @@ pub(super) static IMAGE_CRASH_LOOP: FaultEntry = FaultEntry {
 static IMAGE_CRASH_LOOP_SETTINGS: [Setting; 1] = [Setting {
     key: "after",
     about: "Time from a container's start until it crashes.",
-    kind: Kind::Duration { min: Span::ZERO, max: Span::mins(60) },
+    kind: SettingKind::Duration { min: Span::ZERO, max: Span::mins(60) },
     default: "\"300ms\"",
     unit: "",
     source: "rollproof's estimate of the time until a new container crashes: a process with an invalid configuration \
          exits before it starts listening",
 }];
 
-fn image_crash_loop_fault(values: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::App(app) = victim else { return None };
-    let whom = Doomed::App(app);
-    Some(Strike {
+fn image_crash_loop_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::App(app) = victim else { return None };
+    let whom = CrashTarget::App(app);
+    Some(FaultActions {
         disturbance: Disturbance::Kubelet(KubeletDisturbance::ContainersEnd {
             whom,
             after: values.span("after"),
@@ -173,7 +173,7 @@ fn image_crash_loop_fault(values: &Values, victim: Victim) -> Option<Strike> {
 
 /// The fault in which a workload's newly started containers never listen.
 pub(super) static IMAGE_NEVER_READY: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "image-never-ready",
         about: "Newly started containers of a workload run but never listen, as with a bad image or a missing \
                 dependency.",
@@ -185,8 +185,8 @@ pub(super) static IMAGE_NEVER_READY: FaultEntry = FaultEntry {
         sources: &["Kubernetes documentation, \"Configure Liveness, Readiness and Startup Probes\""],
     },
     set: FaultSet::Correlated,
-    aim: Aim::App,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::App,
+    lasting: Some(FaultDuration {
         default: Span::mins(15),
         source: "rollproof's estimate of how long new containers fail to listen: the time for an operator to restore \
                  the missing dependency",
@@ -194,9 +194,9 @@ pub(super) static IMAGE_NEVER_READY: FaultEntry = FaultEntry {
     strike: image_never_ready_fault,
 };
 
-fn image_never_ready_fault(_: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::App(app) = victim else { return None };
-    Some(Strike {
+fn image_never_ready_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::App(app) = victim else { return None };
+    Some(FaultActions {
         disturbance: Disturbance::Traffic(TrafficDisturbance::Deaf { app, is: true }),
         repair: Some(Disturbance::Traffic(TrafficDisturbance::Deaf { app, is: false })),
     })

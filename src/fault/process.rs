@@ -1,33 +1,37 @@
 //! Code shared by the faults that stop and restart a control-plane process.
 
-use super::entry::{Lasting, Strike};
-use super::target::Victim;
+use super::entry::{FaultActions, FaultDuration};
+use super::target::ResolvedTarget;
 use crate::base::Span;
-use crate::config::{Kind, Setting, Values};
-use crate::world::messages::disturbance::{Disturbance, MasterProcess, Signal};
+use crate::config::{Setting, SettingKind, SettingValues};
+use crate::world::messages::disturbance::{ControlPlaneProcess, Disturbance, Signal};
 
 /// The `signal` setting, which selects SIGKILL or SIGTERM.
 pub(super) static STOP_SIGNAL_SETTINGS: [Setting; 1] = [Setting {
     key: "signal",
     about: "Signal that stops the process: `term` (SIGTERM, graceful) or `kill` (SIGKILL, immediate).",
-    kind: Kind::Choice(&["kill", "term"]),
+    kind: SettingKind::Choice(&["kill", "term"]),
     default: "\"kill\"",
     unit: "",
     source: "rollproof's choice: the default signal is SIGKILL, because a crash allows no graceful shutdown",
 }];
 
 /// How long a crashed control-plane process stays down by default.
-pub(super) const STATIC_POD_RESTART_TIME: Lasting = Lasting {
+pub(super) const STATIC_POD_RESTART_TIME: FaultDuration = FaultDuration {
     default: Span::secs(2),
     source: "kubernetes pkg/kubelet/kuberuntime: no back-off after the first crash, so the time is the kubelet's \
              next check (1 s) plus the container's startup",
 };
 
 /// Builds a fault that stops `process` on the victim node with the configured signal, and restarts it on recovery.
-pub(super) fn process_stop_fault(values: &Values, victim: Victim, process: MasterProcess) -> Option<Strike> {
-    let Victim::Master(master) = victim else { return None };
+pub(super) fn process_stop_fault(
+    values: &SettingValues,
+    victim: ResolvedTarget,
+    process: ControlPlaneProcess,
+) -> Option<FaultActions> {
+    let ResolvedTarget::Master(master) = victim else { return None };
     let signal = if values.choice("signal") == "term" { Signal::Term } else { Signal::Kill };
-    Some(Strike {
+    Some(FaultActions {
         disturbance: Disturbance::StopProcess { master, process, signal },
         repair: Some(Disturbance::StartProcess { master, process }),
     })

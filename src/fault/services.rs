@@ -1,16 +1,16 @@
 //! Faults of shared services: admission webhooks, cluster DNS and the image registry.
 
-use super::entry::{FaultEntry, FaultSet, Lasting, Strike};
-use super::target::{Aim, Victim};
+use super::entry::{FaultActions, FaultDuration, FaultEntry, FaultSet};
+use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
-use crate::config::{Entry, Kind, Setting, Values};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::world::components::kubelet::KubeletDisturbance;
-use crate::world::messages::disturbance::{Disturbance, Doomed, Registry};
+use crate::world::messages::disturbance::{CrashTarget, Disturbance, Registry};
 use crate::world::traffic::TrafficDisturbance;
 
 /// The fault in which all pods behind an admission webhook keep crashing.
 pub(super) static WEBHOOK_BACKEND_DOWN: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "webhook-backend-down",
         about: "All pods behind an admission webhook crash at once and keep crashing until the fault ends.",
         details: "While an admission webhook's backend is down, matching API requests are rejected if \
@@ -24,8 +24,8 @@ pub(super) static WEBHOOK_BACKEND_DOWN: FaultEntry = FaultEntry {
         ],
     },
     set: FaultSet::Correlated,
-    aim: Aim::Webhook,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Webhook,
+    lasting: Some(FaultDuration {
         default: Span::mins(5),
         source: "rollproof's estimate of how long a webhook backend stays down: the time for an operator to restart it \
              or remove the webhook",
@@ -33,10 +33,10 @@ pub(super) static WEBHOOK_BACKEND_DOWN: FaultEntry = FaultEntry {
     strike: webhook_backend_down_fault,
 };
 
-fn webhook_backend_down_fault(_: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Backend(app) = victim else { return None };
-    let whom = Doomed::App(app);
-    Some(Strike {
+fn webhook_backend_down_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Backend(app) = victim else { return None };
+    let whom = CrashTarget::App(app);
+    Some(FaultActions {
         disturbance: Disturbance::Kubelet(KubeletDisturbance::ContainersEnd {
             whom,
             after: Span::millis(300),
@@ -47,7 +47,7 @@ fn webhook_backend_down_fault(_: &Values, victim: Victim) -> Option<Strike> {
 }
 
 pub(super) static DNS_DOWN: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "dns-down",
         about: "Cluster DNS is down: Service names do not resolve.",
         details: "While cluster DNS is down, in-cluster requests that need a new connection cannot resolve the Service \
@@ -59,8 +59,8 @@ pub(super) static DNS_DOWN: FaultEntry = FaultEntry {
         sources: &["Kubernetes documentation, \"DNS for Services and Pods\"", "CoreDNS manual, errors and SERVFAIL"],
     },
     set: FaultSet::Correlated,
-    aim: Aim::Cluster,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Cluster,
+    lasting: Some(FaultDuration {
         default: Span::mins(5),
         source: "rollproof's estimate of how long cluster DNS stays down: the time for an operator to roll back a bad \
              DNS configuration",
@@ -68,14 +68,14 @@ pub(super) static DNS_DOWN: FaultEntry = FaultEntry {
     strike: dns_down_fault,
 };
 
-fn dns_down_fault(_: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Cluster = victim else { return None };
+fn dns_down_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Cluster = victim else { return None };
     let answers = |answers| Disturbance::Traffic(TrafficDisturbance::Dns { answers });
-    Some(Strike { disturbance: answers(false), repair: Some(answers(true)) })
+    Some(FaultActions { disturbance: answers(false), repair: Some(answers(true)) })
 }
 
 pub(super) static REGISTRY_DOWN: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "registry-down",
         about: "The image registry is down: every image pull fails (ErrImagePull).",
         details: "While the image registry is down, pods whose image is cached on the node start normally. Pods on new \
@@ -89,8 +89,8 @@ pub(super) static REGISTRY_DOWN: FaultEntry = FaultEntry {
         ],
     },
     set: FaultSet::Correlated,
-    aim: Aim::Cluster,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Cluster,
+    lasting: Some(FaultDuration {
         default: Span::mins(10),
         source: "rollproof's estimate of how long an image registry stays down: a short outage; publicly reported \
              registry outages lasted hours",
@@ -98,16 +98,16 @@ pub(super) static REGISTRY_DOWN: FaultEntry = FaultEntry {
     strike: registry_down_fault,
 };
 
-fn registry_down_fault(_: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Cluster = victim else { return None };
-    Some(Strike {
+fn registry_down_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Cluster = victim else { return None };
+    Some(FaultActions {
         disturbance: Disturbance::Kubelet(KubeletDisturbance::RegistryIs(Registry::Down)),
         repair: Some(Disturbance::Kubelet(KubeletDisturbance::RegistryIs(Registry::Slower(1)))),
     })
 }
 
 pub(super) static IMAGE_MISSING: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "image-missing",
         about: "One workload's image cannot be pulled, as when its tag was deleted or its pull secret has expired.",
         details: "Nodes that already have the workload's image keep starting its pods, so nothing fails until a pod \
@@ -121,8 +121,8 @@ pub(super) static IMAGE_MISSING: FaultEntry = FaultEntry {
         ],
     },
     set: FaultSet::Correlated,
-    aim: Aim::App,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::App,
+    lasting: Some(FaultDuration {
         default: Span::mins(60),
         source: "rollproof's estimate of how long an image stays missing: the time for an operator to find and publish \
              a copy",
@@ -130,14 +130,14 @@ pub(super) static IMAGE_MISSING: FaultEntry = FaultEntry {
     strike: image_missing_fault,
 };
 
-fn image_missing_fault(_: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::App(app) = victim else { return None };
+fn image_missing_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::App(app) = victim else { return None };
     let missing = |missing| Disturbance::ImageMissing { app, missing };
-    Some(Strike { disturbance: missing(true), repair: Some(missing(false)) })
+    Some(FaultActions { disturbance: missing(true), repair: Some(missing(false)) })
 }
 
 pub(super) static REGISTRY_THROTTLED: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "registry-throttled",
         about: "The image registry is slow: image pulls take `factor` times as long.",
         details: "While the image registry is slow, pods on new nodes start later, which delays any upgrade step that \
@@ -146,8 +146,8 @@ pub(super) static REGISTRY_THROTTLED: FaultEntry = FaultEntry {
         sources: &["Kubernetes documentation, \"Images\"", "Docker documentation, \"Docker Hub usage and limits\""],
     },
     set: FaultSet::Correlated,
-    aim: Aim::Cluster,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Cluster,
+    lasting: Some(FaultDuration {
         default: Span::mins(30),
         source: "rollproof's estimate of how long an image registry stays slow: longer than it takes to replace a node",
     }),
@@ -157,16 +157,16 @@ pub(super) static REGISTRY_THROTTLED: FaultEntry = FaultEntry {
 static REGISTRY_THROTTLED_SETTINGS: [Setting; 1] = [Setting {
     key: "factor",
     about: "Slowdown factor for image pulls.",
-    kind: Kind::Count { min: 2, max: 1_000 },
+    kind: SettingKind::Count { min: 2, max: 1_000 },
     default: "10",
     unit: "times",
     source: "rollproof's estimate of the slowdown of image pulls: all new nodes of a rolling update share one network \
              link",
 }];
 
-fn registry_throttled_fault(values: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Cluster = victim else { return None };
-    Some(Strike {
+fn registry_throttled_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Cluster = victim else { return None };
+    Some(FaultActions {
         disturbance: Disturbance::Kubelet(KubeletDisturbance::RegistryIs(Registry::Slower(
             values.count("factor") as u32
         ))),

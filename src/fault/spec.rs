@@ -1,11 +1,11 @@
 //! A scenario's fault, validated and ready to inject.
 
 use super::entry::FaultEntry;
-pub use super::entry::Strike;
-use super::target::{Target, Victim};
+pub use super::entry::{FaultActions, FaultActions as Strike};
+use super::target::{FaultTarget, ResolvedTarget};
 use super::trigger::Trigger;
 use crate::base::Span;
-use crate::config::Values;
+use crate::config::SettingValues;
 use crate::world::messages::disturbance::Disturbance;
 use crate::world::spec::Spec;
 
@@ -15,9 +15,9 @@ pub struct FaultSpec {
     /// The fault's kind.
     pub kind: &'static FaultEntry,
     /// The values of the fault kind's settings.
-    pub values: Values,
+    pub values: SettingValues,
     /// The fault's target. A role such as `etcd-leader` is resolved at injection time.
-    pub target: Target,
+    pub target: FaultTarget,
     /// When the fault is injected.
     pub trigger: Trigger,
     /// Time from injection to recovery, or `None` if the fault is permanent or needs no recovery.
@@ -45,8 +45,8 @@ impl FaultSpec {
     }
 
     /// Returns the action that injects the fault into `victim`, and any recovery action with its delay. Returns `None`
-    /// if this kind cannot affect such a victim, which [`Aim`](super::Aim) rules out for resolved targets.
-    pub fn strike(&self, victim: Victim) -> Option<(Disturbance, Option<(Span, Disturbance)>)> {
+    /// if this kind cannot affect such a victim, which [`FaultTargetKind`](super::Aim) rules out for resolved targets.
+    pub fn strike(&self, victim: ResolvedTarget) -> Option<(Disturbance, Option<(Span, Disturbance)>)> {
         let strike = (self.kind.strike)(&self.values, victim)?;
         Some((strike.disturbance, self.lasting.zip(strike.repair)))
     }
@@ -65,14 +65,14 @@ mod tests {
         let mut fault = FaultSpec {
             kind,
             values: kind.entry.defaults(),
-            target: Target::EtcdLeader,
+            target: FaultTarget::EtcdLeader,
             trigger: Trigger::At(Time::ZERO),
             lasting: None,
         };
         let node = NodeId(2);
-        assert_eq!(fault.strike(Victim::Node(node)), Some((Disturbance::PowerOff(node), None)));
+        assert_eq!(fault.strike(ResolvedTarget::Node(node)), Some((Disturbance::PowerOff(node), None)));
         fault.lasting = Some(Span::mins(5));
         let repair = Some((Span::mins(5), Disturbance::PowerOn(node)));
-        assert_eq!(fault.strike(Victim::Node(node)), Some((Disturbance::PowerOff(node), repair)));
+        assert_eq!(fault.strike(ResolvedTarget::Node(node)), Some((Disturbance::PowerOff(node), repair)));
     }
 }

@@ -7,10 +7,13 @@ use crate::config::nearest;
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId, WebhookId, ZoneId};
 use crate::world::spec::Spec;
 
+// The names of earlier releases.
+pub use self::{FaultTarget as Target, FaultTargetKind as Aim, ResolvedTarget as Victim};
+
 /// The type of target that a fault kind accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Aim {
+pub enum FaultTargetKind {
     /// A node: `master-2`, `workers-1`, a role such as `etcd-leader`, or `host-of:web-0`.
     Node,
     /// A node, for volume faults. `rollproof prove` skips these faults if no workload has an attachable volume.
@@ -37,10 +40,10 @@ pub enum Aim {
     Cluster,
 }
 
-/// A fault's target as given in the scenario. It is resolved to a concrete object (`Victim`) at injection time.
+/// A fault's target as given in the scenario. It is resolved to a concrete object (`ResolvedTarget`) at injection time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Target {
+pub enum FaultTarget {
     /// The control-plane node in this position at injection time, or its processes.
     Master(MasterId),
     /// The node at a given position in a node pool at injection time.
@@ -91,7 +94,7 @@ pub enum Target {
 /// The concrete object that a fault's target resolved to at injection time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Victim {
+pub enum ResolvedTarget {
     /// The processes on a control-plane node.
     Master(MasterId),
     /// A node.
@@ -117,10 +120,10 @@ pub enum Victim {
 }
 
 /// Target labels that select a control-plane node by its leader role.
-const LEADER_ROLES: [(&str, Target); 3] = [
-    ("etcd-leader", Target::EtcdLeader),
-    ("kcm-leader", Target::ControllerManagerLeader),
-    ("scheduler-leader", Target::SchedulerLeader),
+const LEADER_ROLES: [(&str, FaultTarget); 3] = [
+    ("etcd-leader", FaultTarget::EtcdLeader),
+    ("kcm-leader", FaultTarget::ControllerManagerLeader),
+    ("scheduler-leader", FaultTarget::SchedulerLeader),
 ];
 
 /// Label prefix that selects the node running a pod, as in `host-of:web-0`.
@@ -142,58 +145,60 @@ pub struct UnknownTarget {
     pub help: String,
 }
 
-impl Target {
+impl FaultTarget {
     /// Parses a target label for a fault kind that accepts targets of type `aim`.
     ///
     /// # Errors
     /// Returns an error with a suggestion if no such target has this label.
-    pub fn resolve(label: &str, aim: Aim, spec: &Spec) -> Result<Target, UnknownTarget> {
+    pub fn resolve(label: &str, aim: FaultTargetKind, spec: &Spec) -> Result<FaultTarget, UnknownTarget> {
         let found = match aim {
-            Aim::Node | Aim::VolumeHost => parse_control_plane_node(label, spec)
+            FaultTargetKind::Node | FaultTargetKind::VolumeHost => parse_control_plane_node(label, spec)
                 .or_else(|| parse_leader_role(label))
                 .or_else(|| parse_node_target(label, spec))
                 .or_else(|| {
                     parse_pod_target(label.strip_prefix(HOST_OF_POD_TARGET_PREFIX)?, spec).and_then(host_node_target_of)
                 }),
-            Aim::Master => parse_control_plane_node(label, spec).or_else(|| parse_leader_role(label)),
-            Aim::Pod => parse_pod_target(label, spec),
-            Aim::Zone => parse_zone_target(label, spec),
-            Aim::Group => parse_node_group_target(label, spec),
-            Aim::App => parse_workload_target(label, spec),
-            Aim::Webhook => parse_webhook_target(label, spec),
-            Aim::Api | Aim::Account | Aim::Plan | Aim::Cluster => None,
+            FaultTargetKind::Master => parse_control_plane_node(label, spec).or_else(|| parse_leader_role(label)),
+            FaultTargetKind::Pod => parse_pod_target(label, spec),
+            FaultTargetKind::Zone => parse_zone_target(label, spec),
+            FaultTargetKind::Group => parse_node_group_target(label, spec),
+            FaultTargetKind::App => parse_workload_target(label, spec),
+            FaultTargetKind::Webhook => parse_webhook_target(label, spec),
+            FaultTargetKind::Api | FaultTargetKind::Account | FaultTargetKind::Plan | FaultTargetKind::Cluster => None,
         };
         found.ok_or_else(|| unknown_target_error(label, aim, spec))
     }
 
     /// Returns every target of type `aim` in the initial cluster. Roles such as `etcd-leader` are not included.
-    pub fn all(aim: Aim, spec: &Spec) -> Vec<Target> {
-        let masters = (0..spec.control_plane.replicas).map(|slot| Target::Master(MasterId(slot)));
+    pub fn all(aim: FaultTargetKind, spec: &Spec) -> Vec<FaultTarget> {
+        let masters = (0..spec.control_plane.replicas).map(|slot| FaultTarget::Master(MasterId(slot)));
         match aim {
-            Aim::Api => vec![Target::Api],
-            Aim::Account => vec![Target::Account],
-            Aim::Plan => vec![Target::Plan],
-            Aim::Cluster => vec![Target::Cluster],
-            Aim::App => spec.apps.ids().map(Target::App).collect_vec(),
-            Aim::Webhook => spec.webhooks.ids().map(Target::Webhook).collect_vec(),
-            Aim::Group => {
-                let pools = spec.pools.entries().map(|(pool, _)| Target::Group(Some(pool)));
-                std::iter::once(Target::Group(None)).chain(pools).collect_vec()
+            FaultTargetKind::Api => vec![FaultTarget::Api],
+            FaultTargetKind::Account => vec![FaultTarget::Account],
+            FaultTargetKind::Plan => vec![FaultTarget::Plan],
+            FaultTargetKind::Cluster => vec![FaultTarget::Cluster],
+            FaultTargetKind::App => spec.apps.ids().map(FaultTarget::App).collect_vec(),
+            FaultTargetKind::Webhook => spec.webhooks.ids().map(FaultTarget::Webhook).collect_vec(),
+            FaultTargetKind::Group => {
+                let pools = spec.pools.entries().map(|(pool, _)| FaultTarget::Group(Some(pool)));
+                std::iter::once(FaultTarget::Group(None)).chain(pools).collect_vec()
             }
-            Aim::Zone => (0..zone_count(spec)).map(|zone| Target::Zone(ZoneId(zone))).collect_vec(),
-            Aim::Master => masters.collect_vec(),
-            Aim::VolumeHost if !spec.apps.iter().any(|app| app.volume.is_some_and(|volume| !volume.on_node)) => {
+            FaultTargetKind::Zone => (0..zone_count(spec)).map(|zone| FaultTarget::Zone(ZoneId(zone))).collect_vec(),
+            FaultTargetKind::Master => masters.collect_vec(),
+            FaultTargetKind::VolumeHost
+                if !spec.apps.iter().any(|app| app.volume.is_some_and(|volume| !volume.on_node)) =>
+            {
                 Vec::new()
             }
-            Aim::Node | Aim::VolumeHost => {
+            FaultTargetKind::Node | FaultTargetKind::VolumeHost => {
                 let machines = |(pool, group): (PoolId, &crate::world::spec::PoolSpec)| {
-                    (0..group.count).map(move |slot| Target::Machine { pool, slot })
+                    (0..group.count).map(move |slot| FaultTarget::Machine { pool, slot })
                 };
                 masters.chain(spec.pools.entries().flat_map(machines)).collect_vec()
             }
-            Aim::Pod => {
+            FaultTargetKind::Pod => {
                 let pods = |(app, of): (AppId, &crate::world::spec::AppSpec)| {
-                    (0..of.replicas).map(move |ordinal| Target::Pod { app, ordinal })
+                    (0..of.replicas).map(move |ordinal| FaultTarget::Pod { app, ordinal })
                 };
                 spec.apps.entries().flat_map(pods).collect_vec()
             }
@@ -203,35 +208,39 @@ impl Target {
     /// Returns the target's label as written in scenarios, or an empty string if the fault takes no target.
     pub fn label(&self, spec: &Spec) -> String {
         match self {
-            Target::Master(master) => format!("master-{}", master.0 + 1),
-            Target::Machine { pool, slot } => format!("{}-{}", spec.pools[*pool].name, slot + 1),
-            Target::Pod { app, ordinal } => format!("{}-{ordinal}", spec.apps[*app].name),
-            Target::EtcdLeader => LEADER_ROLES[0].0.to_owned(),
-            Target::ControllerManagerLeader => LEADER_ROLES[1].0.to_owned(),
-            Target::SchedulerLeader => LEADER_ROLES[2].0.to_owned(),
-            Target::Api | Target::Plan | Target::Account | Target::Cluster => String::new(),
-            Target::App(app) => spec.apps[*app].name.clone(),
-            Target::Webhook(webhook) => spec.webhooks[*webhook].name.clone(),
-            Target::HostOf { app, ordinal } => format!("{HOST_OF_POD_TARGET_PREFIX}{}-{ordinal}", spec.apps[*app].name),
-            Target::Zone(zone) => format!("zone-{}", zone.0 + 1),
-            Target::Group(pool) => {
+            FaultTarget::Master(master) => format!("master-{}", master.0 + 1),
+            FaultTarget::Machine { pool, slot } => format!("{}-{}", spec.pools[*pool].name, slot + 1),
+            FaultTarget::Pod { app, ordinal } => format!("{}-{ordinal}", spec.apps[*app].name),
+            FaultTarget::EtcdLeader => LEADER_ROLES[0].0.to_owned(),
+            FaultTarget::ControllerManagerLeader => LEADER_ROLES[1].0.to_owned(),
+            FaultTarget::SchedulerLeader => LEADER_ROLES[2].0.to_owned(),
+            FaultTarget::Api | FaultTarget::Plan | FaultTarget::Account | FaultTarget::Cluster => String::new(),
+            FaultTarget::App(app) => spec.apps[*app].name.clone(),
+            FaultTarget::Webhook(webhook) => spec.webhooks[*webhook].name.clone(),
+            FaultTarget::HostOf { app, ordinal } => {
+                format!("{HOST_OF_POD_TARGET_PREFIX}{}-{ordinal}", spec.apps[*app].name)
+            }
+            FaultTarget::Zone(zone) => format!("zone-{}", zone.0 + 1),
+            FaultTarget::Group(pool) => {
                 pool.map_or(CONTROL_PLANE_TARGET_NAME.to_owned(), |pool| spec.pools[pool].name.clone())
             }
         }
     }
 }
 
-impl fmt::Display for Aim {
+impl fmt::Display for FaultTargetKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Aim::Node | Aim::VolumeHost => "a node such as `master-1`",
-            Aim::Master => "a control-plane node such as `master-1`",
-            Aim::Pod => "a pod such as `web-0`",
-            Aim::Zone => "a zone such as `zone-1`",
-            Aim::Group => "a node group: `masters` or the name of a node pool",
-            Aim::App => "a workload such as `web`",
-            Aim::Webhook => "the name of a webhook",
-            Aim::Api | Aim::Account | Aim::Plan | Aim::Cluster => "no target",
+            FaultTargetKind::Node | FaultTargetKind::VolumeHost => "a node such as `master-1`",
+            FaultTargetKind::Master => "a control-plane node such as `master-1`",
+            FaultTargetKind::Pod => "a pod such as `web-0`",
+            FaultTargetKind::Zone => "a zone such as `zone-1`",
+            FaultTargetKind::Group => "a node group: `masters` or the name of a node pool",
+            FaultTargetKind::App => "a workload such as `web`",
+            FaultTargetKind::Webhook => "the name of a webhook",
+            FaultTargetKind::Api | FaultTargetKind::Account | FaultTargetKind::Plan | FaultTargetKind::Cluster => {
+                "no target"
+            }
         })
     }
 }
@@ -248,27 +257,27 @@ pub(super) fn zero_based_index(number: u32, count: u32) -> Option<u32> {
     number.checked_sub(1).filter(|&slot| slot < count)
 }
 
-fn parse_leader_role(label: &str) -> Option<Target> {
+fn parse_leader_role(label: &str) -> Option<FaultTarget> {
     LEADER_ROLES.iter().find(|(name, _)| *name == label).map(|(_, target)| *target)
 }
 
-fn parse_control_plane_node(label: &str, spec: &Spec) -> Option<Target> {
+fn parse_control_plane_node(label: &str, spec: &Spec) -> Option<FaultTarget> {
     let (stem, number) = split_number_suffix(label)?;
     let slot = zero_based_index(number, spec.control_plane.replicas)?;
-    (stem == "master").then_some(Target::Master(MasterId(slot)))
+    (stem == "master").then_some(FaultTarget::Master(MasterId(slot)))
 }
 
-fn parse_node_target(label: &str, spec: &Spec) -> Option<Target> {
+fn parse_node_target(label: &str, spec: &Spec) -> Option<FaultTarget> {
     let (stem, number) = split_number_suffix(label)?;
     let (pool, found) = spec.pools.entries().find(|(_, pool)| pool.name == stem)?;
-    Some(Target::Machine { pool, slot: zero_based_index(number, found.count)? })
+    Some(FaultTarget::Machine { pool, slot: zero_based_index(number, found.count)? })
 }
 
-fn parse_pod_target(label: &str, spec: &Spec) -> Option<Target> {
+fn parse_pod_target(label: &str, spec: &Spec) -> Option<FaultTarget> {
     let (stem, ordinal) = split_number_suffix(label)?;
     let index = spec.apps.iter().position(|app| app.name == stem)?;
     let app = AppId::from_index(index);
-    (ordinal < spec.apps[app].replicas).then_some(Target::Pod { app, ordinal })
+    (ordinal < spec.apps[app].replicas).then_some(FaultTarget::Pod { app, ordinal })
 }
 
 /// Returns the number of zones: the most that the control plane or any node pool is spread over.
@@ -276,69 +285,83 @@ fn zone_count(spec: &Spec) -> u32 {
     spec.pools.iter().map(|pool| pool.zones.min(pool.count)).fold(spec.control_plane.zones, u32::max)
 }
 
-fn parse_zone_target(label: &str, spec: &Spec) -> Option<Target> {
+fn parse_zone_target(label: &str, spec: &Spec) -> Option<FaultTarget> {
     let (stem, number) = split_number_suffix(label)?;
     let place = zero_based_index(number, zone_count(spec))?;
-    (stem == "zone").then_some(Target::Zone(ZoneId(place)))
+    (stem == "zone").then_some(FaultTarget::Zone(ZoneId(place)))
 }
 
-fn parse_node_group_target(label: &str, spec: &Spec) -> Option<Target> {
+fn parse_node_group_target(label: &str, spec: &Spec) -> Option<FaultTarget> {
     if label == CONTROL_PLANE_TARGET_NAME {
-        return Some(Target::Group(None));
+        return Some(FaultTarget::Group(None));
     }
-    spec.pools.entries().find(|(_, pool)| pool.name == label).map(|(pool, _)| Target::Group(Some(pool)))
+    spec.pools.entries().find(|(_, pool)| pool.name == label).map(|(pool, _)| FaultTarget::Group(Some(pool)))
 }
 
-fn parse_workload_target(label: &str, spec: &Spec) -> Option<Target> {
-    spec.apps.entries().find(|(_, app)| app.name == label).map(|(app, _)| Target::App(app))
+fn parse_workload_target(label: &str, spec: &Spec) -> Option<FaultTarget> {
+    spec.apps.entries().find(|(_, app)| app.name == label).map(|(app, _)| FaultTarget::App(app))
 }
 
-fn parse_webhook_target(label: &str, spec: &Spec) -> Option<Target> {
-    spec.webhooks.entries().find(|(_, webhook)| webhook.name == label).map(|(webhook, _)| Target::Webhook(webhook))
+fn parse_webhook_target(label: &str, spec: &Spec) -> Option<FaultTarget> {
+    spec.webhooks.entries().find(|(_, webhook)| webhook.name == label).map(|(webhook, _)| FaultTarget::Webhook(webhook))
 }
 
-fn host_node_target_of(pod: Target) -> Option<Target> {
+fn host_node_target_of(pod: FaultTarget) -> Option<FaultTarget> {
     match pod {
-        Target::Pod { app, ordinal } => Some(Target::HostOf { app, ordinal }),
-        Target::Master(_)
-        | Target::Machine { .. }
-        | Target::EtcdLeader
-        | Target::ControllerManagerLeader
-        | Target::SchedulerLeader
-        | Target::Api
-        | Target::Plan
-        | Target::Zone(_)
-        | Target::Group(_)
-        | Target::Account
-        | Target::App(_)
-        | Target::Webhook(_)
-        | Target::Cluster
-        | Target::HostOf { .. } => None,
+        FaultTarget::Pod { app, ordinal } => Some(FaultTarget::HostOf { app, ordinal }),
+        FaultTarget::Master(_)
+        | FaultTarget::Machine { .. }
+        | FaultTarget::EtcdLeader
+        | FaultTarget::ControllerManagerLeader
+        | FaultTarget::SchedulerLeader
+        | FaultTarget::Api
+        | FaultTarget::Plan
+        | FaultTarget::Zone(_)
+        | FaultTarget::Group(_)
+        | FaultTarget::Account
+        | FaultTarget::App(_)
+        | FaultTarget::Webhook(_)
+        | FaultTarget::Cluster
+        | FaultTarget::HostOf { .. } => None,
     }
 }
 
 /// Returns the valid target labels that have no numeric suffix, such as node pool and workload names.
-fn unnumbered_fault_target_names(target_type: Aim, spec: &Spec) -> Vec<String> {
+fn unnumbered_fault_target_names(target_type: FaultTargetKind, spec: &Spec) -> Vec<String> {
     match target_type {
-        Aim::Group => {
+        FaultTargetKind::Group => {
             spec.pools.iter().map(|pool| pool.name.clone()).chain([CONTROL_PLANE_TARGET_NAME.to_owned()]).collect_vec()
         }
-        Aim::App => spec.apps.iter().map(|app| app.name.clone()).collect_vec(),
-        Aim::Webhook => spec.webhooks.iter().map(|webhook| webhook.name.clone()).collect_vec(),
-        Aim::Node | Aim::VolumeHost | Aim::Master | Aim::Pod | Aim::Zone => Vec::new(),
-        Aim::Api | Aim::Plan | Aim::Account | Aim::Cluster => Vec::new(),
+        FaultTargetKind::App => spec.apps.iter().map(|app| app.name.clone()).collect_vec(),
+        FaultTargetKind::Webhook => spec.webhooks.iter().map(|webhook| webhook.name.clone()).collect_vec(),
+        FaultTargetKind::Node
+        | FaultTargetKind::VolumeHost
+        | FaultTargetKind::Master
+        | FaultTargetKind::Pod
+        | FaultTargetKind::Zone => Vec::new(),
+        FaultTargetKind::Api | FaultTargetKind::Plan | FaultTargetKind::Account | FaultTargetKind::Cluster => {
+            Vec::new()
+        }
     }
 }
 
-fn unknown_target_error(label: &str, aim: Aim, spec: &Spec) -> UnknownTarget {
+fn unknown_target_error(label: &str, aim: FaultTargetKind, spec: &Spec) -> UnknownTarget {
     let groups: Vec<(String, u32, u32)> = match aim {
-        Aim::Api | Aim::Account | Aim::Group | Aim::Plan | Aim::Cluster | Aim::App | Aim::Webhook => Vec::new(),
-        Aim::Zone => vec![("zone".to_owned(), 1, zone_count(spec))],
-        Aim::Master => vec![("master".to_owned(), 1, spec.control_plane.replicas)],
-        Aim::Pod => spec.apps.iter().map(|app| (app.name.clone(), 0, app.replicas)).collect_vec(),
-        Aim::Node | Aim::VolumeHost => std::iter::once(("master".to_owned(), 1, spec.control_plane.replicas))
-            .chain(spec.pools.iter().map(|pool| (pool.name.clone(), 1, pool.count)))
-            .collect_vec(),
+        FaultTargetKind::Api
+        | FaultTargetKind::Account
+        | FaultTargetKind::Group
+        | FaultTargetKind::Plan
+        | FaultTargetKind::Cluster
+        | FaultTargetKind::App
+        | FaultTargetKind::Webhook => Vec::new(),
+        FaultTargetKind::Zone => vec![("zone".to_owned(), 1, zone_count(spec))],
+        FaultTargetKind::Master => vec![("master".to_owned(), 1, spec.control_plane.replicas)],
+        FaultTargetKind::Pod => spec.apps.iter().map(|app| (app.name.clone(), 0, app.replicas)).collect_vec(),
+        FaultTargetKind::Node | FaultTargetKind::VolumeHost => {
+            std::iter::once(("master".to_owned(), 1, spec.control_plane.replicas))
+                .chain(spec.pools.iter().map(|pool| (pool.name.clone(), 1, pool.count)))
+                .collect_vec()
+        }
     };
     let what = format!("invalid target `{label}`: this fault takes {aim}");
     if let Some((stem, number)) = split_number_suffix(label)
@@ -354,7 +377,7 @@ fn unknown_target_error(label: &str, aim: Aim, spec: &Spec) -> UnknownTarget {
     let roles = LEADER_ROLES
         .iter()
         .map(|(name, _)| (*name).to_owned())
-        .filter(|_| matches!(aim, Aim::Node | Aim::VolumeHost | Aim::Master));
+        .filter(|_| matches!(aim, FaultTargetKind::Node | FaultTargetKind::VolumeHost | FaultTargetKind::Master));
     let samples = groups.iter().filter(|(_, _, count)| *count > 0).map(|(name, first, _)| format!("{name}-{first}"));
     let known = samples.chain(roles).chain(unnumbered_fault_target_names(aim, spec)).collect_vec();
     let stem = split_number_suffix(label).map_or(label, |(stem, _)| stem);
@@ -364,7 +387,7 @@ fn unknown_target_error(label: &str, aim: Aim, spec: &Spec) -> UnknownTarget {
     });
     let help = match near {
         Some(meant) => format!("did you mean `{meant}`?"),
-        None if aim == Aim::Webhook && known.is_empty() => "the scenario defines no webhook".to_owned(),
+        None if aim == FaultTargetKind::Webhook && known.is_empty() => "the scenario defines no webhook".to_owned(),
         None if known.is_empty() => "remove `target`".to_owned(),
         None => {
             let shown = known.iter().take(MAX_LISTED_FAULT_TARGETS).map(|name| format!("`{name}`")).collect_vec();

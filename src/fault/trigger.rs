@@ -7,6 +7,9 @@ use crate::world::ids::{MasterId, PoolId};
 use crate::world::messages::fact::StepPhase;
 use crate::world::spec::Spec;
 
+// The names of earlier releases.
+pub use self::{UnknownUpgradeStep as UnknownMoment, UpgradeUnitRef as PlanUnit};
+
 /// When a fault is injected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Trigger {
@@ -15,7 +18,7 @@ pub enum Trigger {
     /// At `offset` after `unit` first enters the upgrade phase `phase`.
     Phase {
         /// The node, node pool, control plane or cluster to watch.
-        unit: PlanUnit,
+        unit: UpgradeUnitRef,
         /// The upgrade phase that triggers the fault.
         phase: StepPhase,
         /// Delay from the start of the phase to the injection.
@@ -29,7 +32,7 @@ pub enum Trigger {
 /// The node, node pool, control plane or cluster that an upgrade step applies to. Nodes are identified by position, so
 /// a replacement node has the same value as its predecessor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PlanUnit {
+pub enum UpgradeUnitRef {
     /// One control-plane node.
     Master(MasterId),
     /// The node at a given position in a node pool.
@@ -50,7 +53,7 @@ pub enum PlanUnit {
 /// The error for a fault trigger that does not name a valid upgrade step as `unit:phase`, such as `master-2:draining`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{what}")]
-pub struct UnknownMoment {
+pub struct UnknownUpgradeStep {
     /// A message that says why the fault's trigger is invalid.
     pub what: String,
     /// A suggestion for how to write a valid fault trigger.
@@ -62,9 +65,9 @@ impl Trigger {
     ///
     /// # Errors
     /// Returns an error with a suggestion if the unit or the phase does not exist.
-    pub fn phase(text: &str, offset: Span, spec: &Spec) -> Result<Trigger, UnknownMoment> {
+    pub fn phase(text: &str, offset: Span, spec: &Spec) -> Result<Trigger, UnknownUpgradeStep> {
         let Some((unit, phase)) = text.split_once(':') else {
-            return Err(UnknownMoment {
+            return Err(UnknownUpgradeStep {
                 what: format!("`{text}` is neither a time nor an upgrade phase"),
                 help: "use a time such as \"5m\", a share of the upgrade such as \"50%\", or a node or node group and \
                        a phase, such as \"master-2:transition\""
@@ -91,22 +94,22 @@ impl Trigger {
     }
 }
 
-impl PlanUnit {
+impl UpgradeUnitRef {
     /// Returns the label of this node, node group or cluster as written in scenarios, such as `master-2`.
     pub fn label(&self, spec: &Spec) -> String {
         match self {
-            PlanUnit::Master(master) => format!("master-{}", master.0 + 1),
-            PlanUnit::Machine { pool, slot } => format!("{}-{}", spec.pools[*pool].name, slot + 1),
-            PlanUnit::Pool(pool) => spec.pools[*pool].name.clone(),
-            PlanUnit::Masters => "masters".to_owned(),
-            PlanUnit::Cluster => "cluster".to_owned(),
+            UpgradeUnitRef::Master(master) => format!("master-{}", master.0 + 1),
+            UpgradeUnitRef::Machine { pool, slot } => format!("{}-{}", spec.pools[*pool].name, slot + 1),
+            UpgradeUnitRef::Pool(pool) => spec.pools[*pool].name.clone(),
+            UpgradeUnitRef::Masters => "masters".to_owned(),
+            UpgradeUnitRef::Cluster => "cluster".to_owned(),
         }
     }
 }
 
-fn parse_upgrade_phase(name: &str) -> Result<StepPhase, UnknownMoment> {
+fn parse_upgrade_phase(name: &str) -> Result<StepPhase, UnknownUpgradeStep> {
     let names = StepPhase::ALL.map(StepPhase::name);
-    StepPhase::ALL.into_iter().find(|phase| phase.name() == name).ok_or_else(|| UnknownMoment {
+    StepPhase::ALL.into_iter().find(|phase| phase.name() == name).ok_or_else(|| UnknownUpgradeStep {
         what: format!("unknown upgrade phase `{name}`"),
         help: match nearest(name, names) {
             Some(meant) => format!("did you mean `{meant}`?"),
@@ -115,26 +118,26 @@ fn parse_upgrade_phase(name: &str) -> Result<StepPhase, UnknownMoment> {
     })
 }
 
-fn parse_upgrade_unit(name: &str, spec: &Spec) -> Result<PlanUnit, UnknownMoment> {
+fn parse_upgrade_unit(name: &str, spec: &Spec) -> Result<UpgradeUnitRef, UnknownUpgradeStep> {
     let pool_named = |name: &str| spec.pools.iter().position(|pool| pool.name == name).map(PoolId::from_index);
     let whole = match name {
-        "masters" => Some(PlanUnit::Masters),
-        "cluster" => Some(PlanUnit::Cluster),
-        pool => pool_named(pool).map(PlanUnit::Pool),
+        "masters" => Some(UpgradeUnitRef::Masters),
+        "cluster" => Some(UpgradeUnitRef::Cluster),
+        pool => pool_named(pool).map(UpgradeUnitRef::Pool),
     };
     let single = || match split_number_suffix(name)? {
         ("master", number) => {
-            zero_based_index(number, spec.control_plane.replicas).map(|slot| PlanUnit::Master(MasterId(slot)))
+            zero_based_index(number, spec.control_plane.replicas).map(|slot| UpgradeUnitRef::Master(MasterId(slot)))
         }
         (stem, number) => {
             let pool = pool_named(stem)?;
-            Some(PlanUnit::Machine { pool, slot: zero_based_index(number, spec.pools[pool].count)? })
+            Some(UpgradeUnitRef::Machine { pool, slot: zero_based_index(number, spec.pools[pool].count)? })
         }
     };
     whole.or_else(single).ok_or_else(|| {
         let pools = spec.pools.iter().flat_map(|pool| [pool.name.clone(), format!("{}-1", pool.name)]);
         let known = ["cluster", "masters", "master-1"].map(str::to_owned).into_iter().chain(pools).collect_vec();
-        UnknownMoment {
+        UnknownUpgradeStep {
             what: format!("the scenario has no node or node group named `{name}`"),
             help: match nearest(name, known.iter().map(String::as_str)) {
                 Some(meant) => format!("did you mean `{meant}`?"),

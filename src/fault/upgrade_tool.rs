@@ -1,13 +1,13 @@
 //! Faults of the upgrade tool and its cluster validation.
 
-use super::entry::{FaultEntry, FaultSet, Lasting, Strike};
-use super::target::{Aim, Victim};
+use super::entry::{FaultActions, FaultDuration, FaultEntry, FaultSet};
+use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
-use crate::config::{Entry, Values};
+use crate::config::{CatalogEntry, SettingValues};
 use crate::world::messages::disturbance::Disturbance;
 
 pub(super) static ORCHESTRATOR_CRASH: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "orchestrator-crash",
         about: "The upgrade tool crashes in the middle of the upgrade and is restarted.",
         details: "When the upgrade tool crashes, the operations that it already requested continue: launched instances \
@@ -23,8 +23,8 @@ pub(super) static ORCHESTRATOR_CRASH: FaultEntry = FaultEntry {
         ],
     },
     set: FaultSet::Independent,
-    aim: Aim::Plan,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Plan,
+    lasting: Some(FaultDuration {
         default: Span::mins(5),
         source: "rollproof's estimate of how long a crashed upgrade tool stays down: the time for an operator to \
                  notice, or for a controller pod to be rescheduled",
@@ -32,14 +32,14 @@ pub(super) static ORCHESTRATOR_CRASH: FaultEntry = FaultEntry {
     strike: orchestrator_crash_fault,
 };
 
-fn orchestrator_crash_fault(_: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Plan = victim else { return None };
-    Some(Strike { disturbance: Disturbance::StopPlan, repair: Some(Disturbance::StartPlan) })
+fn orchestrator_crash_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Plan = victim else { return None };
+    Some(FaultActions { disturbance: Disturbance::StopPlan, repair: Some(Disturbance::StartPlan) })
 }
 
 /// The fault in which cluster validation passes although the cluster is unhealthy.
 pub(super) static FALSE_HEALTH_REPORT: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "false-health",
         about: "The upgrade tool's cluster validation passes even though the cluster is unhealthy.",
         details: "A falsely passing cluster validation affects upgrade tools that validate the cluster as kOps does: \
@@ -49,16 +49,16 @@ pub(super) static FALSE_HEALTH_REPORT: FaultEntry = FaultEntry {
         sources: &["kops issues 4665, 5227, 8070, 9983"],
     },
     set: FaultSet::Correlated,
-    aim: Aim::Api,
-    lasting: Some(Lasting {
+    aim: FaultTargetKind::Api,
+    lasting: Some(FaultDuration {
         default: Span::secs(8),
         source: "kops issue 9983: a node passed validation and failed it 10 s later",
     }),
     strike: false_health_report_fault,
 };
 
-fn false_health_report_fault(_values: &Values, victim: Victim) -> Option<Strike> {
-    let Victim::Api = victim else { return None };
+fn false_health_report_fault(_values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Api = victim else { return None };
     let [disturbance, mended] = [true, false].map(|false_health| Disturbance::Flatter { false_health });
-    Some(Strike { disturbance, repair: Some(mended) })
+    Some(FaultActions { disturbance, repair: Some(mended) })
 }

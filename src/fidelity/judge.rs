@@ -17,13 +17,16 @@
 
 use rayon::prelude::*;
 
-use super::report::{Coverage, Figure, Judgement, Verdict};
-use super::row::{Aspect, Unit};
+use super::report::{Coverage, MetricResult, MetricTests, MetricVerdict};
+use super::row::{MetricCategory, Unit};
 use super::width;
 use crate::base::{Collect, Ratio};
-use crate::statistics::coverage::{Central, Dependence, Placed, coverage};
+use crate::statistics::coverage::{Dependence, IntervalHit, PredictionInterval, coverage};
 use crate::statistics::quantiles::of_floats;
 use crate::statistics::{holm, ranks};
+
+// The names of earlier releases.
+pub use self::{MeasuredValue as Measured, MetricSamples as Sample, test_metrics as judge};
 
 /// Family-wise error rate: the highest probability of rejecting a correct simulation model. It applies separately to
 /// the Mann-Whitney tests and to the tests of how many measured values fall in the simulated intervals.
@@ -46,7 +49,7 @@ const MISSING_EVENT_TIME_SORT_KEY: i64 = i64::MAX / 4;
 
 /// One measured value of a metric.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Measured {
+pub struct MeasuredValue {
     /// The index, across all experiments, of the real-cluster run that gave this value. Values from one run are
     /// correlated.
     pub repetition: usize,
@@ -58,27 +61,27 @@ pub struct Measured {
 
 /// One metric, with all its measured and simulated values.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Sample {
+pub struct MetricSamples {
     /// The metric's name.
     pub name: String,
     /// The unit of the values.
     pub unit: Unit,
     /// The metric's category, by which the interval coverage tests are grouped.
-    pub aspect: Aspect,
+    pub aspect: MetricCategory,
     /// The model parameter that was calibrated from this metric, if any. Such a metric is not tested.
     pub fitted: Option<&'static str>,
     /// The measured duration in seconds of the experiment's action, such as a drain. It is set only if it affects how
     /// wide this metric's simulated interquartile range may be.
     pub act: Option<f64>,
     /// Measured values, in input order.
-    pub measured: Vec<Measured>,
+    pub measured: Vec<MeasuredValue>,
     /// Simulated values, in seed order. `None` means that the event never happened in that run.
     pub simulated: Vec<Option<f64>>,
 }
 
-impl Sample {
+impl MetricSamples {
     /// Returns the values measured on a lightly loaded host, or none if the metric was used to calibrate the model.
-    fn measurements_to_compare(&self) -> impl Iterator<Item = &Measured> {
+    fn measurements_to_compare(&self) -> impl Iterator<Item = &MeasuredValue> {
         self.measured.iter().filter(|value| value.judged && self.fitted.is_none())
     }
 
@@ -87,7 +90,7 @@ impl Sample {
     fn largest_ignored_difference(&self) -> i64 {
         match self.unit {
             Unit::Count => 0,
-            Unit::Seconds if self.aspect == Aspect::Pods => RESOLUTION_OF_WATCHES,
+            Unit::Seconds if self.aspect == MetricCategory::Pods => RESOLUTION_OF_WATCHES,
             Unit::Seconds => RESOLUTION,
         }
     }
@@ -102,7 +105,7 @@ fn to_sortable_thousandths(value: Option<f64>) -> i64 {
 
 /// Tests whether the simulated values of each metric match the measured ones in location, spread and interval coverage.
 /// The results are in the order of `samples`.
-pub fn judge(samples: &[Sample]) -> Judgement {
+pub fn test_metrics(samples: &[MetricSamples]) -> MetricTests {
     let p_values = samples.par_iter().map(mann_whitney_p_value).collect::<Vec<_>>();
     let tested = p_values.iter().copied().flatten().collect_vec();
     let mut corrected = holm::adjusted(&tested).into_iter();
@@ -110,12 +113,12 @@ pub fn judge(samples: &[Sample]) -> Judgement {
         let corrected = p.and_then(|_| corrected.next());
         metric_summary_and_verdict(sample, p, corrected)
     });
-    Judgement { figures: figures.collect_vec(), coverage: all_interval_coverage_tests(samples) }
+    MetricTests { figures: figures.collect_vec(), coverage: all_interval_coverage_tests(samples) }
 }
 
 /// Returns the two-sided p-value of the Mann-Whitney test between the metric's measured and simulated values, or `None`
 /// if there are no values to test.
-fn mann_whitney_p_value(sample: &Sample) -> Option<f64> {
+fn mann_whitney_p_value(sample: &MetricSamples) -> Option<f64> {
     let few = sample.measurements_to_compare().map(|value| to_sortable_thousandths(value.value)).collect_vec();
     if few.is_empty() || sample.simulated.is_empty() {
         return None;
@@ -133,7 +136,7 @@ fn mann_whitney_p_value(sample: &Sample) -> Option<f64> {
     Some((2.0 * low.min(high)).min(1.0))
 }
 
-fn metric_summary_and_verdict(sample: &Sample, p_value: Option<f64>, corrected_p: Option<f64>) -> Figure {
+fn metric_summary_and_verdict(sample: &MetricSamples, p_value: Option<f64>, corrected_p: Option<f64>) -> MetricResult {
     let mut happened = sample.simulated.iter().copied().flatten().collect_vec();
     happened.sort_by(f64::total_cmp);
     let quantile = |percent: u32| of_floats(&happened, Ratio::from_ppm(percent * 10_000));
@@ -143,13 +146,13 @@ fn metric_summary_and_verdict(sample: &Sample, p_value: Option<f64>, corrected_p
     let width_limit = width::limit(sample.unit, &measured, sample.act);
     let too_wide = width.zip(width_limit).is_some_and(|(width, limit)| width > limit);
     let verdict = match (sample.fitted, corrected_p) {
-        (Some(_), _) => Verdict::Fitted,
-        (None, None) => Verdict::NotJudged,
-        (None, Some(p_value)) if p_value <= FAMILY_ERROR => Verdict::Off,
-        (None, Some(_)) if too_wide => Verdict::TooWide,
-        (None, Some(_)) => Verdict::Fits,
+        (Some(_), _) => MetricVerdict::Fitted,
+        (None, None) => MetricVerdict::NotJudged,
+        (None, Some(p_value)) if p_value <= FAMILY_ERROR => MetricVerdict::Off,
+        (None, Some(_)) if too_wide => MetricVerdict::TooWide,
+        (None, Some(_)) => MetricVerdict::Fits,
     };
-    Figure {
+    MetricResult {
         name: sample.name.clone(),
         unit: sample.unit,
         aspect: sample.aspect,
@@ -173,13 +176,15 @@ const COVERAGE_INTERVAL_PERCENTS: [u32; 2] = [50, 90];
 
 /// Tests whether measured values fall in the central 50% and 90% intervals of the simulated values as often as
 /// expected: first over all metrics, then for each category of metric.
-fn all_interval_coverage_tests(samples: &[Sample]) -> Vec<Coverage> {
+fn all_interval_coverage_tests(samples: &[MetricSamples]) -> Vec<Coverage> {
     let mut found = Vec::new();
     for percent in COVERAGE_INTERVAL_PERCENTS {
         let share = Ratio::from_ppm(percent * 10_000);
         found.extend(test_interval_coverage(samples, None, percent, share));
         found.extend(
-            Aspect::ALL.into_iter().filter_map(|aspect| test_interval_coverage(samples, Some(aspect), percent, share)),
+            MetricCategory::ALL
+                .into_iter()
+                .filter_map(|aspect| test_interval_coverage(samples, Some(aspect), percent, share)),
         );
     }
     let p_values = found.iter().flat_map(|found| [found.p_few, found.p_many]).collect_vec();
@@ -190,7 +195,12 @@ fn all_interval_coverage_tests(samples: &[Sample]) -> Vec<Coverage> {
     found
 }
 
-fn test_interval_coverage(samples: &[Sample], aspect: Option<Aspect>, percent: u32, share: Ratio) -> Option<Coverage> {
+fn test_interval_coverage(
+    samples: &[MetricSamples],
+    aspect: Option<MetricCategory>,
+    percent: u32,
+    share: Ratio,
+) -> Option<Coverage> {
     let repetitions = samples.iter().flat_map(|sample| &sample.measured).map(|value| value.repetition + 1).max()?;
     // For each real-cluster run, record whether each measured value is in the simulated interval. One list is exact,
     // and the other allows for the measurement resolution.
@@ -198,26 +208,26 @@ fn test_interval_coverage(samples: &[Sample], aspect: Option<Aspect>, percent: u
     for sample in samples.iter().filter(|sample| aspect.is_none_or(|aspect| sample.aspect == aspect)) {
         let mut simulated = sample.simulated.iter().map(|value| to_sortable_thousandths(*value)).collect_vec();
         simulated.sort_unstable();
-        let Some(central) = Central::of(&simulated, share) else { continue };
+        let Some(central) = PredictionInterval::of(&simulated, share) else { continue };
         let (resolution, chance) = (sample.largest_ignored_difference(), central.chance);
         for value in sample.measurements_to_compare() {
             let at = to_sortable_thousandths(value.value);
             let near = [0, resolution, -resolution].into_iter().any(|by| central.contains(at + by));
             let (insides, nears) = &mut placed[value.repetition];
-            insides.push(Placed { inside: central.contains(at), chance });
-            nears.push(Placed { inside: near, chance });
+            insides.push(IntervalHit { inside: central.contains(at), chance });
+            nears.push(IntervalHit { inside: near, chance });
         }
     }
     placed.retain(|(insides, _)| !insides.is_empty());
-    let (insides, nears): (Vec<Vec<Placed>>, Vec<Vec<Placed>>) = placed.into_iter().unzip();
+    let (insides, nears): (Vec<Vec<IntervalHit>>, Vec<Vec<IntervalHit>>) = placed.into_iter().unzip();
     if insides.is_empty() {
         return None;
     }
-    let chosen = |of: &[Vec<Placed>]| -> Vec<Placed> {
+    let chosen = |of: &[Vec<IntervalHit>]| -> Vec<IntervalHit> {
         of.iter().enumerate().map(|(turn, values)| values[turn % values.len()]).collect_vec()
     };
-    let count = |of: &[Vec<Placed>]| chosen(of).iter().filter(|placed| placed.inside).count() as u64;
-    let middle = |placed: &Placed| (placed.chance.0 + placed.chance.1) / 2.0;
+    let count = |of: &[Vec<IntervalHit>]| chosen(of).iter().filter(|placed| placed.inside).count() as u64;
+    let middle = |placed: &IntervalHit| (placed.chance.0 + placed.chance.1) / 2.0;
     Some(Coverage {
         aspect,
         percent,

@@ -6,13 +6,16 @@ use std::fmt;
 
 use serde_json::{Map, Value};
 
+// The names of earlier releases.
+pub use self::{Measurement as Line, MeasurementError as Problem, MeasurementErrors as Unreadable};
+
 /// Highest load average of the measuring host at which a measurement is still compared with the simulation. Others are
 /// only shown. The host has two cores, and the cluster slowed from about three runnable processes per core.
 pub const LOAD_MAX: f64 = 6.0;
 
 /// One line of a measurement file: one run of an experiment on a real cluster.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Line {
+pub struct Measurement {
     /// File and line number, `rollout.jsonl:3`.
     pub place: String,
     /// Name of the experiment.
@@ -27,7 +30,7 @@ pub struct Line {
     pub result: Map<String, Value>,
 }
 
-impl Line {
+impl Measurement {
     /// Returns whether the measuring host's load average was low enough to compare this run with the simulation.
     pub fn is_judged(&self) -> bool {
         self.load.is_none_or(|load| load <= LOAD_MAX)
@@ -36,7 +39,7 @@ impl Line {
 
 /// An error in a measurement file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Problem {
+pub struct MeasurementError {
     /// The name of the measurement file and the line number of the error.
     pub place: String,
     /// A message that says what is wrong in the measurement file.
@@ -45,18 +48,18 @@ pub struct Problem {
     pub help: String,
 }
 
-impl Problem {
+impl MeasurementError {
     /// Creates an error at `place`, a file name and line number.
-    pub fn new(place: &str, what: impl Into<String>, help: impl Into<String>) -> Problem {
-        Problem { place: place.to_owned(), what: what.into(), help: help.into() }
+    pub fn new(place: &str, what: impl Into<String>, help: impl Into<String>) -> MeasurementError {
+        MeasurementError { place: place.to_owned(), what: what.into(), help: help.into() }
     }
 }
 
 /// All errors found in the measurement files. The command exits with code 2.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unreadable(pub Vec<Problem>);
+pub struct MeasurementErrors(pub Vec<MeasurementError>);
 
-impl fmt::Display for Unreadable {
+impl fmt::Display for MeasurementErrors {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         /// Maximum number of errors printed. A file in the wrong format has one on every line.
         const MAX_PRINTED_ERRORS: usize = 20;
@@ -71,16 +74,16 @@ impl fmt::Display for Unreadable {
     }
 }
 
-impl std::error::Error for Unreadable {}
+impl std::error::Error for MeasurementErrors {}
 
 /// Parses a measurement file, skipping blank lines. `name` identifies the file in messages.
 ///
 /// # Errors
 /// Returns an error for every invalid line.
-pub fn read(name: &str, text: &str) -> Result<Vec<Line>, Unreadable> {
+pub fn read(name: &str, text: &str) -> Result<Vec<Measurement>, MeasurementErrors> {
     if text.trim_start().starts_with('[') {
         let help = "put each JSON object on its own line, for example with `jq -c '.[]'`";
-        return Err(Unreadable(vec![Problem::new(
+        return Err(MeasurementErrors(vec![MeasurementError::new(
             name,
             "the file is one JSON array, but JSON Lines format is required",
             help,
@@ -95,19 +98,23 @@ pub fn read(name: &str, text: &str) -> Result<Vec<Line>, Unreadable> {
         }
     }
     if lines.is_empty() && problems.is_empty() {
-        problems.push(Problem::new(name, "the measurement file is empty", "pass a file with one JSON object per line"));
+        problems.push(MeasurementError::new(
+            name,
+            "the measurement file is empty",
+            "pass a file with one JSON object per line",
+        ));
     }
-    if problems.is_empty() { Ok(lines) } else { Err(Unreadable(problems)) }
+    if problems.is_empty() { Ok(lines) } else { Err(MeasurementErrors(problems)) }
 }
 
 fn as_integer(number: f64) -> Option<u64> {
     (number >= 0.0 && number.fract() == 0.0 && number < 1e15).then_some(number as u64)
 }
 
-fn parse_measurement(place: &str, text: &str) -> Result<Line, Problem> {
+fn parse_measurement(place: &str, text: &str) -> Result<Measurement, MeasurementError> {
     const MEASUREMENT_FORMAT_HELP: &str =
         "each line must be one JSON object with `experiment`, `params`, `rep`, `loadavg` and `result`";
-    let problem = |what: String| Problem::new(place, what, MEASUREMENT_FORMAT_HELP);
+    let problem = |what: String| MeasurementError::new(place, what, MEASUREMENT_FORMAT_HELP);
     let value: Value = serde_json::from_str(text).map_err(|error| problem(format!("invalid JSON: {error}")))?;
     let Value::Object(mut object) = value else { return Err(problem("the line is not a JSON object".to_owned())) };
     let experiment = match object.remove("experiment") {
@@ -135,7 +142,9 @@ fn parse_measurement(place: &str, text: &str) -> Result<Line, Problem> {
         Some(load) => Some(load.as_f64().ok_or_else(|| problem("`loadavg` must be a number".to_owned()))?),
     };
     match object.remove("result") {
-        Some(Value::Object(result)) => Ok(Line { place: place.to_owned(), experiment, params, rep, load, result }),
+        Some(Value::Object(result)) => {
+            Ok(Measurement { place: place.to_owned(), experiment, params, rep, load, result })
+        }
         Some(_) => Err(problem("`result` must be a JSON object".to_owned())),
         None => Err(problem("`result` is missing".to_owned())),
     }
@@ -149,7 +158,7 @@ mod tests {
     fn every_invalid_line_is_reported_with_its_location_and_a_fix() {
         let text = "{\"experiment\":\"a\",\"result\":{}}\n\n{\n[1]\n{\"experiment\":1}\n{\"experiment\":\"a\"}\n\
                     {\"experiment\":\"a\",\"result\":{},\"loadavg\":\"x\"}\n{\"experiment\":\"a\",\"result\":{},\"rep\":-1}";
-        let Unreadable(problems) = read("x.jsonl", text).expect_err("six lines are bad");
+        let MeasurementErrors(problems) = read("x.jsonl", text).expect_err("six lines are bad");
         let places: Vec<&str> = problems.iter().map(|problem| problem.place.as_str()).collect();
         assert_eq!(places, ["x.jsonl:3", "x.jsonl:4", "x.jsonl:5", "x.jsonl:6", "x.jsonl:7", "x.jsonl:8"]);
         assert!(problems.iter().all(|problem| problem.help.contains("one JSON object")));

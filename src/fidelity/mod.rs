@@ -1,9 +1,9 @@
 //! Validates the simulator against real Kubernetes binaries, measured in network namespaces on one host.
 //!
-//! Each measured [`Line`] names its [`Experiment`] and parameters; lines with equal parameters are repetitions. The
+//! Each measured [`Measurement`] names its [`Experiment`] and parameters; lines with equal parameters are repetitions. The
 //! experiment turns the parameters into a scenario, which is simulated with many seeds. The same named metrics, called
 //! [rows](row), are extracted from each measurement and each simulated run. [`judge`] compares them statistically, and
-//! [`report::Fidelity`] holds the results. [`bundled`] is the bundled data.
+//! [`report::FidelityReport`] holds the results. [`bundled`] is the bundled data.
 
 pub mod experiments;
 pub mod judge;
@@ -19,17 +19,23 @@ pub mod width;
 
 use std::collections::BTreeMap;
 
-use experiments::{CATALOG, Experiment, Plan};
-use judge::{Measured, Sample};
-use line::{Line, Problem, Unreadable};
-use params::Params;
-use report::{Family, Fidelity, Figure, Judgement, PublicCase, Repetition, Setting, Totals, Verdict};
-use row::Rows;
-pub use simulate::{Failed, Progress, Work};
+use experiments::{CATALOG, Experiment, ExperimentScenario};
+use judge::{MeasuredValue, MetricSamples};
+use line::{Measurement, MeasurementError, MeasurementErrors};
+use params::ParamReader;
+use report::{
+    ConfigResult, ExperimentResult, FidelityReport, MetricResult, MetricTests, MetricVerdict, PublishedResult,
+    Repetition, Totals,
+};
+use row::Metrics;
+pub use simulate::{FidelityError, FidelityError as Failed, FidelityOptions, FidelityOptions as Work, Progress};
 
 use crate::base::Collect;
 use crate::config::nearest;
 use crate::sim::MODEL_VERSION;
+
+// The names of earlier releases.
+pub use self::ExperimentConfig as Case;
 
 /// The bundled measurement files, as name and contents.
 ///
@@ -58,12 +64,12 @@ pub fn bundled() -> impl Iterator<Item = (&'static str, &'static str)> {
 }
 
 /// One configuration of an experiment, with its repeated measurements on a real cluster.
-pub struct Case {
+pub struct ExperimentConfig {
     experiment: &'static Experiment,
     params: String,
-    plan: Plan,
-    measurements: Vec<Line>,
-    measured_metrics: Vec<Rows>,
+    plan: ExperimentScenario,
+    measurements: Vec<Measurement>,
+    measured_metrics: Vec<Metrics>,
 }
 
 /// Groups measurements by experiment and resulting scenario, and extracts their metrics. Lines that differ only in
@@ -71,12 +77,12 @@ pub struct Case {
 ///
 /// # Errors
 /// Returns an error for every line whose experiment, parameters or result is invalid or unknown.
-pub fn cases(lines: Vec<Line>) -> Result<Vec<Case>, Unreadable> {
+pub fn cases(lines: Vec<Measurement>) -> Result<Vec<ExperimentConfig>, MeasurementErrors> {
     let (cases, refused) = group_by_experiment_setup(lines);
     if refused.is_empty() {
         Ok(cases)
     } else {
-        Err(Unreadable(refused.into_iter().flat_map(UnusableMeasurement::into_problems).collect_vec()))
+        Err(MeasurementErrors(refused.into_iter().flat_map(UnusableMeasurement::into_problems).collect_vec()))
     }
 }
 
@@ -84,24 +90,32 @@ pub fn cases(lines: Vec<Line>) -> Result<Vec<Case>, Unreadable> {
 ///
 /// # Errors
 /// Returns an error for every line that is invalid.
-pub fn known_cases(lines: Vec<Line>) -> Result<(Vec<Case>, Vec<Problem>), Unreadable> {
+pub fn known_cases(
+    lines: Vec<Measurement>,
+) -> Result<(Vec<ExperimentConfig>, Vec<MeasurementError>), MeasurementErrors> {
     let (cases, refused) = group_by_experiment_setup(lines);
     let (wrong, unknown): (Vec<_>, Vec<_>) =
         refused.into_iter().partition(|why| matches!(why, UnusableMeasurement::Invalid(_)));
     let told = |refused: Vec<UnusableMeasurement>| {
         refused.into_iter().flat_map(UnusableMeasurement::into_problems).collect_vec()
     };
-    if wrong.is_empty() { Ok((cases, told(unknown))) } else { Err(Unreadable(told(wrong))) }
+    if wrong.is_empty() { Ok((cases, told(unknown))) } else { Err(MeasurementErrors(told(wrong))) }
 }
 
-fn group_by_experiment_setup(lines: Vec<Line>) -> (Vec<Case>, Vec<UnusableMeasurement>) {
-    let (mut found, mut refused) = (BTreeMap::<(usize, Plan), Case>::new(), Vec::new());
+fn group_by_experiment_setup(lines: Vec<Measurement>) -> (Vec<ExperimentConfig>, Vec<UnusableMeasurement>) {
+    let (mut found, mut refused) = (BTreeMap::<(usize, ExperimentScenario), ExperimentConfig>::new(), Vec::new());
     for line in lines {
         match experiment_setup_and_metrics(&line) {
             Ok((place, experiment, plan, rows)) => {
                 let params = params::format_params(&line.params);
                 let key = (place, plan.clone());
-                let new = || Case { experiment, params, plan, measurements: Vec::new(), measured_metrics: Vec::new() };
+                let new = || ExperimentConfig {
+                    experiment,
+                    params,
+                    plan,
+                    measurements: Vec::new(),
+                    measured_metrics: Vec::new(),
+                };
                 let case = found.entry(key).or_insert_with(new);
                 case.measurements.push(line);
                 case.measured_metrics.push(rows);
@@ -110,19 +124,21 @@ fn group_by_experiment_setup(lines: Vec<Line>) -> (Vec<Case>, Vec<UnusableMeasur
         }
     }
     // Sort by version. Measurements of the 1.20.2 cluster name no version, so they come first.
-    let key = |case: &Case| (case.measurements[0].params.get("version").map(ToString::to_string), case.params.clone());
+    let key = |case: &ExperimentConfig| {
+        (case.measurements[0].params.get("version").map(ToString::to_string), case.params.clone())
+    };
     let mut cases = found.into_iter().map(|((place, _), case)| (place, case)).collect_vec();
     cases.sort_by_cached_key(|(place, case)| (*place, key(case)));
     (cases.into_iter().map(|(_, case)| case).collect_vec(), refused)
 }
 
 enum UnusableMeasurement {
-    UnknownExperimentOrParam(Vec<Problem>),
-    Invalid(Vec<Problem>),
+    UnknownExperimentOrParam(Vec<MeasurementError>),
+    Invalid(Vec<MeasurementError>),
 }
 
 impl UnusableMeasurement {
-    fn into_problems(self) -> Vec<Problem> {
+    fn into_problems(self) -> Vec<MeasurementError> {
         match self {
             UnusableMeasurement::UnknownExperimentOrParam(problems) | UnusableMeasurement::Invalid(problems) => {
                 problems
@@ -132,12 +148,12 @@ impl UnusableMeasurement {
 }
 
 fn experiment_setup_and_metrics(
-    measurement: &Line,
-) -> Result<(usize, &'static Experiment, Plan, Rows), UnusableMeasurement> {
+    measurement: &Measurement,
+) -> Result<(usize, &'static Experiment, ExperimentScenario, Metrics), UnusableMeasurement> {
     let Some(place) = CATALOG.iter().position(|experiment| experiment.name == measurement.experiment) else {
         let names = CATALOG.iter().map(|experiment| experiment.name).collect_vec();
         let what = format!("unknown experiment \"{}\"", measurement.experiment);
-        let problem = |help: String| vec![Problem::new(&measurement.place, what, help)];
+        let problem = |help: String| vec![MeasurementError::new(&measurement.place, what, help)];
         // An experiment name close to a known one is probably a typo. Make it an error, so that the measurement is not
         // skipped unnoticed as unsupported.
         return Err(match nearest(&measurement.experiment, names.iter().copied()) {
@@ -149,7 +165,7 @@ fn experiment_setup_and_metrics(
         });
     };
     let experiment = CATALOG[place];
-    let params = Params::of(measurement);
+    let params = ParamReader::of(measurement);
     let mut plan = (experiment.build_plan)(&params, measurement);
     plan.overrides.extend(experiments::version_overrides(&params));
     let unknown = params.unknown_key_errors();
@@ -174,18 +190,26 @@ fn experiment_setup_and_metrics(
 ///
 /// # Errors
 /// Fails if a scenario is invalid, a run hits an internal error or is stopped, or the threads cannot be started.
-pub fn compare(cases: &[Case], public: bool, work: Work<'_>) -> Result<Fidelity, Failed> {
+pub fn compare(
+    cases: &[ExperimentConfig],
+    public: bool,
+    work: FidelityOptions<'_>,
+) -> Result<FidelityReport, FidelityError> {
     let samples = simulate::simulate_experiments(cases, work)?;
     let flat = samples.iter().flatten().cloned().collect_vec();
-    let judgement = simulate::thread_pool(work.jobs)?.install(|| judge::judge(&flat));
+    let judgement = simulate::thread_pool(work.jobs)?.install(|| judge::test_metrics(&flat));
     let public_cases = if public { simulate::simulate_public_cases(work)? } else { Vec::new() };
     Ok(build_fidelity_report(cases, &samples, judgement, work.seeds, public_cases))
 }
 
 /// Pairs the real-cluster and simulated values of each metric of one experiment configuration. The metrics are in the
 /// order in which the simulation reports them.
-fn pair_measured_and_simulated(case: &Case, simulated: &[Rows], first_repetition: usize) -> Vec<Sample> {
-    let mut names: Vec<&row::Row> = Vec::new();
+fn pair_measured_and_simulated(
+    case: &ExperimentConfig,
+    simulated: &[Metrics],
+    first_repetition: usize,
+) -> Vec<MetricSamples> {
+    let mut names: Vec<&row::Metric> = Vec::new();
     let mut seen = std::collections::BTreeSet::new();
     for row in simulated.iter().take(1).chain(&case.measured_metrics).flat_map(|rows| &rows.0) {
         if seen.insert(row.name.as_str()) {
@@ -196,25 +220,25 @@ fn pair_measured_and_simulated(case: &Case, simulated: &[Rows], first_repetition
     let names_version = case.measurements.iter().any(|line| line.params.contains_key("version"));
     let own = if names_version { case.experiment.fitted_on_1_36 } else { &[] };
     let fitted = case.experiment.fitted.iter().chain(own).collect_vec();
-    let sample = |row: &row::Row| {
+    let sample = |row: &row::Metric| {
         let fitted = fitted.iter().find(|(name, _)| *name == row.name).map(|(_, why)| *why);
         let measured =
             case.measurements.iter().zip(&case.measured_metrics).enumerate().filter_map(|(place, (line, rows))| {
                 let value = rows.find(&row.name)?.value;
-                Some(Measured { repetition: first_repetition + place, judged: line.is_judged(), value })
+                Some(MeasuredValue { repetition: first_repetition + place, judged: line.is_judged(), value })
             });
         // A count metric that is missing from a simulated run is treated as zero.
         let nothing = match row.unit {
             row::Unit::Count => Some(0.0),
             row::Unit::Seconds => None,
         };
-        let of = |rows: &Rows| rows.find(&row.name).map_or(nothing, |row| row.value);
-        Sample {
+        let of = |rows: &Metrics| rows.find(&row.name).map_or(nothing, |row| row.value);
+        MetricSamples {
             name: row.name.clone(),
             unit: row.unit,
             aspect: row.aspect,
             fitted,
-            act: act.filter(|_| row.aspect == row::Aspect::Losses),
+            act: act.filter(|_| row.aspect == row::MetricCategory::Losses),
             measured: measured.collect_vec(),
             simulated: simulated.iter().map(of).collect_vec(),
         }
@@ -224,21 +248,21 @@ fn pair_measured_and_simulated(case: &Case, simulated: &[Rows], first_repetition
 
 /// Returns the longest measured duration of the experiment's action (such as a drain) or of any of its steps. Ignores
 /// measurements from an overloaded host.
-fn longest_measured_step_secs(case: &Case) -> Option<f64> {
+fn longest_measured_step_secs(case: &ExperimentConfig) -> Option<f64> {
     let judged = case.measurements.iter().zip(&case.measured_metrics).filter(|(line, _)| line.is_judged());
-    let of_course = |row: &&row::Row| row.aspect == row::Aspect::Course && row.unit == row::Unit::Seconds;
+    let of_course = |row: &&row::Metric| row.aspect == row::MetricCategory::Course && row.unit == row::Unit::Seconds;
     row::most(judged.flat_map(|(_, rows)| rows.0.iter().filter(of_course).filter_map(|row| row.value)))
 }
 
 fn build_fidelity_report(
-    cases: &[Case],
-    samples: &[Vec<Sample>],
-    judgement: Judgement,
+    cases: &[ExperimentConfig],
+    samples: &[Vec<MetricSamples>],
+    judgement: MetricTests,
     seeds: u64,
-    public_cases: Vec<PublicCase>,
-) -> Fidelity {
+    public_cases: Vec<PublishedResult>,
+) -> FidelityReport {
     let mut figures = judgement.figures.into_iter();
-    let (mut families, mut totals): (Vec<Family>, Totals) = (Vec::new(), Totals::default());
+    let (mut families, mut totals): (Vec<ExperimentResult>, Totals) = (Vec::new(), Totals::default());
     let mut worst: Option<(f64, String)> = None;
     for (case, samples) in cases.iter().zip(samples) {
         let rows = figures.by_ref().take(samples.len()).collect_vec();
@@ -248,10 +272,10 @@ fn build_fidelity_report(
         }
         let experiment = case.experiment;
         if families.last().is_none_or(|family| family.name != experiment.name) {
-            families.push(Family { name: experiment.name, about: experiment.about, settings: Vec::new() });
+            families.push(ExperimentResult { name: experiment.name, about: experiment.about, settings: Vec::new() });
         }
         let repetitions = case.measurements.iter().map(repetition_from_measurement).collect_vec();
-        let setting = Setting { params: case.params.clone(), repetitions, rows };
+        let setting = ConfigResult { params: case.params.clone(), repetitions, rows };
         families
             .last_mut()
             .expect("the experiment is missing from the list of results that was just built")
@@ -259,7 +283,7 @@ fn build_fidelity_report(
             .push(setting);
     }
     let uncovered = judgement.coverage.iter().find(|test| !test.fits).map(|test| {
-        let of = test.aspect.map_or("all", row::Aspect::name);
+        let of = test.aspect.map_or("all", row::MetricCategory::name);
         let (percent, expected) = (test.percent, test.expected);
         let (inside, place) = if test.p_few < test.p_many { (test.near, "in or near") } else { (test.inside, "in") };
         format!(
@@ -285,7 +309,7 @@ fn build_fidelity_report(
         format!("no measurement could be compared with the simulation: {busy}")
     });
     let fits = totals.judged > 0 && totals.off + totals.too_wide == 0 && uncovered.is_none() && elsewhere.is_none();
-    Fidelity {
+    FidelityReport {
         schema: 1,
         model_version: MODEL_VERSION,
         seeds,
@@ -298,7 +322,7 @@ fn build_fidelity_report(
     }
 }
 
-fn repetition_from_measurement(measurement: &Line) -> Repetition {
+fn repetition_from_measurement(measurement: &Measurement) -> Repetition {
     Repetition {
         rep: measurement.rep,
         place: measurement.place.clone(),
@@ -309,11 +333,15 @@ fn repetition_from_measurement(measurement: &Line) -> Repetition {
 
 /// Returns whichever metric matches the real cluster worse: `row`, or `worst` so far. Metrics that differ from the
 /// measurements rank worst, by smallest p-value. Next come metrics that vary too widely.
-fn worse_fitting_metric(worst: Option<(f64, String)>, case: &Case, row: &Figure) -> Option<(f64, String)> {
+fn worse_fitting_metric(
+    worst: Option<(f64, String)>,
+    case: &ExperimentConfig,
+    row: &MetricResult,
+) -> Option<(f64, String)> {
     let (rank, what) = match row.verdict {
-        Verdict::Off => (row.p.unwrap_or(1.0), "differs significantly between simulation and measurement"),
-        Verdict::TooWide => (2.0, "varies too widely in the simulation compared with the measurement"),
-        Verdict::Fits | Verdict::NotJudged | Verdict::Fitted => return worst,
+        MetricVerdict::Off => (row.p.unwrap_or(1.0), "differs significantly between simulation and measurement"),
+        MetricVerdict::TooWide => (2.0, "varies too widely in the simulation compared with the measurement"),
+        MetricVerdict::Fits | MetricVerdict::NotJudged | MetricVerdict::Fitted => return worst,
     };
     match worst {
         Some(held) if held.0 <= rank => Some(held),

@@ -5,22 +5,22 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::line::{Line, Problem};
+use super::line::{Measurement, MeasurementError};
 use crate::base::{Collect, Span};
 use crate::config::nearest;
 
 /// A reader for one measurement's parameters. It tracks which keys were requested and collects errors.
-pub struct Params<'l> {
+pub struct ParamReader<'l> {
     location: &'l str,
     values: &'l BTreeMap<String, Value>,
     known_keys: RefCell<BTreeSet<&'static str>>,
-    problems: RefCell<Vec<Problem>>,
+    problems: RefCell<Vec<MeasurementError>>,
 }
 
-impl<'l> Params<'l> {
+impl<'l> ParamReader<'l> {
     /// Creates a reader for the measurement's parameters.
-    pub fn of(line: &'l Line) -> Params<'l> {
-        Params {
+    pub fn of(line: &'l Measurement) -> ParamReader<'l> {
+        ParamReader {
             location: &line.place,
             values: &line.params,
             known_keys: RefCell::default(),
@@ -89,7 +89,7 @@ impl<'l> Params<'l> {
     /// Records an error for an invalid parameter value.
     pub fn reject(&self, key: &str, value: &Value, help: String) {
         let what = format!("the parameter `{key}` cannot be {value}");
-        self.problems.borrow_mut().push(Problem::new(self.location, what, help));
+        self.problems.borrow_mut().push(MeasurementError::new(self.location, what, help));
     }
 
     /// Records an error for an invalid string parameter.
@@ -105,7 +105,7 @@ impl<'l> Params<'l> {
     }
 
     /// Returns an error for each parameter that the experiment has not requested.
-    pub fn unknown_key_errors(&self) -> Vec<Problem> {
+    pub fn unknown_key_errors(&self) -> Vec<MeasurementError> {
         let known = self.known_keys.borrow();
         let told = |key: &String| {
             let help = match nearest(key, known.iter().copied()) {
@@ -115,7 +115,7 @@ impl<'l> Params<'l> {
                     format!("the parameters of this experiment are {}", known.iter().copied().collect_vec().join(", "))
                 }
             };
-            Problem::new(self.location, format!("the experiment has no parameter `{key}`"), help)
+            MeasurementError::new(self.location, format!("the experiment has no parameter `{key}`"), help)
         };
         self.values.keys().filter(|key| !known.contains(key.as_str())).map(told).collect_vec()
     }
@@ -124,7 +124,7 @@ impl<'l> Params<'l> {
     ///
     /// # Errors
     /// Returns an error for each invalid value and each unknown parameter.
-    pub fn finish(self) -> Result<(), Vec<Problem>> {
+    pub fn finish(self) -> Result<(), Vec<MeasurementError>> {
         let unknown = self.unknown_key_errors();
         let mut problems = self.problems.into_inner();
         problems.extend(unknown);
@@ -158,7 +158,7 @@ mod tests {
     use super::*;
     use crate::fidelity::line::read;
 
-    fn measurement_with_params(params: &str) -> Line {
+    fn measurement_with_params(params: &str) -> Measurement {
         read("x", &format!("{{\"experiment\":\"a\",\"params\":{params},\"result\":{{}}}}")).expect("it reads").remove(0)
     }
 
@@ -166,7 +166,7 @@ mod tests {
     fn unsupported_parameters_are_rejected_by_name() {
         let line =
             measurement_with_params(r#"{"replicas": 0, "mode": "gentle", "secs": -1, "keepalive": 1, "repliccas": 3}"#);
-        let params = Params::of(&line);
+        let params = ParamReader::of(&line);
         params.count("replicas", 1, 1, 100);
         params.choice("mode", &["abrupt", "graceful"]);
         params.duration("secs", Span::secs(1));
@@ -188,7 +188,7 @@ mod tests {
     #[test]
     fn null_counts_as_absent_and_whole_floats_count_as_integers() {
         let line = measurement_with_params(r#"{"prestop": null, "rps": 200.0, "secs": 0.5}"#);
-        let params = Params::of(&line);
+        let params = ParamReader::of(&line);
         assert_eq!(params.duration("prestop", Span::ZERO), Span::ZERO);
         assert_eq!((params.count("rps", 1, 1, 1000), params.duration("secs", Span::ZERO)), (200, Span::millis(500)));
         assert!(params.finish().is_ok());

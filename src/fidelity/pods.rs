@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
-use super::row::{Aspect, Rows, least, most};
+use super::row::{MetricCategory, Metrics, least, most};
 use crate::base::{Collect, Time};
 use crate::observe::trace::Trace;
 use crate::world::ids::PodId;
@@ -68,26 +68,34 @@ impl PodLifecycleTimes {
 
 /// Appends the pod lifecycle metrics. `surge_pods` is the number of new pods created before the first old one is
 /// deleted: a rollout's surge, or zero for a drain.
-pub(super) fn append_pod_lifecycle_metrics(pods: &[PodLifecycleTimes], surge_pods: usize, rows: &mut Rows) {
+pub(super) fn append_pod_lifecycle_metrics(pods: &[PodLifecycleTimes], surge_pods: usize, rows: &mut Metrics) {
     let times = |of: fn(&PodLifecycleTimes) -> Option<f64>| pods.iter().filter_map(of);
     let deletions = || times(|pod| pod.deleting);
-    rows.seconds(Aspect::Pods, "first deletion", least(deletions()));
+    rows.seconds(MetricCategory::Pods, "first deletion", least(deletions()));
     // Record the time of the last pod deletion only if there are several, or it would duplicate "first deletion".
     if deletions().count() > 1 {
-        rows.seconds(Aspect::Pods, "last deletion", most(deletions()));
+        rows.seconds(MetricCategory::Pods, "last deletion", most(deletions()));
     }
     if surge_pods > 0 {
-        rows.seconds(Aspect::Pods, "first pod scheduled", least(times(|pod| pod.scheduled)));
+        rows.seconds(MetricCategory::Pods, "first pod scheduled", least(times(|pod| pod.scheduled)));
     }
     let between = |from: fn(&PodLifecycleTimes) -> Option<f64>,
                    to: fn(&PodLifecycleTimes) -> Option<f64>|
      -> Vec<f64> { pods.iter().filter_map(|pod| Some(to(pod)? - from(pod)?)).collect_vec() };
-    rows.middle_and_most(Aspect::Pods, "deleted to scheduled", &pod_deletion_to_replacement_secs(pods, surge_pods));
-    rows.middle_and_most(Aspect::Pods, "scheduled to ready", &between(|pod| pod.scheduled, |pod| pod.ready));
-    rows.middle_and_most(Aspect::Pods, "ready to endpoint", &between(|pod| pod.ready, |pod| pod.ep_added));
-    rows.middle_and_most(Aspect::Pods, "deleted to unready", &between(|pod| pod.deleting, |pod| pod.unready));
-    rows.middle_and_most(Aspect::Pods, "deleted to endpoint off", &between(|pod| pod.deleting, |pod| pod.ep_removed));
-    rows.middle_and_most(Aspect::Pods, "deleted to gone", &between(|pod| pod.deleting, |pod| pod.gone));
+    rows.middle_and_most(
+        MetricCategory::Pods,
+        "deleted to scheduled",
+        &pod_deletion_to_replacement_secs(pods, surge_pods),
+    );
+    rows.middle_and_most(MetricCategory::Pods, "scheduled to ready", &between(|pod| pod.scheduled, |pod| pod.ready));
+    rows.middle_and_most(MetricCategory::Pods, "ready to endpoint", &between(|pod| pod.ready, |pod| pod.ep_added));
+    rows.middle_and_most(MetricCategory::Pods, "deleted to unready", &between(|pod| pod.deleting, |pod| pod.unready));
+    rows.middle_and_most(
+        MetricCategory::Pods,
+        "deleted to endpoint off",
+        &between(|pod| pod.deleting, |pod| pod.ep_removed),
+    );
+    rows.middle_and_most(MetricCategory::Pods, "deleted to gone", &between(|pod| pod.deleting, |pod| pod.gone));
 }
 
 /// Returns the seconds from each pod's deletion until its replacement is bound to a node. Deletions and new pods are
@@ -119,7 +127,7 @@ mod tests {
 
     #[test]
     fn endpoint_removal_before_pod_deletion_gives_a_negative_interval() {
-        let mut rows_ = Rows::default();
+        let mut rows_ = Metrics::default();
         let pod = PodLifecycleTimes { deleting: Some(72.651), ep_removed: Some(72.4), ..PodLifecycleTimes::default() };
         append_pod_lifecycle_metrics(&[pod], 0, &mut rows_);
         assert_eq!(rows_.find("deleted to endpoint off (mid)").and_then(|row| row.value), Some(-0.251));

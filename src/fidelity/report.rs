@@ -2,11 +2,17 @@
 
 use serde::{Serialize, Serializer};
 
-use super::row::{Aspect, Unit};
+use super::row::{MetricCategory, Unit};
+
+// The names of earlier releases.
+pub use self::{
+    ConfigResult as Setting, ExperimentResult as Family, FidelityReport as Fidelity, MetricResult as Figure,
+    MetricTests as Judgement, MetricVerdict as Verdict, PublishedResult as PublicCase,
+};
 
 /// The complete result of validating the simulator against measurements and published reports.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Fidelity {
+pub struct FidelityReport {
     /// The version of this JSON format.
     pub schema: u32,
     /// The version of the simulation model.
@@ -23,9 +29,9 @@ pub struct Fidelity {
     /// Tests of whether measured values fall in the simulated intervals as often as expected.
     pub coverage: Vec<Coverage>,
     /// The results of each experiment.
-    pub families: Vec<Family>,
+    pub families: Vec<ExperimentResult>,
     /// The results of the comparisons with published reports from other clusters.
-    pub public_cases: Vec<PublicCase>,
+    pub public_cases: Vec<PublishedResult>,
 }
 
 /// The number of metrics with each comparison result, such as matching or differing significantly.
@@ -47,41 +53,41 @@ pub struct Totals {
 
 impl Totals {
     /// Counts one metric with this comparison result.
-    pub fn add(&mut self, verdict: Verdict) {
-        self.judged += u64::from(matches!(verdict, Verdict::Fits | Verdict::Off | Verdict::TooWide));
+    pub fn add(&mut self, verdict: MetricVerdict) {
+        self.judged += u64::from(matches!(verdict, MetricVerdict::Fits | MetricVerdict::Off | MetricVerdict::TooWide));
         match verdict {
-            Verdict::Fits => self.fit += 1,
-            Verdict::Off => self.off += 1,
-            Verdict::TooWide => self.too_wide += 1,
-            Verdict::NotJudged => self.not_judged += 1,
-            Verdict::Fitted => self.fitted += 1,
+            MetricVerdict::Fits => self.fit += 1,
+            MetricVerdict::Off => self.off += 1,
+            MetricVerdict::TooWide => self.too_wide += 1,
+            MetricVerdict::NotJudged => self.not_judged += 1,
+            MetricVerdict::Fitted => self.fitted += 1,
         }
     }
 }
 
 /// The results of one experiment, for all its configurations.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Family {
+pub struct ExperimentResult {
     /// Name of the experiment.
     pub name: &'static str,
     /// A one-sentence description of the experiment's procedure.
     pub about: &'static str,
     /// The comparison results for each configuration of the experiment.
-    pub settings: Vec<Setting>,
+    pub settings: Vec<ConfigResult>,
 }
 
 /// The results for one configuration of an experiment.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Setting {
+pub struct ConfigResult {
     /// The experiment's parameters, formatted on one line.
     pub params: String,
     /// The repeated real-cluster runs of this configuration.
     pub repetitions: Vec<Repetition>,
     /// The comparison of simulated and measured values for each metric.
-    pub rows: Vec<Figure>,
+    pub rows: Vec<MetricResult>,
 }
 
-impl Setting {
+impl ConfigResult {
     /// Returns the Kubernetes version of the measured cluster. Measurements that name none are from 1.20.2.
     pub fn version(&self) -> &str {
         super::params::param_value_in_formatted_line(&self.params, "version").unwrap_or("1.20.2")
@@ -104,7 +110,7 @@ pub struct Repetition {
 /// The result of comparing one metric's simulated and measured values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Verdict {
+pub enum MetricVerdict {
     /// The simulated values match the measured ones.
     Fits,
     /// The simulated and measured values differ significantly.
@@ -119,13 +125,13 @@ pub enum Verdict {
 
 /// One metric's measured values, simulated distribution and test result.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Figure {
+pub struct MetricResult {
     /// The metric's name.
     pub name: String,
     /// The unit of the metric's measured and simulated values.
     pub unit: Unit,
     /// The metric's category.
-    pub aspect: Aspect,
+    pub aspect: MetricCategory,
     /// The value from each measurement that has this metric, in input order. `null` if the event never happened.
     pub measured: Vec<Option<f64>>,
     /// For each value in `measured`, whether the statistical tests used it.
@@ -150,7 +156,7 @@ pub struct Figure {
     /// The model parameter that was calibrated from this metric, if any.
     pub fitted: Option<&'static str>,
     /// The result of comparing the metric's simulated and measured values.
-    pub verdict: Verdict,
+    pub verdict: MetricVerdict,
 }
 
 /// One coverage test: whether measured values fall in a central interval of the simulation as often as expected.
@@ -158,7 +164,7 @@ pub struct Figure {
 pub struct Coverage {
     /// The category of metrics tested, or `None` for all metrics.
     #[serde(serialize_with = "serialize_category_or_all")]
-    pub aspect: Option<Aspect>,
+    pub aspect: Option<MetricCategory>,
     /// The share of the simulated values that the tested central interval contains, in percent.
     pub percent: u32,
     /// The number of measured values inside the central interval of the simulated values.
@@ -180,22 +186,22 @@ pub struct Coverage {
     pub fits: bool,
 }
 
-fn serialize_category_or_all<S: Serializer>(aspect: &Option<Aspect>, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.serialize_str(aspect.map_or("all", Aspect::name))
+fn serialize_category_or_all<S: Serializer>(aspect: &Option<MetricCategory>, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(aspect.map_or("all", MetricCategory::name))
 }
 
 /// The results of the statistical tests on a set of metrics.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Judgement {
+pub struct MetricTests {
     /// The result for each metric, in input order.
-    pub figures: Vec<Figure>,
+    pub figures: Vec<MetricResult>,
     /// The results of testing whether measured values fall in the simulated intervals as often as expected.
     pub coverage: Vec<Coverage>,
 }
 
 /// The result of comparing the simulator with one published report.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct PublicCase {
+pub struct PublishedResult {
     /// The name of the published incident or measurement that was reproduced.
     pub name: String,
     /// The behaviour that the published report describes.

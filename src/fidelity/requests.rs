@@ -12,12 +12,12 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::line::Line;
-use super::row::{Aspect, Rows};
+use super::line::Measurement;
+use super::row::{MetricCategory, Metrics};
 use crate::base::{Id, Span, Time};
 use crate::observe::trace::{Record, Trace};
 use crate::sim::Outcome;
-use crate::world::messages::fact::{Fact, Loss};
+use crate::world::messages::fact::{Fact, LossCause};
 
 const SUCCESSFUL_REQUESTS_METRIC: &str = "ok";
 
@@ -53,12 +53,16 @@ impl FailureKind {
         }
     }
 
-    const fn from_loss(loss: Loss) -> FailureKind {
+    const fn from_loss(loss: LossCause) -> FailureKind {
         match loss {
-            Loss::Refused | Loss::NoEndpoint => FailureKind::Refused,
-            Loss::Reset => FailureKind::Reset,
-            Loss::BlackHole => FailureKind::BlackHole,
-            Loss::Overload | Loss::StreamDropped | Loss::NoTarget | Loss::ServerError | Loss::Dns => FailureKind::Other,
+            LossCause::Refused | LossCause::NoEndpoint => FailureKind::Refused,
+            LossCause::Reset => FailureKind::Reset,
+            LossCause::BlackHole => FailureKind::BlackHole,
+            LossCause::Overload
+            | LossCause::StreamDropped
+            | LossCause::NoTarget
+            | LossCause::ServerError
+            | LossCause::Dns => FailureKind::Other,
         }
     }
 }
@@ -96,7 +100,7 @@ impl LostRequests {
     }
 }
 
-pub(super) fn append_measured_request_metrics(client_stats: &ClientRequestStats, rows: &mut Rows) {
+pub(super) fn append_measured_request_metrics(client_stats: &ClientRequestStats, rows: &mut Metrics) {
     let mut lost = BTreeMap::<FailureKind, LostRequests>::new();
     for (name, &count) in client_stats.counts.iter().filter(|(name, _)| *name != "ok") {
         let (first, last) = (client_stats.first.get(name).copied(), client_stats.last.get(name).copied());
@@ -104,14 +108,14 @@ pub(super) fn append_measured_request_metrics(client_stats: &ClientRequestStats,
     }
     append_request_outcome_metrics(client_stats.counts.get("ok").copied().unwrap_or_default(), &lost, rows);
     rows.0.retain(|row| {
-        row.aspect != Aspect::Losses || row.value.is_none_or(|at| at >= -REQUEST_LOSS_TIME_TOLERANCE_SECS)
+        row.aspect != MetricCategory::Losses || row.value.is_none_or(|at| at >= -REQUEST_LOSS_TIME_TOLERANCE_SECS)
     });
 }
 
 /// Removes the success and black-hole metrics if stale conntrack entries from the previous measured run may distort
 /// these metrics. This applies to 1.36.2 measurements with a new connection per request and no `ctflush`: even with an
 /// effective preStop hook, they show those stale losses.
-pub(super) fn drop_stale_conntrack_metrics(measurement: &Line, rows: &mut Rows) {
+pub(super) fn drop_stale_conntrack_metrics(measurement: &Measurement, rows: &mut Metrics) {
     let says = |key: &str| measurement.params.contains_key(key);
     let opens = measurement.params.get("keepalive") == Some(&Value::Bool(false));
     if opens && says("version") && !says("ctflush") {
@@ -125,7 +129,12 @@ pub(super) fn drop_stale_conntrack_metrics(measurement: &Line, rows: &mut Rows) 
 const REQUEST_LOSS_TIME_TOLERANCE_SECS: f64 = 0.1;
 
 /// Appends the request metrics of a simulated run, with times relative to `action_time`.
-pub(super) fn append_simulated_request_metrics(outcome: &Outcome, trace: &Trace, action_time: Time, rows: &mut Rows) {
+pub(super) fn append_simulated_request_metrics(
+    outcome: &Outcome,
+    trace: &Trace,
+    action_time: Time,
+    rows: &mut Metrics,
+) {
     let mut lost = BTreeMap::<FailureKind, LostRequests>::new();
     for record in &trace.records {
         if let Fact::RequestsLost { loss, count, since, .. } = record.fact {
@@ -159,15 +168,15 @@ fn lost_requests_send_span(record: &Record, since: Time, count: u64) -> (f64, f6
     (from + gap, to - gap)
 }
 
-fn append_request_outcome_metrics(success_count: u64, lost: &BTreeMap<FailureKind, LostRequests>, rows: &mut Rows) {
-    rows.count(Aspect::Requests, SUCCESSFUL_REQUESTS_METRIC, success_count);
+fn append_request_outcome_metrics(success_count: u64, lost: &BTreeMap<FailureKind, LostRequests>, rows: &mut Metrics) {
+    rows.count(MetricCategory::Requests, SUCCESSFUL_REQUESTS_METRIC, success_count);
     let of = |kind: FailureKind| lost.get(&kind).copied().unwrap_or_default();
     for kind in FailureKind::ALL.into_iter().filter(|kind| *kind != FailureKind::Other || of(*kind).count > 0) {
-        rows.count(Aspect::Requests, kind.name(), of(kind).count);
+        rows.count(MetricCategory::Requests, kind.name(), of(kind).count);
     }
     for kind in FailureKind::ALL.into_iter().filter(|kind| *kind != FailureKind::Other) {
-        rows.seconds(Aspect::Losses, format!("first {}", kind.name()), of(kind).first_sent_at);
-        rows.seconds(Aspect::Losses, format!("last {}", kind.name()), of(kind).last_sent_at);
+        rows.seconds(MetricCategory::Losses, format!("first {}", kind.name()), of(kind).first_sent_at);
+        rows.seconds(MetricCategory::Losses, format!("last {}", kind.name()), of(kind).last_sent_at);
     }
 }
 
@@ -205,7 +214,7 @@ impl LoadProfile {
 mod tests {
     use super::*;
 
-    fn metric_value(rows: &Rows, name: &str) -> Option<f64> {
+    fn metric_value(rows: &Metrics, name: &str) -> Option<f64> {
         rows.find(name).expect("the row is there").value
     }
 
@@ -213,7 +222,7 @@ mod tests {
     fn resets_and_eofs_are_one_failure_kind_and_absent_kinds_have_no_times() {
         let text = r#"{"counts": {"eof": 2, "ok": 90, "reset": 3, "unreachable": 1}, "first": {"eof": 5.0, "ok": -3.0,
             "reset": 2.0, "unreachable": 7.0}, "last": {"eof": 5.5, "ok": 20.0, "reset": 4.0, "unreachable": 7.0}, "sent": 96}"#;
-        let mut rows = Rows::default();
+        let mut rows = Metrics::default();
         append_measured_request_metrics(&serde_json::from_str(text).expect("it reads"), &mut rows);
         let found = ["ok", "refused", "cut", "black hole"].map(|name| metric_value(&rows, name));
         assert_eq!(found, [Some(90.0), Some(0.0), Some(5.0), Some(1.0)]);

@@ -1,6 +1,9 @@
-//! Metrics: the named values extracted from one real-cluster run or one simulated run. Each metric is a `Row`.
+//! Metrics: the named values extracted from one real-cluster run or one simulated run. Each metric is a `Metric`.
 
 use serde::Serialize;
+
+// The names of earlier releases.
+pub use self::{Metric as Row, MetricCategory as Aspect, Metrics as Rows};
 
 /// The unit of a metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -16,7 +19,7 @@ pub enum Unit {
 /// coverage test uses only one metric per run and category.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Aspect {
+pub enum MetricCategory {
     /// Request counts by result.
     Requests,
     /// The times at which requests were lost.
@@ -29,65 +32,71 @@ pub enum Aspect {
     Writes,
 }
 
-impl Aspect {
+impl MetricCategory {
     /// All metric categories, in report order.
-    pub const ALL: [Aspect; 5] = [Aspect::Requests, Aspect::Losses, Aspect::Pods, Aspect::Course, Aspect::Writes];
+    pub const ALL: [MetricCategory; 5] = [
+        MetricCategory::Requests,
+        MetricCategory::Losses,
+        MetricCategory::Pods,
+        MetricCategory::Course,
+        MetricCategory::Writes,
+    ];
 
     /// Returns the metric category's name as shown in reports.
     pub const fn name(self) -> &'static str {
         match self {
-            Aspect::Requests => "requests",
-            Aspect::Losses => "losses",
-            Aspect::Pods => "pods",
-            Aspect::Course => "course",
-            Aspect::Writes => "writes",
+            MetricCategory::Requests => "requests",
+            MetricCategory::Losses => "losses",
+            MetricCategory::Pods => "pods",
+            MetricCategory::Course => "course",
+            MetricCategory::Writes => "writes",
         }
     }
 }
 
 /// One metric from one real-cluster run or simulated run.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Row {
+pub struct Metric {
     /// The metric's name, unique within its experiment.
     pub name: String,
     /// The unit of the metric's value.
     pub unit: Unit,
     /// The metric's category.
-    pub aspect: Aspect,
+    pub aspect: MetricCategory,
     /// The metric's value, or `None` if the event that it measures never happened.
     pub value: Option<f64>,
 }
 
 /// All metrics from one real-cluster run or simulated run.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Rows(pub Vec<Row>);
+pub struct Metrics(pub Vec<Metric>);
 
 /// Milliseconds per second. Times are rounded to milliseconds, since no measurement is more precise.
 const MILLIS_PER_SEC: f64 = 1000.0;
 
-impl Rows {
+impl Metrics {
     /// Appends a count metric.
-    pub fn count(&mut self, aspect: Aspect, name: impl Into<String>, count: u64) {
-        self.0.push(Row { name: name.into(), unit: Unit::Count, aspect, value: Some(count as f64) });
+    pub fn count(&mut self, aspect: MetricCategory, name: impl Into<String>, count: u64) {
+        self.0.push(Metric { name: name.into(), unit: Unit::Count, aspect, value: Some(count as f64) });
     }
 
     /// Appends a count metric that may be fractional, such as a mean of counts.
-    pub fn mean_count(&mut self, aspect: Aspect, name: impl Into<String>, count: Option<f64>) {
-        self.0.push(Row { name: name.into(), unit: Unit::Count, aspect, value: count });
+    pub fn mean_count(&mut self, aspect: MetricCategory, name: impl Into<String>, count: Option<f64>) {
+        self.0.push(Metric { name: name.into(), unit: Unit::Count, aspect, value: count });
     }
 
     /// Appends a time or duration in seconds, rounded to milliseconds. `None` means that the event never happened.
-    pub fn seconds(&mut self, aspect: Aspect, name: impl Into<String>, seconds: Option<f64>) {
+    pub fn seconds(&mut self, aspect: MetricCategory, name: impl Into<String>, seconds: Option<f64>) {
         let value = seconds
             .filter(|seconds| seconds.is_finite())
             .map(|seconds| (seconds * MILLIS_PER_SEC).round() / MILLIS_PER_SEC);
-        self.0.push(Row { name: name.into(), unit: Unit::Seconds, aspect, value });
+        self.0.push(Metric { name: name.into(), unit: Unit::Seconds, aspect, value });
     }
 
     /// Appends the median of `lengths` and, if there are several, their maximum. Appends nothing for an empty slice.
     ///
     /// Durations within one run are correlated, so they are not compared individually.
-    pub fn middle_and_most(&mut self, aspect: Aspect, name: &str, lengths: &[f64]) {
+    pub fn middle_and_most(&mut self, aspect: MetricCategory, name: &str, lengths: &[f64]) {
         if lengths.is_empty() {
             return;
         }
@@ -98,7 +107,7 @@ impl Rows {
     }
 
     /// Looks up a metric by name.
-    pub fn find(&self, name: &str) -> Option<&Row> {
+    pub fn find(&self, name: &str) -> Option<&Metric> {
         self.0.iter().find(|row| row.name == name)
     }
 }
@@ -131,19 +140,19 @@ mod tests {
 
     #[test]
     fn durations_yield_median_and_max_metrics_but_one_duration_yields_one_metric() {
-        let mut rows = Rows::default();
-        rows.middle_and_most(Aspect::Pods, "gone", &[3.0, 1.0, 2.0004, 9.0]);
-        rows.middle_and_most(Aspect::Pods, "unready", &[0.5]);
-        rows.middle_and_most(Aspect::Pods, "nothing", &[]);
+        let mut rows = Metrics::default();
+        rows.middle_and_most(MetricCategory::Pods, "gone", &[3.0, 1.0, 2.0004, 9.0]);
+        rows.middle_and_most(MetricCategory::Pods, "unready", &[0.5]);
+        rows.middle_and_most(MetricCategory::Pods, "nothing", &[]);
         let found: Vec<(&str, Option<f64>)> = rows.0.iter().map(|row| (row.name.as_str(), row.value)).collect();
         assert_eq!(found, [("gone (mid)", Some(2.5)), ("gone (max)", Some(9.0)), ("unready (mid)", Some(0.5))]);
     }
 
     #[test]
     fn times_are_rounded_to_milliseconds_and_infinity_means_never() {
-        let mut rows = Rows::default();
-        rows.seconds(Aspect::Course, "a", Some(1.23449));
-        rows.seconds(Aspect::Course, "b", Some(f64::INFINITY));
+        let mut rows = Metrics::default();
+        rows.seconds(MetricCategory::Course, "a", Some(1.23449));
+        rows.seconds(MetricCategory::Course, "b", Some(f64::INFINITY));
         assert_eq!((rows.0[0].value, rows.0[1].value), (Some(1.234), None));
     }
 }

@@ -7,22 +7,22 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use rayon::prelude::*;
 
-use super::experiments::Plan;
-use super::judge::Sample;
-use super::public::{self, PUBLIC, PublicCase, Unrunnable};
-use super::report::PublicCase as PublicCaseResult;
-use super::row::Rows;
-use super::{Case, pair_measured_and_simulated};
+use super::experiments::ExperimentScenario;
+use super::judge::MetricSamples;
+use super::public::{self, PUBLIC, PublishedCase, PublishedCaseError};
+use super::report::PublishedResult as PublicCaseResult;
+use super::row::Metrics;
+use super::{ExperimentConfig, pair_measured_and_simulated};
 use crate::base::Collect;
 use crate::scenario::{self, Scenario};
-use crate::sim::{self, Watch};
+use crate::sim::{self, RunOptions};
 
 /// A progress callback, called with the numbers of completed and total runs.
 pub type Progress<'p> = &'p (dyn Fn(u64, u64) + Sync);
 
 /// Options for running the simulations: seeds, threads, progress reporting and cancellation.
 #[derive(Clone, Copy)]
-pub struct Work<'w> {
+pub struct FidelityOptions<'w> {
     /// The number of runs per experiment configuration, with seeds starting at 1.
     pub seeds: u64,
     /// The number of threads, or 0 for one per CPU core. It does not affect the results.
@@ -35,7 +35,7 @@ pub struct Work<'w> {
 
 /// The reason that the comparison with measurements could not be completed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Failed {
+pub enum FidelityError {
     /// An experiment's parameters give an invalid scenario, or a cluster that never becomes healthy.
     #[error("{place}: cannot build a valid scenario from these experiment parameters:\n{why}")]
     NoScenario {
@@ -59,24 +59,28 @@ pub enum Failed {
     /// The thread pool could not be created.
     #[error("cannot start worker threads: {0}")]
     Threads(String),
-    /// The comparison was cancelled through [`Work::stop`].
+    /// The comparison was cancelled through [`FidelityOptions::stop`].
     #[error("interrupted before all simulation runs finished")]
     Stopped,
 }
 
 /// Creates a pool of `jobs` threads, or of one per CPU core if `jobs` is 0.
-pub(super) fn thread_pool(jobs: usize) -> Result<rayon::ThreadPool, Failed> {
-    rayon::ThreadPoolBuilder::new().num_threads(jobs).build().map_err(|error| Failed::Threads(error.to_string()))
+pub(super) fn thread_pool(jobs: usize) -> Result<rayon::ThreadPool, FidelityError> {
+    rayon::ThreadPoolBuilder::new().num_threads(jobs).build().map_err(|error| FidelityError::Threads(error.to_string()))
 }
 
 /// Simulates the experiment configurations and returns the measured and simulated metrics of each. Configurations with
 /// the same scenario share their runs.
-pub(super) fn simulate_experiments(cases: &[Case], work: Work<'_>) -> Result<Vec<Vec<Sample>>, Failed> {
-    let Work { seeds, progress, .. } = work;
+pub(super) fn simulate_experiments(
+    cases: &[ExperimentConfig],
+    work: FidelityOptions<'_>,
+) -> Result<Vec<Vec<MetricSamples>>, FidelityError> {
+    let FidelityOptions { seeds, progress, .. } = work;
     let pool = thread_pool(work.jobs)?;
-    let plans: BTreeSet<(&str, &Plan)> = cases.iter().map(|case| (case.experiment.name, &case.plan)).collect_set();
+    let plans: BTreeSet<(&str, &ExperimentScenario)> =
+        cases.iter().map(|case| (case.experiment.name, &case.plan)).collect_set();
     let (total, done) = (plans.len() as u64 * seeds, AtomicU64::new(0));
-    let mut simulated: BTreeMap<(&str, &Plan), Vec<Rows>> = BTreeMap::new();
+    let mut simulated: BTreeMap<(&str, &ExperimentScenario), Vec<Metrics>> = BTreeMap::new();
     let (mut samples, mut repetitions) = (Vec::new(), 0);
     for case in cases {
         if let Entry::Vacant(place) = simulated.entry((case.experiment.name, &case.plan)) {
@@ -86,7 +90,7 @@ pub(super) fn simulate_experiments(cases: &[Case], work: Work<'_>) -> Result<Vec
                 progress(done.fetch_add(1, Ordering::Relaxed) + 1, total);
                 rows
             };
-            let found: Result<Vec<Rows>, Failed> =
+            let found: Result<Vec<Metrics>, FidelityError> =
                 pool.install(|| (1..=seeds).into_par_iter().map(one).collect::<Vec<_>>()).into_iter().collect();
             place.insert(found?);
         }
@@ -96,39 +100,41 @@ pub(super) fn simulate_experiments(cases: &[Case], work: Work<'_>) -> Result<Vec
     Ok(samples)
 }
 
-fn first_measurement_location(case: &Case) -> String {
+fn first_measurement_location(case: &ExperimentConfig) -> String {
     case.measurements.first().map(|line| line.place.clone()).unwrap_or_default()
 }
 
-fn experiment_scenario(case: &Case) -> Result<Scenario, Failed> {
-    let Plan { name, text, overrides, .. } = &case.plan;
-    scenario::parse(name, text, overrides, None)
-        .map_err(|refused| Failed::NoScenario { place: first_measurement_location(case), why: refused.to_string() })
+fn experiment_scenario(case: &ExperimentConfig) -> Result<Scenario, FidelityError> {
+    let ExperimentScenario { name, text, overrides, .. } = &case.plan;
+    scenario::parse(name, text, overrides, None).map_err(|refused| FidelityError::NoScenario {
+        place: first_measurement_location(case),
+        why: refused.to_string(),
+    })
 }
 
 fn simulate_experiment_seed(
-    case: &Case,
+    case: &ExperimentConfig,
     scenario: &Scenario,
     seed: u64,
     stop: Option<&AtomicBool>,
-) -> Result<Rows, Failed> {
-    match sim::run(scenario, seed, Watch { trace: true, stop, ..Watch::default() }) {
+) -> Result<Metrics, FidelityError> {
+    match sim::run(scenario, seed, RunOptions { trace: true, stop, ..RunOptions::default() }) {
         Ok(finished) => Ok((case.experiment.simulated_metrics)(&finished, &case.plan)),
-        Err(error @ sim::InternalError::NeverHealthy(_)) => {
-            Err(Failed::NoScenario { place: first_measurement_location(case), why: error.to_string() })
+        Err(error @ sim::RunError::NeverHealthy(_)) => {
+            Err(FidelityError::NoScenario { place: first_measurement_location(case), why: error.to_string() })
         }
-        Err(error @ sim::InternalError::Broken { .. }) => {
-            Err(Failed::Broken { place: first_measurement_location(case), why: error.to_string(), seed })
+        Err(error @ sim::RunError::Broken { .. }) => {
+            Err(FidelityError::Broken { place: first_measurement_location(case), why: error.to_string(), seed })
         }
-        Err(sim::InternalError::Stopped { .. }) => Err(Failed::Stopped),
+        Err(sim::RunError::Stopped { .. }) => Err(FidelityError::Stopped),
     }
 }
 
 /// Simulates the scenario of every published report, each with its own number of seeds, and compares the results with
 /// that report.
-pub(super) fn simulate_public_cases(work: Work<'_>) -> Result<Vec<PublicCaseResult>, Failed> {
+pub(super) fn simulate_public_cases(work: FidelityOptions<'_>) -> Result<Vec<PublicCaseResult>, FidelityError> {
     let pool = thread_pool(work.jobs)?;
-    let runs = |case: &PublicCase| case.seeds * case.variants.len() as u64;
+    let runs = |case: &PublishedCase| case.seeds * case.variants.len() as u64;
     let (total, done) = (PUBLIC.iter().map(|case| runs(case)).sum(), AtomicU64::new(0));
     PUBLIC
         .iter()
@@ -137,17 +143,21 @@ pub(super) fn simulate_public_cases(work: Work<'_>) -> Result<Vec<PublicCaseResu
 }
 
 fn simulate_published_report(
-    case: &PublicCase,
+    case: &PublishedCase,
     pool: &rayon::ThreadPool,
-    work: Work<'_>,
+    work: FidelityOptions<'_>,
     count_finished_run: &(dyn Fn() -> u64 + Sync),
     total: u64,
-) -> Result<PublicCaseResult, Failed> {
+) -> Result<PublicCaseResult, FidelityError> {
     let broken = |seed| {
-        move |error: Unrunnable| match error {
-            Unrunnable::Refused(why) => Failed::NoScenario { place: case.name.to_owned(), why: why.to_string() },
-            Unrunnable::Internal(sim::InternalError::Stopped { .. }) => Failed::Stopped,
-            Unrunnable::Internal(error) => Failed::Broken { place: case.name.to_owned(), why: error.to_string(), seed },
+        move |error: PublishedCaseError| match error {
+            PublishedCaseError::Refused(why) => {
+                FidelityError::NoScenario { place: case.name.to_owned(), why: why.to_string() }
+            }
+            PublishedCaseError::Internal(sim::RunError::Stopped { .. }) => FidelityError::Stopped,
+            PublishedCaseError::Internal(error) => {
+                FidelityError::Broken { place: case.name.to_owned(), why: error.to_string(), seed }
+            }
         }
     };
     let mut samples = Vec::new();
@@ -159,7 +169,7 @@ fn simulate_published_report(
             figures
         };
         let runs: Vec<_> = pool.install(|| (1..=case.seeds).into_par_iter().map(one).collect());
-        samples.push(public::Sample { variant: variant.name, runs: runs.into_iter().collect::<Result<_, _>>()? });
+        samples.push(public::RunFigures { variant: variant.name, runs: runs.into_iter().collect::<Result<_, _>>()? });
     }
     let judged = (case.judge)(&samples);
     let (name, expected, source) = (case.name.to_owned(), case.expected.to_owned(), case.source.to_owned());

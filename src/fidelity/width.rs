@@ -2,7 +2,7 @@
 //!
 //! # The rule
 //!
-//! The interquartile range of the simulated values must be at most [`MULTIPLE`] times the metric's scale. The scale
+//! The interquartile range of the simulated values must be at most [`MAX_IQR_RATIO`] times the metric's scale. The scale
 //! depends only on the measurements, so a model cannot widen its own limit. It is the largest of:
 //!
 //! - The median magnitude of the measured values. Something that takes 12 s may vary by 12 s, but rarely by 36 s.
@@ -26,8 +26,11 @@
 use super::row::{Unit, least, median, most};
 use crate::base::Collect;
 
+// The names of earlier releases.
+pub use self::MAX_IQR_RATIO as MULTIPLE;
+
 /// The maximum ratio of a metric's simulated interquartile range to its scale, such as its measured median.
-pub const MULTIPLE: f64 = 1.5;
+pub const MAX_IQR_RATIO: f64 = 1.5;
 
 /// Minimum scale for times, in seconds. Readiness probes, PLEG and kube-proxy's sync all have periods of 1 s.
 pub const TIME_FLOOR: f64 = 1.0;
@@ -44,7 +47,7 @@ pub fn limit(unit: Unit, measured: &[f64], act: Option<f64>) -> Option<f64> {
         Unit::Count => libm::sqrt(middle) + 1.0,
         Unit::Seconds => TIME_FLOOR,
     };
-    Some(MULTIPLE * middle.max(range).max(floor).max(act.unwrap_or_default()))
+    Some(MAX_IQR_RATIO * middle.max(range).max(floor).max(act.unwrap_or_default()))
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::base::Collect;
-use crate::config::{Diagnostics, Record, Sources, escaped, records};
+use crate::config::{DiagnosticRecord, Diagnostics, Sources, escaped, records};
 
 /// The error and warning codes of an import. Codes are stable and are never reused for another meaning.
 pub mod code {
@@ -113,28 +113,28 @@ pub(super) fn merge_messages_with_same_text(messages: Vec<Message>) -> Vec<Messa
 
 /// The error for input that cannot be converted into a scenario. Its `Display` output lists every problem.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unusable {
+pub struct UnusableInput {
     /// Errors and warnings, in the order of the files.
     pub messages: Vec<Message>,
 }
 
-impl Unusable {
+impl UnusableInput {
     /// Converts the parse errors of a user's TOML file, such as a product profile, into an import error.
-    pub(super) fn from_diagnostics(sources: &Sources, problems: &Diagnostics) -> Unusable {
-        let message = |record: Record| {
+    pub(super) fn from_diagnostics(sources: &Sources, problems: &Diagnostics) -> UnusableInput {
+        let message = |record: DiagnosticRecord| {
             let line = record.line.map(|line| format!(":{line}")).unwrap_or_default();
             let place = record.file.unwrap_or_default() + &line;
             Message { help: record.help, ..Message::error(record.code, place, record.message) }
         };
-        Unusable { messages: records(sources, problems).into_iter().map(message).collect_vec() }
+        UnusableInput { messages: records(sources, problems).into_iter().map(message).collect_vec() }
     }
 }
 
-impl fmt::Display for Unusable {
+impl fmt::Display for UnusableInput {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let texts = merge_messages_with_same_text(self.messages.clone()).iter().map(Message::to_string).collect_vec();
         f.write_str(&texts.join("\n"))
     }
 }
 
-impl std::error::Error for Unusable {}
+impl std::error::Error for UnusableInput {}

@@ -1,6 +1,6 @@
 //! Converts Kubernetes manifests and cluster exports into a scenario in TOML.
 //!
-//! Files are parsed into documents ([`Files`]), documents into Kubernetes objects, and objects into the tables of a
+//! Files are parsed into documents ([`InputFiles`]), documents into Kubernetes objects, and objects into the tables of a
 //! scenario. Each value records the file and line that it was read from, or the reason for assuming it. Parsing and
 //! validating the resulting TOML is left to the `scenario` module.
 //!
@@ -42,17 +42,17 @@ mod upgrade_plan;
 mod workload;
 
 pub use facts::FACTS_FILE;
-pub use message::{Message, Unusable, code};
-pub use objects::Wanted;
+pub use message::{Message, UnusableInput, UnusableInput as Unusable, code};
 pub use objects::selector::Selector;
+pub use objects::{ObjectFilter, ObjectFilter as Wanted};
 pub use sources::input::Input;
-pub use sources::live::{GATHER, gather_command};
-pub use sources::read::{Files, MAX_BYTES, MAX_FILES};
+pub use sources::live::{EXPORT_COMMAND, EXPORT_COMMAND as GATHER, gather_command};
+pub use sources::read::{InputFiles, InputFiles as Files, MAX_BYTES, MAX_FILES};
 pub use sources::walk::{MAX_ENTRIES, MAX_LEVELS};
-pub use summary::{Counts, Imported};
-pub use syntax::pattern::Pattern;
+pub use summary::{Imported, ValueOriginCounts, ValueOriginCounts as Counts};
+pub use syntax::pattern::{GlobPattern, GlobPattern as Pattern};
 pub use syntax::sniff::{is_manifests, names_a_kind};
-pub use syntax::yaml::{MAX_COPIED, MAX_DEPTH, MAX_DOCUMENTS, MAX_WIDTH};
+pub use syntax::yaml::{MAX_ALIAS_COPIES, MAX_ALIAS_COPIES as MAX_COPIED, MAX_DEPTH, MAX_DOCUMENTS, MAX_WIDTH};
 pub use workload::Workload;
 
 use sources::read::filtered_sorted_objects;
@@ -74,7 +74,7 @@ pub struct Options {
     /// The name of the upgrade strategy. Detected from the input by default.
     pub strategy: Option<String>,
     /// Filters that select the objects to import.
-    pub wanted: Wanted,
+    pub wanted: ObjectFilter,
 }
 
 /// Builds a scenario from the parsed input. The same objects give the same scenario, regardless of their file format
@@ -82,18 +82,18 @@ pub struct Options {
 ///
 /// # Errors
 /// If the input has no objects, has damaged or conflicting ones, or does not match the options.
-pub fn import(files: &Files, options: &Options) -> Result<Imported, Unusable> {
+pub fn import(files: &InputFiles, options: &Options) -> Result<Imported, UnusableInput> {
     import_with_inspector(files, options, &mut |_| {})
 }
 
 /// Imports the files, and also passes the resolved Kubernetes objects to the `inspect` callback.
 fn import_with_inspector(
-    files: &Files,
+    files: &InputFiles,
     options: &Options,
     inspect: patch::ResolvedInputCallback<'_>,
-) -> Result<Imported, Unusable> {
+) -> Result<Imported, UnusableInput> {
     let plan = upgrade_plan::parse_upgrade_options(options.to.as_deref(), options.strategy.as_deref());
-    let mut plan = plan.map_err(|message| Unusable { messages: vec![message] })?;
+    let mut plan = plan.map_err(|message| UnusableInput { messages: vec![message] })?;
     plan.server_version = files.live_cluster.as_ref().map(|live| live.server_version);
     plan.facts = Some(&files.facts);
     let mut objects = filtered_sorted_objects(files, &options.wanted);
@@ -108,7 +108,7 @@ fn import_with_inspector(
     messages.extend(checks::sleep_action::check_sleep_within_grace_period(&objects, files));
     messages.extend(checks::single_cluster::ensure_single_cluster(&mut objects, files));
     if messages.iter().any(|message| message.is_error) {
-        return Err(Unusable { messages });
+        return Err(UnusableInput { messages });
     }
     let created = files.profiles.generate_operator_objects(&mut objects);
     let (given, objects) = (&objects, profiles::merge_operator_objects(&objects, &created));
@@ -118,7 +118,7 @@ fn import_with_inspector(
         .any(|object| object.kind.defines_pods_or_nodes() || apps::operator_workloads::is_operator_workload(object))
     {
         messages.push(no_objects_error(&messages, !objects.is_empty()));
-        return Err(Unusable { messages });
+        return Err(UnusableInput { messages });
     }
     let place = |at: YamlRef<'_>| output::toml_output::format_location(at.location(), &files.file_names);
     let mut composed = compose::build_scenario(
@@ -143,7 +143,7 @@ fn import_with_inspector(
     // The report shows only the first few warnings, so those about unused user-supplied facts and profiles go first.
     messages.dyn_sort_by_key(|message| ![code::UNUSED_FACT, code::UNUSED_PROFILE].contains(&message.code));
     if messages.iter().any(|message| message.is_error) {
-        return Err(Unusable { messages });
+        return Err(UnusableInput { messages });
     }
     Ok(summary::build_import_result(
         files,
@@ -155,7 +155,7 @@ fn import_with_inspector(
 }
 
 /// Rejects input with more workloads than a scenario may have, before the expensive steps run.
-fn check_workload_count_limit(objects: &[objects::Object<'_>]) -> Result<(), Unusable> {
+fn check_workload_count_limit(objects: &[objects::Object<'_>]) -> Result<(), UnusableInput> {
     let kinds = [objects::kinds::Kind::Deployment, objects::kinds::Kind::StatefulSet, objects::kinds::Kind::DaemonSet];
     let workloads = objects.iter().filter(|object| kinds.contains(&object.kind)).count();
     if workloads <= MAX_WORKLOADS_PER_SPEC {
@@ -163,7 +163,7 @@ fn check_workload_count_limit(objects: &[objects::Object<'_>]) -> Result<(), Unu
     }
     let text = format!("the input has {workloads} workloads, but the limit is {MAX_WORKLOADS_PER_SPEC}");
     let help = "select fewer with `rollproof import --namespace`, `--selector` or `--exclude`";
-    Err(Unusable { messages: vec![Message::error(crate::config::code::TOO_MUCH, "", text).with_help(help)] })
+    Err(UnusableInput { messages: vec![Message::error(crate::config::code::TOO_MUCH, "", text).with_help(help)] })
 }
 
 fn no_objects_error(earlier_messages: &[Message], has_other_objects: bool) -> Message {

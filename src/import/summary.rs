@@ -12,13 +12,13 @@ use super::objects::kinds::Kind;
 use super::output::gaps::{self, ReportedGap};
 use super::output::tables::{Origin, ScenarioTable};
 use super::output::toml_output::{format_location, render_scenario};
-use super::sources::read::{Files, SkippedFile};
+use super::sources::read::{InputFiles, SkippedFile};
 use super::workload::Workload;
 use crate::base::Collect;
 
 /// The number of values in an imported scenario, by origin.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Counts {
+pub struct ValueOriginCounts {
     /// Values that were read from the input.
     pub taken: usize,
     /// Values that were assumed because the input does not specify them.
@@ -35,7 +35,7 @@ pub struct Imported {
     /// Warnings about suspicious or skipped input.
     pub messages: Vec<Message>,
     /// The number of read, assumed and unsupported values.
-    pub counts: Counts,
+    pub counts: ValueOriginCounts,
     /// The number of workloads in the scenario.
     pub apps: usize,
     /// The number of worker and control-plane nodes that were found in or estimated from the input.
@@ -56,7 +56,7 @@ pub struct Imported {
 }
 
 pub(super) fn build_import_result(
-    files: &Files,
+    files: &InputFiles,
     objects: &[Object<'_>],
     draft: ScenarioDraft,
     messages: Vec<Message>,
@@ -66,7 +66,7 @@ pub(super) fn build_import_result(
     for object in objects {
         *kinds.entry((object.kind, object.kind_name)).or_default() += 1;
     }
-    let mut counts = Counts::default();
+    let mut counts = ValueOriginCounts::default();
     for table in &draft.tables {
         counts.lost += table.unsupported_fields.len();
         for row in &table.lines {
@@ -108,7 +108,7 @@ impl Imported {
 
     /// Summarizes the counts of objects, workloads, nodes, values and gaps (unsimulated input) in one line.
     pub fn line(&self) -> String {
-        let Counts { taken, guessed, lost } = self.counts;
+        let ValueOriginCounts { taken, guessed, lost } = self.counts;
         let many = |count: usize, one: &str| format!("{count} {one}{}", if count == 1 { "" } else { "s" });
         let skipped = match self.skipped.len() {
             0 => String::new(),

@@ -3,14 +3,14 @@
 use super::definition::Question;
 use crate::base::Collect;
 use crate::config::printed::{printed_key, printed_value};
-use crate::config::{Diagnostics, Place, Sources, Table, Value, ValueKind, parse, render};
+use crate::config::{Diagnostics, InputLocation, Sources, Table, Value, ValueKind, parse, render};
 
 /// The numbers that an answer may spell out, from zero.
 const SPELLED_OUT_NUMBERS: [&str; 11] =
     ["zero", "one", "two", "three", "four", "five", "six", "seven", "eight", "nine", "ten"];
 
 /// Returns the rendered syntax errors if the answers file is not valid TOML. `name` is the file name in the messages.
-pub fn misread(name: &str, answers: &str) -> Option<String> {
+pub fn answer_syntax_errors(name: &str, answers: &str) -> Option<String> {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let id = sources.add(name, answers);
     parse(&sources, id, &problems);
@@ -28,7 +28,7 @@ pub(crate) fn blank_answers_file(questions: &[Question]) -> String {
 pub(crate) fn reference_answers_file(questions: &[Question]) -> String {
     let line = |question: &Question| {
         let kind = ValueKind::String(question.answers.first().cloned().unwrap_or_default());
-        format!("{} = {}\n", printed_key(&question.key), printed_value(&Value { kind, place: Place::Nowhere }))
+        format!("{} = {}\n", printed_key(&question.key), printed_value(&Value { kind, place: InputLocation::Nowhere }))
     };
     questions.iter().map(line).collect()
 }
@@ -78,8 +78,8 @@ mod tests {
 
     #[test]
     fn invalid_toml_is_reported_with_its_location() {
-        assert_eq!(misread("answers.toml", "who = \"master-1\"\n"), None);
-        let told = misread("answers.toml", "a = \"1\"\nwho = master-1\n").expect("quotes are missing");
+        assert_eq!(answer_syntax_errors("answers.toml", "who = \"master-1\"\n"), None);
+        let told = answer_syntax_errors("answers.toml", "a = \"1\"\nwho = master-1\n").expect("quotes are missing");
         assert!(told.starts_with("answers.toml:2:"), "{told}");
     }
 }

@@ -5,9 +5,9 @@ use super::definition::{LabCheckCondition, LabDefinition};
 use super::submission::LabSubmission;
 use crate::base::Collect;
 use crate::observe::trace::Trace;
-use crate::sim::Finished;
+use crate::sim::FinishedRun;
 use crate::world::ids::NodeId;
-use crate::world::messages::fact::{Fact, StepPhase, Unit};
+use crate::world::messages::fact::{Fact, StepPhase, UpgradeUnit};
 
 /// The lab event name for a granted eviction. The event is attributed to the pod's node.
 pub(super) const EVICTION_EVENT_NAME: &str = "eviction";
@@ -25,7 +25,7 @@ struct EventOrCommand<'a> {
 }
 
 /// Checks that the run has the events that the lab requires. Returns the message of the first failed check.
-pub(super) fn first_failed_event_check(lab: &LabDefinition, run: &Finished) -> Option<String> {
+pub(super) fn first_failed_event_check(lab: &LabDefinition, run: &FinishedRun) -> Option<String> {
     let all = events_and_commands(run);
     let times_of = |name: &str, node: Option<&String>| -> Vec<f64> {
         let is_wanted =
@@ -62,7 +62,7 @@ pub(super) fn first_failed_field_check(lab: &LabDefinition, work: &LabSubmission
 }
 
 /// Lists what happened in a run. Occurrences of the same name are in time order.
-fn events_and_commands(run: &Finished) -> Vec<EventOrCommand<'_>> {
+fn events_and_commands(run: &FinishedRun) -> Vec<EventOrCommand<'_>> {
     let succeeded = run.outcome.upgrade.commands.iter().filter(|command| command.exit_code == Some(0));
     let commands = succeeded.map(|command| EventOrCommand {
         name: &command.name,
@@ -79,7 +79,8 @@ fn checkable_events(trace: &Trace) -> impl Iterator<Item = EventOrCommand<'_>> {
     trace.records.iter().filter_map(move |record| {
         let (name, node) = if let Fact::Evicted { pod } = record.fact {
             (EVICTION_EVENT_NAME, trace.hosts[pod])
-        } else if let Fact::StepBegan { unit: Unit::Node(node), phase: StepPhase::Transition, .. } = record.fact {
+        } else if let Fact::StepBegan { unit: UpgradeUnit::Node(node), phase: StepPhase::Transition, .. } = record.fact
+        {
             (upgrade(node), Some(node))
         } else if record.fact == Fact::SnapshotTaken {
             (ETCD_SNAPSHOT_EVENT_NAME, None)

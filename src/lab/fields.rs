@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use super::definition::is_yaml_file_name;
 use crate::base::{Collect, DynSort};
-use crate::config::{Diagnostics, Key, Place, Sources, Table, Value, ValueKind, parse, render_wrapped};
-use crate::import::Files;
+use crate::config::{Diagnostics, InputLocation, Key, Sources, Table, Value, ValueKind, parse, render_wrapped};
+use crate::import::InputFiles;
 
 /// A scenario's description. It does not affect the simulation, and its wording differs between releases, so it is
 /// never compared.
@@ -42,7 +42,7 @@ impl FileFields {
     /// manifest starts with the object's `KIND.NAME`.
     pub(super) fn parse(name: &str, text: &str) -> Result<FileFields, String> {
         let table = match is_yaml_file_name(name) {
-            true => Files::of_text(name, text).map_err(|error| error.to_string())?.objects_as_toml_table(),
+            true => InputFiles::of_text(name, text).map_err(|error| error.to_string())?.objects_as_toml_table(),
             false => parse_toml(name, text)?,
         };
         let mut fields = FileFields::default();
@@ -139,8 +139,8 @@ fn sorted_names(names: &[String]) -> Vec<&String> {
 }
 
 fn toml_value_hash(value: &Value) -> [u8; 16] {
-    let key = Key { name: String::new(), place: Place::Nowhere };
-    Table { entries: vec![(key, value.clone())], place: Place::Nowhere }.fingerprint()
+    let key = Key { name: String::new(), place: InputLocation::Nowhere };
+    Table { entries: vec![(key, value.clone())], place: InputLocation::Nowhere }.fingerprint()
 }
 
 /// Returns the tables of a list with their `name` keys, or `None` unless it has elements and all are named tables.

@@ -12,14 +12,14 @@ use super::grade::{LabGrade, LabGrader, MissedLabGoal};
 use super::submission::LabSubmission;
 use super::{Lab, Question, builtin, exercises};
 use crate::base::Collect;
-use crate::config::{Place, Table};
-use crate::prove::Failed;
+use crate::config::{InputLocation, Table};
+use crate::prove::SearchFailure;
 use crate::prove::counterexample::Counterexample;
 use crate::scenario::{self, Scenario};
 
 /// The result of checking a student's lab.
 #[derive(Debug)]
-pub enum Checked {
+pub enum LabCheck {
     /// The student's work meets the lab's goal.
     Passed,
     /// The student changed these locked keys.
@@ -115,15 +115,15 @@ impl Question {
     }
 }
 
-impl From<&Checked> for LabGrade {
-    fn from(checked: &Checked) -> LabGrade {
+impl From<&LabCheck> for LabGrade {
+    fn from(checked: &LabCheck) -> LabGrade {
         match checked {
-            Checked::Passed => LabGrade::Passed,
-            Checked::Changed(keys) => LabGrade::LockedItemsChanged(keys.clone()),
-            Checked::Unanswered(questions) => {
+            LabCheck::Passed => LabGrade::Passed,
+            LabCheck::Changed(keys) => LabGrade::LockedItemsChanged(keys.clone()),
+            LabCheck::Unanswered(questions) => {
                 LabGrade::Unanswered(questions.iter().map(|one| one.to_current_lab_format()).collect_vec())
             }
-            Checked::Fails(why, found) => LabGrade::GoalMissed(MissedLabGoal {
+            LabCheck::Fails(why, found) => LabGrade::GoalMissed(MissedLabGoal {
                 reason: why.clone(),
                 counterexample: found.clone(),
                 ..MissedLabGoal::default()
@@ -136,31 +136,36 @@ impl From<&Checked> for LabGrade {
 ///
 /// # Errors
 /// Fails if a simulation run could not be completed, as for [`prove`](crate::prove::prove).
-pub fn check(lab: &Lab, (text, plan): (&str, &Scenario), answers: &str, stop: &AtomicBool) -> Result<Checked, Failed> {
+pub fn check(
+    lab: &Lab,
+    (text, plan): (&str, &Scenario),
+    answers: &str,
+    stop: &AtomicBool,
+) -> Result<LabCheck, SearchFailure> {
     let definition = lab.to_definition();
     let work =
         LabSubmission { files: FileSet::from([(SCENARIO_FILE.to_owned(), text.to_owned())]), ..Default::default() };
     match work.forbidden_changes(&definition) {
         Ok(changed) if changed.is_empty() => {}
-        Ok(changed) => return Ok(Checked::Changed(changed)),
-        Err(errors) => return Ok(Checked::Fails(errors, None)),
+        Ok(changed) => return Ok(LabCheck::Changed(changed)),
+        Err(errors) => return Ok(LabCheck::Fails(errors, None)),
     }
     if !lab.questions.is_empty() {
-        let answers = parse_toml(definition::LAB_ANSWERS_FILE, answers).unwrap_or(Table::empty(Place::Nowhere));
+        let answers = parse_toml(definition::LAB_ANSWERS_FILE, answers).unwrap_or(Table::empty(InputLocation::Nowhere));
         let both = lab.questions.iter().zip(&definition.questions);
         let wrong =
             both.filter(|(_, converted)| !is_answered_correctly(converted, &answers)).map(|(it, _)| it).collect_vec();
-        return Ok(if wrong.is_empty() { Checked::Passed } else { Checked::Unanswered(wrong) });
+        return Ok(if wrong.is_empty() { LabCheck::Passed } else { LabCheck::Unanswered(wrong) });
     }
     let shortfall = LabGrader::with_counterexamples(stop).why_goal_is_missed(&definition, plan)?;
-    Ok(shortfall.map_or(Checked::Passed, |it| Checked::Fails(it.reason, it.counterexample)))
+    Ok(shortfall.map_or(LabCheck::Passed, |it| LabCheck::Fails(it.reason, it.counterexample)))
 }
 
 /// Checks the lab's reference solution as if a student had submitted it.
 ///
 /// # Errors
 /// The same as for [`check`].
-pub fn own_answer(lab: &Lab, stop: &AtomicBool) -> Result<Checked, Failed> {
+pub fn check_solution(lab: &Lab, stop: &AtomicBool) -> Result<LabCheck, SearchFailure> {
     check(lab, (lab.solution, &builtin_scenario(lab.solution)), &lab.answered(), stop)
 }
 

@@ -10,7 +10,7 @@ use super::definition::{
 use super::fields;
 use crate::base::Collect;
 use crate::config::{
-    Diagnostics, Item, Place, Problem, Reader, Sources, ValueKind, code, nearest, parse, render_wrapped,
+    Diagnostic, Diagnostics, InputLocation, Item, Reader, Sources, ValueKind, code, nearest, parse, render_wrapped,
 };
 use crate::observe::laws;
 
@@ -45,13 +45,14 @@ pub(crate) fn parse_lab_folder(folder: &str, files: &FileSet) -> Result<LabDefin
     };
     read_lab_settings(Reader::new(&root, &problems), &mut lab);
     if !problems.has_errors() && lab.editable.is_empty() && lab.questions.is_empty() {
-        let problem = Problem::error(code::MISSING, "the lab gives the student nothing to do", Place::Whole(id));
+        let problem =
+            Diagnostic::error(code::MISSING, "the lab gives the student nothing to do", InputLocation::Whole(id));
         problems.report(problem.help("add an `[editable]` table or a `[[question]]`"));
     }
-    let whole = Place::Whole(sources.add(folder, ""));
+    let whole = InputLocation::Whole(sources.add(folder, ""));
     lab_file_layout_errors(&lab)
         .into_iter()
-        .for_each(|message| problems.report(Problem::error(code::VALUE, message, whole)));
+        .for_each(|message| problems.report(Diagnostic::error(code::VALUE, message, whole)));
     if problems.has_errors() { Err(render_wrapped(&sources, &problems)) } else { Ok(lab) }
 }
 

@@ -12,11 +12,11 @@ use super::{checks, limits, requirements};
 use crate::base::Collect;
 use crate::prove::batch::catch_run_failure;
 use crate::prove::counterexample::Counterexample;
-use crate::prove::{self, Ask, Failed, NoJournal, Proof, Work, search};
+use crate::prove::{self, ExecOptions, NoJournal, Proof, ProveOptions, SearchFailure, search};
 use crate::scenario::Scenario;
 use crate::sim::findings::Finding;
 use crate::sim::outcome::Verdict;
-use crate::sim::{self, Watch};
+use crate::sim::{self, RunOptions};
 
 /// Maximum number of seeds for a lab check. An exercise needs less confidence than a CI gate.
 const MAX_LAB_GRADING_SEEDS: u64 = 200;
@@ -63,7 +63,7 @@ impl LabGrade {
 pub(crate) enum LabGradingError {
     /// A file is invalid. Holds the errors, formatted for a terminal.
     Invalid(String),
-    Simulation(Failed),
+    Simulation(SearchFailure),
 }
 
 /// Grades submissions, and simulates each distinct scenario of a lab only once.
@@ -111,7 +111,7 @@ impl<'a> LabGrader<'a> {
         &mut self,
         lab: &LabDefinition,
         scenario: &Scenario,
-    ) -> Result<Option<MissedLabGoal>, Failed> {
+    ) -> Result<Option<MissedLabGoal>, SearchFailure> {
         let key = (lab.name.clone(), lab.folder.clone(), lab.is_first_edition, scenario.hash.clone());
         if let Some(known) = self.cached_results.get(&key) {
             return Ok(known.clone());
@@ -119,7 +119,7 @@ impl<'a> LabGrader<'a> {
         let shortfall = match self.simulate_and_check_goal(lab, scenario) {
             // The default advice for a cluster that never becomes healthy may name keys that the student must not
             // change. Name the lab's editable keys instead.
-            Err(Failed::Broken { why, never_healthy: true, .. }) => {
+            Err(SearchFailure::Broken { why, never_healthy: true, .. }) => {
                 Some(format!("{why}. Choose another value for {}.", lab.editable_keys_and_files().join(" or ")).into())
             }
             other => other?,
@@ -132,12 +132,12 @@ impl<'a> LabGrader<'a> {
         &self,
         lab: &LabDefinition,
         scenario: &Scenario,
-    ) -> Result<Option<MissedLabGoal>, Failed> {
+    ) -> Result<Option<MissedLabGoal>, SearchFailure> {
         if let Some(message) = limits::describe_first_exceeded_limit(&lab.limits, scenario) {
             return Ok(Some(message.into()));
         }
         let proof = match self.explains_failures {
-            true => proof(scenario, self.cancel_flag)?,
+            true => grade_by_simulation(scenario, self.cancel_flag)?,
             false => with_lab_proof_options(self.cancel_flag, |ask, work| {
                 search::prove_without_counterexample(scenario, ask, work)
             })?,
@@ -145,7 +145,7 @@ impl<'a> LabGrader<'a> {
         if proof.verdict != Verdict::Holds {
             return Ok(Some(missed_goal_from_proof(proof)));
         }
-        let watch = Watch { trace: true, progress: None, stop: Some(self.cancel_flag) };
+        let watch = RunOptions { trace: true, progress: None, stop: Some(self.cancel_flag) };
         let run = catch_run_failure(LAB_TRACED_RUN_SEED, Vec::new, || sim::run(scenario, LAB_TRACED_RUN_SEED, watch))?;
         let start = LabSubmission::from_starting_files(lab).load_scenario(lab).ok().map(|loaded| loaded.scenario);
         let unmet = requirements::first_unmet_requirement(lab, start.as_ref().unwrap_or(scenario), scenario, &run)
@@ -177,12 +177,12 @@ fn missed_goal_from_proof(proof: Proof) -> MissedLabGoal {
 ///
 /// # Errors
 /// Fails if a simulation run could not be completed, as for [`prove::prove`].
-pub fn proof(plan: &Scenario, stop: &AtomicBool) -> Result<Proof, Failed> {
+pub fn grade_by_simulation(plan: &Scenario, stop: &AtomicBool) -> Result<Proof, SearchFailure> {
     with_lab_proof_options(stop, |ask, work| prove::prove(plan, ask, work))
 }
 
-fn with_lab_proof_options<R>(stop: &AtomicBool, prove: impl FnOnce(&Ask, &mut Work<'_>) -> R) -> R {
-    let ask = Ask {
+fn with_lab_proof_options<R>(stop: &AtomicBool, prove: impl FnOnce(&ProveOptions, &mut ExecOptions<'_>) -> R) -> R {
+    let ask = ProveOptions {
         faults: 0,
         kinds: Vec::new(),
         laws: None,
@@ -192,5 +192,5 @@ fn with_lab_proof_options<R>(stop: &AtomicBool, prove: impl FnOnce(&Ask, &mut Wo
         statics: false,
         faults_per_hour: None,
     };
-    prove(&ask, &mut Work { jobs: 0, progress: &|_, _, _| {}, stop, over: &|| false, journal: &mut NoJournal })
+    prove(&ask, &mut ExecOptions { jobs: 0, progress: &|_, _, _| {}, stop, over: &|| false, journal: &mut NoJournal })
 }

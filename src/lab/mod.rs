@@ -27,21 +27,21 @@ mod submission;
 use crate::config::{Diagnostics, Sources, ValueKind, parse};
 use exercises as of;
 
-pub use answers::misread;
+pub use answers::{answer_syntax_errors, answer_syntax_errors as misread};
 pub(crate) use answers::{blank_answers_file, reference_answers_file};
 pub(crate) use definition::{
     EditablePart, FileSet, LAB_ANSWERS_FILE, LAB_ID_FILE, LabDefinition, LabHint, Question as AskedQuestion,
     README_FILE, RUNBOOK_FILE, SCENARIO_FILE, is_yaml_file_name,
 };
 pub use diff::changes;
-pub use first_edition::{Checked, check, own_answer};
+pub use first_edition::{LabCheck, LabCheck as Checked, check, check_solution, check_solution as own_answer};
 pub(crate) use format::{
     LAB_SETTINGS_FILE, LAB_SOLUTION_FOLDER, LAB_START_FOLDER, LAB_TASK_FILE, parse_lab_folder, unix_newlines,
 };
-pub use grade::proof;
 pub(crate) use grade::{LabGrade, LabGrader, LabGradingError};
+pub use grade::{grade_by_simulation, grade_by_simulation as proof};
 pub(crate) use progress::StudentProgressRow;
-pub use progress::{Progress, State};
+pub use progress::{LabProgress, LabProgress as Progress, LabState, LabState as State};
 pub(crate) use review::LabWithDefects;
 pub(crate) use submission::LabSubmission;
 

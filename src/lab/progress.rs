@@ -5,7 +5,7 @@ use serde::Serialize;
 /// The result of checking a student's lab folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum State {
+pub enum LabState {
     /// The lab's goal is met.
     Passed,
     /// The lab's goal is not met yet.
@@ -16,7 +16,7 @@ pub enum State {
 
 /// The status of one student's lab folder.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub struct Progress {
+pub struct LabProgress {
     /// The student's name: the first component of `folder`, or the scanned directory's name if that is itself the lab.
     pub student: String,
     /// The lab's number, or `None` unless the folder holds a built-in lab.
@@ -24,7 +24,7 @@ pub struct Progress {
     /// The folder's path, relative to the directory that was scanned.
     pub folder: String,
     /// The result of checking the folder's current contents.
-    pub state: State,
+    pub state: LabState,
     /// The number of hints that the student requested.
     pub hints: usize,
 }
@@ -33,7 +33,7 @@ pub struct Progress {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub(crate) struct StudentProgressRow {
     #[serde(flatten)]
-    pub(crate) progress: Progress,
+    pub(crate) progress: LabProgress,
     /// The lab's name. `None` if the row has no identifiable lab.
     pub(crate) name: Option<String>,
     /// The lab's title. Empty if it is unknown.
@@ -44,8 +44,8 @@ pub(crate) struct StudentProgressRow {
     pub(crate) problem: Option<String>,
 }
 
-impl From<&Progress> for StudentProgressRow {
-    fn from(progress: &Progress) -> StudentProgressRow {
+impl From<&LabProgress> for StudentProgressRow {
+    fn from(progress: &LabProgress) -> StudentProgressRow {
         let lab = progress.lab.and_then(super::builtin::find_lab_by_number);
         StudentProgressRow {
             progress: progress.clone(),

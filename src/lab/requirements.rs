@@ -8,17 +8,17 @@ use super::grade::LAB_TRACED_RUN_SEED;
 use crate::base::Collect;
 use crate::observe::trace::Trace;
 use crate::scenario::Scenario;
-use crate::sim::{self, Finished, Outcome};
+use crate::sim::{self, FinishedRun, Outcome};
 use crate::world::ids::{AppId, NodeId};
 use crate::world::messages::fact::Fact;
-use crate::world::spec::BudgetRule;
+use crate::world::spec::PdbRule;
 
 /// Describes the first unmet requirement, based on a traced run. `start` is the scenario that the student was given.
 pub(super) fn first_unmet_requirement(
     lab: &LabDefinition,
     start: &Scenario,
     plan: &Scenario,
-    run: &Finished,
+    run: &FinishedRun,
 ) -> Option<String> {
     let trace = run.trace.as_ref()?;
     check_nodes_upgraded(plan, trace)
@@ -118,8 +118,8 @@ fn check_pdbs_kept(start: &Scenario, plan: &Scenario) -> Option<String> {
 fn pods_protected_by_pdbs(plan: &Scenario, app: AppId) -> u32 {
     let pods = plan.spec.apps[app].replicas;
     let asked = |rule| match rule {
-        BudgetRule::MinAvailable(least) => least.of_rounding_up(pods),
-        BudgetRule::MaxUnavailable(most) => pods.saturating_sub(most.of_rounding_up(pods)),
+        PdbRule::MinAvailable(least) => least.of_rounding_up(pods),
+        PdbRule::MaxUnavailable(most) => pods.saturating_sub(most.of_rounding_up(pods)),
     };
     let budgets = plan.spec.budgets.iter().filter(|budget| budget.apps.contains(&app));
     budgets.map(|budget| asked(budget.rule)).max().unwrap_or(0)

@@ -9,7 +9,7 @@ use super::grade::{LabGrade, LabGrader, LabGradingError};
 use super::submission::LabSubmission;
 use super::{Lab, limits};
 use crate::base::Collect;
-use crate::prove::Failed;
+use crate::prove::SearchFailure;
 
 #[derive(Clone, Debug)]
 pub(crate) struct LabWithDefects {
@@ -41,7 +41,7 @@ pub(crate) fn starting_file_errors(lab: &LabDefinition, folder: &Path) -> Option
 ///
 /// # Errors
 /// Fails if a simulation run could not be completed.
-pub(crate) fn find_lab_defects(lab: &LabDefinition, stop: &AtomicBool) -> Result<Vec<String>, Failed> {
+pub(crate) fn find_lab_defects(lab: &LabDefinition, stop: &AtomicBool) -> Result<Vec<String>, SearchFailure> {
     let mut grader = LabGrader::with_counterexamples(stop);
     let mut grade = |work: &LabSubmission| match grader.grade(lab, work) {
         Ok(grade) => Ok(Ok(grade)),

@@ -7,7 +7,7 @@ use super::definition::{
 };
 use super::fields::{self, FileFields};
 use crate::base::Collect;
-use crate::import::{self, FACTS_FILE, Files, Options};
+use crate::import::{self, FACTS_FILE, InputFiles, Options};
 use crate::scenario::{self, Scenario};
 
 #[derive(Clone, Debug, Default)]
@@ -89,7 +89,7 @@ impl LabSubmission {
 
     fn scenario_from_manifests(&self, lab: &LabDefinition) -> Result<ScenarioWithWarnings, String> {
         let manifests = lab.starting_files.keys().filter(|name| is_yaml_file_name(name));
-        let imported = Files::from_named_texts(manifests.map(|name| (self.file_path(name), self.file_text(name))))
+        let imported = InputFiles::from_named_texts(manifests.map(|name| (self.file_path(name), self.file_text(name))))
             .and_then(|files| match lab.starting_files.contains_key(FACTS_FILE) {
                 true => files.with_facts(&self.file_path(FACTS_FILE), self.file_text(FACTS_FILE)),
                 false => Ok(files),

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use super::{Heard, Lasting};
+use super::{ConditionTimer, ObservedEvent};
 use crate::base::Time;
 use crate::world::ids::AppId;
 use crate::world::messages::fact::Fact;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct QuorumAndLeaderHistory {
-    pub(crate) without_quorum: Lasting,
-    pub(crate) leaderless: Lasting,
+    pub(crate) without_quorum: ConditionTimer,
+    pub(crate) leaderless: ConditionTimer,
     pub(crate) leader_changes: u64,
     /// The application's quorum state when it had the fewest spare members. `None` if it has no quorum rule.
     pub(crate) lowest_margin: Option<QuorumState>,
@@ -20,7 +20,7 @@ pub(crate) struct QuorumAndLeaderHistory {
 /// The quorum state of a replicated application, as reported by a [`Fact::AppQuorumIs`] trace event.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct QuorumState {
-    pub(crate) trace_event: Heard,
+    pub(crate) trace_event: ObservedEvent,
     pub(crate) members_up: u32,
     pub(crate) members_needed: u32,
     /// The number of the replicated application's Ready pods that were not in sync.
@@ -40,7 +40,7 @@ pub(crate) struct ReplicatedAppHistories(pub(crate) BTreeMap<AppId, QuorumAndLea
 
 impl ReplicatedAppHistories {
     #[inline(never)]
-    pub(super) fn record_quorum_or_leader_event(&mut self, trace_event: &Heard) {
+    pub(super) fn record_quorum_or_leader_event(&mut self, trace_event: &ObservedEvent) {
         if let Fact::AppQuorumIs { app, up, needed, lagging } = trace_event.fact {
             let (history, state) = (
                 self.0.entry(app).or_default(),

@@ -7,12 +7,15 @@
 
 use std::collections::BTreeSet;
 
-use super::trace::{Names, Trace};
+use super::trace::{DisplayNames, Trace};
 use crate::base::Collect;
 use crate::world::ids::{AppId, MasterId, NodeId, PodId};
-use crate::world::messages::fact::{Fact, Loss, StepPhase, Unit};
+use crate::world::messages::fact::{Fact, LossCause, StepPhase, UpgradeUnit};
 use crate::world::store::Endpoint;
 use crate::world::tables::watch::ClientKind;
+
+// The names of earlier releases.
+pub use self::causal_chain_indices as leading_to;
 
 /// The cluster object or component that a trace event is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,7 +27,7 @@ enum EventSubject {
     /// The propagation of a workload's endpoints to kube-proxy and routers. Never a root cause.
     EndpointPropagation(AppId),
     /// A step of the upgrade plan.
-    UpgradeStep(Unit),
+    UpgradeStep(UpgradeUnit),
     /// etcd and the Kubernetes API as a whole, and their control-plane and operator clients.
     ControlPlane,
     /// An injected fault, which is relevant to every event that follows from it.
@@ -133,7 +136,14 @@ impl CausalChainSubjects {
             ..CausalChainSubjects::default()
         };
         match pod_and_loss_cause(fact) {
-            Some((Some(pod), Loss::Refused | Loss::Reset | Loss::BlackHole | Loss::StreamDropped | Loss::Dns)) => {
+            Some((
+                Some(pod),
+                LossCause::Refused
+                | LossCause::Reset
+                | LossCause::BlackHole
+                | LossCause::StreamDropped
+                | LossCause::Dns,
+            )) => {
                 subjects.narrow_to(EventSubject::Pod(pod), trace);
             }
             // If there are too few endpoints, the cause lies with the missing pods and not with this pod.
@@ -153,12 +163,12 @@ impl CausalChainSubjects {
         let names = &trace.names;
         let is_masters = |node: NodeId| names.master_of.get(node).is_some_and(Option::is_some);
         match subject {
-            EventSubject::Pod(_) | EventSubject::App(_) | EventSubject::UpgradeStep(Unit::Pool(_))
+            EventSubject::Pod(_) | EventSubject::App(_) | EventSubject::UpgradeStep(UpgradeUnit::Pool(_))
                 if self.is_about_control_plane =>
             {
                 false
             }
-            EventSubject::Node(node) | EventSubject::UpgradeStep(Unit::Node(node))
+            EventSubject::Node(node) | EventSubject::UpgradeStep(UpgradeUnit::Node(node))
                 if self.is_about_control_plane && !is_masters(node) =>
             {
                 false
@@ -176,17 +186,21 @@ impl CausalChainSubjects {
             }
             EventSubject::App(app) => self.app.is_none_or(|own| own == app),
             EventSubject::EndpointPropagation(app) => self.app == Some(app),
-            EventSubject::UpgradeStep(Unit::Node(node)) => self.has_no_pod_or_node() || self.involves_node(node, names),
-            EventSubject::UpgradeStep(Unit::Pool(_)) => self.control_plane_node.is_none(),
-            EventSubject::UpgradeStep(Unit::Masters) => self.control_plane_node.is_some() || self.has_no_pod_or_node(),
-            EventSubject::UpgradeStep(Unit::Cluster) | EventSubject::Fault => true,
+            EventSubject::UpgradeStep(UpgradeUnit::Node(node)) => {
+                self.has_no_pod_or_node() || self.involves_node(node, names)
+            }
+            EventSubject::UpgradeStep(UpgradeUnit::Pool(_)) => self.control_plane_node.is_none(),
+            EventSubject::UpgradeStep(UpgradeUnit::Masters) => {
+                self.control_plane_node.is_some() || self.has_no_pod_or_node()
+            }
+            EventSubject::UpgradeStep(UpgradeUnit::Cluster) | EventSubject::Fault => true,
             EventSubject::ControlPlane => self.has_no_pod_or_node() && self.app.is_none(),
             EventSubject::ClientRequests | EventSubject::NoEffect => false,
         }
     }
 
     /// Whether `node` is the node that this causal chain is about, or that node's predecessor or replacement.
-    fn involves_node(&self, node: NodeId, names: &Names) -> bool {
+    fn involves_node(&self, node: NodeId, names: &DisplayNames) -> bool {
         let master = names.master_of.get(node).copied().flatten();
         let same_place = |own: NodeId| own == node || base_node_name(names, own) == base_node_name(names, node);
         self.node.is_some_and(same_place) || master.is_some() && self.control_plane_node == master
@@ -219,12 +233,12 @@ impl CausalChainSubjects {
 }
 
 /// Returns the name that a node shares with its replacements, such as `workers-2` for `workers-2.1`.
-fn base_node_name(names: &Names, node: NodeId) -> Option<&str> {
+fn base_node_name(names: &DisplayNames, node: NodeId) -> Option<&str> {
     names.nodes.get(node).and_then(|label| label.split('.').next())
 }
 
 /// Returns the backend and the entry point of the client group in an event about lost or at-risk requests.
-fn backend_and_entry_workloads(fact: &Fact, names: &Names) -> Option<[AppId; 2]> {
+fn backend_and_entry_workloads(fact: &Fact, names: &DisplayNames) -> Option<[AppId; 2]> {
     match *fact {
         Fact::RequestsLost { group, .. }
         | Fact::Exposed { group, .. }
@@ -234,7 +248,7 @@ fn backend_and_entry_workloads(fact: &Fact, names: &Names) -> Option<[AppId; 2]>
     }
 }
 
-fn pod_and_loss_cause(fact: &Fact) -> Option<(Option<PodId>, Loss)> {
+fn pod_and_loss_cause(fact: &Fact) -> Option<(Option<PodId>, LossCause)> {
     match *fact {
         Fact::RequestsLost { pod, loss, .. }
         | Fact::Exposed { pod, loss, .. }
@@ -245,7 +259,7 @@ fn pod_and_loss_cause(fact: &Fact) -> Option<(Option<PodId>, Loss)> {
 }
 
 /// Returns the indices in `trace.records` of the causal chain that ends at index `last`, in order and including `last`.
-pub fn leading_to(trace: &Trace, last: usize) -> Vec<usize> {
+pub fn causal_chain_indices(trace: &Trace, last: usize) -> Vec<usize> {
     // Lost requests are counted and reported later, during an unrelated event. So search for their causes from the
     // event at which the risk began.
     let began = request_risk_start_index(trace, last).unwrap_or(last);
@@ -296,7 +310,7 @@ fn request_risk_start_index(trace: &Trace, loss_index: usize) -> Option<usize> {
 /// Returns the indices of the causes of the event at `effect_index`, back to an upgrade step or a fault.
 fn cause_indices(trace: &Trace, effect_index: usize) -> BTreeSet<usize> {
     let fact = &trace.records[effect_index].fact;
-    if matches!(pod_and_loss_cause(fact), Some((None, Loss::NoEndpoint))) {
+    if matches!(pod_and_loss_cause(fact), Some((None, LossCause::NoEndpoint))) {
         return endpoint_removal_causes(trace, effect_index);
     }
     let subjects = CausalChainSubjects::from_event(fact, trace);
@@ -351,7 +365,10 @@ fn collect_cause_indices(mut subjects: CausalChainSubjects, trace: &Trace, effec
             if waits || !subjects.is_relevant(event_subject(fact), trace) {
                 continue;
             }
-            if matches!(fact, Fact::StepBegan { unit: Unit::Pool(_) | Unit::Masters | Unit::Cluster, .. }) {
+            if matches!(
+                fact,
+                Fact::StepBegan { unit: UpgradeUnit::Pool(_) | UpgradeUnit::Masters | UpgradeUnit::Cluster, .. }
+            ) {
                 general = Some(place);
                 break;
             }
@@ -389,7 +406,7 @@ fn pod_creation_event_id(trace: &Trace, created_pod: PodId) -> Option<u64> {
 /// a change that a controller detects on its own has no parent event that leads back to the step.
 fn last_upgrade_step_index(subjects: &CausalChainSubjects, trace: &Trace, before_index: usize) -> Option<usize> {
     let is_own = |fact: &Fact| match *fact {
-        Fact::StepBegan { unit: Unit::Node(node), phase, .. } => {
+        Fact::StepBegan { unit: UpgradeUnit::Node(node), phase, .. } => {
             phase_changes_cluster(phase) && subjects.involves_node(node, &trace.names)
         }
         _ => false,

@@ -2,16 +2,19 @@
 
 use crate::base::{Span, Time};
 
+// The names of earlier releases.
+pub use self::IntervalUnion as Covered;
+
 /// A union of time intervals, some of which may still be open.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Covered {
+pub struct IntervalUnion {
     open_count: u32,
     open_since: Time,
     /// Closed intervals, ordered by end time.
     closed_intervals: Vec<(Time, Time)>,
 }
 
-impl Covered {
+impl IntervalUnion {
     /// Opens an interval at `now`.
     pub fn begin(&mut self, now: Time) {
         if self.open_count == 0 {
@@ -43,10 +46,10 @@ impl Covered {
     }
     /// Returns the total time covered up to `now`, counting overlaps once.
     pub fn total(&self, now: Time) -> Span {
-        Covered::union_duration([self], now)
+        IntervalUnion::union_duration([self], now)
     }
     /// Returns the time that any of `parts` covers up to `now`.
-    pub(crate) fn union_duration<'a>(parts: impl IntoIterator<Item = &'a Covered>, now: Time) -> Span {
+    pub(crate) fn union_duration<'a>(parts: impl IntoIterator<Item = &'a IntervalUnion>, now: Time) -> Span {
         let mut all = Vec::new();
         for part in parts {
             all.extend(part.closed_intervals.iter().copied().chain(part.is_open().then_some((part.open_since, now))));
@@ -71,7 +74,7 @@ mod tests {
 
     #[test]
     fn overlapping_intervals_are_counted_once() {
-        let mut covered = Covered::default();
+        let mut covered = IntervalUnion::default();
         covered.begin(at_secs(10));
         covered.begin(at_secs(12));
         covered.end(at_secs(14));

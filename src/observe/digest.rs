@@ -4,15 +4,18 @@
 //! links and dense IDs are excluded. A new kind of event gets a new tag, so digests of runs that do not emit it stay
 //! the same.
 
-use super::Heard;
+use super::ObservedEvent;
 use crate::base::{Id, Name, Version, name::mix};
 use crate::world::ids::{AppId, GroupId, MasterId, NodeId, PodId, PoolId, ProbeId};
-use crate::world::messages::fact::{Fact, Unit};
+use crate::world::messages::fact::{Fact, UpgradeUnit};
 use crate::world::store::{ApiError, Component, Endpoint, NodeReady};
 use crate::world::tables::watch::ClientKind;
 
+// The names of earlier releases.
+pub use self::StableNames as Named;
+
 /// Maps IDs to stable names, so that the digest does not depend on the order in which IDs were allocated.
-pub trait Named {
+pub trait StableNames {
     /// Returns the pod's stable name.
     fn pod(&self, pod: PodId) -> Name;
     /// Returns the node's stable name.
@@ -48,7 +51,7 @@ impl Digest {
     }
 
     /// Adds a trace event and its time to the hash.
-    pub fn hear(&mut self, heard: &Heard, names: &impl Named) {
+    pub fn hear(&mut self, heard: &ObservedEvent, names: &impl StableNames) {
         let mut fact = [0_u64; 6];
         let used = encode_event(&heard.fact, names, &mut fact);
         self.mix_word(heard.at.nanos());
@@ -67,16 +70,16 @@ impl Digest {
     }
 }
 
-fn encode_upgrade_target(unit: Unit, names: &impl Named) -> u64 {
+fn encode_upgrade_target(unit: UpgradeUnit, names: &impl StableNames) -> u64 {
     match unit {
-        Unit::Node(node) => names.node(node).0,
-        Unit::Pool(pool) => names.pool(pool).0,
-        Unit::Masters => 1,
-        Unit::Cluster => 2,
+        UpgradeUnit::Node(node) => names.node(node).0,
+        UpgradeUnit::Pool(pool) => names.pool(pool).0,
+        UpgradeUnit::Masters => 1,
+        UpgradeUnit::Cluster => 2,
     }
 }
 
-fn encode_optional_pool(pool: Option<PoolId>, names: &impl Named) -> u64 {
+fn encode_optional_pool(pool: Option<PoolId>, names: &impl StableNames) -> u64 {
     pool.map_or(0, |pool| names.pool(pool).0)
 }
 
@@ -84,7 +87,7 @@ fn encode_version(version: Version) -> u64 {
     u64::from(version.minor) << 16 | u64::from(version.patch)
 }
 
-fn encode_optional_pod(pod: Option<PodId>, names: &impl Named) -> u64 {
+fn encode_optional_pod(pod: Option<PodId>, names: &impl StableNames) -> u64 {
     pod.map_or(0, |pod| names.pod(pod).0)
 }
 
@@ -96,7 +99,7 @@ fn encode_component(component: Component) -> u64 {
 }
 
 /// Encodes an API client for hashing: a code for its kind, and the identity of its node, pod or upgrade tool.
-fn encode_api_client(client: ClientKind, names: &impl Named) -> (u64, u64) {
+fn encode_api_client(client: ClientKind, names: &impl StableNames) -> (u64, u64) {
     match client {
         ClientKind::Kubelet(of) => (0, names.node(of).0),
         ClientKind::Proxy(of) => (1, names.node(of).0),
@@ -246,7 +249,7 @@ fn encode_etcd_event(fact: &Fact, words: &mut [u64; 6]) -> usize {
 }
 
 /// Encodes the fields of an API server or API client event. Returns the number of words used, including the tag.
-fn encode_api_event(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
+fn encode_api_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
     match *fact {
         Fact::SkewBroken { master: server, server: theirs, client } => {
             write_fields(words, &[encode_etcd_member(server), u64::from(theirs.minor), u64::from(client.minor)])
@@ -286,7 +289,7 @@ fn encode_api_event(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> us
 }
 
 /// Encodes the fields of an instance or Node event. Returns the number of words used, including the tag.
-fn encode_node_event(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
+fn encode_node_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
     match *fact {
         Fact::MachineLaunched { node }
         | Fact::MachineStopping { node }
@@ -308,7 +311,7 @@ fn encode_node_event(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> u
 }
 
 /// Encodes the fields of an upgrade or rollout event. Returns the number of words used, including the tag.
-fn encode_upgrade_or_rollout_event(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
+fn encode_upgrade_or_rollout_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
     match *fact {
         Fact::StepBegan { actor, unit: of, phase } | Fact::StepEnded { actor, unit: of, phase } => {
             write_fields(words, &[actor.index() as u64, encode_upgrade_target(of, names), phase as u64])
@@ -324,7 +327,7 @@ fn encode_upgrade_or_rollout_event(fact: &Fact, names: &impl Named, words: &mut 
 }
 
 /// Encodes the fields of an event about lost or at-risk requests. Returns the number of words used, including the tag.
-fn encode_request_loss_event(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
+fn encode_request_loss_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
     let whose = |group, pod, loss| (names.group(group).0, encode_optional_pod(pod, names), loss as u64);
     match *fact {
         Fact::RequestsLost { group, pod, loss, count, since } => {
@@ -345,7 +348,7 @@ fn encode_request_loss_event(fact: &Fact, names: &impl Named, words: &mut [u64; 
 
 /// Encodes the fields of an event about a replicated application or its operator. Returns the number of words used,
 /// including the tag.
-fn encode_replicated_app_event(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
+fn encode_replicated_app_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
     match *fact {
         Fact::AppQuorumIs { app, up, needed, lagging } => {
             write_fields(words, &[names.app(app).0, u64::from(up), u64::from(needed), u64::from(lagging)])
@@ -359,7 +362,7 @@ fn encode_replicated_app_event(fact: &Fact, names: &impl Named, words: &mut [u64
 }
 
 /// Encodes a trace event into `words`, tag first, and returns the number of words used.
-fn encode_event(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
+fn encode_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
     words[0] = event_digest_tag(fact);
     match *fact {
         Fact::PodCreated { pod }

@@ -4,18 +4,21 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::applications::ReplicatedAppHistories;
-use super::covered::Covered;
+use super::covered::IntervalUnion;
 use super::failovers::ControlPlaneFailovers;
-use super::identities::Identities;
-use super::probed::Probed;
+use super::identities::StatefulIdentities;
+use super::probed::ProbeResults;
 use super::removals::PodRemovalAttribution;
-use super::{Heard, Lasting};
+use super::{ConditionTimer, ObservedEvent};
 use crate::base::vec_growth::push_growing_in_large_steps;
 use crate::base::{IdVec, Time};
 use crate::world::ids::{ActorId, AppId, PodId};
-use crate::world::messages::fact::{Fact, Loss, StepPhase, Unit};
-use crate::world::spec::BudgetRule;
+use crate::world::messages::fact::{Fact, LossCause, StepPhase, UpgradeUnit};
+use crate::world::spec::PdbRule;
 use crate::world::store::{ApiError, PodObject, Store};
+
+// The names of earlier releases.
+pub use self::{Occurrence as First, PdbDemand as Demand, RunStatistics as Figures};
 
 /// The time that a node, a node pool, the control plane or the cluster spent in one upgrade phase.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,7 +26,7 @@ pub struct StepSpan {
     /// The upgrade tool, rollout or autoscaler that ran the step.
     pub actor: ActorId,
     /// The node, node pool, control plane or cluster that the step applies to.
-    pub unit: Unit,
+    pub unit: UpgradeUnit,
     /// The upgrade phase.
     pub phase: StepPhase,
     /// When the upgrade phase began.
@@ -34,7 +37,7 @@ pub struct StepSpan {
 
 /// The time and simulation event at which something occurred, usually for the first time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct First {
+pub struct Occurrence {
     /// The simulated time of the occurrence.
     pub at: Time,
     /// The ID of the simulation event that was being processed.
@@ -43,33 +46,33 @@ pub struct First {
 
 /// The number of healthy pods that a PodDisruptionBudget requires.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Demand {
+pub struct PdbDemand {
     /// The workloads that the PodDisruptionBudget selects. Their pods are counted together.
     pub apps: Vec<AppId>,
     /// The required number of healthy pods, used if `rule` is `None`.
     pub healthy: u32,
     /// The PodDisruptionBudget's rule, set if any of its workloads can be scaled. The required number of healthy pods
     /// is then computed from the current replica count.
-    pub rule: Option<BudgetRule>,
+    pub rule: Option<PdbRule>,
 }
 
-impl Demand {
+impl PdbDemand {
     /// Returns the number of healthy pods that `rule` requires out of `replicas`. Percentages round up.
-    pub fn of(rule: BudgetRule, replicas: u32) -> u32 {
+    pub fn of(rule: PdbRule, replicas: u32) -> u32 {
         match rule {
-            BudgetRule::MinAvailable(least) => least.of_rounding_up(replicas),
-            BudgetRule::MaxUnavailable(most) => replicas.saturating_sub(most.of_rounding_up(replicas)),
+            PdbRule::MinAvailable(least) => least.of_rounding_up(replicas),
+            PdbRule::MaxUnavailable(most) => replicas.saturating_sub(most.of_rounding_up(replicas)),
         }
     }
 
     fn required_healthy_pods(&self, store: &Store) -> u32 {
         let wanted = || self.apps.iter().map(|app| store.deployments().now(*app).replicas).sum();
-        self.rule.map_or(self.healthy, |rule| Demand::of(rule, wanted()).min(wanted()))
+        self.rule.map_or(self.healthy, |rule| PdbDemand::of(rule, wanted()).min(wanted()))
     }
 }
 
 /// Returns, for each workload, the indices of the PodDisruptionBudget requirements (`demands`) that apply to it.
-fn pdb_indices_by_workload(workload_count: usize, demands: &[Demand]) -> IdVec<AppId, Vec<usize>> {
+fn pdb_indices_by_workload(workload_count: usize, demands: &[PdbDemand]) -> IdVec<AppId, Vec<usize>> {
     let mut on: IdVec<AppId, Vec<usize>> = (0..workload_count).map(|_| Vec::new()).collect();
     for (place, demand) in demands.iter().enumerate() {
         demand.apps.iter().for_each(|app| on[*app].push(place));
@@ -81,9 +84,9 @@ fn pdb_indices_by_workload(workload_count: usize, demands: &[Demand]) -> IdVec<A
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Quorum {
     /// Time during which etcd had no majority of voting members.
-    pub broken: Lasting,
+    pub broken: ConditionTimer,
     /// Time without an etcd leader.
-    pub leaderless: Lasting,
+    pub leaderless: ConditionTimer,
     /// Number of times that a leader was elected in a new Raft term.
     pub leader_changes: u64,
     /// The Raft term of the most recent leader.
@@ -95,7 +98,7 @@ pub struct Quorum {
     /// The lowest number of etcd voting members that were up at once.
     pub up_min: u32,
     /// The first time that etcd lost quorum.
-    pub first_break: Option<First>,
+    pub first_break: Option<Occurrence>,
 }
 
 /// Pod statistics for one workload.
@@ -106,7 +109,7 @@ pub struct AppPods {
     /// The lowest number of healthy pods during the run.
     pub healthy_min: u32,
     /// The most recent time that a pod stopped being healthy.
-    pub fell: Option<First>,
+    pub fell: Option<Occurrence>,
     /// The highest number of healthy pods since the upgrade last made progress.
     max_healthy_since_progress: u32,
     /// Pods created since the run began.
@@ -119,17 +122,17 @@ pub struct AppPods {
 
 /// All statistics collected over a run.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Figures {
+pub struct RunStatistics {
     /// etcd quorum and leadership statistics.
     pub quorum: Quorum,
     /// Time during which no new API request through the load balancer could succeed.
-    pub api_gone: Lasting,
+    pub api_gone: ConditionTimer,
     /// The start of each API outage, and its end if it is over.
-    pub api_gaps: Vec<(First, Option<Time>)>,
+    pub api_gaps: Vec<(Occurrence, Option<Time>)>,
     /// The first time that only some of the API servers in rotation responded.
-    pub first_degraded: Option<First>,
+    pub first_degraded: Option<Occurrence>,
     /// Time during which only some of the API servers in rotation responded.
-    pub api_degraded: Lasting,
+    pub api_degraded: ConditionTimer,
     /// Number of failed API requests from cluster components and operators, excluding conflicts.
     pub api_errors: u64,
     /// Pod statistics by workload.
@@ -137,25 +140,25 @@ pub struct Figures {
     /// Upgrade steps, ordered by start time.
     pub steps: Vec<StepSpan>,
     /// The number of connections that violated the version skew policy, and the first violation.
-    pub skew: (u64, Option<First>),
+    pub skew: (u64, Option<Occurrence>),
     /// Tracks StatefulSet identities that ran in two pods at once.
-    pub identities: Identities,
+    pub identities: StatefulIdentities,
     /// Rollouts that exceeded their progress deadline.
-    pub stalled: Vec<(AppId, First)>,
+    pub stalled: Vec<(AppId, Occurrence)>,
     /// The number of pod deletions that violated a PodDisruptionBudget, and the first violation.
-    pub budget: (u64, Option<First>),
+    pub budget: (u64, Option<Occurrence>),
     /// Time during which any client group was at risk of dropping requests.
-    pub exposed: Covered,
+    pub exposed: IntervalUnion,
     /// The first time that any client group was at risk of dropping requests.
-    pub first_exposed: Option<First>,
+    pub first_exposed: Option<Occurrence>,
     /// Number of lost requests reported so far.
     pub lost: u64,
-    /// The first lost request for each cause, in the order of `Loss::ALL`.
-    pub first_lost: [Option<First>; Loss::ALL.len()],
+    /// The first lost request for each cause, in the order of `LossCause::ALL`.
+    pub first_lost: [Option<Occurrence>; LossCause::ALL.len()],
     /// The time and trace event of each etcd restore.
     pub restores: Vec<(Time, Fact)>,
     /// Results of synthetic probes.
-    pub probed: Probed,
+    pub probed: ProbeResults,
     /// When the upgrade last made progress, such as a step change, an additional healthy pod or a successful eviction.
     pub last_progress: Time,
     /// The last time that a pod became Ready.
@@ -169,7 +172,7 @@ pub struct Figures {
     /// Workloads whose number of healthy pods has changed since the upgrade last made progress.
     apps_with_health_change: Vec<AppId>,
     /// The upgrade steps in progress: the node or node group of each, and its index in `steps`.
-    steps_in_progress: Vec<(Unit, usize)>,
+    steps_in_progress: Vec<(UpgradeUnit, usize)>,
     /// For each workload, the indices of the PodDisruptionBudget requirements that apply to it. Built lazily.
     pdb_requirements_by_app: Option<Arc<IdVec<AppId, Vec<usize>>>>,
 }
@@ -183,7 +186,7 @@ impl Quorum {
     }
 }
 
-impl Figures {
+impl RunStatistics {
     /// Returns the upgrade phases in progress, ordered by start time.
     pub(crate) fn upgrade_steps_in_progress(&self) -> impl Iterator<Item = &StepSpan> {
         self.steps_in_progress.iter().map(|(_, place)| &self.steps[*place])
@@ -191,7 +194,7 @@ impl Figures {
 
     /// Creates the statistics of a healthy cluster with `voters` etcd members, a leader in `term` and all `replicas`
     /// ready.
-    pub fn new(voters: u32, term: u64, replicas: impl Iterator<Item = u32>) -> Figures {
+    pub fn new(voters: u32, term: u64, replicas: impl Iterator<Item = u32>) -> RunStatistics {
         let margin = i64::from(voters) - i64::from(voters / 2 + 1);
         let app = |healthy| AppPods {
             healthy,
@@ -199,10 +202,10 @@ impl Figures {
             max_healthy_since_progress: healthy,
             ..AppPods::default()
         };
-        Figures {
+        RunStatistics {
             quorum: Quorum {
-                broken: Lasting::default(),
-                leaderless: Lasting::default(),
+                broken: ConditionTimer::default(),
+                leaderless: ConditionTimer::default(),
                 leader_changes: 0,
                 term,
                 margin,
@@ -210,23 +213,23 @@ impl Figures {
                 up_min: voters,
                 first_break: None,
             },
-            api_gone: Lasting::default(),
+            api_gone: ConditionTimer::default(),
             api_gaps: Vec::new(),
             first_degraded: None,
-            api_degraded: Lasting::default(),
+            api_degraded: ConditionTimer::default(),
             api_errors: 0,
             apps: replicas.map(app).collect(),
             steps: Vec::new(),
             skew: (0, None),
-            identities: Identities::default(),
+            identities: StatefulIdentities::default(),
             stalled: Vec::new(),
             budget: (0, None),
-            exposed: Covered::default(),
+            exposed: IntervalUnion::default(),
             first_exposed: None,
             lost: 0,
-            first_lost: [None; Loss::ALL.len()],
+            first_lost: [None; LossCause::ALL.len()],
             restores: Vec::new(),
-            probed: Probed::default(),
+            probed: ProbeResults::default(),
             last_progress: Time::ZERO,
             last_ready: Time::ZERO,
             replicated_apps: ReplicatedAppHistories::default(),
@@ -239,7 +242,7 @@ impl Figures {
         }
     }
 
-    fn on_step_ended(&mut self, actor: ActorId, unit: Unit, phase: StepPhase, now: Time) {
+    fn on_step_ended(&mut self, actor: ActorId, unit: UpgradeUnit, phase: StepPhase, now: Time) {
         self.record_upgrade_progress(now);
         let same = |step: &StepSpan| step.actor == actor && step.phase == phase;
         if let Some(last) =
@@ -252,8 +255,8 @@ impl Figures {
 
     /// Updates the statistics with a trace event. `demands` are the PodDisruptionBudgets' requirements.
     #[inline]
-    pub fn hear(&mut self, heard: &Heard, store: &Store, demands: &[Demand]) {
-        let first = First { at: heard.at, event: heard.event };
+    pub fn hear(&mut self, heard: &ObservedEvent, store: &Store, demands: &[PdbDemand]) {
+        let first = Occurrence { at: heard.at, event: heard.event };
         self.identities.hear(heard, store);
         match heard.fact {
             Fact::QuorumIs { up, voters } => self.record_etcd_quorum(up, voters, first),
@@ -320,7 +323,7 @@ impl Figures {
         }
     }
 
-    fn on_pod_readiness(&mut self, pod: PodObject, ready: bool, occurrence: First) {
+    fn on_pod_readiness(&mut self, pod: PodObject, ready: bool, occurrence: Occurrence) {
         if pod.deleting.is_none() {
             self.adjust_healthy_count(pod.app, ready, occurrence);
             if !ready {
@@ -343,7 +346,7 @@ impl Figures {
         }
     }
 
-    fn record_api_outage(&mut self, is_down: bool, occurrence: First) {
+    fn record_api_outage(&mut self, is_down: bool, occurrence: Occurrence) {
         match self.api_gaps.last_mut() {
             Some((_, end @ None)) if !is_down => *end = Some(occurrence.at),
             Some((_, None)) => {}
@@ -352,7 +355,7 @@ impl Figures {
         }
     }
 
-    fn record_etcd_quorum(&mut self, members_up: u32, voters: u32, occurrence: First) {
+    fn record_etcd_quorum(&mut self, members_up: u32, voters: u32, occurrence: Occurrence) {
         let margin = i64::from(members_up) - i64::from(voters / 2 + 1);
         self.quorum.margin = margin;
         self.quorum.margin_min = self.quorum.margin_min.min(margin);
@@ -363,7 +366,7 @@ impl Figures {
         }
     }
 
-    fn adjust_healthy_count(&mut self, app: AppId, increment: bool, occurrence: First) {
+    fn adjust_healthy_count(&mut self, app: AppId, increment: bool, occurrence: Occurrence) {
         if let Err(place) = self.apps_with_health_change.binary_search(&app) {
             self.apps_with_health_change.insert(place, app);
         }
@@ -381,7 +384,7 @@ impl Figures {
         *self.replacement_counts.entry(pod, 0) = u16::try_from(moves).unwrap_or(u16::MAX);
     }
 
-    fn on_pod_terminating(&mut self, pod: PodId, store: &Store, demands: &[Demand], occurrence: First) {
+    fn on_pod_terminating(&mut self, pod: PodId, store: &Store, demands: &[PdbDemand], occurrence: Occurrence) {
         let object = store.pods().now(pod);
         let moves = self.replacement_counts.get(pod).copied().map_or(0, u32::from);
         self.apps[object.app].pending_replacement_counts.push_back(moves);
@@ -392,7 +395,13 @@ impl Figures {
     }
 
     /// Checks the workload's PodDisruptionBudgets after the upgrade has deleted one of its healthy pods.
-    fn check_pdbs_after_delete(&mut self, pod: PodObject, store: &Store, demands: &[Demand], occurrence: First) {
+    fn check_pdbs_after_delete(
+        &mut self,
+        pod: PodObject,
+        store: &Store,
+        demands: &[PdbDemand],
+        occurrence: Occurrence,
+    ) {
         let app = pod.app;
         // Skip the PDB check for an operator's deletion: it checks safety itself, and its PDB often allows no eviction.
         if self.pod_removals.last_operator_deletion_event == Some(occurrence.event) {
@@ -416,7 +425,7 @@ impl Figures {
     }
 
     /// Handles a removed Pod object. A pod removed without a graceful deletion also needs a replacement.
-    fn on_pod_removed(&mut self, pod: PodId, store: &Store, demands: &[Demand], occurrence: First) {
+    fn on_pod_removed(&mut self, pod: PodId, store: &Store, demands: &[PdbDemand], occurrence: Occurrence) {
         let object = store.pods().now(pod);
         if object.deleting.is_none() {
             let moves = self.replacement_counts.get(pod).copied().map_or(0, u32::from);

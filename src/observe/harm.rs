@@ -6,12 +6,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Heard;
-use super::covered::Covered;
-use super::figures::Figures;
+use super::ObservedEvent;
+use super::covered::IntervalUnion;
+use super::figures::RunStatistics;
 use crate::base::{IdVec, Span, Time};
 use crate::world::ids::{AppId, GroupId, PodId};
-use crate::world::messages::fact::{Fact, Loss};
+use crate::world::messages::fact::{Fact, LossCause};
 use crate::world::spec::Spec;
 use crate::world::store::Store;
 
@@ -52,11 +52,11 @@ pub(crate) enum PodStartupStage {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct WorkloadDowntime {
     /// The trace event with which the last pod stopped being Ready or began terminating.
-    pub(crate) start_event: Heard,
+    pub(crate) start_event: ObservedEvent,
     pub(crate) duration: Span,
     /// The trace events that completed each start-up stage of the pod that ended the downtime. Empty if no pod ended
     /// it.
-    pub(crate) recovery_stages: Vec<(PodStartupStage, Heard)>,
+    pub(crate) recovery_stages: Vec<(PodStartupStage, ObservedEvent)>,
 }
 
 impl WorkloadDowntime {
@@ -76,10 +76,10 @@ impl WorkloadDowntime {
 /// The requests that are lost or at risk because of one kind of failure, such as a Service without endpoints.
 #[derive(Clone, Debug)]
 pub(crate) struct AffectedRequests {
-    pub(crate) at_risk: Covered,
+    pub(crate) at_risk: IntervalUnion,
     pub(crate) lost: u64,
     /// The first trace event that shows this kind of request failure.
-    pub(crate) first_event: Heard,
+    pub(crate) first_event: ObservedEvent,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -88,7 +88,7 @@ pub(crate) struct WorkloadImpact {
     /// The client groups (sets of simulated clients) whose requests were at risk of being dropped.
     pub(crate) client_groups: BTreeSet<GroupId>,
     /// The first deletion that violated one of the workload's PodDisruptionBudgets.
-    pub(crate) pdb_violation: Option<Heard>,
+    pub(crate) pdb_violation: Option<ObservedEvent>,
     longest_downtime: Option<WorkloadDowntime>,
     /// The current period without a Ready pod. Its `recovery_stages` lists the start-up stages of all pods so far.
     current_downtime: Option<WorkloadDowntime>,
@@ -111,13 +111,13 @@ impl WorkloadImpact {
 }
 
 /// A way in which a client group's requests can fail, as trace events identify it.
-type RequestFailureKey = (GroupId, Option<PodId>, Loss);
+type RequestFailureKey = (GroupId, Option<PodId>, LossCause);
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ImpactTracker {
     pub(crate) workloads: BTreeMap<AppId, WorkloadImpact>,
     /// The pods whose eviction was refused and that have not been deleted since, each with the first refusal.
-    pub(crate) refused_evictions: BTreeMap<PodId, Heard>,
+    pub(crate) refused_evictions: BTreeMap<PodId, ObservedEvent>,
     /// The workload and symptom blamed for each kind of request failure, recorded when the failure began. The lost
     /// requests are reported later, when the pod's state may have changed.
     attributed_failures: BTreeMap<RequestFailureKey, (AppId, RequestFailureSymptom)>,
@@ -131,11 +131,11 @@ pub(crate) struct ImpactTracker {
 pub(crate) struct RunState<'a> {
     pub(crate) spec: &'a Spec,
     pub(crate) store: &'a Store,
-    pub(crate) statistics: &'a Figures,
+    pub(crate) statistics: &'a RunStatistics,
 }
 
 impl ImpactTracker {
-    pub(crate) fn observe(&mut self, trace_event: &Heard, state: RunState<'_>) {
+    pub(crate) fn observe(&mut self, trace_event: &ObservedEvent, state: RunState<'_>) {
         match trace_event.fact {
             Fact::ExposureBegan { group, pod, loss } => {
                 self.attributed_failures.remove(&(group, pod, loss));
@@ -177,7 +177,7 @@ impl ImpactTracker {
     fn affected_requests_mut(
         &mut self,
         failure_path: RequestFailureKey,
-        trace_event: &Heard,
+        trace_event: &ObservedEvent,
         state: RunState<'_>,
     ) -> &mut AffectedRequests {
         let (app, symptom) = self
@@ -189,7 +189,7 @@ impl ImpactTracker {
         let harm = self.workloads.entry(app).or_default();
         harm.client_groups.insert(failure_path.0);
         harm.symptoms.entry(symptom).or_insert_with(|| AffectedRequests {
-            at_risk: Covered::default(),
+            at_risk: IntervalUnion::default(),
             lost: 0,
             first_event: *trace_event,
         })
@@ -207,11 +207,13 @@ impl ImpactTracker {
         let network = &state.store.layout().network;
         let is_cached = network.address_cache(group).is_some() && state.statistics.apps[entry].healthy > 0;
         let symptom = match (loss, pod) {
-            (Loss::NoEndpoint, _) if is_cached => RequestFailureSymptom::StaleDnsCache,
-            (Loss::Refused | Loss::BlackHole, Some(pod)) if is_cached && !state.store.pods().now(pod).is_live() => {
+            (LossCause::NoEndpoint, _) if is_cached => RequestFailureSymptom::StaleDnsCache,
+            (LossCause::Refused | LossCause::BlackHole, Some(pod))
+                if is_cached && !state.store.pods().now(pod).is_live() =>
+            {
                 RequestFailureSymptom::StaleDnsCache
             }
-            (Loss::NoEndpoint, _) => {
+            (LossCause::NoEndpoint, _) => {
                 // If the entry workload (such as an ingress controller) and the backend both have Ready pods, then a
                 // proxy or a node has stale endpoints.
                 let down = [entry, clients.app].into_iter().find(|app| state.statistics.apps[*app].healthy == 0);
@@ -219,33 +221,33 @@ impl ImpactTracker {
                     (app, RequestFailureSymptom::NoEndpoints)
                 });
             }
-            (Loss::Dns, Some(_)) => RequestFailureSymptom::StaleDnsConntrack,
-            (Loss::Dns, None) => {
+            (LossCause::Dns, Some(_)) => RequestFailureSymptom::StaleDnsConntrack,
+            (LossCause::Dns, None) => {
                 let Some(&dns) = network.dns_apps.first() else { return (clients.app, RequestFailureSymptom::Dns) };
                 let is_down = state.statistics.apps[dns].healthy == 0;
                 return (dns, if is_down { RequestFailureSymptom::NoEndpoints } else { RequestFailureSymptom::Dns });
             }
-            (Loss::Overload, _) => return (owner.unwrap_or(clients.app), RequestFailureSymptom::Overload),
-            (Loss::ServerError, _) => return (owner.unwrap_or(clients.app), RequestFailureSymptom::ServerError),
-            (Loss::NoTarget, _) => RequestFailureSymptom::NoHealthyTargets,
-            (Loss::Refused | Loss::Reset | Loss::BlackHole | Loss::StreamDropped, None) => {
+            (LossCause::Overload, _) => return (owner.unwrap_or(clients.app), RequestFailureSymptom::Overload),
+            (LossCause::ServerError, _) => return (owner.unwrap_or(clients.app), RequestFailureSymptom::ServerError),
+            (LossCause::NoTarget, _) => RequestFailureSymptom::NoHealthyTargets,
+            (LossCause::Refused | LossCause::Reset | LossCause::BlackHole | LossCause::StreamDropped, None) => {
                 RequestFailureSymptom::NodeOrLoadBalancer
             }
-            (Loss::Refused, Some(pod)) if self.is_starting.get(pod) == Some(&true) => {
+            (LossCause::Refused, Some(pod)) if self.is_starting.get(pod) == Some(&true) => {
                 RequestFailureSymptom::PodNotListening
             }
-            (Loss::Refused | Loss::Reset | Loss::BlackHole | Loss::StreamDropped, Some(pod))
+            (LossCause::Refused | LossCause::Reset | LossCause::BlackHole | LossCause::StreamDropped, Some(pod))
                 if state.store.pods().now(pod).is_live() =>
             {
                 RequestFailureSymptom::PodFailed
             }
-            (Loss::Refused | Loss::BlackHole, Some(_)) => RequestFailureSymptom::DeletedPodStopped,
-            (Loss::Reset | Loss::StreamDropped, Some(_)) => RequestFailureSymptom::ConnectionsClosed,
+            (LossCause::Refused | LossCause::BlackHole, Some(_)) => RequestFailureSymptom::DeletedPodStopped,
+            (LossCause::Reset | LossCause::StreamDropped, Some(_)) => RequestFailureSymptom::ConnectionsClosed,
         };
         (owner.unwrap_or(entry), symptom)
     }
 
-    fn record_pdb_breach_or_downtime(&mut self, app: AppId, trace_event: &Heard, figures: &Figures) {
+    fn record_pdb_breach_or_downtime(&mut self, app: AppId, trace_event: &ObservedEvent, figures: &RunStatistics) {
         if figures.budget.0 > self.pdb_violations {
             self.pdb_violations = figures.budget.0;
             self.workloads.entry(app).or_default().pdb_violation.get_or_insert(*trace_event);
@@ -265,7 +267,7 @@ impl ImpactTracker {
         &mut self,
         pod: PodId,
         stage: PodStartupStage,
-        trace_event: &Heard,
+        trace_event: &ObservedEvent,
         state: RunState<'_>,
     ) {
         if matches!(stage, PodStartupStage::VolumesAndImage | PodStartupStage::ProcessStartup) {

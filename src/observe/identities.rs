@@ -3,33 +3,36 @@
 //! Source: Kubernetes documentation, "Force Delete StatefulSet Pods": at most one pod runs per identity, unless a pod
 //! on an unreachable node is force-deleted.
 
-use super::Heard;
-use super::figures::First;
+use super::ObservedEvent;
+use super::figures::Occurrence;
 use crate::base::Collect;
 use crate::world::ids::{AppId, PodId};
 use crate::world::messages::fact::Fact;
 use crate::world::spec::Spec;
 use crate::world::store::Store;
 
+// The names of earlier releases.
+pub use self::StatefulIdentities as Identities;
+
 /// Tracks the running processes of each StatefulSet identity and records duplicates.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Identities {
+pub struct StatefulIdentities {
     /// The running StatefulSet pods as `(workload, ordinal, pod)`.
     running_pods: Vec<(AppId, u32, PodId)>,
     has_stateful_sets: bool,
     /// The first identity that ran twice at once: its workload, its ordinal and the time.
-    pub twice: Option<(AppId, u32, First)>,
+    pub twice: Option<(AppId, u32, Occurrence)>,
     /// How many times a pod started while another with the same identity was running.
     pub times: u64,
 }
 
-impl Identities {
+impl StatefulIdentities {
     /// Creates a tracker with the StatefulSet pods that exist at the start of the run.
-    pub fn begin(store: &Store, spec: &Spec) -> Identities {
+    pub fn begin(store: &Store, spec: &Spec) -> StatefulIdentities {
         let stateful = spec.apps.entries().filter(|(_, app)| app.is_stateful());
         let pods = stateful.flat_map(|(app, _)| store.pods_of(app).iter().map(move |pod| (app, *pod)));
         let running = pods.filter_map(|(app, pod)| Some((app, store.index_of(pod)?, pod))).collect_vec();
-        Identities {
+        StatefulIdentities {
             has_stateful_sets: spec.apps.iter().any(|app| app.is_stateful()),
             running_pods: running,
             twice: None,
@@ -39,7 +42,7 @@ impl Identities {
 
     /// Updates the running pods from a trace event, and records any duplicate identity.
     #[inline]
-    pub fn hear(&mut self, heard: &Heard, store: &Store) {
+    pub fn hear(&mut self, heard: &ObservedEvent, store: &Store) {
         if !self.has_stateful_sets {
             return;
         }
@@ -50,7 +53,7 @@ impl Identities {
                 self.running_pods.retain(|(.., other)| *other != pod);
                 if self.running_pods.iter().any(|(of, other, _)| (*of, *other) == (app, ordinal)) {
                     self.times += 1;
-                    let first = First { at: heard.at, event: heard.event };
+                    let first = Occurrence { at: heard.at, event: heard.event };
                     self.twice = self.twice.or(Some((app, ordinal, first)));
                 }
                 self.running_pods.push((app, ordinal, pod));

@@ -2,16 +2,19 @@
 
 use std::collections::BTreeMap;
 
-use super::Heard;
+use super::ObservedEvent;
 use crate::base::{Collect, Id, IdVec, Span, Time};
 use crate::world::ids::{GroupId, NodeId, PodId};
 use crate::world::messages::fact::Fact;
 use crate::world::spec::Spec;
 use crate::world::store::{Endpoint, NodeReady, Phase, Revision, Store};
 
+// The names of earlier releases.
+pub use self::{SelfCheckFailure as Broken, SelfChecks as Invariants};
+
 /// A failed simulator self-check.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Broken {
+pub enum SelfCheckFailure {
     /// Simulated time moved backwards.
     #[error("simulated time moved backwards from {from} to {to}")]
     Time {
@@ -134,7 +137,7 @@ impl PodHistory {
 
 /// Runs the simulator's self-checks on the stream of trace events.
 #[derive(Clone, Debug, Default)]
-pub struct Invariants {
+pub struct SelfChecks {
     last_event_time: Time,
     pods: IdVec<PodId, PodHistory>,
     /// When each pod last received SIGTERM. An entry is dropped once the Pod object and its container are both gone.
@@ -147,11 +150,11 @@ pub struct Invariants {
     has_readiness_probe: Vec<bool>,
 }
 
-impl Invariants {
+impl SelfChecks {
     /// Creates the self-checks for a run of this cluster.
-    pub fn new(spec: &Spec) -> Invariants {
+    pub fn new(spec: &Spec) -> SelfChecks {
         let probed = spec.apps.iter().map(|app| app.readiness.is_some()).collect_vec();
-        Invariants { has_readiness_probe: probed, ..Invariants::default() }
+        SelfChecks { has_readiness_probe: probed, ..SelfChecks::default() }
     }
 
     /// Checks a trace event. `store` must be in the state left by the simulation step that emitted the event.
@@ -159,9 +162,9 @@ impl Invariants {
     /// # Errors
     /// Returns the self-check that failed.
     #[inline]
-    pub fn hear(&mut self, heard: &Heard, store: &Store) -> Result<(), Broken> {
+    pub fn hear(&mut self, heard: &ObservedEvent, store: &Store) -> Result<(), SelfCheckFailure> {
         if heard.at < self.last_event_time {
-            return Err(Broken::Time { from: self.last_event_time, to: heard.at });
+            return Err(SelfCheckFailure::Time { from: self.last_event_time, to: heard.at });
         }
         self.last_event_time = heard.at;
         match heard.fact {
@@ -169,7 +172,7 @@ impl Invariants {
             Fact::PodBound { pod, node } => {
                 if self.pod_history_mut(pod).has(PodHistory::BOUND) {
                     let first = store.pods().before(pod).and_then(|pod| pod.node).unwrap_or(node);
-                    return Err(Broken::Binding { pod, first, second: node });
+                    return Err(SelfCheckFailure::Binding { pod, first, second: node });
                 }
                 self.pod_history_mut(pod).add(PodHistory::BOUND);
                 self.check_not_deleted(pod, "bound")?;
@@ -224,9 +227,9 @@ impl Invariants {
         self.pods.entry(pod, PodHistory::default())
     }
 
-    fn check_not_deleted(&mut self, pod: PodId, event_description: &'static str) -> Result<(), Broken> {
+    fn check_not_deleted(&mut self, pod: PodId, event_description: &'static str) -> Result<(), SelfCheckFailure> {
         match self.pod_history_mut(pod).has(PodHistory::OBJECT_REMOVED) {
-            true => Err(Broken::Revenant { pod, what: event_description }),
+            true => Err(SelfCheckFailure::Revenant { pod, what: event_description }),
             false => Ok(()),
         }
     }
@@ -237,15 +240,15 @@ impl Invariants {
         prerequisite: PodHistory,
         effect: &'static str,
         cause: &'static str,
-    ) -> Result<(), Broken> {
+    ) -> Result<(), SelfCheckFailure> {
         let past = self.pod_history_mut(pod);
         match past.has(PodHistory::CREATED) && !past.has(prerequisite) {
-            true => Err(Broken::Cause { pod, effect, cause }),
+            true => Err(SelfCheckFailure::Cause { pod, effect, cause }),
             false => Ok(()),
         }
     }
 
-    fn check_readiness(&mut self, pod: PodId, ready: bool, store: &Store) -> Result<(), Broken> {
+    fn check_readiness(&mut self, pod: PodId, ready: bool, store: &Store) -> Result<(), SelfCheckFailure> {
         self.check_not_deleted(pod, "ready")?;
         if ready {
             self.check_prerequisite(pod, PodHistory::STARTED, "ready", "was started")?;
@@ -257,11 +260,11 @@ impl Invariants {
         Ok(())
     }
 
-    fn check_sigkill(&mut self, pod: PodId, at: Time) -> Result<(), Broken> {
+    fn check_sigkill(&mut self, pod: PodId, at: Time) -> Result<(), SelfCheckFailure> {
         // A kill without a preceding SIGTERM counts as a grace period of zero.
         let after = self.sigterms.get(&pod).map_or(Span::ZERO, |sigterm| at.since(*sigterm));
         match after < MIN_GRACE_PERIOD {
-            true => Err(Broken::Grace { pod, after }),
+            true => Err(SelfCheckFailure::Grace { pod, after }),
             false => Ok(()),
         }
     }
@@ -279,11 +282,11 @@ impl Invariants {
         }
     }
 
-    fn check_node_registers_not_ready(&mut self, node: NodeId, store: &Store) -> Result<(), Broken> {
+    fn check_node_registers_not_ready(&mut self, node: NodeId, store: &Store) -> Result<(), SelfCheckFailure> {
         let Some(place) = self.unregistered_nodes.iter().position(|launched| *launched == node) else { return Ok(()) };
         self.unregistered_nodes.swap_remove(place);
         match store.nodes().now(node).ready {
-            NodeReady::True => Err(Broken::Joined { node }),
+            NodeReady::True => Err(SelfCheckFailure::Joined { node }),
             NodeReady::False | NodeReady::Unknown => Ok(()),
         }
     }
@@ -291,11 +294,11 @@ impl Invariants {
 
 /// Checks that evicting a healthy pod decremented its PodDisruptionBudget's `disruptionsAllowed` in the same revision.
 /// Source: `pkg/registry/core/pod/storage/eviction.go`, checkAndDecrement.
-fn check_eviction(pod: PodId, store: &Store) -> Result<(), Broken> {
+fn check_eviction(pod: PodId, store: &Store) -> Result<(), SelfCheckFailure> {
     let old = store.pods().before(pod).filter(|old| old.is_healthy() && old.phase == Phase::Running);
     let (Some(old), Some(at)) = (old, store.pods().since(pod)) else { return Ok(()) };
     let before = Revision(at.0.saturating_sub(1));
-    let broken = |how| Err(Broken::Eviction { pod, how });
+    let broken = |how| Err(SelfCheckFailure::Eviction { pod, how });
     match store.budgets_of(old.app) {
         [] => Ok(()),
         [budget] => {
@@ -317,7 +320,7 @@ mod tests {
     use super::*;
     use crate::base::Version;
     use crate::world::ids::{BudgetId, SetId};
-    use crate::world::messages::fact::Loss;
+    use crate::world::messages::fact::LossCause;
     use crate::world::store::{Change, NodeObject};
     use crate::world::testkit::small_spec;
 
@@ -325,14 +328,14 @@ mod tests {
 
     /// Returns a store with one ready `web` pod, which has a readiness probe and a PodDisruptionBudget, and its
     /// self-checks.
-    fn store_and_invariants() -> (Store, Invariants) {
+    fn store_and_invariants() -> (Store, SelfChecks) {
         let spec = small_spec();
         let mut store = Store::new(&spec);
         let node = store.add_machine(NodeObject::unregistered());
         apply_change(&mut store, Change::CreatePod { set: SetId(0) });
         apply_change(&mut store, Change::Bind { pod: TEST_POD_ID, node });
         apply_change(&mut store, Change::PodStatus { pod: TEST_POD_ID, phase: Phase::Running, ready: true });
-        (store, Invariants::new(&spec))
+        (store, SelfChecks::new(&spec))
     }
 
     fn apply_change(store: &mut Store, change: Change) {
@@ -340,12 +343,12 @@ mod tests {
     }
 
     /// Checks `facts` one nanosecond apart and returns the result for the last. All earlier ones must pass.
-    fn check_events(store: &Store, invariants: &mut Invariants, facts: &[Fact]) -> Result<(), Broken> {
+    fn check_events(store: &Store, invariants: &mut SelfChecks, facts: &[Fact]) -> Result<(), SelfCheckFailure> {
         let mut result = Ok(());
         for fact in facts {
             assert_eq!(result, Ok(()));
             let at = invariants.last_event_time + Span::nanos(1);
-            result = invariants.hear(&Heard { at, event: 0, fact: *fact }, store);
+            result = invariants.hear(&ObservedEvent { at, event: 0, fact: *fact }, store);
         }
         result
     }
@@ -354,22 +357,26 @@ mod tests {
     fn a_pod_is_bound_once() {
         let (store, mut invariants) = store_and_invariants();
         let bind = |node| Fact::PodBound { pod: TEST_POD_ID, node: NodeId(node) };
-        assert!(matches!(check_events(&store, &mut invariants, &[bind(0), bind(1)]), Err(Broken::Binding { .. })));
+        assert!(matches!(
+            check_events(&store, &mut invariants, &[bind(0), bind(1)]),
+            Err(SelfCheckFailure::Binding { .. })
+        ));
     }
 
     #[test]
     fn an_event_for_a_deleted_pod_fails_the_self_check() {
         let (store, mut invariants) = store_and_invariants();
         let facts = [Fact::PodGone { pod: TEST_POD_ID }, Fact::PodReady { pod: TEST_POD_ID, ready: true }];
-        assert!(matches!(check_events(&store, &mut invariants, &facts), Err(Broken::Revenant { .. })));
+        assert!(matches!(check_events(&store, &mut invariants, &facts), Err(SelfCheckFailure::Revenant { .. })));
     }
 
     #[test]
     fn time_never_goes_backwards() {
         let (store, mut invariants) = store_and_invariants();
-        let heard = |at| Heard { at: Time::from_nanos(at), event: 0, fact: Fact::PodExited { pod: TEST_POD_ID } };
+        let heard =
+            |at| ObservedEvent { at: Time::from_nanos(at), event: 0, fact: Fact::PodExited { pod: TEST_POD_ID } };
         assert_eq!(invariants.hear(&heard(5), &store), Ok(()));
-        assert!(matches!(invariants.hear(&heard(4), &store), Err(Broken::Time { .. })));
+        assert!(matches!(invariants.hear(&heard(4), &store), Err(SelfCheckFailure::Time { .. })));
     }
 
     #[test]
@@ -389,7 +396,7 @@ mod tests {
             let mut part = life[..left_out].to_vec();
             part.push(life[left_out + 1]);
             let broken = check_events(&store, &mut invariants, &part);
-            assert!(matches!(broken, Err(Broken::Cause { .. })), "without {:?}: {broken:?}", life[left_out]);
+            assert!(matches!(broken, Err(SelfCheckFailure::Cause { .. })), "without {:?}: {broken:?}", life[left_out]);
         }
     }
 
@@ -406,21 +413,25 @@ mod tests {
     #[test]
     fn sigkill_must_be_preceded_by_sigterm() {
         let (store, mut invariants) = store_and_invariants();
-        let killed = Heard { at: Time::ZERO + Span::secs(100), event: 0, fact: Fact::PodKilled { pod: TEST_POD_ID } };
-        assert_eq!(invariants.hear(&killed, &store), Err(Broken::Grace { pod: TEST_POD_ID, after: Span::ZERO }));
+        let killed =
+            ObservedEvent { at: Time::ZERO + Span::secs(100), event: 0, fact: Fact::PodKilled { pod: TEST_POD_ID } };
+        assert_eq!(
+            invariants.hear(&killed, &store),
+            Err(SelfCheckFailure::Grace { pod: TEST_POD_ID, after: Span::ZERO })
+        );
     }
 
     #[test]
     fn sigkill_must_come_at_least_two_seconds_after_sigterm() {
         let (store, mut invariants) = store_and_invariants();
-        let mut hear = |at, fact| invariants.hear(&Heard { at: Time::ZERO + at, event: 0, fact }, &store);
+        let mut hear = |at, fact| invariants.hear(&ObservedEvent { at: Time::ZERO + at, event: 0, fact }, &store);
         assert_eq!(hear(Span::secs(1), Fact::PodTerminating { pod: TEST_POD_ID }), Ok(()));
         assert_eq!(hear(Span::secs(3), Fact::PodKilled { pod: TEST_POD_ID }), Ok(()));
         assert_eq!(hear(Span::secs(4), Fact::PodTerminating { pod: TEST_POD_ID }), Ok(()));
         let after = Span::millis(1_999);
         assert_eq!(
             hear(Span::secs(4) + after, Fact::PodKilled { pod: TEST_POD_ID }),
-            Err(Broken::Grace { pod: TEST_POD_ID, after })
+            Err(SelfCheckFailure::Grace { pod: TEST_POD_ID, after })
         );
     }
 
@@ -464,8 +475,13 @@ mod tests {
     #[test]
     fn lost_requests_are_summed_per_client_group() {
         let (store, mut invariants) = store_and_invariants();
-        let lost =
-            |count| Fact::RequestsLost { group: GroupId(2), pod: None, loss: Loss::Refused, count, since: Time::ZERO };
+        let lost = |count| Fact::RequestsLost {
+            group: GroupId(2),
+            pod: None,
+            loss: LossCause::Refused,
+            count,
+            since: Time::ZERO,
+        };
         assert_eq!(check_events(&store, &mut invariants, &[lost(3), lost(4)]), Ok(()));
         assert_eq!((invariants.told(GroupId(2)), invariants.told(GroupId(0))), (7, 0));
     }

@@ -2,16 +2,22 @@
 //! plan.
 
 use super::availability;
-use super::figures::{Figures, First};
+use super::figures::{Occurrence, RunStatistics};
 use crate::base::{Collect, DynSort, Span, Time};
-use crate::config::Entry;
+use crate::config::CatalogEntry;
 use crate::world::ids::AppId;
 use crate::world::messages::fact::Fact;
 use crate::world::spec::Spec;
 
+// The names of earlier releases.
+pub use self::{
+    BuiltinInvariant as Law, InvariantViolation as Breach, RunEvidence as Evidence, UpgradeEnding as Ending,
+    can_violate as shows,
+};
+
 /// How an upgrade ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Ending {
+pub enum UpgradeEnding {
     /// Everything was upgraded to its target version.
     Completed,
     /// The upgrade tool failed with this message.
@@ -61,22 +67,22 @@ impl Default for Objective {
             max_api_gap: None,
             max_api_degraded: None,
             completion: Completion::MustComplete,
-            laws: CATALOG.iter().map(Law::name).collect_vec(),
+            laws: CATALOG.iter().map(BuiltinInvariant::name).collect_vec(),
         }
     }
 }
 
 /// The results of a finished run, against which invariants are checked.
 #[derive(Clone, Debug)]
-pub struct Evidence<'a> {
+pub struct RunEvidence<'a> {
     /// The statistics collected during the run.
-    pub figures: &'a Figures,
+    pub figures: &'a RunStatistics,
     /// Total time during which any client group was at risk of dropping requests.
     pub exposed: Span,
     /// Total number of lost requests.
     pub lost: u64,
     /// How and when the upgrade ended.
-    pub ending: (&'a Ending, Time),
+    pub ending: (&'a UpgradeEnding, Time),
     /// When the run ended.
     pub end: Time,
     /// Whether etcd is observable. If not, the quorum invariant is skipped.
@@ -87,25 +93,25 @@ pub struct Evidence<'a> {
 
 /// A violation of an invariant.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Breach {
+pub struct InvariantViolation {
     /// The time and simulation event of the first violation.
-    pub first: First,
+    pub first: Occurrence,
     /// A one-sentence description of the violation.
     pub message: String,
 }
 
 /// A built-in invariant that an upgrade plan must satisfy.
 #[derive(Debug)]
-pub struct Law {
+pub struct BuiltinInvariant {
     /// The invariant's name and documentation.
-    pub entry: Entry,
+    pub entry: CatalogEntry,
     /// Checks a finished run and returns the first violation, if any.
-    pub judge: fn(&Evidence<'_>, &Objective) -> Option<Breach>,
+    pub judge: fn(&RunEvidence<'_>, &Objective) -> Option<InvariantViolation>,
     /// Whether a trace event is of the kind that violates this invariant. The causal chain ends at such an event.
     pub shows: fn(&Fact) -> bool,
 }
 
-impl Law {
+impl BuiltinInvariant {
     /// Returns the invariant's name.
     pub fn name(&self) -> &'static str {
         self.entry.name
@@ -117,8 +123,8 @@ const fn invariant_catalog_entry(
     summary: &'static str,
     details: &'static str,
     sources: &'static [&'static str],
-) -> Entry {
-    Entry { name, about: summary, details, settings: &[], sources }
+) -> CatalogEntry {
+    CatalogEntry { name, about: summary, details, settings: &[], sources }
 }
 
 /// Name of the invariant that limits how often etcd loses quorum.
@@ -137,8 +143,8 @@ pub const AVAILABILITY: &str = "availability";
 pub const COMPLETION: &str = "completion";
 
 /// All built-in invariants, most informative first. The default objective enables all of them.
-pub static CATALOG: &[Law] = &[
-    Law {
+pub static CATALOG: &[BuiltinInvariant] = &[
+    BuiltinInvariant {
         entry: invariant_catalog_entry(
             ETCD_QUORUM,
             "etcd loses quorum at most `quorum_breaks` times.",
@@ -151,7 +157,7 @@ pub static CATALOG: &[Law] = &[
         judge: check_etcd_quorum,
         shows: |fact| matches!(fact, Fact::QuorumIs { up, voters } if *up < voters / 2 + 1),
     },
-    Law {
+    BuiltinInvariant {
         entry: invariant_catalog_entry(
             APP_QUORUM,
             "Each replicated application loses quorum at most `quorum_breaks` times.",
@@ -163,7 +169,7 @@ pub static CATALOG: &[Law] = &[
         judge: |evidence, objective| check_app_quorum(evidence, objective, |_| false),
         shows: |fact| matches!(fact, Fact::AppQuorumIs { up, needed, .. } if up < needed),
     },
-    Law {
+    BuiltinInvariant {
         entry: invariant_catalog_entry(
             NO_EXPOSURE,
             "The total time at risk of dropping requests does not exceed `max_exposed`.",
@@ -176,7 +182,7 @@ pub static CATALOG: &[Law] = &[
         judge: check_request_loss_risk_time,
         shows: |fact| matches!(fact, Fact::ExposureBegan { .. } | Fact::Exposed { .. }),
     },
-    Law {
+    BuiltinInvariant {
         entry: invariant_catalog_entry(
             NO_LOSS,
             "At most `max_lost` requests are lost.",
@@ -186,7 +192,7 @@ pub static CATALOG: &[Law] = &[
         judge: check_lost_requests,
         shows: |fact| matches!(fact, Fact::RequestsLost { .. }),
     },
-    Law {
+    BuiltinInvariant {
         entry: invariant_catalog_entry(
             "version-skew",
             "Every connection between components complies with the Kubernetes version skew policy.",
@@ -198,7 +204,7 @@ pub static CATALOG: &[Law] = &[
         judge: check_version_skew,
         shows: |fact| matches!(fact, Fact::SkewBroken { .. }),
     },
-    Law {
+    BuiltinInvariant {
         entry: invariant_catalog_entry(
             API_PATH,
             "No Kubernetes API outage lasts longer than `max_api_gap`, and the API is degraded for at most \
@@ -214,7 +220,7 @@ pub static CATALOG: &[Law] = &[
         judge: check_api_outage_or_degradation,
         shows: |fact| matches!(*fact, Fact::ApiServes { answering: n, in_rotation } if n == 0 || n < in_rotation),
     },
-    Law {
+    BuiltinInvariant {
         entry: invariant_catalog_entry(
             "budget",
             "No pod deletion leaves a workload with fewer healthy pods than its PodDisruptionBudgets require.",
@@ -227,7 +233,7 @@ pub static CATALOG: &[Law] = &[
         judge: check_pdbs,
         shows: |fact| matches!(fact, Fact::PodDeleting { .. } | Fact::PodGone { .. }),
     },
-    Law {
+    BuiltinInvariant {
         entry: invariant_catalog_entry(
             "identity",
             "Two pods with the same StatefulSet identity never run at the same time.",
@@ -239,7 +245,7 @@ pub static CATALOG: &[Law] = &[
         judge: check_stateful_pod_identity,
         shows: |fact| matches!(fact, Fact::PodStarted { .. } | Fact::PodRestarted { .. }),
     },
-    Law {
+    BuiltinInvariant {
         entry: invariant_catalog_entry(
             "rollout-progress",
             "No Deployment rollout exceeds its `progressDeadlineSeconds` without making progress.",
@@ -250,7 +256,7 @@ pub static CATALOG: &[Law] = &[
         judge: check_rollout_progress,
         shows: |fact| matches!(fact, Fact::RolloutStalled { .. }),
     },
-    Law {
+    BuiltinInvariant {
         entry: invariant_catalog_entry(
             COMPLETION,
             "The upgrade completes, unless `completion` allows it to stop early.",
@@ -261,7 +267,7 @@ pub static CATALOG: &[Law] = &[
         judge: check_upgrade_completion,
         shows: |_| false,
     },
-    Law {
+    BuiltinInvariant {
         entry: invariant_catalog_entry(
             AVAILABILITY,
             "Every workload that was available before the upgrade is available after it.",
@@ -278,20 +284,20 @@ pub static CATALOG: &[Law] = &[
 ];
 
 /// Looks up a built-in invariant by name.
-pub fn find(name: &str) -> Option<&'static Law> {
+pub fn find(name: &str) -> Option<&'static BuiltinInvariant> {
     CATALOG.iter().find(|law| law.name() == name)
 }
 
 /// Whether a trace event is of the kind that violates the named invariant. Always `true` for a custom invariant, for
 /// which only the time of the violation is known.
-pub fn shows(name: &str, fact: &Fact) -> bool {
+pub fn can_violate(name: &str, fact: &Fact) -> bool {
     find(name).is_none_or(|law| (law.shows)(fact))
 }
 
 /// The start of the run, used when no first occurrence was recorded.
-const OCCURRENCE_AT_RUN_START: First = First { at: Time::ZERO, event: 0 };
+const OCCURRENCE_AT_RUN_START: Occurrence = Occurrence { at: Time::ZERO, event: 0 };
 
-fn check_etcd_quorum(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
+fn check_etcd_quorum(evidence: &RunEvidence<'_>, objective: &Objective) -> Option<InvariantViolation> {
     let quorum = &evidence.figures.quorum;
     let (lost, _, breaks) = quorum.broken.figures(evidence.end);
     let first = quorum
@@ -304,15 +310,15 @@ fn check_etcd_quorum(evidence: &Evidence<'_>, objective: &Objective) -> Option<B
         lost.as_secs_f64(),
         if up == 1 { " was" } else { "s were" },
     );
-    Some(Breach { first, message })
+    Some(InvariantViolation { first, message })
 }
 
 /// Checks the quorum of each replicated application, except those for which `is_waived` holds.
 pub(crate) fn check_app_quorum(
-    evidence: &Evidence<'_>,
+    evidence: &RunEvidence<'_>,
     objective: &Objective,
     is_waived: impl Fn(AppId) -> bool,
-) -> Option<Breach> {
+) -> Option<InvariantViolation> {
     let most = objective.quorum_breaks?;
     let checked = evidence.figures.replicated_apps.0.iter().filter(|(app, _)| !is_waived(**app));
     let broken = checked.filter(|(_, history)| history.without_quorum.figures(evidence.end).2 > most);
@@ -327,10 +333,10 @@ pub(crate) fn check_app_quorum(
         state.members_up,
         state.members_needed,
     );
-    Some(Breach { first: First { at: state.trace_event.at, event: state.trace_event.event }, message })
+    Some(InvariantViolation { first: Occurrence { at: state.trace_event.at, event: state.trace_event.event }, message })
 }
 
-fn check_request_loss_risk_time(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
+fn check_request_loss_risk_time(evidence: &RunEvidence<'_>, objective: &Objective) -> Option<InvariantViolation> {
     objective.max_exposed.filter(|most| evidence.exposed > *most)?;
     let first = evidence.figures.first_exposed.unwrap_or(OCCURRENCE_AT_RUN_START);
     let message = match evidence.exposed < Span::millis(1) {
@@ -340,10 +346,10 @@ fn check_request_loss_risk_time(evidence: &Evidence<'_>, objective: &Objective) 
             format!("at risk of dropping requests for {exposed:.3} s ({} lost in this run)", evidence.lost)
         }
     };
-    Some(Breach { first, message })
+    Some(InvariantViolation { first, message })
 }
 
-fn check_lost_requests(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
+fn check_lost_requests(evidence: &RunEvidence<'_>, objective: &Objective) -> Option<InvariantViolation> {
     objective.max_lost.filter(|most| evidence.lost > *most)?;
     let first = evidence
         .figures
@@ -353,23 +359,23 @@ fn check_lost_requests(evidence: &Evidence<'_>, objective: &Objective) -> Option
         .min_by_key(|first| first.at)
         .copied()
         .unwrap_or(OCCURRENCE_AT_RUN_START);
-    Some(Breach { first, message: format!("{} requests were lost", evidence.lost) })
+    Some(InvariantViolation { first, message: format!("{} requests were lost", evidence.lost) })
 }
 
-fn check_api_outage_or_degradation(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
+fn check_api_outage_or_degradation(evidence: &RunEvidence<'_>, objective: &Objective) -> Option<InvariantViolation> {
     check_api_outage(evidence, objective).or_else(|| check_api_degraded(evidence, objective))
 }
 
-fn check_api_outage(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
+fn check_api_outage(evidence: &RunEvidence<'_>, objective: &Objective) -> Option<InvariantViolation> {
     let most = objective.max_api_gap?;
-    let lasted = |(first, end): &(First, Option<Time>)| end.unwrap_or(evidence.end).since(first.at);
+    let lasted = |(first, end): &(Occurrence, Option<Time>)| end.unwrap_or(evidence.end).since(first.at);
     let gap = evidence.figures.api_gaps.iter().find(|gap| lasted(gap) > most)?;
     let message =
         format!("the Kubernetes API was unavailable for {:.1} s; max_api_gap allows {most}", lasted(gap).as_secs_f64());
-    Some(Breach { first: gap.0, message })
+    Some(InvariantViolation { first: gap.0, message })
 }
 
-fn check_api_degraded(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
+fn check_api_degraded(evidence: &RunEvidence<'_>, objective: &Objective) -> Option<InvariantViolation> {
     let (degraded, _, _) = evidence.figures.api_degraded.figures(evidence.end);
     let most = objective.max_api_degraded.filter(|most| degraded > *most)?;
     let first = evidence.figures.first_degraded.unwrap_or(OCCURRENCE_AT_RUN_START);
@@ -377,21 +383,21 @@ fn check_api_degraded(evidence: &Evidence<'_>, objective: &Objective) -> Option<
         "some Kubernetes API requests could fail for {:.1} s in total; max_api_degraded allows {most}",
         degraded.as_secs_f64()
     );
-    Some(Breach { first, message })
+    Some(InvariantViolation { first, message })
 }
 
-fn check_version_skew(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
+fn check_version_skew(evidence: &RunEvidence<'_>, _: &Objective) -> Option<InvariantViolation> {
     let (count, first) = evidence.figures.skew;
     let plural = if count == 1 { "" } else { "s" };
-    Some(Breach {
+    Some(InvariantViolation {
         first: first?,
         message: format!("the version skew policy was violated by {count} component connection{plural}"),
     })
 }
 
-fn check_pdbs(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
+fn check_pdbs(evidence: &RunEvidence<'_>, _: &Objective) -> Option<InvariantViolation> {
     let (count, first) = evidence.figures.budget;
-    Some(Breach {
+    Some(InvariantViolation {
         first: first?,
         message: format!(
             "a pod deletion left a workload with fewer healthy pods than its PodDisruptionBudget requires ({})",
@@ -400,11 +406,11 @@ fn check_pdbs(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
     })
 }
 
-fn check_stateful_pod_identity(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
+fn check_stateful_pod_identity(evidence: &RunEvidence<'_>, _: &Objective) -> Option<InvariantViolation> {
     let identities = &evidence.figures.identities;
     let (app, ordinal, first) = identities.twice?;
     let (name, times) = (&evidence.spec.apps[app].name, format_occurrence_count(identities.times));
-    Some(Breach {
+    Some(InvariantViolation {
         first,
         message: format!(
             "StatefulSet pod {name}-{ordinal} started while its previous instance was still running (duplicate pods \
@@ -413,12 +419,12 @@ fn check_stateful_pod_identity(evidence: &Evidence<'_>, _: &Objective) -> Option
     })
 }
 
-fn check_app_availability(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
+fn check_app_availability(evidence: &RunEvidence<'_>, _: &Objective) -> Option<InvariantViolation> {
     // Availability after the upgrade cannot be judged if the time limit was reached first.
-    if matches!(evidence.ending.0, Ending::Horizon(_)) {
+    if matches!(evidence.ending.0, UpgradeEnding::Horizon(_)) {
         return None;
     }
-    let mut down = availability::down(evidence.figures, evidence.spec).collect_vec();
+    let mut down = availability::unavailable_workloads(evidence.figures, evidence.spec).collect_vec();
     down.dyn_sort_by_key(|(app, first)| (first.at, *app));
     let (app, first) = *down.first()?;
     let (asked, healthy) = (&evidence.spec.apps[app], evidence.figures.apps[app].healthy);
@@ -431,27 +437,29 @@ fn check_app_availability(evidence: &Evidence<'_>, _: &Objective) -> Option<Brea
         "workload {} has only {healthy} of {} pods ready after the upgrade{others}",
         asked.name, asked.replicas
     );
-    Some(Breach { first, message })
+    Some(InvariantViolation { first, message })
 }
 
-fn check_rollout_progress(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
+fn check_rollout_progress(evidence: &RunEvidence<'_>, _: &Objective) -> Option<InvariantViolation> {
     let (app, first) = *evidence.figures.stalled.first()?;
     let asked = &evidence.spec.apps[app];
     let deadline = asked.rollout.progress_deadline;
     let message = format!("the rollout of {} made no progress for {deadline} (ProgressDeadlineExceeded)", asked.name);
-    Some(Breach { first, message })
+    Some(InvariantViolation { first, message })
 }
 
-fn check_upgrade_completion(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
+fn check_upgrade_completion(evidence: &RunEvidence<'_>, objective: &Objective) -> Option<InvariantViolation> {
     let (ending, at) = evidence.ending;
     let message = match ending {
-        Ending::Completed => return None,
-        Ending::Failed(_) | Ending::Stalled(_) if objective.completion == Completion::MayStopSafely => return None,
-        Ending::Failed(why) => format!("the upgrade failed: {why}"),
-        Ending::Stalled(why) => format!("the upgrade stalled: {why}"),
-        Ending::Horizon(_) => return None,
+        UpgradeEnding::Completed => return None,
+        UpgradeEnding::Failed(_) | UpgradeEnding::Stalled(_) if objective.completion == Completion::MayStopSafely => {
+            return None;
+        }
+        UpgradeEnding::Failed(why) => format!("the upgrade failed: {why}"),
+        UpgradeEnding::Stalled(why) => format!("the upgrade stalled: {why}"),
+        UpgradeEnding::Horizon(_) => return None,
     };
-    Some(Breach { first: First { at, event: u64::MAX }, message })
+    Some(InvariantViolation { first: Occurrence { at, event: u64::MAX }, message })
 }
 
 fn format_occurrence_count(n: u64) -> String {
@@ -477,16 +485,16 @@ mod tests {
 
     #[test]
     fn no_api_server_in_rotation_violates_the_api_path_invariant() {
-        let serves = |answering, in_rotation| shows(API_PATH, &Fact::ApiServes { answering, in_rotation });
+        let serves = |answering, in_rotation| can_violate(API_PATH, &Fact::ApiServes { answering, in_rotation });
         assert_eq!([serves(0, 0), serves(0, 3), serves(2, 3), serves(3, 3)], [true, true, true, false]);
     }
 
     #[test]
     fn a_safely_stopped_upgrade_fails_only_if_completion_is_required() {
-        let figures = Figures::new(3, 1, [2].into_iter());
+        let figures = RunStatistics::new(3, 1, [2].into_iter());
         let spec = crate::world::testkit::small_spec();
-        let ending = Ending::Stalled("pdb web allows 0".to_owned());
-        let evidence = Evidence {
+        let ending = UpgradeEnding::Stalled("pdb web allows 0".to_owned());
+        let evidence = RunEvidence {
             figures: &figures,
             exposed: Span::ZERO,
             lost: 0,

@@ -21,9 +21,12 @@ pub mod trace;
 use crate::base::{Span, Time};
 use crate::world::messages::fact::Fact;
 
+// The names of earlier releases.
+pub use self::{ConditionTimer as Lasting, ObservedEvent as Heard};
+
 /// A trace event as delivered to observers, with its time and the simulation event that emitted it.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Heard {
+pub struct ObservedEvent {
     /// The simulated time of the trace event.
     pub at: Time,
     /// The ID of the simulation event that was being processed.
@@ -34,14 +37,14 @@ pub struct Heard {
 
 /// Accumulates the time during which a condition is true.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Lasting {
+pub struct ConditionTimer {
     true_since: Option<Time>,
     total: Span,
     longest: Span,
     occurrences: u64,
 }
 
-impl Lasting {
+impl ConditionTimer {
     /// Records that the tracked condition has the value `so` from `now` on.
     pub fn set(&mut self, so: bool, now: Time) {
         match (self.true_since, so) {
@@ -74,7 +77,7 @@ mod tests {
     #[test]
     fn durations_add_up_and_an_open_interval_counts_until_the_end() {
         let at = |secs| Time::ZERO + Span::secs(secs);
-        let mut lasting = Lasting::default();
+        let mut lasting = ConditionTimer::default();
         lasting.set(true, at(1));
         lasting.set(true, at(2));
         lasting.set(false, at(4));

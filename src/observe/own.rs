@@ -3,26 +3,29 @@
 use std::fmt;
 use std::sync::Arc;
 
-use super::figures::{Figures, First};
-use super::laws::Breach;
+use super::figures::{Occurrence, RunStatistics};
+use super::laws::InvariantViolation;
 use crate::base::{Collect, Span, Time};
 use crate::world::ids::AppId;
 use crate::world::spec::Spec;
 use crate::world::store::{NodeReady, Store};
 
+// The names of earlier releases.
+pub use self::{ClusterState as Truth, Invariant as Law, InvariantFailure as Shown, InvariantMonitor as Watched};
+
 /// A read-only view of the actual cluster state at one time, which no single component in the cluster has.
 #[derive(Clone, Copy, Debug)]
-pub struct Truth<'a> {
+pub struct ClusterState<'a> {
     time: Time,
-    statistics: &'a Figures,
+    statistics: &'a RunStatistics,
     store: &'a Store,
     spec: &'a Spec,
 }
 
-impl<'a> Truth<'a> {
+impl<'a> ClusterState<'a> {
     /// Creates a view of the cluster state at time `at`.
-    pub const fn new(at: Time, figures: &'a Figures, store: &'a Store, spec: &'a Spec) -> Truth<'a> {
-        Truth { time: at, statistics: figures, store, spec }
+    pub const fn new(at: Time, figures: &'a RunStatistics, store: &'a Store, spec: &'a Spec) -> ClusterState<'a> {
+        ClusterState { time: at, statistics: figures, store, spec }
     }
     /// The time since the start of the run.
     pub fn time(&self) -> Span {
@@ -77,7 +80,7 @@ enum InvariantCheckTiming {
     Sometimes,
 }
 
-/// A custom invariant: a name, a condition on the [`Truth`], and when the condition must be true. It is evaluated at
+/// A custom invariant: a name, a condition on the [`ClusterState`], and when the condition must be true. It is evaluated at
 /// the start and after every trace event, even if no trace is recorded. It must depend only on the cluster state.
 ///
 /// ```
@@ -102,31 +105,31 @@ enum InvariantCheckTiming {
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Clone)]
-pub struct Law {
+pub struct Invariant {
     name: Arc<str>,
     when: InvariantCheckTiming,
-    condition: Arc<dyn Fn(&Truth<'_>) -> bool + Send + Sync>,
+    condition: Arc<dyn Fn(&ClusterState<'_>) -> bool + Send + Sync>,
 }
 
-impl fmt::Debug for Law {
+impl fmt::Debug for Invariant {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Law").field("name", &self.name).field("when", &self.when).finish_non_exhaustive()
     }
 }
 
-impl Law {
+impl Invariant {
     /// Creates an invariant that must be true at all times. The first violation refutes the plan.
-    pub fn always(name: &str, holds: impl Fn(&Truth<'_>) -> bool + Send + Sync + 'static) -> Law {
-        Law { name: name.into(), when: InvariantCheckTiming::Always, condition: Arc::new(holds) }
+    pub fn always(name: &str, holds: impl Fn(&ClusterState<'_>) -> bool + Send + Sync + 'static) -> Invariant {
+        Invariant { name: name.into(), when: InvariantCheckTiming::Always, condition: Arc::new(holds) }
     }
     /// Creates an invariant that must be true at least once per run. Otherwise, the plan is refuted at the end of the
     /// run.
-    pub fn eventually(name: &str, holds: impl Fn(&Truth<'_>) -> bool + Send + Sync + 'static) -> Law {
-        Law { name: name.into(), when: InvariantCheckTiming::Eventually, condition: Arc::new(holds) }
+    pub fn eventually(name: &str, holds: impl Fn(&ClusterState<'_>) -> bool + Send + Sync + 'static) -> Invariant {
+        Invariant { name: name.into(), when: InvariantCheckTiming::Eventually, condition: Arc::new(holds) }
     }
     /// Creates a condition that must be true at least once in a run. Otherwise the run's verdict is undecided.
-    pub fn sometimes(name: &str, holds: impl Fn(&Truth<'_>) -> bool + Send + Sync + 'static) -> Law {
-        Law { name: name.into(), when: InvariantCheckTiming::Sometimes, condition: Arc::new(holds) }
+    pub fn sometimes(name: &str, holds: impl Fn(&ClusterState<'_>) -> bool + Send + Sync + 'static) -> Invariant {
+        Invariant { name: name.into(), when: InvariantCheckTiming::Sometimes, condition: Arc::new(holds) }
     }
     /// Returns the invariant's name.
     pub fn name(&self) -> &str {
@@ -136,50 +139,53 @@ impl Law {
 
 /// Tracks custom invariants during a run.
 #[derive(Clone, Debug)]
-pub struct Watched {
+pub struct InvariantMonitor {
     /// Each invariant with the first time that it was violated (`always`) or satisfied (`eventually`, `sometimes`).
-    invariants: Vec<(Law, Option<First>)>,
+    invariants: Vec<(Invariant, Option<Occurrence>)>,
 }
 
 /// The result for a custom invariant that did not pass.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Shown {
+pub enum InvariantFailure {
     /// The invariant was violated.
-    Broken(Breach),
+    Broken(InvariantViolation),
     /// The condition of a `sometimes` invariant was never true.
-    NotExercised(Breach),
+    NotExercised(InvariantViolation),
 }
 
-impl Watched {
+impl InvariantMonitor {
     /// Starts tracking these custom invariants.
-    pub fn new(laws: &[Law]) -> Watched {
-        Watched { invariants: laws.iter().map(|law| (law.clone(), None)).collect_vec() }
+    pub fn new(laws: &[Invariant]) -> InvariantMonitor {
+        InvariantMonitor { invariants: laws.iter().map(|law| (law.clone(), None)).collect_vec() }
     }
     /// Whether there are no custom invariants.
     pub fn is_empty(&self) -> bool {
         self.invariants.is_empty()
     }
     /// Evaluates every invariant whose result is not yet decided.
-    pub fn ask(&mut self, truth: &Truth<'_>, event: u64) {
+    pub fn ask(&mut self, truth: &ClusterState<'_>, event: u64) {
         for (law, first) in self.invariants.iter_mut().filter(|(_, first)| first.is_none()) {
             let settles = (law.condition)(truth) != (law.when == InvariantCheckTiming::Always);
-            *first = settles.then_some(First { at: truth.time, event });
+            *first = settles.then_some(Occurrence { at: truth.time, event });
         }
     }
     /// Returns the name and result of each invariant that did not pass in a run that ends at `end`.
-    pub fn shown(&self, end: Time) -> impl Iterator<Item = (&str, Shown)> {
+    pub fn shown(&self, end: Time) -> impl Iterator<Item = (&str, InvariantFailure)> {
         self.invariants.iter().filter_map(move |(law, first)| {
-            let breach =
-                |first, what: &str| Breach { first, message: format!("custom invariant `{}` {what}", law.name) };
-            let at_end = First { at: end, event: u64::MAX };
+            let breach = |first, what: &str| InvariantViolation {
+                first,
+                message: format!("custom invariant `{}` {what}", law.name),
+            };
+            let at_end = Occurrence { at: end, event: u64::MAX };
             let shown = match (law.when, first) {
-                (InvariantCheckTiming::Always, Some(first)) => Shown::Broken(breach(*first, "was violated")),
+                (InvariantCheckTiming::Always, Some(first)) => InvariantFailure::Broken(breach(*first, "was violated")),
                 (InvariantCheckTiming::Eventually, None) => {
-                    Shown::Broken(breach(at_end, "was never satisfied during the run"))
+                    InvariantFailure::Broken(breach(at_end, "was never satisfied during the run"))
                 }
-                (InvariantCheckTiming::Sometimes, None) => {
-                    Shown::NotExercised(breach(at_end, "was never satisfied, so the run did not exercise it"))
-                }
+                (InvariantCheckTiming::Sometimes, None) => InvariantFailure::NotExercised(breach(
+                    at_end,
+                    "was never satisfied, so the run did not exercise it",
+                )),
                 (InvariantCheckTiming::Always, None)
                 | (InvariantCheckTiming::Eventually | InvariantCheckTiming::Sometimes, Some(_)) => return None,
             };
@@ -196,32 +202,36 @@ mod tests {
     #[test]
     fn a_custom_invariant_fails_at_its_first_violation_or_at_the_end_if_never_met() {
         let spec = small_spec();
-        let (store, figures) = (Store::new(&spec), Figures::new(3, 1, spec.apps.iter().map(|app| app.replicas)));
-        let after = |at: u64| move |truth: &Truth<'_>| truth.time() >= Span::secs(at);
+        let (store, figures) = (Store::new(&spec), RunStatistics::new(3, 1, spec.apps.iter().map(|app| app.replicas)));
+        let after = |at: u64| move |truth: &ClusterState<'_>| truth.time() >= Span::secs(at);
         let laws = [
-            Law::always("young", |truth| truth.time() < Span::secs(2)),
-            Law::eventually("old", after(3)),
-            Law::eventually("ancient", after(9)),
-            Law::sometimes("older", after(9)),
-            Law::sometimes("not new", after(1)),
+            Invariant::always("young", |truth| truth.time() < Span::secs(2)),
+            Invariant::eventually("old", after(3)),
+            Invariant::eventually("ancient", after(9)),
+            Invariant::sometimes("older", after(9)),
+            Invariant::sometimes("not new", after(1)),
         ];
-        let mut watched = Watched::new(&laws);
+        let mut watched = InvariantMonitor::new(&laws);
         for at in 0..5 {
-            watched.ask(&Truth::new(Time::ZERO + Span::secs(at), &figures, &store, &spec), at);
+            watched.ask(&ClusterState::new(Time::ZERO + Span::secs(at), &figures, &store, &spec), at);
         }
-        let breach = |at, event, message: &str| Breach {
-            first: First { at: Time::ZERO + Span::secs(at), event },
+        let breach = |at, event, message: &str| InvariantViolation {
+            first: Occurrence { at: Time::ZERO + Span::secs(at), event },
             message: message.to_owned(),
         };
         let expected = vec![
-            ("young", Shown::Broken(breach(2, 2, "custom invariant `young` was violated"))),
+            ("young", InvariantFailure::Broken(breach(2, 2, "custom invariant `young` was violated"))),
             (
                 "ancient",
-                Shown::Broken(breach(5, u64::MAX, "custom invariant `ancient` was never satisfied during the run")),
+                InvariantFailure::Broken(breach(
+                    5,
+                    u64::MAX,
+                    "custom invariant `ancient` was never satisfied during the run",
+                )),
             ),
             (
                 "older",
-                Shown::NotExercised(breach(
+                InvariantFailure::NotExercised(breach(
                     5,
                     u64::MAX,
                     "custom invariant `older` was never satisfied, so the run did not exercise it",

@@ -5,12 +5,15 @@ use std::collections::BTreeMap;
 use crate::base::{Span, Time};
 use crate::world::ids::{MasterId, ProbeId};
 
+// The names of earlier releases.
+pub use self::{ProbeResults as Probed, ProbeSeries as Series};
+
 /// A probe request that takes longer than this counts as slow. Matches the threshold in our real-cluster measurements.
 const SLOW_PROBE_THRESHOLD: Span = Span::millis(500);
 
 /// The results of one synthetic probe against one target.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Series {
+pub struct ProbeSeries {
     /// Number of requests that succeeded before their timeout.
     pub ok: u64,
     /// Number of requests that failed or timed out.
@@ -31,11 +34,11 @@ pub struct Series {
 
 /// The results of all synthetic probes, by probe and target.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Probed {
-    series: BTreeMap<(ProbeId, Option<MasterId>), Series>,
+pub struct ProbeResults {
+    series: BTreeMap<(ProbeId, Option<MasterId>), ProbeSeries>,
 }
 
-impl Probed {
+impl ProbeResults {
     /// Records a probe request that was sent at `sent` and ended after `took`.
     pub fn hear(&mut self, of: (ProbeId, Option<MasterId>), sent: Time, ok: bool, took: Span) {
         let series = self.series.entry(of).or_default();
@@ -46,12 +49,12 @@ impl Probed {
     }
 
     /// Returns a probe's results so far for one API server, or for the load balancer if `target` is `None`.
-    pub fn of(&self, probe: ProbeId, target: Option<MasterId>) -> Series {
+    pub fn of(&self, probe: ProbeId, target: Option<MasterId>) -> ProbeSeries {
         self.series.get(&(probe, target)).copied().unwrap_or_default()
     }
 }
 
-impl Series {
+impl ProbeSeries {
     fn record_probe_success(&mut self, sent: Time, took: Span) {
         self.ok += 1;
         self.slow += u64::from(took > SLOW_PROBE_THRESHOLD);
@@ -86,7 +89,7 @@ mod tests {
 
     #[test]
     fn longest_probe_gap_ignores_failures_which_keep_their_send_time() {
-        let (mut probed, of) = (Probed::default(), (ProbeId(0), None));
+        let (mut probed, of) = (ProbeResults::default(), (ProbeId(0), None));
         probed.hear(of, at_millis(0), true, Span::millis(5));
         probed.hear(of, at_millis(20), true, Span::millis(5));
         probed.hear(of, at_millis(900), true, Span::millis(700));
@@ -98,6 +101,6 @@ mod tests {
         assert_eq!((series.ok, series.failed, series.slow), (3, 2, 1));
         assert_eq!(series.longest_gap, Some((Span::millis(1_575), at_millis(25))));
         assert_eq!((series.failed_sent, series.fail_after), (Some((at_millis(40), at_millis(60))), Span::secs(7)));
-        assert_eq!(probed.of(ProbeId(0), Some(MasterId(0))), Series::default());
+        assert_eq!(probed.of(ProbeId(0), Some(MasterId(0))), ProbeSeries::default());
     }
 }

@@ -1,6 +1,6 @@
 //! Distinguishes the pod removals that an upgrade plan is responsible for from those that an injected fault causes.
 
-use super::figures::First;
+use super::figures::Occurrence;
 use crate::base::{Span, Time};
 use crate::world::ids::{AppId, FaultId};
 use crate::world::store::{PodObject, Store};
@@ -13,7 +13,7 @@ const PDB_STATUS_LAG: Span = Span::secs(1);
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct PodRemovalAttribution {
     /// Every fault injection so far, in time order.
-    pub(crate) injections: Vec<(FaultId, First)>,
+    pub(crate) injections: Vec<(FaultId, Occurrence)>,
     /// The simulation event of the latest admitted eviction.
     last_eviction_event: Option<u64>,
     /// The simulation event in which an operator last deleted one of its pods.
@@ -23,7 +23,7 @@ pub(crate) struct PodRemovalAttribution {
 }
 
 impl PodRemovalAttribution {
-    pub(super) fn record_eviction(&mut self, occurrence: First) {
+    pub(super) fn record_eviction(&mut self, occurrence: Occurrence) {
         self.last_eviction_event = Some(occurrence.event);
     }
 
@@ -36,14 +36,14 @@ impl PodRemovalAttribution {
     }
 
     /// Whether a fault is deleting `pod`: directly, or through the NoExecute taint of a node that failed.
-    pub(super) fn is_caused_by_fault(&self, pod: PodObject, store: &Store, occurrence: First) -> bool {
+    pub(super) fn is_caused_by_fault(&self, pod: PodObject, store: &Store, occurrence: Occurrence) -> bool {
         let Some((_, injection)) = self.injections.last() else { return false };
         let is_tainted = pod.node.is_some_and(|node| store.nodes().now(node).no_execute.is_some());
         self.last_eviction_event != Some(occurrence.event) && (injection.event == occurrence.event || is_tainted)
     }
 
     /// The number of pods of `apps` that failed too recently for the eviction at `occurrence` to account for them.
-    pub(super) fn pod_failures_racing_eviction(&self, apps: &[AppId], occurrence: First) -> u32 {
+    pub(super) fn pod_failures_racing_eviction(&self, apps: &[AppId], occurrence: Occurrence) -> u32 {
         let races = |(app, at): &&(AppId, Time)| apps.contains(app) && occurrence.at.since(*at) <= PDB_STATUS_LAG;
         if self.last_eviction_event == Some(occurrence.event) {
             self.recent_pod_failures.iter().filter(races).count() as u32

@@ -1,39 +1,39 @@
 //! Renders trace events (`Fact`s) and their causal chains as text.
 
-pub use super::causes::leading_to;
-use super::trace::{Names, Record, Trace};
+pub use super::causes::{causal_chain_indices, causal_chain_indices as leading_to};
+use super::trace::{DisplayNames, Record, Trace};
 use crate::base::{Collect, Id, Span};
 use crate::world::ids::{AppId, FaultId, MasterId, NodeId, PodId};
-use crate::world::messages::fact::{Fact, RolloutStage, StepPhase, Unit};
+use crate::world::messages::fact::{Fact, RolloutStage, StepPhase, UpgradeUnit};
 use crate::world::store::{Component, Endpoint, NodeReady};
 use crate::world::tables::watch::ClientKind;
 
 /// Maximum number of events shown in a causal chain. The root cause and the latest events are kept.
 const MAX_CAUSAL_CHAIN_EVENTS: usize = 12;
 
-fn pod_name(names: &Names, pod: PodId) -> &str {
+fn pod_name(names: &DisplayNames, pod: PodId) -> &str {
     names.pods.get(pod).map_or("(unknown)", String::as_str)
 }
 
-fn node_name(names: &Names, node: NodeId) -> &str {
+fn node_name(names: &DisplayNames, node: NodeId) -> &str {
     names.nodes.get(node).map_or("(unknown)", String::as_str)
 }
 
-fn workload_name(names: &Names, app: AppId) -> &str {
+fn workload_name(names: &DisplayNames, app: AppId) -> &str {
     names.apps.get(app).map_or("a workload", String::as_str)
 }
 
-fn upgrade_unit_name(names: &Names, unit: Unit) -> String {
+fn upgrade_unit_name(names: &DisplayNames, unit: UpgradeUnit) -> String {
     match unit {
-        Unit::Node(id) => node_name(names, id).to_owned(),
-        Unit::Pool(pool) => format!("node pool {}", pool.index() + 1),
-        Unit::Masters => "the control plane".to_owned(),
-        Unit::Cluster => "the cluster".to_owned(),
+        UpgradeUnit::Node(id) => node_name(names, id).to_owned(),
+        UpgradeUnit::Pool(pool) => format!("node pool {}", pool.index() + 1),
+        UpgradeUnit::Masters => "the control plane".to_owned(),
+        UpgradeUnit::Cluster => "the cluster".to_owned(),
     }
 }
 
 /// Returns a suffix with the fault's kind and target, or an empty string if they are unknown.
-fn fault_label_suffix(names: &Names, fault: FaultId) -> String {
+fn fault_label_suffix(names: &DisplayNames, fault: FaultId) -> String {
     names.faults.get(fault.index()).map_or_else(String::new, |name| format!(": {name}"))
 }
 
@@ -63,7 +63,7 @@ fn describe_phase_start(unit: &str, phase: StepPhase) -> String {
 }
 
 /// Describes an event that involves only a pod; `None` for other events.
-fn describe_pod_event(fact: &Fact, names: &Names) -> Option<String> {
+fn describe_pod_event(fact: &Fact, names: &DisplayNames) -> Option<String> {
     let name = |id: PodId| pod_name(names, id);
     Some(match *fact {
         Fact::PodCreated { pod } => format!("pod {} was created", name(pod)),
@@ -101,7 +101,7 @@ fn describe_pod_event(fact: &Fact, names: &Names) -> Option<String> {
 }
 
 /// Describes an event that involves only a node; `None` for other events.
-fn describe_node_event(fact: &Fact, names: &Names) -> Option<String> {
+fn describe_node_event(fact: &Fact, names: &DisplayNames) -> Option<String> {
     let name = |id: NodeId| node_name(names, id);
     Some(match *fact {
         Fact::MachineLaunched { node } => format!("node {} was launched", name(node)),
@@ -161,7 +161,7 @@ fn describe_control_plane_event(fact: &Fact) -> Option<String> {
 }
 
 /// Describes an API client gaining or losing access to the API server; `None` for other events.
-fn describe_api_client_event(fact: &Fact, names: &Names) -> Option<String> {
+fn describe_api_client_event(fact: &Fact, names: &DisplayNames) -> Option<String> {
     let Fact::ClientServed { client, served } = *fact else { return None };
     let who = match client {
         ClientKind::Kubelet(at) => format!("the kubelet on {}", node_name(names, at)),
@@ -196,7 +196,7 @@ fn describe_cloud_event(fact: &Fact) -> Option<String> {
 }
 
 /// Describes lost or at-risk client requests; `None` for other events.
-fn describe_request_event(fact: &Fact, names: &Names) -> Option<String> {
+fn describe_request_event(fact: &Fact, names: &DisplayNames) -> Option<String> {
     let at_pod = |of: Option<PodId>| of.map_or(String::new(), |of| format!(" at pod {}", pod_name(names, of)));
     let group = |group| names.groups.get(group).map_or("a client group", String::as_str);
     Some(match *fact {
@@ -227,7 +227,7 @@ fn describe_request_event(fact: &Fact, names: &Names) -> Option<String> {
 }
 
 /// Describes an event of a replicated application or its operator; `None` for other events.
-fn describe_operator_event(fact: &Fact, names: &Names) -> Option<String> {
+fn describe_operator_event(fact: &Fact, names: &DisplayNames) -> Option<String> {
     Some(match *fact {
         Fact::AppQuorumIs { app, up, needed, lagging } => {
             let lagging = if lagging > 0 { format!("; Ready but not in sync: {lagging}") } else { String::new() };
@@ -248,7 +248,7 @@ fn describe_operator_event(fact: &Fact, names: &Names) -> Option<String> {
 }
 
 /// Tries each function that describes one category of trace events. `None` if the event is in no such category.
-fn try_each_event_describer(fact: &Fact, names: &Names) -> Option<String> {
+fn try_each_event_describer(fact: &Fact, names: &DisplayNames) -> Option<String> {
     describe_pod_event(fact, names)
         .or_else(|| describe_node_event(fact, names))
         .or_else(|| describe_control_plane_event(fact))
@@ -259,7 +259,7 @@ fn try_each_event_describer(fact: &Fact, names: &Names) -> Option<String> {
 }
 
 /// Describes a trace event in one sentence.
-pub fn fact(fact: &Fact, names: &Names) -> String {
+pub fn fact(fact: &Fact, names: &DisplayNames) -> String {
     if let Some(words) = try_each_event_describer(fact, names) {
         return words;
     }
@@ -323,7 +323,7 @@ pub fn fact(fact: &Fact, names: &Names) -> String {
     }
 }
 
-pub(crate) fn describe_record(record: &Record, names: &Names) -> String {
+pub(crate) fn describe_record(record: &Record, names: &DisplayNames) -> String {
     format!("{} {}", record.at, fact(&record.fact, names))
 }
 
@@ -340,7 +340,7 @@ pub(crate) fn causal_chain_to(trace: &Trace, record: &Record) -> Vec<String> {
 }
 
 fn causal_chain_at(trace: &Trace, effect_index: usize) -> Vec<String> {
-    let places = leading_to(trace, effect_index);
+    let places = causal_chain_indices(trace, effect_index);
     let mut lines = places.iter().map(|place| describe_record(&trace.records[*place], &trace.names)).collect_vec();
     if lines.len() > MAX_CAUSAL_CHAIN_EVENTS {
         let cut = lines.len() - MAX_CAUSAL_CHAIN_EVENTS;

@@ -5,12 +5,15 @@ use std::collections::BTreeMap;
 use crate::base::{IdVec, Rate, Time};
 use crate::world::ids::{AppId, GroupId, MasterId, NodeId, PodId, WebhookId};
 
+// The names of earlier releases.
+pub use self::DisplayNames as Names;
+
 /// A trace event with its time and the simulation event that emitted it.
-pub use super::Heard as Record;
+pub use super::ObservedEvent as Record;
 
 /// Display names of the objects in a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Names {
+pub struct DisplayNames {
     /// Node names, such as `master-1`, `workers-2`, or `workers-2.1` for its first replacement.
     pub nodes: IdVec<NodeId, String>,
     /// For each node, its position in the control plane, or `None` for a worker.
@@ -29,7 +32,7 @@ pub struct Names {
     pub faults: Vec<String>,
 }
 
-impl Names {
+impl DisplayNames {
     /// The backend of a client group and the workload that its clients connect to. Both are in the group's name, which
     /// is `BACKEND/GROUP` or `BACKEND/GROUP via ENTRY`.
     pub(super) fn backend_and_entry_workloads(&self, group: GroupId) -> Option<[AppId; 2]> {
@@ -50,7 +53,7 @@ pub struct Trace {
     /// The index in `records` of each simulation event's first trace event, in event order.
     pub by_event: Vec<u32>,
     /// Display names of the nodes, pods and other objects.
-    pub names: Names,
+    pub names: DisplayNames,
     /// When the run ended.
     pub end: Time,
     /// The Kubernetes version of each node, such as `1.14.10`.

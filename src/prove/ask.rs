@@ -4,11 +4,14 @@ use crate::base::Collect;
 use crate::config::nearest;
 use crate::fault::{FaultEntry, FaultSet};
 use crate::observe::laws;
-use crate::scenario::Own;
+use crate::scenario::Extensions;
+
+// The names of earlier releases.
+pub use self::{ProveOptions as Ask, UnknownFaultKind as UnknownKind, UnknownInvariant as UnknownLaw};
 
 /// The options of a proof (a search over seeds and faults): fault kinds, invariants and the statistical target.
 #[derive(Clone, Debug)]
-pub struct Ask {
+pub struct ProveOptions {
     /// The maximum number of faults injected in one run.
     pub faults: u32,
     /// The fault kinds to inject, in catalog order.
@@ -37,13 +40,16 @@ pub const SEEDS_MAX: u64 = 1_000_000_000;
 /// The limit on faults per hour. Above it, an upgrade of a few minutes has more faults than a search injects.
 pub const RATE_MAX: f64 = 3_600.0;
 
-impl Default for Ask {
+impl Default for ProveOptions {
     /// The defaults of `rollproof prove`: inject each independent fault kind at every injection point, and sample seeds
     /// until the failure rate is below 0.1% at 95% confidence.
-    fn default() -> Ask {
-        Ask {
+    fn default() -> ProveOptions {
+        ProveOptions {
             faults: 1,
-            kinds: Own::default().all_faults().filter(|kind| kind.set.within(FaultSet::Independent)).collect_vec(),
+            kinds: Extensions::default()
+                .all_faults()
+                .filter(|kind| kind.set.within(FaultSet::Independent))
+                .collect_vec(),
             laws: None,
             seeds: 10_000,
             bound: 0.001,
@@ -54,7 +60,7 @@ impl Default for Ask {
     }
 }
 
-impl Ask {
+impl ProveOptions {
     /// Describes the first option that is out of range, if any. Needed for options read from a stored result (a proof
     /// certificate), which the command line has not validated.
     pub fn mistake(&self) -> Option<String> {
@@ -82,7 +88,7 @@ impl Ask {
 /// The error for an unknown fault kind or fault set.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("unknown fault kind or fault set `{name}`")]
-pub struct UnknownKind {
+pub struct UnknownFaultKind {
     /// The fault kind or fault set name that was not recognized.
     pub name: String,
     /// The most similar known name, if any.
@@ -92,7 +98,7 @@ pub struct UnknownKind {
 /// The error for an unknown invariant.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("unknown invariant `{name}`")]
-pub struct UnknownLaw {
+pub struct UnknownInvariant {
     /// The invariant name that was not recognized.
     pub name: String,
     /// The most similar known name, if any.
@@ -103,19 +109,19 @@ pub struct UnknownLaw {
 ///
 /// # Errors
 /// Returns the first unknown name.
-pub fn kinds(names: &[String]) -> Result<Vec<&'static FaultEntry>, UnknownKind> {
-    kinds_with(names, &Own::default())
+pub fn kinds(names: &[String]) -> Result<Vec<&'static FaultEntry>, UnknownFaultKind> {
+    kinds_with(names, &Extensions::default())
 }
 
 /// Resolves names of fault kinds and fault sets, including the custom kinds in `own`.
 ///
 /// # Errors
 /// Returns the first unknown name.
-pub fn kinds_with(names: &[String], own: &Own) -> Result<Vec<&'static FaultEntry>, UnknownKind> {
+pub fn kinds_with(names: &[String], own: &Extensions) -> Result<Vec<&'static FaultEntry>, UnknownFaultKind> {
     let sets = || FaultSet::ALL.map(FaultSet::name).into_iter();
     let known = || own.all_faults().map(|kind| kind.entry.name).chain(sets());
     if let Some(name) = names.iter().find(|name| !known().any(|known| known == name.as_str())) {
-        return Err(UnknownKind { name: name.clone(), nearest: nearest(name, known()) });
+        return Err(UnknownFaultKind { name: name.clone(), nearest: nearest(name, known()) });
     }
     let asked = |kind: &&'static FaultEntry| {
         let of = |set: &FaultSet| kind.set.within(*set) && names.iter().any(|name| name == set.name());
@@ -128,11 +134,11 @@ pub fn kinds_with(names: &[String], own: &Own) -> Result<Vec<&'static FaultEntry
 ///
 /// # Errors
 /// Returns the first unknown name.
-pub fn laws(names: &[String]) -> Result<Vec<&'static str>, UnknownLaw> {
-    let known = || laws::CATALOG.iter().map(laws::Law::name);
+pub fn laws(names: &[String]) -> Result<Vec<&'static str>, UnknownInvariant> {
+    let known = || laws::CATALOG.iter().map(laws::BuiltinInvariant::name);
     let law = |name: &String| {
-        let found = laws::find(name).map(laws::Law::name);
-        found.ok_or_else(|| UnknownLaw { name: name.clone(), nearest: nearest(name, known()) })
+        let found = laws::find(name).map(laws::BuiltinInvariant::name);
+        found.ok_or_else(|| UnknownInvariant { name: name.clone(), nearest: nearest(name, known()) })
     };
     names.iter().map(law).collect()
 }
@@ -148,7 +154,7 @@ mod tests {
 
     #[test]
     fn proof_defaults_to_one_independent_fault_and_10000_seeds() {
-        let ask = Ask::default();
+        let ask = ProveOptions::default();
         let kinds: Vec<&str> = ask.kinds.iter().map(|kind| kind.entry.name).collect();
         assert_eq!(kinds, resolved_fault_kind_names(&["independent"]));
         assert_eq!((ask.faults, ask.seeds, ask.mistake()), (1, 10_000, None));

@@ -12,17 +12,20 @@ use super::remedies::{Cause, ScenarioIndex};
 use crate::base::Collect;
 use crate::observe::laws::{self, Completion};
 use crate::scenario::Scenario;
-use crate::strategy::typed_drain;
-use crate::world::behaviour::host::{Need, host_requirements};
+use crate::strategy::kubectl_drain_settings;
+use crate::world::behaviour::host::{HostRequirement, host_requirements};
 use crate::world::ids::{AppId, WebhookId};
 use crate::world::spec::{
-    AppSpec, BudgetSpec, EvictionHookResponse, HealthCheck, Keeper, OnSigterm, ReplicatedApp, Spread, WebhookSpec,
+    AppSpec, EvictionHookResponse, HealthCheck, OnSigterm, PdbSpec, PodController, ReplicatedApp, Spread, WebhookSpec,
     WorkloadKind,
 };
 
+// The names of earlier releases.
+pub use self::{StaticCheck as Rule, StaticFinding as Finding};
+
 /// A problem that a static check found in a scenario.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Finding {
+pub struct StaticFinding {
     /// The name of the static check that found the problem.
     pub rule: &'static str,
     /// Description of the problem.
@@ -33,7 +36,7 @@ pub struct Finding {
 
 /// A static check: a rule that finds a problem in a scenario without simulating it.
 #[derive(Clone, Copy)]
-pub struct Rule {
+pub struct StaticCheck {
     /// The name of the static check, such as `no-pre-stop`.
     pub name: &'static str,
     /// The problem that the static check looks for, in one sentence.
@@ -45,124 +48,128 @@ pub struct Rule {
 pub const NO_CLIENTS: &str = "no-clients";
 
 /// All static checks, which find problems in a scenario without simulating it.
-pub static CATALOG: &[Rule] = &[
-    Rule { name: NO_CLIENTS, about: "The scenario has workloads but no client traffic.", check: check_no_clients },
-    Rule {
+pub static CATALOG: &[StaticCheck] = &[
+    StaticCheck {
+        name: NO_CLIENTS,
+        about: "The scenario has workloads but no client traffic.",
+        check: check_no_clients,
+    },
+    StaticCheck {
         name: "no-pre-stop",
         about: "A workload that stops listening on SIGTERM has no preStop hook.",
         check: check_no_pre_stop,
     },
-    Rule {
+    StaticCheck {
         name: "pre-stop-fills-grace",
         about: "A preStop hook uses up the whole termination grace period.",
         check: check_pre_stop_fills_grace,
     },
-    Rule {
+    StaticCheck {
         name: "ignores-sigterm",
         about: "A workload ignores SIGTERM, so the kubelet kills it with SIGKILL.",
         check: check_ignores_sigterm,
     },
-    Rule {
+    StaticCheck {
         name: "single-replica",
         about: "A workload that receives traffic has only one replica.",
         check: check_single_replica,
     },
-    Rule {
+    StaticCheck {
         name: "no-budget",
         about: "A workload with several replicas has no PodDisruptionBudget.",
         check: check_no_pdb,
     },
-    Rule {
+    StaticCheck {
         name: "budget-allows-nothing",
         about: "A PodDisruptionBudget blocks every eviction.",
         check: check_pdb_allows_no_eviction,
     },
-    Rule {
+    StaticCheck {
         name: "budget-allows-all",
         about: "A PodDisruptionBudget allows all of its pods to be evicted at once.",
         check: check_pdb_allows_all_evictions,
     },
-    Rule {
+    StaticCheck {
         name: "drain-refuses-pods",
         about: "`kubectl drain` lacks a flag that it needs to evict a workload's pods.",
         check: check_drain_refuses_pods,
     },
-    Rule {
+    StaticCheck {
         name: "no-controller",
         about: "A workload consists of bare pods, which no controller recreates.",
         check: check_bare_pods,
     },
-    Rule {
+    StaticCheck {
         name: "volume-on-one-node",
         about: "A workload uses a local volume on a node that the upgrade replaces or drains.",
         check: check_local_volume,
     },
-    Rule {
+    StaticCheck {
         name: "all-on-one-node",
         about: "All pods of a workload run on the same node.",
         check: check_all_on_one_node,
     },
-    Rule {
+    StaticCheck {
         name: "ready-before-warm",
         about: "A workload's pods become Ready before they can serve traffic.",
         check: check_ready_before_serving,
     },
-    Rule {
+    StaticCheck {
         name: "operator-blocks-drain",
         about: "An operator's PodDisruptionBudget protects a pod that no other pod can replace.",
         check: check_operator_pdbs,
     },
-    Rule {
+    StaticCheck {
         name: "quorum-at-risk",
         about: "Drains can stop more members of a replicated application than its quorum tolerates.",
         check: check_app_quorums,
     },
-    Rule {
+    StaticCheck {
         name: "webhook-on-evictions",
         about: "An admission webhook intercepts evictions, and may deny them.",
         check: check_eviction_webhooks,
     },
-    Rule {
+    StaticCheck {
         name: "one-node-less",
         about: "A node pool lacks the capacity to run its pods while one node is drained.",
         check: check_drain_capacity,
     },
-    Rule {
+    StaticCheck {
         name: "host-of-another-age",
         about: "The upgrade reaches a Kubernetes version that has new requirements for nodes.",
         check: check_node_requirements,
     },
-    Rule {
+    StaticCheck {
         name: "no-spare-voter",
         about: "etcd tolerates no further failure while a control-plane node is replaced.",
         check: check_etcd_failure_tolerance,
     },
-    Rule {
+    StaticCheck {
         name: "tcp-check-and-shutdown-delay",
         about: "A TCP health check does not detect that an API server is shutting down.",
         check: check_tcp_health_check,
     },
-    Rule {
+    StaticCheck {
         name: "no-lameduck",
         about: "A DNS server exits as soon as it gets SIGTERM.",
         check: network::check_no_lameduck,
     },
-    Rule {
+    StaticCheck {
         name: "stale-dns-conntrack",
         about: "A DNS server is still Ready when its lameduck period ends.",
         check: network::check_stale_dns_conntrack,
     },
-    Rule {
+    StaticCheck {
         name: "cached-addresses",
         about: "Clients keep pod addresses for longer than a terminating pod serves.",
         check: network::check_cached_pod_addresses,
     },
-    Rule {
+    StaticCheck {
         name: "l2-without-pod",
         about: "A node that has no pod of a Service with the Local policy can announce its address.",
         check: network::check_vip_on_node_without_pod,
     },
-    Rule {
+    StaticCheck {
         name: "l2-early-fail-back",
         about: "A Service's address returns to a restarted node before its pod network works.",
         check: network::check_vip_returns_before_network,
@@ -170,11 +177,11 @@ pub static CATALOG: &[Rule] = &[
 ];
 
 /// Runs all static checks and returns their findings, in the order of [`CATALOG`].
-pub fn all(plan: &Scenario) -> Vec<Finding> {
+pub fn all(plan: &Scenario) -> Vec<StaticFinding> {
     let index = ScenarioIndex::new(plan);
-    let found = |rule: &Rule| {
+    let found = |rule: &StaticCheck| {
         let name = rule.name;
-        (rule.check)(&index).into_iter().map(move |(message, help)| Finding { rule: name, message, help })
+        (rule.check)(&index).into_iter().map(move |(message, help)| StaticFinding { rule: name, message, help })
     };
     CATALOG.iter().flat_map(found).collect_vec()
 }
@@ -223,7 +230,7 @@ fn check_node_requirements(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     let plane = &plan.spec.control_plane;
     let crossed =
         host_requirements().filter(|need| !plane.from.at_least(1, need.minor) && plane.to.at_least(1, need.minor));
-    let found = |need: &Need| {
+    let found = |need: &HostRequirement| {
         message_with_fix_text(format!("starting with Kubernetes 1.{}, {}", need.minor, need.what), need.help)
     };
     crossed.filter(|_| !plane.managed).map(found).collect_vec()
@@ -299,7 +306,7 @@ fn check_pdbs(
     problem: &str,
 ) -> MessagesWithFixes {
     let spec = &index.plan.spec;
-    let found = |budget: &BudgetSpec| {
+    let found = |budget: &PdbSpec| {
         let is_evicted = |app: &&AppId| {
             !spec.apps[**app].is_daemon() && !index.plan.layout.operators.deletes_pods_on_eviction(**app)
         };
@@ -325,11 +332,11 @@ fn check_pdb_allows_all_evictions(index: &ScenarioIndex<'_>) -> MessagesWithFixe
 }
 
 fn check_drain_refuses_pods(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    let Some(drain) = typed_drain(&index.plan.strategy.values) else { return Vec::new() };
+    let Some(drain) = kubectl_drain_settings(&index.plan.strategy.values) else { return Vec::new() };
     let refused = |(id, app): (AppId, &AppSpec)| {
         let (why, cause) = if app.local_data && !drain.delete_emptydir_data {
             ("the pod has an emptyDir volume and --delete-emptydir-data is not set", Cause::EmptyDir)
-        } else if app.keeper == Keeper::Nobody && !drain.force {
+        } else if app.keeper == PodController::Nobody && !drain.force {
             ("the pod has no controller and --force is not set", Cause::BarePod)
         } else {
             return None;
@@ -343,8 +350,8 @@ fn check_drain_refuses_pods(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
 
 fn check_bare_pods(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     // If the drain refuses to evict the pods, another rule reports those pods.
-    let is_evicted = typed_drain(&index.plan.strategy.values).is_none_or(|drain| drain.force);
-    let bare = index.plan.spec.apps.entries().filter(|(_, app)| app.keeper == Keeper::Nobody && is_evicted);
+    let is_evicted = kubectl_drain_settings(&index.plan.strategy.values).is_none_or(|drain| drain.force);
+    let bare = index.plan.spec.apps.entries().filter(|(_, app)| app.keeper == PodController::Nobody && is_evicted);
     let message = |app: &AppSpec| {
         format!("the pods of `{}` have no controller, so they are not recreated after eviction", app.name)
     };

@@ -7,9 +7,12 @@ use crate::base::{Collect, DynSort};
 use crate::observe::propagation_outage::{PropagationOutage, longest_request_risk_period};
 use crate::observe::trace::{Record, Trace};
 use crate::observe::{laws, tell};
-use crate::sim::Finished;
+use crate::sim::FinishedRun;
 use crate::sim::outcome::{LIMIT, Reason};
-use crate::world::messages::fact::{Fact, Loss};
+use crate::world::messages::fact::{Fact, LossCause};
+
+// The names of earlier releases.
+pub use self::CausalStep as Step;
 
 /// The most trace events of a causal chain that are shown after its root cause.
 const MAX_CAUSAL_CHAIN_EVENTS: usize = 10;
@@ -17,7 +20,7 @@ const MAX_CAUSAL_CHAIN_INDENT: usize = 6;
 
 /// One line of a causal chain.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Step {
+pub struct CausalStep {
     /// The indentation level. An effect is indented further than its cause.
     pub depth: usize,
     /// The time and description of the event.
@@ -27,22 +30,22 @@ pub struct Step {
 }
 
 /// The causal chain of a violation, as indented lines.
-pub fn reason(finished: &Finished, reason: &Reason) -> Vec<String> {
+pub fn reason(finished: &FinishedRun, reason: &Reason) -> Vec<String> {
     indented_lines(&steps(finished, reason))
 }
 
-pub(super) fn indented_lines(steps: &[Step]) -> Vec<String> {
+pub(super) fn indented_lines(steps: &[CausalStep]) -> Vec<String> {
     steps.iter().map(|step| format!("{}{}", "  ".repeat(step.depth), step.text)).collect_vec()
 }
 
 /// The causal chain of a violation. Empty if the run has no trace.
-pub fn steps(finished: &Finished, reason: &Reason) -> Vec<Step> {
+pub fn steps(finished: &FinishedRun, reason: &Reason) -> Vec<CausalStep> {
     let line = finished.outcome.upgrade.runbook_line_of_violation(reason).filter(|_| finished.trace.is_some());
-    let line = line.map(|line| Step { depth: 0, text: format!("runbook line {line}"), reference: None });
+    let line = line.map(|line| CausalStep { depth: 0, text: format!("runbook line {line}"), reference: None });
     line.into_iter().chain(events_before_violation(finished, reason)).collect_vec()
 }
 
-fn events_before_violation(finished: &Finished, reason: &Reason) -> Vec<Step> {
+fn events_before_violation(finished: &FinishedRun, reason: &Reason) -> Vec<CausalStep> {
     let Some(trace) = finished.trace.as_ref().filter(|_| reason.law == laws::NO_EXPOSURE) else {
         return chain_to_first_violation(finished, reason);
     };
@@ -60,7 +63,7 @@ fn events_before_violation(finished: &Finished, reason: &Reason) -> Vec<Step> {
 }
 
 /// The part of the causal chain that leads up to the first violation.
-pub(super) fn chain_to_first_violation(finished: &Finished, reason: &Reason) -> Vec<Step> {
+pub(super) fn chain_to_first_violation(finished: &FinishedRun, reason: &Reason) -> Vec<CausalStep> {
     let Some(trace) = &finished.trace else { return Vec::new() };
     let after = |record: &&Record| record.at.secs_f64() + 1e-9 >= reason.at_s;
     let cause = finished.outcome.requests.loss_cause_of_violation(reason);
@@ -75,22 +78,26 @@ pub(super) fn chain_to_first_violation(finished: &Finished, reason: &Reason) -> 
 }
 
 /// Whether a trace event is an instance of the violation `reason`. `cause` is the loss cause of a `no-loss` violation.
-fn event_shows_violation(reason: &Reason, cause: Option<Loss>, fact: &Fact) -> bool {
+fn event_shows_violation(reason: &Reason, cause: Option<LossCause>, fact: &Fact) -> bool {
     // Each loss cause is reported as a separate violation, so ignore losses with another cause.
     let is_another = matches!(fact, Fact::RequestsLost { loss, .. }
         if reason.law == laws::NO_LOSS && cause != Some(*loss));
-    reason.law != LIMIT && !is_another && laws::shows(&reason.law, fact)
+    reason.law != LIMIT && !is_another && laws::can_violate(&reason.law, fact)
 }
 
 /// The causal chain that ends with trace record `last_record_index`, shortened to its root cause and its final events.
-fn causal_chain(trace: &Trace, last_record_index: usize) -> Vec<Step> {
-    let places = tell::leading_to(trace, last_record_index);
+fn causal_chain(trace: &Trace, last_record_index: usize) -> Vec<CausalStep> {
+    let places = tell::causal_chain_indices(trace, last_record_index);
     let cut = places.len().saturating_sub(MAX_CAUSAL_CHAIN_EVENTS);
     let mut steps = Vec::new();
     for (index, place) in places.iter().enumerate() {
         if (1..=cut).contains(&index) {
             if index == 1 {
-                steps.push(Step { depth: 1, text: format!("... {cut} intermediate events omitted"), reference: None });
+                steps.push(CausalStep {
+                    depth: 1,
+                    text: format!("... {cut} intermediate events omitted"),
+                    reference: None,
+                });
             }
             continue;
         }
@@ -100,10 +107,10 @@ fn causal_chain(trace: &Trace, last_record_index: usize) -> Vec<Step> {
     steps
 }
 
-fn causal_chain_step(trace: &Trace, record_index: usize, depth: usize) -> Step {
+fn causal_chain_step(trace: &Trace, record_index: usize, depth: usize) -> CausalStep {
     let record = &trace.records[record_index];
     let text = format!("{} {}", record.at, tell::fact(&record.fact, &trace.names));
-    Step { depth, text, reference: reference(&record.fact) }
+    CausalStep { depth, text, reference: reference(&record.fact) }
 }
 
 /// Explains the longest period at risk of dropping requests. Says which component on the path of pod status updates was
@@ -111,14 +118,16 @@ fn causal_chain_step(trace: &Trace, record_index: usize, depth: usize) -> Step {
 fn explain_longest_period_at_risk(
     trace: &Trace,
     PropagationOutage { risk_period: exposure, outage_period: absence }: PropagationOutage,
-) -> Vec<Step> {
+) -> Vec<CausalStep> {
     let text = format!(
         "the longest period at risk of dropping requests lasted {:.1} s; during that period:",
         exposure.duration(trace).as_secs_f64()
     );
-    let mut steps = vec![Step { depth: 0, text, reference: None }];
+    let mut steps = vec![CausalStep { depth: 0, text, reference: None }];
     steps.extend(
-        causal_chain(trace, absence.start_event_index).into_iter().map(|step| Step { depth: step.depth + 1, ..step }),
+        causal_chain(trace, absence.start_event_index)
+            .into_iter()
+            .map(|step| CausalStep { depth: step.depth + 1, ..step }),
     );
     let ends = [absence.end_event_index, exposure.last_api_timeout(trace), exposure.end_event_index]
         .into_iter()
@@ -129,7 +138,7 @@ fn explain_longest_period_at_risk(
 }
 
 /// The chain of events behind each etcd member that is down, followed by the loss of quorum.
-fn explain_quorum_loss(trace: &Trace, last_record_index: usize) -> Vec<Step> {
+fn explain_quorum_loss(trace: &Trace, last_record_index: usize) -> Vec<CausalStep> {
     let mut down = BTreeMap::new();
     for (place, record) in trace.records[..=last_record_index].iter().enumerate() {
         match record.fact {
@@ -146,7 +155,7 @@ fn explain_quorum_loss(trace: &Trace, last_record_index: usize) -> Vec<Step> {
     stops.dyn_sort();
     let mut steps = Vec::new();
     for stop in stops {
-        let places = tell::leading_to(trace, stop);
+        let places = tell::causal_chain_indices(trace, stop);
         let telling = |place: &&usize| {
             let fact = trace.records[**place].fact;
             matches!(
@@ -165,23 +174,23 @@ fn explain_quorum_loss(trace: &Trace, last_record_index: usize) -> Vec<Step> {
                 .map(|(depth, place)| causal_chain_step(trace, *place, depth.min(MAX_CAUSAL_CHAIN_INDENT))),
         );
     }
-    let depth = steps.last().map_or(0, |step: &Step| (step.depth + 1).min(MAX_CAUSAL_CHAIN_INDENT));
+    let depth = steps.last().map_or(0, |step: &CausalStep| (step.depth + 1).min(MAX_CAUSAL_CHAIN_INDENT));
     steps.push(causal_chain_step(trace, last_record_index, depth));
     steps
 }
 
 /// Explains what blocked an upgrade that did not complete.
-fn explain_blocked_upgrade(finished: &Finished) -> Vec<Step> {
+fn explain_blocked_upgrade(finished: &FinishedRun) -> Vec<CausalStep> {
     let Some(trace) = &finished.trace else { return Vec::new() };
     let is_step = |place: &usize| matches!(trace.records[*place].fact, Fact::StepBegan { .. });
     let refused = last_refused_eviction(trace);
     // Several nodes may be draining at once, so prefer the phase that led to the refused eviction.
-    let own = refused.and_then(|place| tell::leading_to(trace, place).into_iter().find(is_step));
+    let own = refused.and_then(|place| tell::causal_chain_indices(trace, place).into_iter().find(is_step));
     let began = own.or_else(|| (0..trace.records.len()).rfind(is_step));
     let mut steps = began.into_iter().map(|place| causal_chain_step(trace, place, 0)).collect_vec();
     steps.extend(refused.map(|place| causal_chain_step(trace, place, 1)));
     if let Some(blocker) = &finished.outcome.upgrade.blocker {
-        steps.push(Step {
+        steps.push(CausalStep {
             depth: steps.len().min(MAX_CAUSAL_CHAIN_INDENT),
             text: format!("the upgrade is blocked: {blocker}"),
             reference: None,

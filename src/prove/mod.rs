@@ -31,11 +31,16 @@ pub use explore::{alike, instants, pairs, placement, sampled, search, shortcuts,
 pub use minimize::counterexample;
 pub use stored::{baseline, batch, certificate, tally};
 
-pub use ask::{Ask, UnknownKind, UnknownLaw};
+pub use ask::{
+    ProveOptions, ProveOptions as Ask, UnknownFaultKind, UnknownFaultKind as UnknownKind, UnknownInvariant,
+    UnknownInvariant as UnknownLaw,
+};
 pub use assess::violations::Violations;
-pub use explore::alike::{Manner, Part, Reach};
+pub use explore::alike::{
+    InjectionCoverage, InjectionCoverage as Reach, SearchOptions, SearchOptions as Manner, Shard, Shard as Part,
+};
 pub(crate) use explore::screening::FaultSampleScreening;
 pub(crate) use explore::search::prove_with_screening;
 pub use explore::search::{prove, prove_within};
 pub use report::Proof;
-pub use stored::batch::{Failed, Journal, NoJournal, Work};
+pub use stored::batch::{ExecOptions, ExecOptions as Work, Journal, NoJournal, SearchFailure, SearchFailure as Failed};

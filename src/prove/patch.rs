@@ -45,11 +45,11 @@ use std::sync::atomic::Ordering;
 
 use serde::Serialize;
 
-use super::advise::{Advice, Came, Needed, Remains};
+use super::advise::{Advice, AdvisedChange, RemainingProblem, SeedResults};
 use super::explore::search::ENUMERATED_SEED;
 use super::remedies::change::CUSTOM_RESOURCE_FIELD_PLACEHOLDER;
 use super::review::{self, AssumptionReview};
-use super::stored::batch::{BatchRunner, Failed, Work, catch_run_failure};
+use super::stored::batch::{BatchRunner, ExecOptions, SearchFailure, catch_run_failure};
 #[cfg(feature = "cli")]
 use crate::base::Version;
 use crate::base::{Collect, DynSort};
@@ -57,13 +57,16 @@ use crate::config::Setting;
 use crate::import::patch::{
     APPLY_SCRIPT_FILE_NAME, PatchDraft, PatchOutcome as Planned, SettingChangeRequest, patch_folder_files, plan_patches,
 };
-use crate::import::{Files, Imported, Options, Unusable, import};
+use crate::import::{Imported, InputFiles, Options, UnusableInput, import};
 use crate::scenario::{self, Scenario};
 use crate::sim::caveats::Caveats;
 use crate::sim::findings::Finding;
 use crate::sim::outcome::Verdict;
-use crate::sim::{self, Outcome, OutcomeDetailLevel, Watch};
+use crate::sim::{self, Outcome, OutcomeDetailLevel, RunOptions};
 use crate::strategy::catalog::CATALOG;
+
+// The names of earlier releases.
+pub use self::{PatchTrial as Trial, PatchVerdicts as Verified};
 
 /// The changes of an [`Advice`] as Kubernetes patches.
 #[derive(Clone, Debug, Serialize)]
@@ -85,7 +88,7 @@ pub struct Patch {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct ManualChange {
-    /// The scenario key, as in [`Needed::path`].
+    /// The scenario key, as in [`AdvisedChange::path`].
     pub path: String,
     /// The value to which the user should set the scenario key, as TOML.
     pub value: String,
@@ -106,26 +109,26 @@ pub struct Note {
 /// The verdicts on the patched manifests.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
-pub struct Verified {
+pub struct PatchVerdicts {
     /// The result with only the patch applied.
     #[serde(flatten)]
-    pub patch_only: Trial,
+    pub patch_only: PatchTrial,
     /// The simulation result with the patch and the manual changes applied. `None` if there are no manual changes, or
     /// if they do not apply to the patched scenario.
-    pub with_manual: Option<Trial>,
+    pub with_manual: Option<PatchTrial>,
 }
 
 /// The results of simulating a patched scenario on several seeds.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
-pub struct Trial {
+pub struct PatchTrial {
     /// The verdict that [`review::run`], and thus `rollproof run`, reports for `seed`.
     pub verdict: Verdict,
     /// The first seed on which the patched scenario fails, or 1 if it fails on none.
     pub seed: u64,
     /// The results of simulating the patched scenario, aggregated over all seeds.
     #[serde(flatten)]
-    pub figures: Came,
+    pub figures: SeedResults,
     /// The workloads that lose requests or are at risk of losing them.
     pub affected: Vec<String>,
     /// Why the verdict is not `holds`. The wording may change between releases.
@@ -143,7 +146,12 @@ impl Patch {
     ///
     /// # Errors
     /// If the files cannot be imported.
-    pub fn new(advice: &Advice, scenario: &Scenario, files: &Files, options: &Options) -> Result<Patch, Unusable> {
+    pub fn new(
+        advice: &Advice,
+        scenario: &Scenario,
+        files: &InputFiles,
+        options: &Options,
+    ) -> Result<Patch, UnusableInput> {
         let requests = advice.changes.iter().map(|change| to_patch_request(change.path.clone(), change)).collect_vec();
         Ok(Patch::from_draft(advice, plan_patches(files, options, scenario.spec.control_plane.from, &requests)?))
     }
@@ -153,9 +161,9 @@ impl Patch {
     #[cfg(feature = "cli")]
     pub(crate) fn with_renamed_workloads(
         advice: &Advice,
-        files: &Files,
+        files: &InputFiles,
         version: Version,
-        path: impl Fn(&Needed) -> String,
+        path: impl Fn(&AdvisedChange) -> String,
     ) -> Patch {
         let requests = advice.changes.iter().map(|change| to_patch_request(path(change), change)).collect_vec();
         let next = format!("{}.{}", version.major, version.minor.saturating_add(1));
@@ -214,29 +222,34 @@ impl Patch {
     ///
     /// # Errors
     /// If `options` differ from those of [`Patch::new`] and do not match the input.
-    pub fn import(&self, options: &Options) -> Result<Imported, Unusable> {
+    pub fn import(&self, options: &Options) -> Result<Imported, UnusableInput> {
         import(&self.draft.patched_input, options)
     }
 
     /// Simulates `patched`, the scenario of [`Patch::import`], on seeds 1 to `seeds`, without and with the manual
-    /// changes. Once [`Work::over`] is true, it simulates no further seeds but the first, and each [`Trial`] counts
+    /// changes. Once [`ExecOptions::over`] is true, it simulates no further seeds but the first, and each [`PatchTrial`] counts
     /// those that ran.
     ///
     /// # Errors
     /// If a run is stopped or cannot finish.
-    pub fn verify(&self, patched: &Scenario, seeds: u64, work: &mut Work<'_>) -> Result<Verified, Failed> {
+    pub fn verify(
+        &self,
+        patched: &Scenario,
+        seeds: u64,
+        work: &mut ExecOptions<'_>,
+    ) -> Result<PatchVerdicts, SearchFailure> {
         let runner = BatchRunner::new(work)?;
-        let patch_only = Trial::run_seeds(patched, seeds, &runner)?;
+        let patch_only = PatchTrial::run_seeds(patched, seeds, &runner)?;
         let sets = self.manual.iter().map(|change| format!("{}={}", change.path, change.value)).collect_vec();
         let complete =
             || scenario::parse_with(&patched.name, &scenario::document(patched), (&sets, None), &patched.own);
         let complete = (!sets.is_empty()).then(complete).and_then(Result::ok);
-        let with_manual = complete.map(|complete| Trial::run_seeds(&complete, seeds, &runner)).transpose()?;
-        Ok(Verified { patch_only, with_manual })
+        let with_manual = complete.map(|complete| PatchTrial::run_seeds(&complete, seeds, &runner)).transpose()?;
+        Ok(PatchVerdicts { patch_only, with_manual })
     }
 }
 
-fn to_patch_request(path: String, change: &Needed) -> SettingChangeRequest {
+fn to_patch_request(path: String, change: &AdvisedChange) -> SettingChangeRequest {
     // An operator would undo a patch of its own objects, so request such a change with an empty path, which is never
     // patched.
     SettingChangeRequest {
@@ -246,7 +259,7 @@ fn to_patch_request(path: String, change: &Needed) -> SettingChangeRequest {
 }
 
 /// The instruction for a change to an operator's custom resource or webhook. The fix's summary names the field.
-fn operator_edit_instruction(change: &Needed, advice: &Advice) -> Option<String> {
+fn operator_edit_instruction(change: &AdvisedChange, advice: &Advice) -> Option<String> {
     let is_operators = change.field == CUSTOM_RESOURCE_FIELD_PLACEHOLDER || change.path.starts_with("webhook.");
     let fix = advice.fixes.iter().find(|fix| is_operators && fix.paths.contains(&change.path))?;
     Some(format!("{}: configure {}.", fix.finding.object, fix.finding.fix))
@@ -256,18 +269,18 @@ fn operator_edit_instruction(change: &Needed, advice: &Advice) -> Option<String>
 struct SeedResult {
     seed: u64,
     verdict: Verdict,
-    metrics: Came,
+    metrics: SeedResults,
     affected_workloads: Vec<String>,
 }
 
 impl SeedResult {
     fn from_run(seed: u64, outcome: Outcome) -> SeedResult {
-        let figures = Came {
+        let figures = SeedResults {
             lost: outcome.requests.lost,
             exposed_s: outcome.requests.exposed_s,
             seconds: outcome.upgrade.seconds,
             extra_node_hours: outcome.cost.extra_node_hours,
-            ..Came::default()
+            ..SeedResults::default()
         };
         let by_app = outcome.requests.by_app.into_iter();
         let affected =
@@ -276,7 +289,7 @@ impl SeedResult {
     }
 }
 
-impl Trial {
+impl PatchTrial {
     /// Replaces the verdict in `advice` by this result for the patched manifests, if the two differ. The advice's own
     /// verdict came from an edited scenario, not from the manifests.
     pub fn correct(&self, advice: &mut Advice) {
@@ -287,19 +300,19 @@ impl Trial {
         if advice.verdict != self.verdict && !has_other_seeds {
             (advice.verdict, advice.caveats) = (self.verdict, self.caveats.clone());
             (advice.after, advice.findings) = (self.figures, self.findings.clone());
-            advice.remains = self.findings.iter().map(Remains::from_finding).collect_vec();
+            advice.remains = self.findings.iter().map(RemainingProblem::from_finding).collect_vec();
         }
     }
 
     /// Simulates the scenario on `seeds` seeds. A cluster that never becomes healthy, for example because the new
     /// replicas do not fit, counts as refuted.
-    fn run_seeds(plan: &Scenario, seeds: u64, runner: &BatchRunner<'_, '_>) -> Result<Trial, Failed> {
+    fn run_seeds(plan: &Scenario, seeds: u64, runner: &BatchRunner<'_, '_>) -> Result<PatchTrial, SearchFailure> {
         let seeds = seeds.max(1);
-        match Trial::simulate_patched_scenario(plan, seeds, runner) {
-            Err(Failed::Broken { never_healthy: true, why, seed, .. }) => Ok(Trial {
+        match PatchTrial::simulate_patched_scenario(plan, seeds, runner) {
+            Err(SearchFailure::Broken { never_healthy: true, why, seed, .. }) => Ok(PatchTrial {
                 verdict: Verdict::Refuted,
                 seed,
-                figures: Came { seeds, failing: seeds, ..Came::default() },
+                figures: SeedResults { seeds, failing: seeds, ..SeedResults::default() },
                 affected: Vec::new(),
                 reason: Some(why),
                 caveats: Caveats::default(),
@@ -309,15 +322,19 @@ impl Trial {
         }
     }
 
-    fn simulate_patched_scenario(plan: &Scenario, seeds: u64, runner: &BatchRunner<'_, '_>) -> Result<Trial, Failed> {
+    fn simulate_patched_scenario(
+        plan: &Scenario,
+        seeds: u64,
+        runner: &BatchRunner<'_, '_>,
+    ) -> Result<PatchTrial, SearchFailure> {
         let (stop, over) = (runner.stop_flag(), runner.timeout_callback());
         runner.report_progress("testing the patched manifests", 0, seeds);
-        let watch = || Watch { stop: Some(stop), ..Watch::default() };
+        let watch = || RunOptions { stop: Some(stop), ..RunOptions::default() };
         let review =
             catch_run_failure(ENUMERATED_SEED, Vec::new, || AssumptionReview::new(plan, ENUMERATED_SEED, Some(stop)))?;
         let basis = review.scenario_to_simulate(plan);
         let sample = |seed: &u64| match stop.load(Ordering::Relaxed) {
-            true => Err(Failed::Stopped),
+            true => Err(SearchFailure::Stopped),
             false if *seed != ENUMERATED_SEED && over() => Ok(None),
             false => catch_run_failure(*seed, Vec::new, || {
                 sim::run_with_detail_level(OutcomeDetailLevel::Totals, &basis, *seed, watch())
@@ -343,12 +360,13 @@ impl Trial {
             }
             failing.remove(0);
         };
-        let highest = |figure: fn(&Came) -> f64| samples.iter().map(|it| figure(&it.metrics)).fold(0.0, f64::max);
+        let highest =
+            |figure: fn(&SeedResults) -> f64| samples.iter().map(|it| figure(&it.metrics)).fold(0.0, f64::max);
         let affected = failing.iter().flat_map(|sample| &sample.affected_workloads).collect_set();
-        Ok(Trial {
+        Ok(PatchTrial {
             verdict: outcome.verdict,
             seed: outcome.seed,
-            figures: Came {
+            figures: SeedResults {
                 seeds: samples.len() as u64,
                 failing: failing.len() as u64,
                 lost: samples.iter().map(|sample| sample.metrics.lost).sum(),
@@ -365,7 +383,7 @@ impl Trial {
 }
 
 /// The instruction for applying a change by hand, if it concerns no Kubernetes object of the input.
-fn manual_change_instruction(change: &Needed, strategy: &str) -> String {
+fn manual_change_instruction(change: &AdvisedChange, strategy: &str) -> String {
     let value = change.value.trim_matches('"');
     let setting = |key: &str| {
         let mut entries = CATALOG.iter().map(|it| it.entry).collect_vec();

@@ -11,7 +11,7 @@ use serde::Serialize;
 use super::assess::cost::to_nanos;
 use super::assess::weighing::poisson_pmf;
 use super::report::count_phrase;
-use super::stored::batch::{BatchRunner, Failed, Work, catch_run_failure};
+use super::stored::batch::{BatchRunner, ExecOptions, SearchFailure, catch_run_failure};
 use super::{probability, progress};
 use crate::base::{Collect, DynSort, Name, Span, Time};
 use crate::config::nearest;
@@ -20,11 +20,16 @@ use crate::fault::Trigger;
 use crate::observe::laws;
 use crate::scenario::Scenario;
 use crate::sim::outcome::{ScenarioId, Verdict};
-use crate::sim::{self, FixedInjectionTimes, MODEL_VERSION, Simulation, Watch};
+use crate::sim::{self, FixedInjectionTimes, MODEL_VERSION, RunOptions, Simulation};
 use crate::statistics::Interval;
 use crate::statistics::binomial::clopper_pearson;
-use crate::statistics::splitting::{self, Passed, Rare, Replicate};
+use crate::statistics::splitting::{self, LevelCounts, RareProcess, Replicate};
 use crate::world::ids::AppId;
+
+// The names of earlier releases.
+pub use self::{
+    RareEvent as Distance, RareEventError as NoDistance, RareEventOptions as RareAsk, RareProbability as RareFound,
+};
 
 /// The most Ready-pod thresholds for multilevel splitting (rare-event sampling). More cost more than they save.
 const MAX_SPLITTING_LEVELS: u32 = 12;
@@ -40,7 +45,7 @@ const RUNS_PER_BATCH: u64 = 512;
 
 /// The rare event to estimate, which also defines how far a run is from that event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Distance {
+pub enum RareEvent {
     /// etcd loses quorum. The distance is the number of members that would have to fail.
     EtcdQuorum,
     /// A workload has no Ready pod. The distance is its number of Ready pods.
@@ -49,9 +54,9 @@ pub enum Distance {
 
 /// The options of a rare-event estimate.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct RareAsk {
+pub struct RareEventOptions {
     /// The event whose probability is estimated.
-    pub distance: Distance,
+    pub distance: RareEvent,
     /// The number of runs at each level of multilevel splitting, in each repetition of the estimate.
     pub effort: u64,
     /// The number of independent repetitions of the estimate, at least 2.
@@ -64,7 +69,7 @@ pub struct RareAsk {
 
 /// Why a named event cannot be estimated for a scenario.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum NoDistance {
+pub enum RareEventError {
     /// The name matches no event or workload.
     #[error("unknown event `{name}`: expected `etcd-quorum`, or `ready:` followed by a workload name")]
     Unknown {
@@ -84,23 +89,23 @@ pub enum NoDistance {
     },
 }
 
-impl Distance {
+impl RareEvent {
     /// Parses an event name, such as `etcd-quorum` or `ready:web`.
     ///
     /// # Errors
     /// If the name is unknown, or the event is not observable in this scenario.
-    pub fn named(name: &str, scenario: &Scenario) -> Result<Distance, NoDistance> {
-        let unknown = |nearest| NoDistance::Unknown { name: name.to_owned(), nearest };
+    pub fn named(name: &str, scenario: &Scenario) -> Result<RareEvent, RareEventError> {
+        let unknown = |nearest| RareEventError::Unknown { name: name.to_owned(), nearest };
         let apps = || scenario.spec.apps.entries().map(|(app, spec)| (app, spec.name.as_str()));
         let strategy = scenario.strategy.entry;
         match name.strip_prefix("ready:") {
             None if name == laws::ETCD_QUORUM && scenario.spec.control_plane.managed => {
-                Err(NoDistance::Hidden { strategy: strategy.entry.name })
+                Err(RareEventError::Hidden { strategy: strategy.entry.name })
             }
-            None if name == laws::ETCD_QUORUM => Ok(Distance::EtcdQuorum),
+            None if name == laws::ETCD_QUORUM => Ok(RareEvent::EtcdQuorum),
             None => Err(unknown(None)),
             Some(wanted) => match apps().find(|(_, app)| *app == wanted) {
-                Some((app, _)) => Ok(Distance::ReadyPods(app)),
+                Some((app, _)) => Ok(RareEvent::ReadyPods(app)),
                 None => Err(unknown(nearest(wanted, apps().map(|(_, app)| app)).map(|app| format!("ready:{app}")))),
             },
         }
@@ -110,16 +115,16 @@ impl Distance {
     fn for_healthy_cluster(self, scenario: &Scenario) -> u32 {
         match self {
             // The number of etcd members that must fail for quorum to be lost.
-            Distance::EtcdQuorum => (scenario.spec.control_plane.replicas - 1) / 2 + 1,
-            Distance::ReadyPods(app) => scenario.spec.apps[app].replicas,
+            RareEvent::EtcdQuorum => (scenario.spec.control_plane.replicas - 1) / 2 + 1,
+            RareEvent::ReadyPods(app) => scenario.spec.apps[app].replicas,
         }
     }
 
     /// The closest that the run has come to the rare event so far, as the number of further failures needed.
     fn smallest_reached_in_run(self, run: &Simulation) -> u32 {
         match self {
-            Distance::EtcdQuorum => u32::try_from(run.fewest_spare_members() + 1).unwrap_or(0),
-            Distance::ReadyPods(app) => run.fewest_ready(app),
+            RareEvent::EtcdQuorum => u32::try_from(run.fewest_spare_members() + 1).unwrap_or(0),
+            RareEvent::ReadyPods(app) => run.fewest_ready(app),
         }
     }
 }
@@ -138,7 +143,7 @@ pub struct LevelFigures {
 
 /// The estimated probability of a rare event.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct RareFound {
+pub struct RareProbability {
     /// Version of the JSON format of this rare-event estimate.
     pub schema: u32,
     /// The scenario that was simulated.
@@ -171,9 +176,9 @@ pub struct RareFound {
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Estimator {
-    /// Each number of faults was sampled separately. [`RareFound::levels`] has one entry for each number.
+    /// Each number of faults was sampled separately. [`RareProbability::levels`] has one entry for each number.
     ByFaultCount,
-    /// Multilevel splitting, which clones runs that near the event. [`RareFound::levels`] has one entry per level.
+    /// Multilevel splitting, which clones runs that near the event. [`RareProbability::levels`] has one entry per level.
     Splitting,
 }
 
@@ -183,7 +188,7 @@ pub enum Estimator {
 pub struct RareEstimate {
     /// The estimated probability of the rare event, with its confidence interval.
     #[serde(flatten)]
-    pub found: RareFound,
+    pub found: RareProbability,
     /// The method by which the probability was estimated.
     pub estimator: Estimator,
 }
@@ -191,28 +196,28 @@ pub struct RareEstimate {
 /// Adapts a scenario and a rare event to the multilevel splitting algorithm.
 struct MultilevelSplittingModel<'a> {
     plan: &'a Scenario,
-    distance_metric: Distance,
+    distance_metric: RareEvent,
     /// For each level of multilevel splitting, the distance from the rare event, such as the number of Ready pods.
     /// Descends to 0.
     level_thresholds: Vec<u32>,
     stop: &'a std::sync::atomic::AtomicBool,
 }
 
-impl Rare for MultilevelSplittingModel<'_> {
+impl RareProcess for MultilevelSplittingModel<'_> {
     type State = Simulation;
-    type Error = Failed;
+    type Error = SearchFailure;
 
     fn levels(&self) -> usize {
         self.level_thresholds.len()
     }
 
-    fn begin(&self, luck: u64) -> Result<Simulation, Failed> {
+    fn begin(&self, luck: u64) -> Result<Simulation, SearchFailure> {
         catch_run_failure(luck, Vec::new, || Simulation::new(self.plan, luck, false))
     }
 
-    fn reach(&self, state: &mut Simulation, level: usize, luck: u64) -> Result<bool, Failed> {
+    fn reach(&self, state: &mut Simulation, level: usize, luck: u64) -> Result<bool, SearchFailure> {
         if self.stop.load(Ordering::Relaxed) {
-            return Err(Failed::Stopped);
+            return Err(SearchFailure::Stopped);
         }
         if level > 1 {
             state.reseed_faults(luck);
@@ -221,7 +226,7 @@ impl Rare for MultilevelSplittingModel<'_> {
         let reached = catch_run_failure(seed, Vec::new, || {
             state.reach(self.plan, |run| self.distance_metric.smallest_reached_in_run(run) <= near)
         })?;
-        reached.ok_or(Failed::Limit { events: self.plan.limits.events, seed })
+        reached.ok_or(SearchFailure::Limit { events: self.plan.limits.events, seed })
     }
 }
 
@@ -234,7 +239,11 @@ pub fn has_rates(plan: &Scenario) -> bool {
 ///
 /// # Errors
 /// Fails if a run cannot be completed.
-pub fn rare(plan: &Scenario, ask: &RareAsk, work: &mut Work<'_>) -> Result<RareFound, Failed> {
+pub fn rare(
+    plan: &Scenario,
+    ask: &RareEventOptions,
+    work: &mut ExecOptions<'_>,
+) -> Result<RareProbability, SearchFailure> {
     estimate(plan, ask, work).map(|estimate| estimate.found)
 }
 
@@ -242,7 +251,11 @@ pub fn rare(plan: &Scenario, ask: &RareAsk, work: &mut Work<'_>) -> Result<RareF
 ///
 /// # Errors
 /// Fails if a run cannot be completed.
-pub fn estimate(plan: &Scenario, ask: &RareAsk, work: &mut Work<'_>) -> Result<RareEstimate, Failed> {
+pub fn estimate(
+    plan: &Scenario,
+    ask: &RareEventOptions,
+    work: &mut ExecOptions<'_>,
+) -> Result<RareEstimate, SearchFailure> {
     let runner = BatchRunner::new(work)?;
     let rates = FaultRates::for_scenario(plan, &runner)?;
     let (estimator, figures) = match rates.expected_faults() <= MAX_MEAN_FAULTS_FOR_COUNT_SAMPLING {
@@ -268,10 +281,10 @@ struct FaultRates<'a> {
 }
 
 impl<'a> FaultRates<'a> {
-    fn for_scenario(plan: &'a Scenario, runner: &BatchRunner<'_, '_>) -> Result<FaultRates<'a>, Failed> {
+    fn for_scenario(plan: &'a Scenario, runner: &BatchRunner<'_, '_>) -> Result<FaultRates<'a>, SearchFailure> {
         let mut quiet = plan.clone();
         quiet.faults.retain(|fault| !matches!(fault.trigger, Trigger::Every(_)));
-        let watch = Watch { stop: Some(runner.stop_flag()), ..Watch::default() };
+        let watch = RunOptions { stop: Some(runner.stop_flag()), ..RunOptions::default() };
         let length =
             Span::nanos(to_nanos(catch_run_failure(1, Vec::new, || sim::run(&quiet, 1, watch))?.outcome.sim_seconds));
         // Pad the period in which faults are sampled: other seeds take an estimated 10% longer, and a fault can delay
@@ -290,7 +303,7 @@ impl<'a> FaultRates<'a> {
     }
 
     /// Whether the rare event occurs in a run with exactly `faults` random faults in `period`.
-    fn rare_event_occurs(&self, distance: Distance, faults: u32, seed: u64) -> Result<bool, Failed> {
+    fn rare_event_occurs(&self, distance: RareEvent, faults: u32, seed: u64) -> Result<bool, SearchFailure> {
         let arrival = |ordinal: u32| {
             let mut draw = Draws::new(seed, 1).at(0, Name::new("arrival").part(faults.into()), ordinal.into());
             let mut pick = draw.unit() * self.expected_faults();
@@ -307,15 +320,15 @@ impl<'a> FaultRates<'a> {
             run.set_fixed_injection_times(FixedInjectionTimes { until: Time::ZERO + self.period, times });
             run.reach(self.plan, |run| distance.smallest_reached_in_run(run) == 0)
         })?;
-        reached.ok_or(Failed::Limit { events: self.plan.limits.events, seed })
+        reached.ok_or(SearchFailure::Limit { events: self.plan.limits.events, seed })
     }
 }
 
 fn estimate_by_fault_count(
     rates: &FaultRates<'_>,
-    request: &RareAsk,
+    request: &RareEventOptions,
     runner: &BatchRunner<'_, '_>,
-) -> Result<RareEventProbability, Failed> {
+) -> Result<RareEventProbability, SearchFailure> {
     let mut figures =
         RareEventProbability { probability: 0.0, interval: Interval { low: 0.0, high: 0.0 }, levels: Vec::new() };
     let weight = |faults| poisson_pmf(rates.expected_faults(), faults);
@@ -330,7 +343,7 @@ fn estimate_by_fault_count(
             runner.report_progress(&progress::sampling_stage_name(faults), from, runs);
             let seeds = (from + 1..=runs.min(from + RUNS_PER_BATCH)).collect_vec();
             let one = |seed: &u64| match stop.load(Ordering::Relaxed) {
-                true => Err(Failed::Stopped),
+                true => Err(SearchFailure::Stopped),
                 false => rates.rare_event_occurs(request.distance, faults, *seed),
             };
             for occurs in runner.map_parallel(&seeds, one) {
@@ -359,9 +372,9 @@ fn estimate_by_fault_count(
 
 fn estimate_by_splitting(
     plan: &Scenario,
-    request: &RareAsk,
+    request: &RareEventOptions,
     runner: &BatchRunner<'_, '_>,
-) -> Result<RareEventProbability, Failed> {
+) -> Result<RareEventProbability, SearchFailure> {
     let levels = splitting_level_distances(request.distance.for_healthy_cluster(plan));
     let course = MultilevelSplittingModel {
         plan,
@@ -378,11 +391,11 @@ fn estimate_by_splitting(
         }
     }
     let estimate = splitting::estimate(&replicates, course.level_thresholds.len(), request.confidence);
-    let figures = |(near, passed): (&u32, &Passed)| LevelFigures {
+    let figures = |(near, passed): (&u32, &LevelCounts)| LevelFigures {
         what: match (request.distance, near) {
-            (Distance::EtcdQuorum, 0) => "etcd quorum lost".to_owned(),
-            (Distance::EtcdQuorum, near) => format!("failure tolerance {}", near - 1),
-            (Distance::ReadyPods(_), near) => format!("ready pods: {near}"),
+            (RareEvent::EtcdQuorum, 0) => "etcd quorum lost".to_owned(),
+            (RareEvent::EtcdQuorum, near) => format!("failure tolerance {}", near - 1),
+            (RareEvent::ReadyPods(_), near) => format!("ready pods: {near}"),
         },
         runs: passed.runs,
         reached: passed.reached,
@@ -397,15 +410,19 @@ fn splitting_level_distances(healthy_distance: u32) -> Vec<u32> {
     (1..=count).map(|level| healthy_distance - healthy_distance * level / count.max(1)).collect_vec()
 }
 
-fn build_rare_event_result(plan: &Scenario, request: &RareAsk, estimated: RareEventProbability) -> RareFound {
+fn build_rare_event_result(
+    plan: &Scenario,
+    request: &RareEventOptions,
+    estimated: RareEventProbability,
+) -> RareProbability {
     let RareEventProbability { probability, interval: Interval { low, high }, levels } = estimated;
-    RareFound {
+    RareProbability {
         schema: 1,
         scenario: ScenarioId { name: plan.name.clone(), hash: plan.hash.clone() },
         model_version: MODEL_VERSION,
         of: match request.distance {
-            Distance::EtcdQuorum => "etcd loses quorum".to_owned(),
-            Distance::ReadyPods(app) => format!("workload {} has no Ready pod", plan.spec.apps[app].name),
+            RareEvent::EtcdQuorum => "etcd loses quorum".to_owned(),
+            RareEvent::ReadyPods(app) => format!("workload {} has no Ready pod", plan.spec.apps[app].name),
         },
         probability,
         interval: [low, high],

@@ -1,6 +1,6 @@
 //! Maps trace events to the upstream code or documentation that defines the simulated behavior.
 
-use crate::world::messages::fact::{Fact, Loss};
+use crate::world::messages::fact::{Fact, LossCause};
 
 /// The upstream file or document that defines the behavior behind a trace event, if there is one.
 pub fn reference(fact: &Fact) -> Option<&'static str> {
@@ -35,16 +35,16 @@ pub fn reference(fact: &Fact) -> Option<&'static str> {
 }
 
 /// The reference that explains a cause of lost requests.
-const fn citation_for_loss_cause(loss: Loss) -> &'static str {
+const fn citation_for_loss_cause(loss: LossCause) -> &'static str {
     match loss {
-        Loss::Refused => "RFC 9293 3.5.2: TCP answers a segment for a closed port with a reset",
-        Loss::Reset => "RFC 9293 3.10.7: TCP answers data for a closed connection with a reset",
-        Loss::BlackHole => "RFC 9293 3.8.1: TCP retransmits unacknowledged data until it times out",
-        Loss::NoEndpoint => "kubernetes pkg/proxy/iptables/proxier.go: REJECT without endpoints",
-        Loss::Overload => "M/G/k queue: requests arrive faster than the pods can serve them",
-        Loss::StreamDropped => "a long-lived stream ends when its connection closes",
-        Loss::ServerError => "RFC 9110 15.6: a server that fails to fulfil a request answers 5xx",
-        Loss::Dns => "RFC 1035 4.1.1: a resolver that cannot answer says SERVFAIL",
-        Loss::NoTarget => "a load balancer with no healthy targets rejects requests",
+        LossCause::Refused => "RFC 9293 3.5.2: TCP answers a segment for a closed port with a reset",
+        LossCause::Reset => "RFC 9293 3.10.7: TCP answers data for a closed connection with a reset",
+        LossCause::BlackHole => "RFC 9293 3.8.1: TCP retransmits unacknowledged data until it times out",
+        LossCause::NoEndpoint => "kubernetes pkg/proxy/iptables/proxier.go: REJECT without endpoints",
+        LossCause::Overload => "M/G/k queue: requests arrive faster than the pods can serve them",
+        LossCause::StreamDropped => "a long-lived stream ends when its connection closes",
+        LossCause::ServerError => "RFC 9110 15.6: a server that fails to fulfil a request answers 5xx",
+        LossCause::Dns => "RFC 1035 4.1.1: a resolver that cannot answer says SERVFAIL",
+        LossCause::NoTarget => "a load balancer with no healthy targets rejects requests",
     }
 }

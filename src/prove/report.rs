@@ -5,23 +5,26 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::assess::cost::Ordinary;
-use super::assess::levels::Level;
-use super::assess::outage::Term;
+use super::assess::cost::FaultTimeAtRisk;
+use super::assess::levels::FaultCountVerdict;
+use super::assess::outage::OutageDelay;
 use super::assess::risk::Risks;
 use super::assess::violations::Violations;
-use super::assess::weighing::Weighed;
-use super::checks::Finding;
-use super::explore::pairs::Pairs;
-use super::explore::sampled::Sampled;
-use super::explore::singles::{Alike, Singles};
+use super::assess::weighing::FailureProbability;
+use super::checks::StaticFinding;
+use super::explore::pairs::FaultPairResults;
+use super::explore::sampled::SamplingResult;
+use super::explore::singles::{SingleFaultSearch, SkippedInjections};
 use super::minimize::counterexample::Counterexample;
-use super::stored::tally::Tally;
+use super::stored::tally::RunTotals;
 use crate::base::{Collect, DynSort, Span};
 use crate::sim::caveats::Caveats;
 use crate::sim::outcome::{LIMIT, ScenarioId, Verdict};
 use crate::statistics::sequential::{Decision, confidence_sequence};
-use crate::statistics::{Interval, sequential::Count};
+use crate::statistics::{Interval, sequential::TrialCounts};
+
+// The names of earlier releases.
+pub use self::{ControlRunComparison as QuietDay, PassCriteria as HeldTo, ProofStage as Stage, SearchMethod as Method};
 
 /// The result of a proof (a search over seeds and faults): its verdict, scope and evidence.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -42,14 +45,14 @@ pub struct Proof {
     /// A one-sentence summary of the result of the search over seeds and faults.
     pub finding: String,
     /// One verdict for each number of injected faults per run: none, one, two, and so on.
-    pub levels: Vec<Level>,
+    pub levels: Vec<FaultCountVerdict>,
     /// If the plan is refuted without faults, the problems in a run that shows it, worst first.
     pub findings: Vec<crate::sim::findings::Finding>,
     /// The flaws and residual risks (avoidable and unavoidable harm from faults).
     #[serde(flatten)]
     pub risks: Risks,
     /// The time at risk of dropping requests that each fault kind causes without and with the upgrade.
-    pub quiet_day: Vec<QuietDay>,
+    pub quiet_day: Vec<ControlRunComparison>,
     /// Suggested next steps, one per line, such as changes that were tested on the refuting run. May be empty.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub next: Vec<String>,
@@ -65,15 +68,15 @@ pub struct Proof {
     /// The faults, invariants and seeds that the verdict covers.
     pub scope: Scope,
     /// The pass criteria that the upgrade plan was checked against, for each number of faults.
-    pub objectives: Vec<HeldTo>,
+    pub objectives: Vec<PassCriteria>,
     /// The delays that add up to the worst-case outage after one node fails.
-    pub outage: Vec<Term>,
+    pub outage: Vec<OutageDelay>,
     /// The worst-case outage after one node fails, in seconds: the sum of the delays in the `outage` field.
     pub outage_s: f64,
     /// The findings of the scenario's static checks, which do not affect the verdict.
-    pub checks: Vec<Finding>,
+    pub checks: Vec<StaticFinding>,
     /// The stages of the search over seeds and faults, such as single faults and pairs of faults, in order.
-    pub stages: Vec<Stage>,
+    pub stages: Vec<ProofStage>,
     /// Whether the search of a large cluster ended early, because a sample of single faults already showed the upgrade
     /// to be unsafe. The lists of avoidable and unavoidable harm from faults may then be incomplete.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -84,7 +87,7 @@ pub struct Proof {
     /// The smallest simulation run found that shows the upgrade plan to be unsafe.
     pub counterexample: Option<Counterexample>,
     /// The probability that an upgrade fails, if a rate of faults per hour was given.
-    pub weighed: Option<Weighed>,
+    pub weighed: Option<FailureProbability>,
     /// One hash over the digests of all simulation runs of the search, as 32 hexadecimal digits.
     pub digest: String,
     /// If the search ran out of time, the number of time limit checks that passed first. The stored proof certificate
@@ -94,7 +97,7 @@ pub struct Proof {
     /// The result of each batch of runs, in order, for the stored certificate. The JSON has only the result of
     /// validating the search's shortcuts (early stopping and skipping equivalent faults).
     #[serde(rename = "shortcuts", serialize_with = "super::explore::shortcuts::serialize_early_stop_check")]
-    pub batches: Vec<(String, Tally)>,
+    pub batches: Vec<(String, RunTotals)>,
     /// The flaws and residual risks (avoidable and unavoidable harm from faults) of each batch that found some, for a
     /// proof certificate.
     #[serde(skip)]
@@ -139,7 +142,7 @@ pub struct Scope {
 
 /// The time at risk of dropping requests that a combination of fault kinds causes without and with the upgrade.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct QuietDay {
+pub struct ControlRunComparison {
     /// The names of the injected fault kinds, joined by a plus sign.
     pub faults: String,
     /// The longest time at risk of dropping requests when the faults occur without an upgrade, in seconds.
@@ -150,20 +153,21 @@ pub struct QuietDay {
     pub in_upgrade_s: f64,
 }
 
-impl QuietDay {
+impl ControlRunComparison {
     /// One entry for each combination of fault kinds in these stages, ordered by the time at risk that the upgrade
     /// adds, most first.
-    pub(super) fn from_stages(stages: &[Stage]) -> Vec<QuietDay> {
-        let mut kinds: BTreeMap<&String, Ordinary> = BTreeMap::new();
+    pub(super) fn from_stages(stages: &[ProofStage]) -> Vec<ControlRunComparison> {
+        let mut kinds: BTreeMap<&String, FaultTimeAtRisk> = BTreeMap::new();
         for (faults, ordinary) in stages.iter().flat_map(|stage| &stage.tally.ordinary) {
             kinds.entry(faults).or_default().add(*ordinary);
         }
         let seconds = |nanos: u64| Span::nanos(nanos).as_secs_f64();
-        let mut all: Vec<(u64, QuietDay)> = kinds
+        let mut all: Vec<(u64, ControlRunComparison)> = kinds
             .into_iter()
             .map(|(faults, ordinary)| {
                 let (exposed_s, in_upgrade_s) = (seconds(ordinary.exposed), seconds(ordinary.in_upgrade));
-                let day = QuietDay { faults: faults.clone(), exposed_s, lasts: ordinary.lasts, in_upgrade_s };
+                let day =
+                    ControlRunComparison { faults: faults.clone(), exposed_s, lasts: ordinary.lasts, in_upgrade_s };
                 (ordinary.in_upgrade.saturating_sub(ordinary.exposed), day)
             })
             .collect_vec();
@@ -174,7 +178,7 @@ impl QuietDay {
 
 /// The pass criteria that the upgrade plan is checked against with a given number of faults.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct HeldTo {
+pub struct PassCriteria {
     /// The number of injected faults per run to which these pass criteria apply.
     pub faults: u32,
     /// Whether the scenario sets these pass criteria itself, rather than using the defaults.
@@ -186,30 +190,30 @@ pub struct HeldTo {
 /// How the runs of one stage of a proof (a search over seeds and faults) were chosen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Method {
+pub enum SearchMethod {
     /// Runs were chosen systematically, from a defined set of fault injections.
     Enumerated,
     /// Runs were sampled at random, until a sequential test decided whether the failure rate is below the bound.
     Sampled,
 }
 
-impl Method {
+impl SearchMethod {
     /// The name that reports use for this way of choosing simulation runs.
     pub const fn name(self) -> &'static str {
         match self {
-            Method::Enumerated => "enumerated",
-            Method::Sampled => "sampled",
+            SearchMethod::Enumerated => "enumerated",
+            SearchMethod::Sampled => "sampled",
         }
     }
 }
 
 /// One stage of a proof (a search over seeds and faults), such as all single faults, with its results.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Stage {
+pub struct ProofStage {
     /// The number of faults in each run.
     pub faults: u32,
     /// How the runs of this search stage were chosen.
-    pub method: Method,
+    pub method: SearchMethod,
     /// The number of moments of the upgrade at which a fault can be injected, if they were enumerated.
     pub moments: Option<u64>,
     /// The number of combinations of fault kind and target.
@@ -220,7 +224,7 @@ pub struct Stage {
     pub placements_before: Option<u64>,
     /// The fault injections that were skipped as equivalent to others. `None` if every injection was run to the end.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub alike: Option<Alike>,
+    pub alike: Option<SkippedInjections>,
     /// In a search over pairs of faults, the number of choices for the first fault that were simulated.
     pub firsts: Option<u64>,
     /// Whether this stage of the search finished.
@@ -231,16 +235,16 @@ pub struct Stage {
     pub rate: Option<[f64; 2]>,
     /// Totals, such as run counts and lost requests, over the simulation runs of this search stage.
     #[serde(flatten)]
-    pub tally: Tally,
+    pub tally: RunTotals,
 }
 
-impl Stage {
+impl ProofStage {
     /// Summarizes the runs that each injected one fault as a stage of a proof (a search over seeds and faults).
-    pub fn singles(found: Singles) -> Stage {
+    pub fn singles(found: SingleFaultSearch) -> ProofStage {
         let before = found.instants * found.aimed;
-        Stage {
+        ProofStage {
             faults: 1,
-            method: Method::Enumerated,
+            method: SearchMethod::Enumerated,
             moments: Some(found.instants),
             aimed: found.aimed,
             every: found.every,
@@ -256,15 +260,18 @@ impl Stage {
 
     /// Builds the search stage for the runs that measured during which periods a fault breaks the upgrade. Used only if
     /// those runs are the first to show that the upgrade is unsafe.
-    pub(super) fn from_vulnerable_window_runs(tally: Tally, aimed: u64) -> Stage {
-        Stage { rate: None, ..Stage::sampled(Sampled { faults: 1, tally, decision: None }, aimed, 0.5) }
+    pub(super) fn from_vulnerable_window_runs(tally: RunTotals, aimed: u64) -> ProofStage {
+        ProofStage {
+            rate: None,
+            ..ProofStage::sampled(SamplingResult { faults: 1, tally, decision: None }, aimed, 0.5)
+        }
     }
 
     /// Summarizes the runs that each injected two faults as a stage of a proof (a search over seeds and faults).
-    pub fn pairs(found: Pairs) -> Stage {
-        Stage {
+    pub fn pairs(found: FaultPairResults) -> ProofStage {
+        ProofStage {
             faults: 2,
-            method: Method::Enumerated,
+            method: SearchMethod::Enumerated,
             moments: Some(found.instants),
             aimed: found.aimed,
             every: 1,
@@ -279,12 +286,12 @@ impl Stage {
     }
 
     /// Builds the proof stage that summarizes runs on randomly sampled seeds.
-    pub fn sampled(found: Sampled, aimed: u64, confidence: f64) -> Stage {
-        let count = Count { failed: found.tally.refuted, runs: found.tally.runs };
+    pub fn sampled(found: SamplingResult, aimed: u64, confidence: f64) -> ProofStage {
+        let count = TrialCounts { failed: found.tally.refuted, runs: found.tally.runs };
         let Interval { low, high } = confidence_sequence(count, confidence);
-        Stage {
+        ProofStage {
             faults: found.faults,
-            method: Method::Sampled,
+            method: SearchMethod::Sampled,
             moments: None,
             aimed,
             every: 1,

@@ -1,7 +1,12 @@
 //! Formats times and numbers for reports.
 
 use crate::base::words::seconds_to_rounded_millis;
-pub use crate::base::words::{count, counted, length, listed};
+pub use crate::base::words::{
+    counted, format_count, format_count as count, format_duration, format_duration as length, listed,
+};
+
+// The names of earlier releases.
+pub use self::{reformat_timestamp as timed, rough_duration as about};
 
 /// Formats a time as minutes and seconds (`3:07`), with hours from 100 minutes on (`1:43:07`).
 pub fn clock(seconds: f64) -> String {
@@ -22,7 +27,7 @@ pub fn instant(seconds: f64) -> String {
 }
 
 /// Reformats the timestamp of a causal chain line: `600.011 s web-1 is evicted` becomes `10:00.011 web-1 is evicted`.
-pub fn timed(line: &str) -> String {
+pub fn reformat_timestamp(line: &str) -> String {
     let words = line.trim_start();
     let is_moment = |text: &str| !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit() || b == b'.');
     match words.split_once(" s ").filter(|(at, _)| is_moment(at)).map(|(at, what)| (at.parse::<f64>(), what)) {
@@ -46,7 +51,7 @@ pub fn short_length(seconds: f64) -> String {
 }
 
 /// Formats a rounded duration for a title: seconds below two minutes, otherwise whole minutes.
-pub fn about(seconds: f64) -> String {
+pub fn rough_duration(seconds: f64) -> String {
     let whole = (seconds_to_rounded_millis(seconds) + 500) / 1000;
     match whole {
         0..120 => format!("{whole} s"),
@@ -66,7 +71,7 @@ pub fn expected(n: f64) -> String {
     } else if n < 9.95 {
         format!("{n:.1}")
     } else {
-        count(n.round() as u64)
+        format_count(n.round() as u64)
     }
 }
 
@@ -85,23 +90,29 @@ mod tests {
 
     #[test]
     fn leading_seconds_in_a_line_are_reformatted_as_a_clock_time() {
-        assert_eq!(timed("  600.011 s web-1 is evicted"), "  10:00.011 web-1 is evicted");
-        assert_eq!(timed("after 3 s it went"), "after 3 s it went");
-        assert_eq!(timed("... 4 steps between"), "... 4 steps between");
+        assert_eq!(reformat_timestamp("  600.011 s web-1 is evicted"), "  10:00.011 web-1 is evicted");
+        assert_eq!(reformat_timestamp("after 3 s it went"), "after 3 s it went");
+        assert_eq!(reformat_timestamp("... 4 steps between"), "... 4 steps between");
     }
 
     #[test]
     fn durations_are_formatted_in_readable_units() {
-        let read: Vec<String> = [0.0, 0.004, 0.41, 12.3, 59.7, 90.0, 1872.0, 7500.0].map(length).into();
+        let read: Vec<String> = [0.0, 0.004, 0.41, 12.3, 59.7, 90.0, 1872.0, 7500.0].map(format_duration).into();
         assert_eq!(read, ["0 s", "4 ms", "0.4 s", "12 s", "1 min", "1 min 30 s", "31 min 12 s", "2 h 05 min"]);
-        assert_eq!([about(90.0), about(1872.0), about(7500.0)], ["90 s", "31 min", "2 h 05 min"]);
+        assert_eq!(
+            [rough_duration(90.0), rough_duration(1872.0), rough_duration(7500.0)],
+            ["90 s", "31 min", "2 h 05 min"]
+        );
         let short: Vec<String> = [0.02, 12.3, 247.0, 7500.0, 1e9].map(short_length).into();
         assert_eq!(short, ["0.1s", "12s", "4m07s", "2h05m", "11574d"]);
     }
 
     #[test]
     fn counts_have_thousands_separators() {
-        assert_eq!([count(0), count(999), count(1000), count(1_204_331)], ["0", "999", "1,000", "1,204,331"]);
+        assert_eq!(
+            [format_count(0), format_count(999), format_count(1000), format_count(1_204_331)],
+            ["0", "999", "1,000", "1,204,331"]
+        );
         assert_eq!([counted(1, "request"), counted(2, "request")], ["1 request", "2 requests"]);
         assert_eq!(
             [expected(0.0), expected(0.001), expected(3.25), expected(1234.5)],

@@ -1,6 +1,6 @@
 //! One-sentence summary of a run, used as the first line of the text report and as the title of the timeline.
 
-use super::figures::{about, count, counted, length};
+use super::figures::{counted, format_count, format_duration, rough_duration};
 use crate::base::{Collect, Version};
 use crate::observe::trace::Trace;
 use crate::sim::Outcome;
@@ -17,7 +17,7 @@ pub fn finding(outcome: &Outcome) -> String {
     let requests = &outcome.requests;
     if requests.lost > 0 {
         let within = if outcome.verdict == Verdict::Holds { ", within the objective" } else { "" };
-        parts.push(format!("{} of {} lost{within}", count(requests.lost), counted(requests.sent, "request")));
+        parts.push(format!("{} of {} lost{within}", format_count(requests.lost), counted(requests.sent, "request")));
     }
     match outcome.upgrade.result {
         UpgradeResult::Completed => {}
@@ -27,15 +27,15 @@ pub fn finding(outcome: &Outcome) -> String {
     }
     parts.extend(outcome.reasons.iter().filter(|reason| reason.law == DURATION).map(|reason| reason.message.clone()));
     if let Some(etcd) = outcome.etcd.as_ref().filter(|etcd| etcd.quorum_breaks > 0) {
-        parts.push(format!("etcd lost quorum for {}", length(etcd.quorum_lost_s)));
+        parts.push(format!("etcd lost quorum for {}", format_duration(etcd.quorum_lost_s)));
     }
     if let Some((name, figures)) = outcome.applications.iter().find(|(_, figures)| figures.quorum_breaks > 0) {
-        parts.push(format!("{name} lost quorum for {}", length(figures.quorum_lost_s)));
+        parts.push(format!("{name} lost quorum for {}", format_duration(figures.quorum_lost_s)));
     }
     if requests.lost == 0 && requests.exposed_s > 0.0 {
         parts.push(format!(
             "no requests lost with this seed, but at risk of dropping requests for {}",
-            length(requests.exposed_s)
+            format_duration(requests.exposed_s)
         ));
     }
     if outcome.pdb_violations > 0 && outcome.verdict == Verdict::Refuted {
@@ -87,7 +87,7 @@ pub fn title(outcome: &Outcome, trace: Option<&Trace>) -> String {
         Some((from, to)) if from != to => format!(", {from} to {to}"),
         Some(_) | None => String::new(),
     };
-    let time = about(outcome.upgrade.seconds);
+    let time = rough_duration(outcome.upgrade.seconds);
     let time = match outcome.upgrade.result {
         UpgradeResult::Completed => format!("in {time}"),
         UpgradeResult::Failed | UpgradeResult::Stalled | UpgradeResult::Horizon => format!("for {time}"),

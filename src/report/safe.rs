@@ -4,6 +4,9 @@ use crate::base::text_width::{LongWordPolicy, wrap_words};
 pub use crate::base::text_width::{columns, width};
 pub use crate::config::escaped;
 
+// The names of earlier releases.
+pub use self::wrap_verbatim as broken;
+
 /// Escapes text for a chart, and replaces the characters that XML 1.0 forbids (U+FFFE and U+FFFF).
 pub fn drawable(text: &str) -> String {
     escaped(text).chars().map(|c| if matches!(c, '\u{fffe}' | '\u{ffff}') { '\u{fffd}' } else { c }).collect()
@@ -48,7 +51,7 @@ const HANGING_INDENT_COLUMNS: usize = 4;
 
 /// Escapes one line and preserves its spacing. If it is wider than `room` columns, wraps it with a hanging indent of
 /// `HANGING_INDENT_COLUMNS` columns.
-pub fn broken(text: &str, room: usize) -> Vec<String> {
+pub fn wrap_verbatim(text: &str, room: usize) -> Vec<String> {
     let safe = escaped(text);
     let (safe, words) = (safe.trim_end_matches(' '), safe.trim_matches(' '));
     // Indentation takes at most half of the line.
@@ -103,11 +106,11 @@ mod tests {
 
     #[test]
     fn long_line_wraps_with_a_hanging_indent() {
-        assert_eq!(broken("  web   is drained", 18), ["  web   is drained"]);
-        assert_eq!(broken("  web   is drained", 17), ["  web   is", "      drained"]);
-        assert_eq!(broken("abcdefghijklmnop", 10), ["abcdefghij", "    klmnop"]);
-        assert_eq!(broken(&" ".repeat(40), 10), [""]);
-        assert_eq!(broken("東京東京東京", 5), ["東京", "  東", "  京", "  東", "  京"]);
+        assert_eq!(wrap_verbatim("  web   is drained", 18), ["  web   is drained"]);
+        assert_eq!(wrap_verbatim("  web   is drained", 17), ["  web   is", "      drained"]);
+        assert_eq!(wrap_verbatim("abcdefghijklmnop", 10), ["abcdefghij", "    klmnop"]);
+        assert_eq!(wrap_verbatim(&" ".repeat(40), 10), [""]);
+        assert_eq!(wrap_verbatim("東京東京東京", 5), ["東京", "  東", "  京", "  東", "  京"]);
     }
 
     #[test]

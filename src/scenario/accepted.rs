@@ -8,10 +8,10 @@ use serde::Serialize;
 use super::context::ReadContext;
 use super::{ObjectName, Scenario};
 use crate::base::{Collect, Id, IdVec, IntOrPercent};
-use crate::config::{Item, Problem, code, nearest};
+use crate::config::{Diagnostic, Item, code, nearest};
 use crate::world::ids::AppId;
 use crate::world::spec::{
-    BudgetRule, ClusterLayout, EvictionHookResponse, Keeper, LastVolumeCopyPolicy, OperatorPdbPolicy, Spec,
+    ClusterLayout, EvictionHookResponse, LastVolumeCopyPolicy, OperatorPdbPolicy, PdbRule, PodController, Spec,
 };
 
 /// How badly a problem affects the upgrade. Variants are ordered from most to least severe.
@@ -86,7 +86,7 @@ pub(super) fn read_accepted_findings(
             None => "use the id of a workload's finding; to tolerate any other finding, change [objective]".to_owned(),
         };
         let message = format!("cannot accept `{}:{subject}`: {problem}", severity.name());
-        ctx.problems.report(Problem::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
+        ctx.problems.report(Diagnostic::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
     }
     accepted
 }
@@ -113,11 +113,11 @@ fn remove_eviction_blockers(spec: &mut Spec, layout: &mut ClusterLayout, apps: &
         // Remove the workload from a PDB that normally allows evictions: that PDB blocked only because a pod never
         // becomes Ready.
         budget.apps.retain(|app| !apps.contains(app) || allowed == 0 && covered.insert(*app));
-        budget.rule = BudgetRule::MaxUnavailable(IntOrPercent::Int(allowed.max(1)));
+        budget.rule = PdbRule::MaxUnavailable(IntOrPercent::Int(allowed.max(1)));
     }
     spec.budgets.retain(|budget| !budget.apps.is_empty());
     for &app in apps {
-        (spec.apps[app].local_data, spec.apps[app].keeper) = (false, Keeper::Controller);
+        (spec.apps[app].local_data, spec.apps[app].keeper) = (false, PodController::Controller);
         if let Some(index) = layout.operators.application_index.get(&app) {
             let application = &mut layout.operators.applications[*index];
             // Keep a per-node PDB for node storage pods: they are simulated as a DaemonSet, which drains would skip.

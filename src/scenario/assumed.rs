@@ -8,7 +8,7 @@ use serde_json::{Map, Value as Json, json};
 use super::context::{ReadContext, closed_object_schema};
 use crate::base::Collect;
 use crate::config::printed::printed_value;
-use crate::config::{Item, Place, Reader, SourceId, Table, Value, ValueKind};
+use crate::config::{InputLocation, Item, Reader, SourceId, Table, Value, ValueKind};
 
 pub(crate) const ASSUMED_TABLE_KEY: &str = "assumed";
 /// The key, in an entry of `[assumed]`, that lists the workloads, client groups or node pools that have the assumed
@@ -198,7 +198,8 @@ fn named_child_tables_mut<'t>(
 /// are left for [`read_assumptions`] to report.
 pub(super) fn drop_overridden_assumptions(root: &mut Table, file: Option<SourceId>) {
     let Some(mut assumed) = child_table_mut(root, ASSUMED_TABLE_KEY).cloned() else { return };
-    let is_override = |value: &Value| matches!((value.place, file), (Place::At(from, _), Some(file)) if from != file);
+    let is_override =
+        |value: &Value| matches!((value.place, file), (InputLocation::At(from, _), Some(file)) if from != file);
     for topic in AssumptionTopic::ALL {
         let Some(entries) = assumed.get_mut(topic.id()).and_then(as_array_mut) else { continue };
         let subjects = topic.applicable_tables(root).into_iter().collect_map();

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value as Json, json};
 
-use super::Own;
+use super::Extensions;
 use super::cloud::Cloud;
 use super::settings::resolved_toml::ResolvedTomlWriter;
 use super::settings::section::SelectedPreset;
 use crate::base::Span;
 use crate::config::printed::printed_value;
-use crate::config::{Diagnostics, Entry, Key, Place, Value, ValueKind, schema as entry_schema};
+use crate::config::{CatalogEntry, Diagnostics, InputLocation, Key, Value, ValueKind, schema as entry_schema};
 
 /// The version of the scenario file format.
 pub const SCHEMA: u32 = 1;
@@ -20,7 +20,7 @@ pub(super) const VERSION_PATTERN: &str = r"^v?[0-9]+\.[0-9]+(\.[0-9]+)?([-+].*)?
 pub(super) struct ReadContext<'a> {
     pub(super) problems: &'a Diagnostics,
     /// Custom strategies, fault kinds and invariants that the calling program defines.
-    pub(super) custom_catalog: &'a Own,
+    pub(super) custom_catalog: &'a Extensions,
     /// The resolved scenario, with all defaults filled in, which is written as the tables are read.
     pub(super) resolved_toml: ResolvedTomlWriter,
     /// The cloud provider that the strategy or the managed control plane implies, if any.
@@ -44,14 +44,14 @@ impl ReadContext<'_> {
 }
 
 pub(super) fn toml_string_literal(text: &str) -> String {
-    printed_value(&Value { kind: ValueKind::String(text.to_owned()), place: Place::Nowhere })
+    printed_value(&Value { kind: ValueKind::String(text.to_owned()), place: InputLocation::Nowhere })
 }
 
-pub(super) fn toml_key(name: &str, place: Place) -> Key {
+pub(super) fn toml_key(name: &str, place: InputLocation) -> Key {
     Key { name: name.to_owned(), place }
 }
 
-pub(super) fn toml_string(text: &str, place: Place) -> Value {
+pub(super) fn toml_string(text: &str, place: InputLocation) -> Value {
     Value { kind: ValueKind::String(text.to_owned()), place }
 }
 
@@ -61,7 +61,7 @@ pub(super) fn closed_object_schema(properties: Json, required: &[&str]) -> Json 
 }
 
 /// The JSON Schema `properties` of an entry's settings.
-pub(super) fn json_schema_properties(entry: &Entry) -> Map<String, Json> {
+pub(super) fn json_schema_properties(entry: &CatalogEntry) -> Map<String, Json> {
     match entry_schema(entry) {
         Json::Object(mut fields) => match fields.remove("properties") {
             Some(Json::Object(properties)) => properties,

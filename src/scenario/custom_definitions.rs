@@ -1,9 +1,9 @@
 //! Custom strategies, fault kinds and invariants that a program using the library adds to the built-in ones.
 
 use crate::base::{Collect, DynSort};
-use crate::config::{Diagnostics, Entry, Place, Problem, code, nearest};
+use crate::config::{CatalogEntry, Diagnostic, Diagnostics, InputLocation, code, nearest};
 use crate::fault::{self, FaultEntry, UnknownFault};
-use crate::observe::own::Law;
+use crate::observe::own::Invariant;
 use crate::strategy::StrategyEntry;
 use crate::strategy::catalog::{self as strategies, UnknownStrategy};
 
@@ -31,34 +31,34 @@ use crate::strategy::catalog::{self as strategies, UnknownStrategy};
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Clone, Debug, Default)]
-pub struct Own {
-    invariants: Vec<Law>,
+pub struct Extensions {
+    invariants: Vec<Invariant>,
     strategies: Vec<&'static StrategyEntry>,
     faults: Vec<&'static FaultEntry>,
 }
 
-impl Own {
+impl Extensions {
     /// Creates an empty set of custom definitions.
-    pub fn new() -> Own {
-        Own::default()
+    pub fn new() -> Extensions {
+        Extensions::default()
     }
     /// Adds a custom invariant that is always checked, whichever invariants the scenario's pass criteria list.
-    pub fn law(mut self, law: Law) -> Own {
+    pub fn law(mut self, law: Invariant) -> Extensions {
         self.invariants.push(law);
         self
     }
     /// Adds a strategy that `[strategy]` can name.
-    pub fn strategy(mut self, entry: &'static StrategyEntry) -> Own {
+    pub fn strategy(mut self, entry: &'static StrategyEntry) -> Extensions {
         self.strategies.push(entry);
         self
     }
     /// Adds a fault kind that `[[fault]]` can name and that a proof can inject.
-    pub fn fault(mut self, kind: &'static FaultEntry) -> Own {
+    pub fn fault(mut self, kind: &'static FaultEntry) -> Extensions {
         self.faults.push(kind);
         self
     }
     /// The custom invariants.
-    pub fn laws(&self) -> &[Law] {
+    pub fn laws(&self) -> &[Invariant] {
         &self.invariants
     }
     /// The names of the custom strategies and fault kinds.
@@ -66,7 +66,7 @@ impl Own {
         self.custom_catalog_entries().map(|entry| entry.name)
     }
 
-    fn custom_catalog_entries(&self) -> impl Iterator<Item = &'static Entry> {
+    fn custom_catalog_entries(&self) -> impl Iterator<Item = &'static CatalogEntry> {
         let strategies = self.strategies.iter().map(|strategy| strategy.entry);
         strategies.chain(self.faults.iter().map(|kind| kind.entry))
     }
@@ -93,7 +93,7 @@ impl Own {
     /// Reports invalid custom definitions, such as a duplicate name or a default value that does not parse.
     pub(super) fn report_invalid_definitions(&self, problems: &Diagnostics) {
         let report = |message: String, help: &str| {
-            problems.report(Problem::error(code::VALUE, message, Place::Nowhere).help(help));
+            problems.report(Diagnostic::error(code::VALUE, message, InputLocation::Nowhere).help(help));
         };
         let mut strategies = self.all_strategies().map(|strategy| strategy.entry.name).collect_vec();
         let mut faults = self.all_faults().map(|kind| kind.entry.name).collect_vec();

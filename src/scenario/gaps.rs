@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 
 use super::context::{ReadContext, closed_object_schema};
 use crate::base::Collect;
-use crate::config::{Item, Problem, Reader, code, nearest};
+use crate::config::{Diagnostic, Item, Reader, code, nearest};
 
 /// Input that could not be simulated and could hide a violation. Unless it is accepted, the verdict cannot be `holds`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -81,7 +81,7 @@ fn validate_accepted_gap_or_finding<'a>(
     // custom resource as unsimulated before the simulator supported it.
     if id.starts_with("operator:") && nearest(id, known_ids.iter().copied()).is_none() {
         let message = format!("`{id}` is not a gap of this input, so accepting it has no effect");
-        ctx.problems.report(Problem::warning(code::UNKNOWN_CHOICE, message, item.place()).help("remove the id"));
+        ctx.problems.report(Diagnostic::warning(code::UNKNOWN_CHOICE, message, item.place()).help("remove the id"));
         return None;
     }
     let help = match nearest(id, known_ids.iter().copied()) {
@@ -96,7 +96,7 @@ fn validate_accepted_gap_or_finding<'a>(
         ),
     };
     let message = format!("cannot accept `{id}`: no gap (input that is not simulated) has this id");
-    ctx.problems.report(Problem::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
+    ctx.problems.report(Diagnostic::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
     None
 }
 

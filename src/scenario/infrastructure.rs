@@ -7,10 +7,10 @@
 use std::collections::BTreeSet;
 
 use super::context::{toml_key, toml_string};
-use super::{Own, Scenario, assumed, cloud};
+use super::{Extensions, Scenario, assumed, cloud};
 use crate::base::Collect;
 use crate::config::printed::printed_value;
-use crate::config::{Diagnostics, Key, Override, Place, Table, Value, ValueKind};
+use crate::config::{Diagnostics, InputLocation, Key, Override, Table, Value, ValueKind};
 use crate::strategy::entry::ManagedProvider;
 use crate::strategy::runbook::{KOPS_RELEASE_KEY, KOPS_SPEC_SETTING_KEYS, RUNBOOK_STRATEGY};
 
@@ -64,7 +64,7 @@ pub(super) fn apply_common_cloud_provider(base: &Scenario, variants: &mut [&mut 
             ManagedProvider::Aks => (ValueKind::String("aks".to_owned()), "AKS, with its instances and load balancers"),
             ManagedProvider::Other => (ValueKind::Bool(true), "a managed control plane"),
         };
-        let value = Value { kind: value, place: Place::Nowhere };
+        let value = Value { kind: value, place: InputLocation::Nowhere };
         notes.insert(format!(
             "{} runs on {cluster} ({}={})",
             name(root),
@@ -83,13 +83,13 @@ fn set_managed_provider_if_unset(root: &mut Table, strategy_name: &str) {
         .find(|(_, provider)| Some(*provider) == ManagedProvider::of_strategy(strategy_name));
     let kind = named.map_or(ValueKind::Bool(true), |(name, _)| ValueKind::String((*name).to_owned()));
     if !sets_managed_control_plane_key(root) {
-        set_managed_control_plane_key(root, Value { kind, place: Place::Nowhere });
+        set_managed_control_plane_key(root, Value { kind, place: InputLocation::Nowhere });
     }
 }
 
 /// Before a runbook replaces the strategy `old_strategy`, stores in the scenario what that strategy implies about the
 /// cluster: that kOps created it, or that a provider manages its control plane.
-pub(super) fn preserve_kops_and_managed_settings(root: &mut Table, old_strategy: &str, custom_catalog: &Own) {
+pub(super) fn preserve_kops_and_managed_settings(root: &mut Table, old_strategy: &str, custom_catalog: &Extensions) {
     let is_guess =
         old_strategy == FALLBACK_STRATEGY && assumed::is_strategy_assumed(root) && !any_pool_lists_its_nodes(root);
     if !is_guess && custom_catalog.find_strategy(old_strategy).is_ok_and(|strategy| strategy.hides_etcd) {
@@ -103,7 +103,10 @@ pub(super) fn preserve_kops_and_managed_settings(root: &mut Table, old_strategy:
             }
         }
         if table.get(KOPS_RELEASE_KEY).is_none() {
-            table.entries.push((toml_key(KOPS_RELEASE_KEY, Place::Nowhere), toml_string(old_strategy, Place::Nowhere)));
+            table.entries.push((
+                toml_key(KOPS_RELEASE_KEY, InputLocation::Nowhere),
+                toml_string(old_strategy, InputLocation::Nowhere),
+            ));
         }
     }
 }
@@ -115,7 +118,7 @@ fn any_pool_lists_its_nodes(root: &Table) -> bool {
 }
 
 fn set_managed_control_plane_key(root: &mut Table, value: Value) {
-    let keys = MANAGED_CONTROL_PLANE_KEY_PATH.map(|key| Key { name: key.to_owned(), place: Place::Nowhere });
+    let keys = MANAGED_CONTROL_PLANE_KEY_PATH.map(|key| Key { name: key.to_owned(), place: InputLocation::Nowhere });
     Override::from_keys(&keys.each_ref(), value).apply(root, &[], &Diagnostics::new());
 }
 

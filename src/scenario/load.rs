@@ -9,11 +9,11 @@ use super::read_tables::{self, ScenarioParts};
 use super::settings::{key_hints, presets};
 use super::upgrade::pool_strategy::PoolStrategies;
 use super::upgrade::{fault, strategy};
-use super::{Limits, Own, assumed, runbook, wrong_file_type};
+use super::{Extensions, Limits, assumed, runbook, wrong_file_type};
 use crate::base::{Collect, IdVec, Ratio, Span};
 use crate::config::{
-    Diagnostics, Key, Override, Place, Problem, Record, Severity, SourceId, Sources, Table, Value, ValueKind, mistakes,
-    parse as parse_text, records, render, render_wrapped,
+    Diagnostic, DiagnosticRecord, Diagnostics, InputLocation, Key, Override, Severity, SourceId, Sources, Table, Value,
+    ValueKind, count_distinct_errors, parse as parse_text, records, render, render_wrapped,
 };
 use crate::fault::FaultSpec;
 use crate::observe::laws::Objective;
@@ -21,7 +21,7 @@ use crate::strategy::delivery::Rollout;
 use crate::strategy::managed::WorkersOnlyTool;
 use crate::strategy::rebalancing::ZoneRebalancer;
 use crate::strategy::runbook::Runbook;
-use crate::strategy::{Actor, Target};
+use crate::strategy::{Actor, TargetVersionUse};
 use crate::world::ids::{AppId, PoolId};
 use crate::world::spec::{ClusterLayout, Spec};
 use std::sync::Arc;
@@ -43,11 +43,11 @@ pub struct Scenario {
     /// The cluster, its workloads and their clients.
     pub spec: Arc<Spec>,
     /// The upgrade strategy and its settings.
-    pub strategy: strategy::Chosen,
+    pub strategy: strategy::SelectedStrategy,
     /// New workload versions to deploy during the run, each with its delivery tool.
     pub rollouts: Vec<Rollout>,
     /// Other automation that runs during the upgrade, from `[[actor]]`.
-    pub beside: Vec<super::Beside>,
+    pub beside: Vec<super::BackgroundActor>,
     /// The faults to inject.
     pub faults: Vec<FaultSpec>,
     /// The limits and invariants that the upgrade is checked against.
@@ -55,7 +55,7 @@ pub struct Scenario {
     /// The pass criteria from `[objective.faults.N]`, sorted by the number of faults `N`, which is at least 1.
     pub objective_with_faults: Vec<(u32, Objective)>,
     /// Custom strategies, fault kinds and invariants that the calling program defines.
-    pub own: Own,
+    pub own: Extensions,
     /// Limits on the length of a simulation run.
     pub limits: Limits,
     /// Warnings about settings that are valid but probably unintended.
@@ -99,7 +99,7 @@ impl Scenario {
     ///
     /// # Errors
     /// If an id names neither unsimulated input nor a workload.
-    pub fn accepting(self, ids: &[String]) -> Result<Scenario, Refused> {
+    pub fn accepting(self, ids: &[String]) -> Result<Scenario, ScenarioError> {
         if ids.is_empty() {
             return Ok(self);
         }
@@ -109,7 +109,7 @@ impl Scenario {
         });
         let accepted = accepted.filter_map(|id| if let ValueKind::String(id) = &id.kind { Some(id) } else { None });
         let all = accepted.chain(ids).collect_set();
-        let value = |id: &String| Value { kind: ValueKind::String(id.clone()), place: Place::Nowhere };
+        let value = |id: &String| Value { kind: ValueKind::String(id.clone()), place: InputLocation::Nowhere };
         let all = ValueKind::Array(all.into_iter().map(value).collect_vec());
         let mut table = self.table.clone();
         insert_or_replace_key(&mut table, "accept", all);
@@ -120,9 +120,10 @@ impl Scenario {
 
 fn insert_or_replace_key(table: &mut Table, key: &str, value: ValueKind) {
     table.entries.retain(|(known, _)| known.name != key);
-    table
-        .entries
-        .push((Key { name: key.to_owned(), place: Place::Nowhere }, Value { kind: value, place: Place::Nowhere }));
+    table.entries.push((
+        Key { name: key.to_owned(), place: InputLocation::Nowhere },
+        Value { kind: value, place: InputLocation::Nowhere },
+    ));
 }
 
 impl Scenario {
@@ -143,7 +144,9 @@ impl Scenario {
             per_pool.or_else(|| self.runbook_actor()).unwrap_or_else(|| self.strategy.build_single_version_upgrader());
         self.strategy.repeat_for_each_version(match self.control_plane_hosting {
             ControlPlaneHosting::SelfHosted | ControlPlaneHosting::UpgradedByStrategy(_) => tool,
-            ControlPlaneHosting::UpgradedBeforeStrategy(_) if self.strategy.entry.target == Target::Ignored => {
+            ControlPlaneHosting::UpgradedBeforeStrategy(_)
+                if self.strategy.entry.target == TargetVersionUse::Ignored =>
+            {
                 Box::new(WorkersOnlyTool::new(tool))
             }
             ControlPlaneHosting::UpgradedBeforeStrategy(provider) => {
@@ -157,7 +160,7 @@ impl Scenario {
 #[derive(Clone, Debug)]
 pub struct Warnings {
     pub(super) sources: Sources,
-    pub(super) problems: Vec<Problem>,
+    pub(super) problems: Vec<Diagnostic>,
 }
 
 impl Warnings {
@@ -170,22 +173,22 @@ impl Warnings {
         self.problems.iter().map(|problem| problem.message.as_str())
     }
     /// The warnings with their locations, as structured records.
-    pub fn records(&self) -> Vec<Record> {
+    pub fn records(&self) -> Vec<DiagnosticRecord> {
         records(&self.sources, &self.diagnostics())
     }
 
     /// The number of distinct warnings. The same warning at several locations counts once.
     pub fn count(&self) -> usize {
-        mistakes(&self.diagnostics())
+        count_distinct_errors(&self.diagnostics())
     }
 
-    pub(crate) fn extend(&mut self, problems: impl IntoIterator<Item = Problem>) {
+    pub(crate) fn extend(&mut self, problems: impl IntoIterator<Item = Diagnostic>) {
         self.problems.extend(problems);
     }
 
     /// Formats a location in the scenario's file as `FILE:LINE`.
-    pub(super) fn format_file_and_line(&self, place: Place) -> Option<String> {
-        let Place::At(id @ SourceId(0), span) = place else { return None };
+    pub(super) fn format_file_and_line(&self, place: InputLocation) -> Option<String> {
+        let InputLocation::At(id @ SourceId(0), span) = place else { return None };
         let source = self.sources.get(id).filter(|source| !source.name.starts_with('<'))?;
         Some(format!("{}:{}", source.name, source.line_column(span.start).0))
     }
@@ -206,12 +209,12 @@ impl fmt::Display for Warnings {
 /// The validation errors of a scenario, for which the command exits 2. Displays every error with their locations;
 /// `{:#}` wraps long messages for a terminal.
 #[derive(Clone, Debug)]
-pub struct Refused {
+pub struct ScenarioError {
     sources: Sources,
     problems: Diagnostics,
 }
 
-impl Refused {
+impl ScenarioError {
     /// The source texts that the error locations refer to.
     pub const fn sources(&self) -> &Sources {
         &self.sources
@@ -221,12 +224,12 @@ impl Refused {
         &self.problems
     }
     /// The errors with their locations, as structured records.
-    pub fn records(&self) -> Vec<Record> {
+    pub fn records(&self) -> Vec<DiagnosticRecord> {
         records(&self.sources, &self.problems)
     }
 
-    pub(super) fn new(sources: Sources, problems: Diagnostics) -> Refused {
-        Refused {
+    pub(super) fn new(sources: Sources, problems: Diagnostics) -> ScenarioError {
+        ScenarioError {
             problems: wrong_file_type::errors_if_not_a_scenario(&sources, &problems).unwrap_or(problems),
             sources,
         }
@@ -234,21 +237,21 @@ impl Refused {
 
     /// Keeps only the original errors, dropping follow-on errors and warnings, and adds hints for Kubernetes field
     /// names.
-    fn from_errors(sources: Sources, problems: Diagnostics, root: &Table) -> Refused {
+    fn from_errors(sources: Sources, problems: Diagnostics, root: &Table) -> ScenarioError {
         problems.drop_followers(root);
         problems.retain(|problem| problem.severity == Severity::Error);
         problems.reword(key_hints::add_kubernetes_key_hint);
-        Refused::new(sources, problems)
+        ScenarioError::new(sources, problems)
     }
 }
 
-impl fmt::Display for Refused {
+impl fmt::Display for ScenarioError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&format_problems(&self.sources, &self.problems, f.alternate()))
     }
 }
 
-impl std::error::Error for Refused {}
+impl std::error::Error for ScenarioError {}
 
 /// Formats problems, wrapped for a terminal or with each message on one line.
 fn format_problems(sources: &Sources, problems: &Diagnostics, for_terminal: bool) -> String {
@@ -259,19 +262,19 @@ fn format_problems(sources: &Sources, problems: &Diagnostics, for_terminal: bool
 ///
 /// # Errors
 /// If the file cannot be read or is invalid. The error lists every problem.
-pub fn load(path: &Path, overrides: &[String], strategy: Option<&str>) -> Result<Scenario, Refused> {
+pub fn load(path: &Path, overrides: &[String], strategy: Option<&str>) -> Result<Scenario, ScenarioError> {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
-    let Some(id) = sources.read(path, &problems) else { return Err(Refused::new(sources, problems)) };
+    let Some(id) = sources.read(path, &problems) else { return Err(ScenarioError::new(sources, problems)) };
     let stem = path.file_stem().and_then(|stem| stem.to_str()).unwrap_or_default().to_owned();
-    parse_scenario_source(sources, problems, id, &stem, overrides, strategy, &Own::default())
+    parse_scenario_source(sources, problems, id, &stem, overrides, strategy, &Extensions::default())
 }
 
 /// Parses a scenario from TOML text. `name` is the file name to show in messages.
 ///
 /// # Errors
 /// If the scenario is invalid. The error lists every problem.
-pub fn parse(name: &str, text: &str, overrides: &[String], strategy: Option<&str>) -> Result<Scenario, Refused> {
-    parse_with(name, text, (overrides, strategy), &Own::default())
+pub fn parse(name: &str, text: &str, overrides: &[String], strategy: Option<&str>) -> Result<Scenario, ScenarioError> {
+    parse_with(name, text, (overrides, strategy), &Extensions::default())
 }
 
 /// Parses a scenario from bytes, such as standard input, checking size and encoding as for a file. `name` is the file
@@ -284,18 +287,31 @@ pub fn parse_bytes(
     bytes: &[u8],
     overrides: &[String],
     strategy: Option<&str>,
-) -> Result<Scenario, Refused> {
+) -> Result<Scenario, ScenarioError> {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let id = sources.add_bytes(name.to_owned(), bytes, &problems);
-    let Some(id) = id else { return Err(Refused::new(sources, problems)) };
-    parse_scenario_source(sources, problems, id, name.trim_matches(['<', '>']), overrides, strategy, &Own::default())
+    let Some(id) = id else { return Err(ScenarioError::new(sources, problems)) };
+    parse_scenario_source(
+        sources,
+        problems,
+        id,
+        name.trim_matches(['<', '>']),
+        overrides,
+        strategy,
+        &Extensions::default(),
+    )
 }
 
 /// Like [`parse`], with custom strategies, fault kinds and invariants. `changes` holds the overrides and the strategy.
 ///
 /// # Errors
 /// If the scenario is invalid. The error lists every problem.
-pub fn parse_with(name: &str, text: &str, changes: (&[String], Option<&str>), own: &Own) -> Result<Scenario, Refused> {
+pub fn parse_with(
+    name: &str,
+    text: &str,
+    changes: (&[String], Option<&str>),
+    own: &Extensions,
+) -> Result<Scenario, ScenarioError> {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let id = sources.add(name, text);
     let stem = Path::new(name).file_stem().and_then(|stem| stem.to_str()).unwrap_or(name).to_owned();
@@ -310,8 +326,8 @@ fn parse_scenario_source(
     file_stem: &str,
     overrides: &[String],
     strategy: Option<&str>,
-    custom_catalog: &Own,
-) -> Result<Scenario, Refused> {
+    custom_catalog: &Extensions,
+) -> Result<Scenario, ScenarioError> {
     let mut root = parse_text(&sources, id, &problems);
     presets::expand_preset_shorthands(&mut root);
     for (index, argument) in overrides.iter().enumerate() {
@@ -347,16 +363,16 @@ pub(super) fn validate_and_build_scenario(
     mut root: Table,
     ScenarioSources { mut sources, file, default_name: stem }: ScenarioSources<'_>,
     problems: Diagnostics,
-    custom_catalog: &Own,
-) -> Result<Scenario, Refused> {
+    custom_catalog: &Extensions,
+) -> Result<Scenario, ScenarioError> {
     if super::checks::has_too_many_workloads(&root, &problems) {
-        return Err(Refused { sources, problems });
+        return Err(ScenarioError { sources, problems });
     }
     assumed::drop_overridden_assumptions(&mut root, Some(file));
     let mut parsed_parts = read_tables::read_scenario_tables(&root, stem, custom_catalog, &problems);
     runbook::parse_runbook_and_add_faults(&mut parsed_parts, custom_catalog, Some(&mut sources), &problems);
     if problems.has_errors() {
-        return Err(Refused::from_errors(sources, problems, &root));
+        return Err(ScenarioError::from_errors(sources, problems, &root));
     }
     Ok(build_scenario(parsed_parts, root, custom_catalog, Warnings { sources, problems: problems.sorted() }))
 }
@@ -366,17 +382,17 @@ pub(super) fn validate_and_build_scenario(
 ///
 /// # Errors
 /// If the scenario is invalid. The error lists every problem, without file locations.
-pub fn from_table(name: &str, mut root: Table, own: &Own) -> Result<Scenario, Refused> {
+pub fn from_table(name: &str, mut root: Table, own: &Extensions) -> Result<Scenario, ScenarioError> {
     let (sources, problems) = (Sources::new(), Diagnostics::new());
     if super::checks::has_too_many_workloads(&root, &problems) {
-        return Err(Refused { sources, problems });
+        return Err(ScenarioError { sources, problems });
     }
     presets::expand_preset_shorthands(&mut root);
     assumed::drop_overridden_assumptions(&mut root, None);
     let mut parsed_parts = read_tables::read_scenario_tables(&root, name, own, &problems);
     runbook::parse_runbook_and_add_faults(&mut parsed_parts, own, None, &problems);
     if problems.has_errors() {
-        return Err(Refused { sources, problems });
+        return Err(ScenarioError { sources, problems });
     }
     Ok(build_scenario(parsed_parts, root, own, Warnings { sources, problems: problems.sorted() }))
 }
@@ -386,7 +402,12 @@ pub(crate) fn table_hash_hex(table: &Table) -> String {
     table.fingerprint().iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-fn build_scenario(parsed_parts: ScenarioParts, root: Table, custom_catalog: &Own, warnings: Warnings) -> Scenario {
+fn build_scenario(
+    parsed_parts: ScenarioParts,
+    root: Table,
+    custom_catalog: &Extensions,
+    warnings: Warnings,
+) -> Scenario {
     let hash = table_hash_hex(&root);
     Scenario {
         name: parsed_parts.name,

@@ -1,4 +1,4 @@
-//! Scenario parsing and validation: turns TOML into a valid [`Scenario`], or into [`Refused`] with every problem.
+//! Scenario parsing and validation: turns TOML into a valid [`Scenario`], or into [`ScenarioError`] with every problem.
 //!
 //! The settings of each table are defined once (`*_records.rs`). The table's parser, its part of the JSON Schema and
 //! its part of [`resolved`] are derived from that definition. The other files convert the parsed values into a
@@ -32,15 +32,18 @@ pub(crate) use crate::world::spec::WorkloadRole;
 pub use accepted::Severity;
 pub use checks::{MAX_APPS, MAX_NODES, MAX_PODS};
 pub use context::SCHEMA;
-pub use custom_definitions::Own;
+pub use custom_definitions::{Extensions, Extensions as Own};
 pub use gaps::Gap;
 pub(crate) use load::table_hash_hex;
-pub use load::{Refused, Scenario, Warnings, document, from_table, load, parse, parse_bytes, parse_with, resolved};
+pub use load::{
+    Scenario, ScenarioError, ScenarioError as Refused, Warnings, document, from_table, load, parse, parse_bytes,
+    parse_with, resolved,
+};
 pub(crate) use runbook::RunbookFile;
-pub use scale_traffic::more_load;
+pub use scale_traffic::{scaled_load_overrides, scaled_load_overrides as more_load};
 pub use schema::schema;
-pub use upgrade::actors::Beside;
+pub use upgrade::actors::{BackgroundActor, BackgroundActor as Beside};
 pub(crate) use upgrade::fault::RUNBOOK_FAULT_PLACEHOLDER_TRIGGER;
-pub use upgrade::objective::{Limits, of_any_plan};
-pub use upgrade::strategy::Chosen;
+pub use upgrade::objective::{Limits, default_with_faults, default_with_faults as of_any_plan};
+pub use upgrade::strategy::{SelectedStrategy, SelectedStrategy as Chosen};
 pub use workload::objects::ObjectName;

@@ -12,13 +12,13 @@ use super::platform::layout::{self, ParsedLayout};
 use super::platform::managed::ControlPlaneHosting;
 use super::platform::{cluster, pool};
 use super::settings::resolved_toml::ResolvedTomlWriter;
-use super::upgrade::actors::{self, Beside};
+use super::upgrade::actors::{self, BackgroundActor};
 use super::upgrade::pool_strategy::PoolStrategies;
-use super::upgrade::strategy::Chosen;
+use super::upgrade::strategy::SelectedStrategy;
 use super::upgrade::{fault, intermediate_versions, objective, probe, strategy};
 use super::workload::workload_limit::collect_time_at_risk_limits;
 use super::workload::{app, network, operators, pdb, rollout, traffic, webhook};
-use super::{Limits, ObjectName, Own, checks};
+use super::{Extensions, Limits, ObjectName, checks};
 use crate::base::{Collect, IdVec, Span};
 use crate::config::quantity::{is_label, label_of};
 use crate::config::{Diagnostics, Reader, Table};
@@ -41,14 +41,14 @@ pub(super) struct ScenarioParts {
     pub(super) object_names: IdVec<AppId, ObjectName>,
     pub(super) accepted_findings: AcceptedFindings,
     pub(super) time_at_risk_limits: std::collections::BTreeMap<AppId, crate::base::Span>,
-    pub(super) strategy: Chosen,
+    pub(super) strategy: SelectedStrategy,
     /// The parsed runbook, if the scenario has one. Set by `upgrade::runbook::parse_runbook_and_add_faults`.
     pub(super) runbook: Option<Arc<Runbook>>,
     pub(super) pool_strategies: Option<PoolStrategies>,
     pub(super) control_plane_hosting: ControlPlaneHosting,
     pub(super) rebalancing: ZoneRebalancer,
     pub(super) rollouts: Vec<Rollout>,
-    pub(super) concurrent_actors: Vec<Beside>,
+    pub(super) concurrent_actors: Vec<BackgroundActor>,
     pub(super) faults: fault::ParsedFaults,
     pub(super) prices: Vec<(PoolId, f64)>,
     pub(super) objectives: objective::PassCriteriaByFaultCount,
@@ -106,7 +106,12 @@ fn collect_parsed_layout<'k>(
 }
 
 /// Reads and validates all tables of a scenario. `name` is the name to use if it has no `name` key.
-pub(super) fn read_scenario_tables(root: &Table, name: &str, own: &Own, problems: &Diagnostics) -> ScenarioParts {
+pub(super) fn read_scenario_tables(
+    root: &Table,
+    name: &str,
+    own: &Extensions,
+    problems: &Diagnostics,
+) -> ScenarioParts {
     own.report_invalid_definitions(problems);
     let mut ctx = ReadContext::new(root, own, problems);
     let mut reader = Reader::new(root, problems);
@@ -176,7 +181,7 @@ pub(super) fn read_scenario_tables(root: &Table, name: &str, own: &Own, problems
 }
 
 impl<'a> ReadContext<'a> {
-    pub(super) fn new(root: &Table, custom_catalog: &'a Own, problems: &'a Diagnostics) -> ReadContext<'a> {
+    pub(super) fn new(root: &Table, custom_catalog: &'a Extensions, problems: &'a Diagnostics) -> ReadContext<'a> {
         ReadContext {
             problems,
             custom_catalog,
@@ -194,7 +199,7 @@ impl<'a> ReadContext<'a> {
     fn resolve_control_plane_hosting(
         &self,
         cluster: &mut cluster::ParsedCluster,
-        strategy: &mut Chosen,
+        strategy: &mut SelectedStrategy,
     ) -> ControlPlaneHosting {
         let plane = ControlPlaneHosting::resolve(cluster.control_plane_options.managed, strategy, self.problems);
         cluster.control_plane.managed = plane.provider().is_some();
@@ -210,7 +215,7 @@ impl<'a> ReadContext<'a> {
     fn resolve_intermediate_versions(
         &self,
         cluster: &mut cluster::ParsedCluster,
-        strategy: &mut Chosen,
+        strategy: &mut SelectedStrategy,
         skew: SkewPolicy,
     ) {
         let (plane, target) = (&mut cluster.control_plane, cluster.source_locations.target_version);

@@ -7,13 +7,14 @@ use super::upgrade::fault::{self, FaultTargetCluster};
 use super::upgrade::strategy;
 use crate::base::Collect;
 use crate::config::{
-    Diagnostics, Override, Place, Problem, Reader, SourceId, Sources, Table, TextSpan, Value, ValueKind, code,
+    Diagnostic, Diagnostics, InputLocation, Override, Reader, SourceId, Sources, Table, TextSpan, Value, ValueKind,
+    code,
 };
 use crate::fault::FaultSpec;
 use crate::scenario::context::ReadContext;
 use crate::scenario::load::{ScenarioSources, validate_and_build_scenario};
 use crate::scenario::read_tables::ScenarioParts;
-use crate::scenario::{Own, Refused, Scenario};
+use crate::scenario::{Extensions, Scenario, ScenarioError};
 use crate::strategy::Actor;
 use crate::strategy::runbook::{
     FaultCommand, RUNBOOK_COMMANDS_SETTING_KEY, RUNBOOK_FILE_SETTING_KEY, RUNBOOK_STRATEGY, Runbook, RunbookRun,
@@ -31,7 +32,7 @@ impl RunbookFile {
     /// The keys in `[strategy]` that hold this runbook, with their values.
     fn strategy_table_entries(&self) -> [(&'static str, Value); 2] {
         [(RUNBOOK_FILE_SETTING_KEY, &self.name), (RUNBOOK_COMMANDS_SETTING_KEY, &self.text)]
-            .map(|(key, text)| (key, toml_string(text, Place::Nowhere)))
+            .map(|(key, text)| (key, toml_string(text, InputLocation::Nowhere)))
     }
 
     #[cfg(feature = "cli")]
@@ -42,7 +43,10 @@ impl RunbookFile {
 
     pub(in crate::scenario) fn to_scenario_overrides(&self) -> [Override; 2] {
         self.strategy_table_entries().map(|(name, value)| {
-            Override::from_keys(&[&toml_key("strategy", Place::Nowhere), &toml_key(name, Place::Nowhere)], value)
+            Override::from_keys(
+                &[&toml_key("strategy", InputLocation::Nowhere), &toml_key(name, InputLocation::Nowhere)],
+                value,
+            )
         })
     }
 }
@@ -64,7 +68,7 @@ impl Scenario {
     ///
     /// # Errors
     /// Returns every line that cannot be simulated.
-    pub fn with_runbook(&self, file: &str, text: &str) -> Result<Scenario, Refused> {
+    pub fn with_runbook(&self, file: &str, text: &str) -> Result<Scenario, ScenarioError> {
         let (mut sources, problems) = (self.warnings.sources.clone(), Diagnostics::new());
         if sources.get(SourceId(0)).is_none() {
             sources.add("<scenario>", "");
@@ -100,7 +104,7 @@ impl Scenario {
 /// added to `sources` if they are given and there is an error to show.
 pub(in crate::scenario) fn parse_runbook_and_add_faults(
     parts: &mut ScenarioParts,
-    custom_catalog: &Own,
+    custom_catalog: &Extensions,
     sources: Option<&mut Sources>,
     problems: &Diagnostics,
 ) {
@@ -112,10 +116,9 @@ pub(in crate::scenario) fn parse_runbook_and_add_faults(
         parts.strategy.values.text(RUNBOOK_COMMANDS_SETTING_KEY),
     );
     let runbook = Runbook::parse(text);
-    let syntax = runbook
-        .errors
-        .iter()
-        .map(|error| (error.line, Problem::error(code::VALUE, &error.message, Place::Nowhere).help(&error.help)));
+    let syntax = runbook.errors.iter().map(|error| {
+        (error.line, Diagnostic::error(code::VALUE, &error.message, InputLocation::Nowhere).help(&error.help))
+    });
     let mut errors = syntax.collect_vec();
     let mut faults = Vec::new();
     for command in &runbook.faults {
@@ -132,8 +135,8 @@ pub(in crate::scenario) fn parse_runbook_and_add_faults(
     let lines = if source.is_some() { trimmed_line_ranges(text) } else { Vec::new() };
     for (line, problem) in errors {
         problems.report(match source.zip(lines.get(line - 1)) {
-            Some((source, span)) => Problem { place: Place::At(source, *span), ..problem },
-            None => Problem { message: format!("{file}:{line}: {}", problem.message), ..problem },
+            Some((source, span)) => Diagnostic { place: InputLocation::At(source, *span), ..problem },
+            None => Diagnostic { message: format!("{file}:{line}: {}", problem.message), ..problem },
         });
     }
     parts.faults.prepend(faults);
@@ -154,7 +157,7 @@ fn trimmed_line_ranges(text: &str) -> Vec<TextSpan> {
 /// Reads a `fault` command as if it were a `[[fault]]` table.
 fn parse_fault_command(
     command: &FaultCommand,
-    custom_catalog: &Own,
+    custom_catalog: &Extensions,
     cluster: FaultTargetCluster<'_>,
     problems: &Diagnostics,
 ) -> Option<FaultSpec> {
@@ -162,11 +165,11 @@ fn parse_fault_command(
         let number = text.parse().ok().filter(|number: &f64| number.is_finite() && *number > 0.0);
         let scalar = text.parse().ok().map(ValueKind::Integer).or(text.parse().ok().map(ValueKind::Bool));
         let kind = scalar.or(number.map(ValueKind::Float)).unwrap_or_else(|| ValueKind::String(text.to_owned()));
-        Value { kind, place: Place::Nowhere }
+        Value { kind, place: InputLocation::Nowhere }
     };
     let keys = command.key_values.iter().map(|(name, text)| (name.as_str(), text.as_str())).chain([("at", "0s")]);
-    let entries = keys.map(|(name, text)| (toml_key(name, Place::Nowhere), value(text))).collect_vec();
-    let table = Table { entries, place: Place::Nowhere };
+    let entries = keys.map(|(name, text)| (toml_key(name, InputLocation::Nowhere), value(text))).collect_vec();
+    let table = Table { entries, place: InputLocation::Nowhere };
     let mut lower = ReadContext::new(&table, custom_catalog, problems);
     let (mut specs, _) = fault::read_fault(&mut lower, Reader::new(&table, problems), cluster)?;
     Some(FaultSpec { trigger: fault::RUNBOOK_FAULT_PLACEHOLDER_TRIGGER, ..specs.pop()? })

@@ -6,7 +6,7 @@ use crate::config::printed::printed_key;
 use crate::world::spec::{Connections, RateStep};
 
 /// The `PATH=VALUE` overrides that multiply every client group's request rate and stream count by `times`.
-pub fn more_load(plan: &Scenario, times: f64) -> Vec<String> {
+pub fn scaled_load_overrides(plan: &Scenario, times: f64) -> Vec<String> {
     let rps = |rate: Rate| rate.as_f64() * times;
     let mut sets = Vec::new();
     for group in plan.spec.groups.iter() {

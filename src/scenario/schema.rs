@@ -33,7 +33,7 @@ use super::workload::traffic_records::{CLIENT_GROUP_TABLE, REQUEST_RATE_WAVE_TAB
 use super::workload::webhook::WEBHOOK_TABLE;
 use super::workload::{network, operators};
 use crate::base::Collect;
-use crate::fault::{Aim, CATALOG as FAULTS};
+use crate::fault::{CATALOG as FAULTS, FaultTargetKind};
 use crate::strategy::CATALOG as STRATEGIES;
 use crate::strategy::delivery::CATALOG as DELIVERIES;
 
@@ -456,7 +456,10 @@ fn fault_schema() -> Json {
         let about = "Injects the fault repeatedly at random times, with this mean time between failures.";
         set_schema_keyword(&mut every, "description", json!(about));
         all.insert("every".to_owned(), every);
-        if !matches!(kind.aim, Aim::Api | Aim::Account | Aim::Plan | Aim::Cluster) {
+        if !matches!(
+            kind.aim,
+            FaultTargetKind::Api | FaultTargetKind::Account | FaultTargetKind::Plan | FaultTargetKind::Cluster
+        ) {
             required.push("target");
             let target = "Name of the node, pod or other object to inject the fault into. \"each\" creates a separate \
                 fault for every possible target.";
@@ -498,7 +501,7 @@ fn probe_table_schema() -> Json {
 }
 
 fn objective_schema() -> Json {
-    let names = crate::observe::laws::CATALOG.iter().map(crate::observe::laws::Law::name).collect_vec();
+    let names = crate::observe::laws::CATALOG.iter().map(crate::observe::laws::BuiltinInvariant::name).collect_vec();
     let laws = json!({ "type": "array", "items": { "type": "string", "enum": names } });
     let with_faults = section_json_schema(&PASS_CRITERIA_TABLE, &[("laws", laws.clone())], &[]);
     let faults = json!({

@@ -2,16 +2,19 @@
 
 use crate::config::{Diagnostics, Sources, ValueKind, nearest, parse};
 
+// The names of earlier releases.
+pub use self::{BuiltinScenario as Shipped, closest_name as meant};
+
 /// A built-in scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Shipped {
+pub struct BuiltinScenario {
     /// The path below `scenarios/`, without `.toml`, such as `book-ch18` or `flaws/no-pre-stop`.
     pub name: &'static str,
     /// The scenario's TOML text.
     pub text: &'static str,
 }
 
-impl Shipped {
+impl BuiltinScenario {
     /// The built-in scenario's name without its directory, such as `no-pre-stop` for `flaws/no-pre-stop`.
     pub fn short(&self) -> &'static str {
         self.name.rsplit('/').next().unwrap_or(self.name)
@@ -36,7 +39,7 @@ pub fn about(text: &str) -> Option<String> {
 }
 
 /// Looks up a built-in scenario by its name, its path in the repository, or its short name if that is unique.
-pub fn find(name: &str) -> Option<&'static Shipped> {
+pub fn find(name: &str) -> Option<&'static BuiltinScenario> {
     let name = strip_directory_and_extension(name);
     let mut short = ALL.iter().filter(|one| one.short() == name);
     let only = short.next().filter(|_| short.next().is_none());
@@ -44,7 +47,7 @@ pub fn find(name: &str) -> Option<&'static Shipped> {
 }
 
 /// The built-in scenario name closest to a misspelled one.
-pub fn meant(name: &str) -> Option<&'static str> {
+pub fn closest_name(name: &str) -> Option<&'static str> {
     let names = ALL.iter().flat_map(|one| [one.name, one.short()]);
     nearest(strip_directory_and_extension(name), names.filter(|name| find(name).is_some()))
 }
@@ -57,14 +60,14 @@ fn strip_directory_and_extension(name: &str) -> &str {
 
 /// The built-in runbooks: the files in `scenarios/runbooks/`, by their names without `.sh`.
 #[cfg(feature = "cli")]
-static BUILTIN_RUNBOOKS: [Shipped; 2] = [
-    Shipped { name: "book-ch18", text: include_str!("../../scenarios/runbooks/book-ch18.sh") },
-    Shipped { name: "kubeadm", text: include_str!("../../scenarios/runbooks/kubeadm.sh") },
+static BUILTIN_RUNBOOKS: [BuiltinScenario; 2] = [
+    BuiltinScenario { name: "book-ch18", text: include_str!("../../scenarios/runbooks/book-ch18.sh") },
+    BuiltinScenario { name: "kubeadm", text: include_str!("../../scenarios/runbooks/kubeadm.sh") },
 ];
 
 /// Looks up a built-in runbook by its name or its path in the repository.
 #[cfg(feature = "cli")]
-pub(crate) fn find_runbook(name: &str) -> Option<&'static Shipped> {
+pub(crate) fn find_runbook(name: &str) -> Option<&'static BuiltinScenario> {
     let name = name.strip_prefix("scenarios/runbooks/").and_then(|file| file.strip_suffix(".sh")).unwrap_or(name);
     BUILTIN_RUNBOOKS.iter().find(|runbook| runbook.name == name)
 }
@@ -72,12 +75,12 @@ pub(crate) fn find_runbook(name: &str) -> Option<&'static Shipped> {
 /// Builds the list of built-in scenarios by embedding `scenarios/NAME.toml` for each name.
 macro_rules! files {
     ($($name:literal,)*) => {
-        &[$(Shipped { name: $name, text: include_str!(concat!("../../scenarios/", $name, ".toml")) },)*]
+        &[$(BuiltinScenario { name: $name, text: include_str!(concat!("../../scenarios/", $name, ".toml")) },)*]
     };
 }
 
 /// All built-in scenarios. A test fails if a scenario in `scenarios/` is missing from this list.
-pub static ALL: &[Shipped] = files![
+pub static ALL: &[BuiltinScenario] = files![
     "book-ch18",
     "book-ch18-external",
     "book-ch18-manifest",

@@ -6,11 +6,11 @@ use super::workload::pdb::PDB_TABLE;
 use super::workload::{app_records, network_records, rollout_records, service_balancer_records, traffic_records};
 use super::*;
 use crate::base::{Span, Time};
-use crate::fault::{PlanUnit, Target, Trigger};
+use crate::fault::{FaultTarget, Trigger, UpgradeUnitRef};
 use crate::observe::laws::Completion;
 use crate::world::ids::{AppId, MasterId, PoolId};
 use crate::world::messages::fact::StepPhase;
-use crate::world::spec::{BudgetRule, Connections, Place, Spread};
+use crate::world::spec::{ClientPlacement, Connections, PdbRule, Spread};
 
 /// A minimal valid scenario. It ends inside `[app.web]`, so that tests can append keys and tables.
 const MINIMAL_SCENARIO: &str = "\
@@ -26,7 +26,7 @@ count = 3
 replicas = 2
 ";
 
-fn parse_minimal_plus(extra_toml: &str) -> Result<Scenario, Refused> {
+fn parse_minimal_plus(extra_toml: &str) -> Result<Scenario, ScenarioError> {
     parse("plan.toml", &format!("{MINIMAL_SCENARIO}{extra_toml}"), &[], None)
 }
 
@@ -38,7 +38,7 @@ fn parse_error_text(extra_toml: &str) -> String {
     parse_minimal_plus(extra_toml).map(|_| ()).expect_err(extra_toml).to_string()
 }
 
-fn parse_with_overrides(arguments: &[&str]) -> Result<Scenario, Refused> {
+fn parse_with_overrides(arguments: &[&str]) -> Result<Scenario, ScenarioError> {
     let arguments: Vec<String> = arguments.iter().map(|text| (*text).to_owned()).collect();
     parse("plan.toml", MINIMAL_SCENARIO, &arguments, None)
 }
@@ -353,12 +353,15 @@ fn client_groups_pdbs_and_workload_options_are_parsed() {
     assert_eq!((web.spread, web.pool, web.concurrency), (Spread::Zones(2), Some(PoolId(0)), Some(8)));
     assert!(web.balancer.as_ref().is_some_and(|balancer| balancer.to_pods) && web.restart_at == Some(Span::mins(2)));
     let groups: Vec<_> = spec.groups.iter().collect();
-    assert_eq!((groups[0].connections, groups[0].place), (Connections::Stream { count: 7 }, Place::App(AppId(0))));
+    assert_eq!(
+        (groups[0].connections, groups[0].place),
+        (Connections::Stream { count: 7 }, ClientPlacement::App(AppId(0)))
+    );
     assert_eq!((groups[0].steps.len(), groups[0].wave.map(|wave| wave.period)), (1, Some(Span::mins(60))));
     assert_eq!(groups[1].connections, Connections::KeptAlive { pool: 3 });
     assert_eq!(groups[2].connections, Connections::LastUsed);
     assert_eq!(spec.budgets[0].apps, [AppId(0), AppId(1)]);
-    assert!(matches!(spec.budgets[0].rule, BudgetRule::MaxUnavailable(_)));
+    assert!(matches!(spec.budgets[0].rule, PdbRule::MaxUnavailable(_)));
     let again = parse("again.toml", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}\n{text}"));
     assert_eq!(again.spec, spec);
 }
@@ -403,15 +406,18 @@ fn fault_targets_and_triggers_are_parsed() {
         .concat(),
     );
     let faults = &scenario.faults;
-    assert_eq!((faults[0].target, faults[0].lasting), (Target::Machine { pool: PoolId(0), slot: 2 }, None));
+    assert_eq!((faults[0].target, faults[0].lasting), (FaultTarget::Machine { pool: PoolId(0), slot: 2 }, None));
     assert_eq!(faults[0].trigger, Trigger::At(Time::ZERO + Span::mins(5)));
-    let phase =
-        Trigger::Phase { unit: PlanUnit::Master(MasterId(1)), phase: StepPhase::Transition, offset: Span::secs(3) };
-    assert_eq!((faults[1].target, faults[1].trigger), (Target::EtcdLeader, phase));
+    let phase = Trigger::Phase {
+        unit: UpgradeUnitRef::Master(MasterId(1)),
+        phase: StepPhase::Transition,
+        offset: Span::secs(3),
+    };
+    assert_eq!((faults[1].target, faults[1].trigger), (FaultTarget::EtcdLeader, phase));
     assert_eq!((faults[1].values.choice("signal"), faults[1].lasting), ("term", Some(Span::secs(30))));
-    assert_eq!(faults[2].target, Target::Pod { app: AppId(0), ordinal: 1 });
+    assert_eq!(faults[2].target, FaultTarget::Pod { app: AppId(0), ordinal: 1 });
     assert_eq!(faults[3].trigger, Trigger::At(Time::ZERO + Span::secs(91)));
-    assert_eq!(faults[4].target, Target::Master(MasterId(0)));
+    assert_eq!(faults[4].target, FaultTarget::Master(MasterId(0)));
     let again = parse("again.toml", resolved(&scenario), &[], None).unwrap_or_else(|refused| panic!("{refused}"));
     let shape = |scenario: &Scenario| {
         let all = scenario.faults.iter();

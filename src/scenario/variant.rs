@@ -8,7 +8,7 @@ use super::context::ReadContext;
 use super::upgrade::strategy;
 use crate::base::Collect;
 use crate::config::printed::{printed_key, printed_value};
-use crate::config::{Item, Key, Override, Place, Problem, Table, Value, ValueKind, code};
+use crate::config::{Diagnostic, InputLocation, Item, Key, Override, Table, Value, ValueKind, code};
 
 pub(super) const VARIANT_TABLE_KEY: &str = "variant";
 const MAX_VARIANT_NAME_CHARS: usize = 80;
@@ -18,7 +18,7 @@ const KEYS_VARIANTS_CANNOT_OVERRIDE: [&str; 2] = ["schema", VARIANT_TABLE_KEY];
 pub(super) struct VariantTable {
     pub(super) name: String,
     /// The strategy that the variant selects, and the location of its name.
-    pub(super) strategy: Option<(String, Place)>,
+    pub(super) strategy: Option<(String, InputLocation)>,
     /// The settings that the scenario variant overrides, other than its name and strategy.
     pub(super) changes: Vec<VariantOverride>,
 }
@@ -28,18 +28,18 @@ pub(super) struct VariantOverride {
     /// The setting that the scenario variant overrides, as `path=value`.
     pub(super) text: String,
     /// The location in the scenario file of the overridden key's last segment.
-    pub(super) place: Place,
+    pub(super) place: InputLocation,
 }
 
 /// Validates the `[[variant]]` names and strategies. The other keys are validated when a variant is built.
 pub(super) fn check_variant_tables(ctx: &mut ReadContext<'_>, item: &Item<'_>) {
     ctx.resolved_toml.write_key_if_set(VARIANT_TABLE_KEY, item);
-    let mut seen: BTreeMap<&str, Place> = BTreeMap::new();
+    let mut seen: BTreeMap<&str, InputLocation> = BTreeMap::new();
     for mut reader in item.tables() {
         let name_item = reader.required("name");
         for (key, value) in reader.entries() {
             if KEYS_VARIANTS_CANNOT_OVERRIDE.contains(&key.name.as_str()) {
-                let problem = Problem::error(code::VALUE, format!("a variant cannot set `{}`", key.name), key.place);
+                let problem = Diagnostic::error(code::VALUE, format!("a variant cannot set `{}`", key.name), key.place);
                 ctx.problems.report(problem.help("remove this key from the variant"));
             }
             if let Some((name, place)) = value.value().filter(|_| key.name == "strategy").and_then(strategy_name) {
@@ -54,14 +54,14 @@ pub(super) fn check_variant_tables(ctx: &mut ReadContext<'_>, item: &Item<'_>) {
         }
         if let Some(first) = seen.insert(name, name_item.place()) {
             let problem =
-                Problem::error(code::DUPLICATE, format!("duplicate variant name `{name}`"), name_item.place());
+                Diagnostic::error(code::DUPLICATE, format!("duplicate variant name `{name}`"), name_item.place());
             ctx.problems.report(problem.label(first, "first defined here"));
         }
     }
 }
 
 /// The name in `strategy = "NAME"` or `strategy = { name = "NAME" }`.
-fn strategy_name(value: &Value) -> Option<(&str, Place)> {
+fn strategy_name(value: &Value) -> Option<(&str, InputLocation)> {
     let name = if let ValueKind::Table(table) = &value.kind { table.get("name")? } else { value };
     let ValueKind::String(text) = &name.kind else { return None };
     Some((text, name.place))

@@ -1,7 +1,7 @@
 //! Recognizes files that are not scenarios at all. A mistaken argument such as `prod.env` may contain secrets, so its
 //! error must not quote any line.
 
-use crate::config::{Diagnostics, Place, Problem, SourceId, Sources, code};
+use crate::config::{Diagnostic, Diagnostics, InputLocation, SourceId, Sources, code};
 
 /// The top-level keys of a scenario that hold tables.
 const TOP_LEVEL_TABLE_KEYS: [&str; 12] = [
@@ -29,13 +29,13 @@ pub(super) fn errors_if_not_a_scenario(sources: &Sources, parse_errors: &Diagnos
     let text = "the file is not a scenario: it has no `schema` key and no table such as `[cluster]`";
     let help = "pass a scenario or Kubernetes manifests; `rollproof init` writes a scenario to start from";
     let problems = Diagnostics::new();
-    problems.report(Problem::error(code::MISSING, text, Place::Whole(file)).help(help));
+    problems.report(Diagnostic::error(code::MISSING, text, InputLocation::Whole(file)).help(help));
     // Still report encoding and size errors, because they cannot leak the file's contents. Their position is removed so
     // that no source excerpt is printed.
     for problem in
         parse_errors.sorted().into_iter().filter(|problem| matches!(problem.code, code::ENCODING | code::TOO_MUCH))
     {
-        problems.report(Problem { place: Place::Whole(file), labels: Vec::new(), ..problem });
+        problems.report(Diagnostic { place: InputLocation::Whole(file), labels: Vec::new(), ..problem });
     }
     Some(problems)
 }

@@ -7,22 +7,22 @@ use std::sync::Arc;
 use super::outcome::PdbBlock;
 use super::{end_state, pre_upgrade_problems};
 use crate::base::{Collect, DynSort, Id, Time};
-use crate::observe::figures::Figures;
+use crate::observe::figures::RunStatistics;
 use crate::scenario::Scenario;
 use crate::strategy::machinery::Window;
 use crate::strategy::rebalancing::ZoneRebalancer;
 use crate::strategy::rollout_restart::RolloutRestart;
 use crate::strategy::runbook::RunbookRun;
-use crate::strategy::{Actor, NotYet, Orders, Wait};
+use crate::strategy::{Actor, Orders, WaitReason, Wakeups};
 use crate::world::cluster::World;
-use crate::world::components::api::Refusing;
+use crate::world::components::api::WebhookRejection;
 use crate::world::ids::{ActorId, AppId, ClientId, PodId, WebhookId};
-use crate::world::messages::command::Answer;
+use crate::world::messages::command::CommandResponse;
 use crate::world::messages::disturbance::Disturbance;
-use crate::world::messages::effects::Outcome;
+use crate::world::messages::effects::ApiResult;
 use crate::world::messages::event::Event;
-use crate::world::messages::fact::{Fact, Loss};
-use crate::world::messages::reported::{Changes, StaticPod};
+use crate::world::messages::fact::{Fact, LossCause};
+use crate::world::messages::reported::{StaticPod, VisibleChanges};
 use crate::world::store::ApiError;
 
 /// The runtime state of one actor (an upgrade tool, rollout or autoscaler), including the condition that it waits for.
@@ -38,7 +38,7 @@ struct ActorRunner {
     /// Number of commands that the upgrade tool issued before its last restart. Responses to them are dropped.
     commands_before_restart: u32,
     client: ClientId,
-    wait: Wait,
+    wait: Wakeups,
     /// Whether this tool or controller is still waiting for the first cluster change, of any kind, since it last acted.
     /// Later changes cannot wake it any sooner.
     polls_any_change: bool,
@@ -48,7 +48,7 @@ struct ActorRunner {
     /// When this tool or controller last acted. Cluster changes at that same instant wake it only at its next poll.
     last_acted_at: Option<Time>,
     pending_commands: u32,
-    wait_reasons: Vec<NotYet>,
+    wait_reasons: Vec<WaitReason>,
     log_messages: Vec<(Time, String)>,
     result: Option<Result<(), String>>,
     ended_at: Option<Time>,
@@ -104,7 +104,7 @@ impl ActorRunners {
             commands_issued: 0,
             commands_before_restart: 0,
             client,
-            wait: Wait::until(Time::ZERO),
+            wait: Wakeups::until(Time::ZERO),
             polls_any_change: false,
             timer_generation: 0,
             wakeup_at: None,
@@ -173,7 +173,7 @@ impl ActorRunners {
         let mut given = BTreeSet::new();
         let webhooks = world.api().refusing().map(|refusing| describe_webhook_rejection(refusing, world));
         let reasons = webhooks
-            .chain(driver.wait_reasons.iter().flat_map(NotYet::each).map(|why| describe_wait_reason(why, world)));
+            .chain(driver.wait_reasons.iter().flat_map(WaitReason::each).map(|why| describe_wait_reason(why, world)));
         let mut reasons = reasons.filter(|reason| given.insert(reason.clone())).collect_vec();
         let more = reasons.len().saturating_sub(3);
         reasons.truncate(3);
@@ -184,16 +184,16 @@ impl ActorRunners {
     }
 
     /// The conditions that the upgrade tool was last waiting for.
-    pub(super) fn wait_reasons(&self) -> impl Iterator<Item = &NotYet> {
+    pub(super) fn wait_reasons(&self) -> impl Iterator<Item = &WaitReason> {
         let alive = self.runners.first().filter(|driver| !driver.is_crashed);
-        alive.into_iter().flat_map(|driver| &driver.wait_reasons).flat_map(NotYet::each)
+        alive.into_iter().flat_map(|driver| &driver.wait_reasons).flat_map(WaitReason::each)
     }
 
     /// How PodDisruptionBudgets block the eviction that the upgrade tool last waited for. `None` if they do not.
     pub(super) fn pdb_block_of_last_wait(&self) -> Option<PdbBlock> {
         self.wait_reasons().find_map(|reason| match reason {
-            NotYet::BudgetSpent { .. } => Some(PdbBlock::Exhausted),
-            NotYet::SeveralBudgets { .. } => Some(PdbBlock::Overlapping),
+            WaitReason::BudgetSpent { .. } => Some(PdbBlock::Exhausted),
+            WaitReason::SeveralBudgets { .. } => Some(PdbBlock::Overlapping),
             _ => None,
         })
     }
@@ -206,12 +206,12 @@ impl ActorRunners {
         }
     }
 
-    pub(super) fn on_response(&mut self, actor: ActorId, command_id: u32, result: Outcome, world: &mut World) {
+    pub(super) fn on_response(&mut self, actor: ActorId, command_id: u32, result: ApiResult, world: &mut World) {
         let driver = &mut self.runners[actor.index()];
         driver.pending_commands = driver.pending_commands.saturating_sub(1);
         // Drop responses to commands that the tool issued before it restarted.
         if let Some(command_id) = command_id.checked_sub(driver.commands_before_restart) {
-            self.run_actor(actor.index(), &[Answer { order: command_id, result }], world);
+            self.run_actor(actor.index(), &[CommandResponse { order: command_id, result }], world);
         }
     }
 
@@ -219,7 +219,7 @@ impl ActorRunners {
     pub(super) fn crash_or_restart_upgrade_tool(
         &mut self,
         disturbance: Option<Disturbance>,
-        figures: &Figures,
+        figures: &RunStatistics,
         world: &mut World,
     ) {
         let Some(driver) = self.runners.first_mut().filter(|driver| driver.result.is_none()) else { return };
@@ -233,7 +233,7 @@ impl ActorRunners {
                     phase: step.phase,
                 }));
                 driver.is_crashed = true;
-                driver.wait = Wait::default();
+                driver.wait = Wakeups::default();
                 driver.wait_reasons.clear();
                 driver.log_messages.push((world.now(), "the upgrade tool crashed".to_owned()));
                 self.reset_wakeup_timer(0, world);
@@ -254,7 +254,7 @@ impl ActorRunners {
     }
 
     /// Schedules a wake-up at the next poll of each tool or controller that watches the changed cluster state.
-    pub(super) fn on_cluster_change(&mut self, changes: &Changes, world: &mut World) {
+    pub(super) fn on_cluster_change(&mut self, changes: &VisibleChanges, world: &mut World) {
         if let Some(rebalancing) = self.zone_rebalancer.take_if(|_| !world.cloud().removed_by_rebalancing().is_empty())
         {
             self.add_actor(Box::new(rebalancing), Some(ZoneRebalancer::DISPLAY_NAME), world);
@@ -299,7 +299,7 @@ impl ActorRunners {
         }
     }
 
-    fn run_actor(&mut self, actor_index: usize, answers: &[Answer], world: &mut World) {
+    fn run_actor(&mut self, actor_index: usize, answers: &[CommandResponse], world: &mut World) {
         let driver = &mut self.runners[actor_index];
         if driver.result.is_some() || driver.is_crashed {
             return;
@@ -356,12 +356,12 @@ impl ActorRunners {
 }
 
 /// Describes which writes an admission webhook rejects, and why.
-fn describe_webhook_rejection(refusing: &Refusing, world: &World) -> String {
+fn describe_webhook_rejection(refusing: &WebhookRejection, world: &World) -> String {
     let spec = &world.spec().webhooks[refusing.webhook];
     let (operation, resource) = refusing.write;
     let app = &world.spec().apps[spec.app].name;
     let why = match refusing.loss {
-        Loss::NoEndpoint => format!("its backend {app} has no ready pods"),
+        LossCause::NoEndpoint => format!("its backend {app} has no ready pods"),
         loss => format!("its backend {app} is not responding ({})", loss.name()),
     };
     format!("admission webhook {} (failurePolicy: Fail) rejects {operation} {resource}: {why}", spec.name)
@@ -421,10 +421,10 @@ fn pending_pod_message_clause(app: AppId, world: &World) -> String {
     describe_first_pending_pod(apps, world).map_or(String::new(), |waiting| format!(", because {waiting}"))
 }
 
-fn describe_wait_reason(wait_reason: &NotYet, world: &World) -> String {
+fn describe_wait_reason(wait_reason: &WaitReason, world: &World) -> String {
     let label = |pod: PodId| (world.store().pod_label(pod, world.spec()), world.store().pods().now(pod));
     match wait_reason {
-        NotYet::BudgetSpent { pod } => {
+        WaitReason::BudgetSpent { pod } => {
             let is_operators = world.store().check_operator_pdb(*pod).is_err();
             let (pod, object) = label(*pod);
             if is_operators {
@@ -438,18 +438,18 @@ fn describe_wait_reason(wait_reason: &NotYet, world: &World) -> String {
             let pending = pending_pod_message_clause(object.app, world);
             format!("PodDisruptionBudget {} blocks eviction of pod {pod}{pending}", names.join(", "))
         }
-        NotYet::SeveralBudgets { pod } => {
+        WaitReason::SeveralBudgets { pod } => {
             format!("pod {} cannot be evicted because more than one PodDisruptionBudget selects it", label(*pod).0)
         }
-        NotYet::Terminating { pod } => format!("pod {} is still terminating", label(*pod).0),
-        NotYet::Gate(what) => format!("health check has not passed: {what}"),
-        NotYet::Annotation(wait_reason) => wait_reason.clone(),
-        NotYet::ApiSilent => "the API server is not responding".to_owned(),
-        NotYet::Pause => "the upgrade tool is in a timed wait".to_owned(),
-        NotYet::WindowClosed { opens } => {
+        WaitReason::Terminating { pod } => format!("pod {} is still terminating", label(*pod).0),
+        WaitReason::Gate(what) => format!("health check has not passed: {what}"),
+        WaitReason::Annotation(wait_reason) => wait_reason.clone(),
+        WaitReason::ApiSilent => "the API server is not responding".to_owned(),
+        WaitReason::Pause => "the upgrade tool is in a timed wait".to_owned(),
+        WaitReason::WindowClosed { opens } => {
             format!("the maintenance window is closed until {} into the run", opens.since(Time::ZERO))
         }
-        NotYet::Several(part) => {
+        WaitReason::Several(part) => {
             part.blocked().iter().map(|wait_reason| describe_wait_reason(wait_reason, world)).collect_vec().join("; ")
         }
     }

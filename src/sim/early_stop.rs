@@ -1,33 +1,38 @@
 //! Stops a simulation early once the cluster has recovered from an injected fault. When the cluster matches the
 //! fault-free run and the upgrade has moved on, the remainder is taken to be the same as in the fault-free run.
 
-use super::fork::{Begun, Held};
+use super::fork::{PauseReason, StartedPhase};
 use super::outcome::{Reason, Verdict};
-use super::simulation::{Finished, InternalError, Simulation, SimulationLimitReached, Watch};
+use super::simulation::{FinishedRun, RunError, RunOptions, Simulation, SimulationLimitReached};
 use super::state::{ClusterHealth, RecoveryCheckGranularity};
 use crate::base::{Span, Time};
-use crate::fault::PlanUnit;
-use crate::observe::laws::{self, Ending};
+use crate::fault::UpgradeUnitRef;
+use crate::observe::laws::{self, UpgradeEnding};
 use crate::scenario::Scenario;
 use crate::world::cluster::World;
 use crate::world::messages::fact::StepPhase;
 
 /// A fault-free reference run: the cluster state at the start of each upgrade phase, and at the end.
 #[derive(Clone, Debug)]
-pub struct Calm {
-    health_at_phase_start: Vec<(PlanUnit, StepPhase, ClusterHealth)>,
+pub struct FaultFreeReference {
+    health_at_phase_start: Vec<(UpgradeUnitRef, StepPhase, ClusterHealth)>,
     final_world: World,
 }
 
-impl Calm {
+impl FaultFreeReference {
     /// Records the fault-free run of a scenario with this seed. Returns `None` if it cannot serve as a reference: it
     /// fails or puts requests at risk, or the scenario has its own faults, rollouts, custom invariants, API downtime
     /// limits or replicated applications.
     ///
     /// # Errors
     /// If a simulator self-check fails.
-    pub fn of(plan: &Scenario, seed: u64) -> Result<Option<Calm>, InternalError> {
-        Calm::record_fault_free_run(plan, seed, RecoveryCheckGranularity::PodsPerNode, Watch::default())
+    pub fn of(plan: &Scenario, seed: u64) -> Result<Option<FaultFreeReference>, RunError> {
+        FaultFreeReference::record_fault_free_run(
+            plan,
+            seed,
+            RecoveryCheckGranularity::PodsPerNode,
+            RunOptions::default(),
+        )
     }
 
     /// Records the fault-free run. `granularity` sets how closely a faulted run must match it to count as recovered.
@@ -35,8 +40,8 @@ impl Calm {
         scenario: &Scenario,
         seed: u64,
         granularity: RecoveryCheckGranularity,
-        watch: Watch<'_>,
-    ) -> Result<Option<Calm>, InternalError> {
+        watch: RunOptions<'_>,
+    ) -> Result<Option<FaultFreeReference>, RunError> {
         let objective = &scenario.objective;
         let sums = objective.max_api_gap.is_some() || objective.max_api_degraded.is_some();
         // Never stop a runbook's run early: it names nodes and pods, so a later command can fail although the cluster
@@ -57,7 +62,7 @@ impl Calm {
         }
         let mut phases = Vec::new();
         let mut run = Simulation::new(scenario, seed, false)?;
-        while let Held::Phases(begun) = run.advance(scenario, Time::NEVER)? {
+        while let PauseReason::Phases(begun) = run.advance(scenario, Time::NEVER)? {
             run.report_progress(watch)?;
             let named = begun.iter().filter_map(|begun| Some((begun.unit?, begun.phase)));
             let state = ClusterHealth::measure(&run, granularity);
@@ -68,11 +73,11 @@ impl Calm {
         let outcome = run.finish(scenario, &ending, limit)?.outcome;
         let clean =
             outcome.verdict == Verdict::Holds && outcome.requests.lost == 0 && outcome.requests.exposed_s == 0.0;
-        Ok(clean.then_some(Calm { health_at_phase_start: phases, final_world: end }))
+        Ok(clean.then_some(FaultFreeReference { health_at_phase_start: phases, final_world: end }))
     }
 
-    fn matches_fault_free_at_phase(&self, started_phase: &Begun, run: &Simulation) -> bool {
-        let same = |(unit, phase, _): &&(PlanUnit, StepPhase, ClusterHealth)| {
+    fn matches_fault_free_at_phase(&self, started_phase: &StartedPhase, run: &Simulation) -> bool {
+        let same = |(unit, phase, _): &&(UpgradeUnitRef, StepPhase, ClusterHealth)| {
             Some(*unit) == started_phase.unit && *phase == started_phase.phase
         };
         self.health_at_phase_start.iter().find(same).is_some_and(|(_, _, state)| state.is_restored_in(run))
@@ -89,8 +94,13 @@ impl Simulation {
     /// Also returns whether the run stopped early.
     ///
     /// # Errors
-    /// If a simulator self-check fails, or [`Watch::stop`] is set.
-    pub fn follow(self, scenario: &Scenario, calm: &Calm, watch: Watch<'_>) -> Result<(Finished, bool), InternalError> {
+    /// If a simulator self-check fails, or [`RunOptions::stop`] is set.
+    pub fn follow(
+        self,
+        scenario: &Scenario,
+        calm: &FaultFreeReference,
+        watch: RunOptions<'_>,
+    ) -> Result<(FinishedRun, bool), RunError> {
         let whole = self.clone();
         match self.run_until_recovered(scenario, calm, watch)? {
             Some(ended) => Ok(ended),
@@ -103,18 +113,18 @@ impl Simulation {
     pub(crate) fn run_until_recovered(
         mut self,
         scenario: &Scenario,
-        fault_free_health: &Calm,
-        watch: Watch<'_>,
-    ) -> Result<Option<(Finished, bool)>, InternalError> {
+        fault_free_health: &FaultFreeReference,
+        watch: RunOptions<'_>,
+    ) -> Result<Option<(FinishedRun, bool)>, RunError> {
         if self.fault_has_no_effect(scenario, fault_free_health)? {
             return self.stop_run_early(scenario);
         }
-        let mut since: Option<(PlanUnit, Time)> = None;
-        while let Held::Phases(begun) = self.advance(scenario, Time::NEVER)? {
+        let mut since: Option<(UpgradeUnitRef, Time)> = None;
+        while let PauseReason::Phases(begun) = self.advance(scenario, Time::NEVER)? {
             self.report_progress(watch)?;
             let over = !self.is_exposed() && !self.has_active_faults(fault_free_health);
             let now = self.world.now();
-            let goes_on = |(first, at): (PlanUnit, Time), unit| first != unit || at < now;
+            let goes_on = |(first, at): (UpgradeUnitRef, Time), unit| first != unit || at < now;
             for (unit, begun) in begun.iter().filter_map(|begun| Some((begun.unit?, begun))) {
                 match since {
                     _ if !over || !fault_free_health.matches_fault_free_at_phase(begun, &self) => since = None,
@@ -130,7 +140,11 @@ impl Simulation {
 
     /// Whether the run's only fault fires next and has no effect, because its target is absent or the rest of the
     /// upgrade never encounters it. Such a run needs no recovery. May advance the run past the injection.
-    fn fault_has_no_effect(&mut self, scenario: &Scenario, fault_free_health: &Calm) -> Result<bool, InternalError> {
+    fn fault_has_no_effect(
+        &mut self,
+        scenario: &Scenario,
+        fault_free_health: &FaultFreeReference,
+    ) -> Result<bool, RunError> {
         let Some((at, strike)) = self.faults.sole_pending_fault(&self.world) else { return Ok(false) };
         let is_idle = match strike.repair {
             Some(mends) => self.world.fault_has_no_further_effect(mends, &fault_free_health.final_world),
@@ -147,9 +161,9 @@ impl Simulation {
     }
 
     /// Ends the run now and evaluates it. `None` if only a complete run can decide whether the upgrade passes.
-    fn stop_run_early(mut self, scenario: &Scenario) -> Result<Option<(Finished, bool)>, InternalError> {
+    fn stop_run_early(mut self, scenario: &Scenario) -> Result<Option<(FinishedRun, bool)>, RunError> {
         self.end_run_at(self.world.now())?;
-        let ended = self.finish(scenario, &Ending::Completed, SimulationLimitReached::None)?;
+        let ended = self.finish(scenario, &UpgradeEnding::Completed, SimulationLimitReached::None)?;
         let told = match ended.outcome.verdict {
             Verdict::Holds => true,
             Verdict::Refuted => ended.outcome.reasons.iter().all(violation_survives_early_stop),
@@ -160,7 +174,7 @@ impl Simulation {
 
     /// Whether the injected faults can still affect the run: an injection, an effective repair or a conntrack change is
     /// pending. Stale conntrack entries drop requests once source ports are reused.
-    fn has_active_faults(&self, fault_free_health: &Calm) -> bool {
+    fn has_active_faults(&self, fault_free_health: &FaultFreeReference) -> bool {
         self.faults.has_pending_non_noop_fault_event(|mends| {
             self.world.fault_has_no_further_effect(mends, &fault_free_health.final_world)
         }) || self.world.traffic().has_pending_conntrack_changes(self.world.now())

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use super::outcome::NodeCount;
 use crate::base::{Collect, Id, Span, Time, Version};
-use crate::observe::figures::{Figures, StepSpan};
+use crate::observe::figures::{RunStatistics, StepSpan};
 use crate::scenario::Scenario;
-use crate::strategy::Target;
+use crate::strategy::TargetVersionUse;
 use crate::strategy::machinery::Window;
 use crate::world::cluster::World;
 use crate::world::ids::PoolId;
@@ -20,9 +20,9 @@ const SECONDS_PER_HOUR: f64 = 3600.0;
 pub(super) fn must_upgrade_to_target_version(scenario: &Scenario) -> bool {
     let plane = &scenario.spec.control_plane;
     match scenario.strategy.entry.target {
-        Target::Needed => true,
-        Target::Welcome => plane.from != plane.to,
-        Target::Ignored => false,
+        TargetVersionUse::Needed => true,
+        TargetVersionUse::Welcome => plane.from != plane.to,
+        TargetVersionUse::Ignored => false,
     }
 }
 
@@ -110,14 +110,14 @@ pub(super) fn extra_capacity_cost(scenario: &Scenario, world: &World) -> Option<
     scenario.prices.iter().map(cost).reduce(|sum, cost| sum + cost)
 }
 
-fn upgrade_tool_phase_spans(figures: &Figures) -> impl Iterator<Item = &StepSpan> {
+fn upgrade_tool_phase_spans(figures: &RunStatistics) -> impl Iterator<Item = &StepSpan> {
     // The upgrade tool is always the actor with id 0.
     figures.steps.iter().filter(|step| step.actor.index() == 0)
 }
 
 /// The duration of the upgrade's rollback. `None` unless a rollback finished at `end`, the time at which the upgrade
 /// tool ended.
-pub(super) fn rollback_duration(figures: &Figures, end: Time) -> Option<Span> {
+pub(super) fn rollback_duration(figures: &RunStatistics, end: Time) -> Option<Span> {
     let rollbacks = || upgrade_tool_phase_spans(figures).filter(|step| step.phase == StepPhase::Rollback);
     let is_finished = rollbacks().all(|step| step.end.is_some()) && rollbacks().any(|step| step.end == Some(end));
     rollbacks().next().filter(|_| is_finished).map(|first| end.since(first.start))
@@ -125,7 +125,7 @@ pub(super) fn rollback_duration(figures: &Figures, end: Time) -> Option<Span> {
 
 /// The number of maintenance windows in which the upgrade tool worked. Work that continues after a window has closed
 /// belongs to that window. `None` if the window never closes.
-pub(super) fn maintenance_windows_used(figures: &Figures, window: Window) -> Option<u64> {
+pub(super) fn maintenance_windows_used(figures: &RunStatistics, window: Window) -> Option<u64> {
     let opened = |step: &StepSpan| step.start.last_tick(Time::ZERO + window.opens, window.every);
     (window.lasts < window.every).then(|| upgrade_tool_phase_spans(figures).map(opened).collect_set().len() as u64)
 }

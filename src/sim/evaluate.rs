@@ -10,23 +10,23 @@ use super::simulation::{Simulation, SimulationLimitReached};
 use crate::base::{Collect, Id, Span, Time};
 use crate::observe::applications::QuorumAndLeaderHistory;
 use crate::observe::figures::StepSpan;
-use crate::observe::laws::{self, Breach, Ending, Evidence};
-use crate::observe::own::Shown;
+use crate::observe::laws::{self, InvariantViolation, RunEvidence, UpgradeEnding};
+use crate::observe::own::InvariantFailure;
 use crate::observe::tell;
 use crate::observe::trace::{Record, Trace};
 use crate::scenario::{Scenario, Severity};
 use crate::strategy::checks::pdb_checks::unsatisfiable_pdb_error;
 use crate::strategy::none::NONE;
 use crate::world::ids::{MasterId, ProbeId};
-use crate::world::messages::fact::{Fact, Loss, Unit};
-use crate::world::spec::{PlaneProbeSpec, Spec};
+use crate::world::messages::fact::{Fact, LossCause, UpgradeUnit};
+use crate::world::spec::{ControlPlaneProbeSpec, Spec};
 use crate::world::store::ApiError;
 
 /// Builds the outcome of a run. The caller fills in the upgrade's steps.
 pub(super) fn build_outcome(
     scenario: &Scenario,
     run: &Simulation,
-    ending: &Ending,
+    ending: &UpgradeEnding,
     limit: SimulationLimitReached,
     digest: String,
     seed: u64,
@@ -38,8 +38,8 @@ pub(super) fn build_outcome(
     let mut open = Vec::new();
     for (law, shown) in run.custom_invariants.shown(run.world.now()) {
         match shown {
-            Shown::Broken(breach) => reasons.push(violation_to_reason(law, breach, trace)),
-            Shown::NotExercised(breach) => open.push(violation_to_reason(law, breach, trace)),
+            InvariantFailure::Broken(breach) => reasons.push(violation_to_reason(law, breach, trace)),
+            InvariantFailure::NotExercised(breach) => open.push(violation_to_reason(law, breach, trace)),
         }
     }
     let upgrade = upgrade_summary(scenario, run, ending);
@@ -137,7 +137,7 @@ fn collect_probe_statistics(run: &Simulation) -> BTreeMap<String, BTreeMap<Strin
         }
     };
     let spec = run.world.spec();
-    let of_probe = |(probe, asked): (ProbeId, &PlaneProbeSpec)| {
+    let of_probe = |(probe, asked): (ProbeId, &ControlPlaneProbeSpec)| {
         let label = |target: Option<MasterId>| {
             target.map_or(API_LB_PROBE_TARGET_LABEL.to_owned(), |master| format!("master-{}", master.index() + 1))
         };
@@ -148,7 +148,7 @@ fn collect_probe_statistics(run: &Simulation) -> BTreeMap<String, BTreeMap<Strin
 }
 
 /// Converts an invariant violation to a `Reason`, with its causal chain if there is a trace.
-fn violation_to_reason(invariant: &str, breach: Breach, trace: Option<&Trace>) -> Reason {
+fn violation_to_reason(invariant: &str, breach: InvariantViolation, trace: Option<&Trace>) -> Reason {
     let at_s = breach.first.at.secs_f64();
     let cause = trace.map(|trace| violation_causal_chain(invariant, breach.first.event, trace)).unwrap_or_default();
     Reason { law: invariant.to_owned(), at_s, message: breach.message, cause }
@@ -158,14 +158,14 @@ fn violation_to_reason(invariant: &str, breach: Breach, trace: Option<&Trace>) -
 fn violated_invariants(
     scenario: &Scenario,
     run: &Simulation,
-    ending: &Ending,
+    ending: &UpgradeEnding,
     requests: &Requests,
     workloads: &ProblemsByWorkload,
     trace: Option<&Trace>,
 ) -> Vec<Reason> {
     let now = run.world.now();
     let charged = evidence::unaccepted_request_losses(scenario, run, workloads, requests.lost);
-    let evidence = Evidence {
+    let evidence = RunEvidence {
         figures: &run.statistics,
         exposed: charged.time_at_risk,
         lost: charged.lost_requests,
@@ -175,7 +175,7 @@ fn violated_invariants(
         spec: &scenario.spec,
     };
     let asked = laws::CATALOG.iter().filter(|law| scenario.objective.laws.contains(&law.name()));
-    let judge = |law: &laws::Law| match law.name() {
+    let judge = |law: &laws::BuiltinInvariant| match law.name() {
         laws::APP_QUORUM => laws::check_app_quorum(&evidence, &scenario.objective, |app| {
             scenario.accepts_finding(app, Severity::Outage)
         }),
@@ -197,7 +197,7 @@ fn violated_invariants(
 fn simulation_limit_reason(
     scenario: &Scenario,
     run: &Simulation,
-    ending: &Ending,
+    ending: &UpgradeEnding,
     limit: SimulationLimitReached,
 ) -> Option<Reason> {
     let message = match limit {
@@ -211,8 +211,10 @@ fn simulation_limit_reason(
         }
     };
     let waits = match ending {
-        Ending::Horizon(why) if !why.is_empty() => format!("; last blocker: {why}"),
-        Ending::Horizon(_) | Ending::Completed | Ending::Failed(_) | Ending::Stalled(_) => String::new(),
+        UpgradeEnding::Horizon(why) if !why.is_empty() => format!("; last blocker: {why}"),
+        UpgradeEnding::Horizon(_) | UpgradeEnding::Completed | UpgradeEnding::Failed(_) | UpgradeEnding::Stalled(_) => {
+            String::new()
+        }
     };
     let (law, at_s, message) = (LIMIT.to_owned(), run.world.now().secs_f64(), format!("{message}{waits}"));
     Some(Reason { law, at_s, message, cause: Vec::new() })
@@ -220,12 +222,12 @@ fn simulation_limit_reason(
 
 /// The chain of events that led to an invariant's first violation.
 fn violation_causal_chain(invariant: &str, event: u64, trace: &Trace) -> Vec<String> {
-    tell::chain(trace, |record| record.event == event && laws::shows(invariant, &record.fact))
+    tell::chain(trace, |record| record.event == event && laws::can_violate(invariant, &record.fact))
 }
 
 /// One `Reason` per cause of lost requests, each with the chain of events behind its first loss.
 fn lost_request_violations(run: &Simulation, requests: &Requests, trace: Option<&Trace>) -> Vec<Reason> {
-    let reason = |kind: Loss| {
+    let reason = |kind: LossCause| {
         let message = requests.lost_requests_message(kind)?;
         let first = run.statistics.first_lost[kind as usize]?;
         let shows = |record: &Record| matches!(record.fact, Fact::RequestsLost { loss, .. } if loss == kind);
@@ -236,7 +238,7 @@ fn lost_request_violations(run: &Simulation, requests: &Requests, trace: Option<
             cause: trace.map(|trace| tell::chain(trace, shows)).unwrap_or_default(),
         })
     };
-    Loss::ALL.into_iter().filter_map(reason).collect_vec()
+    LossCause::ALL.into_iter().filter_map(reason).collect_vec()
 }
 
 fn collect_request_statistics(run: &Simulation) -> Requests {
@@ -269,7 +271,7 @@ fn collect_request_statistics(run: &Simulation) -> Requests {
             longest_outage_s: ledger.longest_outage.as_secs_f64(),
             by_cause: BTreeMap::new(),
         };
-        for loss in Loss::ALL {
+        for loss in LossCause::ALL {
             let count = ledger.lost_by(loss);
             if count > 0 {
                 share.by_cause.insert(loss.name().to_owned(), count);
@@ -339,12 +341,12 @@ fn collect_pod_statistics(run: &Simulation) -> PodFigures {
     }
 }
 
-fn upgrade_summary(scenario: &Scenario, run: &Simulation, ending: &Ending) -> Upgrade {
+fn upgrade_summary(scenario: &Scenario, run: &Simulation, ending: &UpgradeEnding) -> Upgrade {
     let (result, blocker) = match ending {
-        Ending::Completed => (UpgradeResult::Completed, None),
-        Ending::Failed(why) => (UpgradeResult::Failed, Some(why.clone())),
-        Ending::Stalled(why) => (UpgradeResult::Stalled, Some(why.clone())),
-        Ending::Horizon(why) => (UpgradeResult::Horizon, Some(why.clone())),
+        UpgradeEnding::Completed => (UpgradeResult::Completed, None),
+        UpgradeEnding::Failed(why) => (UpgradeResult::Failed, Some(why.clone())),
+        UpgradeEnding::Stalled(why) => (UpgradeResult::Stalled, Some(why.clone())),
+        UpgradeEnding::Horizon(why) => (UpgradeResult::Horizon, Some(why.clone())),
     };
     let remarks = run.actors.log_messages().into_iter().map(|(at, text)| Remark { at_s: at.secs_f64(), text });
     let pdb_block = blocker.as_deref().and_then(|blocker| classify_pdb_block(run, blocker));
@@ -369,16 +371,21 @@ fn upgrade_summary(scenario: &Scenario, run: &Simulation, ending: &Ending) -> Up
 }
 
 /// The time from the start of the upgrade tool until its last progress, or until a simulation limit.
-fn upgrade_duration(scenario: &Scenario, run: &Simulation, ending: &Ending) -> Span {
+fn upgrade_duration(scenario: &Scenario, run: &Simulation, ending: &UpgradeEnding) -> Span {
     let end = match ending {
-        Ending::Completed | Ending::Failed(_) | Ending::Stalled(_) => run.statistics.last_progress,
-        Ending::Horizon(_) => run.world.now(),
+        UpgradeEnding::Completed | UpgradeEnding::Failed(_) | UpgradeEnding::Stalled(_) => run.statistics.last_progress,
+        UpgradeEnding::Horizon(_) => run.world.now(),
     };
     end.since(Time::ZERO + scenario.strategy.start())
 }
 
 /// Reports an upgrade that took longer than `objective.max_duration`, if the `completion` invariant is enabled.
-fn max_duration_violation(scenario: &Scenario, run: &Simulation, ending: &Ending, upgrade: &Upgrade) -> Option<Reason> {
+fn max_duration_violation(
+    scenario: &Scenario,
+    run: &Simulation,
+    ending: &UpgradeEnding,
+    upgrade: &Upgrade,
+) -> Option<Reason> {
     let is_checked =
         scenario.objective.laws.contains(&laws::COMPLETION) && !std::ptr::eq(scenario.strategy.entry, &NONE);
     let took = upgrade_duration(scenario, run, ending);
@@ -409,11 +416,11 @@ fn classify_pdb_block(run: &Simulation, blocker_message: &str) -> Option<PdbBloc
 
 /// Converts upgrade phases to their reported form. `node_names` holds the node names, indexed by node id.
 pub(super) fn steps_with_node_names(steps: &[StepSpan], node_names: &[&str], spec: &Spec) -> Vec<Step> {
-    let label = |unit: Unit| match unit {
-        Unit::Node(node) => node_names.get(node.index()).copied().unwrap_or_default().to_owned(),
-        Unit::Pool(pool) => spec.pools[pool].name.clone(),
-        Unit::Masters => "masters".to_owned(),
-        Unit::Cluster => "cluster".to_owned(),
+    let label = |unit: UpgradeUnit| match unit {
+        UpgradeUnit::Node(node) => node_names.get(node.index()).copied().unwrap_or_default().to_owned(),
+        UpgradeUnit::Pool(pool) => spec.pools[pool].name.clone(),
+        UpgradeUnit::Masters => "masters".to_owned(),
+        UpgradeUnit::Cluster => "cluster".to_owned(),
     };
     let named = steps.iter().map(|step| Step {
         unit: label(step.unit),

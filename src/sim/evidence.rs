@@ -7,12 +7,12 @@ use super::actors::describe_eviction_denial;
 use super::pre_upgrade_problems::describe_exceeded_quota;
 use crate::base::{Collect, Span};
 use crate::observe::applications::QuorumState;
-use crate::observe::covered::Covered;
+use crate::observe::covered::IntervalUnion;
 use crate::observe::harm::{RequestFailureSymptom, WorkloadDowntime, WorkloadImpact};
-use crate::observe::laws::Ending;
-use crate::observe::{Heard, availability};
+use crate::observe::laws::UpgradeEnding;
+use crate::observe::{ObservedEvent, availability};
 use crate::scenario::{Scenario, Severity};
-use crate::strategy::NotYet;
+use crate::strategy::WaitReason;
 use crate::world::cluster::World;
 use crate::world::ids::{AppId, GroupId, PodId};
 
@@ -29,10 +29,10 @@ pub(crate) struct ObservedWorkloadProblems {
     /// Whether all requests of some clients failed for a time.
     pub(crate) had_outage: bool,
     /// Each way in which requests failed, with the first trace event that shows it, longest lasting first.
-    pub(crate) symptoms: Vec<(RequestFailureSymptom, Heard)>,
+    pub(crate) symptoms: Vec<(RequestFailureSymptom, ObservedEvent)>,
     pub(crate) client_groups_at_risk: Vec<GroupId>,
     pub(crate) downtime: Option<WorkloadDowntime>,
-    pub(crate) pdb_violation: Option<Heard>,
+    pub(crate) pdb_violation: Option<ObservedEvent>,
     /// How the workload's replicated application first lost quorum, and its total time without quorum.
     pub(crate) quorum_loss: Option<(QuorumState, Span)>,
     /// The number of Ready pods at the end, if that is too few for the workload to be available.
@@ -59,7 +59,7 @@ pub(crate) struct WorkloadStateAtStop {
     pub(crate) is_held_by_pdb: bool,
     /// The first refused eviction of a pod that a PodDisruptionBudget protects. May be `None` although a PDB blocks,
     /// because some tools check PDBs without trying to evict.
-    pub(crate) first_refused_eviction: Option<Heard>,
+    pub(crate) first_refused_eviction: Option<ObservedEvent>,
     /// Whether a `do-not-disrupt` or `safe-to-evict` annotation, not necessarily this workload's, blocks the upgrade.
     pub(crate) tool_awaits_annotation: bool,
     pub(crate) has_unready_pod: bool,
@@ -86,12 +86,12 @@ impl ObservedWorkloadProblems {
 pub(crate) type ProblemsByWorkload = BTreeMap<AppId, ObservedWorkloadProblems>;
 
 /// Collects the problems observed for each workload. Empty if the run tracks no per-workload request failures.
-pub(super) fn collect_workload_problems(run: &Simulation, ending: &Ending) -> ProblemsByWorkload {
+pub(super) fn collect_workload_problems(run: &Simulation, ending: &UpgradeEnding) -> ProblemsByWorkload {
     let Some(harms) = &run.impact_tracker else { return ProblemsByWorkload::new() };
     let (world, spec) = (&run.world, run.world.spec());
     let mut all: ProblemsByWorkload =
         harms.workloads.iter().map(|(app, harm)| (*app, observed_workload_problems(world, *app, harm))).collect_map();
-    for (app, _) in availability::down(&run.statistics, spec) {
+    for (app, _) in availability::unavailable_workloads(&run.statistics, spec) {
         all.entry(app).or_default().ready_pods_if_unavailable = Some(run.statistics.apps[app].healthy);
     }
     record_delayed_dns_queries(run, &mut all);
@@ -100,7 +100,7 @@ pub(super) fn collect_workload_problems(run: &Simulation, ending: &Ending) -> Pr
             all.entry(*app).or_default().quorum_loss = Some((state, history.without_quorum.figures(world.now()).0));
         }
     }
-    if let Ending::Failed(why) | Ending::Stalled(why) | Ending::Horizon(why) = ending {
+    if let UpgradeEnding::Failed(why) | UpgradeEnding::Stalled(why) | UpgradeEnding::Horizon(why) = ending {
         record_workload_states_at_stop(run, &mut all);
         // An operator may have moved the pod after the upgrade tool gave up. The webhook's eviction denial then appears
         // only in the tool's last message.
@@ -124,7 +124,7 @@ fn observed_workload_problems(world: &World, app: AppId, harm: &WorkloadImpact) 
     let now = world.now();
     let mut symptoms = harm.symptoms.iter().collect_vec();
     symptoms.sort_by_cached_key(|(_, effect)| std::cmp::Reverse(effect.at_risk.total(now)));
-    let at_risk = Covered::union_duration(harm.symptoms.values().map(|effect| &effect.at_risk), now);
+    let at_risk = IntervalUnion::union_duration(harm.symptoms.values().map(|effect| &effect.at_risk), now);
     let fails_completely = |group: &GroupId| {
         world.spec().groups[*group].app == app
             && world.traffic().ledgers()[*group].longest_outage >= MIN_OUTAGE_DURATION
@@ -146,19 +146,21 @@ fn observed_workload_problems(world: &World, app: AppId, harm: &WorkloadImpact) 
 
 fn record_delayed_dns_queries(run: &Simulation, all: &mut ProblemsByWorkload) {
     let (world, now) = (&run.world, run.world.now());
-    let mut by_server: BTreeMap<AppId, Vec<Covered>> = BTreeMap::new();
+    let mut by_server: BTreeMap<AppId, Vec<IntervalUnion>> = BTreeMap::new();
     for &group in world.store().layout().network.addressing.keys() {
-        let mut delayed = Covered::default();
+        let mut delayed = IntervalUnion::default();
         world.traffic().dns_delay_periods(group, now).for_each(|(from, to)| delayed.add(from, to));
         by_server.entry(world.spec().groups[group].app).or_default().push(delayed);
     }
     let mut counted = vec![&run.statistics.exposed];
-    for (app, delayed) in by_server.iter().filter(|(_, delayed)| !Covered::union_duration(*delayed, now).is_zero()) {
-        let before = Covered::union_duration(counted.iter().copied(), now);
+    for (app, delayed) in
+        by_server.iter().filter(|(_, delayed)| !IntervalUnion::union_duration(*delayed, now).is_zero())
+    {
+        let before = IntervalUnion::union_duration(counted.iter().copied(), now);
         counted.extend(delayed);
-        let beyond_other_risks = Covered::union_duration(counted.iter().copied(), now) - before;
+        let beyond_other_risks = IntervalUnion::union_duration(counted.iter().copied(), now) - before;
         all.entry(*app).or_default().delayed_queries =
-            DelayedDnsQueryTime { total: Covered::union_duration(delayed, now), beyond_other_risks };
+            DelayedDnsQueryTime { total: IntervalUnion::union_duration(delayed, now), beyond_other_risks };
     }
 }
 
@@ -171,7 +173,7 @@ fn record_workload_states_at_stop(run: &Simulation, evidence_by_workload: &mut P
             is_old && node.pool.is_none_or(|pool| spec.pools[pool].upgrade)
         })
     };
-    let tool_awaits_annotation = run.actors.wait_reasons().any(|wait| matches!(wait, NotYet::Annotation(_)));
+    let tool_awaits_annotation = run.actors.wait_reasons().any(|wait| matches!(wait, WaitReason::Annotation(_)));
     for app in spec.apps.ids() {
         evidence_by_workload.entry(app).or_default().at_stop = WorkloadStateAtStop {
             awaits_drain: store.pods_of(app).iter().any(awaits_drain),
@@ -181,7 +183,7 @@ fn record_workload_states_at_stop(run: &Simulation, evidence_by_workload: &mut P
         };
     }
     for wait in run.actors.wait_reasons() {
-        if let NotYet::BudgetSpent { pod } | NotYet::SeveralBudgets { pod } = wait {
+        if let WaitReason::BudgetSpent { pod } | WaitReason::SeveralBudgets { pod } = wait {
             evidence_by_workload.entry(store.pods().app(*pod)).or_default().at_stop.is_held_by_pdb = true;
         }
     }
@@ -224,11 +226,12 @@ pub(super) fn unaccepted_request_losses(
         || harms.workloads.iter().filter(|(app, _)| !is_accepted(app)).flat_map(|(_, harm)| harm.symptoms.values());
     UnacceptedRequestLosses {
         lost_requests: effects().map(|effect| effect.lost).sum(),
-        time_at_risk: Covered::union_duration(effects().map(|effect| &effect.at_risk), now),
+        time_at_risk: IntervalUnion::union_duration(effects().map(|effect| &effect.at_risk), now),
     }
 }
 
 /// Whether the user has accepted the outage of every workload that is unavailable at the end of the run.
 pub(super) fn are_all_final_outages_accepted(scenario: &Scenario, run: &Simulation) -> bool {
-    availability::down(&run.statistics, &scenario.spec).all(|(app, _)| scenario.accepts_finding(app, Severity::Outage))
+    availability::unavailable_workloads(&run.statistics, &scenario.spec)
+        .all(|(app, _)| scenario.accepts_finding(app, Severity::Outage))
 }

@@ -11,14 +11,14 @@ use super::outcome::FiredFault;
 use super::progress::UpgradeProgress;
 use crate::base::{Collect, Id, Name, Ratio, Span, Time};
 use crate::engine::Draws;
-use crate::fault::{Aim, FaultSpec, PlanUnit, Strike, Target, Trigger, Victim};
-use crate::observe::Heard;
+use crate::fault::{FaultActions, FaultSpec, FaultTarget, FaultTargetKind, ResolvedTarget, Trigger, UpgradeUnitRef};
+use crate::observe::ObservedEvent;
 use crate::scenario::{RUNBOOK_FAULT_PLACEHOLDER_TRIGGER, Scenario};
 use crate::world::cluster::World;
 use crate::world::ids::{FaultId, MasterId};
 use crate::world::messages::disturbance::Disturbance;
 use crate::world::messages::event::Event;
-use crate::world::messages::fact::{Fact, Unit};
+use crate::world::messages::fact::{Fact, UpgradeUnit};
 use crate::world::purpose::Purpose;
 use crate::world::store::Component;
 
@@ -257,10 +257,10 @@ impl FaultInjector {
     }
 
     /// If the run has exactly one fault and it has yet to fire: its time, and its effect on the current cluster state.
-    pub(super) fn sole_pending_fault(&self, world: &World) -> Option<(Time, Strike)> {
+    pub(super) fn sole_pending_fault(&self, world: &World) -> Option<(Time, FaultActions)> {
         let ([spec], [FaultState::Scheduled(at)]) = (&self.specs[..], &self.states[..]) else { return None };
         let (disturbance, repair) = spec.strike(resolve_fault_target(spec.target, spec.kind.aim, world)?)?;
-        Some((*at, Strike { disturbance, repair: repair.map(|(_, mends)| mends) }))
+        Some((*at, FaultActions { disturbance, repair: repair.map(|(_, mends)| mends) }))
     }
 
     /// The time of the latest injection or repair. Stall detection counts from here, because a fault may have blocked
@@ -279,7 +279,7 @@ impl FaultInjector {
 
     /// Schedules the faults that this trace event triggers: the start of an upgrade phase, or reaching a percentage of
     /// the upgrade.
-    pub(super) fn on_trace_event(&mut self, event: &Heard, world: &mut World) {
+    pub(super) fn on_trace_event(&mut self, event: &ObservedEvent, world: &mut World) {
         if self.progress.update(&event.fact, world) {
             for &(index, share) in Arc::clone(&self.progress_triggers).iter() {
                 if self.states[index] == FaultState::AwaitingTrigger
@@ -381,58 +381,66 @@ fn fault_random_stream_name(earlier_faults: &[FaultSpec], spec: &FaultSpec, worl
 }
 
 /// Whether `unit` is the node position or node group that a fault trigger names.
-fn fault_trigger_matches_target(wanted: PlanUnit, unit: Unit, world: &World) -> bool {
+fn fault_trigger_matches_target(wanted: UpgradeUnitRef, unit: UpgradeUnit, world: &World) -> bool {
     match (wanted, unit) {
-        (PlanUnit::Master(master), Unit::Node(node)) => world.cloud().instances()[node].master == Some(master),
-        (PlanUnit::Machine { pool, slot }, Unit::Node(node)) => {
+        (UpgradeUnitRef::Master(master), UpgradeUnit::Node(node)) => {
+            world.cloud().instances()[node].master == Some(master)
+        }
+        (UpgradeUnitRef::Machine { pool, slot }, UpgradeUnit::Node(node)) => {
             let instance = &world.cloud().instances()[node];
             instance.pool == Some(pool) && instance.slot == slot
         }
-        (PlanUnit::Pool(pool), Unit::Pool(other)) => pool == other,
-        (PlanUnit::Masters, Unit::Masters) | (PlanUnit::Cluster, Unit::Cluster) => true,
+        (UpgradeUnitRef::Pool(pool), UpgradeUnit::Pool(other)) => pool == other,
+        (UpgradeUnitRef::Masters, UpgradeUnit::Masters) | (UpgradeUnitRef::Cluster, UpgradeUnit::Cluster) => true,
         (
-            PlanUnit::Master(_) | PlanUnit::Machine { .. } | PlanUnit::Pool(_) | PlanUnit::Masters | PlanUnit::Cluster,
-            Unit::Node(_) | Unit::Pool(_) | Unit::Masters | Unit::Cluster,
+            UpgradeUnitRef::Master(_)
+            | UpgradeUnitRef::Machine { .. }
+            | UpgradeUnitRef::Pool(_)
+            | UpgradeUnitRef::Masters
+            | UpgradeUnitRef::Cluster,
+            UpgradeUnit::Node(_) | UpgradeUnit::Pool(_) | UpgradeUnit::Masters | UpgradeUnit::Cluster,
         ) => false,
     }
 }
 
 /// Resolves a fault's target to a concrete object. `None` if there is none now, such as no leader or no such pod.
-fn resolve_fault_target(target: Target, target_kind: Aim, world: &World) -> Option<Victim> {
+fn resolve_fault_target(target: FaultTarget, target_kind: FaultTargetKind, world: &World) -> Option<ResolvedTarget> {
     let master = |master: MasterId| match target_kind {
-        Aim::Node | Aim::VolumeHost => Victim::Node(world.machine_of(master)),
-        Aim::Master
-        | Aim::Pod
-        | Aim::Api
-        | Aim::Zone
-        | Aim::Group
-        | Aim::Account
-        | Aim::Plan
-        | Aim::App
-        | Aim::Webhook
-        | Aim::Cluster => Victim::Master(master),
+        FaultTargetKind::Node | FaultTargetKind::VolumeHost => ResolvedTarget::Node(world.machine_of(master)),
+        FaultTargetKind::Master
+        | FaultTargetKind::Pod
+        | FaultTargetKind::Api
+        | FaultTargetKind::Zone
+        | FaultTargetKind::Group
+        | FaultTargetKind::Account
+        | FaultTargetKind::Plan
+        | FaultTargetKind::App
+        | FaultTargetKind::Webhook
+        | FaultTargetKind::Cluster => ResolvedTarget::Master(master),
     };
     let holder = |component| world.store().lease(component).0.holder.map(|(holder, _)| master(holder));
     match target {
-        Target::Master(of) => Some(master(current_control_plane_replica(world, of))),
-        Target::Machine { pool, slot } => {
-            nodes_by_group_position(world, Some(pool)).get(slot as usize)?.map(Victim::Node)
+        FaultTarget::Master(of) => Some(master(current_control_plane_replica(world, of))),
+        FaultTarget::Machine { pool, slot } => {
+            nodes_by_group_position(world, Some(pool)).get(slot as usize)?.map(ResolvedTarget::Node)
         }
-        Target::Pod { app, ordinal } => world.store().pods_of(app).get(ordinal as usize).map(|pod| Victim::Pod(*pod)),
-        Target::EtcdLeader => world.etcd().leader().map(|(leader, _)| master(leader)),
-        Target::ControllerManagerLeader => holder(Component::ControllerManager),
-        Target::SchedulerLeader => holder(Component::Scheduler),
-        Target::Api => Some(Victim::Api),
-        Target::Plan => Some(Victim::Plan),
-        Target::Zone(zone) => Some(Victim::Zone(zone)),
-        Target::Group(pool) => Some(Victim::Group(pool)),
-        Target::Account => Some(Victim::Account),
-        Target::App(app) => Some(Victim::App(app)),
-        Target::Webhook(webhook) => Some(Victim::Backend(world.spec().webhooks[webhook].app)),
-        Target::Cluster => Some(Victim::Cluster),
-        Target::HostOf { app, ordinal } => {
+        FaultTarget::Pod { app, ordinal } => {
+            world.store().pods_of(app).get(ordinal as usize).map(|pod| ResolvedTarget::Pod(*pod))
+        }
+        FaultTarget::EtcdLeader => world.etcd().leader().map(|(leader, _)| master(leader)),
+        FaultTarget::ControllerManagerLeader => holder(Component::ControllerManager),
+        FaultTarget::SchedulerLeader => holder(Component::Scheduler),
+        FaultTarget::Api => Some(ResolvedTarget::Api),
+        FaultTarget::Plan => Some(ResolvedTarget::Plan),
+        FaultTarget::Zone(zone) => Some(ResolvedTarget::Zone(zone)),
+        FaultTarget::Group(pool) => Some(ResolvedTarget::Group(pool)),
+        FaultTarget::Account => Some(ResolvedTarget::Account),
+        FaultTarget::App(app) => Some(ResolvedTarget::App(app)),
+        FaultTarget::Webhook(webhook) => Some(ResolvedTarget::Backend(world.spec().webhooks[webhook].app)),
+        FaultTarget::Cluster => Some(ResolvedTarget::Cluster),
+        FaultTarget::HostOf { app, ordinal } => {
             let pod = *world.store().pods_of(app).get(ordinal as usize)?;
-            world.store().pods().now(pod).node.map(Victim::Node)
+            world.store().pods().now(pod).node.map(ResolvedTarget::Node)
         }
     }
 }

@@ -2,21 +2,21 @@
 //! with its own faults. A fork is byte-identical to a run that had the same fault from the start.
 
 use super::faults::{FixedInjectionTimes, ScriptedClusterChange};
-use super::simulation::{Finished, InternalError, Simulation, Watch};
+use super::simulation::{FinishedRun, RunError, RunOptions, Simulation};
 use crate::base::Time;
-use crate::fault::{FaultSpec, PlanUnit};
+use crate::fault::{FaultSpec, UpgradeUnitRef};
 use crate::scenario::Scenario;
 use crate::world::ids::AppId;
-use crate::world::messages::fact::{StepPhase, Unit};
+use crate::world::messages::fact::{StepPhase, UpgradeUnit};
 
 /// An upgrade phase that has just started for the first time on its node or node group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Begun {
+pub struct StartedPhase {
     /// The start time of the phase, at which the run is paused.
     pub at: Time,
     /// The node (by its position in its group) or node group on which the upgrade phase started. `None` for a surge
     /// node, because a fault's trigger cannot refer to one.
-    pub unit: Option<PlanUnit>,
+    pub unit: Option<UpgradeUnitRef>,
     /// The upgrade phase that started.
     pub phase: StepPhase,
     /// Index of the phase among all upgrade phases of the run, in order of start time.
@@ -25,9 +25,9 @@ pub struct Begun {
 
 /// Why `Simulation::advance` paused the run.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Held {
+pub enum PauseReason {
     /// The run paused because the listed upgrade phases have just started.
-    Phases(Vec<Begun>),
+    Phases(Vec<StartedPhase>),
     /// The run paused because all events before the requested time have been processed.
     Moment,
     /// The run paused because the upgrade has ended, or a simulation limit was reached.
@@ -39,22 +39,22 @@ impl Simulation {
     ///
     /// # Errors
     /// If a simulator self-check fails.
-    pub fn advance(&mut self, scenario: &Scenario, until: Time) -> Result<Held, InternalError> {
+    pub fn advance(&mut self, scenario: &Scenario, until: Time) -> Result<PauseReason, RunError> {
         loop {
             let next = self.world.effects().queue.next_time().unwrap_or(Time::NEVER);
             let over = next == Time::NEVER || next > Time::ZERO + scenario.spec.horizon;
             if over || self.event_count >= scenario.limits.events || self.upgrade_end_before_event(next).is_some() {
-                return Ok(Held::Ended);
+                return Ok(PauseReason::Ended);
             }
             if next >= until {
-                return Ok(Held::Moment);
+                return Ok(PauseReason::Moment);
             }
             let before = self.statistics.steps.len();
             self.process_next_event()?;
             if self.statistics.steps.len() > before {
                 let begun = self.upgrade_phases_started_since(before);
                 if !begun.is_empty() {
-                    return Ok(Held::Phases(begun));
+                    return Ok(PauseReason::Phases(begun));
                 }
             }
         }
@@ -62,7 +62,7 @@ impl Simulation {
 
     /// Returns the upgrade phases from `first_index` on, without repeats on the same node or node group. For a runbook,
     /// each repeat is a different command, so it is kept with `unit` set to `None`.
-    fn upgrade_phases_started_since(&self, first_index: usize) -> Vec<Begun> {
+    fn upgrade_phases_started_since(&self, first_index: usize) -> Vec<StartedPhase> {
         let steps = &self.statistics.steps;
         let of = |step: &crate::observe::figures::StepSpan| (self.to_fault_trigger_position(step.unit), step.phase);
         let keeps_repeats = self.actors.runbook().is_some();
@@ -71,23 +71,23 @@ impl Simulation {
             let is_repeat =
                 unit.is_some() && steps[..index].iter().any(|earlier| earlier.phase == phase && of(earlier).0 == unit);
             let unit = unit.filter(|_| !is_repeat);
-            (!is_repeat || keeps_repeats).then_some(Begun { at: steps[index].start, unit, phase, index })
+            (!is_repeat || keeps_repeats).then_some(StartedPhase { at: steps[index].start, unit, phase, index })
         };
         (first_index..steps.len()).filter_map(begun).collect::<Vec<_>>()
     }
 
     /// Converts a node or node group to the position by which fault triggers name it. `None` for a surge node.
-    fn to_fault_trigger_position(&self, unit: Unit) -> Option<PlanUnit> {
+    fn to_fault_trigger_position(&self, unit: UpgradeUnit) -> Option<UpgradeUnitRef> {
         let node = match unit {
-            Unit::Pool(pool) => return Some(PlanUnit::Pool(pool)),
-            Unit::Masters => return Some(PlanUnit::Masters),
-            Unit::Cluster => return Some(PlanUnit::Cluster),
-            Unit::Node(node) => &self.world.cloud().instances()[node],
+            UpgradeUnit::Pool(pool) => return Some(UpgradeUnitRef::Pool(pool)),
+            UpgradeUnit::Masters => return Some(UpgradeUnitRef::Masters),
+            UpgradeUnit::Cluster => return Some(UpgradeUnitRef::Cluster),
+            UpgradeUnit::Node(node) => &self.world.cloud().instances()[node],
         };
         match (node.master, node.pool) {
-            (Some(master), _) => Some(PlanUnit::Master(master)),
+            (Some(master), _) => Some(UpgradeUnitRef::Master(master)),
             (None, Some(pool)) if node.slot < self.world.spec().pools[pool].count => {
-                Some(PlanUnit::Machine { pool, slot: node.slot })
+                Some(UpgradeUnitRef::Machine { pool, slot: node.slot })
             }
             (None, _) => None,
         }
@@ -102,7 +102,7 @@ impl Simulation {
         &mut self,
         scenario: &Scenario,
         reached: impl Fn(&Simulation) -> bool,
-    ) -> Result<Option<bool>, InternalError> {
+    ) -> Result<Option<bool>, RunError> {
         loop {
             if reached(self) {
                 return Ok(Some(true));
@@ -185,8 +185,8 @@ impl Simulation {
     /// Runs to the end and returns the outcome.
     ///
     /// # Errors
-    /// If a simulator self-check fails, or [`Watch::stop`] is set.
-    pub fn complete(mut self, scenario: &Scenario, watch: Watch<'_>) -> Result<Finished, InternalError> {
+    /// If a simulator self-check fails, or [`RunOptions::stop`] is set.
+    pub fn complete(mut self, scenario: &Scenario, watch: RunOptions<'_>) -> Result<FinishedRun, RunError> {
         let (ending, limit) = self.run_event_loop(scenario, watch)?;
         self.finish(scenario, &ending, limit)
     }

@@ -8,7 +8,7 @@ use crate::base::{Collect, Span, Time};
 use crate::observe::failovers::ControlPlaneFailover;
 use crate::observe::figures::StepSpan;
 use crate::world::ids::{AppId, FaultId, GroupId};
-use crate::world::messages::fact::Unit;
+use crate::world::messages::fact::UpgradeUnit;
 
 /// How long after the last control-plane step a leader failover or API reconnection can still begin because of that
 /// step. An estimate: the longest graceful shutdown of an API server.
@@ -86,9 +86,9 @@ impl Simulation {
             return RunClientImpact::default();
         }
         let is_control_plane = |step: &&StepSpan| match step.unit {
-            Unit::Node(node) => self.world.cloud().instances()[node].master.is_some(),
-            Unit::Masters => true,
-            Unit::Pool(_) | Unit::Cluster => false,
+            UpgradeUnit::Node(node) => self.world.cloud().instances()[node].master.is_some(),
+            UpgradeUnit::Masters => true,
+            UpgradeUnit::Pool(_) | UpgradeUnit::Cluster => false,
         };
         let steps = self.statistics.steps.iter().filter(is_control_plane).collect_vec();
         let is_planned = |handover: &&ControlPlaneFailover| {

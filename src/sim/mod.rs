@@ -23,12 +23,15 @@ pub mod sweep;
 #[cfg(test)]
 mod tests;
 
-pub use early_stop::Calm;
+pub use early_stop::{FaultFreeReference, FaultFreeReference as Calm};
 pub(crate) use faults::{FixedInjectionTimes, ScriptedClusterChange};
-pub use fork::{Begun, Held};
+pub use fork::{PauseReason, PauseReason as Held, StartedPhase, StartedPhase as Begun};
 pub use outcome::Outcome;
 pub(crate) use pre_upgrade_problems::pre_upgrade_problems;
-pub use simulation::{Finished, InternalError, Simulation, Watch, run, settles_within};
+pub use simulation::{
+    FinishedRun, FinishedRun as Finished, RunError, RunError as InternalError, RunOptions, RunOptions as Watch,
+    Simulation, run, settles_within,
+};
 pub(crate) use simulation::{OutcomeDetailLevel, run_with_detail_level};
 pub(crate) use state::RecoveryCheckGranularity;
 pub use sweep::{Sweep, sweep};

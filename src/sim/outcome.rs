@@ -9,7 +9,7 @@ use super::caveats::{ASSUMPTION, Caveats, GAP};
 use super::evidence::ProblemsByWorkload;
 use super::findings::{Finding, ObjectName};
 use super::runbook::{CommandResult, RunbookFailureCause};
-use crate::world::messages::fact::Loss;
+use crate::world::messages::fact::LossCause;
 
 /// The result of one simulated upgrade.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -318,15 +318,15 @@ pub struct Requests {
 
 impl Requests {
     /// The [`Reason::message`] for requests lost by this cause, if there were any.
-    pub(crate) fn lost_requests_message(&self, loss: Loss) -> Option<String> {
+    pub(crate) fn lost_requests_message(&self, loss: LossCause) -> Option<String> {
         let count = *self.by_cause.get(loss.name())?;
         let lost = if count == 1 { "request was" } else { "requests were" };
         Some(format!("{count} {lost} lost ({}); cause: {}", loss.description(), loss.name()))
     }
 
     /// Returns the cause of request loss that `reason`, a `no-loss` invariant violation of this run, reports.
-    pub(crate) fn loss_cause_of_violation(&self, reason: &Reason) -> Option<Loss> {
-        Loss::ALL.into_iter().find(|loss| self.lost_requests_message(*loss).as_ref() == Some(&reason.message))
+    pub(crate) fn loss_cause_of_violation(&self, reason: &Reason) -> Option<LossCause> {
+        LossCause::ALL.into_iter().find(|loss| self.lost_requests_message(*loss).as_ref() == Some(&reason.message))
     }
 }
 

@@ -6,7 +6,7 @@
 
 use crate::base::{Collect, Id, Ratio};
 use crate::world::cluster::World;
-use crate::world::messages::fact::{Fact, StepPhase, Unit};
+use crate::world::messages::fact::{Fact, StepPhase, UpgradeUnit};
 
 /// Counts how many of the initial workers in the upgraded node pools the upgrade has processed.
 #[derive(Clone, Debug, Default)]
@@ -28,8 +28,8 @@ impl UpgradeProgress {
     /// Counts a worker as processed if this trace event drains, upgrades or stops it. Returns whether the count grew.
     #[inline]
     pub(super) fn update(&mut self, trace_event: &Fact, world: &World) -> bool {
-        let (Fact::StepEnded { unit: Unit::Node(node), phase: StepPhase::Draining, .. }
-        | Fact::StepBegan { unit: Unit::Node(node), phase: StepPhase::Transition, .. }
+        let (Fact::StepEnded { unit: UpgradeUnit::Node(node), phase: StepPhase::Draining, .. }
+        | Fact::StepBegan { unit: UpgradeUnit::Node(node), phase: StepPhase::Transition, .. }
         | Fact::MachineStopping { node }) = *trace_event
         else {
             return false;

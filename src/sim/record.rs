@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use crate::base::{Collect, IdVec, Rate, Span, Time};
-use crate::observe::Heard;
-use crate::observe::trace::{Names, Trace};
+use crate::observe::ObservedEvent;
+use crate::observe::trace::{DisplayNames, Trace};
 use crate::world::cluster::World;
 use crate::world::components::etcd::Etcd;
 use crate::world::ids::{NodeId, PodId};
@@ -12,7 +12,7 @@ use crate::world::messages::fact::Fact;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct TraceRecorder {
-    records: Vec<Heard>,
+    records: Vec<ObservedEvent>,
     /// For each simulation event, the event that scheduled it, or itself if none did. Events scheduled by the same
     /// event have consecutive numbers.
     event_parents: Vec<u32>,
@@ -47,7 +47,7 @@ impl TraceRecorder {
         self.event_parents.resize(children_end as usize, parent_event as u32);
     }
 
-    pub(super) fn record_trace_event(&mut self, trace_event: Heard, world: &World) {
+    pub(super) fn record_trace_event(&mut self, trace_event: ObservedEvent, world: &World) {
         if let Fact::RulesProgrammed { node, app } = trace_event.fact {
             let behind = world.slices_missed(node, app);
             if behind > 0 {
@@ -82,7 +82,7 @@ impl TraceRecorder {
             records: self.records,
             parents: self.event_parents,
             by_event,
-            names: Names { faults, ..trace_display_names(world) },
+            names: DisplayNames { faults, ..trace_display_names(world) },
             end: world.now(),
             versions: instances.iter().map(|instance| instance.version).collect(),
             hosts: world.store().pods().ids().map(|pod| world.store().pods().now(pod).node).collect(),
@@ -106,16 +106,16 @@ fn total_request_rate_timeline(world: &World) -> Vec<(Time, Rate)> {
     moments.take(MAX_TRACED_REQUEST_RATE_CHANGES).map(|at| (at, Rate::from_micros(all(at)))).collect_vec()
 }
 
-fn trace_display_names(world: &World) -> Names {
+fn trace_display_names(world: &World) -> DisplayNames {
     let (spec, store, instances) = (world.spec(), world.store(), world.cloud().instances());
     let nodes: IdVec<NodeId, String> = instances.iter().map(|instance| instance.label.clone()).collect();
     let pods: IdVec<PodId, String> = store.pods().ids().map(|pod| store.pod_label(pod, spec)).collect();
-    let group = |group: &crate::world::spec::GroupSpec| {
+    let group = |group: &crate::world::spec::ClientGroupSpec| {
         let name = format!("{}/{}", spec.apps[group.app].name, group.name);
         group.via.map_or(name.clone(), |via| format!("{name} via {}", spec.apps[via].name))
     };
     debug_assert!(pods.len() <= u32::MAX as usize && nodes.len() == instances.ids().count());
-    Names {
+    DisplayNames {
         nodes,
         master_of: instances.iter().map(|instance| instance.master).collect(),
         app_of: store.pods().ids().map(|pod| store.pods().app(pod)).collect(),

@@ -2,11 +2,11 @@
 
 use serde::Serialize;
 
-use super::fork::Held;
+use super::fork::PauseReason;
 use super::outcome::{Reason, Upgrade, UpgradeResult};
-use super::simulation::{InternalError, Simulation, SimulationLimitReached, Watch};
+use super::simulation::{RunError, RunOptions, Simulation, SimulationLimitReached};
 use crate::base::{Collect, Time};
-use crate::observe::laws::{self, Ending};
+use crate::observe::laws::{self, UpgradeEnding};
 use crate::scenario::Scenario;
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::runbook::RunbookRun;
@@ -173,16 +173,16 @@ impl EtcdStatus {
 pub(crate) fn simulate_runbook_commands(
     scenario: &Scenario,
     seed: u64,
-    watch: Watch<'_>,
-) -> Result<(Upgrade, ClusterStatus), InternalError> {
+    watch: RunOptions<'_>,
+) -> Result<(Upgrade, ClusterStatus), RunError> {
     let mut run = Simulation::new(scenario, seed, false)?;
-    while run.advance(scenario, Time::NEVER)? != Held::Ended {
+    while run.advance(scenario, Time::NEVER)? != PauseReason::Ended {
         run.report_progress(watch)?;
     }
     let members = run.world.etcd().member_list().voters.count_ones();
     let up = u32::try_from(run.statistics.quorum.margin + i64::from(members / 2 + 1)).unwrap_or(0);
     let etcd = (!scenario.spec.control_plane.managed).then_some(EtcdStatus { members, up });
     run.end_run_at(run.now())?;
-    let outcome = run.finish(scenario, &Ending::Completed, SimulationLimitReached::None)?.outcome;
+    let outcome = run.finish(scenario, &UpgradeEnding::Completed, SimulationLimitReached::None)?.outcome;
     Ok((outcome.upgrade, ClusterStatus { at_s: outcome.sim_seconds, lost: outcome.requests.lost, etcd }))
 }

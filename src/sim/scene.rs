@@ -6,11 +6,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::node_positions::{current_control_plane_replica, nodes_by_group_position};
 use super::simulation::Simulation;
 use crate::base::{DynSort, Id, IdVec};
-use crate::fault::Target;
+use crate::fault::FaultTarget;
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId, ZoneId};
-use crate::world::messages::fact::{StepPhase, Unit};
-use crate::world::spec::{Place, Spec};
+use crate::world::messages::fact::{StepPhase, UpgradeUnit};
+use crate::world::spec::{ClientPlacement, Spec};
 use crate::world::store::{Component, NodeReady};
+
+// The names of earlier releases.
+pub use self::{FaultTargetState as Situation, RunSnapshot as Scene, equivalence_classes as likeness};
 
 /// Cap on the number of Ready peers (pods or nodes) when fault targets are compared for equivalence: a workload with
 /// two other Ready pods keeps serving.
@@ -30,7 +33,7 @@ pub enum Progress {
 /// The state of a fault target. Injecting a fault into targets with equal values is assumed to have the same effect.
 /// Pod and worker counts are capped at two.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Situation {
+pub enum FaultTargetState {
     /// The fault's target is a worker node.
     Machine {
         /// The node pool of the worker node that a fault would target.
@@ -74,7 +77,7 @@ pub enum Situation {
 }
 
 /// A snapshot of a run from which the state of each fault target can be read.
-pub struct Scene<'r> {
+pub struct RunSnapshot<'r> {
     run: &'r Simulation,
     equivalence_class_ids: &'r IdVec<AppId, u32>,
     progress: NodeUpgradeStatus,
@@ -102,7 +105,7 @@ impl Simulation {
         let mut groups = vec![Vec::new(); self.world.spec().pools.len() + 1];
         let touches = |phase| !matches!(phase, StepPhase::Premarked | StepPhase::SurgeWait);
         for step in self.statistics.steps.iter().filter(|step| touches(step.phase)) {
-            let Unit::Node(node) = step.unit else { continue };
+            let UpgradeUnit::Node(node) = step.unit else { continue };
             let machine = &self.world.cloud().instances()[node];
             let (group, slot) = (&mut groups[NodeUpgradeStatus::group_index(machine.pool)], machine.slot as usize);
             group.resize(group.len().max(slot + 1), Progress::Ahead);
@@ -112,7 +115,7 @@ impl Simulation {
     }
 
     /// Takes a snapshot of the fault targets. `likeness` maps each workload to an id that equivalent workloads share.
-    pub fn scene<'r>(&'r self, likeness: &'r IdVec<AppId, u32>) -> Scene<'r> {
+    pub fn scene<'r>(&'r self, likeness: &'r IdVec<AppId, u32>) -> RunSnapshot<'r> {
         let (instances, progress) = (self.world.cloud().instances(), self.node_upgrade_status());
         let machines = self.world.spec().pools.ids().map(|pool| nodes_by_group_position(&self.world, Some(pool)));
         let store = self.world.store();
@@ -128,7 +131,7 @@ impl Simulation {
                 *ready_in.entry((machine.pool, machine.zone)).or_default() += 1;
             }
         }
-        Scene {
+        RunSnapshot {
             run: self,
             equivalence_class_ids: likeness,
             progress,
@@ -139,7 +142,7 @@ impl Simulation {
     }
 }
 
-impl Scene<'_> {
+impl RunSnapshot<'_> {
     /// The number of nodes in a group that the upgrade has not touched yet, capped at two.
     pub fn ahead(&self, group: Option<PoolId>) -> u32 {
         let spec = self.run.world.spec();
@@ -152,30 +155,31 @@ impl Scene<'_> {
     }
 
     /// The current state of a fault target.
-    pub fn of(&self, target: Target) -> Situation {
+    pub fn of(&self, target: FaultTarget) -> FaultTargetState {
         match target {
-            Target::Machine { pool, slot } => self.classify_worker_state(pool, slot),
-            Target::Pod { app, ordinal } => {
+            FaultTarget::Machine { pool, slot } => self.classify_worker_state(pool, slot),
+            FaultTarget::Pod { app, ordinal } => {
                 let pod = self.run.world.store().pods_of(app).get(ordinal as usize);
-                pod.map_or(Situation::Alone, |pod| self.classify_pod_state(*pod))
+                pod.map_or(FaultTargetState::Alone, |pod| self.classify_pod_state(*pod))
             }
-            Target::App(app) => {
-                Situation::App(self.equivalence_class_ids[app], self.ready_pods[app].min(READY_PEER_POD_OR_NODE_CAP))
-            }
-            Target::Master(master) => {
+            FaultTarget::App(app) => FaultTargetState::App(
+                self.equivalence_class_ids[app],
+                self.ready_pods[app].min(READY_PEER_POD_OR_NODE_CAP),
+            ),
+            FaultTarget::Master(master) => {
                 self.classify_control_plane_node(current_control_plane_replica(&self.run.world, master))
             }
-            Target::EtcdLeader
-            | Target::ControllerManagerLeader
-            | Target::SchedulerLeader
-            | Target::Api
-            | Target::Plan
-            | Target::HostOf { .. }
-            | Target::Zone(_)
-            | Target::Group(_)
-            | Target::Account
-            | Target::Webhook(_)
-            | Target::Cluster => Situation::Alone,
+            FaultTarget::EtcdLeader
+            | FaultTarget::ControllerManagerLeader
+            | FaultTarget::SchedulerLeader
+            | FaultTarget::Api
+            | FaultTarget::Plan
+            | FaultTarget::HostOf { .. }
+            | FaultTarget::Zone(_)
+            | FaultTarget::Group(_)
+            | FaultTarget::Account
+            | FaultTarget::Webhook(_)
+            | FaultTarget::Cluster => FaultTargetState::Alone,
         }
     }
 
@@ -192,11 +196,11 @@ impl Scene<'_> {
         Some(u32::MAX - 2 * store.pods().app(pod).0 - u32::from(is_leader))
     }
 
-    fn classify_pod_state(&self, pod: PodId) -> Situation {
+    fn classify_pod_state(&self, pod: PodId) -> FaultTargetState {
         let object = self.run.world.store().pods().now(pod);
         let host = object.node.map(|node| &self.run.world.cloud().instances()[node]);
         let elsewhere = self.ready_pods[object.app] - u32::from(object.is_healthy());
-        Situation::Pod {
+        FaultTargetState::Pod {
             app: self.leader_or_follower_class_id(pod).unwrap_or(self.equivalence_class_ids[object.app]),
             ready: object.is_healthy(),
             elsewhere: elsewhere.min(READY_PEER_POD_OR_NODE_CAP),
@@ -208,8 +212,8 @@ impl Scene<'_> {
         }
     }
 
-    fn classify_worker_state(&self, pool: PoolId, slot: u32) -> Situation {
-        let Some(Some(node)) = self.nodes_by_pool_slot[pool].get(slot as usize) else { return Situation::Alone };
+    fn classify_worker_state(&self, pool: PoolId, slot: u32) -> FaultTargetState {
+        let Some(Some(node)) = self.nodes_by_pool_slot[pool].get(slot as usize) else { return FaultTargetState::Alone };
         let store = self.run.world.store();
         let mut here: BTreeMap<AppId, u32> = BTreeMap::new();
         for pod in store.pods_on(*node) {
@@ -227,7 +231,7 @@ impl Scene<'_> {
         apps.dedup();
         let (progress, neighbours) =
             (self.progress.status_of(Some(pool), slot), self.other_ready_nodes_in_pool_zone(*node));
-        Situation::Machine { group: pool, neighbours, progress, elsewhere: fewest, apps }
+        FaultTargetState::Machine { group: pool, neighbours, progress, elsewhere: fewest, apps }
     }
 
     /// The number of other Ready nodes in the same pool and zone, capped at `READY_PEER_POD_OR_NODE_CAP`.
@@ -240,12 +244,12 @@ impl Scene<'_> {
             .min(READY_PEER_POD_OR_NODE_CAP)
     }
 
-    fn classify_control_plane_node(&self, master: MasterId) -> Situation {
+    fn classify_control_plane_node(&self, master: MasterId) -> FaultTargetState {
         let world = &self.run.world;
         let holds = |component| world.store().lease(component).0.holder.is_some_and(|(holder, _)| holder == master);
         let leads = world.etcd().leader().is_some_and(|(leader, _)| leader == master);
         let others = world.control_plane_replicas().filter(|other| *other != master);
-        Situation::Master {
+        FaultTargetState::Master {
             progress: self.progress.status_of(None, master.0),
             leads: [leads, holds(Component::ControllerManager), holds(Component::Scheduler)],
             others: others.filter(|other| world.etcd().serves(*other)).count() as u32,
@@ -255,14 +259,14 @@ impl Scene<'_> {
 
 /// Assigns each workload an equivalence class. Workloads share a class if they differ only in name, request rate,
 /// resource requests, the workloads that call them, or replicas beyond three.
-pub fn likeness(spec: &Spec) -> IdVec<AppId, u32> {
+pub fn equivalence_classes(spec: &Spec) -> IdVec<AppId, u32> {
     let mut budgets: IdVec<AppId, Vec<_>> = spec.apps.ids().map(|_| Vec::new()).collect();
     for budget in &spec.budgets {
         budget.apps.iter().for_each(|app| budgets[*app].push((&budget.rule, budget.unhealthy, budget.apps.len())));
     }
     let mut clients: IdVec<AppId, BTreeSet<String>> = spec.apps.ids().map(|_| BTreeSet::new()).collect();
     for group in spec.groups.iter() {
-        let place = Some(group.place).filter(|place| !matches!(place, Place::App(_)));
+        let place = Some(group.place).filter(|place| !matches!(place, ClientPlacement::App(_)));
         clients[group.app].insert(format!("{:?}", (group.connections, place, group.via.is_some(), group.timeout)));
     }
     let mut known = BTreeMap::new();

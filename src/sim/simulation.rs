@@ -11,21 +11,21 @@ use super::record::{self, TraceRecorder};
 use super::{evaluate, pre_upgrade_problems};
 use crate::base::{Collect, IdVec, Name, Ratio, Span, Time};
 use crate::engine::Dist;
-use crate::observe::digest::{Digest, Named};
-use crate::observe::figures::{Demand, Figures};
+use crate::observe::digest::{Digest, StableNames};
+use crate::observe::figures::{PdbDemand, RunStatistics};
 use crate::observe::harm::{ImpactTracker, RunState};
-use crate::observe::identities::Identities;
-use crate::observe::invariants::{Broken, Invariants};
-use crate::observe::laws::Ending;
-use crate::observe::own::{Truth, Watched};
+use crate::observe::identities::StatefulIdentities;
+use crate::observe::invariants::{SelfCheckFailure, SelfChecks};
+use crate::observe::laws::UpgradeEnding;
+use crate::observe::own::{ClusterState, InvariantMonitor};
 use crate::observe::trace::Trace;
-use crate::observe::{Heard, availability};
+use crate::observe::{ObservedEvent, availability};
 use crate::scenario::Scenario;
-use crate::world::cluster::begin::NeverHealthy;
-use crate::world::cluster::{Outside, World};
+use crate::world::cluster::begin::UnschedulableAtStart;
+use crate::world::cluster::{ExternalEvent, World};
 use crate::world::ids::{AppId, GroupId, NodeId, PodId, PoolId, ProbeId};
 use crate::world::messages::fact::Fact;
-use crate::world::spec::{AppSpec, BudgetSpec, MachineSpec, NodeGroupSpec, Spec};
+use crate::world::spec::{AppSpec, MachineSpec, NodeGroupSpec, PdbSpec, Spec};
 
 /// More events than this at one simulated instant indicate an infinite loop in the model.
 const MAX_EVENTS_PER_INSTANT: u64 = 1_000_000;
@@ -45,7 +45,7 @@ const NO_EVENT_ID: u64 = u32::MAX as u64;
 
 /// Options for tracing, monitoring and cancelling a run.
 #[derive(Clone, Copy, Default)]
-pub struct Watch<'a> {
+pub struct RunOptions<'a> {
     /// Whether to record the full trace, which charts and explanations need.
     pub trace: bool,
     /// Called periodically with the elapsed simulated time, in seconds.
@@ -54,7 +54,7 @@ pub struct Watch<'a> {
     pub stop: Option<&'a AtomicBool>,
 }
 
-impl Watch<'_> {
+impl RunOptions<'_> {
     fn is_stop_requested(&self) -> bool {
         self.stop.is_some_and(|stop| stop.load(Ordering::Relaxed))
     }
@@ -62,7 +62,7 @@ impl Watch<'_> {
 
 /// A run that has ended.
 #[derive(Clone, Debug)]
-pub struct Finished {
+pub struct FinishedRun {
     /// The verdict and statistics of the run.
     pub outcome: Outcome,
     /// The full trace, if it was requested.
@@ -71,19 +71,19 @@ pub struct Finished {
 
 /// Why a run produced no outcome.
 #[derive(Clone, Debug, thiserror::Error)]
-pub enum InternalError {
+pub enum RunError {
     /// The scenario's cluster never became healthy, so its upgrade cannot be evaluated.
     #[error("the cluster never became healthy: {0}")]
-    NeverHealthy(#[from] NeverHealthy),
+    NeverHealthy(#[from] UnschedulableAtStart),
     /// A simulator self-check failed. This is a bug in the simulator.
     #[error("simulator self-check failed: {broken} (seed {seed})")]
     Broken {
         /// The simulator's internal consistency check that failed.
-        broken: Broken,
+        broken: SelfCheckFailure,
         /// The seed that reproduces the failure.
         seed: u64,
     },
-    /// The run was cancelled through [`Watch::stop`].
+    /// The run was cancelled through [`RunOptions::stop`].
     #[error("the simulation was stopped at simulated time {at}")]
     Stopped {
         /// The simulated time at which the run was cancelled.
@@ -105,16 +105,16 @@ pub struct Simulation {
     pub(super) existing_problems: Arc<[String]>,
     pub(super) actors: ActorRunners,
     pub(super) faults: FaultInjector,
-    pub(super) statistics: Figures,
+    pub(super) statistics: RunStatistics,
     /// Tracks request failures and outages per workload. `None` if the run needs only totals and its verdict does not
     /// depend on which workload is affected.
     pub(super) impact_tracker: Option<Box<ImpactTracker>>,
     accepts_findings: bool,
-    pub(super) custom_invariants: Watched,
-    invariants: Invariants,
+    pub(super) custom_invariants: InvariantMonitor,
+    invariants: SelfChecks,
     digest: Digest,
     recorder: Option<TraceRecorder>,
-    pdb_requirements: Arc<[Demand]>,
+    pdb_requirements: Arc<[PdbDemand]>,
     /// An upgrade that only waits for a cluster change counts as stalled after this long without progress.
     stall_timeout: Span,
     /// Whether to compute only the totals that `rollproof prove` (a search over seeds and faults) aggregates.
@@ -138,7 +138,7 @@ struct ObjectNameHashes {
 /// Resolves object IDs to stable names for the run's digest (the hash of its trace events).
 struct DigestNameResolver<'a>(&'a World, &'a ObjectNameHashes);
 
-impl Named for DigestNameResolver<'_> {
+impl StableNames for DigestNameResolver<'_> {
     fn pod(&self, pod: PodId) -> Name {
         self.0.store().pods().name(pod)
     }
@@ -164,10 +164,10 @@ impl Named for DigestNameResolver<'_> {
 ///
 /// # Errors
 /// If the cluster cannot become healthy, a simulator self-check fails, or the run is cancelled.
-pub fn run(scenario: &Scenario, seed: u64, watch: Watch<'_>) -> Result<Finished, InternalError> {
+pub fn run(scenario: &Scenario, seed: u64, watch: RunOptions<'_>) -> Result<FinishedRun, RunError> {
     // Check for cancellation first: scheduling the initial pods of a large cluster is slow and cannot be cancelled.
     if watch.is_stop_requested() {
-        return Err(InternalError::Stopped { at: Time::ZERO });
+        return Err(RunError::Stopped { at: Time::ZERO });
     }
     Simulation::new(scenario, seed, watch.trace)?.complete(scenario, watch)
 }
@@ -187,10 +187,10 @@ pub(crate) fn run_with_detail_level(
     detail_level: OutcomeDetailLevel,
     scenario: &Scenario,
     seed: u64,
-    watch: Watch<'_>,
-) -> Result<Finished, InternalError> {
+    watch: RunOptions<'_>,
+) -> Result<FinishedRun, RunError> {
     if watch.is_stop_requested() {
-        return Err(InternalError::Stopped { at: Time::ZERO });
+        return Err(RunError::Stopped { at: Time::ZERO });
     }
     Simulation::new(scenario, seed, watch.trace)?.with_outcome_detail(detail_level).complete(scenario, watch)
 }
@@ -200,19 +200,20 @@ impl Simulation {
     ///
     /// # Errors
     /// If the cluster cannot become healthy.
-    pub fn new(scenario: &Scenario, seed: u64, trace: bool) -> Result<Simulation, InternalError> {
+    pub fn new(scenario: &Scenario, seed: u64, trace: bool) -> Result<Simulation, RunError> {
         let spec = Arc::clone(&scenario.spec);
         let mut world = World::with_layout(Arc::clone(&spec), Arc::clone(&scenario.layout), seed)?;
         let drivers = ActorRunners::new(scenario, &mut world);
         let faults = FaultInjector::new(scenario, &mut world);
-        let mut figures = Figures::new(
+        let mut figures = RunStatistics::new(
             spec.control_plane.replicas,
             world.etcd().leader().map_or(0, |(_, term)| term),
             spec.apps.ids().map(|app| pre_upgrade_problems::ready_pod_count(world.store(), app)),
         );
-        figures.identities = Identities::begin(world.store(), &spec);
-        let group =
-            |group: &crate::world::spec::GroupSpec| Name::new(&spec.apps[group.app].name).with(Name::new(&group.name));
+        figures.identities = StatefulIdentities::begin(world.store(), &spec);
+        let group = |group: &crate::world::spec::ClientGroupSpec| {
+            Name::new(&spec.apps[group.app].name).with(Name::new(&group.name))
+        };
         let names = ObjectNameHashes {
             apps: spec.apps.iter().map(|app| Name::new(&app.name)).collect(),
             groups: spec.groups.iter().map(group).collect(),
@@ -230,8 +231,8 @@ impl Simulation {
             impact_tracker: Some(Box::default()),
             accepts_findings: scenario.accepted_findings().next().is_some()
                 || !scenario.time_at_risk_limits().is_empty(),
-            custom_invariants: Watched::new(scenario.own.laws()),
-            invariants: Invariants::new(&spec),
+            custom_invariants: InvariantMonitor::new(scenario.own.laws()),
+            invariants: SelfChecks::new(&spec),
             digest: Digest::default(),
             recorder: trace.then(TraceRecorder::default),
             totals_only: false,
@@ -264,8 +265,8 @@ impl Simulation {
     pub(super) fn run_event_loop(
         &mut self,
         scenario: &Scenario,
-        watch: Watch<'_>,
-    ) -> Result<(Ending, SimulationLimitReached), InternalError> {
+        watch: RunOptions<'_>,
+    ) -> Result<(UpgradeEnding, SimulationLimitReached), RunError> {
         let horizon = Time::ZERO + scenario.spec.horizon;
         let mut end = Time::NEVER;
         let mut ending = None;
@@ -283,7 +284,7 @@ impl Simulation {
                     let (ending, limit) = match ending {
                         Some((_, ending)) => (ending, SimulationLimitReached::None),
                         None => (
-                            Ending::Horizon(self.actors.describe_upgrade_blocker(&self.world)),
+                            UpgradeEnding::Horizon(self.actors.describe_upgrade_blocker(&self.world)),
                             SimulationLimitReached::SimulatedTime,
                         ),
                     };
@@ -294,7 +295,7 @@ impl Simulation {
             if self.event_count >= scenario.limits.events {
                 let ending = ending.map(|(_, ending)| ending);
                 let ending =
-                    ending.unwrap_or_else(|| Ending::Horizon(self.actors.describe_upgrade_blocker(&self.world)));
+                    ending.unwrap_or_else(|| UpgradeEnding::Horizon(self.actors.describe_upgrade_blocker(&self.world)));
                 self.end_run_at(self.world.now())?;
                 return Ok((ending, SimulationLimitReached::EventCount));
             }
@@ -309,7 +310,7 @@ impl Simulation {
     /// `observation_end`. The run is extended while an unavailable workload can still recover. The result does not
     /// depend on client traffic.
     fn stop_time(&self, upgrade_end: Option<Time>, observation_end: Time) -> Time {
-        let is_down = || availability::down(&self.statistics, self.world.spec()).next().is_some();
+        let is_down = || availability::unavailable_workloads(&self.statistics, self.world.spec()).next().is_some();
         match upgrade_end {
             Some(at) if is_down() => observation_end.max(at + self.stall_timeout),
             Some(_) => observation_end.max(self.statistics.last_ready),
@@ -318,12 +319,12 @@ impl Simulation {
     }
 
     /// Reports the simulated time to the progress callback, and returns an error if the run was cancelled.
-    pub(super) fn report_progress(&self, watch: Watch<'_>) -> Result<(), InternalError> {
+    pub(super) fn report_progress(&self, watch: RunOptions<'_>) -> Result<(), RunError> {
         if let Some(progress) = watch.progress {
             progress(self.world.now().secs_f64());
         }
         match watch.is_stop_requested() {
-            true => Err(InternalError::Stopped { at: self.world.now() }),
+            true => Err(RunError::Stopped { at: self.world.now() }),
             false => Ok(()),
         }
     }
@@ -331,18 +332,18 @@ impl Simulation {
     /// When and how the upgrade ended, if it does so before the event at `next_event_time`. Unrelated events, such as
     /// client traffic, do not affect the time of a stall.
     #[inline]
-    pub(super) fn upgrade_end_before_event(&mut self, next_event_time: Time) -> Option<(Time, Ending)> {
+    pub(super) fn upgrade_end_before_event(&mut self, next_event_time: Time) -> Option<(Time, UpgradeEnding)> {
         let goes_on = self.actors.upgrade_result().is_none()
             && next_event_time <= self.statistics.last_progress + self.stall_timeout;
         if goes_on { None } else { self.detect_upgrade_end_or_stall(next_event_time) }
     }
 
-    fn detect_upgrade_end_or_stall(&self, next_event_time: Time) -> Option<(Time, Ending)> {
+    fn detect_upgrade_end_or_stall(&self, next_event_time: Time) -> Option<(Time, UpgradeEnding)> {
         let now = self.world.now();
         if let Some(ended) = self.actors.upgrade_result() {
             let ending = match ended {
-                Ok(()) => Ending::Completed,
-                Err(why) => Ending::Failed(append_blocker_root_causes(why.clone(), &self.world)),
+                Ok(()) => UpgradeEnding::Completed,
+                Err(why) => UpgradeEnding::Failed(append_blocker_root_causes(why.clone(), &self.world)),
             };
             return Some((now, ending));
         }
@@ -354,11 +355,11 @@ impl Simulation {
             && !self.faults.has_pending_inject_or_repair()
             && self.actors.has_upgrade_tool();
         (waits && next_event_time > given_up)
-            .then(|| (now.max(given_up), Ending::Stalled(self.actors.describe_upgrade_blocker(&self.world))))
+            .then(|| (now.max(given_up), UpgradeEnding::Stalled(self.actors.describe_upgrade_blocker(&self.world))))
     }
 
     #[inline(always)]
-    pub(super) fn process_next_event(&mut self) -> Result<(), InternalError> {
+    pub(super) fn process_next_event(&mut self) -> Result<(), RunError> {
         let Some(popped) = self.world.effects().queue.pop() else { return Ok(()) };
         let (seq, pushed) = (popped.seq, self.world.effects().queue.pushed());
         self.event_count += 1;
@@ -379,39 +380,39 @@ impl Simulation {
     }
 
     #[inline(never)]
-    fn handle_actor_or_fault_event(&mut self, event: Outside) {
+    fn handle_actor_or_fault_event(&mut self, event: ExternalEvent) {
         match event {
-            Outside::Alarm { actor, alarm } => self.actors.on_timer(actor, alarm, &mut self.world),
-            Outside::Answer { actor, order, result } => {
+            ExternalEvent::Alarm { actor, alarm } => self.actors.on_timer(actor, alarm, &mut self.world),
+            ExternalEvent::Answer { actor, order, result } => {
                 self.actors.on_response(actor, order, result, &mut self.world);
             }
-            Outside::Strike(fault) => {
+            ExternalEvent::Strike(fault) => {
                 let happens = self.faults.inject_fault(fault, &mut self.world);
                 self.actors.crash_or_restart_upgrade_tool(happens, &self.statistics, &mut self.world);
             }
-            Outside::Repair(fault) => {
+            ExternalEvent::Repair(fault) => {
                 let mends = self.faults.repair_fault(fault, &mut self.world);
                 self.actors.crash_or_restart_upgrade_tool(mends, &self.statistics, &mut self.world);
             }
         }
     }
 
-    fn check_events_per_instant(&mut self, at: Time) -> Result<(), InternalError> {
+    fn check_events_per_instant(&mut self, at: Time) -> Result<(), RunError> {
         self.events_at_instant =
             if self.events_at_instant.0 == at { (at, self.events_at_instant.1 + 1) } else { (at, 1) };
         match self.events_at_instant.1 > MAX_EVENTS_PER_INSTANT {
-            true => Err(self.self_check_error(Broken::ZeroTimeLoop { at, events: MAX_EVENTS_PER_INSTANT })),
+            true => Err(self.self_check_error(SelfCheckFailure::ZeroTimeLoop { at, events: MAX_EVENTS_PER_INSTANT })),
             false => Ok(()),
         }
     }
 
-    fn self_check_error(&self, violation: Broken) -> InternalError {
-        InternalError::Broken { broken: violation, seed: self.seed }
+    fn self_check_error(&self, violation: SelfCheckFailure) -> RunError {
+        RunError::Broken { broken: violation, seed: self.seed }
     }
 
     /// Passes the trace events of one simulation event to the observers that collect statistics and record the run.
     #[inline]
-    fn update_stats_and_trace(&mut self, event: u64, scheduled_before: u64) -> Result<(), InternalError> {
+    fn update_stats_and_trace(&mut self, event: u64, scheduled_before: u64) -> Result<(), RunError> {
         let now = self.world.now();
         let scheduled = self.world.effects().queue.pushed();
         if let Some(recorder) = &mut self.recorder {
@@ -423,13 +424,13 @@ impl Simulation {
 
     /// Passes the pending trace events of simulation event number `event` to each observer and to the fault injector.
     #[inline(never)]
-    fn deliver_trace_events(&mut self, event: u64) -> Result<(), InternalError> {
+    fn deliver_trace_events(&mut self, event: u64) -> Result<(), RunError> {
         let now = self.world.now();
         let mut facts = std::mem::take(&mut self.world.effects().facts);
         let mut raft = false;
         let is_recorded = self.recorder.is_some() && !record::is_routine_kube_proxy_sync(&facts, &self.world);
         for fact in &facts {
-            let heard = Heard { at: now, event, fact: *fact };
+            let heard = ObservedEvent { at: now, event, fact: *fact };
             self.digest.hear(&heard, &DigestNameResolver(&self.world, &self.name_hashes));
             self.invariants.hear(&heard, self.world.store()).map_err(|broken| self.self_check_error(broken))?;
             self.statistics.hear(&heard, self.world.store(), &self.pdb_requirements);
@@ -452,34 +453,45 @@ impl Simulation {
             self.world.effects().facts = facts;
         }
         match raft {
-            true => self.world.etcd().check().map_err(|broken| self.self_check_error(Broken::Raft(broken.to_string()))),
+            true => self
+                .world
+                .etcd()
+                .check()
+                .map_err(|broken| self.self_check_error(SelfCheckFailure::Raft(broken.to_string()))),
             false => Ok(()),
         }
     }
 
     fn check_custom_invariants(&mut self, event: u64) {
-        let truth = Truth::new(self.world.now(), &self.statistics, self.world.store(), self.world.spec());
+        let truth = ClusterState::new(self.world.now(), &self.statistics, self.world.store(), self.world.spec());
         self.custom_invariants.ask(&truth, event);
     }
 
     /// Ends the run at `at`: counts the remaining client requests, flushes the remaining trace events and runs the
     /// final self-checks.
-    pub(super) fn end_run_at(&mut self, at: Time) -> Result<(), InternalError> {
+    pub(super) fn end_run_at(&mut self, at: Time) -> Result<(), RunError> {
         let at = if at == Time::NEVER { self.world.now() } else { at };
         let pushed = self.world.effects().queue.pushed();
         self.world.finish(at);
         self.update_stats_and_trace(NO_EVENT_ID, pushed)?;
-        self.world.etcd().check().map_err(|broken| self.self_check_error(Broken::Raft(broken.to_string())))?;
+        self.world
+            .etcd()
+            .check()
+            .map_err(|broken| self.self_check_error(SelfCheckFailure::Raft(broken.to_string())))?;
         for (group, ledger) in self.world.traffic().ledgers().entries() {
             let accounted = ledger.ok + ledger.lost_in_all() + ledger.abandoned + ledger.in_flight;
             if ledger.sent != accounted {
                 let group = self.world.spec().groups[group].name.clone();
-                return Err(self.self_check_error(Broken::Conservation { group, sent: ledger.sent, accounted }));
+                return Err(self.self_check_error(SelfCheckFailure::Conservation {
+                    group,
+                    sent: ledger.sent,
+                    accounted,
+                }));
             }
             let (lost, told) = (ledger.lost_in_all(), self.invariants.told(group));
             if lost != told {
                 let group = self.world.spec().groups[group].name.clone();
-                return Err(self.self_check_error(Broken::Told { group, lost, told }));
+                return Err(self.self_check_error(SelfCheckFailure::Told { group, lost, told }));
             }
         }
         Ok(())
@@ -488,15 +500,15 @@ impl Simulation {
     pub(super) fn finish(
         mut self,
         scenario: &Scenario,
-        ending: &Ending,
+        ending: &UpgradeEnding,
         limit: SimulationLimitReached,
-    ) -> Result<Finished, InternalError> {
+    ) -> Result<FinishedRun, RunError> {
         let digest = self.digest.hex();
         let recorder = self.recorder.take();
         let trace = recorder.map(|recorder| recorder.into_trace(&self.world, self.faults.fault_labels(&self.world)));
         let mut outcome = evaluate::build_outcome(scenario, &self, ending, limit, digest, self.seed, trace.as_ref());
         if self.totals_only {
-            return Ok(Finished { outcome, trace });
+            return Ok(FinishedRun { outcome, trace });
         }
         // A large cluster has many upgrade steps. To limit peak memory, copy the node names into one string and drop
         // the cluster model before building the list of steps.
@@ -505,17 +517,17 @@ impl Simulation {
         let steps = self.statistics.steps;
         drop(self.world);
         outcome.upgrade.steps = evaluate::steps_with_node_names(&steps, &labels.lines().collect_vec(), &scenario.spec);
-        Ok(Finished { outcome, trace })
+        Ok(FinishedRun { outcome, trace })
     }
 }
 
 /// The healthy pods that each PodDisruptionBudget requires at the full replica count. Percentages round up.
-fn pdb_healthy_pod_requirements(spec: &Spec) -> Arc<[Demand]> {
-    let demand = |budget: &BudgetSpec| {
+fn pdb_healthy_pod_requirements(spec: &Spec) -> Arc<[PdbDemand]> {
+    let demand = |budget: &PdbSpec| {
         let replicas: u32 = budget.apps.iter().map(|app| spec.apps[*app].replicas).sum();
         let scaled = budget.apps.iter().any(|app| spec.apps[*app].hpa.is_some());
-        let healthy = Demand::of(budget.rule, replicas);
-        Demand { apps: budget.apps.clone(), healthy, rule: scaled.then_some(budget.rule) }
+        let healthy = PdbDemand::of(budget.rule, replicas);
+        PdbDemand { apps: budget.apps.clone(), healthy, rule: scaled.then_some(budget.rule) }
     };
     spec.budgets.iter().map(demand).collect()
 }
@@ -553,10 +565,10 @@ mod tests {
     #[test]
     fn a_lower_outcome_detail_changes_no_verdict_or_request_loss() {
         let plan = scenario::parse("plan.toml", shipped::find("no-prestop").unwrap().text, &[], None).unwrap();
-        let whole = run(&plan, 2, Watch::default()).unwrap().outcome;
+        let whole = run(&plan, 2, RunOptions::default()).unwrap().outcome;
         assert!(whole.requests.lost > 0 && !whole.workloads.is_empty());
         for needs in [OutcomeDetailLevel::Totals, OutcomeDetailLevel::Findings] {
-            let part = run_with_detail_level(needs, &plan, 2, Watch::default()).unwrap().outcome;
+            let part = run_with_detail_level(needs, &plan, 2, RunOptions::default()).unwrap().outcome;
             assert_eq!((&part.digest, &part.reasons), (&whole.digest, &whole.reasons));
             assert_eq!((part.requests.lost, part.requests.exposed_s), (whole.requests.lost, whole.requests.exposed_s));
             assert_eq!(part.workloads == whole.workloads, needs == OutcomeDetailLevel::Findings);

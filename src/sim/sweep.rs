@@ -6,8 +6,11 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use rayon::prelude::*;
 
 use super::outcome::{Outcome, Verdict};
-use super::simulation::{Watch, run};
+use super::simulation::{RunOptions, run};
 use crate::scenario::Scenario;
+
+// The names of earlier releases.
+pub use self::FailedSeed as Failed;
 
 /// Seeds per thread in one batch. Each batch is aggregated before the next starts, which bounds memory. The size is
 /// large enough that threads rarely idle at the end of a batch.
@@ -31,12 +34,12 @@ pub struct Sweep {
     /// Hash of the runs' digests in the order of their seeds, 32 hexadecimal digits.
     pub digest: String,
     /// Seeds that ended in a simulator error. They are not included in the totals.
-    pub failed: Vec<Failed>,
+    pub failed: Vec<FailedSeed>,
 }
 
 /// A seed whose run ended in a simulator error.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Failed {
+pub struct FailedSeed {
     /// The seed of the failed run.
     pub seed: u64,
     /// The simulator's error or panic message for this seed.
@@ -48,7 +51,7 @@ pub struct Failed {
 /// # Errors
 /// If the threads cannot be created.
 pub fn sweep(scenario: &Scenario, seeds: Range<u64>, jobs: usize) -> Result<Sweep, rayon::ThreadPoolBuildError> {
-    let one = |seed| match run(scenario, seed, Watch::default()) {
+    let one = |seed| match run(scenario, seed, RunOptions::default()) {
         Ok(finished) => Ok(SeedRunSummary::from_outcome(&finished.outcome)),
         Err(error) => Err(error.to_string()),
     };
@@ -114,7 +117,7 @@ impl Sweep {
                 self.lost += kept.lost_requests;
                 digest.update(&seed.to_le_bytes()).update(kept.digest.as_bytes());
             }
-            Err(why) => self.failed.push(Failed { seed, why }),
+            Err(why) => self.failed.push(FailedSeed { seed, why }),
         }
     }
 }
@@ -165,7 +168,7 @@ mod tests {
             seed => fake_run_summary(seed),
         };
         let found = sweep_seeds_with(one, 0..9, 2).expect("threads");
-        let failed = |seed, why: &str| Failed { seed, why: why.to_owned() };
+        let failed = |seed, why: &str| FailedSeed { seed, why: why.to_owned() };
         assert_eq!(found.failed, [failed(3, "a law was broken"), failed(5, "out of place")]);
         assert_eq!(found.holds + found.refuted + found.undecided, 7);
     }

@@ -2,6 +2,9 @@
 
 use super::{Interval, beta};
 
+// The names of earlier releases.
+pub use self::fewest_plausible as fewest;
+
 /// Maximum number of bisection steps on `[0, 1]`: enough to reach floating-point precision, even near 0.
 const MAX_BISECTION_STEPS: u32 = 200;
 
@@ -54,7 +57,7 @@ pub fn clopper_pearson(k: u64, n: u64, confidence: f64) -> Interval {
 
 /// Returns the smallest plausible number of successes in `n` trials with success probability `p`: fewer successes occur
 /// with probability at most `risk`.
-pub fn fewest(n: u64, p: f64, risk: f64) -> u64 {
+pub fn fewest_plausible(n: u64, p: f64, risk: f64) -> u64 {
     let (mut low, mut high) = (0, n);
     while low < high {
         let middle = low + (high - low) / 2;
@@ -117,7 +120,7 @@ mod tests {
     #[test]
     fn a_95_percent_interval_almost_never_covers_under_927_of_1000_trials() {
         // The expected binomial tails were summed term by term: P(X <= 926) = 0.000648, P(X <= 927) = 0.001006.
-        assert_eq!(fewest(1_000, 0.95, 0.001), 927);
+        assert_eq!(fewest_plausible(1_000, 0.95, 0.001), 927);
         assert_close(at_most(926, 1_000, 0.95), 6.476_167_4e-4, 1e-7);
         assert_close(at_most(927, 1_000, 0.95), 1.005_977_3e-3, 1e-7);
     }

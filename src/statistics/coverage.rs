@@ -6,10 +6,13 @@ use std::ops::RangeInclusive;
 use super::Tails;
 use crate::base::Ratio;
 
+// The names of earlier releases.
+pub use self::{IntervalHit as Placed, PredictionInterval as Central};
+
 /// A central prediction interval of simulated values, with the probability that a new value from the same distribution
 /// falls inside it.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Central<T> {
+pub struct PredictionInterval<T> {
     /// The inclusive lower bound of the prediction interval.
     pub low: T,
     /// The inclusive upper bound of the prediction interval.
@@ -19,13 +22,13 @@ pub struct Central<T> {
     pub chance: (f64, f64),
 }
 
-impl<T: Ord + Copy> Central<T> {
+impl<T: Ord + Copy> PredictionInterval<T> {
     /// Returns the interval that remains after trimming the fraction `(1 - share) / 2` from each end of the sorted
     /// sample `ascending`, or `None` if the sample is empty.
     ///
     /// By exchangeability, for any distribution, a new value falls between the i-th and j-th of N values with
     /// probability at least `(j - i) / (N + 1)` if the endpoints are included, and at most that if they are excluded.
-    pub fn of(ascending: &[T], share: Ratio) -> Option<Central<T>> {
+    pub fn of(ascending: &[T], share: Ratio) -> Option<PredictionInterval<T>> {
         debug_assert!(ascending.is_sorted(), "the sample values are not sorted in ascending order");
         let last = ascending.len().checked_sub(1)?;
         let outside = u64::from(Ratio::ONE.ppm().saturating_sub(share.ppm()));
@@ -37,7 +40,7 @@ impl<T: Ord + Copy> Central<T> {
         // A new value equal to an endpoint may rank on either side, so compute bounds on its chance of being inside.
         let least = inside.saturating_sub(1) as f64 / slots;
         let most = (inside + 1) as f64 / slots;
-        Some(Central { low, high, chance: (least, most) })
+        Some(PredictionInterval { low, high, chance: (least, most) })
     }
 
     /// Returns whether `value` is inside the interval, endpoints included.
@@ -53,7 +56,7 @@ impl<T: Ord + Copy> Central<T> {
 
 /// Whether one measured value fell inside its prediction interval, and the probability of that happening.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Placed {
+pub struct IntervalHit {
     /// Whether the measured value is inside its prediction interval.
     pub inside: bool,
     /// Lower and upper bounds on the probability that the value falls inside its prediction interval.
@@ -74,10 +77,10 @@ pub enum Dependence {
 ///
 /// The p-value `low` is small if too few are inside (the model is wrong or its intervals are too narrow), and `high` is
 /// small if too many are (the intervals are too wide). The count is a sum of independent trials with different
-/// probabilities, and its distribution is computed exactly. Each tail uses the bound of [`Central::chance`] that makes
+/// probabilities, and its distribution is computed exactly. Each tail uses the bound of [`PredictionInterval::chance`] that makes
 /// it larger, so the test is conservative with ties.
-pub fn coverage(repetitions: &[Vec<Placed>], dependence: Dependence) -> Tails {
-    let chosen: Vec<Placed> = match dependence {
+pub fn coverage(repetitions: &[Vec<IntervalHit>], dependence: Dependence) -> Tails {
+    let chosen: Vec<IntervalHit> = match dependence {
         Dependence::Independent => repetitions.iter().flatten().copied().collect(),
         Dependence::OneOfEach => {
             let nonempty = repetitions.iter().filter(|values| !values.is_empty());
@@ -86,7 +89,7 @@ pub fn coverage(repetitions: &[Vec<Placed>], dependence: Dependence) -> Tails {
     };
     let inside = chosen.iter().filter(|placed| placed.inside).count();
     let tails =
-        |chance: fn(&Placed) -> f64| Tails::from_weights(inside, &poisson_binomial_pmf(chosen.iter().map(chance)));
+        |chance: fn(&IntervalHit) -> f64| Tails::from_weights(inside, &poisson_binomial_pmf(chosen.iter().map(chance)));
     Tails { low: tails(|placed| placed.chance.0).low, high: tails(|placed| placed.chance.1).high }
 }
 
@@ -108,8 +111,8 @@ mod tests {
     use super::*;
     use crate::statistics::binomial;
 
-    fn interval_coverage_trials(inside: usize, outside: usize, nominal_coverage: f64) -> Vec<Placed> {
-        let one = |inside| Placed { inside, chance: (nominal_coverage, nominal_coverage) };
+    fn interval_coverage_trials(inside: usize, outside: usize, nominal_coverage: f64) -> Vec<IntervalHit> {
+        let one = |inside| IntervalHit { inside, chance: (nominal_coverage, nominal_coverage) };
         (0..inside).map(|_| one(true)).chain((0..outside).map(|_| one(false))).collect()
     }
 
@@ -122,7 +125,7 @@ mod tests {
 
     #[test]
     fn coverage_test_with_unequal_probabilities_matches_a_worked_example() {
-        let placed = |inside, chance| Placed { inside, chance: (chance, chance) };
+        let placed = |inside, chance| IntervalHit { inside, chance: (chance, chance) };
         let tails = coverage(&[vec![placed(true, 0.5), placed(true, 0.2)]], Dependence::Independent);
         assert!((tails.high - 0.1).abs() < 1e-15 && (tails.low - 1.0).abs() < 1e-15);
         let none = coverage(&[vec![placed(false, 0.5), placed(false, 0.2)]], Dependence::Independent);
@@ -150,7 +153,7 @@ mod tests {
     #[test]
     fn a_central_interval_contains_its_nominal_fraction() {
         let values: Vec<u32> = (1..=999).collect();
-        let central = Central::of(&values, Ratio::from_ppm(900_000)).expect("there are values");
+        let central = PredictionInterval::of(&values, Ratio::from_ppm(900_000)).expect("there are values");
         assert_eq!(central.range(), 50..=950);
         assert!(central.chance.0 <= 0.901 && central.chance.1 >= 0.9, "{central:?}");
         assert!(central.contains(50) && !central.contains(951));
@@ -158,9 +161,9 @@ mod tests {
 
     #[test]
     fn a_constant_sample_lies_inside_its_central_interval() {
-        let central = Central::of(&[0_u32; 1_000], Ratio::from_ppm(900_000)).expect("there are values");
+        let central = PredictionInterval::of(&[0_u32; 1_000], Ratio::from_ppm(900_000)).expect("there are values");
         assert!(central.contains(0) && !central.contains(1));
         assert!(central.chance.0 > 0.997 && central.chance.1 == 1.0, "{central:?}");
-        assert_eq!(Central::<u32>::of(&[], Ratio::ONE), None);
+        assert_eq!(PredictionInterval::<u32>::of(&[], Ratio::ONE), None);
     }
 }

@@ -2,6 +2,9 @@
 
 use crate::base::DynSort;
 
+// The names of earlier releases.
+pub use self::rejected_hypotheses as refused;
+
 /// Returns Holm-adjusted p-values, which can be compared directly with the family-wise error rate.
 ///
 /// The probability of rejecting any true hypothesis is then at most that rate, even if the tests are dependent. The
@@ -19,7 +22,7 @@ pub fn adjusted(p_values: &[f64]) -> Vec<f64> {
 }
 
 /// Returns, in input order, whether each hypothesis is rejected at the family-wise error rate `family_error`.
-pub fn refused(p_values: &[f64], family_error: f64) -> Vec<bool> {
+pub fn rejected_hypotheses(p_values: &[f64], family_error: f64) -> Vec<bool> {
     adjusted(p_values).into_iter().map(|p| p <= family_error).collect()
 }
 
@@ -40,12 +43,12 @@ mod tests {
     #[test]
     fn holm_rejects_no_hypothesis_after_the_first_unrejected_one() {
         // Holm multiplies the sorted p-values by 3, 2 and 1. Only 0.003 is below 1%; the procedure stops at 0.012.
-        assert_eq!(refused(&[0.009, 0.001, 0.006], 0.01), [false, true, false]);
+        assert_eq!(rejected_hypotheses(&[0.009, 0.001, 0.006], 0.01), [false, true, false]);
     }
 
     #[test]
     fn a_single_p_value_is_not_adjusted() {
         assert_eq!(adjusted(&[0.2]), [0.2]);
-        assert_eq!(refused(&[0.01], 0.01), [true]);
+        assert_eq!(rejected_hypotheses(&[0.01], 0.01), [true]);
     }
 }

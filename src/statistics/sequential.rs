@@ -7,6 +7,9 @@
 
 use super::{Interval, beta, binomial};
 
+// The names of earlier releases.
+pub use self::TrialCounts as Count;
+
 /// Both parameters of the Jeffreys prior, Beta(0.5, 0.5), over the failure rate.
 const JEFFREYS_PRIOR: f64 = 0.5;
 
@@ -16,7 +19,7 @@ const ZERO_FAILURE_RATE_WEIGHT: f64 = 0.9;
 
 /// The number of runs and of failures so far, counted in seed order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Count {
+pub struct TrialCounts {
     /// Number of runs that failed.
     pub failed: u64,
     /// Number of simulation runs counted so far, passed or failed.
@@ -32,7 +35,7 @@ pub enum Decision {
     Above,
 }
 
-impl Count {
+impl TrialCounts {
     /// Counts one simulation run, as failed or passed.
     pub fn push(&mut self, failed: bool) {
         self.runs += 1;
@@ -60,7 +63,7 @@ pub struct Sprt {
 impl Sprt {
     /// Returns the test's decision, or `None` if more runs are needed. Call it after every run, in seed order, and stop
     /// at the first decision.
-    pub fn decide(&self, count: Count) -> Option<Decision> {
+    pub fn decide(&self, count: TrialCounts) -> Option<Decision> {
         let limit = libm::log((1.0 - self.risk) / self.risk);
         let so_far = self.log_ratio(count);
         if so_far >= limit {
@@ -74,7 +77,7 @@ impl Sprt {
 
     /// Returns the log-likelihood ratio of the unacceptable failure rate to the acceptable one, given the observed
     /// runs.
-    pub fn log_ratio(&self, count: Count) -> f64 {
+    pub fn log_ratio(&self, count: TrialCounts) -> f64 {
         let failing = libm::log(self.unacceptable / self.acceptable);
         let passing = libm::log1p(-self.unacceptable) - libm::log1p(-self.acceptable);
         count.failed as f64 * failing + count.passed_run_count() as f64 * passing
@@ -100,7 +103,7 @@ pub struct RateTest {
 impl RateTest {
     /// Returns the test's decision, or `None` if the evidence is insufficient. The test stays valid however often this
     /// is called.
-    pub fn decide(&self, count: Count) -> Option<Decision> {
+    pub fn decide(&self, count: TrialCounts) -> Option<Decision> {
         let enough = -libm::log(self.risk);
         if self.log_wealth(count, Decision::Below) >= enough {
             Some(Decision::Below)
@@ -112,7 +115,7 @@ impl RateTest {
     }
 
     /// Returns the logarithm of the test martingale (the evidence) for the decision `on`. The martingale starts at 1.
-    pub fn log_wealth(&self, count: Count, on: Decision) -> f64 {
+    pub fn log_wealth(&self, count: TrialCounts, on: Decision) -> f64 {
         let (a, b) = (count.failed as f64 + JEFFREYS_PRIOR, count.passed_run_count() as f64 + JEFFREYS_PRIOR);
         let part = |a, b| match on {
             Decision::Below => beta::beta_cdf(self.bound, a, b),
@@ -137,7 +140,7 @@ impl RateTest {
 ///
 /// The interval consists of the rates that the mixture likelihood ratio does not reject. It is wider than the
 /// Clopper-Pearson interval, which is valid only for a fixed sample size.
-pub fn confidence_sequence(count: Count, confidence: f64) -> Interval {
+pub fn confidence_sequence(count: TrialCounts, confidence: f64) -> Interval {
     let enough = -libm::log(1.0 - confidence);
     // Bisect on each side of the observed failure rate, where the convex likelihood ratio has its minimum.
     let observed = if count.runs == 0 { 0.5 } else { count.failed as f64 / count.runs as f64 };
@@ -157,7 +160,7 @@ fn log_sum_exp(one: f64, other: f64) -> f64 {
 }
 
 /// Returns the log-likelihood ratio of the Jeffreys mixture over all failure rates to the single failure rate `rate`.
-fn log_mixture_likelihood_ratio(count: Count, rate: f64) -> f64 {
+fn log_mixture_likelihood_ratio(count: TrialCounts, rate: f64) -> f64 {
     let (failed, passed) = (count.failed as f64, count.passed_run_count() as f64);
     let log_beta = |a: f64, b: f64| libm::lgamma(a) + libm::lgamma(b) - libm::lgamma(a + b);
     let times = |n: f64, log: f64| if n == 0.0 { 0.0 } else { n * log };
@@ -173,8 +176,11 @@ mod tests {
 
     /// Returns the number of runs until `decide` reaches a decision, and that decision. Every `failure_period`-th run
     /// fails; with a `failure_period` of 0, none does.
-    fn run_until_test_decides(decide: impl Fn(Count) -> Option<Decision>, failure_period: u64) -> (u64, Decision) {
-        let mut count = Count::default();
+    fn run_until_test_decides(
+        decide: impl Fn(TrialCounts) -> Option<Decision>,
+        failure_period: u64,
+    ) -> (u64, Decision) {
+        let mut count = TrialCounts::default();
         loop {
             count.push(failure_period > 0 && (count.runs + 1).is_multiple_of(failure_period));
             if let Some(decision) = decide(count) {
@@ -214,7 +220,7 @@ mod tests {
         let runs = 12;
         let weighed = |failed: u64| {
             let chance = crate::engine::ln_binomial_mass(failed as f64, runs as f64, rate);
-            libm::exp(chance + test.log_wealth(Count { failed, runs }, decision))
+            libm::exp(chance + test.log_wealth(TrialCounts { failed, runs }, decision))
         };
         (0..=runs).map(weighed).sum()
     }
@@ -244,7 +250,7 @@ mod tests {
         let test = RateTest { bound: 0.05, risk: 0.05 };
         let draws = Draws::new(8, 1);
         let wrong = (0..1_000_u64).filter(|sequence| {
-            let mut count = Count::default();
+            let mut count = TrialCounts::default();
             (0..1_000).any(|run| {
                 count.push(draws.at(0, Name(*sequence), run).unit() < 0.05);
                 run % 10 == 9 && test.decide(count).is_some()
@@ -258,7 +264,7 @@ mod tests {
     fn a_confidence_sequence_achieves_its_nominal_coverage() {
         let draws = Draws::new(9, 1);
         let missed = (0..300_u64).filter(|sequence| {
-            let mut count = Count::default();
+            let mut count = TrialCounts::default();
             (0..400).any(|run| {
                 count.push(draws.at(0, Name(*sequence), run).unit() < 0.3);
                 run % 20 == 19 && !confidence_sequence(count, 0.9).contains(0.3)
@@ -270,11 +276,11 @@ mod tests {
     #[test]
     fn a_confidence_sequence_is_wider_than_a_fixed_sample_interval() {
         for (failed, runs) in [(0, 100), (3, 50), (500, 10_000), (100, 100)] {
-            let any_time = confidence_sequence(Count { failed, runs }, 0.95);
+            let any_time = confidence_sequence(TrialCounts { failed, runs }, 0.95);
             let fixed = binomial::clopper_pearson(failed, runs, 0.95);
             assert!(any_time.low <= fixed.low && any_time.high >= fixed.high, "{any_time:?} and {fixed:?}");
             assert!(any_time.width() < 2.5 * fixed.width(), "{any_time:?} and {fixed:?}");
         }
-        assert_eq!(confidence_sequence(Count::default(), 0.95), Interval { low: 0.0, high: 1.0 });
+        assert_eq!(confidence_sequence(TrialCounts::default(), 0.95), Interval { low: 0.0, high: 1.0 });
     }
 }

@@ -13,8 +13,11 @@ use super::student::two_sided_critical_value;
 use crate::base::Name;
 use crate::engine::Draws;
 
+// The names of earlier releases.
+pub use self::{LevelCounts as Passed, RareProcess as Rare};
+
 /// A random process that may reach a rare event by passing a sequence of intermediate levels.
-pub trait Rare {
+pub trait RareProcess {
     /// The state of a run. The run's future must depend only on this state and on the next random seed.
     type State: Clone;
     /// The error returned when a run cannot be started or completed.
@@ -36,7 +39,7 @@ pub trait Rare {
 
 /// How many runs attempted and reached one level (an intermediate step towards a rare event).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Passed {
+pub struct LevelCounts {
     /// Number of runs that attempted this importance-splitting level.
     pub runs: u64,
     /// Number of runs that reached this importance-splitting level.
@@ -47,7 +50,7 @@ pub struct Passed {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Replicate {
     /// How many runs attempted and reached each importance-splitting level, in order.
-    pub levels: Vec<Passed>,
+    pub levels: Vec<LevelCounts>,
 }
 
 impl Replicate {
@@ -61,7 +64,7 @@ impl Replicate {
 ///
 /// # Errors
 /// Returns the first error from any run.
-pub fn replicate<R: Rare>(course: &R, effort: u64, seed: u64) -> Result<Replicate, R::Error> {
+pub fn replicate<R: RareProcess>(course: &R, effort: u64, seed: u64) -> Result<Replicate, R::Error> {
     let draws = Draws::new(seed, 2);
     let mut found = Replicate::default();
     let mut standing: Vec<R::State> = Vec::new();
@@ -77,7 +80,7 @@ pub fn replicate<R: Rare>(course: &R, effort: u64, seed: u64) -> Result<Replicat
                 next.push(state);
             }
         }
-        found.levels.push(Passed { runs: effort, reached: next.len() as u64 });
+        found.levels.push(LevelCounts { runs: effort, reached: next.len() as u64 });
         if next.is_empty() {
             break;
         }
@@ -94,7 +97,7 @@ pub struct Estimate {
     /// An approximate confidence interval for the probability, at the requested confidence level.
     pub interval: Interval,
     /// How many runs attempted and reached each importance-splitting level, summed over all repetitions.
-    pub levels: Vec<Passed>,
+    pub levels: Vec<LevelCounts>,
 }
 
 /// Combines independent replicates into a probability estimate with a confidence interval. Needs at least two
@@ -105,7 +108,7 @@ pub fn estimate(replicates: &[Replicate], levels: usize, confidence: f64) -> Est
     let squares: f64 = replicates.iter().map(|one| (one.estimate() - mean) * (one.estimate() - mean)).sum();
     let error = libm::sqrt(squares / (count - 1.0).max(1.0) / count);
     let reach = error * two_sided_critical_value(1.0 - confidence, (count - 1.0).max(1.0));
-    let mut sums = vec![Passed::default(); levels];
+    let mut sums = vec![LevelCounts::default(); levels];
     for (place, level) in replicates.iter().flat_map(|one| one.levels.iter().enumerate()) {
         if let Some(sum) = sums.get_mut(place) {
             (sum.runs, sum.reached) = (sum.runs + level.runs, sum.reached + level.reached);
@@ -140,7 +143,7 @@ mod tests {
         }
     }
 
-    impl Rare for RandomWalk {
+    impl RareProcess for RandomWalk {
         type State = u64;
         type Error = std::convert::Infallible;
         fn levels(&self) -> usize {

@@ -4,16 +4,18 @@
 use std::fmt::Debug;
 
 use super::runbook::RunbookRun;
-pub use super::wait::{NotYet, Part, Poll, Wait};
+pub use super::wait::{
+    Poll, SubtaskWakeups, SubtaskWakeups as Part, WaitReason, WaitReason as NotYet, Wakeups, Wakeups as Wait,
+};
 use crate::base::Span;
 use crate::world::ids::AppId;
-use crate::world::messages::command::{Answer, Command};
-use crate::world::messages::fact::{RolloutStage, StepPhase, Unit};
-use crate::world::messages::reported::Reported;
+use crate::world::messages::command::{Command, CommandResponse};
+use crate::world::messages::fact::{RolloutStage, StepPhase, UpgradeUnit};
+use crate::world::messages::reported::ReportedState;
 
 /// An upgrade tool, operator or controller that acts on the cluster from outside. Its state must be cloneable.
 ///
-/// You can implement your own. This example drains and reboots the workers one at a time. [`Turn`] assigns IDs to its
+/// You can implement your own. This example drains and reboots the workers one at a time. [`ActorTurn`] assigns IDs to its
 /// commands and collects its wake-up conditions, and [`Drain`] drains as kubectl does:
 ///
 /// ```
@@ -140,12 +142,12 @@ use crate::world::messages::reported::Reported;
 /// A plan built from the steps in [`machinery`](super::machinery) needs no custom actor:
 /// [`StrategyEntry`](super::StrategyEntry) has an example.
 ///
-/// [`Turn`]: super::turn::Turn
+/// [`ActorTurn`]: super::turn::Turn
 /// [`Drain`]: super::drain::Drain
 pub trait Actor: Debug + Send + Sync {
     /// Reads the cluster state and issues commands. Called at the start, whenever a wake-up condition from the previous
     /// call fires, and with each batch of responses.
-    fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait;
+    fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups;
 
     /// Returns the QPS and burst of the actor's API client. Defaults to client-go's values (`rest/config.go`).
     fn api_rate(&self) -> (u32, u32) {
@@ -184,11 +186,11 @@ pub struct Orders {
     /// Commands in the order they were issued, each with the ID that its response will carry.
     pub commands: Vec<(u32, Command)>,
     /// Upgrade phases entered (`true`) and left (`false`), in order.
-    pub phases: Vec<(Unit, StepPhase, bool)>,
+    pub phases: Vec<(UpgradeUnit, StepPhase, bool)>,
     /// Rollout stages that workloads have reached, each with the percentage of requests sent to the new version.
     pub rollouts: Vec<(AppId, RolloutStage, u32)>,
     /// Why the upgrade tool or controller is waiting, for reports. Replaces the reasons from the previous call.
-    pub blocked: Vec<NotYet>,
+    pub blocked: Vec<WaitReason>,
     /// Messages for the timeline, such as an error that the tool would print.
     pub remarks: Vec<String>,
     /// Set when the upgrade tool or controller has finished: `Ok` on success, or the error message.
@@ -201,11 +203,11 @@ impl Orders {
         self.commands.push((number, command));
     }
     /// Records that a node, a node group or the cluster enters an upgrade phase.
-    pub fn begin(&mut self, unit: Unit, phase: StepPhase) {
+    pub fn begin(&mut self, unit: UpgradeUnit, phase: StepPhase) {
         self.phases.push((unit, phase, true));
     }
     /// Records that a node, a node group or the cluster leaves an upgrade phase.
-    pub fn end(&mut self, unit: Unit, phase: StepPhase) {
+    pub fn end(&mut self, unit: UpgradeUnit, phase: StepPhase) {
         self.phases.push((unit, phase, false));
     }
 }

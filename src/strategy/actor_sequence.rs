@@ -1,10 +1,10 @@
 //! Runs several upgrade tools (`Actor`s) one after another as if they were one, keeping the IDs of their commands
 //! apart.
 
-use super::actor::{Actor, Orders, Wait};
+use super::actor::{Actor, Orders, Wakeups};
 use crate::base::Collect;
-use crate::world::messages::command::Answer;
-use crate::world::messages::reported::Reported;
+use crate::world::messages::command::CommandResponse;
+use crate::world::messages::reported::ReportedState;
 
 /// Runs several upgrade tools one after another, and holds the one that is currently running.
 #[derive(Clone, Debug)]
@@ -24,12 +24,13 @@ impl ActorSequence {
     /// Calls the current upgrade tool with the responses to its own commands.
     pub(super) fn run_current_actor(
         &mut self,
-        cluster_view: &Reported<'_>,
-        answers: &[Answer],
+        cluster_view: &ReportedState<'_>,
+        answers: &[CommandResponse],
         orders: &mut Orders,
-    ) -> Wait {
-        let own =
-            |answer: &Answer| Some(Answer { order: answer.order.checked_sub(self.command_id_offset)?, ..*answer });
+    ) -> Wakeups {
+        let own = |answer: &CommandResponse| {
+            Some(CommandResponse { order: answer.order.checked_sub(self.command_id_offset)?, ..*answer })
+        };
         let answers = answers.iter().filter_map(own).collect_vec();
         let given = orders.commands.len();
         let wait = self.actor.act(cluster_view, &answers, orders);

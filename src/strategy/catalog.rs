@@ -1,6 +1,6 @@
 //! The catalog of built-in upgrade strategies.
 
-pub use super::entry::{StrategyEntry, Target};
+pub use super::entry::{StrategyEntry, TargetVersionUse, TargetVersionUse as Target};
 use super::manual::{baselines, by_hand, kubectl_drain, none, own_plan, second_pool};
 use super::providers::{
     aks, aks_auto_upgrade, eks_auto, eks_managed, eksctl, gardener_mcm, gke_autopilot, gke_blue_green, gke_surge,

@@ -1,7 +1,10 @@
 //! The catalog entry that defines an upgrade strategy.
 
 use super::actor::Actor;
-use crate::config::{Entry, Values};
+use crate::config::{CatalogEntry, SettingValues};
+
+// The names of earlier releases.
+pub use self::TargetVersionUse as Target;
 
 /// An upgrade strategy that a scenario can select by name.
 ///
@@ -61,18 +64,18 @@ use crate::config::{Entry, Values};
 #[derive(Debug)]
 pub struct StrategyEntry {
     /// The strategy's name, description and settings.
-    pub entry: &'static Entry,
+    pub entry: &'static CatalogEntry,
     /// Builds the upgrade tool that implements the strategy, from the values of its settings.
-    pub build: fn(&Values) -> Box<dyn Actor>,
+    pub build: fn(&SettingValues) -> Box<dyn Actor>,
     /// How the strategy uses the scenario's target version.
-    pub target: Target,
+    pub target: TargetVersionUse,
     /// Whether the control plane is managed externally, so that etcd cannot be observed.
     pub hides_etcd: bool,
 }
 
 /// How a strategy uses the scenario's target Kubernetes version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Target {
+pub enum TargetVersionUse {
     /// Upgrades the cluster to the target version, and has nothing to do if the cluster is already there.
     Needed,
     /// The strategy upgrades to the target version, but is also useful when the version does not change.

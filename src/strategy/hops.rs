@@ -5,13 +5,16 @@
 //! documentation, "Version Skew Policy"; cluster-api exp/topology/desiredstate (workers are upgraded when they would
 //! otherwise fall too far behind).
 
-use super::actor::{Actor, Orders, Wait, Window};
+use super::actor::{Actor, Orders, Wakeups, Window};
 use super::actor_sequence::ActorSequence;
 use super::checks::skew::SkewPolicy;
-use super::plan_check::{Refusal, plan_check};
+use super::plan_check::{VersionSkewError, plan_check};
 use crate::base::{Collect, Version};
-use crate::world::messages::command::Answer;
-use crate::world::messages::reported::{Goal, Reported};
+use crate::world::messages::command::CommandResponse;
+use crate::world::messages::reported::{ReportedState, TargetVersions};
+
+// The names of earlier releases.
+pub use self::{MultiVersionUpgrade as Hops, check_upgrade_path as walk_check};
 
 /// The final patch release of each end-of-life minor version, as `(minor, patch)`. These are the default intermediate
 /// versions. Source: kubernetes.io/releases/patch-releases, non-active branch history.
@@ -51,14 +54,14 @@ pub fn each_minor(from: Version, to: Version) -> Vec<Version> {
 ///
 /// # Errors
 /// Returns the reason for the first step that is not allowed.
-pub fn walk_check(from: Version, hops: &[Version]) -> Result<(), Refusal> {
+pub fn check_upgrade_path(from: Version, hops: &[Version]) -> Result<(), VersionSkewError> {
     let starts = [from].into_iter().chain(hops.iter().copied());
     starts.zip(hops).try_for_each(|(from, to)| plan_check(from, *to))
 }
 
 /// Returns the control-plane and worker versions to reach at each upgrade step. With `jump`, workers stay at their
 /// version until the following step would violate the kubelet skew limit, and then catch up with the control plane.
-pub fn goals(from: Version, hops: &[Version], jump: bool) -> Vec<Goal> {
+pub fn goals(from: Version, hops: &[Version], jump: bool) -> Vec<TargetVersions> {
     version_steps_within_skew(from, hops, jump.then_some(SkewPolicy::Kubernetes))
 }
 
@@ -68,7 +71,7 @@ pub(crate) fn version_steps_within_skew(
     from: Version,
     control_plane_versions: &[Version],
     worker_skew_policy: Option<SkewPolicy>,
-) -> Vec<Goal> {
+) -> Vec<TargetVersions> {
     let (mut nodes, mut before) = (from, from);
     let mut goals = Vec::new();
     for (index, plane) in control_plane_versions.iter().enumerate() {
@@ -76,7 +79,7 @@ pub(crate) fn version_steps_within_skew(
             .zip(control_plane_versions.get(index + 1))
             .is_some_and(|(policy, next)| policy.allows_kubelet_skew(nodes, *next));
         nodes = if stays { nodes } else { *plane };
-        goals.push(Goal { plane: *plane, nodes, before });
+        goals.push(TargetVersions { plane: *plane, nodes, before });
         before = *plane;
     }
     goals
@@ -84,8 +87,8 @@ pub(crate) fn version_steps_within_skew(
 
 /// An upgrade tool that runs a strategy once for each step of a multi-version upgrade.
 #[derive(Clone, Debug)]
-pub struct Hops {
-    goals: Vec<Goal>,
+pub struct MultiVersionUpgrade {
+    goals: Vec<TargetVersions>,
     /// Index in `goals` of the versions that the cluster is currently being upgraded to.
     goal_index: usize,
     /// The upgrade tool in its initial state, cloned for each version on the upgrade path.
@@ -94,17 +97,22 @@ pub struct Hops {
     current_strategy: ActorSequence,
 }
 
-impl Hops {
+impl MultiVersionUpgrade {
     /// Wraps the upgrade tool `actor` so that it runs once for each of `goals`.
-    pub fn new(actor: Box<dyn Actor>, goals: Vec<Goal>) -> Hops {
-        Hops { goals, goal_index: 0, initial_strategy: actor.clone(), current_strategy: ActorSequence::new(actor) }
+    pub fn new(actor: Box<dyn Actor>, goals: Vec<TargetVersions>) -> MultiVersionUpgrade {
+        MultiVersionUpgrade {
+            goals,
+            goal_index: 0,
+            initial_strategy: actor.clone(),
+            current_strategy: ActorSequence::new(actor),
+        }
     }
 }
 
-impl Actor for Hops {
-    fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
+impl Actor for MultiVersionUpgrade {
+    fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
         loop {
-            let seen = Reported { goal: self.goals.get(self.goal_index).copied().unwrap_or(seen.goal), ..*seen };
+            let seen = ReportedState { goal: self.goals.get(self.goal_index).copied().unwrap_or(seen.goal), ..*seen };
             let wait = self.current_strategy.run_current_actor(&seen, answers, orders);
             let done = matches!(orders.ended, Some(Ok(()))) && self.goal_index + 1 < self.goals.len();
             if !done {
@@ -151,7 +159,7 @@ mod tests {
     fn each_intermediate_minor_version_uses_its_last_patch_release() {
         let hops = each_minor(parse_version("1.14.10"), parse_version("1.17.4"));
         assert_eq!(hops.iter().map(ToString::to_string).collect::<Vec<_>>(), ["1.15.12", "1.16.15", "1.17.4"]);
-        assert_eq!(walk_check(parse_version("1.14.10"), &hops), Ok(()));
+        assert_eq!(check_upgrade_path(parse_version("1.14.10"), &hops), Ok(()));
         assert_eq!(each_minor(parse_version("1.14.10"), parse_version("1.15.7")), [parse_version("1.15.7")]);
     }
 
@@ -178,9 +186,9 @@ mod tests {
     fn an_upgrade_path_may_not_skip_a_minor_version_or_downgrade() {
         let walk = |hops: &[&str]| {
             let hops: Vec<Version> = hops.iter().map(|hop| parse_version(hop)).collect();
-            walk_check(parse_version("1.14.10"), &hops)
+            check_upgrade_path(parse_version("1.14.10"), &hops)
         };
-        assert!(matches!(walk(&["1.15.12", "1.17.0"]), Err(Refusal::SkippedMinor { .. })));
-        assert!(matches!(walk(&["1.15.12", "1.15.7"]), Err(Refusal::Downgrade { .. })));
+        assert!(matches!(walk(&["1.15.12", "1.17.0"]), Err(VersionSkewError::SkippedMinor { .. })));
+        assert!(matches!(walk(&["1.15.12", "1.15.7"]), Err(VersionSkewError::Downgrade { .. })));
     }
 }

@@ -1,16 +1,16 @@
 //! Runs any upgrade tool on a managed control plane: the provider upgrades the control plane, then the tool upgrades
 //! the workers.
 
-use super::actor::{Actor, Orders, Wait};
+use super::actor::{Actor, Orders, Wakeups};
 use super::actor_sequence::ActorSequence;
 use super::entry::ManagedProvider;
 use super::machinery::parts::{managed_control_plane, reverting_control_plane};
-use super::machinery::{Plan, Run, Stage, Window};
+use super::machinery::{Plan, PlanExecutor, Stage, Window};
 use super::providers::eks_managed::EKS_MANAGED;
 use super::runbook::RunbookRun;
 use crate::base::Span;
-use crate::world::messages::command::Answer;
-use crate::world::messages::reported::Reported;
+use crate::world::messages::command::CommandResponse;
+use crate::world::messages::reported::ReportedState;
 
 impl ManagedProvider {
     /// Returns the managed Kubernetes service to which a built-in upgrade strategy belongs, if any.
@@ -51,7 +51,10 @@ impl WorkersOnlyTool {
     ) -> WorkersOnlyTool {
         let plan =
             Plan { window: tool.maintenance_window(), ..Plan::of(start_delay, vec![provider.control_plane_stage()]) };
-        WorkersOnlyTool { sequence: ActorSequence::new(Box::new(Run::new(plan))), pending_worker_tool: Some(tool) }
+        WorkersOnlyTool {
+            sequence: ActorSequence::new(Box::new(PlanExecutor::new(plan))),
+            pending_worker_tool: Some(tool),
+        }
     }
 
     fn wrapped_tool(&self) -> &dyn Actor {
@@ -60,7 +63,7 @@ impl WorkersOnlyTool {
 }
 
 impl Actor for WorkersOnlyTool {
-    fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
+    fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
         if self.pending_worker_tool.is_some() {
             let wait = self.sequence.run_current_actor(seen, answers, orders);
             let Some(tool) = self.pending_worker_tool.take_if(|_| matches!(orders.ended, Some(Ok(())))) else {
@@ -68,7 +71,7 @@ impl Actor for WorkersOnlyTool {
             };
             self.sequence.switch_to(tool, orders);
         }
-        self.sequence.run_current_actor(&Reported { workers_only: true, ..*seen }, answers, orders)
+        self.sequence.run_current_actor(&ReportedState { workers_only: true, ..*seen }, answers, orders)
     }
 
     fn api_rate(&self) -> (u32, u32) {

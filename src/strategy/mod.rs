@@ -39,10 +39,16 @@ pub use self_hosted::{
     system_upgrade_controller, talos,
 };
 
-pub use actor::{Actor, NotYet, Orders, Part, Poll, Wait};
+pub use actor::{
+    Actor, Orders, Poll, SubtaskWakeups, SubtaskWakeups as Part, WaitReason, WaitReason as NotYet, Wakeups,
+    Wakeups as Wait,
+};
 pub use catalog::CATALOG;
-pub use entry::{StrategyEntry, Target};
-pub use hops::{Hops, each_minor, goals, walk_check};
-pub use plan_check::{Refusal, plan_check};
-pub use self_hosted::cluster_api::refused as cluster_api_refuses;
-pub use shell::typed_drain;
+pub use entry::{StrategyEntry, TargetVersionUse, TargetVersionUse as Target};
+pub use hops::{
+    MultiVersionUpgrade, MultiVersionUpgrade as Hops, check_upgrade_path, check_upgrade_path as walk_check, each_minor,
+    goals,
+};
+pub use plan_check::{VersionSkewError, VersionSkewError as Refusal, plan_check};
+pub use self_hosted::cluster_api::webhook_error as cluster_api_refuses;
+pub use shell::{kubectl_drain_settings, kubectl_drain_settings as typed_drain};

@@ -1,9 +1,9 @@
 //! Node pools with their own rolling settings or their own upgrade tool.
 //!
-//! The cluster's strategy always upgrades the control plane. In a strategy that is a [`Run`], a pool replaces the last
+//! The cluster's strategy always upgrades the control plane. In a strategy that is a [`PlanExecutor`], a pool replaces the last
 //! stage with that of its own tool. kOps has its own state machine, so its pools can differ only in their settings.
 
-use super::machinery::Run;
+use super::machinery::PlanExecutor;
 use super::providers::{
     aks, aks_auto_upgrade, eks_auto, eks_managed, eksctl, gardener_mcm, gke_autopilot, gke_blue_green, gke_surge,
     karpenter_drift, karpenter_expiration,
@@ -11,7 +11,7 @@ use super::providers::{
 use super::self_hosted::kops::{self, KopsReleaseBehavior};
 use super::self_hosted::{cluster_api, kubeadm, kubeone, openshift_mco};
 use super::{Actor, StrategyEntry};
-use crate::config::Values;
+use crate::config::SettingValues;
 use crate::world::ids::PoolId;
 
 /// An upgrade strategy whose settings can differ between node pools.
@@ -38,7 +38,7 @@ enum CompatibleToolFamily {
 
 #[derive(Clone, Copy, Debug)]
 enum UpgradeToolImplementation {
-    StagedPlan(fn(&Values) -> Run),
+    StagedPlan(fn(&SettingValues) -> PlanExecutor),
     Kops(KopsReleaseBehavior),
 }
 
@@ -65,7 +65,7 @@ const AKS_PER_POOL_SETTING_KEYS: &[&str] = &[
 const fn plan_based_tool(
     strategy: &'static StrategyEntry,
     family: CompatibleToolFamily,
-    build_run: fn(&Values) -> Run,
+    build_run: fn(&SettingValues) -> PlanExecutor,
     per_pool_keys: &'static [&'static str],
 ) -> PerPoolUpgradeTool {
     PerPoolUpgradeTool {
@@ -94,13 +94,13 @@ pub(crate) static PER_POOL_UPGRADE_TOOLS: &[PerPoolUpgradeTool] = &[
     plan_based_tool(
         &eks_managed::EKS_MANAGED,
         CompatibleToolFamily::Eks,
-        |it| Run::new(eks_managed::eks_managed_upgrade_plan(it, true)),
+        |it| PlanExecutor::new(eks_managed::eks_managed_upgrade_plan(it, true)),
         EKS_PER_POOL_SETTING_KEYS,
     ),
     plan_based_tool(
         &eks_managed::EKS_MANAGED_MINIMAL,
         CompatibleToolFamily::Eks,
-        |it| Run::new(eks_managed::eks_managed_upgrade_plan(it, false)),
+        |it| PlanExecutor::new(eks_managed::eks_managed_upgrade_plan(it, false)),
         EKS_PER_POOL_SETTING_KEYS,
     ),
     plan_based_tool(
@@ -118,13 +118,13 @@ pub(crate) static PER_POOL_UPGRADE_TOOLS: &[PerPoolUpgradeTool] = &[
     plan_based_tool(
         &gke_surge::GKE_SURGE,
         CompatibleToolFamily::Gke,
-        |it| Run::new(gke_surge::gke_surge_upgrade_plan(it)),
+        |it| PlanExecutor::new(gke_surge::gke_surge_upgrade_plan(it)),
         &["max_surge", "max_unavailable", "drain_limit", "node_timeout"],
     ),
     plan_based_tool(
         &gke_blue_green::GKE_BLUE_GREEN,
         CompatibleToolFamily::Gke,
-        |it| Run::new(gke_blue_green::gke_blue_green_plan(it)),
+        |it| PlanExecutor::new(gke_blue_green::gke_blue_green_plan(it)),
         &["batch", "batch_soak_duration", "node_pool_soak_duration", "drain_limit", "node_timeout"],
     ),
     plan_based_tool(
@@ -136,19 +136,19 @@ pub(crate) static PER_POOL_UPGRADE_TOOLS: &[PerPoolUpgradeTool] = &[
     plan_based_tool(
         &aks::AKS_ROLLING,
         CompatibleToolFamily::Aks,
-        |it| Run::new(aks::aks_rolling_upgrade_plan(it)),
+        |it| PlanExecutor::new(aks::aks_rolling_upgrade_plan(it)),
         AKS_PER_POOL_SETTING_KEYS,
     ),
     plan_based_tool(
         &aks::AKS_BLUE_GREEN,
         CompatibleToolFamily::Aks,
-        |it| Run::new(aks::aks_blue_green_plan(it)),
+        |it| PlanExecutor::new(aks::aks_blue_green_plan(it)),
         &["drain_batch_size", "drain_timeout", "batch_soak_duration", "final_soak_duration"],
     ),
     plan_based_tool(
         &aks_auto_upgrade::AKS_AUTO_UPGRADE,
         CompatibleToolFamily::Standalone,
-        |it| Run::new(aks_auto_upgrade::aks_auto_upgrade_plan(it)),
+        |it| PlanExecutor::new(aks_auto_upgrade::aks_auto_upgrade_plan(it)),
         AKS_PER_POOL_SETTING_KEYS,
     ),
     plan_based_tool(
@@ -166,31 +166,31 @@ pub(crate) static PER_POOL_UPGRADE_TOOLS: &[PerPoolUpgradeTool] = &[
     plan_based_tool(
         &cluster_api::CLUSTER_API,
         CompatibleToolFamily::Standalone,
-        |it| Run::new(cluster_api::cluster_api_upgrade_plan(it)),
+        |it| PlanExecutor::new(cluster_api::cluster_api_upgrade_plan(it)),
         &["max_surge", "max_unavailable", "min_ready_seconds", "node_drain_timeout"],
     ),
     plan_based_tool(
         &gardener_mcm::GARDENER_MCM,
         CompatibleToolFamily::Standalone,
-        |it| Run::new(gardener_mcm::gardener_upgrade_plan(it)),
+        |it| PlanExecutor::new(gardener_mcm::gardener_upgrade_plan(it)),
         &["max_surge", "max_unavailable", "machine_creation_timeout", "machine_drain_timeout", "max_evict_retries"],
     ),
     plan_based_tool(
         &kubeadm::KUBEADM,
         CompatibleToolFamily::Standalone,
-        |it| Run::new(kubeadm::kubeadm_upgrade_plan(it)),
+        |it| PlanExecutor::new(kubeadm::kubeadm_upgrade_plan(it)),
         &["workers_at_once", "drain_timeout"],
     ),
     plan_based_tool(
         &kubeone::KUBEONE,
         CompatibleToolFamily::Standalone,
-        |it| Run::new(kubeone::kubeone_upgrade_plan(it)),
+        |it| PlanExecutor::new(kubeone::kubeone_upgrade_plan(it)),
         &["max_surge", "max_unavailable"],
     ),
     plan_based_tool(
         &openshift_mco::OPENSHIFT_MCO,
         CompatibleToolFamily::Standalone,
-        |it| Run::new(openshift_mco::openshift_upgrade_plan(it)),
+        |it| PlanExecutor::new(openshift_mco::openshift_upgrade_plan(it)),
         &["max_unavailable"],
     ),
 ];
@@ -200,7 +200,7 @@ pub(crate) static PER_POOL_UPGRADE_TOOLS: &[PerPoolUpgradeTool] = &[
 pub(crate) struct PoolStrategy {
     pub(crate) pool: PoolId,
     pub(crate) tool: &'static PerPoolUpgradeTool,
-    pub(crate) values: Values,
+    pub(crate) values: SettingValues,
 }
 
 impl PerPoolUpgradeTool {
@@ -222,13 +222,13 @@ impl PerPoolUpgradeTool {
 
     /// Builds this strategy's upgrade tool with per-pool overrides. The strategy must
     /// [accept](PerPoolUpgradeTool::can_combine_with) the tool of each of `pools`.
-    pub(crate) fn build_actor(&self, values: &Values, pools: &[PoolStrategy]) -> Box<dyn Actor> {
+    pub(crate) fn build_actor(&self, values: &SettingValues, pools: &[PoolStrategy]) -> Box<dyn Actor> {
         match self.implementation {
             UpgradeToolImplementation::Kops(release) => {
                 kops::build_with_pool_overrides(values, release, pools.iter().map(|own| (own.pool, &own.values)))
             }
             UpgradeToolImplementation::StagedPlan(build) => {
-                let add = |run: Run, own: &PoolStrategy| match own.tool.implementation {
+                let add = |run: PlanExecutor, own: &PoolStrategy| match own.tool.implementation {
                     UpgradeToolImplementation::StagedPlan(build) => {
                         run.with_pool_override(own.pool, &build(&own.values))
                     }

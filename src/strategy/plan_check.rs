@@ -2,9 +2,12 @@
 
 use crate::base::Version;
 
+// The names of earlier releases.
+pub use self::VersionSkewError as Refusal;
+
 /// A version change that is not allowed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Refusal {
+pub enum VersionSkewError {
     /// The upgrade skips a minor version of the control plane.
     #[error(
         "cannot upgrade the control plane from {from} to {to}: the version skew policy does not allow kube-apiserver \
@@ -40,22 +43,22 @@ pub enum Refusal {
     },
 }
 
-impl Refusal {
+impl VersionSkewError {
     /// Returns advice on how to fix the scenario.
     pub fn help(&self) -> String {
         match self {
-            Refusal::SkippedMinor { from, .. } => format!(
+            VersionSkewError::SkippedMinor { from, .. } => format!(
                 "upgrade to {}.{} first, or set `strategy.hops = \"each-minor\"` to upgrade through each minor \
                  version in turn. rollproof rejects a skipped minor version for every strategy, as the real tools do \
                  (except kOps, which only advises against it)",
                 from.major,
                 from.minor + 1
             ),
-            Refusal::Downgrade { .. } => {
+            VersionSkewError::Downgrade { .. } => {
                 "restore an etcd snapshot taken before the upgrade; the control plane cannot be rolled back in place"
                     .to_owned()
             }
-            Refusal::OtherMajor { from, .. } => format!("choose a target version within {}.x", from.major),
+            VersionSkewError::OtherMajor { from, .. } => format!("choose a target version within {}.x", from.major),
         }
     }
 }
@@ -66,15 +69,15 @@ impl Refusal {
 ///
 /// # Errors
 /// Fails for a downgrade, a skipped minor version or a change of major version.
-pub fn plan_check(from: Version, to: Version) -> Result<(), Refusal> {
+pub fn plan_check(from: Version, to: Version) -> Result<(), VersionSkewError> {
     if from.major != to.major {
-        return Err(Refusal::OtherMajor { from, to });
+        return Err(VersionSkewError::OtherMajor { from, to });
     }
     if to < from {
-        return Err(Refusal::Downgrade { from, to });
+        return Err(VersionSkewError::Downgrade { from, to });
     }
     if to.minor - from.minor > 1 {
-        return Err(Refusal::SkippedMinor { from, to });
+        return Err(VersionSkewError::SkippedMinor { from, to });
     }
     Ok(())
 }
@@ -83,7 +86,7 @@ pub fn plan_check(from: Version, to: Version) -> Result<(), Refusal> {
 mod tests {
     use super::*;
 
-    fn check_version_change(from: &str, to: &str) -> Result<(), Refusal> {
+    fn check_version_change(from: &str, to: &str) -> Result<(), VersionSkewError> {
         plan_check(from.parse().expect("a version"), to.parse().expect("a version"))
     }
 
@@ -103,8 +106,8 @@ mod tests {
 
     #[test]
     fn a_control_plane_downgrade_is_rejected() {
-        assert!(matches!(check_version_change("1.15.7", "1.14.10"), Err(Refusal::Downgrade { .. })));
-        assert!(matches!(check_version_change("1.15.7", "1.15.6"), Err(Refusal::Downgrade { .. })));
-        assert!(matches!(check_version_change("1.15.7", "2.0.0"), Err(Refusal::OtherMajor { .. })));
+        assert!(matches!(check_version_change("1.15.7", "1.14.10"), Err(VersionSkewError::Downgrade { .. })));
+        assert!(matches!(check_version_change("1.15.7", "1.15.6"), Err(VersionSkewError::Downgrade { .. })));
+        assert!(matches!(check_version_change("1.15.7", "2.0.0"), Err(VersionSkewError::OtherMajor { .. })));
     }
 }

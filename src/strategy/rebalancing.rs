@@ -6,15 +6,15 @@
 
 use std::collections::BTreeMap;
 
-use super::actor::{Actor, Orders, Poll, Wait};
+use super::actor::{Actor, Orders, Poll, Wakeups};
 use super::drain::{Drain, DrainSettings};
-use super::machinery::parts::WATCHES;
-use super::turn::{OrderNumbers, Turn};
+use super::machinery::parts::WATCH_POLL;
+use super::turn::{ActorTurn, CommandIds};
 use crate::base::{Span, Time};
 use crate::world::ids::{NodeId, PoolId};
-use crate::world::messages::command::{Answer, Command};
-use crate::world::messages::fact::{StepPhase, Unit};
-use crate::world::messages::reported::{Reported, Sight};
+use crate::world::messages::command::{Command, CommandResponse};
+use crate::world::messages::fact::{StepPhase, UpgradeUnit};
+use crate::world::messages::reported::{ReportedState, WatchedState};
 
 /// Delay before zone rebalancing restarts a node drain that failed. Estimate.
 const NODE_DRAIN_RETRY_DELAY: Span = Span::secs(10);
@@ -25,7 +25,7 @@ pub(crate) struct ZoneRebalancer {
     /// For each node pool, how long a node that zone rebalancing removes is drained before it is terminated.
     drain_limits: BTreeMap<PoolId, Span>,
     removals: BTreeMap<NodeId, NodeRemoval>,
-    command_ids: OrderNumbers,
+    command_ids: CommandIds,
 }
 
 #[derive(Clone, Debug)]
@@ -47,15 +47,15 @@ impl ZoneRebalancer {
     pub(crate) const DISPLAY_NAME: &str = "zone rebalancing";
 
     pub(crate) fn new(drain_limits: BTreeMap<PoolId, Span>) -> ZoneRebalancer {
-        ZoneRebalancer { drain_limits, removals: BTreeMap::new(), command_ids: OrderNumbers::default() }
+        ZoneRebalancer { drain_limits, removals: BTreeMap::new(), command_ids: CommandIds::default() }
     }
 
-    fn begin_node_removal(&mut self, node: NodeId, turn: &mut Turn<'_, '_>) {
+    fn begin_node_removal(&mut self, node: NodeId, turn: &mut ActorTurn<'_, '_>) {
         let instance = turn.seen.instance(node);
         let limit = instance.pool.and_then(|pool| self.drain_limits.get(&pool)).copied().unwrap_or_default();
         let how = if limit.is_zero() { "terminating it without a drain" } else { "draining it first" };
         turn.remark(format!("removing node {} from zone {}; {how}", instance.label, instance.zone.0 + 1));
-        turn.begin(Unit::Node(node), StepPhase::Rebalancing);
+        turn.begin(UpgradeUnit::Node(node), StepPhase::Rebalancing);
         if !limit.is_zero() {
             turn.give(Command::ExcludeFromBalancers(node));
         }
@@ -68,7 +68,7 @@ impl ZoneRebalancer {
 
 impl NodeRemoval {
     /// Advances the drain, and returns whether the node is to be terminated now.
-    fn advance_drain(&mut self, node: NodeId, turn: &mut Turn<'_, '_>) -> bool {
+    fn advance_drain(&mut self, node: NodeId, turn: &mut ActorTurn<'_, '_>) -> bool {
         let (now, instance) = (turn.now(), turn.seen.instance(node));
         if !instance.running {
             return true;
@@ -91,7 +91,7 @@ impl NodeRemoval {
         drained.errors.is_empty()
     }
 
-    fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
+    fn register_wakeups(&self, turn: &mut ActorTurn<'_, '_>) {
         turn.until(self.deadline);
         match &self.state {
             RemovalState::DrainScheduled(at) => turn.until(*at),
@@ -101,9 +101,9 @@ impl NodeRemoval {
 }
 
 impl Actor for ZoneRebalancer {
-    fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
+    fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
         let mut numbers = self.command_ids;
-        let mut turn = Turn::new(seen, answers, orders, &mut numbers);
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
         for node in seen.rebalanced_out {
             if !self.removals.contains_key(node) {
                 self.begin_node_removal(*node, &mut turn);
@@ -113,13 +113,13 @@ impl Actor for ZoneRebalancer {
             let is_over = removal.advance_drain(*node, &mut turn);
             if is_over {
                 turn.give(Command::Retire(*node));
-                turn.end(Unit::Node(*node), StepPhase::Rebalancing);
+                turn.end(UpgradeUnit::Node(*node), StepPhase::Rebalancing);
             } else {
                 removal.register_wakeups(&mut turn);
             }
             !is_over
         });
-        turn.poll(Poll { phase: Time::ZERO, period: WATCHES }, Sight::Machines);
+        turn.poll(Poll { phase: Time::ZERO, period: WATCH_POLL }, WatchedState::Machines);
         let wait = turn.wait;
         self.command_ids = numbers;
         wait

@@ -1,17 +1,17 @@
 //! Models commands run from an operator's shell, each of which has a startup delay before its first request or signal.
 
 use crate::base::{Span, Time};
-use crate::config::{Kind, Setting, Values};
+use crate::config::{Setting, SettingKind, SettingValues};
 use crate::engine::Dist;
-use crate::strategy::actor::NotYet;
+use crate::strategy::actor::WaitReason;
 use crate::strategy::drain::DrainSettings;
-use crate::strategy::turn::Turn;
+use crate::strategy::turn::ActorTurn;
 
 pub(crate) const COMMAND_STARTUP_TIME_SETTING: Setting = Setting {
     key: "command_time",
     about: "Startup time of each shell command, such as kubectl, until it sends its first request or signal. Covers \
             process start, loading the configuration, the TLS handshake and API discovery.",
-    kind: Kind::Dist,
+    kind: SettingKind::Dist,
     default: "{ uniform = [\"40ms\", \"100ms\"] }",
     unit: "",
     source: "rollproof's estimate of a command's startup time: that of kubectl with a warm discovery cache (kubectl \
@@ -22,7 +22,7 @@ pub(crate) const DRAIN_METHOD_SETTING: Setting = Setting {
     key: "drain_by",
     about: "How a node is drained: `command` runs one `kubectl drain`, which evicts all pods in parallel; `requests` \
             runs a script that evicts one pod at a time, with a separate command for each API request.",
-    kind: Kind::Choice(&["command", "requests"]),
+    kind: SettingKind::Choice(&["command", "requests"]),
     default: "\"command\"",
     unit: "",
     source: "kubectl pkg/drain/drain.go, evictPods; a script can also call the Eviction API directly",
@@ -32,7 +32,7 @@ pub(crate) const EVICTION_RETRY_OVERHEAD_SETTING: Setting = Setting {
     key: "retry_time",
     about: "Extra time that a drain script takes before each retry of a rejected eviction, in addition to its retry \
             delay and `command_time`. Applies only with `drain_by = \"requests\"`.",
-    kind: Kind::Dist,
+    kind: SettingKind::Dist,
     default: "\"0s\"",
     unit: "",
     source: "rollproof's choice: eviction retries take no extra time, assuming that the drain script does no other \
@@ -43,7 +43,7 @@ pub(crate) const DRAIN_FORCE_SETTING: Setting = Setting {
     key: "force",
     about: "Whether `kubectl drain` may remove pods that have no controller (--force). If false, draining a node with \
             such pods fails before any pod is evicted.",
-    kind: Kind::Bool,
+    kind: SettingKind::Bool,
     default: "false",
     unit: "",
     source: "kubectl pkg/cmd/drain/drain.go, --force; Kubernetes documentation, \"Upgrading Linux nodes\", does not \
@@ -54,7 +54,7 @@ pub(crate) const DELETE_EMPTYDIR_DATA_SETTING: Setting = Setting {
     key: "delete_emptydir_data",
     about: "Whether `kubectl drain` may evict pods that use emptyDir volumes, losing that data \
             (--delete-emptydir-data). If false, draining a node with such pods fails before any pod is evicted.",
-    kind: Kind::Bool,
+    kind: SettingKind::Bool,
     default: "false",
     unit: "",
     source: "kubectl pkg/cmd/drain/drain.go, --delete-emptydir-data; Kubernetes documentation, \"Upgrading Linux \
@@ -63,7 +63,7 @@ pub(crate) const DELETE_EMPTYDIR_DATA_SETTING: Setting = Setting {
 
 /// Returns the drain settings from the strategy's `kubectl drain` flags, or `None` if it does not run that command.
 /// Examples of `None` are tools that call the drain library and scripts that send evictions themselves.
-pub fn typed_drain(values: &Values) -> Option<DrainSettings> {
+pub fn kubectl_drain_settings(values: &SettingValues) -> Option<DrainSettings> {
     let has = |key| values.entry().settings.iter().any(|setting| setting.key == key);
     let by_script = has(DRAIN_METHOD_SETTING.key) && values.choice(DRAIN_METHOD_SETTING.key) == "requests";
     let typed = has(DELETE_EMPTYDIR_DATA_SETTING.key) && !by_script && (!has("drain") || values.flag("drain"));
@@ -87,7 +87,7 @@ pub(crate) struct CommandStartupDelay(Option<Time>);
 impl CommandStartupDelay {
     /// Whether the command's startup delay has passed. The first call starts the delay; after returning true, the next
     /// call starts a new one.
-    pub(crate) fn has_elapsed(&mut self, delay: Dist, turn: &mut Turn<'_, '_>) -> bool {
+    pub(crate) fn has_elapsed(&mut self, delay: Dist, turn: &mut ActorTurn<'_, '_>) -> bool {
         let now = turn.now();
         let at = *self.0.get_or_insert_with(|| now + turn.command_time(delay));
         let through = now >= at;
@@ -98,10 +98,10 @@ impl CommandStartupDelay {
     }
 
     /// Registers a wake-up for the end of the startup delay. Returns whether a command is starting.
-    pub(crate) fn register_wakeup(self, turn: &mut Turn<'_, '_>) -> bool {
+    pub(crate) fn register_wakeup(self, turn: &mut ActorTurn<'_, '_>) -> bool {
         if let Some(at) = self.0 {
             turn.until(at);
-            turn.blocked(NotYet::Pause);
+            turn.blocked(WaitReason::Pause);
         }
         self.0.is_some()
     }

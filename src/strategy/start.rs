@@ -1,9 +1,12 @@
 //! The `start` setting, which all strategies share: when the upgrade starts.
 
-use super::actor::NotYet;
-use super::turn::Turn;
+use super::actor::WaitReason;
+use super::turn::ActorTurn;
 use crate::base::{Span, Time};
-use crate::config::{Kind, Setting};
+use crate::config::{Setting, SettingKind};
+
+// The names of earlier releases.
+pub use self::waits_for_start as waits_for;
 
 /// Upper limit of the `start` setting, the delay before the upgrade begins. Idle time costs nothing to simulate.
 const MAX_UPGRADE_START_DELAY: Span = Span::mins(365 * 24 * 60);
@@ -12,7 +15,7 @@ const MAX_UPGRADE_START_DELAY: Span = Span::mins(365 * 24 * 60);
 pub const START: Setting = Setting {
     key: "start",
     about: "Time from the start of the simulation until the upgrade starts.",
-    kind: Kind::Duration { min: Span::ZERO, max: MAX_UPGRADE_START_DELAY },
+    kind: SettingKind::Duration { min: Span::ZERO, max: MAX_UPGRADE_START_DELAY },
     default: "\"1m\"",
     unit: "",
     source: "rollproof's choice: the upgrade starts after one minute, so that the cluster is first observed in a \
@@ -20,12 +23,12 @@ pub const START: Setting = Setting {
 };
 
 /// Returns true, and registers a wake-up for the upgrade's start time, if that time has not been reached yet.
-pub fn waits_for(start: Span, turn: &mut Turn<'_, '_>) -> bool {
+pub fn waits_for_start(start: Span, turn: &mut ActorTurn<'_, '_>) -> bool {
     let start = Time::ZERO + start;
     let waits = turn.now() < start;
     if waits {
         turn.until(start);
-        turn.blocked(NotYet::Pause);
+        turn.blocked(WaitReason::Pause);
     }
     waits
 }

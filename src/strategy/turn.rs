@@ -1,18 +1,21 @@
 //! The context of one call to an upgrade tool or controller (a "turn"): cluster state, responses, issued commands and
 //! wake-up conditions.
 
-use super::actor::{NotYet, Orders, Part, Poll, Wait};
+use super::actor::{Orders, Poll, SubtaskWakeups, WaitReason, Wakeups};
 use crate::base::{Name, Span, Time};
 use crate::engine::Dist;
-use crate::world::messages::command::{Answer, Command};
-use crate::world::messages::fact::{StepPhase, Unit};
-use crate::world::messages::reported::{Goal, Reported, Sight};
+use crate::world::messages::command::{Command, CommandResponse};
+use crate::world::messages::fact::{StepPhase, UpgradeUnit};
+use crate::world::messages::reported::{ReportedState, TargetVersions, WatchedState};
 use crate::world::purpose::Purpose;
 use crate::world::store::ApiError;
 
+// The names of earlier releases.
+pub use self::{ActorTurn as Turn, CommandIds as OrderNumbers};
+
 /// Allocates IDs for the commands of an upgrade tool or controller, starting at 0.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct OrderNumbers {
+pub struct CommandIds {
     next_id: u32,
     /// Number of shell commands run so far. Counted separately because it indexes the random samples of their startup
     /// times.
@@ -20,26 +23,26 @@ pub struct OrderNumbers {
 }
 
 /// The inputs and outputs of one call to an upgrade tool or controller (`Actor::act`).
-pub struct Turn<'a, 'r> {
+pub struct ActorTurn<'a, 'r> {
     /// The cluster state as reported by the API server and the cloud provider.
-    pub seen: &'a Reported<'r>,
+    pub seen: &'a ReportedState<'r>,
     /// The commands and reports that the upgrade tool or controller has produced so far in this call.
     pub orders: &'a mut Orders,
     /// The wake-up conditions collected so far in this call.
-    pub wait: Wait,
-    command_results: &'a [Answer],
-    command_ids: &'a mut OrderNumbers,
+    pub wait: Wakeups,
+    command_results: &'a [CommandResponse],
+    command_ids: &'a mut CommandIds,
 }
 
-impl<'a, 'r> Turn<'a, 'r> {
+impl<'a, 'r> ActorTurn<'a, 'r> {
     /// Creates the context for one call to `Actor::act`, with no wake-up conditions yet.
     pub fn new(
-        seen: &'a Reported<'r>,
-        answers: &'a [Answer],
+        seen: &'a ReportedState<'r>,
+        answers: &'a [CommandResponse],
         orders: &'a mut Orders,
-        numbers: &'a mut OrderNumbers,
-    ) -> Turn<'a, 'r> {
-        Turn { seen, orders, wait: Wait::default(), command_results: answers, command_ids: numbers }
+        numbers: &'a mut CommandIds,
+    ) -> ActorTurn<'a, 'r> {
+        ActorTurn { seen, orders, wait: Wakeups::default(), command_results: answers, command_ids: numbers }
     }
     /// Returns the current simulated time.
     pub fn now(&self) -> Time {
@@ -69,24 +72,28 @@ impl<'a, 'r> Turn<'a, 'r> {
     /// Returns the command's ID if the only response just received is an eviction blocked by a PodDisruptionBudget
     /// (429).
     pub(super) fn id_if_only_response_is_pdb_denial(&self) -> Option<u32> {
-        if let [Answer { order, result: Err(ApiError::TooManyRequests) }] = self.command_results {
+        if let [CommandResponse { order, result: Err(ApiError::TooManyRequests) }] = self.command_results {
             Some(*order)
         } else {
             None
         }
     }
-    /// Runs `says` and returns the wake-up conditions and reasons for waiting that it registers. The returned `Part`
+    /// Runs `says` and returns the wake-up conditions and reasons for waiting that it registers. The returned `SubtaskWakeups`
     /// describes one subtask, such as a drain. Anything registered before this call is unchanged.
-    pub fn apart(&mut self, says: impl FnOnce(&mut Self)) -> Part {
+    pub fn apart(&mut self, says: impl FnOnce(&mut Self)) -> SubtaskWakeups {
         let (wait, blocked) = (std::mem::take(&mut self.wait), std::mem::take(&mut self.orders.blocked));
         says(self);
         let wait = std::mem::replace(&mut self.wait, wait);
-        Part::new(wait, std::mem::replace(&mut self.orders.blocked, blocked))
+        SubtaskWakeups::new(wait, std::mem::replace(&mut self.orders.blocked, blocked))
     }
     /// Runs `action` with `goal` in place of the upgrade's target versions.
-    pub(super) fn with_upgrade_goal<R>(&mut self, goal: Goal, action: impl FnOnce(&mut Turn<'_, '_>) -> R) -> R {
-        let (seen, wait) = (&Reported { goal, ..*self.seen }, std::mem::take(&mut self.wait));
-        let mut turn = Turn {
+    pub(super) fn with_upgrade_goal<R>(
+        &mut self,
+        goal: TargetVersions,
+        action: impl FnOnce(&mut ActorTurn<'_, '_>) -> R,
+    ) -> R {
+        let (seen, wait) = (&ReportedState { goal, ..*self.seen }, std::mem::take(&mut self.wait));
+        let mut turn = ActorTurn {
             seen,
             orders: self.orders,
             wait,
@@ -100,11 +107,11 @@ impl<'a, 'r> Turn<'a, 'r> {
     /// Registers a subtask's (such as a drain's) cached wake-up conditions and reasons for waiting. The caller must
     /// ensure that none of the conditions has been met yet.
     #[inline]
-    pub fn part(&mut self, part: &Part) {
+    pub fn part(&mut self, part: &SubtaskWakeups) {
         self.until(part.alarm().unwrap_or(Time::NEVER));
         self.wait.parts.push(part.clone());
         if !part.blocked().is_empty() {
-            self.blocked(NotYet::Several(part.clone()));
+            self.blocked(WaitReason::Several(part.clone()));
         }
     }
     /// Adds a message from the upgrade tool or controller to the report's timeline.
@@ -112,15 +119,15 @@ impl<'a, 'r> Turn<'a, 'r> {
         self.orders.remarks.push(text);
     }
     /// Records that a node, a node group or the cluster enters an upgrade phase.
-    pub fn begin(&mut self, unit: Unit, phase: StepPhase) {
+    pub fn begin(&mut self, unit: UpgradeUnit, phase: StepPhase) {
         self.orders.begin(unit, phase);
     }
     /// Records that a node, a node group or the cluster leaves an upgrade phase.
-    pub fn end(&mut self, unit: Unit, phase: StepPhase) {
+    pub fn end(&mut self, unit: UpgradeUnit, phase: StepPhase) {
         self.orders.end(unit, phase);
     }
     /// Records that `unit` (such as a node) leaves upgrade phase `current` and enters `next`, even if they are equal.
-    pub(crate) fn change_phase(&mut self, unit: Unit, current: &mut Option<StepPhase>, next: Option<StepPhase>) {
+    pub(crate) fn change_phase(&mut self, unit: UpgradeUnit, current: &mut Option<StepPhase>, next: Option<StepPhase>) {
         if let Some(left) = std::mem::replace(current, next) {
             self.end(unit, left);
         }
@@ -136,12 +143,12 @@ impl<'a, 'r> Turn<'a, 'r> {
     }
     /// Wakes the upgrade tool or controller at the first poll time of `poll` after a change to the cluster state that
     /// `sight` selects.
-    pub fn poll(&mut self, poll: Poll, sight: Sight) {
+    pub fn poll(&mut self, poll: Poll, sight: WatchedState) {
         self.wait.polls.push((poll, sight));
     }
     /// Records a reason why the upgrade tool or controller is waiting. Duplicates are allowed.
     #[inline]
-    pub fn blocked(&mut self, reason: NotYet) {
+    pub fn blocked(&mut self, reason: WaitReason) {
         self.orders.blocked.push(reason);
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::base::{Span, Time};
 use crate::world::ids::PodId;
-use crate::world::messages::reported::{Changes, Sight};
+use crate::world::messages::reported::{VisibleChanges, WatchedState};
 
 /// The simulated clock's resolution. Adding it to `now` finds the first poll time strictly after `now`.
 const SIMULATED_CLOCK_RESOLUTION: Span = Span::nanos(1);
@@ -21,41 +21,42 @@ pub struct Poll {
 /// The conditions under which an upgrade tool or controller is called again. A response to one of its commands always
 /// wakes it immediately.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Wait {
+pub struct Wakeups {
     /// Time at which the upgrade tool or controller is called even if nothing has changed.
     pub alarm: Option<Time>,
     /// The upgrade tool's or controller's polling loops, each with the cluster state that it watches. The tool is
     /// called only at the first poll after that state changes, because other polls would see nothing new.
-    pub polls: Vec<(Poll, Sight)>,
+    pub polls: Vec<(Poll, WatchedState)>,
     /// Cached wake-up conditions of the upgrade tool's subtasks, such as drains. None of the conditions has been met
     /// since the tool's previous call.
-    pub parts: Vec<Part>,
+    pub parts: Vec<SubtaskWakeups>,
 }
 
-impl Wait {
+impl Wakeups {
     /// Creates wake-up conditions under which an upgrade tool is called again only when one of its commands is
     /// answered.
-    pub fn for_answers() -> Wait {
-        Wait::default()
+    pub fn for_answers() -> Wakeups {
+        Wakeups::default()
     }
     /// Creates a wait that ends at the time `alarm`, or earlier if a response to a command arrives.
-    pub fn until(alarm: Time) -> Wait {
-        Wait { alarm: Some(alarm), ..Wait::default() }
+    pub fn until(alarm: Time) -> Wakeups {
+        Wakeups { alarm: Some(alarm), ..Wakeups::default() }
     }
     /// Returns all polling loops that can wake the upgrade tool, including those of its subtasks (`parts`).
-    pub fn looks(&self) -> impl Iterator<Item = (Poll, Sight)> {
-        self.polls.iter().copied().chain(self.parts.iter().flat_map(Part::looks))
+    pub fn looks(&self) -> impl Iterator<Item = (Poll, WatchedState)> {
+        self.polls.iter().copied().chain(self.parts.iter().flat_map(SubtaskWakeups::looks))
     }
     /// Whether a change in the cluster can end this wait, rather than only a command response or the wake-up time.
     pub fn polls_anything(&self) -> bool {
         !self.polls.is_empty() || !self.parts.is_empty()
     }
-    /// Whether any polling loop watches every kind of change (`Sight::Anything`).
+    /// Whether any polling loop watches every kind of change (`WatchedState::Anything`).
     pub fn looks_at_anything(&self) -> bool {
-        self.polls.iter().any(|(_, sight)| *sight == Sight::Anything) || self.parts.iter().any(Part::looks_at_anything)
+        self.polls.iter().any(|(_, sight)| *sight == WatchedState::Anything)
+            || self.parts.iter().any(SubtaskWakeups::looks_at_anything)
     }
     /// Returns the earliest poll time at or after `from` of any polling loop that watches one of the cluster `changes`.
-    pub fn tick(&self, changes: &Changes, from: Time) -> Option<Time> {
+    pub fn tick(&self, changes: &VisibleChanges, from: Time) -> Option<Time> {
         let own = self.polls.iter().filter(|(_, sight)| changes.concern(*sight)).map(|(poll, _)| poll.from(from));
         let parts = self
             .parts
@@ -69,7 +70,7 @@ impl Wait {
 /// Why an upgrade tool or controller cannot make progress yet, for reports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum NotYet {
+pub enum WaitReason {
     /// A PodDisruptionBudget currently blocks this pod's eviction.
     BudgetSpent {
         /// The pod that cannot be evicted.
@@ -99,14 +100,14 @@ pub enum NotYet {
         opens: Time,
     },
     /// All of one subtask's reasons for waiting, for example those of a node drain.
-    Several(Part),
+    Several(SubtaskWakeups),
 }
 
-impl NotYet {
+impl WaitReason {
     /// Iterates over the individual reasons for waiting, flattening `Several`.
-    pub fn each(&self) -> impl Iterator<Item = &NotYet> {
+    pub fn each(&self) -> impl Iterator<Item = &WaitReason> {
         match self {
-            NotYet::Several(part) => part.blocked().iter(),
+            WaitReason::Several(part) => part.blocked().iter(),
             one => std::slice::from_ref(one).iter(),
         }
     }
@@ -134,7 +135,7 @@ impl Poll {
 /// The wake-up conditions of one subtask of an upgrade tool or controller, such as one of many concurrent drains.
 /// Clones share the data.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Part(Arc<WakeupSet>);
+pub struct SubtaskWakeups(Arc<WakeupSet>);
 
 /// Wake-up conditions and reasons for waiting of one subtask of an upgrade tool, such as a drain. Polls are grouped by
 /// what they watch, to test quickly whether a change affects them.
@@ -146,8 +147,8 @@ pub(super) struct WakeupSet {
     /// Bloom-style filter over the pods in `pod_deletion_polls`. It quickly rules out most deletions of other pods.
     pod_bloom_filter: [u64; POD_BLOOM_FILTER_U64_WORDS],
     /// The polling loops that wait for anything other than a pod's deletion, without duplicates.
-    other_polls: Vec<(Poll, Sight)>,
-    wait_reasons: Vec<NotYet>,
+    other_polls: Vec<(Poll, WatchedState)>,
+    wait_reasons: Vec<WaitReason>,
 }
 
 /// Size of the Bloom-style filter of awaited pod deletions, in 64-bit words. One node's pods set about a tenth of its
@@ -180,14 +181,14 @@ impl WakeupSet {
     /// Wakes the upgrade tool or controller at the first poll time of `poll` after a change to the cluster state that
     /// `watched_changes` selects.
     #[inline(always)]
-    pub(super) fn wake_on_change(&mut self, poll: Poll, watched_changes: Sight) {
+    pub(super) fn wake_on_change(&mut self, poll: Poll, watched_changes: WatchedState) {
         match watched_changes {
-            Sight::End(pod) => {
+            WatchedState::End(pod) => {
                 let (word, bit) = pod_bloom_filter_word_and_mask(pod);
                 self.pod_bloom_filter[word] |= bit;
                 self.pod_deletion_polls.push((pod, poll));
             }
-            Sight::Machines | Sight::Anything | Sight::ControlPlane => {
+            WatchedState::Machines | WatchedState::Anything | WatchedState::ControlPlane => {
                 if !self.other_polls.contains(&(poll, watched_changes)) {
                     self.other_polls.push((poll, watched_changes));
                 }
@@ -196,18 +197,18 @@ impl WakeupSet {
     }
 
     #[inline(always)]
-    pub(super) fn add_wait_reason(&mut self, reason: NotYet) {
+    pub(super) fn add_wait_reason(&mut self, reason: WaitReason) {
         self.wait_reasons.push(reason);
     }
 
-    pub(super) fn into_subtask_wakeups(self) -> Part {
-        Part(Arc::new(self))
+    pub(super) fn into_subtask_wakeups(self) -> SubtaskWakeups {
+        SubtaskWakeups(Arc::new(self))
     }
 }
 
-impl Part {
+impl SubtaskWakeups {
     /// Bundles the wake-up conditions and reasons for waiting of one subtask of an upgrade tool, such as a drain.
-    pub fn new(wait: Wait, blocked: Vec<NotYet>) -> Part {
+    pub fn new(wait: Wakeups, blocked: Vec<WaitReason>) -> SubtaskWakeups {
         let mut held = WakeupSet { wake_at: wait.alarm, wait_reasons: blocked, ..WakeupSet::default() };
         wait.looks().for_each(|(poll, sight)| held.wake_on_change(poll, sight));
         held.into_subtask_wakeups()
@@ -215,7 +216,7 @@ impl Part {
 
     /// Quick check whether cluster `changes` can wake this subtask (such as a drain). May return false positives.
     #[inline]
-    fn may_be_affected_by(&self, changes: &Changes) -> bool {
+    fn may_be_affected_by(&self, changes: &VisibleChanges) -> bool {
         let passes = |(word, bit): (usize, u64)| self.0.pod_bloom_filter[word] & bit != 0;
         changes.api
             || !self.0.other_polls.is_empty()
@@ -228,24 +229,24 @@ impl Part {
     }
 
     /// Returns the reasons why this subtask of an upgrade tool, such as one node's drain, is waiting.
-    pub fn blocked(&self) -> &[NotYet] {
+    pub fn blocked(&self) -> &[WaitReason] {
         &self.0.wait_reasons
     }
 
     /// Returns the polling loops of this subtask (such as a drain), each with the cluster state that it watches.
-    pub fn looks(&self) -> impl Iterator<Item = (Poll, Sight)> {
-        let ends = self.0.pod_deletion_polls.iter().map(|(pod, poll)| (*poll, Sight::End(*pod)));
+    pub fn looks(&self) -> impl Iterator<Item = (Poll, WatchedState)> {
+        let ends = self.0.pod_deletion_polls.iter().map(|(pod, poll)| (*poll, WatchedState::End(*pod)));
         ends.chain(self.0.other_polls.iter().copied())
     }
 
     /// Whether any polling loop of this subtask (such as a drain) watches every kind of cluster change
-    /// (`Sight::Anything`).
+    /// (`WatchedState::Anything`).
     pub fn looks_at_anything(&self) -> bool {
-        self.0.other_polls.iter().any(|(_, sight)| *sight == Sight::Anything)
+        self.0.other_polls.iter().any(|(_, sight)| *sight == WatchedState::Anything)
     }
 
     /// Returns the earliest poll time at or after `from` of any polling loop that watches one of the cluster `changes`.
-    pub fn tick(&self, changes: &Changes, from: Time) -> Option<Time> {
+    pub fn tick(&self, changes: &VisibleChanges, from: Time) -> Option<Time> {
         if changes.api {
             return self.looks().map(|(poll, _)| poll.from(from)).min();
         }
@@ -272,24 +273,30 @@ mod tests {
     fn a_subtask_is_woken_only_by_changes_that_it_watches() {
         let poll = |phase| Poll { phase: at_secs(phase), period: Span::secs(10) };
         let polls = vec![
-            (poll(3), Sight::End(PodId(7))),
-            (poll(1), Sight::End(PodId(4))),
-            (poll(5), Sight::Machines),
-            (poll(5), Sight::Machines),
+            (poll(3), WatchedState::End(PodId(7))),
+            (poll(1), WatchedState::End(PodId(4))),
+            (poll(5), WatchedState::Machines),
+            (poll(5), WatchedState::Machines),
         ];
-        let part = Part::new(Wait { alarm: None, polls, parts: Vec::new() }, Vec::new());
-        let ended = |pods: &[u32]| Changes {
+        let part = SubtaskWakeups::new(Wakeups { alarm: None, polls, parts: Vec::new() }, Vec::new());
+        let ended = |pods: &[u32]| VisibleChanges {
             any: true,
             ended: pods.iter().map(|pod| PodId(*pod)).collect(),
-            ..Changes::default()
+            ..VisibleChanges::default()
         };
         assert_eq!(part.looks().count(), 3);
         assert!(!part.looks_at_anything());
         assert_eq!(part.tick(&ended(&[5]), at_secs(20)), None);
         assert_eq!(part.tick(&ended(&[7]), at_secs(20)), Some(at_secs(23)));
         assert_eq!(part.tick(&ended(&[7, 4]), at_secs(20)), Some(at_secs(21)));
-        assert_eq!(part.tick(&Changes { machines: true, ..Changes::default() }, at_secs(20)), Some(at_secs(25)));
-        assert_eq!(part.tick(&Changes { api: true, ..Changes::default() }, at_secs(22)), Some(at_secs(23)));
+        assert_eq!(
+            part.tick(&VisibleChanges { machines: true, ..VisibleChanges::default() }, at_secs(20)),
+            Some(at_secs(25))
+        );
+        assert_eq!(
+            part.tick(&VisibleChanges { api: true, ..VisibleChanges::default() }, at_secs(22)),
+            Some(at_secs(23))
+        );
     }
 
     #[test]

@@ -2,10 +2,13 @@
 
 use crate::base::{Span, Time};
 
+// The names of earlier releases.
+pub use self::TokenBucket as Bucket;
+
 /// A token-bucket rate limiter. Models client-go's `--kube-api-qps` and `--kube-api-burst`, and kube-proxy's sync rate
 /// limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Bucket {
+pub struct TokenBucket {
     /// Time to refill one token. Zero means no limit.
     refill_interval: Span,
     burst: u32,
@@ -13,16 +16,16 @@ pub struct Bucket {
     full_at: Time,
 }
 
-impl Bucket {
+impl TokenBucket {
     /// Creates a full bucket of `burst` tokens that refills at `qps` tokens per second. A `qps` of 0 means no limit.
-    pub const fn new(qps: u32, burst: u32) -> Bucket {
+    pub const fn new(qps: u32, burst: u32) -> TokenBucket {
         let refill = if qps == 0 { Span::ZERO } else { Span::nanos(1_000_000_000 / qps as u64) };
-        Bucket { refill_interval: refill, burst, full_at: Time::ZERO }
+        TokenBucket { refill_interval: refill, burst, full_at: Time::ZERO }
     }
 
     /// Creates a full bucket of `burst` tokens that regains one token every `refill`. A zero `refill` means no limit.
-    pub const fn every(refill: Span, burst: u32) -> Bucket {
-        Bucket { refill_interval: refill, burst, full_at: Time::ZERO }
+    pub const fn every(refill: Span, burst: u32) -> TokenBucket {
+        TokenBucket { refill_interval: refill, burst, full_at: Time::ZERO }
     }
 
     /// Reserves `tokens` and returns the time at which they are available, which is `now` or later.
@@ -41,7 +44,7 @@ mod tests {
     /// Source: client-go `util/flowcontrol/throttle.go` (a golang.org/x/time/rate limiter).
     #[test]
     fn the_rate_limiter_passes_a_burst_immediately_and_delays_later_requests() {
-        let mut bucket = Bucket::new(5, 10);
+        let mut bucket = TokenBucket::new(5, 10);
         let now = Time::ZERO + Span::secs(100);
         let times: Vec<u64> = (0..12).map(|_| bucket.take(1, now).since(now).as_nanos() / 1_000_000).collect();
         assert_eq!(times, [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 200, 400]);
@@ -51,7 +54,7 @@ mod tests {
 
     #[test]
     fn an_unlimited_token_bucket_never_delays_a_request() {
-        let mut bucket = Bucket::new(0, 0);
+        let mut bucket = TokenBucket::new(0, 0);
         assert_eq!(bucket.take(100, Time::ZERO), Time::ZERO);
     }
 }

@@ -8,8 +8,16 @@ use crate::world::ids::{NodeId, PoolId};
 use crate::world::messages::reported::Instance;
 use crate::world::spec::ScaleIn;
 
+// The names of earlier releases.
+pub use self::instances_to_terminate as leavers;
+
 /// Returns the instances that `pool` terminates, in order, when it scales in by `count`.
-pub fn leavers(instances: &IdVec<NodeId, Instance>, pool: PoolId, policy: ScaleIn, count: usize) -> Vec<NodeId> {
+pub fn instances_to_terminate(
+    instances: &IdVec<NodeId, Instance>,
+    pool: PoolId,
+    policy: ScaleIn,
+    count: usize,
+) -> Vec<NodeId> {
     let own = |machine: &Instance| machine.running && !machine.detached && machine.pool == Some(pool);
     let mut left: Vec<NodeId> = instances.entries().filter(|(_, machine)| own(machine)).map(|(node, _)| node).collect();
     let mut leavers = Vec::new();
@@ -54,7 +62,10 @@ mod tests {
     }
 
     fn terminated_node_ids(zones_and_minors: &[(u32, u16)], policy: ScaleIn, count: usize) -> Vec<u32> {
-        leavers(&node_group(zones_and_minors), PoolId(0), policy, count).iter().map(|node| node.0).collect()
+        instances_to_terminate(&node_group(zones_and_minors), PoolId(0), policy, count)
+            .iter()
+            .map(|node| node.0)
+            .collect()
     }
 
     #[test]

@@ -8,11 +8,11 @@ use crate::world::purpose::Purpose;
 use crate::world::spec::*;
 use crate::world::store::Store;
 use crate::world::tables::network::Network;
-use crate::world::tables::pulse::Pulses;
-use crate::world::tables::rules::Rules;
+use crate::world::tables::pulse::Heartbeats;
+use crate::world::tables::rules::ProxyRules;
 use crate::world::tables::runtimes::Runtimes;
 use crate::world::tables::serving::ServingTable;
-use crate::world::tables::targets::Targets;
+use crate::world::tables::targets::LbTargets;
 use crate::world::tables::watch::Watches;
 
 /// A test cluster without components, which owns the shared state that a simulation step's `Ctx` borrows.
@@ -24,10 +24,10 @@ pub(crate) struct FakeCluster {
     pub(crate) watches: Watches,
     pub(crate) net: Network,
     pub(crate) serving: ServingTable,
-    pub(crate) node_heartbeats: Pulses,
-    pub(crate) proxy_rules: Rules,
+    pub(crate) node_heartbeats: Heartbeats,
+    pub(crate) proxy_rules: ProxyRules,
     pub(crate) runtimes: Runtimes,
-    pub(crate) targets: Targets,
+    pub(crate) targets: LbTargets,
     pub(crate) effects: Effects,
 }
 
@@ -41,10 +41,10 @@ impl FakeCluster {
             watches: Watches::default(),
             net: Network::default(),
             serving: ServingTable::default(),
-            node_heartbeats: Pulses::default(),
-            proxy_rules: Rules::default(),
+            node_heartbeats: Heartbeats::default(),
+            proxy_rules: ProxyRules::default(),
             runtimes: Runtimes::default(),
-            targets: Targets::new(spec.apps.len()),
+            targets: LbTargets::new(spec.apps.len()),
             effects: Effects::default(),
             spec,
         }
@@ -90,10 +90,10 @@ pub(crate) fn small_spec() -> Spec {
             .collect(),
         control_plane: control_plane_spec(machine),
         apps: [web_workload()].into_iter().collect(),
-        budgets: vec![BudgetSpec {
+        budgets: vec![PdbSpec {
             name: "web".to_owned(),
             apps: vec![AppId(0)],
-            rule: BudgetRule::MaxUnavailable(IntOrPercent::Int(1)),
+            rule: PdbRule::MaxUnavailable(IntOrPercent::Int(1)),
             unhealthy: UnhealthyEviction::IfHealthyBudget,
         }],
         groups: groups.into_iter().collect::<IdVec<_, _>>(),
@@ -145,7 +145,7 @@ fn web_workload() -> AppSpec {
     AppSpec {
         name: "web".to_owned(),
         kind: WorkloadKind::Deployment,
-        keeper: Keeper::Controller,
+        keeper: PodController::Controller,
         replicas: 3,
         critical: false,
         priority: 0,
@@ -182,20 +182,20 @@ fn web_workload() -> AppSpec {
         warm_up: Span::ZERO,
         router: None,
         delivered: false,
-        flaw: FlawSpec::NONE,
+        flaw: TemplateDefects::NONE,
         hpa: None,
         uses_apis: Vec::new(),
         restart_at: None,
     }
 }
 
-fn client_group(name: &str, connections: Connections) -> GroupSpec {
-    GroupSpec {
+fn client_group(name: &str, connections: Connections) -> ClientGroupSpec {
+    ClientGroupSpec {
         name: name.to_owned(),
         app: AppId(0),
         via: None,
         connections,
-        place: Place::Pool(PoolId(1)),
+        place: ClientPlacement::Pool(PoolId(1)),
         rate: Rate::per_sec(100),
         steps: Vec::new(),
         wave: None,
@@ -205,7 +205,7 @@ fn client_group(name: &str, connections: Connections) -> GroupSpec {
         retry_backoff: Span::ZERO,
         retry_budget: None,
         idempotent: true,
-        settling: Settling::Interval,
+        settling: RequestModel::Interval,
     }
 }
 
@@ -259,7 +259,7 @@ fn control_plane_spec(instance_spec: MachineSpec) -> ControlPlaneSpec {
             etcd_of_all: false,
         },
         load_balancer: ApiBalancerSpec {
-            balance: Balance::Random,
+            balance: BalancingPolicy::Random,
             check: HealthCheck::Tcp,
             interval: Span::secs(10),
             timeout: Span::secs(5),

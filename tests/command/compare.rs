@@ -6,12 +6,12 @@ use std::sync::atomic::AtomicBool;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use rollproof::prove::compare::{Comparison, DifferenceKind, RiskOptions, Variant, compare_risks};
-use rollproof::prove::drawn::Ending;
-use rollproof::prove::ranking::{Figure, NoWinner};
-use rollproof::prove::{NoJournal, Work, ask};
+use rollproof::prove::drawn::RunEnding;
+use rollproof::prove::ranking::{ComparedMetric, NoWinner};
+use rollproof::prove::{ExecOptions, NoJournal, ask};
 use rollproof::report::{compare_formats, compare_text, json};
-use rollproof::scenario::grid::{self, Grid, Request};
-use rollproof::scenario::{self, Refused, Scenario};
+use rollproof::scenario::grid::{self, Grid, GridRequest};
+use rollproof::scenario::{self, Scenario, ScenarioError};
 use rollproof::sim::outcome::{UpgradeResult, Verdict};
 use serde_json::Value;
 
@@ -41,8 +41,8 @@ fn base_scenario(extra_toml: &str) -> Scenario {
         .unwrap_or_else(|refused| panic!("{refused}"))
 }
 
-fn expand_grid(base: &Scenario, strategies: &[&str], vary: &[&str]) -> Result<(Grid, Vec<Scenario>), Refused> {
-    let mut request = Request::default();
+fn expand_grid(base: &Scenario, strategies: &[&str], vary: &[&str]) -> Result<(Grid, Vec<Scenario>), ScenarioError> {
+    let mut request = GridRequest::default();
     request.strategies = strategies.iter().map(|&name| name.to_owned()).collect();
     request.vary = vary.iter().map(|&values| values.to_owned()).collect();
     grid::expand(base, &request)
@@ -64,7 +64,7 @@ fn run_comparison_with_risk(
     let variants: Vec<Variant> =
         grid.cells.iter().zip(plans).map(|(cell, plan)| Variant { name: cell.name.clone(), plan }).collect();
     let (stop, journal) = (&AtomicBool::new(false), &mut NoJournal);
-    let mut work = Work { jobs: 1, progress: &|_, _, _| {}, stop, over: &|| false, journal };
+    let mut work = ExecOptions { jobs: 1, progress: &|_, _, _| {}, stop, over: &|| false, journal };
     compare_risks(&base, &variants, &grid, seeds, 0.95, risk, &mut work).expect("the comparison finishes")
 }
 
@@ -183,7 +183,7 @@ fn an_upgrade_that_never_completes_has_no_duration_and_does_not_win() {
     let stalled = found.rows.iter().find(|row| row.name == "blue-green-manual").unwrap();
     let state = stalled.final_state.as_ref().unwrap();
     let old = state.nodes.iter().find(|nodes| nodes.version == "1.33.4").unwrap();
-    assert_eq!((state.ending, old.pool.as_deref(), old.nodes), (Ending::Stalled, Some("workers"), 4));
+    assert_eq!((state.ending, old.pool.as_deref(), old.nodes), (RunEnding::Stalled, Some("workers"), 4));
     let result: Value = serde_json::from_str(&json::render(&found)).unwrap();
     assert!(result["winner"].is_null() && result["rows"][0]["seconds"]["median"].is_null(), "{result}");
     assert!(found.pairs[0].seconds.is_none() && found.rows.iter().all(|row| !row.front));
@@ -360,7 +360,7 @@ fn with_one_fault_a_slower_variant_without_flaws_wins() {
 
     let found = run_comparison_with_risk("", &["kops"], &vary, SEED_COUNT, Some(&risk));
     assert_eq!(winner(&found), "kops, cluster.control_plane.replicas=5");
-    assert_eq!(found.lead.unwrap().figure, Figure::FlawChance);
+    assert_eq!(found.lead.unwrap().figure, ComparedMetric::FlawChance);
     assert!(
         one_line_report(&found).contains("flaw: etcd loses quorum after a control-plane fault"),
         "{}",

@@ -3,9 +3,9 @@
 
 use std::fs;
 
-use rollproof::import::{Files, Imported, Options, import};
+use rollproof::import::{Imported, InputFiles, Options, import};
 use rollproof::scenario::{self, Scenario};
-use rollproof::world::spec::{Connections, GroupSpec, OnSigterm};
+use rollproof::world::spec::{ClientGroupSpec, Connections, OnSigterm};
 use serde_json::{Value as Json, json};
 
 use crate::common;
@@ -47,7 +47,7 @@ fn shop_manifests() -> String {
 
 /// Imports the manifests with the given `--facts` file. Returns any errors as text.
 fn try_import(manifests: &str, facts: &str) -> Result<Imported, String> {
-    let files = Files::of_text("shop.yaml", manifests).and_then(|files| files.with_facts("facts.toml", facts));
+    let files = InputFiles::of_text("shop.yaml", manifests).and_then(|files| files.with_facts("facts.toml", facts));
     files.and_then(|files| import(&files, &Options::default())).map_err(|error| error.to_string())
 }
 
@@ -62,7 +62,7 @@ fn import_warnings_text(manifests: &str, facts: &str) -> String {
 }
 
 /// Looks up a group of simulated clients by a name of the form `WORKLOAD/GROUP`.
-fn find_client_group<'p>(plan: &'p Scenario, name: &str) -> Option<&'p GroupSpec> {
+fn find_client_group<'p>(plan: &'p Scenario, name: &str) -> Option<&'p ClientGroupSpec> {
     plan.spec.groups.iter().find(|group| format!("{}/{}", plan.spec.apps[group.app].name, group.name) == name)
 }
 

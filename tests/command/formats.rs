@@ -3,21 +3,21 @@
 use std::process::Command;
 
 use rollproof::observe::trace::Trace;
-use rollproof::report::formats::{self, Found, Origin};
+use rollproof::report::formats::{self, RenderedResult, ResultOrigin};
 use rollproof::scenario::Scenario;
 use rollproof::sim::Outcome;
 use rollproof::sim::outcome::Share;
 
 use crate::common::load;
 
-const SAMPLE_REPORT_ORIGIN: Origin<'_> =
-    Origin { path: "plans/no pre stop.toml", command: "rollproof run 'no pre stop.toml' --seed 2" };
+const SAMPLE_REPORT_ORIGIN: ResultOrigin<'_> =
+    ResultOrigin { path: "plans/no pre stop.toml", command: "rollproof run 'no pre stop.toml' --seed 2" };
 
 /// Renders a run in every output format, as (format name, text).
 fn render_all_formats(scenario: &Scenario, seed: u64) -> Vec<(&'static str, String)> {
-    let watch = rollproof::sim::Watch { trace: true, ..Default::default() };
+    let watch = rollproof::sim::RunOptions { trace: true, ..Default::default() };
     let finished = rollproof::prove::review::run(scenario, seed, watch).expect("the scenario runs");
-    let found = Found::Run(&finished.outcome, finished.trace.as_ref());
+    let found = RenderedResult::Run(&finished.outcome, finished.trace.as_ref());
     let one = |format: &&formats::Format| {
         (format.name, (format.render)(found, SAMPLE_REPORT_ORIGIN).expect("all runs have it"))
     };
@@ -99,7 +99,7 @@ const NAMES_THAT_NEED_ESCAPING: [&str; 7] =
 /// A run in which every name is replaced by `name`. The scenario parser rejects most such names, but the formats must
 /// not rely on that.
 fn run_with_every_name_set_to(name: &str) -> (Outcome, Trace) {
-    let watch = rollproof::sim::Watch { trace: true, ..Default::default() };
+    let watch = rollproof::sim::RunOptions { trace: true, ..Default::default() };
     let finished = rollproof::prove::review::run(&load("no-prestop", &[]), 2, watch).expect("the scenario runs");
     let (mut outcome, mut trace) = (finished.outcome, finished.trace.expect("it was asked for"));
     let whose = |share: &Share| std::iter::once((name.to_owned(), share.clone())).collect();
@@ -129,8 +129,8 @@ fn run_with_every_name_set_to(name: &str) -> (Outcome, Trace) {
 fn names_are_escaped_in_every_output_format() {
     for name in NAMES_THAT_NEED_ESCAPING {
         let (outcome, trace) = run_with_every_name_set_to(name);
-        let origin = Origin { path: name, command: name };
-        let render = |format: &formats::Format| (format.render)(Found::Run(&outcome, Some(&trace)), origin);
+        let origin = ResultOrigin { path: name, command: name };
+        let render = |format: &formats::Format| (format.render)(RenderedResult::Run(&outcome, Some(&trace)), origin);
         let all: Vec<_> =
             formats::CATALOG.iter().map(|one| (one.name, render(one).expect("all runs have it"))).collect();
         for (form, text) in &all {

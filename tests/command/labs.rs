@@ -4,14 +4,14 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::AtomicBool;
 
-use rollproof::lab::{self, Checked, Lab};
+use rollproof::lab::{self, Lab, LabCheck};
 use rollproof::scenario::{self, Scenario};
 
 fn parse_scenario(text: &str) -> Scenario {
     scenario::parse("plan.toml", text, &[], None).unwrap_or_else(|refused| panic!("{refused}"))
 }
 
-fn check_lab(lab: &Lab, text: &str, answers: &str) -> Checked {
+fn check_lab(lab: &Lab, text: &str, answers: &str) -> LabCheck {
     lab::check(lab, (text, &parse_scenario(text)), answers, &AtomicBool::new(false)).expect("it runs")
 }
 
@@ -21,11 +21,11 @@ fn every_labs_starting_scenario_fails_for_the_intended_reason() {
         let plan = parse_scenario(lab.start);
         assert_eq!(lab::of_plan(&plan.name).map(|(number, _)| number), Some(place + 1), "{}", lab.slug);
         match (check_lab(lab, lab.start, &lab.answers().unwrap_or_default()), lab.law) {
-            (Checked::Fails(why, Some(found)), Some(law)) => {
+            (LabCheck::Fails(why, Some(found)), Some(law)) => {
                 assert_eq!(found.law, law, "{}: {why}", lab.slug);
                 assert!(!found.chain.is_empty() || law == "completion", "{}: {why}", lab.slug);
             }
-            (Checked::Unanswered(asked), None) => assert_eq!(asked.len(), lab.questions.len(), "{}", lab.slug),
+            (LabCheck::Unanswered(asked), None) => assert_eq!(asked.len(), lab.questions.len(), "{}", lab.slug),
             (other, _) => panic!("{}: {other:?}", lab.slug),
         }
     }
@@ -34,7 +34,7 @@ fn every_labs_starting_scenario_fails_for_the_intended_reason() {
 #[test]
 fn every_solution_passes_and_changes_only_what_may_be_changed() {
     for lab in lab::CATALOG {
-        assert!(matches!(check_lab(lab, lab.solution, &lab.answered()), Checked::Passed), "{}", lab.slug);
+        assert!(matches!(check_lab(lab, lab.solution, &lab.answered()), LabCheck::Passed), "{}", lab.slug);
     }
 }
 
@@ -68,7 +68,7 @@ fn correct_lab_answers_that_differ_from_the_reference_solution_pass() {
     for (lab, edits) in right {
         for edit in *edits {
             let found = check_lab(lab, &apply_edit(lab, edit.0, edit.1), "");
-            assert!(matches!(found, Checked::Passed), "{}, {}: {found:?}", lab.slug, edit.1);
+            assert!(matches!(found, LabCheck::Passed), "{}, {}: {found:?}", lab.slug, edit.1);
         }
     }
 }
@@ -108,7 +108,7 @@ fn obvious_wrong_answers_do_not_pass_a_lab() {
     for (lab, edits) in wrong {
         for edit in *edits {
             let found = check_lab(lab, &apply_edit(lab, edit.0, edit.1), "");
-            assert!(matches!(found, Checked::Fails(..)), "{}, {}: {found:?}", lab.slug, edit.1);
+            assert!(matches!(found, LabCheck::Fails(..)), "{}, {}: {found:?}", lab.slug, edit.1);
         }
     }
     let one =
@@ -124,7 +124,7 @@ fn obvious_wrong_answers_do_not_pass_a_lab() {
             one("all", "\"kubelet\""),
         ] {
             let found = check_lab(lab, &format!("{before}{stages}{after}"), "");
-            assert!(matches!(found, Checked::Fails(..)), "{}, {stages}: {found:?}", lab.slug);
+            assert!(matches!(found, LabCheck::Fails(..)), "{}, {stages}: {found:?}", lab.slug);
         }
     }
     // The fault destroys etcd's data while a control-plane node boots. A plan that boots none only evades it, and must
@@ -137,7 +137,10 @@ fn obvious_wrong_answers_do_not_pass_a_lab() {
     let (_, after) = of::etcd_backup::LAB.start.split_once("# A script").expect("it has a fault");
     let around = format!("{before}{}{workers}# {after}", one("masters", swapped));
     let found = check_lab(&of::etcd_backup::LAB, &around, "");
-    assert!(matches!(&found, Checked::Fails(why, _) if why.contains("never reaches the injection point")), "{found:?}");
+    assert!(
+        matches!(&found, LabCheck::Fails(why, _) if why.contains("never reaches the injection point")),
+        "{found:?}"
+    );
 }
 
 /// Starts from each lab's solution and applies one forbidden change that would make any lab easy, so that this change
@@ -174,7 +177,7 @@ fn weakening_traffic_or_objectives_does_not_pass_a_lab() {
             let mut plan: toml::Table = toml::from_str(lab.solution).expect("it is TOML");
             set(&mut plan, path, value);
             let found = check_lab(lab, &plan.to_string(), &lab.answered());
-            assert!(matches!(&found, Checked::Changed(paths) if !paths.is_empty()), "{}, {path}: {found:?}", lab.slug);
+            assert!(matches!(&found, LabCheck::Changed(paths) if !paths.is_empty()), "{}, {path}: {found:?}", lab.slug);
         }
     }
 }
@@ -189,7 +192,7 @@ fn real_cluster_commands_use_the_scenarios_node_and_pod_names() {
         let trace = rollproof::sim::run(
             &parse_scenario(lab.solution),
             1,
-            rollproof::sim::Watch { trace: true, ..Default::default() },
+            rollproof::sim::RunOptions { trace: true, ..Default::default() },
         )
         .ok()
         .and_then(|finished| finished.trace)

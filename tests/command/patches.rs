@@ -5,10 +5,10 @@
 use std::fs;
 use std::sync::atomic::AtomicBool;
 
-use rollproof::import::{Files, Options, import};
-use rollproof::prove::advise::{Question, advise};
+use rollproof::import::{InputFiles, Options, import};
+use rollproof::prove::advise::{AdviseOptions, advise};
 use rollproof::prove::patch::Patch;
-use rollproof::prove::{NoJournal, Work};
+use rollproof::prove::{ExecOptions, NoJournal};
 use rollproof::report::kustomize;
 use rollproof::scenario::Scenario;
 use rollproof::sim::outcome::Verdict;
@@ -104,11 +104,13 @@ fn suggested_apply_commands_match_the_kind_of_input() {
 
 #[test]
 fn kustomize_component_can_be_built_without_the_manifests() {
-    let imported = import(&Files::of_text("web.yaml", WEB_WITHOUT_PRESTOP_YAML).unwrap(), &Options::default()).unwrap();
+    let imported =
+        import(&InputFiles::of_text("web.yaml", WEB_WITHOUT_PRESTOP_YAML).unwrap(), &Options::default()).unwrap();
     let scenario = Scenario::from_toml(&imported.scenario).unwrap();
     let stop = AtomicBool::new(false);
-    let mut work = Work { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
-    let mut question = Question::default();
+    let mut work =
+        ExecOptions { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
+    let mut question = AdviseOptions::default();
     question.seeds = 2;
     let advice = advise(&scenario, &question, &mut work).unwrap();
     let version = scenario.spec.control_plane.from;
@@ -121,12 +123,12 @@ fn kustomize_component_can_be_built_without_the_manifests() {
 
 #[test]
 fn timed_out_patch_verification_reports_its_seed_count_and_keeps_a_refutation() {
-    let (files, options) = (Files::of_text("web.yaml", WEB_WITHOUT_PRESTOP_YAML).unwrap(), Options::default());
+    let (files, options) = (InputFiles::of_text("web.yaml", WEB_WITHOUT_PRESTOP_YAML).unwrap(), Options::default());
     let scenario = Scenario::from_toml(&import(&files, &options).unwrap().scenario).unwrap();
     let (stop, stages) = (AtomicBool::new(false), std::sync::Mutex::new(Vec::new()));
     let progress = |stage: &str, _, total| stages.lock().unwrap().push((stage.to_owned(), total));
-    let mut work = Work { jobs: 1, progress: &progress, stop: &stop, over: &|| false, journal: &mut NoJournal };
-    let mut question = Question::default();
+    let mut work = ExecOptions { jobs: 1, progress: &progress, stop: &stop, over: &|| false, journal: &mut NoJournal };
+    let mut question = AdviseOptions::default();
     question.seeds = 3;
     let mut advice = advise(&scenario, &question, &mut work).unwrap();
     assert!(stages.lock().unwrap().iter().any(|(stage, total)| stage == "testing the assumptions" && *total > 1));

@@ -8,16 +8,19 @@ use rollproof::fault::{CATALOG, Trigger, find};
 use rollproof::prove::certificate::{Certificate, Verifier, certificate};
 use rollproof::prove::compare::{Comparison, Variant, compare};
 use rollproof::prove::counterexample::with_faults;
-use rollproof::prove::placement::Aimed;
-use rollproof::prove::ranking::Figure;
-use rollproof::prove::shortcuts::Shortcuts;
-use rollproof::prove::singles::WHOLE;
-use rollproof::prove::tally::Tally;
-use rollproof::prove::{Ask, Failed, Journal, Manner, NoJournal, Proof, Reach, Work, ask, prove, prove_within};
+use rollproof::prove::placement::TargetedFault;
+use rollproof::prove::ranking::ComparedMetric;
+use rollproof::prove::shortcuts::ShortcutChecks;
+use rollproof::prove::singles::MAX_EXHAUSTIVE_INJECTIONS;
+use rollproof::prove::tally::RunTotals;
+use rollproof::prove::{
+    ExecOptions, InjectionCoverage, Journal, NoJournal, Proof, ProveOptions, SearchFailure, SearchOptions, ask, prove,
+    prove_within,
+};
 use rollproof::report::compare_text;
-use rollproof::scenario::{self, Own, Scenario};
+use rollproof::scenario::{self, Extensions, Scenario};
 use rollproof::sim::outcome::Verdict;
-use rollproof::sim::{Held, Simulation, Watch, run};
+use rollproof::sim::{PauseReason, RunOptions, Simulation, run};
 
 /// A cluster with only control-plane nodes, followed by the TOML in `extra_toml`. A run takes less than a millisecond.
 fn control_plane_only_scenario(replicas: u32, extra_toml: &str) -> Scenario {
@@ -33,10 +36,10 @@ fn control_plane_with_strategy(strategy: Option<&str>, replicas: u32, extra_toml
     scenario::parse("masters.toml", &text, &[], strategy).unwrap_or_else(|refused| panic!("{refused}"))
 }
 
-fn proof_request(faults: u32, kinds: &[&str], invariants: &[&str]) -> Ask {
+fn proof_request(faults: u32, kinds: &[&str], invariants: &[&str]) -> ProveOptions {
     let owned = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>();
     let invariants = ask::laws(&owned(invariants)).expect("laws");
-    Ask {
+    ProveOptions {
         faults,
         kinds: ask::kinds(&owned(kinds)).expect("kinds"),
         laws: (!invariants.is_empty()).then_some(invariants),
@@ -48,13 +51,18 @@ fn proof_request(faults: u32, kinds: &[&str], invariants: &[&str]) -> Ask {
     }
 }
 
-fn try_prove(plan: &Scenario, request: &Ask, jobs: usize, journal: &mut dyn Journal) -> Result<Proof, Failed> {
+fn try_prove(
+    plan: &Scenario,
+    request: &ProveOptions,
+    jobs: usize,
+    journal: &mut dyn Journal,
+) -> Result<Proof, SearchFailure> {
     let stop = AtomicBool::new(false);
-    let mut work = Work { jobs, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal };
+    let mut work = ExecOptions { jobs, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal };
     prove(plan, request, &mut work)
 }
 
-fn run_proof(plan: &Scenario, request: &Ask) -> Proof {
+fn run_proof(plan: &Scenario, request: &ProveOptions) -> Proof {
     try_prove(plan, request, 2, &mut NoJournal).unwrap_or_else(|failed| panic!("{failed}"))
 }
 
@@ -72,7 +80,7 @@ fn etcd_crash_during_a_three_node_upgrade_breaks_quorum_and_replays() {
     assert!(found.chain.iter().any(|line| line.contains("etcd-member-stop")), "{:#?}", found.chain);
     let again = scenario::parse("counterexample.toml", &found.scenario, &[], None).expect("it is a scenario");
     assert_eq!(again.faults.len(), 1);
-    let outcome = run(&again, found.seed, Watch::default()).expect("it runs").outcome;
+    let outcome = run(&again, found.seed, RunOptions::default()).expect("it runs").outcome;
     assert_eq!((outcome.verdict, &outcome.digest), (Verdict::Refuted, &found.digest));
     assert_eq!(outcome.reasons[0].law, "etcd-quorum");
 }
@@ -101,10 +109,10 @@ fn fault_added_to_a_cloned_run_equals_the_same_fault_in_the_scenario() {
         "node-link-cut",
     ];
     let kinds: Vec<_> = kinds.iter().map(|name| find(name).expect("a kind")).collect();
-    let aimed = Aimed::all(&kinds, &plan.spec);
+    let aimed = TargetedFault::all(&kinds, &plan.spec);
     let mut base = Simulation::new(&plan, 7, false).expect("it begins");
     let mut compared = 0;
-    while let Held::Phases(begun) = base.advance(&plan, Time::NEVER).expect("it goes on") {
+    while let PauseReason::Phases(begun) = base.advance(&plan, Time::NEVER).expect("it goes on") {
         for begun in begun {
             let unit = begun.unit.expect("a master");
             let one = &aimed[compared % aimed.len()];
@@ -113,10 +121,10 @@ fn fault_added_to_a_cloned_run_equals_the_same_fault_in_the_scenario() {
                 let fault = one.when(Trigger::Phase { unit, phase: begun.phase, offset });
                 let mut branch = base.clone();
                 branch.add_fault(fault.clone(), Some(begun.at + offset));
-                let branch = branch.complete(&plan, Watch::default()).expect("it ends").outcome;
+                let branch = branch.complete(&plan, RunOptions::default()).expect("it ends").outcome;
                 let table = with_faults(&plan, &[fault.keys(&plan.spec)]);
-                let whole = scenario::from_table("masters", table, &Own::new()).expect("a scenario");
-                let whole = run(&whole, 7, Watch::default()).expect("it ends").outcome;
+                let whole = scenario::from_table("masters", table, &Extensions::new()).expect("a scenario");
+                let whole = run(&whole, 7, RunOptions::default()).expect("it ends").outcome;
                 assert_eq!(branch.digest, whole.digest, "{:?}", fault.keys(&plan.spec));
                 assert_eq!(branch.requests, whole.requests);
                 compared += 1;
@@ -139,16 +147,16 @@ fn proof_is_identical_for_any_number_of_threads() {
 /// A proof's progress journal that stores finished batches of simulation runs and sets the stop flag after
 /// `stop_after_batches` of them.
 struct StoppingJournal<'s> {
-    finished_batches: Vec<(String, Tally)>,
+    finished_batches: Vec<(String, RunTotals)>,
     stop_after_batches: usize,
     stop: &'s AtomicBool,
 }
 
 impl Journal for StoppingJournal<'_> {
-    fn known(&self, batch: &str) -> Option<Tally> {
+    fn known(&self, batch: &str) -> Option<RunTotals> {
         self.finished_batches.iter().find(|(name, _)| name == batch).map(|(_, tally)| tally.clone())
     }
-    fn keep(&mut self, batch: &str, tally: &Tally) -> Result<(), String> {
+    fn keep(&mut self, batch: &str, tally: &RunTotals) -> Result<(), String> {
         self.finished_batches.push((batch.to_owned(), tally.clone()));
         if self.finished_batches.len() == self.stop_after_batches {
             self.stop.store(true, Ordering::Relaxed);
@@ -164,8 +172,9 @@ fn a_proof_that_was_stopped_and_resumed_gives_the_same_bytes() {
     for after in 1..whole.batches.len() {
         let stop = AtomicBool::new(false);
         let mut journal = StoppingJournal { finished_batches: Vec::new(), stop_after_batches: after, stop: &stop };
-        let mut work = Work { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut journal };
-        assert!(matches!(prove(&plan, &ask, &mut work), Err(Failed::Stopped)), "after {after} batches");
+        let mut work =
+            ExecOptions { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut journal };
+        assert!(matches!(prove(&plan, &ask, &mut work), Err(SearchFailure::Stopped)), "after {after} batches");
         stop.store(false, Ordering::Relaxed);
         let resumed = try_prove(&plan, &ask, 2, &mut journal).expect("it goes on");
         assert_eq!(as_json(&whole), as_json(&resumed), "after {after} batches");
@@ -180,7 +189,7 @@ fn verify_certificate(certificate: &Certificate) -> Result<(), String> {
     }
     let (stop, looks, mut verifier) = (AtomicBool::new(false), AtomicU64::new(0), Verifier::new(certificate, 1));
     let over = || certificate.was_over(looks.fetch_add(1, Ordering::Relaxed));
-    let mut work = Work { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &over, journal: &mut verifier };
+    let mut work = ExecOptions { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &over, journal: &mut verifier };
     let again = prove(&plan, &ask, &mut work).map_err(|failed| failed.to_string())?;
     match (verifier.differing.first(), certificate.disagreement(&again)) {
         (Some(batch), _) => Err(format!("{batch} differs")),
@@ -204,7 +213,7 @@ fn certificate_verifies_unless_it_is_tampered_with() {
     refused(&|it| it.batches[0].1.digest = "0".repeat(32), "differs");
     refused(&|it| it.batches[0].1.runs += 1, "differs");
     refused(
-        &|it| it.batches.push(("singles/99".to_owned(), Tally::default())),
+        &|it| it.batches.push(("singles/99".to_owned(), RunTotals::default())),
         "batch singles/99, which the repeated proof does not produce",
     );
     refused(&|it| it.batches.swap(0, 1), "which the repeated proof does not produce");
@@ -227,7 +236,8 @@ fn proof_that_runs_out_of_time_is_undecided_and_still_verifies() {
     for after in 0..50 {
         let (stop, looks) = (AtomicBool::new(false), AtomicU64::new(0));
         let over = || looks.fetch_add(1, Ordering::Relaxed) >= after;
-        let mut work = Work { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &over, journal: &mut NoJournal };
+        let mut work =
+            ExecOptions { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &over, journal: &mut NoJournal };
         let proof = prove(&plan, &ask, &mut work).expect("a proof");
         assert_eq!(verify_certificate(&certificate(&plan, &ask, &proof)), Ok(()), "after {after} looks");
         if proof.verdict == Verdict::Holds {
@@ -244,11 +254,11 @@ fn proof_that_runs_out_of_time_is_undecided_and_still_verifies() {
 fn every_fault_kind_and_target_round_trips_through_toml() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios/book-ch18.toml");
     let plan = scenario::load(std::path::Path::new(path), &[], None).unwrap_or_else(|refused| panic!("{refused}"));
-    for aimed in Aimed::all(CATALOG, &plan.spec) {
+    for aimed in TargetedFault::all(CATALOG, &plan.spec) {
         let mut fault = aimed.when(Trigger::At(Time::ZERO + Span::secs(90)));
         fault.lasting = fault.lasting.map(|lasting| lasting + Span::secs(1));
         let keys = fault.keys(&plan.spec);
-        let back = scenario::from_table("back", with_faults(&plan, std::slice::from_ref(&keys)), &Own::new());
+        let back = scenario::from_table("back", with_faults(&plan, std::slice::from_ref(&keys)), &Extensions::new());
         let back = back.unwrap_or_else(|refused| panic!("{keys:?}: {refused}"));
         let read = back.faults.last().expect("it has the fault");
         let name = |fault: &rollproof::fault::FaultSpec| fault.kind.entry.name;
@@ -262,8 +272,9 @@ fn fault_settings_round_trip_through_toml() {
     let cut = "[[fault]]\nkind = \"api-cut\"\nat = \"1m\"\nfrom_etcd = true\n";
     let plan = control_plane_only_scenario(3, cut);
     let keys = plan.faults[0].keys(&plan.spec);
-    let back = scenario::from_table("back", with_faults(&control_plane_only_scenario(3, ""), &[keys]), &Own::new())
-        .expect("it reads");
+    let back =
+        scenario::from_table("back", with_faults(&control_plane_only_scenario(3, ""), &[keys]), &Extensions::new())
+            .expect("it reads");
     assert!(back.faults[0].values.flag("from_etcd"));
 }
 
@@ -274,7 +285,7 @@ fn a_refutation_by_a_fault_without_a_target_replays() {
     assert_eq!(proof.verdict, Verdict::Refuted, "{}", proof.finding);
     let found = proof.counterexample.expect("a refutation has one");
     let again = scenario::parse("counterexample.toml", &found.scenario, &[], None).expect("it is a scenario");
-    assert_eq!(run(&again, found.seed, Watch::default()).expect("it runs").outcome.digest, found.digest);
+    assert_eq!(run(&again, found.seed, RunOptions::default()).expect("it runs").outcome.digest, found.digest);
 }
 
 #[test]
@@ -290,11 +301,11 @@ fn run_comparison(plans: &[(&str, Scenario)], seeds: u64) -> Comparison {
     try_compare(&AtomicBool::new(false), plans, seeds).expect("a comparison")
 }
 
-fn try_compare(stop: &AtomicBool, plans: &[(&str, Scenario)], seeds: u64) -> Result<Comparison, Failed> {
+fn try_compare(stop: &AtomicBool, plans: &[(&str, Scenario)], seeds: u64) -> Result<Comparison, SearchFailure> {
     let variants: Vec<Variant> =
         plans.iter().map(|(name, plan)| Variant { name: (*name).to_owned(), plan: plan.clone() }).collect();
     let journal = &mut NoJournal;
-    let mut work = Work { jobs: 2, progress: &|_, _, _| {}, stop, over: &|| false, journal };
+    let mut work = ExecOptions { jobs: 2, progress: &|_, _, _| {}, stop, over: &|| false, journal };
     compare(&plans[0].1, &variants, (seeds, 0.95), &mut work)
 }
 
@@ -302,7 +313,7 @@ fn try_compare(stop: &AtomicBool, plans: &[(&str, Scenario)], seeds: u64) -> Res
 #[test]
 fn a_comparison_of_short_runs_can_be_stopped() {
     let found = try_compare(&AtomicBool::new(true), &[("one", control_plane_only_scenario(3, ""))], 4);
-    assert!(matches!(found, Err(Failed::Stopped)));
+    assert!(matches!(found, Err(SearchFailure::Stopped)));
 }
 
 #[test]
@@ -340,7 +351,7 @@ fn variant_wins_only_with_a_significant_difference() {
     let (enough, few) = (found(8), found(3));
     assert_eq!((enough.rows[0].name.as_str(), enough.ties.len()), ("three", 0));
     assert_eq!((few.rows[0].name.as_str(), few.ties.len()), ("three", 1));
-    assert_eq!(few.ties[0].ranked_by.expect("one is refuted").figure, Figure::Refuted);
+    assert_eq!(few.ties[0].ranked_by.expect("one is refuted").figure, ComparedMetric::Refuted);
     assert!(compare_text::render(&enough, false).contains(": three is the best of 2 variants\n"));
     let page = compare_text::render(&few, false).split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(page.contains(": no winner among 2 variants: 2 are statistically tied three ranks first"), "{page}");
@@ -372,14 +383,14 @@ fn a_rollout_that_makes_no_progress_can_be_explained() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios/recreate.toml");
     let bad = ["app.web.rollout.image=\"never-ready\"".to_owned()];
     let plan = scenario::load(std::path::Path::new(path), &bad, None).unwrap_or_else(|refused| panic!("{refused}"));
-    let finished = run(&plan, 1, Watch { trace: true, ..Watch::default() }).expect("it runs");
+    let finished = run(&plan, 1, RunOptions { trace: true, ..RunOptions::default() }).expect("it runs");
     let reason = finished.outcome.reasons.iter().find(|reason| reason.law == "rollout-progress").expect("it breaks");
     assert!(!rollproof::prove::explain::reason(&finished, reason).is_empty());
 }
 
 #[test]
 fn too_few_seeds_give_undecided_with_a_hint() {
-    let ask = Ask { seeds: 5, ..proof_request(0, &[], &[]) };
+    let ask = ProveOptions { seeds: 5, ..proof_request(0, &[], &[]) };
     let proof = run_proof(&control_plane_only_scenario(3, ""), &ask);
     assert_eq!(proof.verdict, Verdict::Undecided);
     assert!(proof.undecided[0].contains("5 runs with no fault"), "{:?}", proof.undecided);
@@ -409,11 +420,15 @@ fn volume_stuck_fault_has_no_target_without_volumes() {
 #[test]
 fn fault_counts_are_weighted_by_their_poisson_probability() {
     let plan = control_plane_only_scenario(3, "");
-    let asked =
-        |rate| Ask { seeds: 1_000, bound: 0.01, faults_per_hour: rate, ..proof_request(1, &["etcd-member-stop"], &[]) };
+    let asked = |rate| ProveOptions {
+        seeds: 1_000,
+        bound: 0.01,
+        faults_per_hour: rate,
+        ..proof_request(1, &["etcd-member-stop"], &[])
+    };
     let rare = run_proof(&plan, &asked(Some(0.01))).weighed.expect("it was asked for");
     let often = run_proof(&plan, &asked(Some(2.0))).weighed.expect("it was asked for");
-    let chances = |weighed: &rollproof::prove::weighing::Weighed| {
+    let chances = |weighed: &rollproof::prove::weighing::FailureProbability| {
         weighed.parts.iter().map(|part| part.chance).chain([weighed.more]).sum::<f64>()
     };
     for found in [&rare, &often] {
@@ -427,9 +442,9 @@ fn fault_counts_are_weighted_by_their_poisson_probability() {
     assert!(run_proof(&plan, &asked(None)).weighed.is_none());
 }
 
-fn prove_with_search_mode(plan: &Scenario, request: &Ask, search_mode: Manner) -> Proof {
+fn prove_with_search_mode(plan: &Scenario, request: &ProveOptions, search_mode: SearchOptions) -> Proof {
     let (stop, journal) = (AtomicBool::new(false), &mut NoJournal);
-    let mut work = Work { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal };
+    let mut work = ExecOptions { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal };
     prove_within(plan, request, search_mode, &mut work).unwrap_or_else(|failed| panic!("{failed}"))
 }
 
@@ -450,8 +465,12 @@ fn stopping_runs_at_recovery_finds_the_same_failures_as_full_runs() {
     let ask = proof_request(1, &["node-power-off", "pod-delete", "api-server-crash"], &[]);
     for strategy in ["kops-1.15", "kubeadm", "gke-surge"] {
         let plan = control_plane_with_strategy(Some(strategy), 3, app);
-        let short = prove_with_search_mode(&plan, &ask, Manner::default());
-        let whole = prove_with_search_mode(&plan, &ask, Manner { reach: Reach::Every, ..Manner::default() });
+        let short = prove_with_search_mode(&plan, &ask, SearchOptions::default());
+        let whole = prove_with_search_mode(
+            &plan,
+            &ask,
+            SearchOptions { reach: InjectionCoverage::Every, ..SearchOptions::default() },
+        );
         assert_eq!(
             (short.verdict, single_fault_results(&short)),
             (whole.verdict, single_fault_results(&whole)),
@@ -467,9 +486,13 @@ fn stopping_runs_at_recovery_finds_the_same_failures_as_full_runs() {
 fn stale_conntrack_entries_keep_a_run_from_stopping_early() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios/flaws/drained-without-controllers-repaired.toml");
     let plan = scenario::load(std::path::Path::new(path), &[], None).unwrap_or_else(|refused| panic!("{refused}"));
-    let ask = Ask { bound: 0.2, ..proof_request(1, &["pod-delete"], &[]) };
-    let short = prove_with_search_mode(&plan, &ask, Manner::default());
-    let whole = prove_with_search_mode(&plan, &ask, Manner { reach: Reach::Every, ..Manner::default() });
+    let ask = ProveOptions { bound: 0.2, ..proof_request(1, &["pod-delete"], &[]) };
+    let short = prove_with_search_mode(&plan, &ask, SearchOptions::default());
+    let whole = prove_with_search_mode(
+        &plan,
+        &ask,
+        SearchOptions { reach: InjectionCoverage::Every, ..SearchOptions::default() },
+    );
     assert_eq!(single_fault_results(&short), single_fault_results(&whole));
 }
 
@@ -478,7 +501,7 @@ fn run_stops_early_if_the_fault_cannot_affect_the_upgrade() {
     // kOps replaces nodes and never reboots one.
     let plan = control_plane_with_strategy(Some("kops-1.15"), 3, "[[node_pool]]\nname = \"workers\"\ncount = 3\n");
     let stage = |kind| {
-        prove_with_search_mode(&plan, &proof_request(1, &[kind], &["completion"]), Manner::default())
+        prove_with_search_mode(&plan, &proof_request(1, &[kind], &["completion"]), SearchOptions::default())
             .stages
             .swap_remove(1)
     };
@@ -493,7 +516,9 @@ fn a_run_continues_after_a_kube_proxy_restart_only_if_clients_use_its_node() {
         let path = crate::common::path("book-ch18");
         let from = format!("app.web.traffic.new.from=\"{clients}\"");
         let plan = rollproof::scenario::load(&path, &[from], None).expect("it loads");
-        run_proof(&plan, &Ask { seeds: 1, ..proof_request(1, &[kind], &["completion"]) }).stages[1].tally.events
+        run_proof(&plan, &ProveOptions { seeds: 1, ..proof_request(1, &[kind], &["completion"]) }).stages[1]
+            .tally
+            .events
     };
     // kOps never reboots a node, so `reboot-never-returns` runs end at the injection and serve as the reference.
     let is_spared =
@@ -505,9 +530,9 @@ fn a_run_continues_after_a_kube_proxy_restart_only_if_clients_use_its_node() {
 fn fail_fast_stops_at_the_first_refuting_batch_and_verifies() {
     let (plan, ask) = (
         control_plane_only_scenario(3, ""),
-        Ask { seeds: 400, bound: 0.02, ..proof_request(1, &["core"], &["etcd-quorum"]) },
+        ProveOptions { seeds: 400, bound: 0.02, ..proof_request(1, &["core"], &["etcd-quorum"]) },
     );
-    let first = prove_with_search_mode(&plan, &ask, Manner { fail_fast: true, ..Manner::default() });
+    let first = prove_with_search_mode(&plan, &ask, SearchOptions { fail_fast: true, ..SearchOptions::default() });
     let all = run_proof(&plan, &ask);
     assert_eq!((first.verdict, all.verdict), (Verdict::Refuted, Verdict::Refuted));
     assert!(first.stages[1].tally.runs < all.stages[1].tally.runs);
@@ -521,9 +546,12 @@ fn fail_fast_stops_at_the_first_refuting_batch_and_verifies() {
 
 #[test]
 fn fail_fast_tries_the_worst_fault_kinds_first_and_skips_none() {
-    let ask = Ask { seeds: 1, ..proof_request(1, &["etcd-slow-disk", "node-flapping"], &["etcd-quorum"]) };
+    let ask = ProveOptions { seeds: 1, ..proof_request(1, &["etcd-slow-disk", "node-flapping"], &["etcd-quorum"]) };
     let hurried = |plan| {
-        prove_with_search_mode(&plan, &ask, Manner { fail_fast: true, ..Manner::default() }).stages.remove(1).tally
+        prove_with_search_mode(&plan, &ask, SearchOptions { fail_fast: true, ..SearchOptions::default() })
+            .stages
+            .remove(1)
+            .tally
     };
     assert_eq!(hurried(control_plane_only_scenario(3, "")).by_kind.keys().collect::<Vec<_>>(), ["node-flapping"]);
     let (hurried, whole) = (
@@ -545,7 +573,7 @@ fn counterexample_stays_unminimized_if_time_runs_out() {
     let late = prove(
         &plan,
         &ask,
-        &mut Work { jobs: 2, progress: &progress, stop: &stop, over: &over, journal: &mut NoJournal },
+        &mut ExecOptions { jobs: 2, progress: &progress, stop: &stop, over: &over, journal: &mut NoJournal },
     );
     let shrunk = |proof: Proof| proof.counterexample.expect("it is refuted").shrunk;
     assert!(shrunk(late.expect("it answers")).is_empty() && !shrunk(run_proof(&plan, &ask)).is_empty());
@@ -577,9 +605,13 @@ fn shortened_runs_of_a_large_proof_agree_with_the_full_run_sample() {
         3,
         &("[[node_pool]]\nname = \"w\"\ncount = 8\n".to_owned() + &(0..48).map(app).collect::<String>()),
     );
-    let proof = run_proof(&plan, &Ask { bound: 0.5, ..proof_request(1, &["pod-delete", "pod-crash"], &[]) });
-    let (stage, found) = (&proof.stages[1], Shortcuts::of(&proof.batches));
-    assert!(stage.placements_before > Some(WHOLE) && stage.tally.runs < 2_000, "{:?}", stage.placements_before);
+    let proof = run_proof(&plan, &ProveOptions { bound: 0.5, ..proof_request(1, &["pod-delete", "pod-crash"], &[]) });
+    let (stage, found) = (&proof.stages[1], ShortcutChecks::of(&proof.batches));
+    assert!(
+        stage.placements_before > Some(MAX_EXHAUSTIVE_INJECTIONS) && stage.tally.runs < 2_000,
+        "{:?}",
+        stage.placements_before
+    );
     assert!(stage.tally.followed * 2 > stage.tally.runs, "{} of {}", stage.tally.followed, stage.tally.runs);
     assert!(found.both_ways > 50 && found.missed_kinds.is_empty(), "{found:?}");
     assert_eq!(found.refuted_until_over, found.refuted_to_the_end);

@@ -3,8 +3,8 @@
 use std::process::Command;
 use std::sync::atomic::AtomicBool;
 
-use rollproof::prove::rare::{Distance, RareAsk, RareFound, rare};
-use rollproof::prove::{NoJournal, Work};
+use rollproof::prove::rare::{RareEvent, RareEventOptions, RareProbability, rare};
+use rollproof::prove::{ExecOptions, NoJournal};
 use rollproof::scenario::{self, Scenario};
 
 use crate::common::run;
@@ -35,10 +35,10 @@ lasting = "{downtime}"
     scenario::parse("crashing", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"))
 }
 
-fn estimate_quorum_loss(plan: &Scenario, effort: u64, replicates: u64, jobs: usize) -> RareFound {
-    let ask = RareAsk { distance: Distance::EtcdQuorum, effort, replicates, confidence: 0.999, bound: None };
+fn estimate_quorum_loss(plan: &Scenario, effort: u64, replicates: u64, jobs: usize) -> RareProbability {
+    let ask = RareEventOptions { distance: RareEvent::EtcdQuorum, effort, replicates, confidence: 0.999, bound: None };
     let stop = AtomicBool::new(false);
-    let mut work = Work { jobs, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
+    let mut work = ExecOptions { jobs, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
     rare(plan, &ask, &mut work).unwrap_or_else(|failed| panic!("{failed}"))
 }
 
@@ -154,6 +154,6 @@ fn identical_recurring_faults_fire_independently() {
 fn quorum_loss_estimate_is_rejected_for_a_managed_control_plane() {
     let text = scenario::resolved(&etcd_crash_scenario(3, "20h", "10m")).to_owned();
     let plan = scenario::parse("hidden", &text, &[], Some("gke-surge")).unwrap_or_else(|refused| panic!("{refused}"));
-    let refused = Distance::named("etcd-quorum", &plan).expect_err("hidden");
+    let refused = RareEvent::named("etcd-quorum", &plan).expect_err("hidden");
     assert!(refused.to_string().contains("etcd is not observable"), "{refused}");
 }

@@ -1,6 +1,6 @@
 //! Tests which SIGTERM behaviour the import assumes for a container, and how each behaviour affects requests.
 
-use rollproof::import::{Files, Options, import};
+use rollproof::import::{InputFiles, Options, import};
 use rollproof::scenario::{self, Scenario};
 use rollproof::world::spec::OnSigterm::{self, CloseIdle, Drain, Exit, Ignore};
 
@@ -15,7 +15,7 @@ fn assumed_sigterm_behaviour(pod: &str) -> OnSigterm {
          {{apiVersion: v1, kind: Service, metadata: {{name: web}},\n\
          spec: {{selector: {{a: b}}, ports: [{{port: 80}}]}}}}\n"
     );
-    let files = Files::of_text("web.yaml", &text).unwrap_or_else(|error| panic!("{error}\n{text}"));
+    let files = InputFiles::of_text("web.yaml", &text).unwrap_or_else(|error| panic!("{error}\n{text}"));
     let imported = import(&files, &Options::default()).expect("it is imported");
     let plan = scenario::parse("web", &imported.scenario, &[], None).expect("a valid scenario");
     plan.spec.apps.iter().next().expect("one workload").on_sigterm

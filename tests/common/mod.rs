@@ -5,7 +5,7 @@
 use std::path::PathBuf;
 
 use rollproof::scenario::{self, Scenario};
-use rollproof::sim::{self, Finished, Outcome, Watch};
+use rollproof::sim::{self, FinishedRun, Outcome, RunOptions};
 
 /// A command for the `rollproof` binary that ignores the `ROLLPROOF_*` and colour variables of the test environment.
 #[cfg(feature = "cli")]
@@ -38,8 +38,8 @@ pub fn run(scenario: &Scenario, seed: u64) -> Outcome {
 }
 
 /// Runs one seed, and records a trace if `trace` is set.
-pub fn finished(scenario: &Scenario, seed: u64, trace: bool) -> Finished {
-    match sim::run(scenario, seed, Watch { trace, ..Watch::default() }) {
+pub fn finished(scenario: &Scenario, seed: u64, trace: bool) -> FinishedRun {
+    match sim::run(scenario, seed, RunOptions { trace, ..RunOptions::default() }) {
         Ok(finished) => finished,
         Err(error) => panic!("seed {seed}: {error}"),
     }

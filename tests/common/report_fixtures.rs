@@ -11,7 +11,7 @@ use rollproof::observe::trace::{Record, Trace};
 use rollproof::sim::Outcome;
 use rollproof::sim::outcome::*;
 use rollproof::world::ids::{AppId, GroupId, MasterId, NodeId, PodId};
-use rollproof::world::messages::fact::{Fact, Loss};
+use rollproof::world::messages::fact::{Fact, LossCause};
 use rollproof::world::store::NodeReady;
 
 const OLD_VERSION: Version = Version::new(1, 14, 10);
@@ -210,8 +210,8 @@ fn build_small_trace(lossy: bool) -> Trace {
         builder.move_pod(pair[1], start + 12.0);
         builder.move_pod(stores[index], start + 30.0);
         if lossy {
-            record_loss(&mut builder, group, pair[0], start + 1.3, Loss::Refused, 14 + 2 * index as u64);
-            record_loss(&mut builder, group, pair[1], start + 12.4, Loss::Reset, 3);
+            record_loss(&mut builder, group, pair[0], start + 1.3, LossCause::Refused, 14 + 2 * index as u64);
+            record_loss(&mut builder, group, pair[1], start + 12.4, LossCause::Reset, 3);
         }
     }
     if lossy {
@@ -219,12 +219,12 @@ fn build_small_trace(lossy: bool) -> Trace {
         builder.record(712.0, Fact::ApiServes { answering: 0, in_rotation: 2 });
         builder.record(744.0, Fact::QuorumIs { up: 2, voters: 3 });
         builder.record(746.0, Fact::ApiServes { answering: 2, in_rotation: 2 });
-        record_loss(&mut builder, group, stores[0], 1010.0, Loss::BlackHole, 22);
+        record_loss(&mut builder, group, stores[0], 1010.0, LossCause::BlackHole, 22);
     }
     builder.finish(1900.0)
 }
 
-fn record_loss(builder: &mut TraceBuilder, group: GroupId, pod: PodId, at: f64, loss: Loss, count: u64) {
+fn record_loss(builder: &mut TraceBuilder, group: GroupId, pod: PodId, at: f64, loss: LossCause, count: u64) {
     let pod = Some(pod);
     let since = Time::from_nanos((at * 1e9) as u64);
     builder.record(at + 1.0, Fact::RequestsLost { group, pod, loss, count, since });
@@ -267,7 +267,7 @@ pub(crate) fn large_cluster() -> (Outcome, Trace) {
         builder.move_pod(pods[2 * index], start + 1.0);
         builder.move_pod(pods[2 * index + 1], start + 12.0);
         if index % 60 == 7 {
-            record_loss(&mut builder, group, pods[2 * index], start + 1.3, Loss::Refused, 3 + index as u64 % 11);
+            record_loss(&mut builder, group, pods[2 * index], start + 1.3, LossCause::Refused, 3 + index as u64 % 11);
         }
     }
     outcome.upgrade.seconds = 31_900.0;

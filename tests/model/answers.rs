@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use rollproof::prove::advise::{Advice, Question, advise};
-use rollproof::prove::{Ask, NoJournal, Work, ask, prove};
+use rollproof::prove::advise::{Advice, AdviseOptions, advise};
+use rollproof::prove::{ExecOptions, NoJournal, ProveOptions, ask, prove};
 use rollproof::scenario::{self, Scenario, shipped};
 use rollproof::sim::outcome::{UpgradeResult, Verdict};
 
@@ -29,13 +29,13 @@ fn parse_with_overrides(text: &str, overrides: &[&str]) -> Scenario {
     scenario::parse("shop.toml", text, &overrides, None).unwrap_or_else(|refused| panic!("{refused}\n{text}"))
 }
 
-fn with_search_context<T>(search: impl FnOnce(&mut Work<'_>) -> T) -> T {
+fn with_search_context<T>(search: impl FnOnce(&mut ExecOptions<'_>) -> T) -> T {
     let stop = std::sync::atomic::AtomicBool::new(false);
-    search(&mut Work { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal })
+    search(&mut ExecOptions { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal })
 }
 
 fn run_advise(plan: &Scenario, keep: &[&str]) -> Advice {
-    let mut question = Question::default();
+    let mut question = AdviseOptions::default();
     (question.seeds, question.keep) = (20, keep.iter().map(|path| (*path).to_owned()).collect());
     with_search_context(|work| advise(plan, &question, work)).expect("it ends")
 }
@@ -109,10 +109,19 @@ fn setting_one_fault_objective_key_keeps_the_other_defaults() {
     assert_eq!(of("max_lost = 3\n").completion, empty.completion);
 }
 
-fn single_fault_request(kinds: &[&str]) -> Ask {
+fn single_fault_request(kinds: &[&str]) -> ProveOptions {
     let kinds: Vec<String> = kinds.iter().map(|kind| (*kind).to_owned()).collect();
     let kinds = ask::kinds(&kinds).expect("kinds");
-    Ask { faults: 1, kinds, laws: None, seeds: 20, bound: 0.2, confidence: 0.9, statics: false, faults_per_hour: None }
+    ProveOptions {
+        faults: 1,
+        kinds,
+        laws: None,
+        seeds: 20,
+        bound: 0.2,
+        confidence: 0.9,
+        statics: false,
+        faults_per_hour: None,
+    }
 }
 
 #[test]
@@ -174,16 +183,17 @@ fn a_cluster_that_is_never_healthy_gets_no_advice_and_no_verdict() {
         &["app.web.cpu=1900", "app.web.replicas=9"],
     );
     let failed =
-        with_search_context(|work| advise(&plan, &Question::default(), work)).expect_err("its pods find no room");
+        with_search_context(|work| advise(&plan, &AdviseOptions::default(), work)).expect_err("its pods find no room");
     assert!(failed.to_string().contains("never became healthy"), "{failed}");
 }
 
 #[test]
 fn advise_honours_the_stop_flag() {
     let stop = std::sync::atomic::AtomicBool::new(true);
-    let mut work = Work { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
-    let ended = advise(&lossless_scenario("kops", ""), &Question::default(), &mut work);
-    assert!(matches!(ended, Err(rollproof::prove::Failed::Stopped)), "{ended:?}");
+    let mut work =
+        ExecOptions { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
+    let ended = advise(&lossless_scenario("kops", ""), &AdviseOptions::default(), &mut work);
+    assert!(matches!(ended, Err(rollproof::prove::SearchFailure::Stopped)), "{ended:?}");
 }
 
 #[test]
@@ -201,7 +211,7 @@ fn advice_does_not_change_kept_keys() {
 fn two_pods_with_one_volume_on_two_nodes_are_never_healthy() {
     let plan = lossless_scenario("kops", "[app.ci]\nreplicas = 2\nspread = \"one-per-host\"\nvolume = {}\n");
     let plan = parse_with_overrides(&scenario::document(&plan), &["node_pool.workers.zones=1"]);
-    let ran = rollproof::sim::run(&plan, 1, rollproof::sim::Watch::default());
+    let ran = rollproof::sim::run(&plan, 1, rollproof::sim::RunOptions::default());
     let error = ran.map(|_| "it runs").expect_err("the second pod waits for ever").to_string();
     assert!(error.contains("one ReadWriteOnce volume, which is attached to another node"), "{error}");
 }
@@ -240,7 +250,7 @@ fn pod_that_became_ready_just_before_a_node_partition_is_ready_after_it() {
 #[test]
 fn advise_suggests_a_key_for_an_unknown_path_in_the_keep_option() {
     let plan = lossless_scenario("eks-managed", "");
-    let mut question = Question::default();
+    let mut question = AdviseOptions::default();
     question.keep = ["app.web.replcas", "strategy", "app.web", "app.web.load_balancer.external_traffic_policy", "app"]
         .map(str::to_owned)
         .to_vec();
@@ -252,7 +262,7 @@ fn advise_suggests_a_key_for_an_unknown_path_in_the_keep_option() {
 #[test]
 fn proof_stops_sampling_after_a_refuting_batch() {
     let careless = scenario::document(&lossless_scenario("eks-managed", "")).replace("pre_stop = \"15s\"\n", "");
-    let asked = Ask { faults: 0, seeds: 100_000, bound: 0.05, ..single_fault_request(&[]) };
+    let asked = ProveOptions { faults: 0, seeds: 100_000, bound: 0.05, ..single_fault_request(&[]) };
     let proof =
         with_search_context(|work| prove(&parse_with_overrides(&careless, &[]), &asked, work)).expect("it ends");
     let runs: u64 = proof.stages.iter().map(|stage| stage.tally.runs).sum();

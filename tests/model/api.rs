@@ -1,16 +1,16 @@
 //! Tests the public library API as another program would use it.
 
-use rollproof::api::{App, Fault, Law, Pool, ScenarioBuilder, Traffic, Unanswered};
+use rollproof::api::{App, Fault, Invariant, Pool, ScenarioBuilder, SearchError, Traffic};
 use rollproof::base::Span;
-use rollproof::config::Entry;
-use rollproof::fault::{Aim, FaultEntry, FaultSet, Lasting, Strike, Victim};
+use rollproof::config::CatalogEntry;
+use rollproof::fault::{FaultActions, FaultDuration, FaultEntry, FaultSet, FaultTargetKind, ResolvedTarget};
 use rollproof::prove::certificate::certificate;
-use rollproof::prove::{Ask, ask};
+use rollproof::prove::{ProveOptions, ask};
 use rollproof::scenario::{Scenario, document};
 use rollproof::sim::outcome::Verdict;
-use rollproof::sim::{self, Outcome, Watch};
-use rollproof::strategy::machinery::{Plan, Run};
-use rollproof::strategy::{StrategyEntry, Target};
+use rollproof::sim::{self, Outcome, RunOptions};
+use rollproof::strategy::machinery::{Plan, PlanExecutor};
+use rollproof::strategy::{StrategyEntry, TargetVersionUse};
 use rollproof::world::disturbance::Disturbance;
 
 fn base_builder() -> ScenarioBuilder {
@@ -58,21 +58,29 @@ fn builder_rejects_an_invalid_name_without_panicking() {
 fn invalid_prove_and_compare_arguments_are_errors() {
     let plan = base_builder().build().expect("it is valid");
     let (kinds, laws) = (ask::kinds(&[]).expect("none"), None);
-    let asked =
-        Ask { faults: 0, kinds, laws, seeds: 0, bound: 0.1, confidence: 0.95, statics: false, faults_per_hour: None };
-    assert!(matches!(plan.prove(&asked), Err(Unanswered::Mistaken(_))));
-    assert!(matches!(plan.compare(&[], 1, 0.95), Err(Unanswered::Mistaken(_))));
+    let asked = ProveOptions {
+        faults: 0,
+        kinds,
+        laws,
+        seeds: 0,
+        bound: 0.1,
+        confidence: 0.95,
+        statics: false,
+        faults_per_hour: None,
+    };
+    assert!(matches!(plan.prove(&asked), Err(SearchError::Mistaken(_))));
+    assert!(matches!(plan.compare(&[], 1, 0.95), Err(SearchError::Mistaken(_))));
 }
 
-fn two_ready_pods_invariant() -> Law {
-    Law::always("web keeps both pods", |truth| truth.ready("web") >= Some(2))
+fn two_ready_pods_invariant() -> Invariant {
+    Invariant::always("web keeps both pods", |truth| truth.ready("web") >= Some(2))
 }
 
 #[test]
 fn custom_invariant_refutes_at_the_same_time_with_or_without_a_trace() {
     let strict = base_builder().build().expect("it is valid").with_law(two_ready_pods_invariant());
     let plain = strict.run(1).expect("it runs");
-    let traced = sim::run(&strict, 1, Watch { trace: true, ..Watch::default() }).expect("it runs").outcome;
+    let traced = sim::run(&strict, 1, RunOptions { trace: true, ..RunOptions::default() }).expect("it runs").outcome;
     let broken = |outcome: &Outcome| {
         let reason = outcome.reasons.iter().find(|reason| reason.law == "web keeps both pods").expect("it is broken");
         (outcome.verdict, reason.at_s, reason.cause.clone())
@@ -91,13 +99,13 @@ fn passing_scenario() -> Scenario {
 #[test]
 fn unmet_eventually_invariant_refutes_and_unmet_sometimes_invariant_is_undecided() {
     let with = |law| passing_scenario().with_law(law).run(1).expect("it runs");
-    let never = with(Law::eventually("ten pods", |truth| truth.ready("web") >= Some(10)));
+    let never = with(Invariant::eventually("ten pods", |truth| truth.ready("web") >= Some(10)));
     assert_eq!((never.verdict, never.reasons[0].at_s), (Verdict::Refuted, never.sim_seconds));
-    let vacuous = with(Law::sometimes("a broken quorum", |truth| truth.etcd_margin() < 0));
+    let vacuous = with(Invariant::sometimes("a broken quorum", |truth| truth.etcd_margin() < 0));
     assert_eq!((vacuous.verdict, vacuous.reasons.len()), (Verdict::Undecided, 1));
-    let spare = with(Law::sometimes("no spare voter", |truth| truth.etcd_margin() == 0));
+    let spare = with(Invariant::sometimes("no spare voter", |truth| truth.etcd_margin() == 0));
     assert_eq!((spare.verdict, spare.reasons), (Verdict::Holds, vec![]));
-    let unknown = with(Law::always("no app of this name", |truth| truth.ready("wob").is_none()));
+    let unknown = with(Invariant::always("no app of this name", |truth| truth.ready("wob").is_none()));
     assert_eq!(unknown.verdict, Verdict::Holds);
 }
 
@@ -105,7 +113,7 @@ fn unmet_eventually_invariant_refutes_and_unmet_sometimes_invariant_is_undecided
 fn proof_checks_custom_invariants() {
     let strict = passing_scenario().with_law(two_ready_pods_invariant());
     let kinds = ask::kinds(&[]).expect("none");
-    let asked = Ask {
+    let asked = ProveOptions {
         faults: 0,
         kinds,
         laws: Some(vec![]),
@@ -121,20 +129,20 @@ fn proof_checks_custom_invariants() {
 }
 
 static NO_OP_STRATEGY: StrategyEntry = StrategyEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "hands-off",
         about: "Waits, and is done.",
         details: "",
         settings: &[],
         sources: &["this test"],
     },
-    build: |_| Box::new(Run::new(Plan::of(Span::mins(5), Vec::new()))),
-    target: Target::Ignored,
+    build: |_| Box::new(PlanExecutor::new(Plan::of(Span::mins(5), Vec::new()))),
+    target: TargetVersionUse::Ignored,
     hides_etcd: false,
 };
 
 static NETWORK_DISCONNECT_FAULT: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "pulled-cable",
         about: "Somebody pulls a cable.",
         details: "",
@@ -142,11 +150,11 @@ static NETWORK_DISCONNECT_FAULT: FaultEntry = FaultEntry {
         sources: &["this test"],
     },
     set: FaultSet::Independent,
-    aim: Aim::Node,
-    lasting: Some(Lasting { default: Span::secs(20), source: "this test" }),
+    aim: FaultTargetKind::Node,
+    lasting: Some(FaultDuration { default: Span::secs(20), source: "this test" }),
     strike: |_, victim| {
-        let Victim::Node(node) = victim else { return None };
-        Some(Strike { disturbance: Disturbance::CutLink(node), repair: Some(Disturbance::MendLink(node)) })
+        let ResolvedTarget::Node(node) = victim else { return None };
+        Some(FaultActions { disturbance: Disturbance::CutLink(node), repair: Some(Disturbance::MendLink(node)) })
     },
 };
 
@@ -172,8 +180,16 @@ fn custom_fault_is_enumerated_and_recorded_in_the_certificate() {
     let plan = plan.set("objective.faults.1={max_lost=0}").build().expect("it is valid");
     let kinds = ask::kinds_with(&["pulled-cable".to_owned()], &plan.own).expect("its kind");
     let laws = Some(vec!["no-loss"]);
-    let asked =
-        Ask { faults: 1, kinds, laws, seeds: 1, bound: 0.9, confidence: 0.5, statics: false, faults_per_hour: None };
+    let asked = ProveOptions {
+        faults: 1,
+        kinds,
+        laws,
+        seeds: 1,
+        bound: 0.9,
+        confidence: 0.5,
+        statics: false,
+        faults_per_hour: None,
+    };
     let proof = plan.prove(&asked).expect("it ends");
     assert_eq!(proof.verdict, Verdict::Refuted);
     let shown = proof.counterexample.as_ref().expect("a plan that is refuted");
@@ -189,7 +205,7 @@ fn custom_fault_is_enumerated_and_recorded_in_the_certificate() {
 #[test]
 fn invalid_custom_strategy_entry_is_a_scenario_error() {
     static STRATEGY_WITH_DUPLICATE_NAME: StrategyEntry = StrategyEntry {
-        entry: &Entry { name: "kops", about: "Not kops.", details: "", settings: &[], sources: &[] },
+        entry: &CatalogEntry { name: "kops", about: "Not kops.", details: "", settings: &[], sources: &[] },
         ..NO_OP_STRATEGY
     };
     let said =

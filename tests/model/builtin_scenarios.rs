@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use rollproof::base::{Span, Version};
 use rollproof::engine::Dist;
-use rollproof::scenario::{Refused, Scenario, load, parse, resolved, schema, shipped};
+use rollproof::scenario::{Scenario, ScenarioError, load, parse, resolved, schema, shipped};
 use rollproof::world::spec::*;
 use serde_json::Value as Json;
 
@@ -18,7 +18,7 @@ fn scenario_path(name: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("scenarios/{name}.toml"))
 }
 
-fn load_builtin(name: &str, overrides: &[&str], strategy: Option<&str>) -> Result<Scenario, Refused> {
+fn load_builtin(name: &str, overrides: &[&str], strategy: Option<&str>) -> Result<Scenario, ScenarioError> {
     let overrides: Vec<String> = overrides.iter().map(|text| (*text).to_owned()).collect();
     load(&scenario_path(name), &overrides, strategy)
 }
@@ -72,10 +72,10 @@ fn builtin_scenario_is_found_by_path_or_unique_short_name() {
     assert_eq!(found("kops-best"), Some("strategies/kops-best"));
     assert_eq!(found("recreate"), Some("recreate"), "flaws/recreate has the longer name");
     assert_eq!((found("flaws"), found("")), (None, None));
-    assert_eq!(shipped::meant("bok-ch18.toml"), Some("book-ch18"));
-    assert_eq!(shipped::meant("flaws/no-prestop"), Some("flaws/no-pre-stop"));
-    assert_eq!(shipped::meant("kops-bst"), Some("kops-best"));
-    assert_eq!(shipped::meant("my-own-plan-of-the-year"), None);
+    assert_eq!(shipped::closest_name("bok-ch18.toml"), Some("book-ch18"));
+    assert_eq!(shipped::closest_name("flaws/no-prestop"), Some("flaws/no-pre-stop"));
+    assert_eq!(shipped::closest_name("kops-bst"), Some("kops-best"));
+    assert_eq!(shipped::closest_name("my-own-plan-of-the-year"), None);
 }
 
 #[test]
@@ -83,7 +83,7 @@ fn builtin_scenarios_start_with_a_comment_giving_question_expectation_and_source
     for name in scenario_names() {
         let text = std::fs::read_to_string(scenario_path(name)).expect("it is there");
         let comment: Vec<&str> = text.lines().take_while(|line| line.starts_with('#')).collect();
-        for part in ["# Question: ", "# Expected: ", "# Sources:"] {
+        for part in ["# AdviseOptions: ", "# Expected: ", "# Sources:"] {
             assert!(comment.iter().any(|line| line.starts_with(part)), "{name} lacks {part}");
         }
     }
@@ -120,7 +120,7 @@ fn every_parameter_of_the_measured_scenarios_can_be_overridden() {
         assert_eq!(app(&name, "app.web.traffic.load.connections=\"new\"").1.connections, Connections::New);
         assert_eq!(app(&name, "app.web.traffic.load.rps=7").1.rate, rollproof::base::Rate::per_sec(7));
         let budgets = app(&name, "app.web.pdb.min_available=2").2.budgets;
-        assert_eq!(budgets.iter().map(|budget| budget.rule).collect::<Vec<_>>(), [BudgetRule::MinAvailable(Int(2))]);
+        assert_eq!(budgets.iter().map(|budget| budget.rule).collect::<Vec<_>>(), [PdbRule::MinAvailable(Int(2))]);
         assert_eq!(app(&name, "app.web.pdb=\"none\"").2.budgets.len(), 0);
     }
     for name in ["measured/etcdkill", "measured/leasekill"] {
@@ -197,7 +197,7 @@ fn book_ch18_scenario_has_the_cluster_described_in_the_book() {
 }
 
 /// The first workload and the PodDisruptionBudgets of scenario `book-ch18` with these overrides.
-fn web_app_and_pdbs(overrides: &[&str]) -> (AppSpec, Vec<BudgetSpec>) {
+fn web_app_and_pdbs(overrides: &[&str]) -> (AppSpec, Vec<PdbSpec>) {
     let spec = load_builtin_or_panic("book-ch18", overrides).spec;
     (spec.apps.iter().next().cloned().expect("the app"), spec.budgets.clone())
 }
@@ -214,9 +214,9 @@ fn overrides_apply_to_replicas_pdbs_probes_and_presets() {
     let (app, budgets) = web_app_and_pdbs(&["app.web.replicas=1", "app.web.pdb=\"none\""]);
     assert_eq!((app.replicas, budgets.iter().any(|budget| budget.name == "web")), (1, false));
     let (_, budgets) = web_app_and_pdbs(&["app.web.replicas=1", "app.web.pdb.min_available=1"]);
-    assert_eq!(budgets[0].rule, BudgetRule::MinAvailable(Int(1)), "it replaces max_unavailable");
+    assert_eq!(budgets[0].rule, PdbRule::MinAvailable(Int(1)), "it replaces max_unavailable");
     let (_, budgets) = web_app_and_pdbs(&["app.web.pdb=\"none\"", "app.web.pdb.min_available=1"]);
-    assert_eq!(budgets[0].rule, BudgetRule::MinAvailable(Int(1)), "a table replaces the word");
+    assert_eq!(budgets[0].rule, PdbRule::MinAvailable(Int(1)), "a table replaces the word");
     let balancer = |overrides: &[&str]| {
         load_builtin_or_panic("measured-cluster", overrides).spec.control_plane.load_balancer.clone()
     };

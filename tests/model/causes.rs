@@ -1,10 +1,10 @@
 //! Causal chains start with the event that actually caused the request loss.
 
-use rollproof::observe::causes::leading_to;
+use rollproof::observe::causes::causal_chain_indices;
 use rollproof::observe::trace::Trace;
 use rollproof::prove::explain;
 use rollproof::scenario::{self, Scenario};
-use rollproof::world::fact::{Fact, Loss, Unit};
+use rollproof::world::fact::{Fact, LossCause, UpgradeUnit};
 use rollproof::world::ids::NodeId;
 
 use crate::common::{finished, load};
@@ -31,7 +31,7 @@ fn abrupt_exit_cluster(strategy: &str) -> Scenario {
 fn chain_origin_nodes(trace: &Trace, chain: &[usize]) -> (Option<NodeId>, Option<NodeId>) {
     let facts = || chain.iter().map(|place| trace.records[*place].fact);
     let step = match facts().next() {
-        Some(Fact::StepBegan { unit: Unit::Node(node), .. }) => Some(node),
+        Some(Fact::StepBegan { unit: UpgradeUnit::Node(node), .. }) => Some(node),
         _ => None,
     };
     let pod = facts().find_map(|fact| match fact {
@@ -47,9 +47,9 @@ fn causal_chain_of_a_pod_starts_at_its_own_nodes_upgrade_step() {
     for strategy in ["eks-managed", "kops"] {
         let run = finished(&abrupt_exit_cluster(strategy), 1, true);
         let trace = run.trace.as_ref().expect("it was asked for");
-        let is_hit = |fact: &Fact| matches!(fact, Fact::Exposed { pod: Some(_), loss: Loss::Refused, .. });
+        let is_hit = |fact: &Fact| matches!(fact, Fact::Exposed { pod: Some(_), loss: LossCause::Refused, .. });
         let hit = trace.records.iter().enumerate().filter(|(_, record)| is_hit(&record.fact));
-        let chains: Vec<Vec<usize>> = hit.map(|(place, _)| leading_to(trace, place)).collect();
+        let chains: Vec<Vec<usize>> = hit.map(|(place, _)| causal_chain_indices(trace, place)).collect();
         assert!(chains.len() > 20, "{strategy}: {}", chains.len());
         for chain in &chains {
             let (step, host) = chain_origin_nodes(trace, chain);

@@ -2,17 +2,17 @@
 
 use std::sync::atomic::AtomicBool;
 
-use rollproof::import::{Files, Options, import};
-use rollproof::prove::advise::{Question, advise};
-use rollproof::prove::{NoJournal, Work, review};
+use rollproof::import::{InputFiles, Options, import};
+use rollproof::prove::advise::{AdviseOptions, advise};
+use rollproof::prove::{ExecOptions, NoJournal, review};
 use rollproof::scenario::{self, Scenario};
 use rollproof::sim::outcome::UpgradeResult;
-use rollproof::sim::{Outcome, Watch};
+use rollproof::sim::{Outcome, RunOptions};
 
 const CLIENT_NODE_POOL_TOML: &str =
     "{ name = 'clients', count = 1, upgrade = false, runs_apps = false, in_load_balancer = false }";
 
-fn try_parse_scenario(text: &str, overrides: &[&str]) -> Result<Scenario, scenario::Refused> {
+fn try_parse_scenario(text: &str, overrides: &[&str]) -> Result<Scenario, scenario::ScenarioError> {
     let overrides: Vec<String> = overrides.iter().map(|it| (*it).to_owned()).collect();
     scenario::parse("test.toml", text, &overrides, None)
 }
@@ -27,7 +27,9 @@ fn scenario_toml(strategy: &str, worker_pool_keys: &str, extra_toml: &str) -> St
 
 fn run_seed(text: &str, overrides: &[&str], seed: u64) -> Outcome {
     let scenario = try_parse_scenario(text, overrides).unwrap_or_else(|refused| panic!("{refused}"));
-    review::run(&scenario, seed, Watch { trace: true, ..Watch::default() }).expect("the scenario runs").outcome
+    review::run(&scenario, seed, RunOptions { trace: true, ..RunOptions::default() })
+        .expect("the scenario runs")
+        .outcome
 }
 
 fn run_scenario_toml(text: &str, overrides: &[&str]) -> Outcome {
@@ -113,9 +115,10 @@ fn scenario_toml_with_subnet(strategy: &str, addresses: u32) -> String {
 }
 
 fn advised_changes(text: &str, overrides: &[&str]) -> Vec<String> {
-    let (stop, mut question) = (AtomicBool::new(false), Question::default());
+    let (stop, mut question) = (AtomicBool::new(false), AdviseOptions::default());
     question.seeds = 1;
-    let mut work = Work { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
+    let mut work =
+        ExecOptions { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
     let scenario = try_parse_scenario(text, overrides).expect("the scenario is valid");
     let advice = advise(&scenario, &question, &mut work).expect("the search ends");
     assert!(advice.holds(), "{advice:#?}");
@@ -166,7 +169,7 @@ fn the_subnet_of_a_cluster_api_aks_cluster_is_imported() {
         apiVersion: infrastructure.cluster.x-k8s.io/v1beta1\nkind: AzureManagedMachinePool\nmetadata: {name: main}\n\
         spec: {mode: System}\n";
     for (plugin, per_node) in [("networkPlugin: azure", 101), ("networkPluginMode: overlay", 1)] {
-        let files = Files::of_text("all.yaml", &text.replace("networkPlugin: azure", plugin)).unwrap();
+        let files = InputFiles::of_text("all.yaml", &text.replace("networkPlugin: azure", plugin)).unwrap();
         let scenario = import(&files, &Options::default()).unwrap().scenario;
         let expected = ["addresses = 251".to_owned(), format!("per_node = {{ main = {per_node} }}")];
         assert!(expected.iter().all(|line| scenario.contains(line)), "{scenario}");

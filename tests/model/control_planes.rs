@@ -4,8 +4,8 @@
 use rollproof::observe::trace::Record;
 use rollproof::scenario::{self, Scenario};
 use rollproof::sim::outcome::{Outcome, UpgradeResult, Verdict};
-use rollproof::sim::{self, Finished, Watch};
-use rollproof::strategy::{CATALOG, StrategyEntry, Target};
+use rollproof::sim::{self, FinishedRun, RunOptions};
+use rollproof::strategy::{CATALOG, StrategyEntry, TargetVersionUse};
 use rollproof::world::fact::Fact;
 use rollproof::world::ids::{MasterId, NodeId};
 use rollproof::world::membership::Membership;
@@ -22,8 +22,8 @@ fn load_shipped(name: &str, strategy: Option<&str>, overrides: &[&str]) -> Scena
     }
 }
 
-fn run_traced(scenario: &Scenario, seed: u64) -> Finished {
-    match sim::run(scenario, seed, Watch { trace: true, ..Watch::default() }) {
+fn run_traced(scenario: &Scenario, seed: u64) -> FinishedRun {
+    match sim::run(scenario, seed, RunOptions { trace: true, ..RunOptions::default() }) {
         Ok(finished) => {
             assert_conserved(&finished.outcome);
             finished
@@ -32,12 +32,12 @@ fn run_traced(scenario: &Scenario, seed: u64) -> Finished {
     }
 }
 
-fn trace_records(finished: &Finished) -> &[Record] {
+fn trace_records(finished: &FinishedRun) -> &[Record] {
     &finished.trace.as_ref().expect("it was kept").records
 }
 
 /// The original control-plane nodes that were shut down, in order, numbered from 1.
-fn stopped_control_plane_nodes(finished: &Finished) -> Vec<u32> {
+fn stopped_control_plane_nodes(finished: &FinishedRun) -> Vec<u32> {
     let stops = trace_records(finished).iter().filter_map(|record| match record.fact {
         Fact::MachineStopping { node: NodeId(node) } if node < 3 => Some(node + 1),
         _ => None,
@@ -71,7 +71,7 @@ fn strategies_keep_the_skew_policy_and_reject_skipping_a_minor_version() {
 #[test]
 fn strategies_upgrade_three_minor_versions_within_the_skew_policy() {
     // Skip strategies that upgrade nothing, or only what a user's script says.
-    let upgrades = |strategy: &&&StrategyEntry| strategy.target == Target::Needed;
+    let upgrades = |strategy: &&&StrategyEntry| strategy.target == TargetVersionUse::Needed;
     for name in CATALOG.iter().filter(upgrades).map(|strategy| strategy.entry.name) {
         for nodes in ["walk", "jump"] {
             let nodes = format!("strategy.hop_nodes=\"{nodes}\"");
@@ -146,7 +146,7 @@ fn kops_takes_down_one_etcd_member_at_a_time_and_honours_its_intervals() {
 }
 
 /// Runs `book-ch18` with control-plane nodes that take twelve minutes to boot. `faults` is a TOML array.
-fn run_with_slow_boot(strategy: &str, faults: &str) -> Finished {
+fn run_with_slow_boot(strategy: &str, faults: &str) -> FinishedRun {
     let faults = format!("fault={faults}");
     let machine = r#"cluster.control_plane.machine={ preset = "ec2", boot = "12m" }"#;
     run_traced(&load_shipped("book-ch18", Some(strategy), &[machine, &faults]), 1)
@@ -185,7 +185,7 @@ fn false_positive_validation_breaks_quorum_only_in_kops_2018() {
 }
 
 /// The etcd leader at the time when each original control-plane node was shut down.
-fn etcd_leaders_at_node_shutdowns(run: &Finished) -> Vec<(u32, Option<MasterId>)> {
+fn etcd_leaders_at_node_shutdowns(run: &FinishedRun) -> Vec<(u32, Option<MasterId>)> {
     let (mut leader, mut found) = (None, Vec::new());
     for record in trace_records(run) {
         match record.fact {

@@ -4,11 +4,11 @@
 //! probability exp(-T / mean).
 
 use rayon::prelude::*;
-use rollproof::api::{Fault, Law};
+use rollproof::api::{Fault, Invariant};
 use rollproof::scenario::Scenario;
 use rollproof::sim::outcome::Verdict;
-use rollproof::statistics::binomial::{clopper_pearson, fewest};
-use rollproof::statistics::sequential::{Count, Decision, RateTest, confidence_sequence};
+use rollproof::statistics::binomial::{clopper_pearson, fewest_plausible};
+use rollproof::statistics::sequential::{Decision, RateTest, TrialCounts, confidence_sequence};
 
 const CONFIDENCE_LEVEL: f64 = 0.95;
 /// The mean time between crashes of the etcd member, and the length of a run, in seconds.
@@ -25,7 +25,7 @@ fn etcd_crash_scenario() -> Scenario {
         .set("limits.horizon='12m'")
         .set("objective.laws=[]")
         .fault(Fault::new("etcd-member-stop").target("master-2").every("50m"))
-        .law(Law::always("all of etcd is up", |truth| truth.etcd_margin() >= 1))
+        .law(Invariant::always("all of etcd is up", |truth| truth.etcd_margin() >= 1))
         .build()
         .expect("it is valid")
 }
@@ -61,7 +61,7 @@ fn evaluate_repetition(failures: &[bool]) -> RepetitionResult {
     // Test one bound below the true rate and one above it. Each test may be wrong with probability `risk`.
     let tests = [truth - 0.06, truth + 0.06].map(|bound| RateTest { bound, risk: 1.0 - CONFIDENCE_LEVEL });
     let stop = |test: &RateTest| {
-        let mut count = Count::default();
+        let mut count = TrialCounts::default();
         let mut decision = None;
         for failed in failures {
             count.push(*failed);
@@ -89,7 +89,7 @@ fn assert_coverage(repetitions: u64) {
         .map(|number| evaluate_repetition(&failed_flag_per_seed(&plan, number)))
         .collect();
     let count = |which: &dyn Fn(&RepetitionResult) -> bool| all.iter().filter(|told| which(told)).count() as u64;
-    let least = fewest(repetitions, CONFIDENCE_LEVEL, 0.001);
+    let least = fewest_plausible(repetitions, CONFIDENCE_LEVEL, 0.001);
     let (fixed, stopped) = (count(&|told| told.fixed_interval_covers), count(&|told| told.sequential_interval_covers));
     let wrong = [0, 1].map(|side| count(&|told| told.wrong_decisions[side]));
     assert!(fixed >= least, "Clopper-Pearson: {fixed} of {repetitions}, fewer than {least}");
@@ -112,5 +112,5 @@ fn too_narrow_an_interval_fails_the_coverage_check() {
         clopper_pearson(failed, MAX_SEEDS_PER_REPETITION, 0.5).contains(truth)
     };
     let held = (0..60_u64).into_par_iter().filter(|number| narrow(*number)).count() as u64;
-    assert!(held < fewest(60, CONFIDENCE_LEVEL, 0.001), "{held} of 60");
+    assert!(held < fewest_plausible(60, CONFIDENCE_LEVEL, 0.001), "{held} of 60");
 }

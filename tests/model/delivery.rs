@@ -5,8 +5,8 @@
 
 use rollproof::base::{Span, Time};
 use rollproof::scenario::{self, Scenario};
-use rollproof::sim::Finished;
-use rollproof::world::fact::{Fact, Loss, RolloutStage};
+use rollproof::sim::FinishedRun;
+use rollproof::world::fact::{Fact, LossCause, RolloutStage};
 
 use crate::common;
 use crate::common::{assert_conserved, finished};
@@ -53,14 +53,14 @@ fn rollout_scenario(rollout_toml: &str, app_toml: &str) -> Scenario {
         .unwrap_or_else(|refused| panic!("{refused}"))
 }
 
-fn run_rollout(rollout_toml: &str, app_toml: &str) -> Finished {
+fn run_rollout(rollout_toml: &str, app_toml: &str) -> FinishedRun {
     let finished = finished(&rollout_scenario(rollout_toml, app_toml), 1, true);
     assert_conserved(&finished.outcome);
     finished
 }
 
 /// Each stage that the rollout reached, with its time and traffic weight.
-fn rollout_stages(finished: &Finished) -> Vec<(Time, RolloutStage, u32)> {
+fn rollout_stages(finished: &FinishedRun) -> Vec<(Time, RolloutStage, u32)> {
     let trace = finished.trace.as_ref().expect("it was asked for");
     let stage = |record: &rollproof::observe::trace::Record| match record.fact {
         Fact::RolloutIs { stage, percent, .. } => Some((record.at, stage, percent)),
@@ -69,16 +69,16 @@ fn rollout_stages(finished: &Finished) -> Vec<(Time, RolloutStage, u32)> {
     trace.records.iter().filter_map(stage).collect()
 }
 
-fn time_of_stage(finished: &Finished, wanted: RolloutStage) -> Option<Time> {
+fn time_of_stage(finished: &FinishedRun, wanted: RolloutStage) -> Option<Time> {
     rollout_stages(finished).into_iter().find(|(_, stage, _)| *stage == wanted).map(|(at, _, _)| at)
 }
 
-fn canary_weights(finished: &Finished) -> Vec<u32> {
+fn canary_weights(finished: &FinishedRun) -> Vec<u32> {
     let weighted = rollout_stages(finished).into_iter().filter(|(_, stage, _)| *stage == RolloutStage::Weighted);
     weighted.map(|(_, _, percent)| percent).collect()
 }
 
-fn lost_requests(finished: &Finished, loss: Loss) -> u64 {
+fn lost_requests(finished: &FinishedRun, loss: LossCause) -> u64 {
     finished.outcome.requests.by_cause.get(loss.name()).copied().unwrap_or_default()
 }
 
@@ -112,7 +112,7 @@ fn flagger_rolls_back_after_interval_times_threshold() {
         // From the first traffic shift until the rollback, the canary gets 10% of 200 requests per second and fails
         // half.
         let expected = 10.0 * (interval * (1 + threshold)) as f64;
-        let errors = lost_requests(&finished, Loss::ServerError) as f64;
+        let errors = lost_requests(&finished, LossCause::ServerError) as f64;
         assert!((errors - expected).abs() < 6.0 * expected.sqrt() + 60.0, "{errors} of about {expected}");
         assert!(finished.outcome.upgrade.remarks.iter().any(|it| it.text.contains("Flagger is rolling back web")));
     }
@@ -157,7 +157,7 @@ fn an_aborted_argo_canary_with_a_router_is_scaled_down_thirty_seconds_later() {
     let first = trace.records.iter().find(deleted).expect("its pods go").at;
     let after = first.since(aborted);
     assert!(after >= Span::secs(30) && after < Span::secs(31), "{after:?}");
-    assert_eq!(finished.outcome.requests.lost, lost_requests(&finished, Loss::ServerError));
+    assert_eq!(finished.outcome.requests.lost, lost_requests(&finished, LossCause::ServerError));
 }
 
 /// Source: argo-rollouts `utils/replicaset/canary.go`: without a traffic router, a weight is a share of the pods,
@@ -264,7 +264,7 @@ fn abort_shifts_traffic_back_as_the_stable_replica_set_scales_up() {
 }
 
 /// The number of pods at the end of the run. The ten initial pods have no binding event in the trace.
-fn final_pod_count(finished: &Finished) -> usize {
+fn final_pod_count(finished: &FinishedRun) -> usize {
     let trace = finished.trace.as_ref().expect("it was asked for");
     let count = |of: fn(&Fact) -> bool| trace.records.iter().filter(|record| of(&record.fact)).count();
     10 + count(|fact| matches!(fact, Fact::PodBound { .. })) - count(|fact| matches!(fact, Fact::PodDeleting { .. }))
@@ -317,7 +317,7 @@ fn service_is_switched_back_if_the_new_version_returns_errors() {
     // The abort comes within one metric window of the switch.
     assert!(aborted.since(switched) < Span::secs(61), "{:?}", aborted.since(switched));
     // Half of 200 requests per second fail, for one minute.
-    let errors = lost_requests(&finished, Loss::ServerError);
+    let errors = lost_requests(&finished, LossCause::ServerError);
     assert!(errors.abs_diff(6_000) < 600, "{errors}");
     assert_eq!(finished.outcome.requests.lost, errors);
 }

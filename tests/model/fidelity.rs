@@ -2,33 +2,33 @@
 //! rejected.
 
 use rollproof::fidelity::experiments::{CATALOG, find};
-use rollproof::fidelity::judge::{FAMILY_ERROR, Measured, Sample, judge};
-use rollproof::fidelity::line::{Line, Unreadable, read};
-use rollproof::fidelity::report::{Fidelity, Figure, Verdict};
-use rollproof::fidelity::row::{Aspect, Unit};
-use rollproof::fidelity::{Work, bundled, cases, compare};
+use rollproof::fidelity::judge::{FAMILY_ERROR, MeasuredValue, MetricSamples, test_metrics};
+use rollproof::fidelity::line::{Measurement, MeasurementErrors, read};
+use rollproof::fidelity::report::{FidelityReport, MetricResult, MetricVerdict};
+use rollproof::fidelity::row::{MetricCategory, Unit};
+use rollproof::fidelity::{FidelityOptions, bundled, cases, compare};
 use serde_json::Value;
 
 /// Seeds per configuration: few enough to be fast, but enough to reject a metric with four repetitions.
 const SEEDS_PER_CONFIGURATION: u64 = 60;
 
-fn read_measurements(files: &[&str]) -> Vec<Line> {
+fn read_measurements(files: &[&str]) -> Vec<Measurement> {
     let texts = bundled().filter(|(name, _)| files.contains(name));
     texts.flat_map(|(name, text)| read(name, text).expect("it reads")).collect()
 }
 
-fn compare_with_measurements(measurements: Vec<Line>, seeds: u64, jobs: usize) -> Fidelity {
+fn compare_with_measurements(measurements: Vec<Measurement>, seeds: u64, jobs: usize) -> FidelityReport {
     let cases = cases(measurements).unwrap_or_else(|problems| panic!("{problems}"));
-    compare(&cases, false, Work { seeds, jobs, progress: &|_, _| {}, stop: None })
+    compare(&cases, false, FidelityOptions { seeds, jobs, progress: &|_, _| {}, stop: None })
         .unwrap_or_else(|failed| panic!("{failed}"))
 }
 
-fn all_metrics(report: &Fidelity) -> impl Iterator<Item = &Figure> {
+fn all_metrics(report: &FidelityReport) -> impl Iterator<Item = &MetricResult> {
     report.families.iter().flat_map(|family| &family.settings).flat_map(|setting| &setting.rows)
 }
 
 /// The smallest p-value among the metrics with this name.
-fn min_p_value(report: &Fidelity, metric_name: &str) -> f64 {
+fn min_p_value(report: &FidelityReport, metric_name: &str) -> f64 {
     all_metrics(report).filter(|row| row.name == metric_name).filter_map(|row| row.p).fold(1.0, f64::min)
 }
 
@@ -70,7 +70,7 @@ fn triple_measured_durations(value: &mut Value, parent_key: &str) {
 }
 
 /// Swaps the measurements of two request outcomes, such as `refused` and `timeout`.
-fn swap_outcomes(line: &mut Line, one: &str, other: &str) {
+fn swap_outcomes(line: &mut Measurement, one: &str, other: &str) {
     let Some(load) = line.result.get_mut("load").and_then(Value::as_object_mut) else { return };
     for part in ["counts", "first", "last"] {
         let Some(kinds) = load.get_mut(part).and_then(Value::as_object_mut) else { continue };
@@ -113,7 +113,7 @@ fn measurements_with_tripled_times_fail_the_fidelity_check_in_every_experiment()
         }
         let is_rejected = |seeds| {
             let report = compare_with_measurements(late.clone(), seeds, 0);
-            !report.fits && all_metrics(&report).any(|row| row.verdict == Verdict::Off)
+            !report.fits && all_metrics(&report).any(|row| row.verdict == MetricVerdict::Off)
         };
         // An experiment with few repetitions needs more seeds to reach a small enough p-value.
         assert!(is_rejected(SEEDS_PER_CONFIGURATION) || is_rejected(10 * SEEDS_PER_CONFIGURATION), "{name}");
@@ -137,20 +137,20 @@ fn swapped_loss_causes_are_rejected_by_the_affected_metrics() {
 
 /// `count` synthetic metrics, each with three measurements from a uniform distribution that is 10 s wide. The simulated
 /// distribution is `width_factor` times as wide.
-fn synthetic_samples(width_factor: f64, count: usize) -> Vec<Sample> {
+fn synthetic_samples(width_factor: f64, count: usize) -> Vec<MetricSamples> {
     let row = |number: usize| {
         let value = |place: f64| 20.0 + (place - 0.5) * 10.0;
-        let measured = (0..3).map(|rep| Measured {
+        let measured = (0..3).map(|rep| MeasuredValue {
             repetition: number * 3 + rep,
             judged: true,
             // Spread the quantiles evenly over all metrics, in scrambled order.
             value: Some(value(((number * 3 + rep) * 37 % (3 * count)) as f64 / (3 * count) as f64)),
         });
         let simulated = (0..400).map(|seed| Some(20.0 + (value(f64::from(seed) / 400.0) - 20.0) * width_factor));
-        Sample {
+        MetricSamples {
             name: format!("row {number}"),
             unit: Unit::Seconds,
-            aspect: Aspect::Pods,
+            aspect: MetricCategory::Pods,
             fitted: None,
             act: None,
             measured: measured.collect(),
@@ -162,28 +162,31 @@ fn synthetic_samples(width_factor: f64, count: usize) -> Vec<Sample> {
 
 #[test]
 fn too_wide_a_model_fails_coverage_and_if_extreme_every_metric() {
-    let (true_model, wide, endless) =
-        (judge(&synthetic_samples(1.0, 20)), judge(&synthetic_samples(2.5, 20)), judge(&synthetic_samples(10.0, 20)));
-    assert!(true_model.figures.iter().all(|row| row.verdict == Verdict::Fits));
+    let (true_model, wide, endless) = (
+        test_metrics(&synthetic_samples(1.0, 20)),
+        test_metrics(&synthetic_samples(2.5, 20)),
+        test_metrics(&synthetic_samples(10.0, 20)),
+    );
+    assert!(true_model.figures.iter().all(|row| row.verdict == MetricVerdict::Fits));
     assert!(true_model.coverage.iter().all(|test| test.fits), "{:?}", true_model.coverage);
     // If the simulated distribution is 2.5 times as wide as the true one, each metric passes on its own, but far too
     // many values fall inside the central interval.
-    assert!(wide.figures.iter().all(|row| row.verdict == Verdict::Fits));
+    assert!(wide.figures.iter().all(|row| row.verdict == MetricVerdict::Fits));
     let half = wide.coverage.iter().find(|test| test.percent == 50).expect("it is tested");
     assert!(!half.fits && half.p_many < FAMILY_ERROR && half.p_few > 0.5, "{half:?}");
-    assert!(endless.figures.iter().all(|row| row.verdict == Verdict::TooWide));
+    assert!(endless.figures.iter().all(|row| row.verdict == MetricVerdict::TooWide));
 }
 
 #[test]
 fn too_narrow_a_simulated_distribution_fails_the_coverage_check() {
-    let narrow = judge(&synthetic_samples(0.3, 20));
+    let narrow = test_metrics(&synthetic_samples(0.3, 20));
     let most = narrow.coverage.iter().find(|test| test.percent == 90).expect("it is tested");
     assert!(!most.fits && most.p_few < FAMILY_ERROR, "{most:?}");
 }
 
 /// Synthetic metrics whose measurements are `delay_secs` seconds behind a simulated timer that varies by less than 1
 /// ms.
-fn samples_with_late_timers(delay_secs: f64) -> Vec<Sample> {
+fn samples_with_late_timers(delay_secs: f64) -> Vec<MetricSamples> {
     let mut samples = synthetic_samples(1.0, 20);
     for sample in &mut samples {
         sample.simulated = (0..400).map(|seed| Some(7.0 + f64::from(seed % 4) / 4000.0)).collect();
@@ -194,9 +197,9 @@ fn samples_with_late_timers(delay_secs: f64) -> Vec<Sample> {
 
 #[test]
 fn deviations_within_the_measurement_resolution_are_tolerated() {
-    let within = judge(&samples_with_late_timers(0.05));
+    let within = test_metrics(&samples_with_late_timers(0.05));
     assert!(within.coverage.iter().all(|test| test.fits && test.inside == 0 && test.near == test.of), "{within:?}");
-    let beyond = judge(&samples_with_late_timers(0.06));
+    let beyond = test_metrics(&samples_with_late_timers(0.06));
     assert!(beyond.coverage.iter().all(|test| !test.fits && test.near == 0), "{beyond:?}");
 }
 
@@ -205,9 +208,9 @@ fn busy_host_and_calibration_metrics_are_shown_but_not_compared() {
     let mut samples = synthetic_samples(10.0, 2);
     samples[0].measured.iter_mut().for_each(|value| value.judged = false);
     samples[1].fitted = Some("a parameter");
-    let judged = judge(&samples);
-    let verdicts: Vec<Verdict> = judged.figures.iter().map(|row| row.verdict).collect();
-    assert_eq!(verdicts, [Verdict::NotJudged, Verdict::Fitted]);
+    let judged = test_metrics(&samples);
+    let verdicts: Vec<MetricVerdict> = judged.figures.iter().map(|row| row.verdict).collect();
+    assert_eq!(verdicts, [MetricVerdict::NotJudged, MetricVerdict::Fitted]);
     assert!(judged.coverage.is_empty());
 }
 
@@ -219,7 +222,7 @@ fn threads_and_the_order_of_experiments_change_nothing() {
     turned.sort_by_key(|line| line.experiment != "rollout");
     let one = compare_with_measurements(all(), 20, 1);
     assert_eq!(one, compare_with_measurements(all(), 20, 3));
-    let names = |found: &Fidelity| found.families.iter().map(|family| family.name).collect::<Vec<_>>();
+    let names = |found: &FidelityReport| found.families.iter().map(|family| family.name).collect::<Vec<_>>();
     assert_eq!(names(&one), names(&compare_with_measurements(turned, 20, 2)));
 }
 
@@ -326,7 +329,9 @@ fn invalid_experiment_parameters_are_reported_with_their_line() {
         ),
     ];
     let text: String = bad.iter().map(|(line, _)| format!("{line}\n")).collect();
-    let Err(Unreadable(problems)) = cases(read("x.jsonl", &text).expect("it is JSON")) else { panic!("all are bad") };
+    let Err(MeasurementErrors(problems)) = cases(read("x.jsonl", &text).expect("it is JSON")) else {
+        panic!("all are bad")
+    };
     assert_eq!(problems.len(), bad.len());
     for (number, (problem, (_, says))) in problems.iter().zip(bad).enumerate() {
         assert_eq!(problem.place, format!("x.jsonl:{}", number + 1));
@@ -338,24 +343,26 @@ fn invalid_experiment_parameters_are_reported_with_their_line() {
 #[cfg(feature = "cli")]
 mod page {
     use super::{compare_with_measurements, read_measurements};
-    use rollproof::fidelity::judge::judge;
-    use rollproof::fidelity::report::{Family, Fidelity, PublicCase, Repetition, Setting, Totals};
-    use rollproof::report::look::Look;
+    use rollproof::fidelity::judge::test_metrics;
+    use rollproof::fidelity::report::{
+        ConfigResult, ExperimentResult, FidelityReport, PublishedResult, Repetition, Totals,
+    };
+    use rollproof::report::look::TerminalStyle;
     use rollproof::report::{fidelity_plot, fidelity_text, json};
 
     /// A report of synthetic metrics, whose numbers do not depend on the model.
-    fn synthetic_report() -> Fidelity {
+    fn synthetic_report() -> FidelityReport {
         let mut samples = super::synthetic_samples(1.0, 3);
         samples[1].simulated.iter_mut().for_each(|value| *value = value.map(|value| value - 15.0));
         samples[2].measured.iter_mut().for_each(|value| value.judged = false);
-        let judged = judge(&samples);
+        let judged = test_metrics(&samples);
         let repetition = |rep| Repetition { rep, place: format!("x.jsonl:{rep}"), load: Some(1.5), judged: true };
-        let setting = Setting {
+        let setting = ConfigResult {
             params: "mode abrupt, replicas 4".to_owned(),
             repetitions: (0..3).map(repetition).collect(),
             rows: judged.figures,
         };
-        Fidelity {
+        FidelityReport {
             schema: 1,
             model_version: "1",
             seeds: 400,
@@ -363,8 +370,8 @@ mod page {
             first: Some("rollout: \"row 1\" is elsewhere than measured (mode abrupt, replicas 4)".to_owned()),
             rows: Totals { judged: 2, fit: 1, off: 1, not_judged: 1, ..Totals::default() },
             coverage: judged.coverage,
-            families: vec![Family { name: "rollout", about: "A rolling restart.", settings: vec![setting] }],
-            public_cases: vec![PublicCase {
+            families: vec![ExperimentResult { name: "rollout", about: "A rolling restart.", settings: vec![setting] }],
+            public_cases: vec![PublishedResult {
                 name: "a process that ignores SIGTERM".to_owned(),
                 expected: "killed after 30 s".to_owned(),
                 source: "Kubernetes documentation, \"Pod Lifecycle\"".to_owned(),
@@ -381,7 +388,7 @@ mod page {
         insta::assert_snapshot!(page);
         let colored = fidelity_text::render(&synthetic_report(), true);
         assert!(colored.contains("\u{1b}[") && colored.len() > page.len());
-        let small = fidelity_text::render(&synthetic_report(), Look { color: false, columns: 60 });
+        let small = fidelity_text::render(&synthetic_report(), TerminalStyle { color: false, columns: 60 });
         assert!(small.lines().all(|line| line.chars().count() <= 60) && !small.contains('…'), "{small}");
     }
 

@@ -3,17 +3,17 @@
 use std::sync::atomic::AtomicBool;
 
 use proptest::prelude::*;
-use rollproof::prove::advise::{Advice, Question, advise};
-use rollproof::prove::{NoJournal, Work, review};
+use rollproof::prove::advise::{Advice, AdviseOptions, advise};
+use rollproof::prove::{ExecOptions, NoJournal, review};
 use rollproof::scenario::{self, Scenario};
 use rollproof::sim::findings::Finding;
 use rollproof::sim::outcome::Verdict;
-use rollproof::sim::{Outcome, Watch};
+use rollproof::sim::{Outcome, RunOptions};
 
 const CLIENT_TRAFFIC_TOML: &str = "traffic.users = { from = \"pool:clients\", rps = 20 }";
 const SAFE_WORKLOAD_KEYS: &str = "replicas = 2\nreadiness = {}\npre_stop = \"10s\"\npdb = { max_unavailable = 1 }";
 
-fn try_shop_scenario(strategy: &str, apps: &str) -> Result<Scenario, scenario::Refused> {
+fn try_shop_scenario(strategy: &str, apps: &str) -> Result<Scenario, scenario::ScenarioError> {
     let text = format!(
         "schema = 1\nname = \"shop\"\ncluster.version = {{ from = \"1.34.1\", to = \"1.35.0\" }}\n\
          strategy.name = \"{strategy}\"\n{apps}\n[[node_pool]]\nname = \"workers\"\ncount = 3\n\
@@ -32,7 +32,7 @@ fn workload_with_clients(name: &str, keys: &str) -> String {
 }
 
 fn run_first_seed(scenario: &Scenario) -> Outcome {
-    review::run(scenario, 1, Watch { trace: true, ..Watch::default() }).expect("the scenario runs").outcome
+    review::run(scenario, 1, RunOptions { trace: true, ..RunOptions::default() }).expect("the scenario runs").outcome
 }
 
 fn finding_ids(findings: &[Finding]) -> Vec<(&str, &str)> {
@@ -40,10 +40,10 @@ fn finding_ids(findings: &[Finding]) -> Vec<(&str, &str)> {
 }
 
 fn run_advise_until(plan: &Scenario, is_out_of_time: &(dyn Fn() -> bool + Sync)) -> Advice {
-    let (stop, mut question) = (AtomicBool::new(false), Question::default());
+    let (stop, mut question) = (AtomicBool::new(false), AdviseOptions::default());
     question.seeds = 4;
     let mut work =
-        Work { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over: is_out_of_time, journal: &mut NoJournal };
+        ExecOptions { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over: is_out_of_time, journal: &mut NoJournal };
     advise(plan, &question, &mut work).expect("the search ends")
 }
 
@@ -240,9 +240,10 @@ fn advice_for_a_large_cluster_also_fixes_at_risk_workloads_that_no_seed_harmed()
     apps += &workload_with_clients("sound", SAFE_WORKLOAD_KEYS);
     let plan = scenario::document(&shop_scenario("kubeadm", &apps)).replace("count = 3", "count = 6");
     let plan = Scenario::from_toml(&plan).unwrap();
-    let (stop, mut question) = (AtomicBool::new(false), Question::default());
+    let (stop, mut question) = (AtomicBool::new(false), AdviseOptions::default());
     question.events = Some(1);
-    let mut work = Work { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
+    let mut work =
+        ExecOptions { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
     let advice = advise(&plan, &question, &mut work).unwrap();
     assert_eq!((advice.verdict, advice.after.seeds), (Verdict::Holds, 8), "{:#?}", advice.findings);
     assert_eq!(advice.changes.iter().filter(|change| change.path.ends_with(".pdb")).count(), 130);

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 
-use rollproof::prove::{Ask, NoJournal, Proof, Work, ask, prove};
+use rollproof::prove::{ExecOptions, NoJournal, Proof, ProveOptions, ask, prove};
 use rollproof::scenario::{self, Scenario};
 use rollproof::sim::outcome::Verdict;
 
@@ -63,7 +63,7 @@ fn run_proof(plan: &Scenario, flaw: &PlantedFlaw) -> Proof {
     // One kind of fault is enough to expose these flaws, and keeps the proof fast.
     let kinds = ask::kinds(&["etcd-member-stop".to_owned()]).expect("a kind");
     let laws = (flaw.fault_count > 0).then(|| vec![flaw.invariant]);
-    let ask = Ask {
+    let ask = ProveOptions {
         faults: flaw.fault_count,
         kinds,
         laws,
@@ -75,7 +75,7 @@ fn run_proof(plan: &Scenario, flaw: &PlantedFlaw) -> Proof {
     };
     let stop = AtomicBool::new(false);
     let journal = &mut NoJournal;
-    let mut work = Work { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal };
+    let mut work = ExecOptions { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal };
     prove(plan, &ask, &mut work).unwrap_or_else(|failed| panic!("{}: {failed}", flaw.name))
 }
 

@@ -2,7 +2,7 @@
 //! planes.
 
 use rollproof::base::Span;
-use rollproof::import::{Files, Imported, Options, import};
+use rollproof::import::{Imported, InputFiles, Options, import};
 use rollproof::scenario::{self, Scenario};
 use rollproof::sim::outcome::{Outcome, UpgradeResult};
 
@@ -44,7 +44,7 @@ fn system_pod_yaml(name: &str, node: &str) -> String {
 }
 
 fn import_yaml_with_options(text: &str, options: &Options) -> Imported {
-    import(&Files::of_text("all.yaml", text).expect("it is YAML"), options).expect("it imports")
+    import(&InputFiles::of_text("all.yaml", text).expect("it is YAML"), options).expect("it imports")
 }
 
 fn import_yaml(text: &str) -> Imported {

@@ -2,7 +2,7 @@
 //! frontend that calls the Service.
 
 use rollproof::scenario::{self, Scenario};
-use rollproof::world::fact::{Fact, Loss};
+use rollproof::world::fact::{Fact, LossCause};
 
 use crate::common::{assert_conserved, finished, run};
 
@@ -126,8 +126,8 @@ fn ingress_retries_hide_refused_and_reset_connections() {
     let scenario = ingress_scenario("nginx", "web", ABRUPT_EXIT_TOML, GRACEFUL_SHUTDOWN, "");
     for seed in 1..=4 {
         let outcome = run(&scenario, seed);
-        assert_eq!(outcome.requests.by_cause.get(Loss::Refused.name()), None, "{:?}", outcome.requests.by_cause);
-        assert_eq!(outcome.requests.by_cause.get(Loss::Reset.name()), None, "idempotent: {:?}", outcome.requests);
+        assert_eq!(outcome.requests.by_cause.get(LossCause::Refused.name()), None, "{:?}", outcome.requests.by_cause);
+        assert_eq!(outcome.requests.by_cause.get(LossCause::Reset.name()), None, "idempotent: {:?}", outcome.requests);
     }
 }
 

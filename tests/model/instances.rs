@@ -3,7 +3,7 @@
 use rollproof::observe::trace::Trace;
 use rollproof::scenario::{self, Scenario};
 use rollproof::sim::outcome::{Outcome, UpgradeResult};
-use rollproof::world::fact::{Fact, Refusal};
+use rollproof::world::fact::{Fact, LaunchFailure};
 use rollproof::world::ids::NodeId;
 use rollproof::world::spec::ScaleIn;
 use rollproof::world::store::NodeReady;
@@ -55,7 +55,7 @@ fn run_traced(scenario: &Scenario, seed: u64) -> (Outcome, Trace) {
     (run.outcome, run.trace.expect("asked for"))
 }
 
-fn refused_launches(trace: &Trace) -> Vec<(f64, Refusal)> {
+fn refused_launches(trace: &Trace) -> Vec<(f64, LaunchFailure)> {
     let refused = |fact| if let Fact::LaunchRefused { why, .. } = fact { Some(why) } else { None };
     trace.records.iter().filter_map(|r| refused(r.fact).map(|why| (r.at.secs_f64(), why))).collect()
 }
@@ -77,7 +77,7 @@ fn eks_update_fails_and_keeps_old_nodes_if_the_quota_blocks_the_surge() {
     let blocker = outcome.upgrade.blocker.expect("it says why");
     assert!(blocker.contains("instance quota is exhausted"), "{blocker}");
     assert_eq!(launched_workers(&trace), [], "no worker was granted");
-    assert!(refused_launches(&trace).iter().all(|(_, why)| *why == Refusal::Quota));
+    assert!(refused_launches(&trace).iter().all(|(_, why)| *why == LaunchFailure::Quota));
     assert_eq!(outcome.pods.moves, 0);
 }
 
@@ -122,7 +122,7 @@ fn an_auto_scaling_group_launches_in_another_zone_and_a_group_of_one_zone_waits(
 fn control_plane_node_waits_for_zone_capacity_with_no_etcd_tolerance() {
     let strike = fault_table("zone-capacity", "target = \"zone-2\"\nat = \"master-2:transition\"\nlasting = \"40m\"");
     let (outcome, trace) = run_traced(&base_scenario("kops-1.15", &strike), 1);
-    assert!(refused_launches(&trace).iter().all(|(_, why)| *why == Refusal::Zone));
+    assert!(refused_launches(&trace).iter().all(|(_, why)| *why == LaunchFailure::Zone));
     let etcd = outcome.etcd.expect("kops shows its etcd");
     assert_eq!((etcd.quorum_breaks, etcd.min_margin), (0, 0));
 }

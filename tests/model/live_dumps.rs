@@ -1,6 +1,6 @@
 //! Tests imported nodes, pods and scheduling constraints, from the manifests to the outcome of the upgrade.
 
-use rollproof::import::{Files, Options, import};
+use rollproof::import::{InputFiles, Options, import};
 use rollproof::scenario;
 use rollproof::sim::Outcome;
 use rollproof::sim::outcome::{UpgradeResult, Verdict};
@@ -55,7 +55,8 @@ fn anti_affinity_yaml(app: &str, topology_key: &str, extra_fields: &str) -> Stri
 
 fn import_and_run(manifests: &str) -> Outcome {
     let options = Options { strategy: Some("kubeadm".to_owned()), ..Options::default() };
-    let imported = import(&Files::of_text("all.yaml", manifests).expect("valid YAML"), &options).expect("it imports");
+    let imported =
+        import(&InputFiles::of_text("all.yaml", manifests).expect("valid YAML"), &options).expect("it imports");
     let scenario = scenario::parse("imported.toml", &imported.scenario, &[], None);
     run(&scenario.unwrap_or_else(|refused| panic!("{refused}")), 1)
 }

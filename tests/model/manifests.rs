@@ -3,7 +3,7 @@
 
 use rollproof::prove::checks::all;
 use rollproof::scenario::{self, Scenario, resolved, schema};
-use rollproof::sim::Finished;
+use rollproof::sim::FinishedRun;
 use rollproof::sim::outcome::UpgradeResult;
 use rollproof::world::fact::Fact;
 
@@ -46,7 +46,7 @@ const KOPS_WORKER_UPGRADE_OVERRIDES: [&str; 2] =
     ["cluster.version.to=\"1.29.5\"", "strategy={ name = \"kops\", instance_groups = \"workers\" }"];
 
 /// The node names of all pods of a workload that were ever bound.
-fn nodes_of_workload<'f>(finished: &'f Finished, app: &'f str) -> Vec<&'f str> {
+fn nodes_of_workload<'f>(finished: &'f FinishedRun, app: &'f str) -> Vec<&'f str> {
     let trace = finished.trace.as_ref().expect("asked for");
     let pods = trace.names.pods.entries().filter(|(pod, _)| trace.names.apps[trace.names.app_of[*pod]] == app);
     pods.filter_map(|(pod, _)| Some(trace.names.nodes[trace.hosts[pod]?].as_str())).collect()
@@ -103,7 +103,7 @@ fn pool_key_accepts_a_name_or_a_list_and_round_trips() {
 }
 
 /// Runs `kubectl drain` on the busiest node, with these extra strategy settings.
-fn run_drain(apps: &str, settings: &str) -> Finished {
+fn run_drain(apps: &str, settings: &str) -> FinishedRun {
     let drain = format!("strategy={{ name = \"kubectl-drain\", nodes = \"busiest\", start = \"1m\"{settings} }}");
     finished(
         &three_pool_scenario(apps, &[&drain, "node_pool=[{ name = \"workers\", count = 2 }]", "limits.horizon=\"1h\""]),
@@ -113,7 +113,7 @@ fn run_drain(apps: &str, settings: &str) -> Finished {
 }
 
 /// The times at which a workload's pods were created, and those at which their deletion began.
-fn creations_and_deletions(finished: &Finished, app: &str) -> (Vec<f64>, Vec<f64>) {
+fn creations_and_deletions(finished: &FinishedRun, app: &str) -> (Vec<f64>, Vec<f64>) {
     let trace = finished.trace.as_ref().expect("asked for");
     let (mut created, mut gone) = (Vec::new(), Vec::new());
     for record in &trace.records {
@@ -262,7 +262,7 @@ volume = { binds = \"node\" }
 ";
 
 /// Runs a patch upgrade of a cluster with these workloads.
-fn run_upgrade(apps: &str, strategy: &str) -> Finished {
+fn run_upgrade(apps: &str, strategy: &str) -> FinishedRun {
     finished(
         &three_pool_scenario(apps, &["cluster.version.to=\"1.29.5\"", &format!("strategy={{ {strategy} }}")]),
         1,
@@ -271,14 +271,14 @@ fn run_upgrade(apps: &str, strategy: &str) -> Finished {
 }
 
 /// The node of each successive pod with this name, or `None` for a pod that was never bound.
-fn nodes_of_pod<'f>(finished: &'f Finished, pod: &str) -> Vec<Option<&'f str>> {
+fn nodes_of_pod<'f>(finished: &'f FinishedRun, pod: &str) -> Vec<Option<&'f str>> {
     let trace = finished.trace.as_ref().expect("asked for");
     let pods = trace.names.pods.entries().filter(|(_, name)| *name == pod);
     pods.map(|(pod, _)| trace.hosts[pod].map(|node| trace.names.nodes[node].as_str())).collect()
 }
 
 /// How many of a workload's pods became Ready during the run.
-fn ready_transitions(finished: &Finished, app: &str) -> usize {
+fn ready_transitions(finished: &FinishedRun, app: &str) -> usize {
     let trace = finished.trace.as_ref().expect("asked for");
     let ready = trace.records.iter().filter(|record| match record.fact {
         Fact::PodReady { pod, ready: true } => trace.names.apps[trace.names.app_of[pod]] == app,

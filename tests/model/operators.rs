@@ -1,7 +1,7 @@
 //! Tests replicated applications, their operators and their profiles (such as Kafka or PostgreSQL), from the manifests
 //! to the outcome of the upgrade.
 
-use rollproof::import::{Files, Imported, Options, import};
+use rollproof::import::{Imported, InputFiles, Options, import};
 use rollproof::scenario::{self, Scenario};
 use rollproof::sim::Outcome;
 use rollproof::sim::outcome::{UpgradeResult, Verdict};
@@ -42,16 +42,16 @@ fn client_deployment_yaml(address: &str) -> String {
 
 const READINESS_PROBE_YAML: &str = "readinessProbe: {tcpSocket: {port: 80}, periodSeconds: 5}";
 
-fn manifest_files(manifests: &str) -> Files {
-    Files::of_text("all.yaml", manifests).expect("valid YAML")
+fn manifest_files(manifests: &str) -> InputFiles {
+    InputFiles::of_text("all.yaml", manifests).expect("valid YAML")
 }
 
-fn import_for_kubeadm(files: &Files) -> Imported {
+fn import_for_kubeadm(files: &InputFiles) -> Imported {
     let options = Options { strategy: Some("kubeadm".to_owned()), ..Options::default() };
     import(files, &options).unwrap_or_else(|error| panic!("{error}"))
 }
 
-fn imported_scenario(files: &Files) -> Scenario {
+fn imported_scenario(files: &InputFiles) -> Scenario {
     let text = import_for_kubeadm(files).scenario;
     scenario::parse("imported.toml", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}\n{text}"))
 }

@@ -3,7 +3,7 @@
 
 use proptest::test_runner::TestCaseError;
 use rollproof::api::cases::{Case, cases, cases_with_faults};
-use rollproof::api::{Found, Search};
+use rollproof::api::{FailingCase, Search};
 use rollproof::scenario;
 use rollproof::sim::outcome::Verdict;
 
@@ -88,7 +88,7 @@ fn fail_if_flaw_alone_refutes(flaw: &PlantedFlaw, case: &Case) -> Result<(), Tes
     }
 }
 
-fn search_for_flaw(flaw: &PlantedFlaw) -> Box<Found> {
+fn search_for_flaw(flaw: &PlantedFlaw) -> Box<FailingCase> {
     let search =
         Search::new(flaw.name).cases(PROPERTY_TEST_CASE_COUNT).folder(env!("CARGO_TARGET_TMPDIR")).fewest_keys();
     match search.find(&cases(), |case| fail_if_flaw_alone_refutes(flaw, case)) {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use rollproof::scenario;
 use rollproof::sim::outcome::{Outcome, UpgradeResult, Verdict};
-use rollproof::strategy::{CATALOG, Target};
+use rollproof::strategy::{CATALOG, TargetVersionUse};
 
 use crate::common::{finished, run};
 use crate::end_state::{load, outcome, parse};
@@ -174,7 +174,7 @@ fn every_strategy_runs_on_a_managed_control_plane_and_leaves_its_upgrade_to_the_
         assert!(outcome.etcd.is_none() && outcome.skew_violations == 0, "{name}");
         let of_plane: Vec<_> = outcome.upgrade.steps.iter().filter(|step| step.unit.starts_with("master")).collect();
         let replaced = of_plane.iter().filter(|step| step.phase == "detaching").count();
-        assert_eq!(replaced, if entry.target == Target::Ignored { 0 } else { 2 }, "{name}");
+        assert_eq!(replaced, if entry.target == TargetVersionUse::Ignored { 0 } else { 2 }, "{name}");
         assert!(of_plane.iter().all(|step| step.phase != "draining"), "{name}");
     }
 }

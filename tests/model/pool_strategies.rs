@@ -1,6 +1,6 @@
 //! Tests per-pool strategy settings (`[node_pool.strategy]`), the version skew check and `safe_to_evict`.
 
-use rollproof::scenario::{Refused, Scenario, parse, resolved};
+use rollproof::scenario::{Scenario, ScenarioError, parse, resolved};
 use rollproof::sim::outcome::UpgradeResult;
 
 /// The TOML of a scenario with two pools of three nodes. `pool_settings` is further TOML for pool `b`.
@@ -11,7 +11,7 @@ fn scenario_text(strategy: &str, pool_settings: &str) -> String {
     )
 }
 
-fn try_parse_scenario(strategy: &str, pool_settings: &str) -> Result<Scenario, Refused> {
+fn try_parse_scenario(strategy: &str, pool_settings: &str) -> Result<Scenario, ScenarioError> {
     parse("pools", &scenario_text(strategy, pool_settings), &[], None)
 }
 

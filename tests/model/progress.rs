@@ -4,17 +4,25 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::sync::atomic::AtomicBool;
 
-use rollproof::prove::{Ask, NoJournal, Work, ask, prove};
+use rollproof::prove::{ExecOptions, NoJournal, ProveOptions, ask, prove};
 use rollproof::scenario::Scenario;
-use rollproof::statistics::sequential::{Count, RateTest};
+use rollproof::statistics::sequential::{RateTest, TrialCounts};
 
 #[test]
 fn each_proof_stage_reports_its_name_and_counts_up_to_its_total() {
     let plan = Scenario::builder("told").version("1.14.10", "1.15.7").strategy("kops-1.15").build().expect("a plan");
     let kinds = ask::kinds(&["etcd-member-stop".to_owned()]).expect("it is known");
     let laws = Some(vec!["version-skew"]);
-    let ask =
-        Ask { faults: 2, kinds, laws, seeds: 90, bound: 0.1, confidence: 0.9, statics: false, faults_per_hour: None };
+    let ask = ProveOptions {
+        faults: 2,
+        kinds,
+        laws,
+        seeds: 90,
+        bound: 0.1,
+        confidence: 0.9,
+        statics: false,
+        faults_per_hour: None,
+    };
     let heard = Mutex::new(BTreeMap::<String, Vec<(u64, u64)>>::new());
     let told = |name: &str, done, of| {
         heard.lock().expect("nobody panics").entry(name.to_owned()).or_default().push((done, of));
@@ -23,7 +31,7 @@ fn each_proof_stage_reports_its_name_and_counts_up_to_its_total() {
     let proof = prove(
         &plan,
         &ask,
-        &mut Work { jobs: 2, progress: &told, stop: &stop, over: &|| false, journal: &mut NoJournal },
+        &mut ExecOptions { jobs: 2, progress: &told, stop: &stop, over: &|| false, journal: &mut NoJournal },
     );
     let proof = proof.expect("a proof");
     let runs: u64 = proof.stages.iter().map(|stage| stage.tally.runs).sum();
@@ -37,7 +45,8 @@ fn each_proof_stage_reports_its_name_and_counts_up_to_its_total() {
     }
     // The progress bar shows this number as the total of a sampling stage. `cli::output::stages` tests that.
     let test = RateTest { bound: ask.bound, risk: 1.0 - ask.confidence };
-    let needed = (0..90).find(|&runs| test.decide(Count { failed: 0, runs }).is_some()).expect("fewer seeds suffice");
+    let needed =
+        (0..90).find(|&runs| test.decide(TrialCounts { failed: 0, runs }).is_some()).expect("fewer seeds suffice");
     for name in seeds {
         let (done, _) = heard[name].last().expect("the stage reported progress");
         assert!(*done >= needed, "{name} ends before its total: {done} of {needed}");

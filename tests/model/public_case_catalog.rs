@@ -1,6 +1,6 @@
 //! Tests that every published report in the fidelity catalog is described, loads and can fail.
 
-use rollproof::fidelity::public::{PUBLIC, Sample, Variant};
+use rollproof::fidelity::public::{PUBLIC, PublishedVariant, RunFigures};
 
 #[test]
 fn case_names_are_unique_and_every_case_is_fully_described() {
@@ -32,8 +32,8 @@ fn every_scenario_variant_of_a_published_report_loads() {
 #[test]
 fn no_published_report_is_matched_by_runs_in_which_nothing_happened() {
     for case in PUBLIC {
-        let idle = |variant: &Variant| Sample { variant: variant.name, runs: vec![vec![0.0; 8]; 4] };
-        let samples: Vec<Sample> = case.variants.iter().map(idle).collect();
+        let idle = |variant: &PublishedVariant| RunFigures { variant: variant.name, runs: vec![vec![0.0; 8]; 4] };
+        let samples: Vec<RunFigures> = case.variants.iter().map(idle).collect();
         assert!(!(case.judge)(&samples).fits, "{}", case.name);
     }
 }

@@ -1,12 +1,12 @@
 //! With a few seeds, the simulation of each publicly documented incident or measurement matches its source.
 
-use rollproof::fidelity::public::{Judged, PUBLIC, PublicCase};
+use rollproof::fidelity::public::{PUBLIC, PublishedCase, PublishedComparison};
 
-fn find_public_case(name: &str) -> &'static PublicCase {
+fn find_public_case(name: &str) -> &'static PublishedCase {
     PUBLIC.iter().find(|case| case.name == name).unwrap_or_else(|| panic!("no case is called {name}"))
 }
 
-fn run_case(name: &str, seeds: u64) -> Judged {
+fn run_case(name: &str, seeds: u64) -> PublishedComparison {
     match find_public_case(name).run(seeds) {
         Ok(judged) => judged,
         Err(error) => panic!("{name}: {error}"),
@@ -15,7 +15,7 @@ fn run_case(name: &str, seeds: u64) -> Judged {
 
 #[track_caller]
 fn assert_matches_public_report(name: &str, seeds: u64) {
-    let Judged { simulated, fits, why } = run_case(name, seeds);
+    let PublishedComparison { simulated, fits, why } = run_case(name, seeds);
     assert!(fits, "{name}: {simulated}; asked: {why}");
 }
 

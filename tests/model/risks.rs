@@ -2,10 +2,10 @@
 
 use std::sync::atomic::AtomicBool;
 
-use rollproof::prove::advise::{Question, advise};
+use rollproof::prove::advise::{AdviseOptions, advise};
 use rollproof::prove::certificate::{CertificateFile, CertifiedRisks};
-use rollproof::prove::risk::{FailureRate, Measure};
-use rollproof::prove::{Ask, NoJournal, Proof, Work, ask, prove};
+use rollproof::prove::risk::{FailureRate, HarmMetric};
+use rollproof::prove::{ExecOptions, NoJournal, Proof, ProveOptions, ask, prove};
 use rollproof::scenario::{self, Scenario, shipped};
 use rollproof::sim::outcome::Verdict;
 use rollproof::statistics::binomial::clopper_pearson;
@@ -18,17 +18,17 @@ fn fault_tolerant_scenario(strategy: &str, overrides: &[&str]) -> Scenario {
     scenario::parse("tolerant.toml", text, &overrides, Some(strategy)).unwrap_or_else(|refused| panic!("{refused}"))
 }
 
-fn with_search_context<T>(call: impl FnOnce(&mut Work<'_>) -> T) -> T {
+fn with_search_context<T>(call: impl FnOnce(&mut ExecOptions<'_>) -> T) -> T {
     let stop = AtomicBool::new(false);
-    call(&mut Work { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal })
+    call(&mut ExecOptions { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal })
 }
 
-fn proof_request_for_fault_kind(kind: &str) -> Ask {
+fn proof_request_for_fault_kind(kind: &str) -> ProveOptions {
     let kinds = ask::kinds(&[kind.to_owned()]).unwrap_or_else(|unknown| panic!("{unknown}"));
-    Ask { kinds, bound: 0.2, statics: false, ..Ask::default() }
+    ProveOptions { kinds, bound: 0.2, statics: false, ..ProveOptions::default() }
 }
 
-fn run_proof(plan: &Scenario, request: &Ask) -> Proof {
+fn run_proof(plan: &Scenario, request: &ProveOptions) -> Proof {
     with_search_context(|work| prove(plan, request, work)).unwrap_or_else(|failed| panic!("{failed}"))
 }
 
@@ -64,7 +64,7 @@ fn one_pod_crash_refutes_two_replicas_and_a_third_is_the_tested_fix() {
         [Some(Verdict::Holds), Some(Verdict::Refuted), None]
     );
     let flaw = proof.risks.flaws.iter().find(|flaw| flaw.id == "total-outage/web").unwrap();
-    assert_eq!((flaw.worst.measure, flaw.worst.control_s), (Measure::TotalOutage, Some(0.0)));
+    assert_eq!((flaw.worst.measure, flaw.worst.control_s), (HarmMetric::TotalOutage, Some(0.0)));
     let fix = flaw.fix.as_ref().unwrap();
     assert!(fix.tested && fix.set.contains(&"app.web.replicas=3".to_owned()), "{fix:?}");
     let found = proof.counterexample.unwrap();
@@ -102,7 +102,7 @@ fn pdb_violations_are_attributed_to_the_upgrade_only_not_to_faults() {
 fn estimated_chance_of_harm_agrees_with_random_runs_at_a_high_failure_rate() {
     const RANDOM_RUN_COUNT: u64 = 600;
     let three = ["cluster.control_plane.replicas=3", "node_pool.workers.upgrade=false"];
-    let ask = Ask { bound: 0.005, ..proof_request_for_fault_kind("etcd-member-stop") };
+    let ask = ProveOptions { bound: 0.005, ..proof_request_for_fault_kind("etcd-member-stop") };
     let mut risks = run_proof(&fault_tolerant_scenario("kops", &three), &ask).risks;
     risks.assume(FailureRate::MtbfS(2.0 * 3600.0));
     let [low, high] = risks.flaw_total.unwrap().chance_interval;
@@ -120,7 +120,7 @@ fn estimated_chance_of_harm_agrees_with_random_runs_at_a_high_failure_rate() {
 fn advice_with_one_fault_adds_control_plane_nodes() {
     let text = "schema = 1\ncluster.version = { from = '1.35.4', to = '1.36.2' }\nstrategy.name = 'kops'\n";
     let plan = scenario::parse("three.toml", text, &[], None).unwrap();
-    let mut question = Question::default();
+    let mut question = AdviseOptions::default();
     (question.seeds, question.faults) = (4, 1);
     let advice = with_search_context(|work| advise(&plan, &question, work)).unwrap();
     let changes: Vec<_> = advice.changes.iter().map(|change| (&*change.path, &*change.value)).collect();
@@ -131,7 +131,7 @@ fn advice_with_one_fault_adds_control_plane_nodes() {
 fn kubelets_stuck_on_a_failed_api_server_are_blamed_on_the_load_balancer() {
     let sets = ["cluster.control_plane.load_balancer='elb-classic'", "cluster.version={from='1.34.3',to='1.35.1'}"];
     let plan = fault_tolerant_scenario("kubeadm", &sets);
-    let proof = run_proof(&plan, &Ask { bound: 0.01, ..proof_request_for_fault_kind("etcd-corrupt-data") });
+    let proof = run_proof(&plan, &ProveOptions { bound: 0.01, ..proof_request_for_fault_kind("etcd-corrupt-data") });
     let flaw = &proof.risks.flaws[0];
     assert_eq!((&*flaw.id, flaw.cause), ("total-outage/web/control-plane", Some("stranded-kubelets")));
     let fix = flaw.fix.as_ref().unwrap();

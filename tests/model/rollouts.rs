@@ -1,7 +1,7 @@
 //! Rollouts and drains of Deployments, StatefulSets and DaemonSets. Each test cites its source.
 
 use rollproof::scenario::{self, Scenario};
-use rollproof::sim::Finished;
+use rollproof::sim::FinishedRun;
 use rollproof::sim::outcome::{UpgradeResult, Verdict};
 use rollproof::world::fact::Fact;
 use rollproof::world::ids::PodId;
@@ -63,7 +63,7 @@ readiness = { period = \"2s\" }
 ";
 
 /// The lifecycle events of the pods whose name starts with `app`, as (time, pod name, event, pod id).
-fn pod_events<'f>(finished: &'f Finished, app: &'f str) -> Vec<(f64, &'f str, &'static str, PodId)> {
+fn pod_events<'f>(finished: &'f FinishedRun, app: &'f str) -> Vec<(f64, &'f str, &'static str, PodId)> {
     let trace = finished.trace.as_ref().expect("asked for");
     let told = trace.records.iter().filter_map(|record| {
         let (pod, what) = match record.fact {
@@ -88,7 +88,7 @@ fn pod_names<'s>(pod_events_list: &'s [(f64, &'s str, &'static str, PodId)], eve
     pod_events_list.iter().filter(|(_, _, of, _)| *of == event_kind).map(|(_, name, ..)| *name).collect()
 }
 
-fn min_ready_pods(finished: &Finished, app: &str) -> u64 {
+fn min_ready_pods(finished: &FinishedRun, app: &str) -> u64 {
     finished.outcome.pods.min_ready[app]
 }
 

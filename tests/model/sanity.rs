@@ -7,7 +7,7 @@ use rollproof::observe::trace::{Record, Trace};
 use rollproof::scenario::{self, Scenario};
 use rollproof::sim::Outcome;
 use rollproof::sim::outcome::UpgradeResult;
-use rollproof::world::fact::{Fact, Loss};
+use rollproof::world::fact::{Fact, LossCause};
 use rollproof::world::store::{ApiError, Component, Endpoint, NodeReady};
 
 use crate::common::{assert_conserved, finished};
@@ -120,7 +120,7 @@ impl TracedRun {
     }
 
     /// The requests lost for one cause up to `end_secs` seconds after the first fault.
-    fn requests_lost_until(&self, end_secs: f64, cause: Loss) -> u64 {
+    fn requests_lost_until(&self, end_secs: f64, cause: LossCause) -> u64 {
         let count = |record: &Record| match record.fact {
             Fact::RequestsLost { loss, count, .. }
                 if loss == cause && record.at.secs_f64() - FAULT_TIME_S <= end_secs =>
@@ -247,7 +247,7 @@ fn a_killed_controller_manager_freezes_endpoints_and_replacements_until_another_
         frozen.push(leads);
         // The pod's process exits immediately. Connections are refused while its sandbox exists, and black-holed
         // afterwards.
-        let (refused, silent) = (Loss::Refused, Loss::BlackHole);
+        let (refused, silent) = (LossCause::Refused, LossCause::BlackHole);
         refusals += story.requests_lost_until(left, refused);
         let lost =
             (story.requests_lost_until(left + 0.5, refused) + story.requests_lost_until(left + 0.5, silent)) as f64;
@@ -314,7 +314,8 @@ fn powered_off_node_black_holes_its_share_until_it_is_marked_unknown() {
             };
             let pod = story.trace.records.iter().find_map(silent).expect("its pod falls silent");
             let window = story.proxy_rules_updated_at(pod);
-            let share = story.requests_lost_until(window + 0.01, Loss::BlackHole) as f64 / (window * REQUESTS_PER_SEC);
+            let share =
+                story.requests_lost_until(window + 0.01, LossCause::BlackHole) as f64 / (window * REQUESTS_PER_SEC);
             assert!((0.9..1.3).contains(&(share * WEB_POD_COUNT)), "1.{minor}, seed {seed}: a share of {share}");
             assert_eq!(story.outcome.requests.by_cause.len(), 1, "all of them time out");
             // For two more minutes, reused source ports hit the conntrack entries of unanswered SYNs

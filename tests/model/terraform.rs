@@ -1,6 +1,6 @@
 //! Tests importing the output of `terraform show -json`.
 
-use rollproof::import::{Files, Options, import};
+use rollproof::import::{InputFiles, Options, import};
 use rollproof::scenario;
 use serde_json::{Value, json};
 
@@ -27,7 +27,7 @@ fn plan_json(before: &[Value], after: &[Value]) -> Value {
 
 /// The scenario, or the error, followed by everything else that the import returns.
 fn import_text(text: &str) -> String {
-    let files = match Files::of_text("cluster.json", text) {
+    let files = match InputFiles::of_text("cluster.json", text) {
         Ok(files) => files,
         Err(error) => return format!("{error:?}"),
     };

@@ -4,7 +4,7 @@ use rollproof::observe::trace::Trace;
 use rollproof::prove::checks;
 use rollproof::scenario::{self, Scenario};
 use rollproof::sim::outcome::{UpgradeResult, Verdict};
-use rollproof::sim::{self, InternalError, Watch};
+use rollproof::sim::{self, RunError, RunOptions};
 use rollproof::world::behaviour::Behaviour;
 use rollproof::world::fact::Fact;
 use rollproof::world::ids::PodId;
@@ -94,9 +94,9 @@ fn pod_whose_api_object_vanishes_runs_its_prestop_hook_from_1_22() {
 fn control_plane_nodes_count_in_topology_spread_unless_taints_are_honoured() {
     let placed = |spread: &str, strategy: &str| {
         let rest = format!("[app.web]\nreplicas = 7\nspread = \"hosts\"\n{spread}[strategy]\nname = \"{strategy}\"\n");
-        sim::run(&upgrade_scenario("1.26.0", "1.26.0", &rest), 1, Watch::default()).map(|ran| ran.outcome.verdict)
+        sim::run(&upgrade_scenario("1.26.0", "1.26.0", &rest), 1, RunOptions::default()).map(|ran| ran.outcome.verdict)
     };
-    let Err(InternalError::NeverHealthy(why)) = placed("", "kops") else { panic!("four pods find no node") };
+    let Err(RunError::NeverHealthy(why)) = placed("", "kops") else { panic!("four pods find no node") };
     assert_eq!((why.placed, why.replicas), (3, 7));
     assert!(placed("node_taints_policy = \"Honor\"\n", "kops").is_ok());
     assert!(placed("", "eks-managed").is_ok(), "a managed control plane has no nodes");

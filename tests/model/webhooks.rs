@@ -5,7 +5,7 @@
 
 use rollproof::scenario::{self, Scenario};
 use rollproof::sim::outcome::UpgradeResult;
-use rollproof::world::fact::{Fact, Loss};
+use rollproof::world::fact::{Fact, LossCause};
 use rollproof::world::store::NodeReady;
 
 use crate::common::{assert_conserved, finished, load, run};
@@ -110,7 +110,7 @@ fn unresponsive_webhook_delays_writes_by_its_timeout_then_applies_its_policy() {
         (trace.records.iter().filter_map(of).collect::<Vec<_>>(), finished.outcome)
     };
     let (refused, outcome) = failed("Fail", "10s");
-    assert!(!refused.is_empty() && refused.iter().all(|(_, loss, ignored)| *loss == Loss::BlackHole && !ignored));
+    assert!(!refused.is_empty() && refused.iter().all(|(_, loss, ignored)| *loss == LossCause::BlackHole && !ignored));
     assert_ne!(outcome.upgrade.result, UpgradeResult::Completed, "{:?}", outcome.upgrade);
     let (passed, outcome) = failed("Ignore", "5s");
     assert!(passed.iter().all(|(_, _, ignored)| *ignored));

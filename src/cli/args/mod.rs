@@ -9,7 +9,7 @@ use std::sync::LazyLock;
 
 use clap::builder::BoolishValueParser;
 use clap::{Parser, Subcommand, ValueEnum};
-use rollproof::import::{Pattern, Selector};
+use rollproof::import::{GlobPattern, Selector};
 use rollproof::sim::MODEL_VERSION;
 
 use super::aliases;
@@ -189,7 +189,7 @@ pub(crate) struct ImportArgs {
 
     /// Skip files, namespaces or NAMESPACE/NAME objects that match this pattern; `*` matches any text
     #[arg(long, value_name = "PATTERN", value_delimiter = ',', help_heading = FILTER_HEADING)]
-    pub(crate) exclude: Vec<Pattern>,
+    pub(crate) exclude: Vec<GlobPattern>,
 }
 
 /// `rollproof list`.

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::builder::NonEmptyStringValueParser;
-use rollproof::prove::Part;
+use rollproof::prove::Shard;
 use rollproof::prove::ask::{FAULTS_MAX, SEEDS_MAX};
 use rollproof::report::compare_formats::ComparisonFormat;
 use rollproof::report::formats::Format;
@@ -215,7 +215,7 @@ pub(crate) struct ProveArgs {
     /// Run only shard K of N; combine the shards with `rollproof merge`
     #[arg(long, value_name = "K/N", value_parser = values::parse_shard, help_heading = EXECUTION_HEADING)]
     #[arg(conflicts_with_all = ["baseline", "fail_fast", "time_budget"])]
-    pub(crate) shard: Option<Part>,
+    pub(crate) shard: Option<Shard>,
 
     /// Number of threads; does not affect the result
     #[arg(long, env = "ROLLPROOF_JOBS", value_name = "N", value_parser = values::job_count_parser())]
@@ -320,7 +320,7 @@ pub(crate) struct CompareArgs {
 
     /// Run only shard K of N; combine the shards with `rollproof merge`
     #[arg(long, value_name = "K/N", value_parser = values::parse_shard, help_heading = EXECUTION_HEADING)]
-    pub(crate) shard: Option<Part>,
+    pub(crate) shard: Option<Shard>,
 
     /// Number of threads; does not affect the result
     #[arg(long, env = "ROLLPROOF_JOBS", value_name = "N", value_parser = values::job_count_parser())]

@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use rollproof::Scenario;
-use rollproof::prove::advise::{Advice, Question, SHORT_RUN, next as after_run};
-use rollproof::prove::patch::Verified;
-use rollproof::prove::{NoJournal, Work};
-use rollproof::report::patch_text::{self, Delivery};
+use rollproof::prove::advise::{Advice, AdviseOptions, SHORT_RUN, quick_advice as after_run};
+use rollproof::prove::patch::PatchVerdicts;
+use rollproof::prove::{ExecOptions, NoJournal};
+use rollproof::report::patch_text::{self, WrittenPatch};
 use rollproof::report::safe::escaped;
 use rollproof::report::text::Style;
 use rollproof::report::{advise_text, fixed_scenario};
@@ -52,8 +52,8 @@ pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &m
     #[expect(clippy::disallowed_methods, reason = "--time-budget is wall-clock time")]
     let begun = std::time::Instant::now();
     let over = || options.time_budget.is_some_and(|budget| begun.elapsed() >= budget);
-    let mut work = Work { jobs, progress: &told, stop, over: &over, journal: &mut NoJournal };
-    let mut question = Question::default();
+    let mut work = ExecOptions { jobs, progress: &told, stop, over: &over, journal: &mut NoJournal };
+    let mut question = AdviseOptions::default();
     question.keep.clone_from(&options.keep);
     question.faults = options.faults;
     match options.seeds {
@@ -69,7 +69,7 @@ pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &m
     };
     let verified = patch.as_ref().zip(to_verify).map(verify).transpose()?;
     drop(progress);
-    let delivery = patch.as_ref().map(|patch| Delivery::new(patch, verified.as_ref()));
+    let delivery = patch.as_ref().map(|patch| WrittenPatch::new(patch, verified.as_ref()));
     write_fixes_and_print_advice(args, options, &source, advice, delivery, terminal)
 }
 
@@ -78,7 +78,7 @@ struct AdviceJsonOutput<'a> {
     #[serde(flatten)]
     advice: &'a Advice,
     #[serde(skip_serializing_if = "Option::is_none")]
-    patch: Option<&'a Delivery<'a>>,
+    patch: Option<&'a WrittenPatch<'a>>,
 }
 
 /// Writes the suggested fixes to files and prints them. The verdict is for the manifest patch if one is written, or
@@ -88,12 +88,12 @@ fn write_fixes_and_print_advice(
     options: &AdviseArgs,
     source: &ScenarioSource,
     mut advice: Advice,
-    mut delivery: Option<Delivery<'_>>,
+    mut delivery: Option<WrittenPatch<'_>>,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
     let written = write_patch_and_fixed_scenario(options, source, &advice, delivery.as_mut(), terminal);
     let mut result = advice.clone();
-    if let Some(Delivery { patch, verified: Some(Verified { patch_only, with_manual, .. }), .. }) = &delivery {
+    if let Some(WrittenPatch { patch, verified: Some(PatchVerdicts { patch_only, with_manual, .. }), .. }) = &delivery {
         let complete = with_manual.as_ref().or(patch.manual.is_empty().then_some(patch_only));
         complete.into_iter().for_each(|trial| trial.correct(&mut advice));
         let delivered = if options.patch.is_some() { Some(patch_only) } else { complete };
@@ -122,7 +122,7 @@ fn write_patch_and_fixed_scenario(
     options: &AdviseArgs,
     source: &ScenarioSource,
     advice: &Advice,
-    delivery: Option<&mut Delivery<'_>>,
+    delivery: Option<&mut WrittenPatch<'_>>,
     terminal: &Terminal,
 ) -> Result<(), Failure> {
     let report = |path: &Path| terminal.print_note(&format!("written: {}", escaped(&path.to_string_lossy())));
@@ -172,7 +172,7 @@ pub(crate) fn suggest_fixes(scenario: &Scenario, seed: u64, events: u64, termina
         return Vec::new();
     }
     let (stop, told) = (terminal.interrupt().flag(), |_: &str, _, _| {});
-    let mut work = Work { jobs: 1, progress: &told, stop, over: &|| false, journal: &mut NoJournal };
+    let mut work = ExecOptions { jobs: 1, progress: &told, stop, over: &|| false, journal: &mut NoJournal };
     let advice = after_run(scenario, seed, &mut work).ok().flatten();
     advice.map(|advice| advise_text::next(&advice)).unwrap_or_default()
 }

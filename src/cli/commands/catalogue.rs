@@ -1,7 +1,7 @@
 //! `rollproof list`, `show`, `guide` and `schema`: the built-in reference documentation.
 
 use crate::base::Collect;
-use rollproof::config::{Entry, manual_within, nearest};
+use rollproof::config::{CatalogEntry, manual_within, nearest};
 use rollproof::observe::laws;
 use rollproof::report::compare_formats::{self, ComparisonFormat};
 use rollproof::report::formats;
@@ -34,7 +34,7 @@ pub(crate) struct ListEntry {
 }
 
 impl ListEntry {
-    fn from_catalog_entry(entry: &'static Entry, columns: usize) -> ListEntry {
+    fn from_catalog_entry(entry: &'static CatalogEntry, columns: usize) -> ListEntry {
         let manual = manual_within(entry, columns);
         ListEntry { name: entry.name.to_owned(), summary: entry.about.to_owned(), manual_text: manual }
     }
@@ -147,7 +147,7 @@ pub(crate) fn run_show_command(args: &Args, show: &ShowArgs, terminal: &mut Term
     let names = things.iter().map(|thing| thing.name.as_str()).collect_vec();
     let name = aliases::resolve_name_or_alias(AliasedArgument::Show, &show.name, &names);
     let Some(thing) = things.iter().find(|thing| Some(thing.name.as_str()) == name) else {
-        let meant = nearest(&show.name, names).or_else(|| shipped::meant(&show.name));
+        let meant = nearest(&show.name, names).or_else(|| shipped::closest_name(&show.name));
         return Err(unknown_name_error("name", &show.name, meant, "rollproof list"));
     };
     print_alias_note(&show.name, &thing.name, terminal);

@@ -4,7 +4,7 @@ use crate::base::Collect;
 use rollproof::prove::checks;
 use rollproof::report::figures::{counted, listed};
 use rollproof::report::findings_text;
-use rollproof::scenario::grid::{self, Request};
+use rollproof::scenario::grid::{self, GridRequest};
 use rollproof::{scenario, sim};
 use serde_json::json;
 
@@ -20,7 +20,7 @@ pub(crate) fn run_check_command(args: &Args, check: &CheckArgs, terminal: &mut T
     if !plan.warnings.is_empty() {
         terminal.print_note(&format!("{:#}", plan.warnings));
     }
-    grid::expand(&plan, &Request::default()).map_err(super::compare::invalid_scenario_failure)?;
+    grid::expand(&plan, &GridRequest::default()).map_err(super::compare::invalid_scenario_failure)?;
     // Check that the pods fit on the nodes by setting up a simulation. One seed is enough, as the seed hardly matters.
     sim::Simulation::new(&plan, 1, false).map_err(|error| single_run_error_to_failure(&error, 1))?;
     if check.resolved {
@@ -36,7 +36,7 @@ pub(crate) fn run_check_command(args: &Args, check: &CheckArgs, terminal: &mut T
         terminal.print(&format!("{found:#}\n"))?;
     } else {
         let findings = checks::all(&plan);
-        let found = warning_count_summary(plan.warnings.count(), findings_text::shared(&findings).len());
+        let found = warning_count_summary(plan.warnings.count(), findings_text::group_similar(&findings).len());
         terminal.print_line(&format!("{}: {found}", plan.name))?;
         terminal.print(&findings_text::render_within(&findings, terminal.color_and_width().columns))?;
     }

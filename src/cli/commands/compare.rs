@@ -2,17 +2,17 @@
 
 use crate::base::Collect;
 use rollproof::SearchError;
-use rollproof::prove::Work;
-use rollproof::prove::compare::{Comparison, RiskOptions, Variant, draw_part};
-use rollproof::prove::drawn::Drawn;
+use rollproof::prove::ExecOptions;
+use rollproof::prove::compare::{Comparison, RiskOptions, Variant, run_shard};
+use rollproof::prove::drawn::RunMetrics;
 use rollproof::prove::risk::FailureRate;
 use rollproof::report::compare_plot::DrawError;
 use rollproof::report::heat_map::HeatMap;
 use rollproof::report::safe::escaped;
-use rollproof::report::sweep_plot::Pictures;
+use rollproof::report::sweep_plot::SweepCharts;
 use rollproof::report::{compare_plot, compare_text, json, pairs_plot};
-use rollproof::scenario::grid::{self, Grid, Request};
-use rollproof::scenario::{Refused, Scenario};
+use rollproof::scenario::grid::{self, Grid, GridRequest};
+use rollproof::scenario::{Scenario, ScenarioError};
 use rollproof::sim::MODEL_VERSION;
 use rollproof::strategy::runbook::RUNBOOK_STRATEGY;
 use serde_json::json;
@@ -46,7 +46,7 @@ pub(crate) fn run_compare_command(args: &Args, flags: &CompareArgs, terminal: &m
 pub(crate) fn run_compare_with_shard_results(
     args: &Args,
     flags: &CompareArgs,
-    shards: Option<MergedShards<Drawn>>,
+    shards: Option<MergedShards<RunMetrics>>,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
     let risk = risk_options(flags)?;
@@ -70,7 +70,7 @@ pub(crate) fn run_compare_with_shard_results(
     }
     if let Some(part) = flags.shard {
         let runs = run_with_progress_and_journal(flags, terminal, &mut journal, |work| {
-            Ok(draw_part(&variants, flags.seeds, part, work)?)
+            Ok(run_shard(&variants, flags.seeds, part, work)?)
         })?;
         let plans = std::iter::once(&base).chain(variants.iter().map(|one| &one.plan)).collect_vec();
         let note = shard::ShardMetadata {
@@ -131,14 +131,14 @@ fn risk_options(flags: &CompareArgs) -> Result<Option<RiskOptions>, Failure> {
 fn run_with_progress_and_journal<R>(
     flags: &CompareArgs,
     terminal: &Terminal,
-    journal: &mut FileJournal<Drawn>,
-    run: impl FnOnce(&mut Work<'_>) -> Result<R, SearchError>,
+    journal: &mut FileJournal<RunMetrics>,
+    run: impl FnOnce(&mut ExecOptions<'_>) -> Result<R, SearchError>,
 ) -> Result<R, Failure> {
     let bar = StageProgress::new(terminal.shows_progress());
     let progress = |what: &str, done, of| bar.set_stage_progress(what, done, of);
     let jobs = flags.jobs.unwrap_or_default() as usize;
     let stop = terminal.interrupt().flag();
-    run(&mut Work { jobs, progress: &progress, stop, over: &|| false, journal }).map_err(Failure::from)
+    run(&mut ExecOptions { jobs, progress: &progress, stop, over: &|| false, journal }).map_err(Failure::from)
 }
 
 /// Returns one line of JSON with everything that the runs of `rollproof compare` depend on, to identify the command.
@@ -177,14 +177,14 @@ fn reproduce_command(flags: &CompareArgs) -> Vec<String> {
     words
 }
 
-pub(crate) fn invalid_scenario_failure(refused: Refused) -> Failure {
+pub(crate) fn invalid_scenario_failure(refused: ScenarioError) -> Failure {
     Failure::InvalidScenario { text: format!("{refused:#}"), problems: refused.records() }
 }
 
 fn load_variants(flags: &CompareArgs, terminal: &Terminal) -> Result<ScenarioAndVariants, Failure> {
     flags.strategies.iter().try_for_each(|name| plan::check_strategy_name(name))?;
     let source = ScenarioSource::resolve(&flags.plan, terminal)?;
-    let mut request = Request::default();
+    let mut request = GridRequest::default();
     (request.strategies, request.vary, request.load) = (flags.strategies.clone(), flags.vary.clone(), flags.plan.load);
     // Drop `--load` from the base scenario, as it scales each variant's own rates. `--strategies` beats `--strategy`.
     let strategy = flags.plan.strategy.clone().filter(|_| flags.strategies.is_empty());
@@ -228,7 +228,7 @@ fn is_strategy_setting_override(override_text: &str) -> bool {
     path.starts_with("strategy.") && !matches!(path, "strategy.name" | "strategy.hops")
 }
 
-fn variants_recorded_in_shards(shards: &MergedShards<Drawn>) -> Result<ScenarioAndVariants, Failure> {
+fn variants_recorded_in_shards(shards: &MergedShards<RunMetrics>) -> Result<ScenarioAndVariants, Failure> {
     let (base, plans) = shards.base_scenario_and_variants()?;
     // Take the variant names from the options of the `--shard` results, because older releases record them only there.
     let question: serde_json::Value = serde_json::from_str(shards.command_identity_json()).unwrap_or_default();
@@ -254,7 +254,7 @@ fn write_compare_reports(folder: &OutputDir, comparison: &Comparison, flags: &Co
     if let Some(heat_map) = HeatMap::of(comparison) {
         chart("heat-map", heat_map.svg(), heat_map.png())?;
     }
-    if let Some(pictures) = Pictures::of_comparison(comparison) {
+    if let Some(pictures) = SweepCharts::of_comparison(comparison) {
         chart("sweep", pictures.svg(), pictures.png())?;
     }
     let variants = OutputDir::create_subdir(folder.path(), VARIANT_TOML_DIR)?;

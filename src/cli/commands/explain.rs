@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::base::Collect;
-use rollproof::prove::explain::{Step, steps};
+use rollproof::prove::explain::{CausalStep, steps};
 use rollproof::prove::review;
 use rollproof::report::explain_text;
 use rollproof::report::safe::escaped;
@@ -45,7 +45,7 @@ pub(crate) fn run_explain_command(
     };
     let plan = scenario::load(&folder.join(file), &[], None)
         .map_err(|refused| Failure::InvalidScenario { text: format!("{refused:#}"), problems: refused.records() })?;
-    let watch = sim::Watch { trace: true, progress: None, stop: Some(terminal.interrupt().flag()) };
+    let watch = sim::RunOptions { trace: true, progress: None, stop: Some(terminal.interrupt().flag()) };
     let finished = review::run(&plan, seed, watch).map_err(|error| single_run_error_to_failure(&error, seed))?;
     if finished.outcome.digest != digest {
         let help = "the result was created by a different version of rollproof; run the scenario again";
@@ -71,7 +71,8 @@ pub(crate) fn run_explain_command(
     let page = match args.output {
         OutputFormat::Text => explain_text::render(&finished.outcome, &chains, terminal.color_and_width()),
         OutputFormat::Json => {
-            let step = |step: &Step| json!({ "depth": step.depth, "text": step.text, "reference": step.reference });
+            let step =
+                |step: &CausalStep| json!({ "depth": step.depth, "text": step.text, "reference": step.reference });
             let chain = |(reason, steps): &(sim::outcome::Reason, Vec<_>)| {
                 let steps = steps.iter().map(step).collect_vec();
                 json!({ "law": reason.law, "at_s": reason.at_s, "message": reason.message, "steps": steps })

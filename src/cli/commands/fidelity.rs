@@ -4,9 +4,9 @@ use std::path::Path;
 
 use crate::base::Collect;
 use rollproof::fidelity::experiments::{self, CATALOG};
-use rollproof::fidelity::line::{Line, Problem, Unreadable, read};
-use rollproof::fidelity::report::Fidelity as Found;
-use rollproof::fidelity::{self, Failed, Work};
+use rollproof::fidelity::line::{Measurement, MeasurementError, MeasurementErrors, read};
+use rollproof::fidelity::report::FidelityReport as Found;
+use rollproof::fidelity::{self, FidelityError, FidelityOptions};
 use rollproof::report::safe::escaped;
 use rollproof::report::{fidelity_plot, fidelity_text, json};
 
@@ -32,7 +32,7 @@ pub(crate) fn run_fidelity_command(
     lines.retain(|line| options.only.as_ref().is_none_or(|only| line.experiment == *only));
     let (cases, left_out) = fidelity::known_cases(lines).map_err(|unreadable| bad_measurement_failure(&unreadable))?;
     if cases.is_empty() && !left_out.is_empty() {
-        return Err(bad_measurement_failure(&Unreadable(left_out)));
+        return Err(bad_measurement_failure(&MeasurementErrors(left_out)));
     }
     for problem in &left_out {
         terminal.print_note(&escaped(&format!("skipped measurement at {}: {}", problem.place, problem.what)));
@@ -48,7 +48,7 @@ pub(crate) fn run_fidelity_command(
     let jobs = options.jobs.unwrap_or_default() as usize;
     let told = |done, of| progress.set_progress(done, of);
     let stop = Some(terminal.interrupt().flag());
-    let work = Work { seeds: options.seeds, jobs, progress: &told, stop };
+    let work = FidelityOptions { seeds: options.seeds, jobs, progress: &told, stop };
     // Also reproduce the built-in published reports, but only if neither `--measured` nor `--only` is given.
     let public = options.measured.is_empty() && options.only.is_none();
     let found = fidelity::compare(&cases, public, work).map_err(simulation_error_to_cli_failure)?;
@@ -68,28 +68,28 @@ pub(crate) fn run_fidelity_command(
 }
 
 /// Reads the measurements in `files`, or the built-in ones if `files` is empty.
-fn read_measurements(files: &[std::path::PathBuf]) -> Result<Vec<Line>, Unreadable> {
+fn read_measurements(files: &[std::path::PathBuf]) -> Result<Vec<Measurement>, MeasurementErrors> {
     let given = files.iter().map(|path| (path_lossy_string(path), read_file(path)));
     let own = fidelity::bundled().map(|(name, text)| (name.to_owned(), Ok(text.to_owned())));
-    let texts: Vec<(String, Result<String, Problem>)> =
+    let texts: Vec<(String, Result<String, MeasurementError>)> =
         if files.is_empty() { own.collect_vec() } else { given.collect_vec() };
     let (mut lines, mut problems) = (Vec::new(), Vec::new());
     for (name, text) in texts {
-        match text.map_err(|problem| Unreadable(vec![problem])).and_then(|text| read(&name, &text)) {
+        match text.map_err(|problem| MeasurementErrors(vec![problem])).and_then(|text| read(&name, &text)) {
             Ok(more) => lines.extend(more),
-            Err(Unreadable(more)) => problems.extend(more),
+            Err(MeasurementErrors(more)) => problems.extend(more),
         }
     }
-    if problems.is_empty() { Ok(lines) } else { Err(Unreadable(problems)) }
+    if problems.is_empty() { Ok(lines) } else { Err(MeasurementErrors(problems)) }
 }
 
 fn path_lossy_string(path: &Path) -> String {
     path.to_string_lossy().into_owned()
 }
 
-fn read_file(path: &Path) -> Result<String, Problem> {
+fn read_file(path: &Path) -> Result<String, MeasurementError> {
     let problem = |what: String| {
-        Problem::new(
+        MeasurementError::new(
             &path_lossy_string(path),
             what,
             "pass a readable file of measurements, with one JSON object per line",
@@ -98,19 +98,19 @@ fn read_file(path: &Path) -> Result<String, Problem> {
     read_text(path).map_err(problem)
 }
 
-fn bad_measurement_failure(unreadable: &Unreadable) -> Failure {
+fn bad_measurement_failure(unreadable: &MeasurementErrors) -> Failure {
     let safe = unreadable.to_string().lines().map(|line| escaped(line).into_owned()).collect_vec();
     Failure::Input(safe.join("\n"))
 }
 
-fn simulation_error_to_cli_failure(failed: Failed) -> Failure {
+fn simulation_error_to_cli_failure(failed: FidelityError) -> Failure {
     match failed {
-        Failed::NoScenario { .. } => Failure::Input(format!("error: {failed}")),
-        Failed::Broken { seed, .. } => Failure::Internal { message: failed.to_string(), seed: Some(seed) },
-        Failed::Stopped => {
+        FidelityError::NoScenario { .. } => Failure::Input(format!("error: {failed}")),
+        FidelityError::Broken { seed, .. } => Failure::Internal { message: failed.to_string(), seed: Some(seed) },
+        FidelityError::Stopped => {
             Failure::Interrupted("the comparison with measurements did not finish; nothing was written".to_owned())
         }
-        Failed::Threads(_) => Failure::Internal { message: failed.to_string(), seed: None },
+        FidelityError::Threads(_) => Failure::Internal { message: failed.to_string(), seed: None },
     }
 }
 

@@ -1,7 +1,7 @@
 //! `rollproof import`: converts manifests into a scenario on stdout, with warnings and a summary on stderr.
 
 use crate::base::Collect;
-use rollproof::import::{self, GATHER, Imported, Options, Wanted};
+use rollproof::import::{self, EXPORT_COMMAND, Imported, ObjectFilter, Options};
 use rollproof::report::formats::reproduce;
 use rollproof::report::json;
 use rollproof::scenario;
@@ -41,7 +41,7 @@ pub(crate) fn run_import_command(args: &Args, flags: &ImportArgs, terminal: &mut
 }
 
 fn kubectl_export_command(flags: &ImportArgs, terminal: &Terminal) -> Result<String, Failure> {
-    let Some(context) = &flags.sources.context else { return Ok(GATHER.to_owned()) };
+    let Some(context) = &flags.sources.context else { return Ok(EXPORT_COMMAND.to_owned()) };
     let words = import::gather_command(context, terminal.interrupt().flag());
     words.map(|words| reproduce(&words)).map_err(|error| manifests::manifest_read_failure(&error, terminal))
 }
@@ -50,13 +50,13 @@ fn import_manifests(flags: &ImportArgs, terminal: &Terminal) -> Result<Imported,
     let paths = flags.paths.iter().chain(&flags.filename).cloned().collect_vec();
     let bytes =
         if paths.iter().any(|path| path.as_os_str() == "-") { stdin::read_stdin(terminal)? } else { Vec::new() };
-    let wanted = Wanted {
+    let wanted = ObjectFilter {
         namespaces: flags.namespace.clone(),
         selector: flags.selector.clone(),
         exclude: flags.exclude.clone(),
     };
     let options = Options { to: flags.to.clone(), strategy: flags.strategy.clone(), wanted };
-    let unusable = |unusable: import::Unusable| Failure::Input(unusable.to_string());
+    let unusable = |unusable: import::UnusableInput| Failure::Input(unusable.to_string());
     let mut input = manifests::manifest_input(paths, &flags.sources);
     input.exclude.clone_from(&flags.exclude);
     let files = manifests::read_manifest_files(&input, &bytes, terminal)?;

@@ -25,7 +25,7 @@ pub(crate) fn run_init_command(options: &InitArgs, terminal: &mut Terminal) -> R
                 return Err(unknown_name_error(
                     "built-in scenario",
                     name,
-                    shipped::meant(name),
+                    shipped::closest_name(name),
                     "rollproof list scenarios",
                 ));
             }

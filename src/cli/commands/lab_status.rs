@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 use crate::base::Collect;
 use rollproof::base::DynSort;
 use rollproof::lab::{
-    LAB_ID_FILE, LabDefinition, LabGrader, LabGradingError, Progress, RUNBOOK_FILE, SCENARIO_FILE, State,
+    LAB_ID_FILE, LabDefinition, LabGrader, LabGradingError, LabProgress, LabState, RUNBOOK_FILE, SCENARIO_FILE,
     StudentProgressRow,
 };
-use rollproof::prove::Failed;
+use rollproof::prove::SearchFailure;
 use rollproof::report::{class_csv, class_text, json};
 
 use super::lab::grading_error_to_cli_failure;
@@ -140,11 +140,11 @@ fn ungraded_status_row(class_dir: &Path, student_path: &Path) -> StudentProgress
     let inner = student_path.strip_prefix(class_dir).unwrap_or(student_path);
     let names = inner.iter().map(|part| part.to_string_lossy().into_owned()).collect_vec();
     let own_name = || Some(file_name(student_path)).filter(|name| !name.is_empty()).unwrap_or_else(|| ".".to_owned());
-    let progress = Progress {
+    let progress = LabProgress {
         student: names.first().cloned().unwrap_or_else(own_name),
         lab: None,
         folder: if names.is_empty() { ".".to_owned() } else { names.join("/") },
-        state: State::Open,
+        state: LabState::Open,
         hints: 0,
     };
     StudentProgressRow { progress, name: None, title: String::new(), first_edition: false, problem: None }
@@ -158,7 +158,7 @@ fn grade_into_status_row(
     grader: &mut LabGrader<'_>,
 ) -> Result<StudentProgressRow, Failure> {
     let unchecked = |mut row: StudentProgressRow, problem: String| {
-        (row.progress.state, row.problem) = (State::Unreadable, Some(problem));
+        (row.progress.state, row.problem) = (LabState::Unreadable, Some(problem));
         Ok(row)
     };
     let invalid = |row: StudentProgressRow, failure: Failure| unchecked(row, first_error_on_one_line(&failure));
@@ -182,10 +182,12 @@ fn grade_into_status_row(
     (row.title, row.first_edition) = (lab.title.clone(), lab.is_first_edition);
     match student_dir::read_submission(folder, &lab).map(|work| grader.grade(&lab, &work)) {
         Ok(Ok(grade)) => {
-            row.progress.state = if grade.passed() { State::Passed } else { State::Open };
+            row.progress.state = if grade.passed() { LabState::Passed } else { LabState::Open };
             Ok(row)
         }
-        Ok(Err(stopped @ LabGradingError::Simulation(Failed::Stopped))) => Err(grading_error_to_cli_failure(stopped)),
+        Ok(Err(stopped @ LabGradingError::Simulation(SearchFailure::Stopped))) => {
+            Err(grading_error_to_cli_failure(stopped))
+        }
         Ok(Err(ungraded)) => invalid(row, grading_error_to_cli_failure(ungraded)),
         Err(failure) => invalid(row, failure),
     }

@@ -5,10 +5,10 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 
 use crate::base::Collect;
-use rollproof::prove::Work;
+use rollproof::prove::ExecOptions;
 use rollproof::prove::advise::Advice;
-use rollproof::prove::patch::{Patch, Verified};
-use rollproof::report::patch_text::Procedure;
+use rollproof::prove::patch::{Patch, PatchVerdicts};
+use rollproof::report::patch_text::PatchProcedure;
 use rollproof::scenario::Scenario;
 
 use crate::cli::args::ScenarioArgs;
@@ -47,8 +47,8 @@ pub(crate) fn simulate_patched_manifests(
     manifests: &ImportedManifests,
     scenario_args: &ScenarioArgs,
     seeds: u64,
-    work: &mut Work<'_>,
-) -> Result<Verified, Failure> {
+    work: &mut ExecOptions<'_>,
+) -> Result<PatchVerdicts, Failure> {
     let imported = patch.import(&manifests.options).map_err(|it| patched_manifest_import_error(&it))?;
     let mut scenario_args = scenario_args.clone();
     // Drop `--set` overrides of keys that the patch changes, because they describe the manifests before the patch.
@@ -102,7 +102,7 @@ pub(crate) fn instructions_to_apply_patch(
     patch: &Patch,
     folder: &Path,
     scenario_args: &ScenarioArgs,
-) -> Vec<Procedure> {
+) -> Vec<PatchProcedure> {
     let mut commands = patch.kubectl_commands(&path_safe_as_argument(folder));
     if commands.is_empty() {
         return Vec::new();
@@ -113,7 +113,7 @@ pub(crate) fn instructions_to_apply_patch(
     let context = scenario_args.sources.context.iter().flat_map(|name| ["--context".to_owned(), name.clone()]);
     commands.iter_mut().for_each(|command| command.extend(context.clone()));
     if patch.sources().is_empty() {
-        return vec![Procedure::new("Apply the patch to the cluster, and copy it into your manifests:", commands)];
+        return vec![PatchProcedure::new("Apply the patch to the cluster, and copy it into your manifests:", commands)];
     }
     let directory =
         scenario_args.scenario.as_deref().filter(|_| scenario_args.more.is_empty()).map(kustomization_or_chart_dir);
@@ -125,14 +125,16 @@ pub(crate) fn instructions_to_apply_patch(
     if scenario_args.sources.render && directory.is_some_and(|it| it.join("Chart.yaml").is_file()) {
         // Helm charts are rendered with a placeholder release name, so the patch's object names would not match the
         // real release.
-        return vec![Procedure::new(
+        return vec![PatchProcedure::new(
             "Copy the changes into the chart's values or templates, and run `helm upgrade`.",
             Vec::new(),
         )];
     }
     match steps_to_create_kustomization(patch.sources(), folder) {
-        Some(procedure) => vec![procedure, Procedure::new("Or patch the objects that are in the cluster:", commands)],
-        None => vec![Procedure::new(
+        Some(procedure) => {
+            vec![procedure, PatchProcedure::new("Or patch the objects that are in the cluster:", commands)]
+        }
+        None => vec![PatchProcedure::new(
             "Add the folder to `components` in your kustomization.yaml, or patch the objects that are in the cluster:",
             commands,
         )],
@@ -153,7 +155,7 @@ fn kustomization_or_chart_dir(path: &Path) -> &Path {
 
 /// Returns the steps that add the patch to the kustomization in `directory`. The steps create a new overlay instead if
 /// the patch was computed from the rendered output and would have a different effect inside the kustomization.
-fn steps_to_patch_kustomization(directory: &Path, patch_dir: &Path, is_rendered: bool) -> Option<Procedure> {
+fn steps_to_patch_kustomization(directory: &Path, patch_dir: &Path, is_rendered: bool) -> Option<PatchProcedure> {
     let text = KUSTOMIZATION_FILE_NAMES.iter().find_map(|name| fs::read_to_string(directory.join(name)).ok())?;
     let overrides = |line: &str| {
         KUSTOMIZE_FIELDS_AFTER_COMPONENTS.iter().any(|field| line.trim_start_matches([' ', '"']).starts_with(field))
@@ -167,7 +169,7 @@ fn steps_to_patch_kustomization(directory: &Path, patch_dir: &Path, is_rendered:
     };
     if !(is_rendered && text.lines().any(overrides)) {
         let enter = (directory != Path::new(".")).then(|| command_words("cd", [directory]));
-        return Some(Procedure::new(
+        return Some(PatchProcedure::new(
             "Add the patch to your kustomization, and apply it:",
             enter.into_iter().chain(add(&base)).collect_vec(),
         ));
@@ -183,12 +185,12 @@ fn steps_to_patch_kustomization(directory: &Path, patch_dir: &Path, is_rendered:
     ];
     let purpose =
         "Your kustomization renames or patches objects after its components, so apply the patch in an overlay:";
-    Some(Procedure::new(purpose, create.into_iter().chain(add(&overlay)).collect_vec()))
+    Some(PatchProcedure::new(purpose, create.into_iter().chain(add(&overlay)).collect_vec()))
 }
 
 /// Returns the steps that create a kustomization in the working directory. `None` if one exists already, if there are
 /// too many files to list, or if kustomize could not load all the files from there.
-fn steps_to_create_kustomization(sources: &[String], patch_dir: &Path) -> Option<Procedure> {
+fn steps_to_create_kustomization(sources: &[String], patch_dir: &Path) -> Option<PatchProcedure> {
     let here = Path::new(".").canonicalize().ok()?;
     let local = |name: &String| {
         let path = Path::new(name).canonicalize().ok()?.strip_prefix(&here).ok()?.to_str()?.to_owned();
@@ -206,7 +208,7 @@ fn steps_to_create_kustomization(sources: &[String], patch_dir: &Path) -> Option
         command_words("kustomize edit add component", [&relative_path(&patch_dir.canonicalize().ok()?, &here)]),
         command_words("kubectl apply -k .", []),
     ];
-    Some(Procedure::new("Apply your manifests with the patch:", commands))
+    Some(PatchProcedure::new("Apply your manifests with the patch:", commands))
 }
 
 /// The path from the directory `from` to `path`. Both are absolute. kustomize accepts no absolute directories.

@@ -9,11 +9,13 @@ use rollproof::SearchError;
 use rollproof::fault::FaultEntry;
 use rollproof::prove::certificate::CertificateFile;
 use rollproof::prove::risk::FailureRate;
-use rollproof::prove::search::Course;
-use rollproof::prove::{Ask, Failed, FaultSampleScreening, Manner, Proof, Reach, Work, ask};
-use rollproof::report::formats::{self, Found, Origin};
+use rollproof::prove::search::SearchVersion;
+use rollproof::prove::{
+    ExecOptions, FaultSampleScreening, InjectionCoverage, Proof, ProveOptions, SearchFailure, SearchOptions, ask,
+};
+use rollproof::report::formats::{self, RenderedResult, ResultOrigin};
 use rollproof::report::safe::escaped;
-use rollproof::report::sweep_plot::{DrawError, Pictures};
+use rollproof::report::sweep_plot::{DrawError, SweepCharts};
 use rollproof::report::text::Style;
 use rollproof::report::{json, prove_text, quiet_plot, risk_plot};
 use rollproof::scenario::{self, Scenario};
@@ -117,18 +119,18 @@ pub(crate) fn run_prove_with_shard_results(
 fn write_result_dir(
     folder: &OutputDir,
     scenario: &Scenario,
-    request: &Ask,
+    request: &ProveOptions,
     options: &ProveArgs,
     proof: &Proof,
     terminal: &Terminal,
 ) -> Result<Vec<String>, Failure> {
     folder.write("certificate.json", json::render(&CertificateFile::new(scenario, request, proof)).as_bytes())?;
     let words = plan::scenario_args_to_reproduce(&options.plan, folder);
-    let origin = Origin {
+    let origin = ResultOrigin {
         path: &plan::scenario_path_for_reports(&options.plan, folder),
         command: &formats::reproduce(&prove_command_line(&words, options)),
     };
-    write_extra_formats(folder, &options.write, Found::Proof(proof), origin)?;
+    write_extra_formats(folder, &options.write, RenderedResult::Proof(proof), origin)?;
     let plain = Style { color: false, command: replay_command(folder, proof) };
     write_proof_reports(folder, proof, &plain)?;
     index::update_results_index(&options.out)?;
@@ -155,8 +157,8 @@ pub(crate) fn parse_invariant_names(names: &[String]) -> Result<Option<Vec<&'sta
     Ok((!laws.is_empty()).then_some(laws))
 }
 
-fn proof_request_from_flags(options: &ProveArgs) -> Result<Ask, Failure> {
-    let ask = Ask {
+fn proof_request_from_flags(options: &ProveArgs) -> Result<ProveOptions, Failure> {
+    let ask = ProveOptions {
         faults: options.faults,
         kinds: parse_fault_kinds(&options.kinds)?,
         laws: parse_invariant_names(&options.laws)?,
@@ -172,23 +174,23 @@ fn proof_request_from_flags(options: &ProveArgs) -> Result<Ask, Failure> {
     }
 }
 
-fn search_mode_from_flags(options: &ProveArgs) -> Manner {
-    Manner {
-        reach: if options.all { Reach::Every } else { Reach::Classes },
+fn search_mode_from_flags(options: &ProveArgs) -> SearchOptions {
+    SearchOptions {
+        reach: if options.all { InjectionCoverage::Every } else { InjectionCoverage::Classes },
         fail_fast: options.fail_fast,
         part: options.shard,
     }
 }
 
 /// Everything that the result of `rollproof prove` depends on, as one line of JSON.
-fn proof_identity_json(scenario: &Scenario, request: &Ask, search_mode: Manner) -> String {
+fn proof_identity_json(scenario: &Scenario, request: &ProveOptions, search_mode: SearchOptions) -> String {
     let kinds = request.kinds.iter().map(|kind| kind.entry.name).collect_vec();
     json!({
         "scenario": scenario.hash, "model": MODEL_VERSION, "program": env!("CARGO_PKG_VERSION"),
         "faults": request.faults, "kinds": kinds, "laws": request.laws, "seeds": request.seeds, "bound": request.bound,
         "confidence": request.confidence, "static": request.statics,
-        "faults_per_hour": request.faults_per_hour, "all": search_mode.reach == Reach::Every,
-        "fail_fast": search_mode.fail_fast, "course": Course::NEWEST as u32,
+        "faults_per_hour": request.faults_per_hour, "all": search_mode.reach == InjectionCoverage::Every,
+        "fail_fast": search_mode.fail_fast, "course": SearchVersion::NEWEST as u32,
     })
     .to_string()
 }
@@ -207,7 +209,7 @@ impl Drop for SetOnDrop<'_> {
 )]
 fn run_proof_search(
     scenario: &Scenario,
-    request: &Ask,
+    request: &ProveOptions,
     options: &ProveArgs,
     screening: FaultSampleScreening,
     terminal: &Terminal,
@@ -233,10 +235,10 @@ fn run_proof_search(
             }
         });
         let _watched = SetOnDrop(&done);
-        let mut work = Work { jobs, progress: &told, stop: &stop, over: &over, journal };
+        let mut work = ExecOptions { jobs, progress: &told, stop: &stop, over: &over, journal };
         scenario.prove_with_exec_options(request, search_mode_from_flags(options), screening, &mut work).map_err(
             |error| match error {
-                SearchError::Failed(Failed::Stopped) => {
+                SearchError::Failed(SearchFailure::Stopped) => {
                     Failure::Interrupted("progress is saved; run the same command again to resume the proof".to_owned())
                 }
                 SearchError::Failed(_) | SearchError::Mistaken(_) => error.into(),
@@ -295,7 +297,7 @@ fn write_proof_reports(folder: &OutputDir, proof: &Proof, style: &Style) -> Resu
         folder.write("risk.svg", risk_plot::svg(proof).map_err(defect)?.as_bytes())?;
         folder.write("risk.png", &risk_plot::png(proof).map_err(defect)?)?;
     }
-    if let Some(pictures) = Pictures::of_proof(proof) {
+    if let Some(pictures) = SweepCharts::of_proof(proof) {
         folder.write("sweep.svg", pictures.svg().map_err(defect)?.as_bytes())?;
         folder.write("sweep.png", &pictures.png().map_err(defect)?)?;
     }

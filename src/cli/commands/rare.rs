@@ -1,7 +1,7 @@
 //! `rollproof rare`: estimates the probability of a failure that is too rare for plain random sampling.
 
-use rollproof::prove::rare::{Distance, NoDistance, RareAsk, estimate, has_rates};
-use rollproof::prove::{NoJournal, Work};
+use rollproof::prove::rare::{RareEvent, RareEventError, RareEventOptions, estimate, has_rates};
+use rollproof::prove::{ExecOptions, NoJournal};
 use rollproof::report::safe::escaped;
 use rollproof::report::{json, rare_text};
 
@@ -23,13 +23,13 @@ pub(crate) fn estimate_rare_failure(args: &Args, options: &RareArgs, terminal: &
             gap.message, gap.id
         )));
     }
-    let distance = Distance::named(&options.of, &plan).map_err(|none| {
+    let distance = RareEvent::named(&options.of, &plan).map_err(|none| {
         let help = match &none {
-            NoDistance::Unknown { nearest: Some(meant), .. } => format!("did you mean `{}`?", escaped(meant)),
-            NoDistance::Unknown { nearest: None, .. } => {
+            RareEventError::Unknown { nearest: Some(meant), .. } => format!("did you mean `{}`?", escaped(meant)),
+            RareEventError::Unknown { nearest: None, .. } => {
                 "use --of etcd-quorum, or --of ready:NAME with the name of a workload".to_owned()
             }
-            NoDistance::Hidden { .. } => {
+            RareEventError::Hidden { .. } => {
                 "use --of ready:NAME to estimate the probability that workload NAME has no Ready pod".to_owned()
             }
         };
@@ -43,12 +43,12 @@ pub(crate) fn estimate_rare_failure(args: &Args, options: &RareArgs, terminal: &
         )));
     }
     let RareArgs { effort, replicates, confidence, bound, .. } = *options;
-    let ask = RareAsk { distance, effort, replicates, confidence, bound };
+    let ask = RareEventOptions { distance, effort, replicates, confidence, bound };
     let progress = StageProgress::new(terminal.shows_progress());
     let told = |what: &str, done, of| progress.set_stage_progress(what, done, of);
     let stop = terminal.interrupt().flag();
     let jobs = options.jobs.unwrap_or_default() as usize;
-    let mut work = Work { jobs, progress: &told, stop, over: &|| false, journal: &mut NoJournal };
+    let mut work = ExecOptions { jobs, progress: &told, stop, over: &|| false, journal: &mut NoJournal };
     let estimated = estimate(&plan, &ask, &mut work).map_err(search_error_to_failure)?;
     drop(progress);
     match args.output {

@@ -1,12 +1,12 @@
 //! `rollproof run`: simulates a scenario with one seed, and writes the report and result directory.
 
 use rollproof::report::figures::clock;
-use rollproof::report::formats::{Found, Origin, reproduce};
-use rollproof::report::text::{Read, Style};
+use rollproof::report::formats::{RenderedResult, ResultOrigin, reproduce};
+use rollproof::report::text::{ReportDestination, Style};
 use rollproof::report::{json, text, timeline};
 use rollproof::scenario::Scenario;
 use rollproof::sim::outcome::Verdict;
-use rollproof::world::cluster::begin::NeverHealthy;
+use rollproof::world::cluster::begin::UnschedulableAtStart;
 use rollproof::{scenario, sim};
 
 use super::advise;
@@ -46,7 +46,7 @@ pub(crate) fn simulate_and_report_one_seed(
     let pods: u64 = plan.spec.apps.iter().map(|app| u64::from(app.replicas)).sum();
     let trace = pods <= MAX_PODS_FOR_TRACING || !run.write.is_empty();
     if !trace {
-        let most = rollproof::report::figures::count(MAX_PODS_FOR_TRACING);
+        let most = rollproof::report::figures::format_count(MAX_PODS_FOR_TRACING);
         terminal.print_note(&format!(
             "note: event tracing is off above {most} pods, so the report has no causal chains or charts"
         ));
@@ -55,7 +55,7 @@ pub(crate) fn simulate_and_report_one_seed(
     let progress = RunSpinner::new("simulating", terminal.shows_progress());
     let report = |seconds: f64| progress.set_simulated_time(seconds);
     let stage = |what: &str, done, of| progress.set_stage(what, done, of);
-    let watch = sim::Watch { trace, progress: Some(&report), stop: Some(terminal.interrupt().flag()) };
+    let watch = sim::RunOptions { trace, progress: Some(&report), stop: Some(terminal.interrupt().flag()) };
     let mut finished = plan
         .run_with_observers(run.seed, watch, &stage)
         .map_err(|error| single_run_error_to_failure(&error, run.seed))?;
@@ -87,14 +87,15 @@ pub(crate) fn simulate_and_report_one_seed(
 fn write_result_dir(
     run: &RunArgs,
     scenario: &Scenario,
-    finished: &sim::Finished,
+    finished: &sim::FinishedRun,
     terminal: &Terminal,
 ) -> Result<Vec<String>, Failure> {
     let folder = OutputDir::create_for_run(&run.out, &scenario.name, &scenario.hash, run.seed)?;
     let words = plan::scenario_args_to_reproduce(&run.plan, &folder);
     let command = run_command_line(&words, run.seed);
-    let origin = Origin { path: &plan::scenario_path_for_reports(&run.plan, &folder), command: &reproduce(&command) };
-    write_extra_formats(&folder, &run.write, Found::Run(&finished.outcome, finished.trace.as_ref()), origin)?;
+    let origin =
+        ResultOrigin { path: &plan::scenario_path_for_reports(&run.plan, &folder), command: &reproduce(&command) };
+    write_extra_formats(&folder, &run.write, RenderedResult::Run(&finished.outcome, finished.trace.as_ref()), origin)?;
     write_run_reports(&folder, finished, &scenario::document(scenario))?;
     index::update_results_index(&run.out)?;
     terminal.print_note(&format!("written: {}", escape_for_terminal(&folder.path().to_string_lossy())));
@@ -102,29 +103,33 @@ fn write_result_dir(
 }
 
 /// Converts a simulation error. A cluster that never became healthy is an input error; a failed self-check is a bug.
-pub(crate) fn single_run_error_to_failure(error: &sim::InternalError, seed: u64) -> Failure {
+pub(crate) fn single_run_error_to_failure(error: &sim::RunError, seed: u64) -> Failure {
     match error {
-        sim::InternalError::NeverHealthy(_) => {
+        sim::RunError::NeverHealthy(_) => {
             let why = error.to_string();
-            Failure::Input(format!("error: {}\n  help: {}", escape_for_terminal(&why), NeverHealthy::fix_for(&why)))
+            Failure::Input(format!(
+                "error: {}\n  help: {}",
+                escape_for_terminal(&why),
+                UnschedulableAtStart::fix_for(&why)
+            ))
         }
-        sim::InternalError::Stopped { at } => {
+        sim::RunError::Stopped { at } => {
             let at = clock(at.secs_f64());
             Failure::Interrupted(format!(
                 "the run with seed {seed} stopped at simulated time {at}; no files were written"
             ))
         }
-        sim::InternalError::Broken { .. } => Failure::Internal { message: error.to_string(), seed: Some(seed) },
+        sim::RunError::Broken { .. } => Failure::Internal { message: error.to_string(), seed: Some(seed) },
     }
 }
 
 /// Writes the scenario, report and timeline. `result.json` comes last, so that it exists only if all other files do.
-fn write_run_reports(folder: &OutputDir, finished: &sim::Finished, document: &str) -> Result<(), Failure> {
+fn write_run_reports(folder: &OutputDir, finished: &sim::FinishedRun, document: &str) -> Result<(), Failure> {
     folder.write(plan::SAVED_SCENARIO_FILE, document.as_bytes())?;
     let (outcome, trace) = (&finished.outcome, finished.trace.as_ref());
     // The report's command refers to the saved scenario, so it still works if the result directory is moved.
     let beside = run_command_line(&[plan::SAVED_SCENARIO_FILE.to_owned()], outcome.seed);
-    let page = text::render_for(outcome, trace, &Style { color: false, command: beside }, Read::File);
+    let page = text::render_for(outcome, trace, &Style { color: false, command: beside }, ReportDestination::File);
     folder.write("report.txt", page.as_bytes())?;
     if let Some(trace) = trace {
         let defect =

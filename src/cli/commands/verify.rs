@@ -1,11 +1,11 @@
 //! `rollproof verify`: checks a proof certificate by repeating its runs.
 
 use rollproof::prove::certificate::Certificate;
-use rollproof::prove::{NoJournal, Work};
-use rollproof::report::figures::{count, counted};
+use rollproof::prove::{ExecOptions, NoJournal};
+use rollproof::report::figures::{counted, format_count};
 use rollproof::report::safe::escaped;
 use rollproof::results::VerificationMethod;
-use rollproof::scenario::Own;
+use rollproof::scenario::Extensions;
 use rollproof::{CertificateFile, MODEL_VERSION, Verification};
 use serde_json::json;
 
@@ -24,7 +24,8 @@ pub(crate) fn run_verify_command(args: &Args, options: &VerifyArgs, terminal: &m
     };
     let text = read_text(&options.certificate).map_err(unusable)?;
     let file = CertificateFile::from_json(&text).map_err(|error| unusable(error.to_string()))?;
-    let (plan, ask) = file.recorded_scenario_and_options(&Own::default()).map_err(|why| unusable(why.to_string()))?;
+    let (plan, ask) =
+        file.recorded_scenario_and_options(&Extensions::default()).map_err(|why| unusable(why.to_string()))?;
     let progress = StageProgress::new(terminal.shows_progress());
     let stages = ProofProgressTotals::for_proof(&ask);
     let shown = |what: &str, done, of| {
@@ -32,7 +33,7 @@ pub(crate) fn run_verify_command(args: &Args, options: &VerifyArgs, terminal: &m
         progress.set_stage_progress(what, done, of);
     };
     let (jobs, stop) = (options.jobs.unwrap_or_default() as usize, terminal.interrupt().flag());
-    let work = Work { jobs, progress: &shown, stop, over: &|| false, journal: &mut NoJournal };
+    let work = ExecOptions { jobs, progress: &shown, stop, over: &|| false, journal: &mut NoJournal };
     let checked =
         file.verify_with_exec_options(&plan, &ask, options.every as usize, &work).map_err(search_error_to_failure)?;
     drop(progress);
@@ -58,8 +59,8 @@ fn verification_summary(certificate: &Certificate, scenario: &str, checked: &Ver
         VerificationMethod::RepeatedRuns => {
             format!(
                 "repeated {} of {} batches, {runs}",
-                count(checked.batches),
-                count(certificate.batches.len() as u64)
+                format_count(checked.batches),
+                format_count(certificate.batches.len() as u64)
             )
         }
         VerificationMethod::NewProof => format!(

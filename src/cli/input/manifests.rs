@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use crate::base::Collect;
-use rollproof::import::{Files, Input, Unusable};
+use rollproof::import::{Input, InputFiles, UnusableInput};
 use rollproof::report::safe::escaped;
 
 use crate::cli::args::ManifestSources;
@@ -20,7 +20,7 @@ pub(crate) fn manifest_input(paths: Vec<PathBuf>, sources: &ManifestSources) -> 
 }
 
 /// Reads all manifests. If the live cluster denies access to some kinds, prints a ClusterRole that grants it.
-pub(crate) fn read_manifest_files(input: &Input, mut stdin: &[u8], terminal: &Terminal) -> Result<Files, Failure> {
+pub(crate) fn read_manifest_files(input: &Input, mut stdin: &[u8], terminal: &Terminal) -> Result<InputFiles, Failure> {
     if input.render && !input.has_renderable_path() {
         terminal.print_note("note: --render has no effect, because no argument is a kustomization or a Helm chart");
     }
@@ -41,7 +41,7 @@ pub(crate) fn read_manifest_files(input: &Input, mut stdin: &[u8], terminal: &Te
 
 /// Converts an error from reading manifests into a command failure. Ctrl-C also kills kubectl, kustomize and helm, so
 /// an error after Ctrl-C is reported as an interruption.
-pub(crate) fn manifest_read_failure(error: &Unusable, terminal: &Terminal) -> Failure {
+pub(crate) fn manifest_read_failure(error: &UnusableInput, terminal: &Terminal) -> Failure {
     match terminal.interrupt().is_set() {
         true => Failure::Interrupted("stopped while reading the input".to_owned()),
         false => Failure::Input(error.to_string()),

@@ -5,11 +5,11 @@ use std::io::Read;
 use std::path::{Component, Path, PathBuf};
 
 use crate::base::Collect;
-use rollproof::import::{self, Files, Imported, Options, import, is_manifests};
+use rollproof::import::{self, Imported, InputFiles, Options, import, is_manifests};
 use rollproof::report::figures::counted;
 use rollproof::report::formats::reproduce;
 use rollproof::report::safe::escaped;
-use rollproof::scenario::shipped::{self, Shipped};
+use rollproof::scenario::shipped::{self, BuiltinScenario};
 use rollproof::scenario::{self, RunbookFile, Scenario};
 use rollproof::strategy::catalog;
 use rollproof::strategy::runbook::RUNBOOK_STRATEGY;
@@ -27,7 +27,7 @@ const MAX_PRINTED_IMPORT_WARNINGS: usize = 5;
 #[derive(Debug)]
 pub(crate) enum ScenarioSource {
     File(PathBuf),
-    BuiltIn(&'static Shipped),
+    BuiltIn(&'static BuiltinScenario),
     /// A scenario from standard input, buffered because it can be read only once.
     Stdin(Vec<u8>),
     Manifests(Box<ImportedManifests>),
@@ -36,7 +36,7 @@ pub(crate) enum ScenarioSource {
 /// The input manifest files, the import options, and the scenario generated from them.
 #[derive(Debug)]
 pub(crate) struct ImportedManifests {
-    pub(crate) files: Files,
+    pub(crate) files: InputFiles,
     pub(crate) options: Options,
     pub(crate) imported: Imported,
 }
@@ -180,7 +180,7 @@ impl ScenarioSource {
         };
         let scenario = read(&overrides)?;
         match scenario_args.load {
-            Some(times) => read(&[overrides, scenario::more_load(&scenario, times)].concat()),
+            Some(times) => read(&[overrides, scenario::scaled_load_overrides(&scenario, times)].concat()),
             None => Ok(scenario),
         }
     }
@@ -194,7 +194,7 @@ impl ScenarioSource {
         let name = path.to_string_lossy();
         let file = format!("{name}.toml");
         let meant = if Path::new(&file).is_file() { Some(file) } else { path_of_same_named_builtin(path) };
-        match meant.or_else(|| shipped::meant(&name).map(str::to_owned)) {
+        match meant.or_else(|| shipped::closest_name(&name).map(str::to_owned)) {
             Some(meant) => format!("  help: did you mean `{}`?\n", escaped(&meant)),
             None => "  help: run `rollproof list scenarios` to see the available scenarios\n".to_owned(),
         }

@@ -111,7 +111,7 @@ pub(crate) fn lab_named_in_dir(dir: &Path) -> Result<LabDefinition, Failure> {
 pub(crate) fn unidentified_lab_failure(dir: &Path) -> Failure {
     let path = dir.join(SCENARIO_FILE);
     match read_student_file(dir, SCENARIO_FILE) {
-        Ok(text) => lab::misread(&path.to_string_lossy(), &text).map_or_else(
+        Ok(text) => lab::answer_syntax_errors(&path.to_string_lossy(), &text).map_or_else(
             || {
                 path_error(
                     &path,

@@ -1,10 +1,10 @@
 //! Progress reporting for a proof: the total of each stage, and an early notice that the scenario is refuted.
 
 use crate::base::Collect;
-use rollproof::prove::tally::{Tally, Witness};
-use rollproof::prove::{Ask, Journal, Violations, progress};
+use rollproof::prove::tally::{RefutingRun, RunTotals};
+use rollproof::prove::{Journal, ProveOptions, Violations, progress};
 use rollproof::report::safe::escaped;
-use rollproof::statistics::sequential::{Count, RateTest};
+use rollproof::statistics::sequential::{RateTest, TrialCounts};
 
 use super::progress::StageProgress;
 
@@ -16,7 +16,7 @@ pub(crate) struct ProofProgressTotals {
 
 impl ProofProgressTotals {
     /// Finds by binary search how many passing runs show a failure rate below the bound at the requested confidence.
-    pub(crate) fn for_proof(request: &Ask) -> ProofProgressTotals {
+    pub(crate) fn for_proof(request: &ProveOptions) -> ProofProgressTotals {
         if request.faults_per_hour.is_some() {
             return ProofProgressTotals { passing_runs_needed: 0 };
         }
@@ -24,7 +24,7 @@ impl ProofProgressTotals {
         let (mut low, mut high) = (0, request.seeds);
         while low < high {
             let middle = low + (high - low) / 2;
-            match test.decide(Count { failed: 0, runs: middle }) {
+            match test.decide(TrialCounts { failed: 0, runs: middle }) {
                 Some(_) => high = middle,
                 None => low = middle + 1,
             }
@@ -56,7 +56,7 @@ pub(crate) struct RefutationNotifyingJournal<'a> {
 }
 
 impl RefutationNotifyingJournal<'_> {
-    fn notify_if_refuted(&self, tally: &Tally) {
+    fn notify_if_refuted(&self, tally: &RunTotals) {
         if let Some(first) = &tally.first {
             self.progress_bar.show_message_below_bar_once(|| counterexample_notice(first));
         }
@@ -64,13 +64,13 @@ impl RefutationNotifyingJournal<'_> {
 }
 
 impl Journal for RefutationNotifyingJournal<'_> {
-    fn known(&self, batch: &str) -> Option<Tally> {
+    fn known(&self, batch: &str) -> Option<RunTotals> {
         let known = self.journal.known(batch);
         known.iter().for_each(|tally| self.notify_if_refuted(tally));
         known
     }
 
-    fn keep(&mut self, batch: &str, tally: &Tally) -> Result<(), String> {
+    fn keep(&mut self, batch: &str, tally: &RunTotals) -> Result<(), String> {
         self.notify_if_refuted(tally);
         self.journal.keep(batch, tally)
     }
@@ -79,14 +79,14 @@ impl Journal for RefutationNotifyingJournal<'_> {
         self.journal.known_violations(batch)
     }
 
-    fn keep_with_violations(&mut self, batch: &str, tally: &Tally, violations: &Violations) -> Result<(), String> {
+    fn keep_with_violations(&mut self, batch: &str, tally: &RunTotals, violations: &Violations) -> Result<(), String> {
         self.notify_if_refuted(tally);
         self.journal.keep_with_violations(batch, tally, violations)
     }
 }
 
 /// A one-line progress message that names the violated invariant and the injected faults of a failing run.
-fn counterexample_notice(witness: &Witness) -> String {
+fn counterexample_notice(witness: &RefutingRun) -> String {
     let kind = |keys: &Vec<(String, String)>| {
         let kind = keys.iter().find(|(key, _)| key == "kind");
         kind.map(|(_, kind)| escaped(kind.trim_matches('"')).into_owned())
@@ -107,7 +107,7 @@ mod tests {
     #[test]
     fn sampling_progress_total_is_the_runs_needed_for_a_verdict() {
         let (kinds, laws) = (Vec::new(), None);
-        let ask = Ask {
+        let ask = ProveOptions {
             faults: 2,
             kinds,
             laws,
@@ -119,7 +119,7 @@ mod tests {
         };
         let test = RateTest { bound: ask.bound, risk: 1.0 - ask.confidence };
         let needed =
-            (0..90).find(|&runs| test.decide(Count { failed: 0, runs }).is_some()).expect("fewer seeds suffice");
+            (0..90).find(|&runs| test.decide(TrialCounts { failed: 0, runs }).is_some()).expect("fewer seeds suffice");
         let totals = ProofProgressTotals::for_proof(&ask);
         for done in 0..=90 {
             for name in ["random runs with 1 fault", "random runs with 2 faults", "random runs without faults"] {
@@ -135,7 +135,7 @@ mod tests {
     fn refuted_notice_names_the_invariant_and_the_faults() {
         let fault =
             |kind: &str| vec![("kind".to_owned(), format!("\"{kind}\"")), ("at".to_owned(), "\"3s\"".to_owned())];
-        let by = |faults| Witness {
+        let by = |faults| RefutingRun {
             seed: 1,
             faults,
             law: "no-loss".to_owned(),

@@ -3,9 +3,9 @@
 use std::io::{self, IsTerminal, Write};
 
 use anstream::{AutoStream, ColorChoice};
-use rollproof::report::look::Look;
-use rollproof::report::safe::broken;
-use rollproof::report::text::Read;
+use rollproof::report::look::TerminalStyle;
+use rollproof::report::safe::wrap_verbatim;
+use rollproof::report::text::ReportDestination;
 
 use crate::cli::args::ColorMode;
 use crate::cli::exit::Failure;
@@ -56,13 +56,13 @@ impl Terminal {
     }
 
     /// The color and width for text output. The width is 80 if stdout is not a terminal.
-    pub(crate) fn color_and_width(&self) -> Look {
-        Look { color: self.color, columns: self.columns().unwrap_or(80) }
+    pub(crate) fn color_and_width(&self) -> TerminalStyle {
+        TerminalStyle { color: self.color, columns: self.columns().unwrap_or(80) }
     }
 
     /// Returns the report layout for a terminal window of the current width.
-    pub(crate) fn window_width_report_layout(&self) -> Read {
-        Read::Window(self.color_and_width().columns)
+    pub(crate) fn window_width_report_layout(&self) -> ReportDestination {
+        ReportDestination::Window(self.color_and_width().columns)
     }
 
     /// Prints a text report, or only its verdict with `--quiet`.
@@ -72,7 +72,7 @@ impl Terminal {
 
     /// Prints a line, wrapped to the terminal's width with indented continuation lines.
     pub(crate) fn print_line(&mut self, line: &str) -> Result<(), Failure> {
-        let lines = broken(line, self.color_and_width().columns);
+        let lines = wrap_verbatim(line, self.color_and_width().columns);
         self.print(&(lines.join("\n") + "\n"))
     }
 

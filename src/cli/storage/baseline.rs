@@ -5,9 +5,9 @@ use std::io;
 use std::path::Path;
 
 use crate::base::Collect;
-use rollproof::prove::baseline::{Accepted, question};
+use rollproof::prove::baseline::{AcceptedResult, format_options};
 use rollproof::report::json;
-use rollproof::report::safe::{broken, escaped};
+use rollproof::report::safe::{escaped, wrap_verbatim};
 use rollproof::{BaselineError, BaselineFile, Proof, ProveOptions, Scenario};
 
 use super::files::{OutputDir, read_text};
@@ -42,7 +42,7 @@ pub(crate) fn check_baseline_usable(
     }
     let name = format!("{} {}", scenario.name, scenario.strategy.name());
     read_baseline(file)?
-        .entry_with_same_proof_options(&name, &question(prove_options))
+        .entry_with_same_proof_options(&name, &format_options(prove_options))
         .map(drop)
         .map_err(|error| unusable_baseline_error(file, &error))
 }
@@ -66,7 +66,7 @@ pub(crate) fn update_baseline(file: &Path, proof: &Proof) -> Result<BaselineOutc
     // Lock the file of accepted results until the function returns, so that concurrent `prove` commands lose no update.
     let _held = lock_baseline(file).map_err(|error| Failure::write_failed(file, &error))?;
     let mut baseline = if file.exists() { read_baseline(file)? } else { BaselineFile::default() };
-    let line = match Accepted::of(proof).unfinished {
+    let line = match AcceptedResult::of(proof).unfinished {
         true => "result saved as the baseline, marked as incomplete because the time budget ran out",
         false => "result saved as the baseline",
     };
@@ -116,7 +116,9 @@ fn unusable_baseline_error(file: &Path, error: &BaselineError) -> Failure {
             let help = "  help: run `prove` with the options that the baseline was recorded with, or replace the \
                         baseline with --update-baseline";
             let lines = [head].into_iter().chain(differences.iter().map(|it| format!("  {it}"))).chain([help.into()]);
-            return Failure::Input(lines.flat_map(|line| broken(&line, ERROR_WRAP_COLUMNS)).collect_vec().join("\n"));
+            return Failure::Input(
+                lines.flat_map(|line| wrap_verbatim(&line, ERROR_WRAP_COLUMNS)).collect_vec().join("\n"),
+            );
         }
     };
     baseline_file_error(file, &error.to_string(), help)

@@ -4,8 +4,8 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Component, Path, PathBuf};
 
-use rollproof::config::{no_text, utf16};
-use rollproof::report::formats::{Format, Found, Origin};
+use rollproof::config::{binary_file_error, utf16};
+use rollproof::report::formats::{Format, RenderedResult, ResultOrigin};
 
 use crate::cli::exit::Failure;
 
@@ -167,7 +167,7 @@ pub(crate) fn path_is_taken(path: &Path) -> bool {
 /// Reads a UTF-8 or UTF-16 text file and strips any byte order mark.
 pub(crate) fn read_text(path: &Path) -> Result<String, String> {
     let bytes = fs::read(path).map_err(|error| format!("cannot read the file: {error}"))?;
-    let text = match (utf16(&bytes), no_text(&bytes)) {
+    let text = match (utf16(&bytes), binary_file_error(&bytes)) {
         (Some(text), _) => text,
         (None, Some((what, help))) => return Err(format!("{what}; {help}")),
         (None, None) => {
@@ -219,8 +219,8 @@ pub(crate) fn scenario_slug(name: &str) -> String {
 pub(crate) fn write_extra_formats(
     folder: &OutputDir,
     requested: &[&'static Format],
-    run_or_proof: Found<'_>,
-    origin: Origin<'_>,
+    run_or_proof: RenderedResult<'_>,
+    origin: ResultOrigin<'_>,
 ) -> Result<(), Failure> {
     for format in requested {
         if let Some(text) = (format.render)(run_or_proof, origin) {

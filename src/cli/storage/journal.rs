@@ -8,8 +8,8 @@ use std::fs::{File, OpenOptions};
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 
-use rollproof::prove::drawn::Drawn;
-use rollproof::prove::tally::Tally;
+use rollproof::prove::drawn::RunMetrics;
+use rollproof::prove::tally::RunTotals;
 use rollproof::prove::{Journal, Violations};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -150,12 +150,12 @@ fn open_journal_truncated(path: &Path, valid_len: usize, request: &str) -> std::
 /// The stored results of one completed batch of simulation runs of `rollproof prove`.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct StoredRunBatch {
-    tally: Tally,
+    tally: RunTotals,
     violations: Option<Violations>,
 }
 
 impl Journal for FileJournal<StoredRunBatch> {
-    fn known(&self, batch: &str) -> Option<Tally> {
+    fn known(&self, batch: &str) -> Option<RunTotals> {
         let joined = || {
             let stored = self.shard_results.get(batch)?;
             // Ignore a failed write, because the `--shard` process that computed these results has its own copy.
@@ -165,7 +165,7 @@ impl Journal for FileJournal<StoredRunBatch> {
         self.completed.get(batch).or_else(joined).map(|stored| stored.tally.clone())
     }
 
-    fn keep(&mut self, batch: &str, tally: &Tally) -> Result<(), String> {
+    fn keep(&mut self, batch: &str, tally: &RunTotals) -> Result<(), String> {
         self.add_entry(batch, &StoredRunBatch { tally: tally.clone(), violations: None })
     }
 
@@ -173,26 +173,26 @@ impl Journal for FileJournal<StoredRunBatch> {
         self.completed.get(batch).or_else(|| self.shard_results.get(batch))?.violations.clone()
     }
 
-    fn keep_with_violations(&mut self, batch: &str, tally: &Tally, violations: &Violations) -> Result<(), String> {
+    fn keep_with_violations(&mut self, batch: &str, tally: &RunTotals, violations: &Violations) -> Result<(), String> {
         self.add_entry(batch, &StoredRunBatch { tally: tally.clone(), violations: Some(violations.clone()) })
     }
 }
 
-impl Journal for FileJournal<Drawn> {
+impl Journal for FileJournal<RunMetrics> {
     /// Always returns `None`, because `rollproof compare` stores individual runs and never batches of runs.
-    fn known(&self, _: &str) -> Option<Tally> {
+    fn known(&self, _: &str) -> Option<RunTotals> {
         None
     }
 
-    fn keep(&mut self, _: &str, _: &Tally) -> Result<(), String> {
+    fn keep(&mut self, _: &str, _: &RunTotals) -> Result<(), String> {
         Ok(())
     }
 
-    fn known_run(&self, run: &str) -> Option<Drawn> {
+    fn known_run(&self, run: &str) -> Option<RunMetrics> {
         self.completed.get(run).or_else(|| self.shard_results.get(run)).cloned()
     }
 
-    fn keep_run(&mut self, run: &str, drawn: &Drawn) -> Result<(), String> {
+    fn keep_run(&mut self, run: &str, drawn: &RunMetrics) -> Result<(), String> {
         match self.completed.contains_key(run) {
             true => Ok(()),
             false => self.add_entry(run, drawn),
@@ -206,7 +206,7 @@ mod tests {
 
     fn append_journal_batch(folder: &Path, runs: u64) {
         let mut journal = FileJournal::<StoredRunBatch>::open(Ok(folder), "{}", true).expect("it opens");
-        journal.keep(&format!("batch/{runs}"), &Tally { runs, ..Tally::default() }).expect("it is written");
+        journal.keep(&format!("batch/{runs}"), &RunTotals { runs, ..RunTotals::default() }).expect("it is written");
     }
 
     #[test]

@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 
 use crate::base::{Collect, DynSort};
 use rollproof::config::printed;
-use rollproof::prove::Part;
+use rollproof::prove::Shard;
 use rollproof::report::json;
 use rollproof::report::safe::escaped;
 use rollproof::scenario::grid::Grid;
-use rollproof::scenario::{self, Refused, Scenario};
+use rollproof::scenario::{self, Scenario, ScenarioError};
 use rollproof::sim::MODEL_VERSION;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -41,7 +41,7 @@ pub(crate) struct ShardMetadata {
 }
 
 impl ShardMetadata {
-    pub(crate) fn new(shard: Part, command_args: Vec<String>, plans: &[&Scenario]) -> ShardMetadata {
+    pub(crate) fn new(shard: Shard, command_args: Vec<String>, plans: &[&Scenario]) -> ShardMetadata {
         let plans = plans.iter().map(|plan| StoredScenario::from_scenario(plan)).collect_vec();
         ShardMetadata { part: shard.number, of: shard.of, words: command_args, plans, grid: None }
     }
@@ -67,7 +67,7 @@ impl StoredScenario {
         }
     }
 
-    pub(crate) fn parse(&self) -> Result<Scenario, Refused> {
+    pub(crate) fn parse(&self) -> Result<Scenario, ScenarioError> {
         let plan = scenario::parse(&format!("{}.toml", self.name), &self.toml, &[], None)?;
         Ok(plan.with_locations(self.locations.clone()))
     }
@@ -81,7 +81,7 @@ pub(crate) struct CompletedShard {
     pub(crate) request_key: String,
 }
 
-pub(crate) fn dir_name_with_shard_suffix(name: String, shard: Option<Part>) -> String {
+pub(crate) fn dir_name_with_shard_suffix(name: String, shard: Option<Shard>) -> String {
     match shard {
         Some(shard) => format!("{name}-part-{}-of-{}", shard.number, shard.of),
         None => name,

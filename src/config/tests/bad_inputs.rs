@@ -24,7 +24,7 @@ fn read_with_test_schema(root: &Table, problems: &Diagnostics) {
         let _ = cluster.optional("rps").rate();
         let _ = cluster.optional("p").ratio();
         let _ = cluster.optional("wait").span();
-        let _ = cluster.optional("period").span_within(Span::millis(1)..=quantity::LONGEST);
+        let _ = cluster.optional("period").span_within(Span::millis(1)..=quantity::MAX_DURATION);
         let _ = cluster.optional("delay").dist();
         let _ = cluster.optional("surge").int_or_percent();
         let _ = cluster.optional("on").bool();
@@ -36,21 +36,21 @@ fn read_with_test_schema(root: &Table, problems: &Diagnostics) {
 }
 
 fn format_problems(sources: &Sources, problems: &Diagnostics) -> Vec<String> {
-    let one = |problem: Problem| {
+    let one = |problem: Diagnostic| {
         let place = match problem.place {
-            Place::At(id, span) => {
+            InputLocation::At(id, span) => {
                 let source = sources.get(id).expect("the problem's source is known");
                 let (line, column) = source.line_column(span.start);
                 format!("{line}:{column}")
             }
-            Place::Whole(_) => "whole".to_owned(),
-            Place::Nowhere => "nowhere".to_owned(),
+            InputLocation::Whole(_) => "whole".to_owned(),
+            InputLocation::Nowhere => "nowhere".to_owned(),
         };
         let labels: String = problem
             .labels
             .iter()
             .filter_map(|label| {
-                let Place::At(id, span) = label.place else { return None };
+                let InputLocation::At(id, span) = label.place else { return None };
                 let (line, column) = sources.get(id)?.line_column(span.start);
                 Some(format!(" + {line}:{column} {}", label.text))
             })

@@ -21,7 +21,7 @@ fn any_value_tree() -> impl Strategy<Value = ValueKind> {
     leaf.prop_recursive(5, 60, 6, |inner| {
         prop_oneof![
             prop::collection::vec(inner.clone(), 0..6).prop_map(|items| {
-                let value = |kind| Value { kind, place: Place::Nowhere };
+                let value = |kind| Value { kind, place: InputLocation::Nowhere };
                 ValueKind::Array(items.into_iter().map(value).collect())
             }),
             prop::collection::btree_map(any::<String>(), inner, 0..6).prop_map(table_value_from_entries),
@@ -30,8 +30,9 @@ fn any_value_tree() -> impl Strategy<Value = ValueKind> {
 }
 
 fn table_value_from_entries(entries: std::collections::BTreeMap<String, ValueKind>) -> ValueKind {
-    let entry = |(name, kind)| (Key { name, place: Place::Nowhere }, Value { kind, place: Place::Nowhere });
-    ValueKind::Table(Table { entries: entries.into_iter().map(entry).collect(), place: Place::Nowhere })
+    let entry =
+        |(name, kind)| (Key { name, place: InputLocation::Nowhere }, Value { kind, place: InputLocation::Nowhere });
+    ValueKind::Table(Table { entries: entries.into_iter().map(entry).collect(), place: InputLocation::Nowhere })
 }
 
 fn without_source_locations(value: &Value) -> Value {
@@ -47,7 +48,7 @@ fn without_source_locations(value: &Value) -> Value {
         | ValueKind::Datetime(_)
         | ValueKind::Invalid) => kind.clone(),
     };
-    Value { kind, place: Place::Nowhere }
+    Value { kind, place: InputLocation::Nowhere }
 }
 
 /// Parses the bytes as a file and checks that every diagnostic has a valid location and renders safely.
@@ -64,7 +65,7 @@ fn check_diagnostics_well_formed(file_bytes: &[u8]) -> Result<(), TestCaseError>
         prop_assert!(has_no_invalid_values(table) || problems.has_errors());
     }
     for problem in problems.sorted() {
-        let Place::At(id, span) = problem.place else {
+        let InputLocation::At(id, span) = problem.place else {
             return Err(TestCaseError::fail(format!("no place: {problem:?}")));
         };
         let text = sources.text(id);
@@ -94,7 +95,7 @@ proptest! {
         let id = sources.add("x", &printed(&table));
         let again = parse(&sources, id, &problems);
         prop_assert!(problems.is_empty(), "{}", render(&sources, &problems));
-        let root = Value { kind: ValueKind::Table(again.clone()), place: Place::Nowhere };
+        let root = Value { kind: ValueKind::Table(again.clone()), place: InputLocation::Nowhere };
         prop_assert_eq!(without_source_locations(&root).kind, ValueKind::Table(table.clone()));
         prop_assert_eq!(again.fingerprint(), table.fingerprint());
     }
@@ -123,7 +124,7 @@ proptest! {
             .is_some_and(|change| change.apply(&mut root, &[&["a", "b"]], &problems));
         prop_assert_eq!(applied, !problems.has_errors(), "{}", argument);
         for problem in problems.sorted() {
-            let Place::At(id, span) = problem.place else {
+            let InputLocation::At(id, span) = problem.place else {
                 return Err(TestCaseError::fail(format!("no place: {problem:?}")));
             };
             prop_assert!(sources.text(id).get(span.start..span.end).is_some(), "{problem:?} in {argument:?}");

@@ -1,7 +1,7 @@
 //! Translates the parameters that real-cluster experiments share into overrides for the cluster, workload and clients.
 
-use super::super::line::Line;
-use super::super::params::Params;
+use super::super::line::Measurement;
+use super::super::params::ParamReader;
 use super::super::requests::{CLIENT_WARM_UP_DURATION, ClientRequestStats, LoadProfile};
 use super::EXPERIMENT_ACTION_TIME;
 use crate::base::{Span, Time, Version};
@@ -34,18 +34,18 @@ const K8S_1_36_SCENARIO_OVERRIDES: [&str; 3] = [
 const K8S_1_36_APP_LATENCY_OVERRIDE: &str = "app.web.latency_busy={uniform=[\"30ms\",\"190ms\"]}";
 
 /// Whether the measurement is from Kubernetes 1.34 or 1.36. Measurements from the 1.20.2 cluster have no `version`.
-fn is_k8s_1_34_or_1_36(params: &Params<'_>) -> bool {
+fn is_k8s_1_34_or_1_36(params: &ParamReader<'_>) -> bool {
     params.has("version")
 }
 
 /// Returns an override that slows the drain commands, as measured on the Kubernetes 1.36.2 cluster. Calibrated from the
 /// drain metric "first deletion".
-pub(super) fn drain_command_time_override(params: &Params<'_>) -> Option<String> {
+pub(super) fn drain_command_time_override(params: &ParamReader<'_>) -> Option<String> {
     is_k8s_1_34_or_1_36(params).then(|| "strategy.command_time={uniform=[\"40ms\",\"80ms\"]}".to_owned())
 }
 
 /// Returns overrides for the measured Kubernetes and etcd versions. The scenario's versions apply if none are given.
-pub(in crate::fidelity) fn version_overrides(params: &Params<'_>) -> Vec<String> {
+pub(in crate::fidelity) fn version_overrides(params: &ParamReader<'_>) -> Vec<String> {
     let mut overrides = Vec::new();
     for (key, path) in [("version", "cluster.version"), ("etcd", "cluster.etcd.version")] {
         let text = params.text(key);
@@ -69,7 +69,7 @@ pub(in crate::fidelity) fn version_overrides(params: &Params<'_>) -> Vec<String>
 
 /// Returns overrides for the workload's replicas, SIGTERM handling, preStop hook and PodDisruptionBudget. By default,
 /// replicas and SIGTERM handling keep the scenario's values, and there is no hook or PDB.
-pub(super) fn workload_overrides(params: &Params<'_>) -> Vec<String> {
+pub(super) fn workload_overrides(params: &ParamReader<'_>) -> Vec<String> {
     let mut overrides = Vec::new();
     if params.has("replicas") {
         overrides.push(format!("app.web.replicas={}", params.count("replicas", 1, 1, 100)));
@@ -95,7 +95,7 @@ pub(super) fn workload_overrides(params: &Params<'_>) -> Vec<String> {
 }
 
 /// Converts the `pdb` parameter, such as `minAvailable:5` or `maxUnavailable:20%`, to a TOML inline table.
-pub(super) fn pdb_toml(params: &Params<'_>) -> Option<String> {
+pub(super) fn pdb_toml(params: &ParamReader<'_>) -> Option<String> {
     let text = params.text("pdb");
     if text.is_empty() {
         return None;
@@ -121,7 +121,10 @@ pub(super) fn pdb_toml(params: &Params<'_>) -> Option<String> {
 
 /// Returns the clients' overrides and load profile. Clients start sending [`CLIENT_WARM_UP_DURATION`] before the
 /// experiment's action.
-pub(super) fn client_overrides_and_load(params: &Params<'_>, measurement: &Line) -> (Vec<String>, LoadProfile) {
+pub(super) fn client_overrides_and_load(
+    params: &ParamReader<'_>,
+    measurement: &Measurement,
+) -> (Vec<String>, LoadProfile) {
     let rps = params.count("rps", 100, 1, 10_000);
     let kept = params.has("keepalive").then(|| params.flag("keepalive", true));
     // Without a `secs` parameter, derive the duration from the number of requests sent, since the rate was constant.

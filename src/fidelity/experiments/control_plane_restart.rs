@@ -3,14 +3,14 @@
 
 use serde::Deserialize;
 
-use super::super::line::{Line, Problem};
-use super::super::params::Params;
+use super::super::line::{Measurement, MeasurementError};
+use super::super::params::ParamReader;
 use super::super::requests::{self, CLIENT_WARM_UP_DURATION, ClientRequestStats};
-use super::super::row::{Aspect, Rows, least, most};
-use super::{EXPERIMENT_ACTION_TIME, Experiment, Plan, cluster, result_field};
+use super::super::row::{MetricCategory, Metrics, least, most};
+use super::{EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, result_field};
 use crate::base::{Collect, Span, Time};
 use crate::observe::trace::Trace;
-use crate::sim::Finished;
+use crate::sim::FinishedRun;
 use crate::world::ids::MasterId;
 use crate::world::messages::fact::Fact;
 
@@ -37,7 +37,7 @@ const PRE_RESTART_FAILED_WRITE_WINDOW_SECS: f64 = 1.0;
 /// Latency in seconds above which a write to the Kubernetes API counts as slow.
 const SLOW_API_WRITE_LATENCY_SECS: f64 = 0.5;
 
-fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
+fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement) -> ExperimentScenario {
     let (clients, sending) = cluster::client_overrides_and_load(params, measurement);
     let mut overrides = cluster::workload_overrides(params);
     overrides.extend(clients);
@@ -67,7 +67,12 @@ fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
         cluster::run_time_limit_override((end + Span::secs(10)).max(cluster::client_stop_time(&sending))),
         "limits.tail=\"10m\"".to_owned(),
     ]);
-    Plan { name: "masters", text: include_str!("../../../scenarios/measured/masters.toml"), overrides, step }
+    ExperimentScenario {
+        name: "masters",
+        text: include_str!("../../../scenarios/measured/masters.toml"),
+        overrides,
+        step,
+    }
 }
 
 /// A failed API write: when it was sent and how long it took to fail, both in seconds.
@@ -90,8 +95,8 @@ impl NodeRestartTiming {
     }
 }
 
-fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
-    let mut rows = Rows::default();
+fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementError> {
+    let mut rows = Metrics::default();
     if let Some(load) = result_field::<ClientRequestStats>(measurement, "load")? {
         requests::append_measured_request_metrics(&load, &mut rows);
     }
@@ -101,7 +106,7 @@ fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
         ("api_slow", API_WRITES_SLOW_METRIC),
     ] {
         if let Some(count) = result_field(measurement, key)? {
-            rows.count(Aspect::Writes, name, count);
+            rows.count(MetricCategory::Writes, name, count);
         }
     }
     if let Some(failed) = result_field::<Vec<(f64, f64, serde_json::Value)>>(measurement, "api_bad")? {
@@ -118,7 +123,7 @@ fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
         if measurement.params.contains_key("staged") {
             for (restart_index, exits) in exits.iter().flatten().enumerate() {
                 rows.seconds(
-                    Aspect::Course,
+                    MetricCategory::Course,
                     api_server_exit_metric_name(restart_index),
                     Some(exits.api_server_exit_secs()),
                 );
@@ -128,7 +133,7 @@ fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
     if let Some(leaders) = result_field::<Vec<String>>(measurement, "etcd_leader_at_start")? {
         let own =
             leaders.iter().enumerate().filter(|(restart_index, leader)| **leader == format!("m{}", restart_index + 1));
-        rows.count(Aspect::Writes, ETCD_LEADER_RESTARTS_METRIC, own.count() as u64);
+        rows.count(MetricCategory::Writes, ETCD_LEADER_RESTARTS_METRIC, own.count() as u64);
     }
     Ok(rows)
 }
@@ -139,7 +144,7 @@ const API_WRITES_SLOW_METRIC: &str = "API writes slow";
 const ETCD_LEADER_RESTARTS_METRIC: &str = "turns of the etcd leader";
 
 /// Returns the seconds between the starts of consecutive node restarts. The parameters have already been validated.
-fn node_restart_interval_secs(measurement: &Line) -> f64 {
+fn node_restart_interval_secs(measurement: &Measurement) -> f64 {
     let seconds =
         |key: &str, default: f64| measurement.params.get(key).and_then(serde_json::Value::as_f64).unwrap_or(default);
     seconds("down", 10.0) + seconds("interval", 12.0)
@@ -156,7 +161,7 @@ fn api_server_exit_metric_name(restart_index: usize) -> String {
 
 /// Appends metrics on failed writes: for each node's restart, their count and when the first and last failed writes
 /// were sent, and overall the longest time to fail.
-fn append_failed_write_metrics(failed: &[FailedApiWrite], restart_starts: &[f64], rows: &mut Rows) {
+fn append_failed_write_metrics(failed: &[FailedApiWrite], restart_starts: &[f64], rows: &mut Metrics) {
     for (restart_index, begin) in restart_starts.iter().enumerate() {
         // Failed writes after the last restart are attributed to that restart.
         let end = restart_starts
@@ -170,15 +175,15 @@ fn append_failed_write_metrics(failed: &[FailedApiWrite], restart_starts: &[f64]
             within.map(|sent| sent - begin)
         };
         let of = format!("m{}: ", restart_index + 1);
-        rows.count(Aspect::Writes, format!("{of}failed writes"), sent().count() as u64);
-        rows.seconds(Aspect::Writes, format!("{of}first failed write"), least(sent()));
-        rows.seconds(Aspect::Writes, format!("{of}last failed write"), most(sent()));
+        rows.count(MetricCategory::Writes, format!("{of}failed writes"), sent().count() as u64);
+        rows.seconds(MetricCategory::Writes, format!("{of}first failed write"), least(sent()));
+        rows.seconds(MetricCategory::Writes, format!("{of}last failed write"), most(sent()));
     }
-    rows.seconds(Aspect::Writes, "failed after", most(failed.iter().map(|(_, took)| *took)));
+    rows.seconds(MetricCategory::Writes, "failed after", most(failed.iter().map(|(_, took)| *took)));
 }
 
-fn simulated_metrics(finished: &Finished, plan: &Plan) -> Rows {
-    let mut rows = Rows::default();
+fn simulated_metrics(finished: &FinishedRun, plan: &ExperimentScenario) -> Metrics {
+    let mut rows = Metrics::default();
     let Some(trace) = &finished.trace else { return rows };
     requests::append_simulated_request_metrics(&finished.outcome, trace, EXPERIMENT_ACTION_TIME, &mut rows);
     let (mut sent, mut slow, mut failed) = (0, 0, Vec::<FailedApiWrite>::new());
@@ -192,9 +197,9 @@ fn simulated_metrics(finished: &Finished, plan: &Plan) -> Rows {
             }
         }
     }
-    rows.count(Aspect::Writes, API_WRITES_SENT_METRIC, sent);
-    rows.count(Aspect::Writes, API_WRITES_FAILED_METRIC, failed.len() as u64);
-    rows.count(Aspect::Writes, API_WRITES_SLOW_METRIC, slow);
+    rows.count(MetricCategory::Writes, API_WRITES_SENT_METRIC, sent);
+    rows.count(MetricCategory::Writes, API_WRITES_FAILED_METRIC, failed.len() as u64);
+    rows.count(MetricCategory::Writes, API_WRITES_SLOW_METRIC, slow);
     let begins = match plan.step.is_zero() {
         true => restart_start_times(finished),
         false => evenly_spaced_restart_times(plan.step.as_secs_f64()),
@@ -202,7 +207,7 @@ fn simulated_metrics(finished: &Finished, plan: &Plan) -> Rows {
     append_failed_write_metrics(&failed, &begins, &mut rows);
     for (restart_index, begin) in begins.iter().enumerate() {
         rows.seconds(
-            Aspect::Course,
+            MetricCategory::Course,
             api_server_exit_metric_name(restart_index),
             api_server_exit_delay(trace, MasterId(restart_index as u32), *begin),
         );
@@ -211,12 +216,12 @@ fn simulated_metrics(finished: &Finished, plan: &Plan) -> Rows {
         etcd_leader_at(trace, EXPERIMENT_ACTION_TIME + Span::nanos((**begin * 1e9) as u64))
             == Some(MasterId(*restart_index as u32))
     });
-    rows.count(Aspect::Writes, ETCD_LEADER_RESTARTS_METRIC, own.count() as u64);
+    rows.count(MetricCategory::Writes, ETCD_LEADER_RESTARTS_METRIC, own.count() as u64);
     rows
 }
 
 /// Returns when each control-plane node's restart began, in seconds after the first action of the experiment.
-fn restart_start_times(finished: &Finished) -> Vec<f64> {
+fn restart_start_times(finished: &FinishedRun) -> Vec<f64> {
     let steps = finished.outcome.upgrade.steps.iter().filter(|step| step.phase == "transition");
     steps.map(|step| step.start_s - EXPERIMENT_ACTION_TIME.secs_f64()).collect_vec()
 }

@@ -3,13 +3,13 @@
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::super::line::{Line, Problem};
-use super::super::params::Params;
+use super::super::line::{Measurement, MeasurementError};
+use super::super::params::ParamReader;
 use super::super::requests::{self, LostRequests};
-use super::super::row::{Aspect, Rows};
-use super::{Experiment, Plan, cluster, result_field};
+use super::super::row::{MetricCategory, Metrics};
+use super::{Experiment, ExperimentScenario, cluster, result_field};
 use crate::base::Span;
-use crate::sim::Finished;
+use crate::sim::FinishedRun;
 use crate::world::messages::fact::Fact;
 
 /// The `coredns` experiment, which drains the node of one CoreDNS pod.
@@ -51,7 +51,7 @@ fn fixed_coredns_experiment_params() -> [(&'static str, Value); 14] {
     ]
 }
 
-fn scenario_for_measurement(params: &Params<'_>, line: &Line) -> Plan {
+fn scenario_for_measurement(params: &ParamReader<'_>, line: &Measurement) -> ExperimentScenario {
     for (key, only) in fixed_coredns_experiment_params().into_iter().filter(|(key, _)| params.has(key)) {
         if let Some(value) = line.params.get(key).filter(|value| **value != only) {
             params.reject(key, value, format!("this experiment is simulated only with {only}"));
@@ -66,7 +66,7 @@ fn scenario_for_measurement(params: &Params<'_>, line: &Line) -> Plan {
         format!("app.coredns.traffic.reused.rps={}", params.count("reused_qps", 50, 1, 10_000)),
     ];
     let text = include_str!("../../../scenarios/measured/coredns.toml");
-    Plan { name: "coredns", text, overrides, ..Plan::default() }
+    ExperimentScenario { name: "coredns", text, overrides, ..ExperimentScenario::default() }
 }
 
 /// The unanswered DNS queries of one group of clients: the `fresh` or `reused` field of a measured result.
@@ -77,14 +77,14 @@ struct LostDnsQueries {
     last_loss: Option<f64>,
 }
 
-fn append_lost_query_metrics(group: &str, lost: LostRequests, rows: &mut Rows) {
-    rows.count(Aspect::Requests, format!("{group}: lost"), lost.count);
-    rows.seconds(Aspect::Losses, format!("{group}: first loss"), lost.first_sent_at);
-    rows.seconds(Aspect::Losses, format!("{group}: last loss"), lost.last_sent_at);
+fn append_lost_query_metrics(group: &str, lost: LostRequests, rows: &mut Metrics) {
+    rows.count(MetricCategory::Requests, format!("{group}: lost"), lost.count);
+    rows.seconds(MetricCategory::Losses, format!("{group}: first loss"), lost.first_sent_at);
+    rows.seconds(MetricCategory::Losses, format!("{group}: last loss"), lost.last_sent_at);
 }
 
-fn measured_metrics(line: &Line) -> Result<Rows, Problem> {
-    let mut rows = Rows::default();
+fn measured_metrics(line: &Measurement) -> Result<Metrics, MeasurementError> {
+    let mut rows = Metrics::default();
     for group in DNS_CLIENT_GROUP_NAMES {
         if let Some(LostDnsQueries { lost, first_loss, last_loss }) = result_field(line, group)? {
             append_lost_query_metrics(
@@ -95,13 +95,13 @@ fn measured_metrics(line: &Line) -> Result<Rows, Problem> {
         }
     }
     if let Some(exited) = result_field(line, "exited")? {
-        rows.seconds(Aspect::Pods, "exit", Some(exited));
+        rows.seconds(MetricCategory::Pods, "exit", Some(exited));
     }
     Ok(rows)
 }
 
-fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
-    let mut rows = Rows::default();
+fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics {
+    let mut rows = Metrics::default();
     let Some(trace) = &finished.trace else { return rows };
     let first = |is_wanted: fn(&Fact) -> bool| trace.records.iter().find(|it| is_wanted(&it.fact)).map(|it| it.at);
     let Some(evicted) = first(|fact| matches!(fact, Fact::Evicted { .. })) else { return rows };
@@ -109,6 +109,6 @@ fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
         append_lost_query_metrics(group, requests::requests_lost_by_client_group(trace, index, evicted), &mut rows);
     }
     let exited = first(|fact| matches!(fact, Fact::PodExited { .. }));
-    rows.seconds(Aspect::Pods, "exit", exited.map(|at| at.since(evicted).as_secs_f64()));
+    rows.seconds(MetricCategory::Pods, "exit", exited.map(|at| at.since(evicted).as_secs_f64()));
     rows
 }

@@ -2,11 +2,11 @@
 
 use serde::Deserialize;
 
-use super::super::row::{Aspect, Rows};
+use super::super::row::{MetricCategory, Metrics};
 use super::EXPERIMENT_ACTION_TIME;
 use crate::base::{Collect, Time};
 use crate::observe::trace::Trace;
-use crate::sim::Finished;
+use crate::sim::FinishedRun;
 use crate::world::messages::fact::Fact;
 
 /// The statistics of one drain, in the format of the `drain` field of a measured result.
@@ -22,15 +22,15 @@ pub(super) struct DrainStats {
 }
 
 impl DrainStats {
-    pub(super) fn append_metrics(&self, name_prefix: &str, rows: &mut Rows) {
+    pub(super) fn append_metrics(&self, name_prefix: &str, rows: &mut Metrics) {
         if let Some(secs) = self.secs {
-            rows.seconds(Aspect::Course, format!("{name_prefix}drain"), Some(secs));
+            rows.seconds(MetricCategory::Course, format!("{name_prefix}drain"), Some(secs));
         }
         if let Some(pods) = self.pods {
-            rows.count(Aspect::Course, format!("{name_prefix}pods drained"), pods);
+            rows.count(MetricCategory::Course, format!("{name_prefix}pods drained"), pods);
         }
         if let Some(retries) = self.retries429 {
-            rows.count(Aspect::Course, format!("{name_prefix}refused evictions"), retries);
+            rows.count(MetricCategory::Course, format!("{name_prefix}refused evictions"), retries);
         }
     }
 }
@@ -42,7 +42,7 @@ pub(super) struct SimulatedDrain {
     pub(super) stats: DrainStats,
 }
 
-pub(super) fn simulated_drains(finished: &Finished, trace: &Trace) -> Vec<SimulatedDrain> {
+pub(super) fn simulated_drains(finished: &FinishedRun, trace: &Trace) -> Vec<SimulatedDrain> {
     let steps = finished.outcome.upgrade.steps.iter().filter(|step| step.phase == "draining");
     let one = |step: &crate::sim::outcome::Step| {
         let end = step.end_s.unwrap_or(f64::INFINITY);

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
-use super::super::line::{Line, Problem};
-use super::super::params::Params;
-use super::super::row::{Aspect, Rows, least, most};
-use super::{EXPERIMENT_ACTION_TIME, Experiment, Plan, cluster, result_field};
+use super::super::line::{Measurement, MeasurementError};
+use super::super::params::ParamReader;
+use super::super::row::{MetricCategory, Metrics, least, most};
+use super::{EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, result_field};
 use crate::base::Collect;
-use crate::sim::Finished;
+use crate::sim::FinishedRun;
 use crate::sim::outcome::ProbeFigures;
 use crate::world::messages::fact::Fact;
 
@@ -33,7 +33,7 @@ pub static EXPERIMENT: Experiment = Experiment {
 
 const CONTROL_PLANE_NODE_COUNT: u32 = 3;
 
-fn scenario_for_measurement(params: &Params<'_>, _: &Line) -> Plan {
+fn scenario_for_measurement(params: &ParamReader<'_>, _: &Measurement) -> ExperimentScenario {
     let signal = params.choice("sig", &["kill", "term"]);
     let at = cluster::whole_millis(cluster::time_until_experiment_action());
     let mut faults = vec![format!(
@@ -46,7 +46,7 @@ fn scenario_for_measurement(params: &Params<'_>, _: &Line) -> Plan {
                 overhead={uniform=[\"1ms\",\"2ms\"]},from=\"57s\",until=\"66s\"}]";
     let overrides = vec![format!("fault=[{}]", faults.join(",")), puts.to_owned()];
     let text = include_str!("../../../scenarios/measured/etcdkill.toml");
-    Plan { name: "etcdkill", text, overrides, ..Plan::default() }
+    ExperimentScenario { name: "etcdkill", text, overrides, ..ExperimentScenario::default() }
 }
 
 /// The write statistics of the client of one surviving etcd member.
@@ -73,13 +73,13 @@ impl From<&ProbeFigures> for EtcdMemberWriteStats {
     }
 }
 
-fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
+fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementError> {
     let members = result_field::<BTreeMap<String, EtcdMemberWriteStats>>(measurement, "members")?;
     Ok(members.map(|members| etcd_member_write_metrics(&members.into_values().collect_vec())).unwrap_or_default())
 }
 
-fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
-    let Some(trace) = &finished.trace else { return Rows::default() };
+fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics {
+    let Some(trace) = &finished.trace else { return Metrics::default() };
     let stopped = trace.records.iter().find_map(|record| match record.fact {
         Fact::MemberStopped { member } if record.at >= EXPERIMENT_ACTION_TIME => {
             Some(format!("master-{}", member.0 + 1))
@@ -91,19 +91,23 @@ fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
     etcd_member_write_metrics(&survivors.map(|(_, figures)| EtcdMemberWriteStats::from(figures)).collect_vec())
 }
 
-fn etcd_member_write_metrics(members: &[EtcdMemberWriteStats]) -> Rows {
-    let mut rows = Rows::default();
+fn etcd_member_write_metrics(members: &[EtcdMemberWriteStats]) -> Metrics {
+    let mut rows = Metrics::default();
     let mean = |of: fn(&EtcdMemberWriteStats) -> u64| {
         let sum: u64 = members.iter().map(of).sum();
         (!members.is_empty()).then(|| sum as f64 / members.len() as f64)
     };
     let sent = || members.iter().filter_map(|member| member.failed_sent);
     let failing = members.iter().filter(|member| member.failed > 0);
-    rows.seconds(Aspect::Writes, "longest gap", most(members.iter().filter_map(|m| m.longest_ok_gap).map(|gap| gap.0)));
-    rows.mean_count(Aspect::Writes, "puts failed", mean(|member| member.failed));
-    rows.seconds(Aspect::Writes, "first failed put", least(sent().map(|(first, _)| first)));
-    rows.seconds(Aspect::Writes, "last failed put", most(sent().map(|(_, last)| last)));
-    rows.seconds(Aspect::Writes, "failed after", most(failing.filter_map(|member| member.fail_after)));
-    rows.mean_count(Aspect::Writes, "puts slow", mean(|member| member.slow));
+    rows.seconds(
+        MetricCategory::Writes,
+        "longest gap",
+        most(members.iter().filter_map(|m| m.longest_ok_gap).map(|gap| gap.0)),
+    );
+    rows.mean_count(MetricCategory::Writes, "puts failed", mean(|member| member.failed));
+    rows.seconds(MetricCategory::Writes, "first failed put", least(sent().map(|(first, _)| first)));
+    rows.seconds(MetricCategory::Writes, "last failed put", most(sent().map(|(_, last)| last)));
+    rows.seconds(MetricCategory::Writes, "failed after", most(failing.filter_map(|member| member.fail_after)));
+    rows.mean_count(MetricCategory::Writes, "puts slow", mean(|member| member.slow));
     rows
 }

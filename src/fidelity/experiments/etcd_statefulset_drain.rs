@@ -1,12 +1,12 @@
 //! Experiment: two nodes of a three-member etcd StatefulSet are drained at once.
 
-use super::super::line::{Line, Problem};
-use super::super::params::Params;
-use super::super::row::{Aspect, Rows, least, most};
+use super::super::line::{Measurement, MeasurementError};
+use super::super::params::ParamReader;
+use super::super::row::{MetricCategory, Metrics, least, most};
 use super::drain::{self, DrainStats};
-use super::{Experiment, Plan, cluster, result_field};
+use super::{Experiment, ExperimentScenario, cluster, result_field};
 use crate::base::{Collect, Span};
-use crate::sim::Finished;
+use crate::sim::FinishedRun;
 use crate::world::messages::fact::Fact;
 
 /// The `etcdset` experiment, which drains two nodes of a three-member etcd StatefulSet at once.
@@ -52,7 +52,7 @@ const FIXED_EXPERIMENT_SETUP_PARAMS: [&str; 21] = [
     "ctflush",
 ];
 
-fn scenario_for_measurement(params: &Params<'_>, _: &Line) -> Plan {
+fn scenario_for_measurement(params: &ParamReader<'_>, _: &Measurement) -> ExperimentScenario {
     FIXED_EXPERIMENT_SETUP_PARAMS.iter().for_each(|key| _ = params.has(key));
     let overrides = vec![
         format!(
@@ -62,16 +62,16 @@ fn scenario_for_measurement(params: &Params<'_>, _: &Line) -> Plan {
         format!("app.etcd.traffic.load.rps={}", params.count("rps", 10, 1, 10_000)),
         format!("app.etcd.pdb={}", cluster::pdb_toml(params).unwrap_or_else(|| "\"none\"".to_owned())),
     ];
-    Plan {
+    ExperimentScenario {
         name: "etcdset",
         text: include_str!("../../../scenarios/measured/etcdset.toml"),
         overrides,
-        ..Plan::default()
+        ..ExperimentScenario::default()
     }
 }
 
-fn measured_metrics(line: &Line) -> Result<Rows, Problem> {
-    let mut rows = Rows::default();
+fn measured_metrics(line: &Measurement) -> Result<Metrics, MeasurementError> {
+    let mut rows = Metrics::default();
     if let (Some(gap), Some(failed)) = (result_field(line, "gap_secs")?, result_field(line, "failed")?) {
         append_etcd_write_metrics(gap, failed, &mut rows);
     }
@@ -81,8 +81,8 @@ fn measured_metrics(line: &Line) -> Result<Rows, Problem> {
     Ok(rows)
 }
 
-fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
-    let mut rows = Rows::default();
+fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics {
+    let mut rows = Metrics::default();
     let Some(trace) = &finished.trace else { return rows };
     append_etcd_write_metrics(finished.outcome.requests.longest_outage_s, finished.outcome.requests.lost, &mut rows);
     let drains = drain::simulated_drains(finished, trace).iter().map(|it| it.stats).collect_vec();
@@ -93,14 +93,18 @@ fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
     rows
 }
 
-fn append_etcd_write_metrics(longest_gap_secs: f64, failed: u64, rows: &mut Rows) {
-    rows.seconds(Aspect::Writes, "outage", Some(longest_gap_secs).filter(|gap| *gap >= MIN_ETCD_WRITE_OUTAGE_SECS));
-    rows.count(Aspect::Writes, "writes failed", failed);
+fn append_etcd_write_metrics(longest_gap_secs: f64, failed: u64, rows: &mut Metrics) {
+    rows.seconds(
+        MetricCategory::Writes,
+        "outage",
+        Some(longest_gap_secs).filter(|gap| *gap >= MIN_ETCD_WRITE_OUTAGE_SECS),
+    );
+    rows.count(MetricCategory::Writes, "writes failed", failed);
 }
 
-fn append_drain_metrics(drains: &[DrainStats], refused: u64, rows: &mut Rows) {
+fn append_drain_metrics(drains: &[DrainStats], refused: u64, rows: &mut Metrics) {
     let lengths = || drains.iter().filter_map(|drain| drain.secs);
-    rows.seconds(Aspect::Course, "shorter drain", least(lengths()));
-    rows.seconds(Aspect::Course, "longer drain", most(lengths()));
-    rows.count(Aspect::Course, "refused evictions", refused);
+    rows.seconds(MetricCategory::Course, "shorter drain", least(lengths()));
+    rows.seconds(MetricCategory::Course, "longer drain", most(lengths()));
+    rows.count(MetricCategory::Course, "refused evictions", refused);
 }

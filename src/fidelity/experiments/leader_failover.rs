@@ -1,13 +1,13 @@
 //! Experiment: the leading kube-controller-manager or kube-scheduler is terminated while two standbys wait for its
 //! Lease.
 
-use super::super::line::{Line, Problem};
-use super::super::params::Params;
-use super::super::row::{Aspect, Rows};
-use super::{EXPERIMENT_ACTION_TIME, Experiment, Plan, cluster, result_field};
+use super::super::line::{Measurement, MeasurementError};
+use super::super::params::ParamReader;
+use super::super::row::{MetricCategory, Metrics};
+use super::{EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, result_field};
 use crate::base::Span;
 use crate::observe::trace::Record;
-use crate::sim::Finished;
+use crate::sim::FinishedRun;
 use crate::world::messages::fact::Fact;
 
 /// The `leasekill` experiment, which measures leader failover.
@@ -26,7 +26,7 @@ pub static EXPERIMENT: Experiment = Experiment {
 /// Upper bound on the time until a standby controller manager or scheduler acquires the leader Lease.
 const MAX_LEADER_FAILOVER_TIME: Span = Span::secs(60);
 
-fn scenario_for_measurement(params: &Params<'_>, _: &Line) -> Plan {
+fn scenario_for_measurement(params: &ParamReader<'_>, _: &Measurement) -> ExperimentScenario {
     let (kind, target) = match params.choice("what", &["kcm", "scheduler", "sched"]) {
         "scheduler" | "sched" => ("scheduler-crash", "scheduler-leader"),
         _ => ("controller-manager-crash", "kcm-leader"),
@@ -37,24 +37,24 @@ fn scenario_for_measurement(params: &Params<'_>, _: &Line) -> Plan {
         format!("fault=[{{kind=\"{kind}\",target=\"{target}\",at=\"{at}ms\",signal=\"{signal}\",lasting=\"never\"}}]");
     let overrides = vec![fault, cluster::run_time_limit_override(MAX_LEADER_FAILOVER_TIME)];
     let text = include_str!("../../../scenarios/measured/leasekill.toml");
-    Plan { name: "leasekill", text, overrides, ..Plan::default() }
+    ExperimentScenario { name: "leasekill", text, overrides, ..ExperimentScenario::default() }
 }
 
-fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
-    let mut rows = Rows::default();
+fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementError> {
+    let mut rows = Metrics::default();
     if measurement.result.contains_key("failover_secs") {
-        rows.seconds(Aspect::Course, "fail-over", result_field(measurement, "failover_secs")?);
+        rows.seconds(MetricCategory::Course, "fail-over", result_field(measurement, "failover_secs")?);
     }
     Ok(rows)
 }
 
-fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
-    let mut rows = Rows::default();
+fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics {
+    let mut rows = Metrics::default();
     let Some(trace) = &finished.trace else { return rows };
     // Only one Lease changes hands in this experiment, so there is no need to filter by component.
     let taken = |record: &&Record| matches!(record.fact, Fact::LeaseTaken { .. }) && record.at > EXPERIMENT_ACTION_TIME;
     let struck = trace.records.iter().find(taken);
     let after = |record: &Record| record.at.since(EXPERIMENT_ACTION_TIME).as_secs_f64();
-    rows.seconds(Aspect::Course, "fail-over", struck.map(after));
+    rows.seconds(MetricCategory::Course, "fail-over", struck.map(after));
     rows
 }

@@ -12,12 +12,15 @@ mod rollout;
 mod single_node_drain;
 mod worker_upgrade;
 
-use super::line::{Line, Problem};
-use super::params::Params;
-use super::row::Rows;
+use super::line::{Measurement, MeasurementError};
+use super::params::ParamReader;
+use super::row::Metrics;
 use crate::base::{Span, Time};
 use crate::config::nearest;
-use crate::sim::Finished;
+use crate::sim::FinishedRun;
+
+// The names of earlier releases.
+pub use self::ExperimentScenario as Plan;
 
 /// The simulated time of the experiment's action (the signal, cordon or restart), which is time zero of the
 /// measurements.
@@ -37,13 +40,13 @@ pub struct Experiment {
     /// Explains the experiment's less obvious metrics, and how measurement and simulation were made comparable.
     pub details: &'static str,
     /// Builds the scenario that reproduces a measurement.
-    pub(super) build_plan: fn(&Params<'_>, &Line) -> Plan,
+    pub(super) build_plan: fn(&ParamReader<'_>, &Measurement) -> ExperimentScenario,
     /// The keys of a measurement's `result` object that are compared with the simulation.
     pub(super) compared_result_keys: &'static [&'static str],
     /// Extracts the metrics from a measurement.
-    pub(super) measured_metrics: fn(&Line) -> Result<Rows, Problem>,
+    pub(super) measured_metrics: fn(&Measurement) -> Result<Metrics, MeasurementError>,
     /// Extracts the metrics from a simulated run.
-    pub(super) simulated_metrics: fn(&Finished, &Plan) -> Rows,
+    pub(super) simulated_metrics: fn(&FinishedRun, &ExperimentScenario) -> Metrics,
     /// Metrics that were used to calibrate the model, each with the parameter that it set. These metrics are excluded
     /// from the verdict.
     pub fitted: &'static [(&'static str, &'static str)],
@@ -53,7 +56,7 @@ pub struct Experiment {
 
 /// The scenario and `--set` overrides that reproduce one real-cluster measurement in the simulator.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Plan {
+pub struct ExperimentScenario {
     /// The scenario's name.
     pub name: &'static str,
     /// The scenario's TOML text.
@@ -84,26 +87,33 @@ pub fn find(name: &str) -> Option<&'static Experiment> {
 }
 
 /// Returns an error if a measurement's `result` has a likely misspelled key, or no key that the experiment compares.
-pub(super) fn check_result_keys(experiment: &Experiment, measurement: &Line) -> Option<Problem> {
+pub(super) fn check_result_keys(experiment: &Experiment, measurement: &Measurement) -> Option<MeasurementError> {
     let known = experiment.compared_result_keys;
     let (given, missing): (Vec<&str>, Vec<&str>) = known.iter().partition(|key| measurement.result.contains_key(**key));
     for key in measurement.result.keys().filter(|key| !known.contains(&key.as_str())) {
         if let Some(meant) = nearest(key, missing.iter().copied()) {
             let what = format!("unknown key `{key}` in the `result` of experiment {}", experiment.name);
-            return Some(Problem::new(&measurement.place, what, format!("did you mean `{meant}`?")));
+            return Some(MeasurementError::new(&measurement.place, what, format!("did you mean `{meant}`?")));
         }
     }
     let what = format!("`result` contains none of the keys that experiment {} compares", experiment.name);
     given.is_empty().then(|| {
-        Problem::new(&measurement.place, what, format!("include at least one of these keys: {}", known.join(", ")))
+        MeasurementError::new(
+            &measurement.place,
+            what,
+            format!("include at least one of these keys: {}", known.join(", ")),
+        )
     })
 }
 
 /// Deserializes one field of a measured result. Returns `None` if it is absent or null.
-fn result_field<T: serde::de::DeserializeOwned>(measurement: &Line, key: &str) -> Result<Option<T>, Problem> {
+fn result_field<T: serde::de::DeserializeOwned>(
+    measurement: &Measurement,
+    key: &str,
+) -> Result<Option<T>, MeasurementError> {
     let Some(value) = measurement.result.get(key).filter(|value| !value.is_null()) else { return Ok(None) };
     serde_json::from_value(value.clone()).map(Some).map_err(|error| {
         let help = "see tests/measured/README.md for the format of measurement files";
-        Problem::new(&measurement.place, format!("`result.{key}` cannot be read: {error}"), help)
+        MeasurementError::new(&measurement.place, format!("`result.{key}` cannot be read: {error}"), help)
     })
 }

@@ -1,13 +1,13 @@
 //! Experiment: a worker node's network link goes down while its pods keep running.
 
-use super::super::line::{Line, Problem};
-use super::super::params::Params;
+use super::super::line::{Measurement, MeasurementError};
+use super::super::params::ParamReader;
 use super::super::requests::{self, ClientRequestStats};
-use super::super::row::{Aspect, Rows};
-use super::{EXPERIMENT_ACTION_TIME, Experiment, Plan, cluster, result_field};
+use super::super::row::{MetricCategory, Metrics};
+use super::{EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, result_field};
 use crate::base::{Span, Time};
 use crate::observe::trace::Trace;
-use crate::sim::Finished;
+use crate::sim::FinishedRun;
 use crate::world::messages::fact::Fact;
 use crate::world::store::{Endpoint, NodeReady};
 
@@ -29,7 +29,7 @@ pub static EXPERIMENT: Experiment = Experiment {
 const MIN_RUN_TIME_AFTER_NODE_LINK_DOWN: Span = Span::secs(75);
 const ENDPOINT_CHANGE_METRICS: [&str; 2] = ["first endpoint change", "second endpoint change"];
 
-fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
+fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement) -> ExperimentScenario {
     let (clients, sending) = cluster::client_overrides_and_load(params, measurement);
     let mut overrides = cluster::workload_overrides(params);
     overrides.extend(clients);
@@ -37,28 +37,28 @@ fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
         cluster::client_stop_time(&sending).max(MIN_RUN_TIME_AFTER_NODE_LINK_DOWN),
     ));
     let text = include_str!("../../../scenarios/measured/nodekill.toml");
-    Plan { name: "nodekill", text, overrides, ..Plan::default() }
+    ExperimentScenario { name: "nodekill", text, overrides, ..ExperimentScenario::default() }
 }
 
-fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
-    let mut rows = Rows::default();
+fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementError> {
+    let mut rows = Metrics::default();
     if let Some(load) = result_field::<ClientRequestStats>(measurement, "load")? {
         requests::append_measured_request_metrics(&load, &mut rows);
     }
     if measurement.result.contains_key("notready") {
-        rows.seconds(Aspect::Course, "node not ready", result_field(measurement, "notready")?);
+        rows.seconds(MetricCategory::Course, "node not ready", result_field(measurement, "notready")?);
     }
     // Prefer the measurement's full list of endpoint changes to its field for only the first change.
     let changes: Option<Vec<(f64, serde_json::Value)>> = result_field(measurement, "endpoints")?;
     match changes {
         Some(changes) => {
             for (place, name) in ENDPOINT_CHANGE_METRICS.into_iter().enumerate() {
-                rows.seconds(Aspect::Pods, name, changes.get(place).map(|(at, _)| *at));
+                rows.seconds(MetricCategory::Pods, name, changes.get(place).map(|(at, _)| *at));
             }
         }
         None if measurement.result.contains_key("endpoints_first_change") => {
             rows.seconds(
-                Aspect::Pods,
+                MetricCategory::Pods,
                 ENDPOINT_CHANGE_METRICS[0],
                 result_field(measurement, "endpoints_first_change")?,
             );
@@ -66,24 +66,24 @@ fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
         None => {}
     }
     if measurement.result.contains_key("first_eviction") {
-        rows.seconds(Aspect::Pods, "first eviction", result_field(measurement, "first_eviction")?);
+        rows.seconds(MetricCategory::Pods, "first eviction", result_field(measurement, "first_eviction")?);
     }
     Ok(rows)
 }
 
-fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
-    let mut rows = Rows::default();
+fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics {
+    let mut rows = Metrics::default();
     let Some(trace) = &finished.trace else { return rows };
     requests::append_simulated_request_metrics(&finished.outcome, trace, EXPERIMENT_ACTION_TIME, &mut rows);
     let unknown = |fact: &Fact| matches!(fact, Fact::NodeReadyIs { ready: NodeReady::Unknown, .. });
-    rows.seconds(Aspect::Course, "node not ready", trace_event_secs(trace, unknown).next());
+    rows.seconds(MetricCategory::Course, "node not ready", trace_event_secs(trace, unknown).next());
     let left = |fact: &Fact| matches!(fact, Fact::EndpointSet { endpoint: Endpoint::Absent, .. });
     let mut changes = trace_event_secs(trace, left);
     for name in ENDPOINT_CHANGE_METRICS {
-        rows.seconds(Aspect::Pods, name, changes.next());
+        rows.seconds(MetricCategory::Pods, name, changes.next());
     }
     let deleting = |fact: &Fact| matches!(fact, Fact::PodDeleting { .. });
-    rows.seconds(Aspect::Pods, "first eviction", trace_event_secs(trace, deleting).next());
+    rows.seconds(MetricCategory::Pods, "first eviction", trace_event_secs(trace, deleting).next());
     rows
 }
 

@@ -1,13 +1,13 @@
 //! Experiment: `kubectl rollout restart` of the workload's Deployment.
 
-use super::super::line::{Line, Problem};
-use super::super::params::Params;
+use super::super::line::{Measurement, MeasurementError};
+use super::super::params::ParamReader;
 use super::super::pods::{self, PodLifecycleTimes};
 use super::super::requests::{self, ClientRequestStats};
-use super::super::row::{Aspect, Rows, most};
-use super::{EXPERIMENT_ACTION_TIME, Experiment, Plan, cluster, result_field};
+use super::super::row::{MetricCategory, Metrics, most};
+use super::{EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, result_field};
 use crate::base::{Collect, Span};
-use crate::sim::Finished;
+use crate::sim::FinishedRun;
 
 /// The `rollout` experiment, which performs a rolling restart.
 pub static EXPERIMENT: Experiment = Experiment {
@@ -38,29 +38,29 @@ const ROLLOUT_MAX_SURGE: usize = 1;
 /// Upper bound on the time that the slowest pods take to terminate after the last deletion.
 const MAX_POD_TERMINATION_TIME: Span = Span::secs(90);
 
-fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
+fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement) -> ExperimentScenario {
     let (clients, sending) = cluster::client_overrides_and_load(params, measurement);
     let mut overrides = cluster::workload_overrides(params);
     overrides.extend(clients);
     overrides.push(cluster::run_time_limit_override(cluster::client_stop_time(&sending) + MAX_POD_TERMINATION_TIME));
-    Plan {
+    ExperimentScenario {
         name: "rollout",
         text: include_str!("../../../scenarios/measured/rollout.toml"),
         overrides,
-        ..Plan::default()
+        ..ExperimentScenario::default()
     }
 }
 
-fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
-    let mut rows = Rows::default();
+fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementError> {
+    let mut rows = Metrics::default();
     if let Some(load) = result_field::<ClientRequestStats>(measurement, "load")? {
         requests::append_measured_request_metrics(&load, &mut rows);
     }
     if let Some(seconds) = result_field(measurement, "rollout_secs")? {
-        rows.seconds(Aspect::Course, "rollout complete", Some(seconds));
+        rows.seconds(MetricCategory::Course, "rollout complete", Some(seconds));
     }
     if let Some(seconds) = result_field(measurement, "all_gone_secs")? {
-        rows.seconds(Aspect::Course, "old pods gone", Some(seconds));
+        rows.seconds(MetricCategory::Course, "old pods gone", Some(seconds));
     }
     if let Some(times) = result_field::<Vec<PodLifecycleTimes>>(measurement, "pods")? {
         let times = times.into_iter().map(PodLifecycleTimes::clear_startup_if_preexisting).collect_vec();
@@ -69,14 +69,14 @@ fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
     Ok(rows)
 }
 
-fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
-    let mut rows = Rows::default();
+fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics {
+    let mut rows = Metrics::default();
     let Some(trace) = &finished.trace else { return rows };
     requests::append_simulated_request_metrics(&finished.outcome, trace, EXPERIMENT_ACTION_TIME, &mut rows);
     let times = pods::simulated_pod_times(trace, EXPERIMENT_ACTION_TIME);
     let complete = most(times.iter().flat_map(|pod| [pod.deleting, pod.ready]).flatten());
-    rows.seconds(Aspect::Course, "rollout complete", complete);
-    rows.seconds(Aspect::Course, "old pods gone", most(times.iter().filter_map(|pod| pod.gone)));
+    rows.seconds(MetricCategory::Course, "rollout complete", complete);
+    rows.seconds(MetricCategory::Course, "old pods gone", most(times.iter().filter_map(|pod| pod.gone)));
     pods::append_pod_lifecycle_metrics(&times, ROLLOUT_MAX_SURGE, &mut rows);
     rows
 }

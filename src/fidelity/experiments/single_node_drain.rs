@@ -1,14 +1,14 @@
 //! Experiment: `kubectl drain` of one worker node.
 
-use super::super::line::{Line, Problem};
-use super::super::params::Params;
+use super::super::line::{Measurement, MeasurementError};
+use super::super::params::ParamReader;
 use super::super::pods::{self, PodLifecycleTimes};
 use super::super::requests::{self, ClientRequestStats};
-use super::super::row::Rows;
+use super::super::row::Metrics;
 use super::drain::{self, DrainStats};
-use super::{EXPERIMENT_ACTION_TIME, Experiment, Plan, cluster, result_field};
+use super::{EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, result_field};
 use crate::base::{Collect, Span};
-use crate::sim::Finished;
+use crate::sim::FinishedRun;
 
 /// The `drainone` experiment, which drains one worker node.
 pub static EXPERIMENT: Experiment = Experiment {
@@ -29,7 +29,7 @@ pub static EXPERIMENT: Experiment = Experiment {
 
 const MAX_POD_TERMINATION_TIME: Span = Span::secs(90);
 
-fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
+fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement) -> ExperimentScenario {
     let (clients, sending) = cluster::client_overrides_and_load(params, measurement);
     let mut overrides = cluster::workload_overrides(params);
     overrides.extend(clients);
@@ -55,16 +55,16 @@ fn scenario_for_measurement(params: &Params<'_>, measurement: &Line) -> Plan {
     let tail = cluster::whole_millis(cluster::client_stop_time(&sending));
     overrides.push(format!("limits.tail=\"{tail}ms\""));
     overrides.push(cluster::run_time_limit_override(cluster::client_stop_time(&sending) + MAX_POD_TERMINATION_TIME));
-    Plan {
+    ExperimentScenario {
         name: "drainone",
         text: include_str!("../../../scenarios/measured/drainone.toml"),
         overrides,
-        ..Plan::default()
+        ..ExperimentScenario::default()
     }
 }
 
-fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
-    let mut rows = Rows::default();
+fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementError> {
+    let mut rows = Metrics::default();
     if let Some(load) = result_field::<ClientRequestStats>(measurement, "load")? {
         requests::append_measured_request_metrics(&load, &mut rows);
     }
@@ -78,8 +78,8 @@ fn measured_metrics(measurement: &Line) -> Result<Rows, Problem> {
     Ok(rows)
 }
 
-fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
-    let mut rows = Rows::default();
+fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics {
+    let mut rows = Metrics::default();
     let Some(trace) = &finished.trace else { return rows };
     requests::append_simulated_request_metrics(&finished.outcome, trace, EXPERIMENT_ACTION_TIME, &mut rows);
     if let Some(drained) = drain::simulated_drains(finished, trace).first() {

@@ -2,9 +2,9 @@
 //! API servers.
 
 use super::trace_search::{first_event_time_secs, first_fault_time_secs, trace_records};
-use super::{Judged, PublicCase, Sample, Variant};
+use super::{PublishedCase, PublishedComparison, PublishedVariant, RunFigures};
 use crate::base::Collect;
-use crate::sim::Finished;
+use crate::sim::FinishedRun;
 use crate::world::messages::fact::Fact;
 use crate::world::store::{Component, NodeReady};
 
@@ -13,7 +13,7 @@ const SCENARIO_PATH_AND_TOML: (&str, &str) =
 const NETWORK_PARTITION_SECS: f64 = 40.0;
 
 /// A published incident: an etcd outage that is shorter than the leader election renew deadline.
-pub(super) const ETCD_OUTAGE_LONG_LEASE_CASE: PublicCase = PublicCase {
+pub(super) const ETCD_OUTAGE_LONG_LEASE_CASE: PublishedCase = PublishedCase {
     name: "etcd-cut-long-lease",
     about: "The API servers cannot reach etcd for 40 s, in a cluster with a leader election renew deadline of 107 s \
             and a node monitor grace period of 40 s or 50 s",
@@ -23,8 +23,11 @@ pub(super) const ETCD_OUTAGE_LONG_LEASE_CASE: PublicCase = PublicCase {
     assumed: "the simulation assumes that the cluster has six worker nodes",
     scenario: SCENARIO_PATH_AND_TOML,
     variants: &[
-        Variant { name: "grace 40 s", overrides: &[] },
-        Variant { name: "grace 50 s", overrides: &["cluster.control_plane.controllers.node_monitor_grace=\"50s\""] },
+        PublishedVariant { name: "grace 40 s", overrides: &[] },
+        PublishedVariant {
+            name: "grace 50 s",
+            overrides: &["cluster.control_plane.controllers.node_monitor_grace=\"50s\""],
+        },
     ],
     seeds: 20,
     figures: unready_node_and_lease_loss_metrics,
@@ -32,7 +35,7 @@ pub(super) const ETCD_OUTAGE_LONG_LEASE_CASE: PublicCase = PublicCase {
 };
 
 /// A 40 s etcd outage with the default leader election timings. The expected result follows from Kubernetes' code.
-pub(super) const ETCD_OUTAGE_DEFAULT_LEASE_CASE: PublicCase = PublicCase {
+pub(super) const ETCD_OUTAGE_DEFAULT_LEASE_CASE: PublishedCase = PublishedCase {
     name: "etcd-cut-default-lease",
     about: "The API servers cannot reach etcd for 40 s, with default leader election timings (15, 10 and 2 s) and a 40 \
          s node monitor grace period",
@@ -40,7 +43,7 @@ pub(super) const ETCD_OUTAGE_DEFAULT_LEASE_CASE: PublicCase = PublicCase {
          leader gives each node a full grace period",
     source: "kubernetes pkg/controller/nodelifecycle (a new leader resets the probe times), client-go \
          tools/leaderelection",
-    variants: &[Variant {
+    variants: &[PublishedVariant {
         name: "default leases",
         overrides: &[
             "cluster.control_plane.controllers.lease_duration=\"15s\"",
@@ -53,14 +56,14 @@ pub(super) const ETCD_OUTAGE_DEFAULT_LEASE_CASE: PublicCase = PublicCase {
 };
 
 /// A validation case in which only the clients behind the load balancer lose access to the API servers.
-pub(super) const API_CLIENT_PARTITION_CASE: PublicCase = PublicCase {
+pub(super) const API_CLIENT_PARTITION_CASE: PublishedCase = PublishedCase {
     name: "client-cut",
     about: "Only the kubelets and other clients behind the load balancer lose access to the API servers for 40 s, with \
          default leader election timings and a 40 s node monitor grace period",
     expected: "when kubelets cannot reach the API servers for 40 s, kube-controller-manager remains the leader and \
          briefly marks their nodes NotReady",
     source: "kubernetes pkg/controller/nodelifecycle/node_lifecycle_controller.go; kubernetes PR 126287",
-    variants: &[Variant {
+    variants: &[PublishedVariant {
         name: "clients",
         overrides: &[
             "fault[0].from_etcd=false",
@@ -75,7 +78,7 @@ pub(super) const API_CLIENT_PARTITION_CASE: PublicCase = PublicCase {
 
 /// Returns the number of nodes whose Ready condition became Unknown, and the seconds from the partition until a
 /// controller manager lost its Lease (NaN if none did).
-fn unready_node_and_lease_loss_metrics(finished: &Finished) -> Vec<f64> {
+fn unready_node_and_lease_loss_metrics(finished: &FinishedRun) -> Vec<f64> {
     let lost = trace_records(finished).iter().filter_map(|record| match record.fact {
         Fact::NodeReadyIs { node, ready: NodeReady::Unknown } => Some(node),
         _ => None,
@@ -88,7 +91,7 @@ fn unready_node_and_lease_loss_metrics(finished: &Finished) -> Vec<f64> {
     vec![lost.len() as f64, exit - from]
 }
 
-fn describe_unready_nodes(sample: &Sample) -> String {
+fn describe_unready_nodes(sample: &RunFigures) -> String {
     let (least, most) = sample.range(0);
     format!(
         "{}: {least:.0} to {most:.0} nodes become NotReady ({} of {} runs affected)",
@@ -98,9 +101,9 @@ fn describe_unready_nodes(sample: &Sample) -> String {
     )
 }
 
-fn judge_node_grace_40s_vs_50s(samples: &[Sample]) -> Judged {
+fn judge_node_grace_40s_vs_50s(samples: &[RunFigures]) -> PublishedComparison {
     let (short, long) = (&samples[0], &samples[1]);
-    Judged {
+    PublishedComparison {
         simulated: format!("{}; {}", describe_unready_nodes(short), describe_unready_nodes(long)),
         fits: short.count_above(0, 0.0) == short.runs.len() && !short.runs.is_empty() && long.all_within(0, 0.0, 0.0),
         why: "nodes become NotReady in every run with a 40 s node monitor grace period, and in no run with 50 s"
@@ -108,10 +111,10 @@ fn judge_node_grace_40s_vs_50s(samples: &[Sample]) -> Judged {
     }
 }
 
-fn judge_leader_exits_nodes_ready(samples: &[Sample]) -> Judged {
+fn judge_leader_exits_nodes_ready(samples: &[RunFigures]) -> PublishedComparison {
     let sample = &samples[0];
     let (soonest, latest) = sample.range(1);
-    Judged {
+    PublishedComparison {
         simulated: format!(
             "{}; the kube-controller-manager leader exits after {soonest:.1} to {latest:.1} s",
             describe_unready_nodes(sample)
@@ -123,10 +126,10 @@ fn judge_leader_exits_nodes_ready(samples: &[Sample]) -> Judged {
     }
 }
 
-fn judge_api_client_partition(samples: &[Sample]) -> Judged {
+fn judge_api_client_partition(samples: &[RunFigures]) -> PublishedComparison {
     let sample = &samples[0];
     let stays = sample.sorted_values(1).is_empty();
-    Judged {
+    PublishedComparison {
         simulated: format!(
             "{}; {}",
             describe_unready_nodes(sample),

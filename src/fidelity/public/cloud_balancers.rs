@@ -1,8 +1,8 @@
 //! Reproduces published reports on how long cloud load balancers keep routing to a terminating pod, or to a node
 //! without a backend pod.
 
-use super::{Judged, PublicCase, Sample, Variant};
-use crate::sim::Finished;
+use super::{PublishedCase, PublishedComparison, PublishedVariant, RunFigures};
+use crate::sim::FinishedRun;
 
 const LB_POD_RESTART_SCENARIO: (&str, &str) =
     ("public/balancer-restart.toml", include_str!("../../../scenarios/public/balancer-restart.toml"));
@@ -10,7 +10,7 @@ const LOCAL_TRAFFIC_SCENARIO: (&str, &str) =
     ("public/balancer-local.toml", include_str!("../../../scenarios/public/balancer-local.toml"));
 
 /// A published report on a rolling restart behind an AWS Application Load Balancer.
-pub(super) const AWS_ALB_ROLLING_RESTART_CASE: PublicCase = PublicCase {
+pub(super) const AWS_ALB_ROLLING_RESTART_CASE: PublishedCase = PublishedCase {
     name: "alb-restart",
     about: "A rolling restart behind an AWS Application Load Balancer, with a preStop hook of 5 s or 25 s",
     expected: "behind an AWS ALB, a rolling restart drops requests with a 5 s preStop hook, but not with a 25 s hook",
@@ -18,8 +18,8 @@ pub(super) const AWS_ALB_ROLLING_RESTART_CASE: PublicCase = PublicCase {
     assumed: "the simulation assumes that two replicas serve 20 requests per second",
     scenario: LB_POD_RESTART_SCENARIO,
     variants: &[
-        Variant { name: "5 s", overrides: &[] },
-        Variant { name: "25 s", overrides: &["app.web.pre_stop=\"25s\""] },
+        PublishedVariant { name: "5 s", overrides: &[] },
+        PublishedVariant { name: "25 s", overrides: &["app.web.pre_stop=\"25s\""] },
     ],
     seeds: 10,
     figures: request_loss_and_outage_metrics,
@@ -27,7 +27,7 @@ pub(super) const AWS_ALB_ROLLING_RESTART_CASE: PublicCase = PublicCase {
 };
 
 /// A published report on a rolling restart behind an AWS Network Load Balancer.
-pub(super) const AWS_NLB_ROLLING_RESTART_CASE: PublicCase = PublicCase {
+pub(super) const AWS_NLB_ROLLING_RESTART_CASE: PublishedCase = PublishedCase {
     name: "nlb-restart",
     about: "A rolling restart behind an AWS Network Load Balancer, with a preStop hook of 60 s or 150 s",
     expected: "an AWS NLB takes two minutes to deregister a target, so the preStop hook must last at least that long",
@@ -35,8 +35,8 @@ pub(super) const AWS_NLB_ROLLING_RESTART_CASE: PublicCase = PublicCase {
     assumed: "the simulation assumes that two replicas with readiness gates serve 20 requests per second",
     scenario: LB_POD_RESTART_SCENARIO,
     variants: &[
-        Variant { name: "60 s", overrides: &[NLB_IP_PRESET_OVERRIDE, "app.web.pre_stop=\"60s\""] },
-        Variant { name: "150 s", overrides: &[NLB_IP_PRESET_OVERRIDE, "app.web.pre_stop=\"150s\""] },
+        PublishedVariant { name: "60 s", overrides: &[NLB_IP_PRESET_OVERRIDE, "app.web.pre_stop=\"60s\""] },
+        PublishedVariant { name: "150 s", overrides: &[NLB_IP_PRESET_OVERRIDE, "app.web.pre_stop=\"150s\""] },
     ],
     seeds: 10,
     figures: request_loss_and_outage_metrics,
@@ -45,7 +45,7 @@ pub(super) const AWS_NLB_ROLLING_RESTART_CASE: PublicCase = PublicCase {
 const NLB_IP_PRESET_OVERRIDE: &str = "app.web.load_balancer={ preset = \"nlb-ip\", readiness_gate = true }";
 
 /// Replacement of the only pod behind a Google Cloud Application Load Balancer (GKE Ingress).
-pub(super) const GKE_INGRESS_POD_REPLACEMENT_CASE: PublicCase = PublicCase {
+pub(super) const GKE_INGRESS_POD_REPLACEMENT_CASE: PublishedCase = PublishedCase {
     name: "google-http-restart",
     about: "The only replica behind a GKE Ingress is replaced, and the replacement pod becomes Ready before the load \
          balancer considers it healthy",
@@ -53,7 +53,7 @@ pub(super) const GKE_INGRESS_POD_REPLACEMENT_CASE: PublicCase = PublicCase {
     source: "kubernetes/ingress-gce issue 1718",
     assumed: "the simulation assumes that the pod's readiness gate passes immediately, as the GitHub issue describes",
     scenario: LB_POD_RESTART_SCENARIO,
-    variants: &[Variant {
+    variants: &[PublishedVariant {
         name: "plain",
         overrides: &[
             "app.web.replicas=1",
@@ -68,7 +68,7 @@ pub(super) const GKE_INGRESS_POD_REPLACEMENT_CASE: PublicCase = PublicCase {
 };
 
 /// A published report: a node loses its only backend pod behind a Google Cloud passthrough Network Load Balancer.
-pub(super) const GCP_PASSTHROUGH_NLB_CASE: PublicCase = PublicCase {
+pub(super) const GCP_PASSTHROUGH_NLB_CASE: PublishedCase = PublishedCase {
     name: "google-local",
     about: "One of two nodes loses its only backend pod behind a Google Cloud passthrough Network Load Balancer, with \
          externalTrafficPolicy: Local",
@@ -79,7 +79,7 @@ pub(super) const GCP_PASSTHROUGH_NLB_CASE: PublicCase = PublicCase {
     assumed: "the simulation assumes that the other replica keeps serving, and the replacement pod does not become \
               Ready during this time",
     scenario: LOCAL_TRAFFIC_SCENARIO,
-    variants: &[Variant {
+    variants: &[PublishedVariant {
         name: "2020",
         overrides: &[
             "app.proxy.load_balancer={ preset = \"google-local\", interval = \"8s\", unhealthy_threshold = 3 }",
@@ -93,7 +93,7 @@ pub(super) const GCP_PASSTHROUGH_NLB_CASE: PublicCase = PublicCase {
 };
 
 /// A published report on node drains behind an Azure Standard Load Balancer.
-pub(super) const AZURE_LB_NODE_DRAIN_CASE: PublicCase = PublicCase {
+pub(super) const AZURE_LB_NODE_DRAIN_CASE: PublishedCase = PublishedCase {
     name: "azure-local",
     about: "All worker nodes are drained one at a time behind an Azure Standard Load Balancer, with \
          externalTrafficPolicy: Local",
@@ -102,7 +102,7 @@ pub(super) const AZURE_LB_NODE_DRAIN_CASE: PublicCase = PublicCase {
     assumed: "the simulation assumes three worker nodes and two replicas, with a pod rescheduled each time its node is \
          drained",
     scenario: LOCAL_TRAFFIC_SCENARIO,
-    variants: &[Variant {
+    variants: &[PublishedVariant {
         name: "plain",
         overrides: &[
             "node_pool.workers.count=3",
@@ -127,7 +127,7 @@ const CLIENT_FAILURES_METRIC_INDEX: usize = 3;
 
 /// Returns the requests lost, the seconds at risk of dropping requests, the longest total outage in seconds, and the
 /// failures that a client sending one request per second would count.
-fn request_loss_and_outage_metrics(finished: &Finished) -> Vec<f64> {
+fn request_loss_and_outage_metrics(finished: &FinishedRun) -> Vec<f64> {
     let requests = &finished.outcome.requests;
     let missed = requests.lost as f64 / requests.sent.max(1) as f64 * finished.outcome.sim_seconds;
     vec![requests.lost as f64, requests.exposed_s, requests.longest_outage_s, missed]
@@ -135,9 +135,9 @@ fn request_loss_and_outage_metrics(finished: &Finished) -> Vec<f64> {
 
 /// Passes if every run with the shorter preStop hook (the first variant) loses requests, and no run with the longer
 /// hook does.
-fn judge_short_vs_long_prestop(samples: &[Sample]) -> Judged {
+fn judge_short_vs_long_prestop(samples: &[RunFigures]) -> PublishedComparison {
     let (short, long) = (&samples[0], &samples[1]);
-    Judged {
+    PublishedComparison {
         simulated: format!(
             "with a {} preStop hook, {:.0} requests are lost over {:.0} s (medians); with a {} hook, {:.0} are lost \
              across all runs",
@@ -156,14 +156,14 @@ fn judge_short_vs_long_prestop(samples: &[Sample]) -> Judged {
 /// Passes if the simulated median of the metric at index `metric_index` is within a factor of two of the published
 /// range.
 fn judge_within_factor_two(
-    sample: &Sample,
+    sample: &RunFigures,
     metric_index: usize,
     published_min: f64,
     published_max: f64,
     metric_label: &str,
-) -> Judged {
+) -> PublishedComparison {
     let median = sample.median(metric_index);
-    Judged {
+    PublishedComparison {
         simulated: format!("{median:.0} s {metric_label} (median)"),
         fits: (published_min / 2.0..=published_max * 2.0).contains(&median),
         why: format!(
@@ -179,7 +179,7 @@ mod tests {
 
     #[test]
     fn a_simulated_median_over_twice_the_published_value_fails() {
-        let sample = |value| Sample { variant: "plain", runs: vec![vec![value]] };
+        let sample = |value| RunFigures { variant: "plain", runs: vec![vec![value]] };
         assert!(judge_within_factor_two(&sample(26.0), LOST_REQUESTS_METRIC_INDEX, 13.0, 13.0, "").fits);
         assert!(!judge_within_factor_two(&sample(27.0), LOST_REQUESTS_METRIC_INDEX, 13.0, 13.0, "").fits);
         assert!(!judge_within_factor_two(&sample(6.0), LOST_REQUESTS_METRIC_INDEX, 13.0, 13.0, "").fits);

@@ -1,9 +1,9 @@
 //! Reproduces a published incident: an operator cordons every ingress node without draining it.
 
 use super::trace_search::{last_event_time_secs, trace_records};
-use super::{Judged, PublicCase, Sample, Variant};
-use crate::sim::Finished;
-use crate::world::messages::fact::{Fact, Loss};
+use super::{PublishedCase, PublishedComparison, PublishedVariant, RunFigures};
+use crate::sim::FinishedRun;
+use crate::world::messages::fact::{Fact, LossCause};
 
 /// Maximum seconds from the last cordon until the load balancer has no targets: the service controller's next node sync
 /// (100 s), deregistration (5 s) and a 5 s margin for operations in flight.
@@ -12,7 +12,7 @@ const MAX_CORDON_TO_OUTAGE_SECS: f64 = 110.0;
 const OUTAGE_END_TOLERANCE_SECS: f64 = 1.0;
 
 /// Cordoning all ingress nodes causes an outage on Kubernetes 1.18, but not on 1.19.
-pub(super) const CORDONED_INGRESS_NODES_CASE: PublicCase = PublicCase {
+pub(super) const CORDONED_INGRESS_NODES_CASE: PublishedCase = PublishedCase {
     name: "cordon-ingress",
     about: "All ingress nodes are cordoned but not drained while external clients connect through a load balancer, on \
          Kubernetes 1.18 and 1.19",
@@ -23,8 +23,11 @@ pub(super) const CORDONED_INGRESS_NODES_CASE: PublicCase = PublicCase {
               the last cordon, at the service controller's next node sync",
     scenario: ("public/cordon-ingress.toml", include_str!("../../../scenarios/public/cordon-ingress.toml")),
     variants: &[
-        Variant { name: "1.18", overrides: &[] },
-        Variant { name: "1.19", overrides: &["cluster.version.from=\"1.19.4\"", "cluster.version.to=\"1.19.4\""] },
+        PublishedVariant { name: "1.18", overrides: &[] },
+        PublishedVariant {
+            name: "1.19",
+            overrides: &["cluster.version.from=\"1.19.4\"", "cluster.version.to=\"1.19.4\""],
+        },
     ],
     seeds: 10,
     figures: outage_after_cordon_metrics,
@@ -33,14 +36,14 @@ pub(super) const CORDONED_INGRESS_NODES_CASE: PublicCase = PublicCase {
 
 /// Returns the seconds from the last cordon to the first request lost for lack of a target, the seconds from then to
 /// the end of the run, the longest outage in seconds, and the number of requests lost.
-fn outage_after_cordon_metrics(finished: &Finished) -> Vec<f64> {
+fn outage_after_cordon_metrics(finished: &FinishedRun) -> Vec<f64> {
     let requests = &finished.outcome.requests;
     let cordoned =
         last_event_time_secs(finished, |fact| matches!(fact, Fact::NodeCordoned { unschedulable: true, .. }));
     // Count only requests lost because the load balancer had no target. In-flight requests are also cut when a single
     // node is deregistered, even if other nodes remain.
     let unserved = trace_records(finished).iter().filter_map(|record| match record.fact {
-        Fact::RequestsLost { loss: Loss::NoTarget, since, .. } => Some(since.secs_f64()),
+        Fact::RequestsLost { loss: LossCause::NoTarget, since, .. } => Some(since.secs_f64()),
         _ => None,
     });
     let first = unserved.fold(f64::INFINITY, f64::min);
@@ -48,12 +51,12 @@ fn outage_after_cordon_metrics(finished: &Finished) -> Vec<f64> {
     vec![first - cordoned, end - first, requests.longest_outage_s, requests.lost as f64]
 }
 
-fn compare_with_published_report(samples: &[Sample]) -> Judged {
+fn compare_with_published_report(samples: &[RunFigures]) -> PublishedComparison {
     let (old, new) = (&samples[0], &samples[1]);
     let (soonest, latest) = old.range(0);
     let pairs = old.runs.iter().map(|run| (run[1], run[2]));
     let whole = pairs.fold(true, |whole, (left, outage)| whole && outage >= left - OUTAGE_END_TOLERANCE_SECS);
-    Judged {
+    PublishedComparison {
         simulated: format!(
             "1.18: all requests fail, starting {soonest:.0} to {latest:.0} s after the last cordon and lasting {:.1} \
              min (median); 1.19: {:.0} requests lost",

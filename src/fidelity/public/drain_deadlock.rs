@@ -1,15 +1,15 @@
 //! Reproduces a published incident: all workers are cordoned at once, so PodDisruptionBudgets block the drain.
 
 use super::trace_search::trace_records;
-use super::{Judged, PublicCase, Sample, UNMODIFIED_SCENARIO_VARIANTS};
-use crate::sim::Finished;
+use super::{PublishedCase, PublishedComparison, RunFigures, UNMODIFIED_SCENARIO_VARIANTS};
+use crate::sim::FinishedRun;
 use crate::sim::outcome::UpgradeResult;
 use crate::world::messages::fact::Fact;
 
 const WORKER_NODE_COUNT: f64 = 3.0;
 
 /// A published incident in which a drain deadlocks. The simulator must report a stall caused by a PodDisruptionBudget.
-pub(super) const PDB_DRAIN_DEADLOCK_CASE: PublicCase = PublicCase {
+pub(super) const PDB_DRAIN_DEADLOCK_CASE: PublishedCase = PublishedCase {
     name: "drain-deadlock",
     about: "Three worker nodes are cordoned at once and drained; two workloads each have two replicas and a \
          PodDisruptionBudget with minAvailable: 1",
@@ -28,7 +28,7 @@ pub(super) const PDB_DRAIN_DEADLOCK_CASE: PublicCase = PublicCase {
 
 /// Returns whether the upgrade stalled and whether a PodDisruptionBudget blocked it (each 0 or 1), the number of
 /// cordons, and the minutes until the stall was detected.
-fn stalled_drain_metrics(finished: &Finished) -> Vec<f64> {
+fn stalled_drain_metrics(finished: &FinishedRun) -> Vec<f64> {
     let upgrade = &finished.outcome.upgrade;
     let flag = |so: bool| f64::from(u8::from(so));
     let cordons = trace_records(finished)
@@ -43,11 +43,11 @@ fn stalled_drain_metrics(finished: &Finished) -> Vec<f64> {
     ]
 }
 
-fn compare_with_published_report(samples: &[Sample]) -> Judged {
+fn compare_with_published_report(samples: &[RunFigures]) -> PublishedComparison {
     let sample = &samples[0];
     let all = |figure: usize, value: f64| sample.all_within(figure, value, value);
     let (soonest, latest) = sample.range(3);
-    Judged {
+    PublishedComparison {
         simulated: format!(
             "{:.0} of {} runs stalled and {:.0} were blocked by a PodDisruptionBudget; {:.0} nodes were cordoned \
              (median); runs ended after {soonest:.0} to {latest:.0} min",

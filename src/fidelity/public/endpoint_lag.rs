@@ -1,14 +1,14 @@
 //! Reproduces a published measurement: 200,000 requests during a rolling update, with and without a preStop hook that
 //! outlasts endpoint propagation.
 
-use super::{Judged, PublicCase, Sample, Variant};
-use crate::sim::Finished;
+use super::{PublishedCase, PublishedComparison, PublishedVariant, RunFigures};
+use crate::sim::FinishedRun;
 
 /// Accepted range for the fraction of requests lost without the preStop hook.
 const LOST_REQUEST_FRACTION_RANGE: (f64, f64) = (0.001, 0.005);
 
 /// A rolling update loses about 0.25% of requests without a preStop hook, and none with one.
-pub(super) const ENDPOINT_PROPAGATION_LAG_CASE: PublicCase = PublicCase {
+pub(super) const ENDPOINT_PROPAGATION_LAG_CASE: PublishedCase = PublishedCase {
     name: "endpoint-lag",
     about: "200,000 requests are sent during a rolling update of a server that finishes in-flight requests, with and \
          without a preStop hook",
@@ -20,8 +20,8 @@ pub(super) const ENDPOINT_PROPAGATION_LAG_CASE: PublicCase = PublicCase {
               request",
     scenario: ("public/endpoint-lag.toml", include_str!("../../../scenarios/public/endpoint-lag.toml")),
     variants: &[
-        Variant { name: "no preStop", overrides: &[] },
-        Variant { name: "preStop 5 s", overrides: &["app.web.pre_stop=\"5s\""] },
+        PublishedVariant { name: "no preStop", overrides: &[] },
+        PublishedVariant { name: "preStop 5 s", overrides: &["app.web.pre_stop=\"5s\""] },
     ],
     seeds: 20,
     figures: sent_and_lost_request_counts,
@@ -29,15 +29,15 @@ pub(super) const ENDPOINT_PROPAGATION_LAG_CASE: PublicCase = PublicCase {
 };
 
 /// Returns the numbers of requests sent and lost.
-fn sent_and_lost_request_counts(finished: &Finished) -> Vec<f64> {
+fn sent_and_lost_request_counts(finished: &FinishedRun) -> Vec<f64> {
     vec![finished.outcome.requests.sent as f64, finished.outcome.requests.lost as f64]
 }
 
-fn compare_with_published_report(samples: &[Sample]) -> Judged {
+fn compare_with_published_report(samples: &[RunFigures]) -> PublishedComparison {
     let (without, with) = (&samples[0], &samples[1]);
     let (share, (low, high)) = (without.total(1) / without.total(0), LOST_REQUEST_FRACTION_RANGE);
     let (least, most) = without.range(1);
-    Judged {
+    PublishedComparison {
         simulated: format!(
             "without a preStop hook: {:.3}% of requests lost ({least:.0} to {most:.0} of {:.0} per run); with the \
              hook: {:.0} of {:.0} lost across all runs",

@@ -1,9 +1,9 @@
 //! Reproduces one author's published measurements of node drains on GKE, at one request per second.
 
 use super::trace_search::{belongs_to_workload, first_event_time_secs, request_loss_events};
-use super::{Judged, PublicCase, Sample, Variant};
+use super::{PublishedCase, PublishedComparison, PublishedVariant, RunFigures};
 use crate::base::Collect;
-use crate::sim::Finished;
+use crate::sim::FinishedRun;
 use crate::world::messages::fact::Fact;
 
 const GKE_DRAIN_SCENARIO_FILE: (&str, &str) =
@@ -16,7 +16,7 @@ const DRAIN_OBSERVATION_SECS: f64 = 33.0;
 const MAX_ENDPOINT_PROPAGATION_SECS: f64 = 11.0;
 
 /// Reproduces a published measurement of failed requests when the node with the only replica is drained.
-pub(super) const DRAIN_ONLY_REPLICA_CASE: PublicCase = PublicCase {
+pub(super) const DRAIN_ONLY_REPLICA_CASE: PublishedCase = PublishedCase {
     name: "drain-one-replica",
     about: "The node that runs the only replica is drained while a client sends one request per second",
     expected: "21 consecutive requests fail (at one per second) when the node that runs the only replica is drained",
@@ -24,7 +24,7 @@ pub(super) const DRAIN_ONLY_REPLICA_CASE: PublicCase = PublicCase {
     assumed: "the simulation assumes an image pull time of 8 to 15 s and a readiness probe period of 10 s. These \
          determine the number of failed requests, so half to twice the reported number is accepted",
     scenario: GKE_DRAIN_SCENARIO_FILE,
-    variants: &[Variant {
+    variants: &[PublishedVariant {
         name: "one",
         overrides: &[
             "app.web.replicas=1",
@@ -39,7 +39,7 @@ pub(super) const DRAIN_ONLY_REPLICA_CASE: PublicCase = PublicCase {
 };
 
 /// A drain with two replicas and a PodDisruptionBudget, but no preStop hook.
-pub(super) const DRAIN_WITHOUT_PRESTOP_CASE: PublicCase = PublicCase {
+pub(super) const DRAIN_WITHOUT_PRESTOP_CASE: PublishedCase = PublishedCase {
     name: "drain-no-prestop",
     about: "One of two nodes is drained; the workload has a replica on each, a PodDisruptionBudget with minAvailable: \
          1 and no preStop hook",
@@ -49,25 +49,28 @@ pub(super) const DRAIN_WITHOUT_PRESTOP_CASE: PublicCase = PublicCase {
               workload's rollout uses up its burst of syncs. The published measurement is a single run whose author \
               warns against deriving ratios, so the check is only that failures stop once endpoints have propagated. \
               Its blue-green and rollback measurements are not simulated",
-    variants: &[Variant { name: "no preStop", overrides: &[] }],
+    variants: &[PublishedVariant { name: "no preStop", overrides: &[] }],
     judge: judge_brief_loss_without_prestop,
     ..DRAIN_ONLY_REPLICA_CASE
 };
 
 /// A drain with two replicas, a PodDisruptionBudget and a preStop hook.
-pub(super) const DRAIN_WITH_PRESTOP_CASE: PublicCase = PublicCase {
+pub(super) const DRAIN_WITH_PRESTOP_CASE: PublishedCase = PublishedCase {
     name: "drain-prestop",
     about: "One of two nodes is drained; the pods have a 20 s preStop hook and a 40 s termination grace period",
     expected: "with a 20 s preStop hook, 0 of 33 requests fail during a drain",
     assumed: "the simulation makes the same assumptions as for the drain without a preStop hook (drain-no-prestop)",
-    variants: &[Variant { name: "preStop", overrides: &["app.web.pre_stop=\"20s\"", "app.web.grace=\"40s\""] }],
+    variants: &[PublishedVariant {
+        name: "preStop",
+        overrides: &["app.web.pre_stop=\"20s\"", "app.web.grace=\"40s\""],
+    }],
     judge: judge_no_loss_with_prestop,
     ..DRAIN_ONLY_REPLICA_CASE
 };
 
 /// Returns the failures within `DRAIN_OBSERVATION_SECS` of the first pod deletion, the seconds from that deletion to
 /// the first and to the last failure, and whether a pod was deleted (0 or 1).
-fn failures_after_deletion_metrics(finished: &Finished) -> Vec<f64> {
+fn failures_after_deletion_metrics(finished: &FinishedRun) -> Vec<f64> {
     let Some(trace) = &finished.trace else { return vec![f64::NAN; 4] };
     let is_web = |pod| belongs_to_workload(trace, pod, "web");
     let begin = first_event_time_secs(finished, 0.0, |fact| matches!(fact, Fact::PodDeleting { pod } if is_web(*pod)));
@@ -80,7 +83,7 @@ fn failures_after_deletion_metrics(finished: &Finished) -> Vec<f64> {
     vec![lost as f64, soonest, latest, if begin.is_finite() { 1.0 } else { 0.0 }]
 }
 
-fn describe_failed_requests(sample: &Sample) -> String {
+fn describe_failed_requests(sample: &RunFigures) -> String {
     let (least, most) = sample.range(0);
     format!(
         "{:.0} of {DRAIN_OBSERVATION_SECS:.0} requests failed (median; range {least:.0} to {most:.0}), between \
@@ -94,20 +97,20 @@ fn describe_failed_requests(sample: &Sample) -> String {
 
 /// Passes if the median number of failed requests is half to twice the published 21, and each run's failures are
 /// consecutive.
-fn judge_drain_of_only_replica(samples: &[Sample]) -> Judged {
+fn judge_drain_of_only_replica(samples: &[RunFigures]) -> PublishedComparison {
     let sample = &samples[0];
     let in_a_row = sample.runs.iter().all(|run| run[2] - run[1] <= run[0] + 1.5);
-    Judged {
+    PublishedComparison {
         simulated: describe_failed_requests(sample),
         fits: (10.5..=42.0).contains(&sample.median(0)) && in_a_row,
         why: "the median run has 10.5 to 42 failed requests, and the failures in each run are consecutive".to_owned(),
     }
 }
 
-fn judge_brief_loss_without_prestop(samples: &[Sample]) -> Judged {
+fn judge_brief_loss_without_prestop(samples: &[RunFigures]) -> PublishedComparison {
     let sample = &samples[0];
     let latest = sample.range(2).1;
-    Judged {
+    PublishedComparison {
         simulated: describe_failed_requests(sample),
         fits: sample.total(0) > 0.0
             && latest <= MAX_ENDPOINT_PROPAGATION_SECS
@@ -119,9 +122,9 @@ fn judge_brief_loss_without_prestop(samples: &[Sample]) -> Judged {
     }
 }
 
-fn judge_no_loss_with_prestop(samples: &[Sample]) -> Judged {
+fn judge_no_loss_with_prestop(samples: &[RunFigures]) -> PublishedComparison {
     let sample = &samples[0];
-    Judged {
+    PublishedComparison {
         simulated: format!("{:.0} requests failed in {:.0} drains", sample.total(0), sample.total(3)),
         fits: sample.total(0) == 0.0 && sample.all_within(3, 1.0, 1.0),
         why: "every run drains a node and no request fails".to_owned(),

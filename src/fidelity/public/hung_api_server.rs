@@ -2,9 +2,9 @@
 //! HTTP/2 pings.
 
 use super::trace_search::{first_fault_time_secs, last_event_time_secs, trace_records};
-use super::{Judged, PublicCase, Sample, UNMODIFIED_SCENARIO_VARIANTS};
+use super::{PublishedCase, PublishedComparison, RunFigures, UNMODIFIED_SCENARIO_VARIANTS};
 use crate::base::Collect;
-use crate::sim::Finished;
+use crate::sim::FinishedRun;
 use crate::world::messages::fact::Fact;
 use crate::world::store::NodeReady;
 
@@ -15,7 +15,7 @@ const ACCEPTED_NOT_READY_NODE_FRACTIONS: (f64, f64) = (0.2, 0.45);
 const ACCEPTED_NODE_RECOVERY_MINUTES: (f64, f64) = (13.0, 17.0);
 
 /// When one of three API servers hangs, about a third of the workers are NotReady for about 15 minutes.
-pub(super) const HUNG_API_SERVER_CASE: PublicCase = PublicCase {
+pub(super) const HUNG_API_SERVER_CASE: PublishedCase = PublishedCase {
     name: "pinned-master",
     about: "One of three control-plane nodes that clients find through DNS stops responding, and the clients send no \
          HTTP/2 pings (Kubernetes 1.8)",
@@ -32,7 +32,7 @@ pub(super) const HUNG_API_SERVER_CASE: PublicCase = PublicCase {
 
 /// Returns the fraction of workers that became NotReady, and the minutes from the fault until the last worker was Ready
 /// again.
-fn not_ready_worker_metrics(finished: &Finished) -> Vec<f64> {
+fn not_ready_worker_metrics(finished: &FinishedRun) -> Vec<f64> {
     let Some(trace) = &finished.trace else { return vec![f64::NAN, f64::NAN] };
     let lost = trace_records(finished).iter().filter_map(|record| match record.fact {
         Fact::NodeReadyIs { node, ready: NodeReady::Unknown } if trace.names.master_of[node].is_none() => Some(node),
@@ -43,11 +43,11 @@ fn not_ready_worker_metrics(finished: &Finished) -> Vec<f64> {
     vec![lost.len() as f64 / HUNG_API_CASE_WORKERS, (back - first_fault_time_secs(finished)) / 60.0]
 }
 
-fn compare_with_published_report(samples: &[Sample]) -> Judged {
+fn compare_with_published_report(samples: &[RunFigures]) -> PublishedComparison {
     let sample = &samples[0];
     let share = sample.total(0) / sample.runs.len() as f64;
     let ((least, most), (soonest, latest)) = (sample.range(0), sample.range(1));
-    Judged {
+    PublishedComparison {
         simulated: format!(
             "{:.0}% of worker nodes become NotReady (mean; range {:.0} to {:.0}%) and recover after {soonest:.1} to \
              {latest:.1} min",

@@ -2,9 +2,9 @@
 //! replaced in turn. The process exits immediately on SIGTERM.
 
 use super::trace_search::trace_records;
-use super::{Judged, PublicCase, Sample, UNMODIFIED_SCENARIO_VARIANTS};
-use crate::sim::Finished;
-use crate::world::messages::fact::{Fact, Loss};
+use super::{PublishedCase, PublishedComparison, RunFigures, UNMODIFIED_SCENARIO_VARIANTS};
+use crate::sim::FinishedRun;
+use crate::world::messages::fact::{Fact, LossCause};
 
 /// Accepted range for the fraction of requests that fail with a connection reset.
 const ACCEPTED_TCP_RESET_FRACTIONS: (f64, f64) = (0.000_1, 0.000_5);
@@ -12,7 +12,7 @@ const ACCEPTED_TCP_RESET_FRACTIONS: (f64, f64) = (0.000_1, 0.000_5);
 const CONNECTIONS_PER_POD_AND_RESET_FACTOR: (f64, f64) = (52.0, 2.0);
 
 /// Exiting immediately on SIGTERM resets about 52 keep-alive connections per pod.
-pub(super) const KEEP_ALIVE_RESET_ON_EXIT_CASE: PublicCase = PublicCase {
+pub(super) const KEEP_ALIVE_RESET_ON_EXIT_CASE: PublishedCase = PublishedCase {
     name: "keep-alive-exit",
     about: "Two replicas that serve 3,800 requests/s over keep-alive connections are replaced; the process exits \
          immediately on SIGTERM",
@@ -28,20 +28,20 @@ pub(super) const KEEP_ALIVE_RESET_ON_EXIT_CASE: PublicCase = PublicCase {
 };
 
 /// Returns the numbers of requests sent, reset and refused, and the number of pods terminated.
-fn connection_reset_metrics(finished: &Finished) -> Vec<f64> {
+fn connection_reset_metrics(finished: &FinishedRun) -> Vec<f64> {
     let requests = &finished.outcome.requests;
-    let lost = |loss: Loss| requests.by_cause.get(loss.name()).copied().unwrap_or(0) as f64;
+    let lost = |loss: LossCause| requests.by_cause.get(loss.name()).copied().unwrap_or(0) as f64;
     let gone =
         trace_records(finished).iter().filter(|record| matches!(record.fact, Fact::PodTerminating { .. })).count();
-    vec![requests.sent as f64, lost(Loss::Reset), lost(Loss::Refused), gone as f64]
+    vec![requests.sent as f64, lost(LossCause::Reset), lost(LossCause::Refused), gone as f64]
 }
 
-fn compare_with_published_report(samples: &[Sample]) -> Judged {
+fn compare_with_published_report(samples: &[RunFigures]) -> PublishedComparison {
     let sample = &samples[0];
     let share = sample.total(1) / sample.total(0);
     let each = sample.total(1) / sample.total(3);
     let ((low, high), (connections, factor)) = (ACCEPTED_TCP_RESET_FRACTIONS, CONNECTIONS_PER_POD_AND_RESET_FACTOR);
-    Judged {
+    PublishedComparison {
         simulated: format!(
             "{:.0} connection resets (median) in {:.0} requests ({:.4}%), {each:.0} per terminated pod; another \
              {:.0} requests were refused",

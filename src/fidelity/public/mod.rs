@@ -21,13 +21,19 @@ mod trace_search;
 use std::sync::atomic::AtomicBool;
 
 use crate::base::Collect;
-use crate::scenario::{self, Refused, Scenario};
-use crate::sim::{self, Finished, InternalError, Watch};
+use crate::scenario::{self, Scenario, ScenarioError};
+use crate::sim::{self, FinishedRun, RunError, RunOptions};
 
-pub use sample::Sample;
+pub use sample::{RunFigures, RunFigures as Sample};
+
+// The names of earlier releases.
+pub use self::{
+    PublishedCase as PublicCase, PublishedCaseError as Unrunnable, PublishedComparison as Judged,
+    PublishedVariant as Variant,
+};
 
 /// All published reports that the simulator is checked against, in report order.
-pub static PUBLIC: &[&PublicCase] = &[
+pub static PUBLIC: &[&PublishedCase] = &[
     &node_loss::POD_EVICTION_TIMEOUT_CASE,
     &node_loss::TAINT_EVICTION_CASE,
     &node_loss::TAINT_EVICTION_1_32_CASE,
@@ -53,7 +59,7 @@ pub static PUBLIC: &[&PublicCase] = &[
 
 /// A published measurement, and how to reproduce it in the simulator.
 #[derive(Debug)]
-pub struct PublicCase {
+pub struct PublishedCase {
     /// The unique name of this published report.
     pub name: &'static str,
     /// A one-sentence description of the simulated situation.
@@ -67,20 +73,20 @@ pub struct PublicCase {
     /// The scenario's file name and text.
     pub scenario: (&'static str, &'static str),
     /// The configurations to simulate, each a set of overrides on the scenario.
-    pub variants: &'static [Variant],
+    pub variants: &'static [PublishedVariant],
     /// The number of seeds per variant, starting at seed 1.
     pub seeds: u64,
     /// Extracts from one simulated run the numbers to compare with the published report, in the order that `judge`
     /// expects.
-    pub figures: fn(&Finished) -> Vec<f64>,
+    pub figures: fn(&FinishedRun) -> Vec<f64>,
     /// Decides whether the simulation matches the published report. Takes one sample per variant, in the order of
     /// `variants`.
-    pub judge: fn(&[Sample]) -> Judged,
+    pub judge: fn(&[RunFigures]) -> PublishedComparison,
 }
 
 /// One configuration of the scenario that reproduces a published report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Variant {
+pub struct PublishedVariant {
     /// The variant's name, unique among the variants for one published report.
     pub name: &'static str,
     /// Scenario overrides in `--set` syntax.
@@ -89,7 +95,7 @@ pub struct Variant {
 
 /// The result of comparing a simulation with the published report that it reproduces.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Judged {
+pub struct PublishedComparison {
     /// A description of the simulated results, for comparison with the published report.
     pub simulated: String,
     /// Whether the simulated results match the published report.
@@ -100,52 +106,57 @@ pub struct Judged {
 
 /// The reason that the scenario for a published report could not be simulated.
 #[derive(Clone, Debug, thiserror::Error)]
-pub enum Unrunnable {
+pub enum PublishedCaseError {
     /// The scenario that reproduces the report is invalid.
     #[error("{0}")]
-    Refused(Box<Refused>),
+    Refused(Box<ScenarioError>),
     /// The simulation ended without an outcome, for example because a self-check failed.
     #[error("{0}")]
-    Internal(#[from] InternalError),
+    Internal(#[from] RunError),
 }
 
-impl PublicCase {
+impl PublishedCase {
     /// Loads the scenario with a variant's overrides.
     ///
     /// # Errors
     /// Fails if the resulting scenario is invalid.
-    pub fn load(&self, variant: &Variant) -> Result<Scenario, Unrunnable> {
+    pub fn load(&self, variant: &PublishedVariant) -> Result<Scenario, PublishedCaseError> {
         let overrides = variant.overrides.iter().map(|&text| text.to_owned()).collect_vec();
         let (name, text) = self.scenario;
-        scenario::parse(name, text, &overrides, None).map_err(|refused| Unrunnable::Refused(Box::new(refused)))
+        scenario::parse(name, text, &overrides, None).map_err(|refused| PublishedCaseError::Refused(Box::new(refused)))
     }
 
     /// Simulates one seed and returns the numbers to compare with the published report.
     ///
     /// # Errors
     /// Fails if the run ends without an outcome.
-    pub fn simulate(&self, scenario: &Scenario, seed: u64, stop: Option<&AtomicBool>) -> Result<Vec<f64>, Unrunnable> {
-        let finished = sim::run(scenario, seed, Watch { trace: true, stop, ..Watch::default() })?;
+    pub fn simulate(
+        &self,
+        scenario: &Scenario,
+        seed: u64,
+        stop: Option<&AtomicBool>,
+    ) -> Result<Vec<f64>, PublishedCaseError> {
+        let finished = sim::run(scenario, seed, RunOptions { trace: true, stop, ..RunOptions::default() })?;
         Ok((self.figures)(&finished))
     }
 
     /// Runs every variant with seeds 1 to `seeds` on one thread, and compares the results with the published report.
     ///
-    /// To use more threads, call [`PublicCase::simulate`] for each seed, then [`PublicCase::judge`] with the figures in
+    /// To use more threads, call [`PublishedCase::simulate`] for each seed, then [`PublishedCase::judge`] with the figures in
     /// seed order.
     ///
     /// # Errors
     /// Fails if a scenario is invalid or a run ends without an outcome.
-    pub fn run(&self, seeds: u64) -> Result<Judged, Unrunnable> {
+    pub fn run(&self, seeds: u64) -> Result<PublishedComparison, PublishedCaseError> {
         let mut samples = Vec::new();
         for variant in self.variants {
             let scenario = self.load(variant)?;
             let runs: Result<Vec<_>, _> = (1..=seeds).map(|seed| self.simulate(&scenario, seed, None)).collect();
-            samples.push(Sample { variant: variant.name, runs: runs? });
+            samples.push(RunFigures { variant: variant.name, runs: runs? });
         }
         Ok((self.judge)(&samples))
     }
 }
 
 /// A single configuration without overrides, for reproducing a published report with an unmodified scenario.
-const UNMODIFIED_SCENARIO_VARIANTS: &[Variant] = &[Variant { name: "plain", overrides: &[] }];
+const UNMODIFIED_SCENARIO_VARIANTS: &[PublishedVariant] = &[PublishedVariant { name: "plain", overrides: &[] }];

@@ -2,8 +2,8 @@
 //! up to Kubernetes 1.12, by taint from 1.13, and ten seconds later from 1.32.
 
 use super::trace_search::{belongs_to_workload, first_event_time_secs, first_fault_time_secs};
-use super::{Judged, PublicCase, Sample, UNMODIFIED_SCENARIO_VARIANTS, Variant};
-use crate::sim::Finished;
+use super::{PublishedCase, PublishedComparison, PublishedVariant, RunFigures, UNMODIFIED_SCENARIO_VARIANTS};
+use crate::sim::FinishedRun;
 use crate::world::messages::fact::Fact;
 
 const NODE_LOSS_SCENARIO_FILE: (&str, &str) =
@@ -16,7 +16,7 @@ const POD_STARTUP_ASSUMPTION: &str = "the simulation assumes that the replacemen
 const OUTAGE_DURATION_ERROR_FRACTION: f64 = 0.05;
 
 /// Reproduces the outage after a node loses power, with eviction by `--pod-eviction-timeout` (up to 1.12).
-pub(super) const POD_EVICTION_TIMEOUT_CASE: PublicCase = PublicCase {
+pub(super) const POD_EVICTION_TIMEOUT_CASE: PublishedCase = PublishedCase {
     name: "node-loss-timeout",
     about: "The node that runs the only replica loses power, and the pod is evicted after --pod-eviction-timeout \
          (Kubernetes 1.12)",
@@ -31,14 +31,14 @@ pub(super) const POD_EVICTION_TIMEOUT_CASE: PublicCase = PublicCase {
 };
 
 /// Reproduces the outage after a node loses power, with taint-based eviction (Kubernetes 1.13 and later).
-pub(super) const TAINT_EVICTION_CASE: PublicCase = PublicCase {
+pub(super) const TAINT_EVICTION_CASE: PublishedCase = PublishedCase {
     name: "node-loss-taint",
     about: "The node that runs the only replica loses power, and a NoExecute taint evicts the pod when its toleration \
          expires (Kubernetes 1.31)",
     expected: "a 340 to 350 s outage after a node fails: the 40 s node monitor grace period, the 300 s toleration and \
          pod startup",
     source: "kubernetes pkg/controller/nodelifecycle and plugin/pkg/admission/defaulttolerationseconds",
-    variants: &[Variant {
+    variants: &[PublishedVariant {
         name: "1.31",
         overrides: &["cluster.version.from=\"1.31.2\"", "cluster.version.to=\"1.31.2\""],
     }],
@@ -47,14 +47,14 @@ pub(super) const TAINT_EVICTION_CASE: PublicCase = PublicCase {
 };
 
 /// Reproduces the outage after a node loses power, with the 50 s node monitor grace period of Kubernetes 1.32.
-pub(super) const TAINT_EVICTION_1_32_CASE: PublicCase = PublicCase {
+pub(super) const TAINT_EVICTION_1_32_CASE: PublishedCase = PublishedCase {
     name: "node-loss-taint-1.32",
     about: "The node that runs the only replica loses power, with the longer node monitor grace period of \
          Kubernetes 1.32",
     expected: "a 350 to 360 s outage after a node fails: the 50 s node monitor grace period, the 300 s toleration and \
          pod startup",
     source: "kubernetes PR 126287",
-    variants: &[Variant {
+    variants: &[PublishedVariant {
         name: "1.32",
         overrides: &["cluster.version.from=\"1.32.2\"", "cluster.version.to=\"1.32.2\""],
     }],
@@ -63,7 +63,7 @@ pub(super) const TAINT_EVICTION_1_32_CASE: PublicCase = PublicCase {
 };
 
 /// Returns the seconds from the power loss until a replacement pod is Ready.
-fn pod_replacement_time_metrics(finished: &Finished) -> Vec<f64> {
+fn pod_replacement_time_metrics(finished: &FinishedRun) -> Vec<f64> {
     let Some(trace) = &finished.trace else { return vec![f64::NAN] };
     let from = first_fault_time_secs(finished);
     let back = first_event_time_secs(
@@ -74,14 +74,18 @@ fn pod_replacement_time_metrics(finished: &Finished) -> Vec<f64> {
     vec![back - from]
 }
 
-fn compare_with_published_outage(samples: &[Sample], min_outage_secs: f64, max_outage_secs: f64) -> Judged {
+fn compare_with_published_outage(
+    samples: &[RunFigures],
+    min_outage_secs: f64,
+    max_outage_secs: f64,
+) -> PublishedComparison {
     let (least, most) = (
         min_outage_secs * (1.0 - OUTAGE_DURATION_ERROR_FRACTION),
         max_outage_secs * (1.0 + OUTAGE_DURATION_ERROR_FRACTION),
     );
     let sample = &samples[0];
     let (median, (shortest, longest)) = (sample.median(0), sample.range(0));
-    Judged {
+    PublishedComparison {
         simulated: format!("the outage lasts {median:.1} s (median; range {shortest:.1} to {longest:.1} s)"),
         fits: sample.all_within(0, least, most),
         why: format!("the outage lasts {least:.0} to {most:.0} s in every run"),

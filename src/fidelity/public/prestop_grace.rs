@@ -1,10 +1,10 @@
 //! Reproduces a published report: a 40 s preStop hook with termination grace periods of 30 s and 50 s.
 
-use super::{Judged, PublicCase, Sample, Variant};
-use crate::sim::Finished;
+use super::{PublishedCase, PublishedComparison, PublishedVariant, RunFigures};
+use crate::sim::FinishedRun;
 
 /// Requests are lost only if the termination grace period is shorter than the preStop hook.
-pub(super) const PRESTOP_VS_GRACE_PERIOD_CASE: PublicCase = PublicCase {
+pub(super) const PRESTOP_VS_GRACE_PERIOD_CASE: PublishedCase = PublishedCase {
     name: "prestop-grace",
     about: "Pods behind an external load balancer have a 40 s preStop hook and a termination grace period of 30 \
          s or 50 s",
@@ -16,8 +16,8 @@ pub(super) const PRESTOP_VS_GRACE_PERIOD_CASE: PublicCase = PublicCase {
          ones, because every request to a stopped pod fails until the pod is deregistered",
     scenario: ("public/prestop-grace.toml", include_str!("../../../scenarios/public/prestop-grace.toml")),
     variants: &[
-        Variant { name: "grace 30 s", overrides: &["app.web.grace=\"30s\""] },
-        Variant { name: "grace 50 s", overrides: &[] },
+        PublishedVariant { name: "grace 30 s", overrides: &["app.web.grace=\"30s\""] },
+        PublishedVariant { name: "grace 50 s", overrides: &[] },
     ],
     seeds: 20,
     figures: sent_and_lost_request_counts,
@@ -25,13 +25,13 @@ pub(super) const PRESTOP_VS_GRACE_PERIOD_CASE: PublicCase = PublicCase {
 };
 
 /// Returns the numbers of requests sent and lost.
-fn sent_and_lost_request_counts(finished: &Finished) -> Vec<f64> {
+fn sent_and_lost_request_counts(finished: &FinishedRun) -> Vec<f64> {
     vec![finished.outcome.requests.sent as f64, finished.outcome.requests.lost as f64]
 }
 
-fn compare_with_published_report(samples: &[Sample]) -> Judged {
+fn compare_with_published_report(samples: &[RunFigures]) -> PublishedComparison {
     let (short, long) = (&samples[0], &samples[1]);
-    Judged {
+    PublishedComparison {
         simulated: format!(
             "with a 30 s termination grace period, {:.0} of {:.0} requests are lost ({} of {} runs affected); with \
              50 s, {:.0} of {:.0} are lost",

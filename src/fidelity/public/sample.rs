@@ -4,14 +4,14 @@ use crate::base::Collect;
 
 /// The numbers (figures) extracted from each simulated run of one scenario variant, in seed order.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Sample {
+pub struct RunFigures {
     /// The name of the scenario variant that was simulated.
     pub variant: &'static str,
     /// The numbers extracted from each run. A number is NaN if the event that it measures never happened.
     pub runs: Vec<Vec<f64>>,
 }
 
-impl Sample {
+impl RunFigures {
     /// Returns the finite values of the metric at index `metric_index` across all runs, in ascending order.
     pub(super) fn sorted_values(&self, metric_index: usize) -> Vec<f64> {
         let mut values = self.runs.iter().filter_map(|run| run.get(metric_index).copied()).collect_vec();
@@ -61,10 +61,10 @@ mod tests {
     #[test]
     fn an_event_that_never_occurred_has_no_value_and_is_never_within_bounds() {
         let runs = vec![vec![3.0], vec![f64::NAN], vec![1.0], vec![2.0]];
-        let sample = Sample { variant: "a", runs };
+        let sample = RunFigures { variant: "a", runs };
         assert_eq!((sample.median(0), sample.range(0), sample.total(0)), (2.0, (1.0, 3.0), 6.0));
         assert!(!sample.all_within(0, 0.0, 9.0));
         assert_eq!(sample.count_above(0, 1.5), 2);
-        assert!(Sample::default().median(0).is_nan() && !Sample::default().all_within(0, 0.0, 1.0));
+        assert!(RunFigures::default().median(0).is_nan() && !RunFigures::default().all_within(0, 0.0, 1.0));
     }
 }

@@ -1,15 +1,15 @@
 //! Reproduces a published report: a pod's sandbox crashes, and its process ignores SIGTERM.
 
 use super::trace_search::{first_event_time_secs, first_fault_time_secs};
-use super::{Judged, PublicCase, Sample, UNMODIFIED_SCENARIO_VARIANTS};
-use crate::sim::Finished;
+use super::{PublishedCase, PublishedComparison, RunFigures, UNMODIFIED_SCENARIO_VARIANTS};
+use crate::sim::FinishedRun;
 use crate::world::messages::fact::Fact;
 
 /// The published outage duration after a pod sandbox crash, and how far a simulated run may deviate, in seconds.
 const REPORTED_OUTAGE_AND_TOLERANCE_SECS: (f64, f64) = (32.0, 3.0);
 
 /// A sandbox crash causes a 32 s outage, most of it the termination grace period.
-pub(super) const POD_SANDBOX_CRASH_CASE: PublicCase = PublicCase {
+pub(super) const POD_SANDBOX_CRASH_CASE: PublishedCase = PublishedCase {
     name: "sigterm-ignored",
     about: "The pod sandbox of the only replica crashes; the process ignores SIGTERM and the termination grace period \
          is 30 s",
@@ -26,17 +26,17 @@ pub(super) const POD_SANDBOX_CRASH_CASE: PublicCase = PublicCase {
 };
 
 /// Returns the seconds from the crash until the pod becomes unready, and until it is Ready again.
-fn crash_recovery_time_metrics(finished: &Finished) -> Vec<f64> {
+fn crash_recovery_time_metrics(finished: &FinishedRun) -> Vec<f64> {
     let from = first_fault_time_secs(finished);
     let unready = first_event_time_secs(finished, from, |fact| matches!(fact, Fact::PodReady { ready: false, .. }));
     let ready = first_event_time_secs(finished, unready, |fact| matches!(fact, Fact::PodReady { ready: true, .. }));
     vec![unready - from, ready - from]
 }
 
-fn compare_with_published_report(samples: &[Sample]) -> Judged {
+fn compare_with_published_report(samples: &[RunFigures]) -> PublishedComparison {
     let (sample, (measured, off)) = (&samples[0], REPORTED_OUTAGE_AND_TOLERANCE_SECS);
     let (low, high) = sample.range(1);
-    Judged {
+    PublishedComparison {
         simulated: format!(
             "the crash is detected after {:.2} s and the outage lasts {:.1} s (medians; outages range from {low:.1} \
              to {high:.1} s)",

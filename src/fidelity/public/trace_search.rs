@@ -2,29 +2,29 @@
 
 use crate::base::Time;
 use crate::observe::trace::{Record, Trace};
-use crate::sim::Finished;
+use crate::sim::FinishedRun;
 use crate::world::ids::PodId;
 use crate::world::messages::fact::Fact;
 
 /// Returns all trace events of a run. Empty if tracing was off.
-pub(super) fn trace_records(finished: &Finished) -> &[Record] {
+pub(super) fn trace_records(finished: &FinishedRun) -> &[Record] {
     finished.trace.as_ref().map_or(&[], |trace| &trace.records)
 }
 
 /// Returns the time in seconds of the first matching trace event at or after `from`, or NaN if there is none.
-pub(super) fn first_event_time_secs(finished: &Finished, from: f64, is_match: impl Fn(&Fact) -> bool) -> f64 {
+pub(super) fn first_event_time_secs(finished: &FinishedRun, from: f64, is_match: impl Fn(&Fact) -> bool) -> f64 {
     let found = trace_records(finished).iter().find(|record| record.at.secs_f64() >= from && is_match(&record.fact));
     found.map_or(f64::NAN, |record| record.at.secs_f64())
 }
 
 /// Returns the time in seconds of the last matching trace event, or NaN if there is none.
-pub(super) fn last_event_time_secs(finished: &Finished, is_match: impl Fn(&Fact) -> bool) -> f64 {
+pub(super) fn last_event_time_secs(finished: &FinishedRun, is_match: impl Fn(&Fact) -> bool) -> f64 {
     let found = trace_records(finished).iter().rev().find(|record| is_match(&record.fact));
     found.map_or(f64::NAN, |record| record.at.secs_f64())
 }
 
 /// Returns the time in seconds at which the first fault was injected, or NaN if none was.
-pub(super) fn first_fault_time_secs(finished: &Finished) -> f64 {
+pub(super) fn first_fault_time_secs(finished: &FinishedRun) -> f64 {
     first_event_time_secs(finished, 0.0, |fact| matches!(fact, Fact::FaultStruck { .. }))
 }
 
@@ -35,7 +35,7 @@ pub(super) fn belongs_to_workload(trace: &Trace, pod: PodId, app: &str) -> bool 
 /// Returns each trace event that reports lost requests of a workload, as the time the losses began, the time they were
 /// recorded, and their count.
 pub(super) fn request_loss_events<'f>(
-    finished: &'f Finished,
+    finished: &'f FinishedRun,
     app: &'f str,
 ) -> impl Iterator<Item = (Time, Time, u64)> + 'f {
     let names = finished.trace.as_ref().map(|trace| &trace.names.groups);

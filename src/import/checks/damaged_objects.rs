@@ -9,7 +9,7 @@ use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{FlattenedObjects, Object, is_workload_kind};
 use crate::import::sources::kustomize::KustomizeRole;
-use crate::import::sources::read::Files;
+use crate::import::sources::read::InputFiles;
 use crate::import::syntax::sniff::is_truncated_manifest_header;
 use crate::import::syntax::tree::{YamlRef, YamlValue};
 use crate::import::syntax::unrendered;
@@ -35,7 +35,7 @@ const OTHER_APPS_AND_POLICY_API_KINDS: [&str; 3] = ["ControllerRevision", "PodSe
 const MISSING_FIELD_HELP_TEXT: &str = "add the missing field, or restore the file if it is truncated";
 
 /// Reports the documents of one file that have a missing or wrong `apiVersion`, `kind` or name.
-pub(crate) fn check_api_version_kind_and_name(file: &FlattenedObjects<'_>, files: &Files) -> Vec<Message> {
+pub(crate) fn check_api_version_kind_and_name(file: &FlattenedObjects<'_>, files: &InputFiles) -> Vec<Message> {
     let has_objects = !file.objects.is_empty();
     let fragments = file.untyped_documents.iter().filter_map(|at| {
         let text = truncated_document_problem(*at, has_objects)?;
@@ -129,7 +129,7 @@ fn suggest_api_version_or_kind_fix(object: &Object<'_>) -> Option<String> {
 /// Removes incomplete objects. One that is evidently a kustomize patch gets a warning, and any other an error.
 ///
 /// Objects with the same [`Object::identity`] must be adjacent.
-pub(crate) fn remove_incomplete_objects(objects: &mut Vec<Object<'_>>, files: &Files) -> Vec<Message> {
+pub(crate) fn remove_incomplete_objects(objects: &mut Vec<Object<'_>>, files: &InputFiles) -> Vec<Message> {
     let (mut kept, mut messages, mut patch_files) = (Vec::new(), Vec::new(), BTreeSet::new());
     for copies in objects.chunk_by(|a, b| a.identity() == b.identity()) {
         let base = copies
@@ -161,7 +161,7 @@ pub(crate) fn remove_incomplete_objects(objects: &mut Vec<Object<'_>>, files: &F
 }
 
 /// Returns the first required field that the object lacks.
-fn first_missing_required_field(object: &Object<'_>, files: &Files) -> Option<&'static str> {
+fn first_missing_required_field(object: &Object<'_>, files: &InputFiles) -> Option<&'static str> {
     let at = object.yaml;
     // An object with a `status` is complete: the API server accepted it, and kubectl prints `status` last.
     let is_live = at.field("status").is_some_and(|status| status.map_entries().next().is_some());

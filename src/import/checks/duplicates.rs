@@ -10,14 +10,14 @@ use crate::import::message::{Message, code};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::sources::kustomize::KustomizeRole;
-use crate::import::sources::read::Files;
+use crate::import::sources::read::InputFiles;
 use crate::import::syntax::tree::{YamlRef, YamlValue};
 
 /// Fields that change between two exports of the same live object although the object does not.
 const VOLATILE_OBJECT_FIELDS: [&str; 3] = ["resourceVersion", "lastHeartbeatTime", "managedFields"];
 
 /// Keeps one definition of each object. Objects with the same [`Object::identity`] must be adjacent.
-pub(crate) fn merge_duplicate_objects(objects: &mut Vec<Object<'_>>, files: &Files) -> Vec<Message> {
+pub(crate) fn merge_duplicate_objects(objects: &mut Vec<Object<'_>>, files: &InputFiles) -> Vec<Message> {
     let (mut kept, mut messages) = (Vec::new(), Vec::new());
     for copies in objects.chunk_by(|a, b| a.identity() == b.identity()) {
         // Objects without a name are distinct, except that a cluster has only one kubeadm ClusterConfiguration.
@@ -49,14 +49,14 @@ pub(crate) fn merge_duplicate_objects(objects: &mut Vec<Object<'_>>, files: &Fil
     messages
 }
 
-fn kustomize_overlay_directory<'f>(object: &Object<'_>, files: &'f Files) -> Option<&'f Path> {
+fn kustomize_overlay_directory<'f>(object: &Object<'_>, files: &'f InputFiles) -> Option<&'f Path> {
     match files.kustomize_role(object.yaml) {
         KustomizeRole::Overlaid { folder, .. } => Some(folder),
         KustomizeRole::Standalone | KustomizeRole::Patch | KustomizeRole::WrittenByAdvise => None,
     }
 }
 
-fn conflicting_definition_error(first: &Object<'_>, second: &Object<'_>, files: &Files) -> Message {
+fn conflicting_definition_error(first: &Object<'_>, second: &Object<'_>, files: &InputFiles) -> Message {
     let place = files.format_location(second.yaml);
     let text = format!("{} has a different definition at {}", second.display_name(), files.format_location(first.yaml));
     if second.kind == Kind::Irrelevant {

@@ -64,8 +64,8 @@ pub(crate) fn missing_kind_warnings(objects: &[Object<'_>]) -> Vec<Message> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::import::objects::Wanted;
-    use crate::import::sources::read::{Files, filtered_sorted_objects};
+    use crate::import::objects::ObjectFilter;
+    use crate::import::sources::read::{InputFiles, filtered_sorted_objects};
 
     const POD_MANIFEST: &str = "{apiVersion: v1, kind: Pod, metadata: {name: p}, \
                                 spec: {containers: [{name: c, image: i}]}, status: {phase: Running}}";
@@ -79,8 +79,8 @@ mod tests {
 
     fn missing_kind_warning_texts(manifests: &[&str]) -> String {
         let list = format!("apiVersion: v1\nkind: List\nitems: [{}]\n", manifests.join(", "));
-        let files = Files::of_text("dump.yaml", &list).unwrap();
-        missing_kind_warnings(&filtered_sorted_objects(&files, &Wanted::default()))
+        let files = InputFiles::of_text("dump.yaml", &list).unwrap();
+        missing_kind_warnings(&filtered_sorted_objects(&files, &ObjectFilter::default()))
             .into_iter()
             .map(|warning| warning.text)
             .collect()

@@ -4,11 +4,11 @@ use crate::base::Collect;
 use crate::import::message::{Message, code};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
-use crate::import::sources::read::Files;
+use crate::import::sources::read::InputFiles;
 
 /// Reports several cluster definitions as an error, unless the input also has Nodes, as the export of a Cluster API
 /// management cluster does. In that case it keeps the first definition and its objects, and returns a warning.
-pub(crate) fn ensure_single_cluster(objects: &mut Vec<Object<'_>>, files: &Files) -> Option<Message> {
+pub(crate) fn ensure_single_cluster(objects: &mut Vec<Object<'_>>, files: &InputFiles) -> Option<Message> {
     let is_definition = |object: &Object<'_>| {
         matches!(
             object.kind,

@@ -8,10 +8,10 @@ use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, is_workload_kind};
 use crate::import::sources::kustomize::KustomizeRole;
-use crate::import::sources::read::Files;
+use crate::import::sources::read::InputFiles;
 
 /// Returns an error for each `sleep` hook that is longer than its pod's termination grace period.
-pub(crate) fn check_sleep_within_grace_period(objects: &[Object<'_>], files: &Files) -> Vec<Message> {
+pub(crate) fn check_sleep_within_grace_period(objects: &[Object<'_>], files: &InputFiles) -> Vec<Message> {
     let mut errors = Vec::new();
     // Skip files under an unbuilt kustomization, which may raise the grace period.
     for object in objects

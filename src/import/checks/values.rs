@@ -9,7 +9,7 @@ use crate::import::apps::operator_workloads::is_operator_workload;
 use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, is_workload_kind};
-use crate::import::sources::read::Files;
+use crate::import::sources::read::InputFiles;
 use crate::import::syntax::quantity::{parse_mebibytes, parse_millicores};
 use crate::import::syntax::tree::{YamlRef, YamlValue};
 use crate::import::syntax::unrendered;
@@ -148,7 +148,7 @@ struct InvalidValue<'a> {
 
 /// Reports each unparsable field value as an error. Unrendered templates get one warning per file instead: an object
 /// with a quoted `{{ }}` is removed, and a `$VARIABLE` in `replicas` is replaced by an assumed count.
-pub(crate) fn check_field_value_types(objects: &mut Vec<Object<'_>>, files: &Files) -> Vec<Message> {
+pub(crate) fn check_field_value_types(objects: &mut Vec<Object<'_>>, files: &InputFiles) -> Vec<Message> {
     let (mut messages, mut unrendered_files) = (Vec::new(), BTreeSet::new());
     objects.retain(|object| {
         let mut keep = true;

@@ -12,9 +12,9 @@ use std::path::{Path, PathBuf};
 
 pub(super) use workloads::UserOverridesByWorkload;
 
-use super::message::{Message, Unusable, code};
+use super::message::{Message, UnusableInput, code};
 use super::output::tables::{ScenarioTable, TomlLine};
-use super::syntax::pattern::Pattern;
+use super::syntax::pattern::GlobPattern;
 use super::syntax::tree::Location;
 use crate::config::nearest;
 
@@ -97,7 +97,7 @@ pub(super) fn is_facts_file(path: &Path) -> bool {
 }
 
 /// Finds a facts file (user-supplied values) with the default name among `paths` or directly in their directories.
-pub(super) fn find_facts_file(paths: &[PathBuf], exclude: &[Pattern]) -> Result<Option<PathBuf>, Unusable> {
+pub(super) fn find_facts_file(paths: &[PathBuf], exclude: &[GlobPattern]) -> Result<Option<PathBuf>, UnusableInput> {
     let candidate = |path: &PathBuf| match path.is_dir() {
         true => Some(path.join(FACTS_FILE)).filter(|file| file.symlink_metadata().is_ok()),
         false => is_facts_file(path).then(|| path.clone()),
@@ -110,7 +110,7 @@ pub(super) fn find_facts_file(paths: &[PathBuf], exclude: &[Pattern]) -> Result<
         Some(second) => {
             let text = format!("the input has a second facts file, besides {}", first.display());
             let error = Message::error(code::OPTION, second.display().to_string(), text);
-            Err(Unusable { messages: vec![error.with_help("merge the files, or choose one with --facts FILE")] })
+            Err(UnusableInput { messages: vec![error.with_help("merge the files, or choose one with --facts FILE")] })
         }
     }
 }

@@ -3,9 +3,9 @@
 use super::{AcceptedIssueEntry, CallerOverrides, FactsFile, WorkloadOverrides, WorkloadRef};
 use crate::base::{Collect, Span};
 use crate::config::printed::printed_value;
-use crate::config::quantity::LONGEST;
-use crate::config::{Diagnostics, Item, Key, Place, Problem, Reader, SourceId, Sources, code, parse};
-use crate::import::message::Unusable;
+use crate::config::quantity::MAX_DURATION;
+use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, Key, Reader, SourceId, Sources, code, parse};
+use crate::import::message::UnusableInput;
 use crate::import::output::tables::{Origin, TomlLine};
 use crate::import::syntax::tree::Location;
 use crate::observe::laws;
@@ -79,10 +79,12 @@ impl ValueType {
             ValueType::Bool => _ = item.bool(),
             ValueType::Rate => _ = item.rate(),
             ValueType::Count { max } => _ = item.u64(0..=max),
-            ValueType::Duration { min } => _ = item.span_within(min..=LONGEST),
+            ValueType::Duration { min } => _ = item.span_within(min..=MAX_DURATION),
             ValueType::Distribution => _ = item.dist(),
             ValueType::Invariants => {
-                item.items().iter().for_each(|name| choice(name, &mut laws::CATALOG.iter().map(laws::Law::name)));
+                item.items()
+                    .iter()
+                    .for_each(|name| choice(name, &mut laws::CATALOG.iter().map(laws::BuiltinInvariant::name)));
             }
             ValueType::OrUnlimited(_) if item.is_string() && item.string() == Some(NO_LIMIT_KEYWORD) => {}
             ValueType::OrUnlimited(inner) => inner.report_type_mismatch(item),
@@ -97,14 +99,14 @@ pub(crate) fn parse_facts_file(
     id: Option<SourceId>,
     problems: &Diagnostics,
     file_index: u32,
-) -> Result<FactsFile, Unusable> {
+) -> Result<FactsFile, UnusableInput> {
     let facts = id.map(|id| {
         let line_ends = sources.text(id).match_indices('\n').map(|(at, _)| at).collect_vec();
         let root = parse(sources, id, problems);
         let facts = FactsParser { file_index, line_ends, problems }.parse_root(Reader::new(&root, problems));
         FactsFile { file: sources.get(id).map(|source| source.name.clone()).unwrap_or_default(), ..facts }
     });
-    facts.filter(|_| !problems.has_errors()).ok_or_else(|| Unusable::from_diagnostics(sources, problems))
+    facts.filter(|_| !problems.has_errors()).ok_or_else(|| UnusableInput::from_diagnostics(sources, problems))
 }
 
 struct FactsParser<'p> {
@@ -115,13 +117,13 @@ struct FactsParser<'p> {
 }
 
 impl FactsParser<'_> {
-    fn location(&self, place: Place) -> Location {
-        let offset = if let Place::At(_, span) = place { span.start } else { 0 };
+    fn location(&self, place: InputLocation) -> Location {
+        let offset = if let InputLocation::At(_, span) = place { span.start } else { 0 };
         Location { file: self.file_index, line: self.line_ends.partition_point(|end| *end < offset) as u32 + 1 }
     }
 
-    fn report_error(&self, place: Place, text: String, help: &str) {
-        self.problems.report(Problem::error(code::VALUE, text, place).help(help));
+    fn report_error(&self, place: InputLocation, text: String, help: &str) {
+        self.problems.report(Diagnostic::error(code::VALUE, text, place).help(help));
     }
 
     fn parse_root(&self, mut reader: Reader<'_>) -> FactsFile {

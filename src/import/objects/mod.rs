@@ -6,7 +6,7 @@ pub(super) mod selector;
 
 use std::borrow::Cow;
 
-use super::syntax::pattern::Pattern;
+use super::syntax::pattern::GlobPattern;
 use super::syntax::tree::{Document, YamlRef, YamlValue};
 use crate::base::{Collect, DynSort};
 use kinds::Kind;
@@ -96,13 +96,13 @@ pub(super) fn labels_at<'a>(yaml: YamlRef<'a>, path: &str) -> Labels<'a> {
 
 /// Filters that select the objects to import.
 #[derive(Clone, Debug, Default)]
-pub struct Wanted {
+pub struct ObjectFilter {
     /// The namespaces to import, or empty for all. Cluster-scoped objects are always imported.
     pub namespaces: Vec<String>,
     /// Imports only the workloads whose labels match, like `kubectl --selector`.
     pub selector: Option<Selector>,
     /// Skips the objects whose file name, namespace or `NAMESPACE/NAME` matches one of these patterns.
-    pub exclude: Vec<Pattern>,
+    pub exclude: Vec<GlobPattern>,
 }
 
 /// Adds objects that a controller would create to those of the input, in the same order as [`filtered_sorted_objects`].
@@ -124,10 +124,10 @@ pub(super) fn template_lacks_containers(object: &Object<'_>) -> bool {
     templated && object.yaml.items_at("spec.template.spec.containers").next().is_none()
 }
 
-impl Wanted {
+impl ObjectFilter {
     pub(super) fn includes_object(&self, object: &Object<'_>, file: &str) -> bool {
         let named = format!("{}/{}", object.namespace, object.name);
-        let excluded = |pattern: &Pattern| [file, object.namespace, &named].iter().any(|text| pattern.fits(text));
+        let excluded = |pattern: &GlobPattern| [file, object.namespace, &named].iter().any(|text| pattern.fits(text));
         // An object without `spec` may be truncated before its namespace. Keep it, so that the truncation is reported.
         let has_default_namespace = is_namespaced(object.kind) && object.yaml.field("spec").is_some();
         let namespace = object.yaml.text_at("metadata.namespace").is_none() && !has_default_namespace
@@ -236,11 +236,11 @@ fn type_from_self_link<'a>(yaml: YamlRef<'a>) -> Option<(&'a str, &'a str)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::import::sources::read::{Files, filtered_sorted_objects};
+    use crate::import::sources::read::{InputFiles, filtered_sorted_objects};
 
     fn summarize_parsed_objects(yaml: &str) -> Vec<String> {
-        let files = Files::of_text("all.yaml", yaml).expect("it is YAML");
-        let all = filtered_sorted_objects(&files, &Wanted::default());
+        let files = InputFiles::of_text("all.yaml", yaml).expect("it is YAML");
+        let all = filtered_sorted_objects(&files, &ObjectFilter::default());
         all.iter().map(|object| format!("{:?} {}/{}", object.kind, object.namespace, object.name)).collect()
     }
 

@@ -12,7 +12,7 @@ use super::toml_output::format_location;
 use crate::base::Collect;
 use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
-use crate::import::objects::{Object, Wanted};
+use crate::import::objects::{Object, ObjectFilter};
 use crate::import::syntax::tree::Location;
 
 /// The part of a Kubernetes object that is not simulated. Determines the id prefix of the report about it.
@@ -116,7 +116,7 @@ pub(crate) fn collect_unsimulated_inputs(
     messages: &[Message],
     tables: &[ScenarioTable],
     file_names: &[String],
-    filters: &Wanted,
+    filters: &ObjectFilter,
 ) -> Vec<ReportedGap> {
     // `--selector` omits workloads on purpose but keeps their Services, so do not report those as having no pods.
     let is_wanted = |gap: &&Gap| filters.selector.is_none() || !gap.id.starts_with(NO_PODS_REPORT_ID_PREFIX);

@@ -6,7 +6,7 @@ use std::fmt::Display;
 use super::gaps::Gap;
 use crate::base::Collect;
 use crate::config::printed::printed_value;
-use crate::config::{Place, Value as TomlValue, ValueKind};
+use crate::config::{InputLocation, Value as TomlValue, ValueKind};
 use crate::import::syntax::tree::{Location, YamlRef};
 
 /// The source of a value in an imported scenario.
@@ -105,7 +105,7 @@ impl ScenarioTable {
 }
 
 pub(crate) fn toml_string(text: &str) -> String {
-    printed_value(&TomlValue { kind: ValueKind::String(text.to_owned()), place: Place::Nowhere })
+    printed_value(&TomlValue { kind: ValueKind::String(text.to_owned()), place: InputLocation::Nowhere })
 }
 
 /// Formats seconds as a TOML duration string, such as `"30s"`.

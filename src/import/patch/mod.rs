@@ -15,11 +15,11 @@ use std::collections::BTreeMap;
 
 use super::apps::App;
 use super::apps::network::services::Service;
-use super::message::Unusable;
+use super::message::UnusableInput;
 use super::objects::lookup::ObjectIndex;
 use super::objects::{FlattenedObjects, Object};
 use super::output::tables::ScenarioTable;
-use super::sources::read::Files;
+use super::sources::read::InputFiles;
 use super::syntax::tree::{Document, YamlNode, YamlRef, YamlValue};
 use super::{Options, import_with_inspector};
 use crate::base::{Collect, DynSort, Version};
@@ -63,7 +63,7 @@ pub(crate) struct PatchDraft {
     pub(crate) files: Vec<PatchFile>,
     /// Notes on what the user should check before applying the patches, each with the objects that it concerns.
     pub(crate) objects_by_review_note: BTreeMap<String, Vec<String>>,
-    pub(crate) patched_input: Files,
+    pub(crate) patched_input: InputFiles,
     /// The files that contain objects. Empty if an object was exported from a cluster, which is not how it is deployed.
     pub(crate) source_files: Vec<String>,
 }
@@ -73,11 +73,11 @@ pub(crate) struct PatchDraft {
 /// # Errors
 /// If the input cannot be imported.
 pub(crate) fn plan_patches(
-    files: &Files,
+    files: &InputFiles,
     options: &Options,
     version: Version,
     requests: &[SettingChangeRequest],
-) -> Result<PatchDraft, Unusable> {
+) -> Result<PatchDraft, UnusableInput> {
     let mut draft = PatchDraft::default();
     import_with_inspector(files, options, &mut |input| {
         let mut planner = PatchPlanner::new(input, version);
@@ -96,7 +96,7 @@ pub(crate) fn plan_patches(
 }
 
 /// A copy of `files` with the edited and the new objects.
-fn apply_patches_to_input(files: &Files, planner: &PatchPlanner<'_, '_>) -> Files {
+fn apply_patches_to_input(files: &InputFiles, planner: &PatchPlanner<'_, '_>) -> InputFiles {
     // The input may define an object several times, so patch every copy to keep them identical.
     let copies = FlattenedObjects::from_documents(&files.documents).objects.into_iter();
     let nodes = planner.edited_objects.iter().map(|(identity, it)| (*identity, object_after_rollout(it))).collect_map();
@@ -146,7 +146,7 @@ fn replace_yaml_objects(original: &YamlNode, copy: &mut YamlNode, replacements: 
     }
 }
 
-fn source_file_names(files: &Files, objects: &[Object<'_>]) -> Vec<String> {
+fn source_file_names(files: &InputFiles, objects: &[Object<'_>]) -> Vec<String> {
     if files.live_cluster.is_some() || objects.iter().any(is_exported_from_cluster) {
         return Vec::new();
     }

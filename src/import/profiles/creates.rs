@@ -7,7 +7,7 @@ use super::manifest::{self, YamlTemplate};
 use super::query::{NamedObjectQueries, ObjectQuery};
 use super::{Profile, Profiles};
 use crate::base::{Collect, DynSort};
-use crate::config::{Item, Place, Problem, Reader, Sources, TextSpan, code};
+use crate::config::{Diagnostic, InputLocation, Item, Reader, Sources, TextSpan, code};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::objects::selector::Selector;
@@ -38,7 +38,7 @@ impl OperatorCreationRule {
         let manifest = manifest::parse_manifest_template(text.string().unwrap_or_default(), &names, &mut mistakes);
         for mistake in mistakes {
             let place = locate_line_in_toml_string(&text, mistake.line, sources);
-            reader.problems().report(Problem::error(
+            reader.problems().report(Diagnostic::error(
                 code::VALUE,
                 format!("`{}`: {}", text.path(), mistake.message),
                 place,
@@ -76,13 +76,15 @@ impl OperatorCreationRule {
 
 /// Returns the source position of line `line` of the multi-line TOML string `text`, falling back to the string's
 /// position.
-fn locate_line_in_toml_string(text: &Item<'_>, line: u32, sources: &Sources) -> Place {
-    let Place::At(source, span) = text.place() else { return text.place() };
+fn locate_line_in_toml_string(text: &Item<'_>, line: u32, sources: &Sources) -> InputLocation {
+    let InputLocation::At(source, span) = text.place() else { return text.place() };
     let written = sources.text(source).get(span.start..span.end).unwrap_or_default();
     // TOML drops a line break that directly follows the opening quotes.
     let skipped = usize::from(written.lines().next().is_some_and(|first| first.len() == "'''".len()));
     let start = (line as usize + skipped).checked_sub(2).and_then(|breaks| written.match_indices('\n').nth(breaks));
-    start.map_or(text.place(), |(at, _)| Place::At(source, TextSpan::new(span.start + at + 1, span.start + at + 1)))
+    start.map_or(text.place(), |(at, _)| {
+        InputLocation::At(source, TextSpan::new(span.start + at + 1, span.start + at + 1))
+    })
 }
 
 /// Puts an object into its owner's namespace and adds the owner reference, as the operator does.

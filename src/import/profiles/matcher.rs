@@ -4,7 +4,7 @@ use crate::base::Collect;
 use crate::config::selector::{Selector, SelectorOperator};
 use crate::config::{Item, Reader, code};
 use crate::import::apps::App;
-use crate::import::syntax::pattern::Pattern;
+use crate::import::syntax::pattern::GlobPattern;
 use crate::import::syntax::tree::YamlRef;
 
 /// Conditions on a workload's kind, name, images and labels, all of which must hold. An empty pattern list matches
@@ -12,10 +12,10 @@ use crate::import::syntax::tree::YamlRef;
 #[derive(Clone, Debug)]
 pub(super) struct WorkloadMatcher {
     /// Patterns for the workload's kind. Pods whose owner is not in the input are matched by the owner's kind.
-    kinds: Vec<Pattern>,
-    names: Vec<Pattern>,
+    kinds: Vec<GlobPattern>,
+    names: Vec<GlobPattern>,
     /// Glob patterns, one of which must match a container's image repository or its end. See [`image_matches_any`].
-    images: Vec<Pattern>,
+    images: Vec<GlobPattern>,
     /// Patterns that must match the pod template's labels, or the first pod's if the template is not in the input.
     labels: Option<LabelPatterns>,
 }
@@ -42,7 +42,7 @@ impl WorkloadMatcher {
     }
 
     pub(super) fn matches(&self, app: &App<'_>) -> bool {
-        let allows = |patterns: &[Pattern], text| patterns.is_empty() || patterns.iter().any(|it| it.fits(text));
+        let allows = |patterns: &[GlobPattern], text| patterns.is_empty() || patterns.iter().any(|it| it.fits(text));
         allows(&self.kinds, app.object.kind_name)
             && allows(&self.names, app.object.name)
             && (self.images.is_empty() || app.containers().any(|container| image_matches_any(container, &self.images)))
@@ -51,13 +51,13 @@ impl WorkloadMatcher {
 }
 
 /// Parses one glob pattern or a list of them. Empty if the key is absent.
-pub(super) fn parse_glob_patterns(item: &Item<'_>) -> Vec<Pattern> {
-    item.names().unwrap_or_default().into_iter().map(Pattern::new).collect_vec()
+pub(super) fn parse_glob_patterns(item: &Item<'_>) -> Vec<GlobPattern> {
+    item.names().unwrap_or_default().into_iter().map(GlobPattern::new).collect_vec()
 }
 
 /// Whether a pattern matches the repository of the container's image, or its end after any `/`. For example, `etcd`
 /// and `coreos/etcd` both match `quay.io/coreos/etcd:v3.6.4`.
-fn image_matches_any(container: YamlRef<'_>, patterns: &[Pattern]) -> bool {
+fn image_matches_any(container: YamlRef<'_>, patterns: &[GlobPattern]) -> bool {
     let reference = container.text_at("image").unwrap_or_default().split('@').next().unwrap_or_default();
     let repository = reference.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(reference, |it| it.0);
     let mut endings =
@@ -82,7 +82,7 @@ impl LabelPatterns {
         self.0.requirements.iter().all(|rule| {
             let is_among = |patterns: &[String]| {
                 let value = labels.iter().find(|(key, _)| *key == rule.key).map(|(_, value)| *value);
-                value.is_some_and(|value| patterns.iter().any(|pattern| Pattern::new(pattern).fits(value)))
+                value.is_some_and(|value| patterns.iter().any(|pattern| GlobPattern::new(pattern).fits(value)))
             };
             match &rule.operator {
                 SelectorOperator::In(patterns) => is_among(patterns),

@@ -21,7 +21,7 @@ mod scenario_keys;
 use std::sync::LazyLock;
 
 use super::apps::App;
-use super::message::{Message, Unusable, code};
+use super::message::{Message, UnusableInput, code};
 use crate::base::Collect;
 use crate::config::{Diagnostics, SourceId, Sources};
 use creates::OperatorCreationRule;
@@ -139,18 +139,20 @@ impl Profiles {
         self.user_profiles.iter().filter(|profile| !is_used(profile)).map(warning).collect_vec()
     }
 
-    pub(super) fn add(&mut self, profile: Profile) -> Result<(), Unusable> {
+    pub(super) fn add(&mut self, profile: Profile) -> Result<(), UnusableInput> {
         if let Some(first) = self.user_profiles.iter().find(|added| added.name == profile.name) {
             let text = format!("{} already defines a profile named `{}`", first.file, profile.name);
             let error = Message::error(crate::config::code::DUPLICATE, profile.file, text);
-            return Err(Unusable { messages: vec![error.with_help("rename one of the profiles, or pass only one")] });
+            return Err(UnusableInput {
+                messages: vec![error.with_help("rename one of the profiles, or pass only one")],
+            });
         }
         self.user_profiles.push(profile);
         Ok(())
     }
 }
 
-pub(super) fn parse_profile_text(name: &str, text: &str) -> Result<Profile, Unusable> {
+pub(super) fn parse_profile_text(name: &str, text: &str) -> Result<Profile, UnusableInput> {
     let mut sources = Sources::new();
     let id = sources.add(name, text);
     parse_profile_source(&sources, Some(id), &Diagnostics::new())
@@ -161,7 +163,7 @@ pub(super) fn parse_profile_source(
     sources: &Sources,
     id: Option<SourceId>,
     problems: &Diagnostics,
-) -> Result<Profile, Unusable> {
+) -> Result<Profile, UnusableInput> {
     let profile = id.map(|id| parse::parse_profile(sources, id, problems));
-    profile.filter(|_| !problems.has_errors()).ok_or_else(|| Unusable::from_diagnostics(sources, problems))
+    profile.filter(|_| !problems.has_errors()).ok_or_else(|| UnusableInput::from_diagnostics(sources, problems))
 }

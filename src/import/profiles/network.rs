@@ -7,7 +7,7 @@ use crate::base::{Collect, Span, Version};
 use crate::config::{Item, Reader, code};
 use crate::import::apps::App;
 use crate::import::syntax::parse::{self, FileParseFailure};
-use crate::import::syntax::pattern::Pattern;
+use crate::import::syntax::pattern::GlobPattern;
 use crate::import::syntax::tree::YamlNode;
 
 /// The networking settings in a product profile's `[[workload]]` table.
@@ -59,7 +59,7 @@ pub(crate) struct GracefulShutdownRule {
 pub(crate) struct ConfigMapFeatureFlag {
     pub(crate) config_map: String,
     pub(crate) key: String,
-    pub(crate) enabling_values: Vec<Pattern>,
+    pub(crate) enabling_values: Vec<GlobPattern>,
 }
 
 /// The `[l2]` (layer 2 announcement) and `[[gateway]]` tables of a product profile.
@@ -87,7 +87,7 @@ pub(crate) struct L2Announcer {
     /// Text that enables layer 2 announcements if a ConfigMap in the namespace of the announcing pods contains it.
     pub(crate) enabling_config_text: Option<String>,
     /// The `loadBalancerClass` values that the product serves, in addition to Services that set no class.
-    pub(crate) load_balancer_classes: Vec<Pattern>,
+    pub(crate) load_balancer_classes: Vec<GlobPattern>,
     pub(crate) lease: Option<LeaseSettings>,
     /// For each boolean key of `l2_announcement`, the first version of the announcing product for which the key is
     /// true.
@@ -106,9 +106,9 @@ pub(crate) struct LeaseSettings {
 #[derive(Clone, Debug)]
 pub(crate) struct GatewayController {
     /// Patterns for a GatewayClass's `controllerName`.
-    pub(crate) controller_names: Vec<Pattern>,
+    pub(crate) controller_names: Vec<GlobPattern>,
     /// Name patterns of the GatewayClasses that the product installs itself, and that the input therefore often lacks.
-    pub(crate) gateway_classes: Vec<Pattern>,
+    pub(crate) gateway_classes: Vec<GlobPattern>,
     pub(crate) data_plane: DataPlane,
     /// Templates of the objects that the Gateway controller creates for each Gateway, with placeholders in their
     /// scalars.

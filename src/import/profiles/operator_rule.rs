@@ -5,9 +5,9 @@ use super::matcher::{LabelPatterns, parse_glob_patterns};
 use super::query::{NamedObjectQueries, ObjectQuery};
 use crate::base::Collect;
 use crate::config::printed::{printed_key, printed_value};
-use crate::config::{Entry, Item, Problem, Reader, Setting, Values, code};
+use crate::config::{CatalogEntry, Diagnostic, Item, Reader, Setting, SettingValues, code};
 use crate::import::output::tables::toml_string;
-use crate::import::syntax::pattern::Pattern;
+use crate::import::syntax::pattern::GlobPattern;
 use crate::world::spec::{EVICTION_WEBHOOK_SCHEMA, OPERATOR_SETTINGS_SCHEMA, REPLICATION_SETTINGS_SCHEMA};
 
 /// Variables that every `$(...)` expression in a `[[workload]]` table may use, besides those from its `lookup` table.
@@ -76,7 +76,7 @@ pub(super) struct RoleLabel {
 pub(super) struct StorageProvisioner {
     pub(super) provisioner: String,
     /// Name patterns of the StorageClasses that the storage system installs, used if the class is not in the input.
-    pub(super) storage_classes: Vec<Pattern>,
+    pub(super) storage_classes: Vec<GlobPattern>,
 }
 
 /// Scenario settings of a product profile that apply if all conditions hold.
@@ -104,7 +104,7 @@ pub(super) enum AssignedValue {
     Literal(String),
     /// A template that computes the setting's value from the input, with the table and setting definitions that
     /// validate it.
-    Computed(&'static Entry, &'static Setting, ExpressionTemplate),
+    Computed(&'static CatalogEntry, &'static Setting, ExpressionTemplate),
 }
 
 /// A product feature that is not simulated, with the message and the suggested fix to report.
@@ -176,7 +176,7 @@ impl OperatorRule {
             || sets("operator.pdb", &|value| value == "\"by-role\"");
         if needs_leader && !sets("replication.leader", &|value| value == "true") {
             let message = "role labels, `switchover`, `service` and a PDB `by-role` need a leader";
-            let problem = Problem::error(code::VALUE, message, reader.place_of("replication"));
+            let problem = Diagnostic::error(code::VALUE, message, reader.place_of("replication"));
             reader.problems().report(problem.help("set `leader = true` in the rule's `replication` table"));
         }
     }
@@ -252,7 +252,7 @@ impl ConditionalProfileSettings {
 
 /// Parses a product profile's `table` of scenario settings, whose valid keys are in `entry`. Literals are validated
 /// now, and `$(...)` expressions when they are evaluated.
-fn parse_assignments(entry: &'static Entry, mut table: Reader<'_>, variables: &[&str]) -> Vec<KeyAssignment> {
+fn parse_assignments(entry: &'static CatalogEntry, mut table: Reader<'_>, variables: &[&str]) -> Vec<KeyAssignment> {
     let (mut assignments, mut literals) = (Vec::new(), Vec::new());
     for setting in entry.settings {
         let item = table.optional(setting.key);
@@ -267,7 +267,7 @@ fn parse_assignments(entry: &'static Entry, mut table: Reader<'_>, variables: &[
         };
         assignments.extend(value.map(|value| KeyAssignment { key: format!("{}.{}", entry.name, setting.key), value }));
     }
-    Values::read_listed_keys_else_defaults(entry, &literals, &mut table);
+    SettingValues::read_listed_keys_else_defaults(entry, &literals, &mut table);
     table.finish();
     assignments
 }

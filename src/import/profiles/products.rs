@@ -18,7 +18,7 @@ use crate::import::objects::lookup::ObjectIndex;
 use crate::import::objects::{Object, ObjectId};
 use crate::import::output::gaps::{Gap, UnsimulatedKind};
 use crate::import::output::tables::{Origin, ScenarioTable, toml_array, toml_string};
-use crate::import::syntax::pattern::Pattern;
+use crate::import::syntax::pattern::GlobPattern;
 use crate::import::syntax::tree::YamlRef;
 use crate::world::spec::MAX_DATA_COPIES_OR_VOLUMES;
 
@@ -279,8 +279,12 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
         if rule.pdb_name_patterns.is_empty() || keys.value("operator.pdb").is_none_or(|pdb| pdb == "\"none\"") {
             return;
         }
-        let names =
-            rule.pdb_name_patterns.iter().filter_map(|it| it.render(scope)).map(|it| Pattern::new(&it)).collect_vec();
+        let names = rule
+            .pdb_name_patterns
+            .iter()
+            .filter_map(|it| it.render(scope))
+            .map(|it| GlobPattern::new(&it))
+            .collect_vec();
         let is_own = |pdb: &Object<'_>| {
             names.iter().any(|name| name.fits(pdb.name))
                 && installation

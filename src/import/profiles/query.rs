@@ -5,7 +5,7 @@ use crate::base::Collect;
 use crate::config::Item;
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
-use crate::import::syntax::pattern::Pattern;
+use crate::import::syntax::pattern::GlobPattern;
 
 /// A query for Kubernetes objects, written as `KIND.GROUP` and optionally followed by a name pattern or
 /// `LABEL=PATTERN`.
@@ -58,7 +58,7 @@ impl ObjectQuery {
     ) -> Vec<Object<'a>> {
         let Some(filter) = self.name_or_label_pattern(scope) else { return Vec::new() };
         let (label, pattern) = filter.split_once('=').map_or((None, &*filter), |(label, value)| (Some(label), value));
-        let pattern = Pattern::new(pattern);
+        let pattern = GlobPattern::new(pattern);
         let matches = |object: &Object<'_>| {
             let text =
                 label.map_or(Some(object.name), |label| object.yaml.get("metadata.labels")?.field(label)?.text());

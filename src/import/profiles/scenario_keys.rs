@@ -3,7 +3,7 @@
 use super::Profile;
 use super::expression::{ExprValue, ExprVariables};
 use super::operator_rule::{AssignedValue, KeyAssignment, OperatorRule};
-use crate::config::{Diagnostics, Entry, Kind, Reader, Setting, Sources, Values, parse};
+use crate::config::{CatalogEntry, Diagnostics, Reader, Setting, SettingKind, SettingValues, Sources, parse};
 use crate::import::objects::Object;
 use crate::import::output::gaps::{Gap, UnsimulatedKind};
 use crate::import::output::tables::{Origin, TomlLine, toml_string};
@@ -120,21 +120,21 @@ impl ProductSettings {
 
 /// Formats a value read from the manifests as TOML. `None` if it is not valid for `setting`.
 fn setting_value_as_toml_if_valid(
-    entry: &'static Entry,
+    entry: &'static CatalogEntry,
     setting: &Setting,
     input_value: &ExprValue<'_>,
 ) -> Option<String> {
     let text = input_value.text()?.trim();
     let value = match setting.kind {
-        Kind::Count { .. } => text.parse::<u64>().ok()?.to_string(),
-        Kind::Bool => text.to_ascii_lowercase().parse::<bool>().ok()?.to_string(),
+        SettingKind::Count { .. } => text.parse::<u64>().ok()?.to_string(),
+        SettingKind::Bool => text.to_ascii_lowercase().parse::<bool>().ok()?.to_string(),
         _ => toml_string(text),
     };
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let id = sources.add("value", &format!("{} = {value}", setting.key));
     let table = parse(&sources, id, &problems);
     let mut reader = Reader::new(&table, &problems);
-    Values::read_listed_keys_else_defaults(entry, &[setting.key], &mut reader);
+    SettingValues::read_listed_keys_else_defaults(entry, &[setting.key], &mut reader);
     reader.finish();
     (!problems.has_errors()).then_some(value)
 }

@@ -6,14 +6,14 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
 use super::live;
-use super::read::Files;
+use super::read::InputFiles;
 use super::render::HelmOrKustomizeDir;
 use crate::config::{Diagnostics, Sources};
 use crate::import::facts;
 use crate::import::facts::parse::parse_facts_file;
-use crate::import::message::Unusable;
+use crate::import::message::UnusableInput;
 use crate::import::profiles::{parse_profile_source, parse_profile_text};
-use crate::import::syntax::pattern::Pattern;
+use crate::import::syntax::pattern::GlobPattern;
 
 /// The sources that an import reads its objects from.
 #[derive(Clone, Debug, Default)]
@@ -22,7 +22,7 @@ pub struct Input {
     /// Files and directories, or `-` for standard input.
     pub paths: Vec<PathBuf>,
     /// Files whose path matches one of these patterns are not opened.
-    pub exclude: Vec<Pattern>,
+    pub exclude: Vec<GlobPattern>,
     /// The kubeconfig context of a live cluster to read with `kubectl`.
     pub context: Option<String>,
     /// Whether to render paths that are kustomizations or Helm charts with `kustomize` or `helm`.
@@ -39,7 +39,7 @@ impl Input {
     ///
     /// # Errors
     /// Lists each source that cannot be read. A kind that the cluster refuses to list is a warning, not an error.
-    pub fn read(&self, stdin: &mut dyn Read, stop: &AtomicBool) -> Result<Files, Unusable> {
+    pub fn read(&self, stdin: &mut dyn Read, stop: &AtomicBool) -> Result<InputFiles, UnusableInput> {
         let facts_file = match &self.facts {
             Some(path) => Some(path.clone()),
             None => facts::find_facts_file(&self.paths, &self.exclude)?,
@@ -52,7 +52,7 @@ impl Input {
                 None => plain.push(path.clone()),
             }
         }
-        let mut files = Files::read_without_validation(&plain, stdin, &self.exclude);
+        let mut files = InputFiles::read_without_validation(&plain, stdin, &self.exclude);
         for directory in renderable {
             match directory.render_manifests(stop) {
                 Ok(manifests) => files.parse_file_contents(directory.rendered_output_label(), manifests, true),
@@ -78,13 +78,13 @@ impl Input {
     }
 }
 
-impl Files {
+impl InputFiles {
     /// Adds user-supplied values (facts) that replace the import's guesses. `text` is the contents of a facts file, and
     /// `name` is its file name in messages. Earlier facts are discarded.
     ///
     /// # Errors
     /// Lists every unknown key and invalid value.
-    pub fn with_facts(mut self, name: &str, text: &str) -> Result<Files, Unusable> {
+    pub fn with_facts(mut self, name: &str, text: &str) -> Result<InputFiles, UnusableInput> {
         let (mut sources, problems) = (Sources::new(), Diagnostics::new());
         let id = sources.add(name, text);
         self.facts = parse_facts_file(&sources, Some(id), &problems, self.file_names.len() as u32)?;
@@ -97,14 +97,14 @@ impl Files {
     ///
     /// # Errors
     /// Lists every unknown key and invalid value.
-    pub fn with_profile(mut self, name: &str, text: &str) -> Result<Files, Unusable> {
+    pub fn with_profile(mut self, name: &str, text: &str) -> Result<InputFiles, UnusableInput> {
         self.profiles.add(parse_profile_text(name, text)?)?;
         Ok(self)
     }
 }
 
 /// Adds the facts file (user-supplied values) at `path` to `files`, reporting its errors with those of the manifests.
-fn read_facts_file(files: Result<Files, Unusable>, path: &Path) -> Result<Files, Unusable> {
+fn read_facts_file(files: Result<InputFiles, UnusableInput>, path: &Path) -> Result<InputFiles, UnusableInput> {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let id = sources.read(path, &problems);
     let index = files.as_ref().map_or(0, |files| files.file_names.len() as u32);
@@ -115,17 +115,17 @@ fn read_facts_file(files: Result<Files, Unusable>, path: &Path) -> Result<Files,
             Ok(files)
         }
         (Err(unusable), Ok(_)) | (Ok(_), Err(unusable)) => Err(unusable),
-        (Err(manifests), Err(facts)) => Err(Unusable { messages: [manifests.messages, facts.messages].concat() }),
+        (Err(manifests), Err(facts)) => Err(UnusableInput { messages: [manifests.messages, facts.messages].concat() }),
     }
 }
 
 /// Adds the product profile at `path` to `files`, and reports its errors together with those of earlier files.
-fn read_profile_file(files: Result<Files, Unusable>, path: &Path) -> Result<Files, Unusable> {
+fn read_profile_file(files: Result<InputFiles, UnusableInput>, path: &Path) -> Result<InputFiles, UnusableInput> {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let id = sources.read(path, &problems);
     match (files, parse_profile_source(&sources, id, &problems)) {
         (Ok(mut files), Ok(profile)) => files.profiles.add(profile).map(|()| files),
         (Err(unusable), Ok(_)) | (Ok(_), Err(unusable)) => Err(unusable),
-        (Err(earlier), Err(own)) => Err(Unusable { messages: [earlier.messages, own.messages].concat() }),
+        (Err(earlier), Err(own)) => Err(UnusableInput { messages: [earlier.messages, own.messages].concat() }),
     }
 }

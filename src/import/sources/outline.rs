@@ -1,15 +1,17 @@
 //! Reads manifests from memory, for callers that compare their fields or import them without a file system.
 
-use super::read::Files;
+use super::read::InputFiles;
 use crate::base::Collect;
-use crate::config::{Key, Place, Table, Value, ValueKind};
-use crate::import::message::Unusable;
+use crate::config::{InputLocation, Key, Table, Value, ValueKind};
+use crate::import::message::UnusableInput;
 use crate::import::syntax::tree::{YamlNode, YamlValue};
 
-impl Files {
+impl InputFiles {
     /// Parses several texts in memory, by file name.
-    pub(crate) fn from_named_texts<'a>(texts: impl Iterator<Item = (String, &'a str)>) -> Result<Files, Unusable> {
-        let mut files = Files::default();
+    pub(crate) fn from_named_texts<'a>(
+        texts: impl Iterator<Item = (String, &'a str)>,
+    ) -> Result<InputFiles, UnusableInput> {
+        let mut files = InputFiles::default();
         texts.for_each(|(name, text)| files.parse_file_contents(name, text.as_bytes().to_vec(), true));
         files.run_cross_file_checks()
     }
@@ -25,17 +27,17 @@ impl Files {
         };
         Table {
             entries: self.documents.iter().map(|document| entry(&document.node)).collect_vec(),
-            place: Place::Nowhere,
+            place: InputLocation::Nowhere,
         }
     }
 }
 
 fn toml_key_without_location(name: &str) -> Key {
-    Key { name: name.to_owned(), place: Place::Nowhere }
+    Key { name: name.to_owned(), place: InputLocation::Nowhere }
 }
 
 fn toml_table_from_entries(entries: Vec<(Key, Value)>) -> Value {
-    Value { kind: ValueKind::Table(Table { entries, place: Place::Nowhere }), place: Place::Nowhere }
+    Value { kind: ValueKind::Table(Table { entries, place: InputLocation::Nowhere }), place: InputLocation::Nowhere }
 }
 
 /// Converts a YAML tree to a TOML value. The YAML parser's depth limit bounds the recursion.
@@ -50,5 +52,5 @@ fn yaml_to_toml_value(node: &YamlNode) -> Value {
             );
         }
     };
-    Value { kind, place: Place::Nowhere }
+    Value { kind, place: InputLocation::Nowhere }
 }

@@ -11,15 +11,15 @@ use super::live::LiveClusterInfo;
 use super::terraform;
 use super::walk::{DirWalkLimitError, MAX_ENTRIES, MAX_LEVELS, WalkEntry, walk_directory};
 use crate::base::DynSort;
-use crate::config::{code as config_code, no_text, utf16};
+use crate::config::{binary_file_error, code as config_code, utf16};
 use crate::import::checks::damaged_objects;
 use crate::import::facts::FactsFile;
-use crate::import::message::{Message, Unusable, code};
-use crate::import::objects::{FlattenedObjects, Object, Wanted};
+use crate::import::message::{Message, UnusableInput, code};
+use crate::import::objects::{FlattenedObjects, Object, ObjectFilter};
 use crate::import::output::toml_output;
 use crate::import::profiles::Profiles;
 use crate::import::syntax::parse::{self, EXPORT_AS_YAML_HELP_TEXT, FileParseFailure, ParsedFile};
-use crate::import::syntax::pattern::Pattern;
+use crate::import::syntax::pattern::GlobPattern;
 use crate::import::syntax::sniff::{looks_like_manifest, names_a_kind};
 use crate::import::syntax::tree::{Document, YamlNode, YamlRef};
 use crate::import::syntax::yaml::MAX_DOCUMENTS;
@@ -53,7 +53,7 @@ const ADVISE_OUTPUT_SKIP_REASON: &str = "written by `rollproof advise --patch`";
 
 /// The parsed input of an import.
 #[derive(Clone, Debug, Default)]
-pub struct Files {
+pub struct InputFiles {
     pub(in crate::import) file_names: Vec<String>,
     pub(in crate::import) documents: Vec<Document>,
     pub(in crate::import) messages: Vec<Message>,
@@ -71,20 +71,24 @@ pub struct Files {
     total_bytes: u64,
 }
 
-impl Files {
+impl InputFiles {
     /// Reads files, directories and, for `-`, standard input. Directories are searched recursively for YAML and JSON
     /// files, in name order; those that are plainly not manifests are skipped and counted.
     ///
     /// # Errors
     /// Lists every file that is unreadable or damaged.
-    pub fn read(paths: &[PathBuf], stdin: &mut dyn Read) -> Result<Files, Unusable> {
-        Files::read_without_validation(paths, stdin, &[]).run_cross_file_checks()
+    pub fn read(paths: &[PathBuf], stdin: &mut dyn Read) -> Result<InputFiles, UnusableInput> {
+        InputFiles::read_without_validation(paths, stdin, &[]).run_cross_file_checks()
     }
 
-    /// Like [`Files::read`], but skips paths that match `exclude` and does not validate. Call
-    /// [`Files::run_cross_file_checks`] after adding any other input.
-    pub(crate) fn read_without_validation(paths: &[PathBuf], stdin: &mut dyn Read, exclude: &[Pattern]) -> Files {
-        let mut files = Files::default();
+    /// Like [`InputFiles::read`], but skips paths that match `exclude` and does not validate. Call
+    /// [`InputFiles::run_cross_file_checks`] after adding any other input.
+    pub(crate) fn read_without_validation(
+        paths: &[PathBuf],
+        stdin: &mut dyn Read,
+        exclude: &[GlobPattern],
+    ) -> InputFiles {
+        let mut files = InputFiles::default();
         let mut asked = BTreeSet::new();
         for path in paths.iter().filter(|path| asked.insert(path.as_path())) {
             match path.to_str() {
@@ -101,8 +105,8 @@ impl Files {
     ///
     /// # Errors
     /// Lists every problem that makes the text unreadable.
-    pub fn of_text(name: &str, text: &str) -> Result<Files, Unusable> {
-        let mut files = Files::default();
+    pub fn of_text(name: &str, text: &str) -> Result<InputFiles, UnusableInput> {
+        let mut files = InputFiles::default();
         files.parse_file_contents(name.to_owned(), text.as_bytes().to_vec(), true);
         files.run_cross_file_checks()
     }
@@ -122,7 +126,7 @@ impl Files {
     }
 
     /// Runs the checks that need all files, and fails if any file had an error.
-    pub(crate) fn run_cross_file_checks(mut self) -> Result<Files, Unusable> {
+    pub(crate) fn run_cross_file_checks(mut self) -> Result<InputFiles, UnusableInput> {
         self.remove_kustomize_patches();
         let mut errors = Vec::new();
         for documents in self.documents.chunk_by(|a, b| a.file_index == b.file_index) {
@@ -138,7 +142,7 @@ impl Files {
             unrendered.for_each(|message| message.is_error = true);
         }
         let failed = self.messages.iter().any(|message| message.is_error);
-        if failed { Err(Unusable { messages: self.messages }) } else { Ok(self) }
+        if failed { Err(UnusableInput { messages: self.messages }) } else { Ok(self) }
     }
 
     /// Removes the documents of kustomize patches, which are not objects of their own.
@@ -161,7 +165,7 @@ impl Files {
     }
 
     /// Reads a directory. Its total size is checked before the first file is opened.
-    fn read_directory(&mut self, folder: &Path, exclude: &[Pattern]) {
+    fn read_directory(&mut self, folder: &Path, exclude: &[GlobPattern]) {
         let name = folder.display().to_string();
         let entries = match walk_directory(folder, exclude) {
             Ok(entries) => entries,
@@ -365,7 +369,7 @@ impl Files {
 /// Decodes UTF-8 or UTF-16 and removes byte order marks. Returns `None` for text in another encoding that was found in
 /// a directory and is not a manifest.
 fn decode_text(name: &str, bytes: Vec<u8>, named_by_user: bool) -> Result<Option<String>, Message> {
-    let text = match (utf16(&bytes), no_text(&bytes)) {
+    let text = match (utf16(&bytes), binary_file_error(&bytes)) {
         (Some(text), _) => text,
         (None, Some((what, help))) => return Err(Message::error(config_code::ENCODING, name, what).with_help(help)),
         (None, None) => match String::from_utf8(bytes) {
@@ -399,7 +403,7 @@ fn is_device(_: fs::FileType) -> bool {
 
 /// Returns the objects that pass the filters, sorted by `ObjectId` so that the order of the files does not affect the
 /// scenario. Several definitions of one object stay in file order.
-pub(crate) fn filtered_sorted_objects<'a>(files: &'a Files, filters: &Wanted) -> Vec<Object<'a>> {
+pub(crate) fn filtered_sorted_objects<'a>(files: &'a InputFiles, filters: &ObjectFilter) -> Vec<Object<'a>> {
     let mut all = FlattenedObjects::from_documents(&files.documents).objects;
     all.retain(|object| filters.includes_object(object, &files.file_names[object.yaml.file_index as usize]));
     all.dyn_sort_by_key(Object::identity);

@@ -6,7 +6,7 @@ use std::{fs, io};
 use super::kustomize;
 use super::terraform::has_terraform_extension;
 use crate::base::DynSort;
-use crate::import::syntax::pattern::Pattern;
+use crate::import::syntax::pattern::GlobPattern;
 use crate::import::syntax::unrendered::has_template_file_extension;
 
 /// The maximum number of files and subdirectories below one directory. A large company's repository has tens of
@@ -40,14 +40,14 @@ pub(crate) enum DirWalkLimitError {
 }
 
 /// Lists a directory recursively. Skips hidden and excluded paths, and does not follow links to directories.
-pub(crate) fn walk_directory(folder: &Path, exclude: &[Pattern]) -> Result<Vec<WalkEntry>, DirWalkLimitError> {
+pub(crate) fn walk_directory(folder: &Path, exclude: &[GlobPattern]) -> Result<Vec<WalkEntry>, DirWalkLimitError> {
     let mut walk = DirectoryWalker { entries: Vec::new(), remaining_entries: MAX_ENTRIES, exclude };
     walk.visit_directory(folder, MAX_LEVELS)?;
     Ok(walk.entries)
 }
 
 struct DirectoryWalker<'p> {
-    exclude: &'p [Pattern],
+    exclude: &'p [GlobPattern],
     entries: Vec<WalkEntry>,
     remaining_entries: usize,
 }

@@ -5,11 +5,11 @@ use std::str::FromStr;
 
 /// A glob pattern in which `*` matches any text, including slashes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Pattern(String);
+pub struct GlobPattern(String);
 
-impl Pattern {
-    pub(crate) fn new(text: &str) -> Pattern {
-        Pattern(text.to_owned())
+impl GlobPattern {
+    pub(crate) fn new(text: &str) -> GlobPattern {
+        GlobPattern(text.to_owned())
     }
 
     /// Whether the pattern matches all of `text`.
@@ -26,11 +26,11 @@ impl Pattern {
     }
 }
 
-impl FromStr for Pattern {
+impl FromStr for GlobPattern {
     type Err = std::convert::Infallible;
 
-    fn from_str(text: &str) -> Result<Pattern, Self::Err> {
-        Ok(Pattern::new(text))
+    fn from_str(text: &str) -> Result<GlobPattern, Self::Err> {
+        Ok(GlobPattern::new(text))
     }
 }
 
@@ -40,7 +40,7 @@ mod tests {
 
     #[test]
     fn star_matches_any_text_and_other_characters_match_literally() {
-        let fits = |pattern: &str, text: &str| Pattern(pattern.to_owned()).fits(text);
+        let fits = |pattern: &str, text: &str| GlobPattern(pattern.to_owned()).fits(text);
         assert!(fits("kube-system", "kube-system") && !fits("kube", "kube-system"));
         assert!(fits("kube-*", "kube-system") && fits("*/tests/*", "a/tests/b.yaml") && fits("*", ""));
         assert!(fits("a*b*c", "a--b--c") && !fits("a*b*c", "a--c--b") && !fits("ab*ba", "aba"));

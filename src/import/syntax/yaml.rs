@@ -12,7 +12,7 @@ use crate::base::Collect;
 /// The maximum nesting depth of a document: three times that of the deepest real file.
 pub const MAX_DEPTH: usize = 100;
 /// The maximum number of values that the YAML aliases of one file may copy. A real file copies a few hundred.
-pub const MAX_COPIED: usize = 1_000_000;
+pub const MAX_ALIAS_COPIES: usize = 1_000_000;
 /// Bytes of memory that aliases may copy for each byte of text (estimate). A ratio also bounds the total over many
 /// small files.
 const ALIAS_COPY_BYTES_PER_INPUT_BYTE: usize = 200;
@@ -185,7 +185,7 @@ impl<'t> YamlTreeBuilder<'t> {
             open_collections: open,
             documents: done,
             anchors,
-            alias_budget: AliasCopyBudget { remaining_values: MAX_COPIED, remaining_bytes: 0 },
+            alias_budget: AliasCopyBudget { remaining_values: MAX_ALIAS_COPIES, remaining_bytes: 0 },
             skipped_depth: 0,
         }
     }

@@ -5,15 +5,15 @@
 
 use serde::Serialize;
 
-use super::result::{Advice, Remains};
+use super::result::{Advice, RemainingProblem};
 use super::search::{FixSearch, TestedScenarioChanges};
 use super::trials::MultiSeedResults;
-use crate::prove::ask::Ask;
+use crate::prove::ask::ProveOptions;
 use crate::prove::assess::risk::StoredRisk;
 use crate::prove::explore::flaws;
 use crate::prove::findings::Problem;
 use crate::prove::report::Proof;
-use crate::prove::stored::batch::Failed;
+use crate::prove::stored::batch::SearchFailure;
 use crate::sim::outcome::Verdict;
 
 /// The most full fault searches to run after the first. Each can reveal avoidable harm that earlier problems hid.
@@ -22,7 +22,7 @@ const MAX_FOLLOW_UP_FAULT_SEARCHES: usize = 4;
 /// The results of the default search over seeds and faults, with one fault per run.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
-pub struct WithFaults {
+pub struct SingleFaultResults {
     /// The verdict of the search over seeds and faults, with all advised changes.
     pub verdict: Verdict,
     /// The number of runs in the search over seeds and faults, with all advised changes.
@@ -36,7 +36,7 @@ pub struct WithFaults {
 }
 
 pub(super) struct FaultToleranceFixResult {
-    pub(super) results: WithFaults,
+    pub(super) results: SingleFaultResults,
     /// The problems behind the remaining flaws (avoidable harm from faults).
     problems: Vec<Problem>,
 }
@@ -47,8 +47,8 @@ impl FixSearch<'_, '_, '_, '_> {
     pub(super) fn fix_avoidable_fault_harm(
         &mut self,
         state: &mut TestedScenarioChanges,
-    ) -> Result<FaultToleranceFixResult, Failed> {
-        let ask = Ask { statics: false, ..Ask::default() };
+    ) -> Result<FaultToleranceFixResult, SearchFailure> {
+        let ask = ProveOptions { statics: false, ..ProveOptions::default() };
         let mut proof = self.prove_with_one_fault(state, &ask)?;
         let flaws_before = StoredRisk::from_risks(&proof.risks.flaws);
         let mut problems =
@@ -75,7 +75,7 @@ impl FixSearch<'_, '_, '_, '_> {
                 flaws::diagnose_fault_harms(&state.scenario, &ask, &proof, self.trial_runner.runner.stop_flag())?;
         }
         self.fault_kinds.clear();
-        let results = WithFaults {
+        let results = SingleFaultResults {
             verdict: proof.verdict,
             runs: proof.stages.iter().map(|stage| stage.tally.runs).sum(),
             flaws_before,
@@ -85,13 +85,20 @@ impl FixSearch<'_, '_, '_, '_> {
         Ok(FaultToleranceFixResult { results, problems })
     }
 
-    fn prove_with_one_fault(&self, state: &TestedScenarioChanges, request: &Ask) -> Result<Proof, Failed> {
+    fn prove_with_one_fault(
+        &self,
+        state: &TestedScenarioChanges,
+        request: &ProveOptions,
+    ) -> Result<Proof, SearchFailure> {
         self.trial_runner.runner.report_progress("proving with one fault", 0, 0);
         flaws::run_nested_fault_search(&state.scenario, request, self.trial_runner.runner.work_for_nested_search())
     }
 
     /// Injects the fault kinds that fixes must tolerate into `plan`, and returns the problems that they cause.
-    pub(super) fn problems_under_faults(&self, plan: &crate::scenario::Scenario) -> Result<Vec<Problem>, Failed> {
+    pub(super) fn problems_under_faults(
+        &self,
+        plan: &crate::scenario::Scenario,
+    ) -> Result<Vec<Problem>, SearchFailure> {
         if self.fault_kinds.is_empty() {
             return Ok(Vec::new());
         }
@@ -113,7 +120,7 @@ impl FixSearch<'_, '_, '_, '_> {
         for finding in self.remaining_findings(original_scenario, state, &left) {
             let of = finding.workload.clone().unwrap_or_else(|| finding.invariant.clone());
             let why = format!("after one fault: {}. {} Fix: {}", finding.problem, finding.description(), finding.fix);
-            advice.remains.push(Remains { of, why });
+            advice.remains.push(RemainingProblem { of, why });
             advice.findings.push(finding);
         }
         if advice.verdict == Verdict::Holds {

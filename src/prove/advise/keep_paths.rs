@@ -1,13 +1,13 @@
 //! Checks that the paths given to `--keep` exist.
 
-use super::Question;
+use super::AdviseOptions;
 use crate::base::Collect;
 use crate::config::printed::printed_key;
 use crate::config::{Table, ValueKind, nearest};
 use crate::prove::remedies::change::TUNABLE_WORKLOAD_SETTINGS;
 use crate::scenario::{self, Scenario};
 
-impl Question {
+impl AdviseOptions {
     /// One error message for each path in `keep` that the scenario does not have. A typo would let a change through.
     pub fn unknown(&self, plan: &Scenario) -> Vec<String> {
         if self.keep.is_empty() {

@@ -13,14 +13,17 @@ mod trials;
 
 use std::collections::BTreeMap;
 
-pub use faults::WithFaults;
-pub use result::{Advice, Came, Fix, Needed, Remains};
+pub use faults::{SingleFaultResults, SingleFaultResults as WithFaults};
+pub use result::{
+    Advice, AdvisedChange, AdvisedChange as Needed, Fix, RemainingProblem, RemainingProblem as Remains, SeedResults,
+    SeedResults as Came,
+};
 
 use super::explore::search::ENUMERATED_SEED;
 use super::findings::ProblemSubject;
 use super::remedies::{Cause, SettingChange};
 use super::review::{self, AssumptionReview, ProgressAndCancellation};
-use super::stored::batch::{BatchRunner, Failed, Work, catch_run_failure};
+use super::stored::batch::{BatchRunner, ExecOptions, SearchFailure, catch_run_failure};
 use crate::base::Collect;
 use crate::scenario::assumed::AssumptionTopic;
 use crate::scenario::{self, ObjectName, Scenario, Severity};
@@ -28,10 +31,13 @@ use crate::sim;
 use search::{FixSearch, ScenarioFixStep, TestedScenarioChanges};
 use trials::{CandidateFixRunner, MultiSeedResults, none_if_cluster_never_healthy};
 
+// The names of earlier releases.
+pub use self::{AdviseOptions as Question, quick_advice as next};
+
 /// The options for `advise`, which searches for changes that make an upgrade safe.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub struct Question {
+pub struct AdviseOptions {
     /// The number of seeds, counted from 1, on which the advised changes are confirmed.
     pub seeds: u64,
     /// Scenario paths that must not change, such as `app.web.replicas` or `strategy`.
@@ -43,13 +49,13 @@ pub struct Question {
     pub faults: u32,
 }
 
-impl Default for Question {
-    fn default() -> Question {
-        Question { seeds: 200, keep: Vec::new(), events: None, faults: 0 }
+impl Default for AdviseOptions {
+    fn default() -> AdviseOptions {
+        AdviseOptions { seeds: 200, keep: Vec::new(), events: None, faults: 0 }
     }
 }
 
-/// The most simulation events of a run for which [`next`] can suggest a fix in about a second.
+/// The most simulation events of a run for which [`quick_advice`] can suggest a fix in about a second.
 pub const SHORT_RUN: u64 = 150_000;
 /// The most seeds on which candidate fixes are compared at first. Runs longer than [`SHORT_RUN`] get fewer seeds.
 const MAX_INITIAL_ADVICE_SEEDS: u64 = 4;
@@ -64,12 +70,12 @@ const MAX_FIX_SEARCH_RESUMPTIONS: usize = 3;
 /// The most failing seeds that are added to the search for fixes after each failed attempt to confirm the fixes.
 const MAX_SEEDS_ADDED_PER_FIX_SEARCH_RETRY: usize = 2;
 
-/// Searches for changes with which the scenario holds. Once [`Work::over`] is true, it returns the best result that it
+/// Searches for changes with which the scenario holds. Once [`ExecOptions::over`] is true, it returns the best result that it
 /// has simulated so far.
 ///
 /// # Errors
 /// If the unchanged scenario cannot be simulated, or the search is interrupted.
-pub fn advise(plan: &Scenario, asked: &Question, work: &mut Work<'_>) -> Result<Advice, Failed> {
+pub fn advise(plan: &Scenario, asked: &AdviseOptions, work: &mut ExecOptions<'_>) -> Result<Advice, SearchFailure> {
     let runner = BatchRunner::new(work)?;
     let stop = Some(runner.stop_flag());
     runner.report_progress("testing the unchanged scenario", 0, 0);
@@ -120,7 +126,7 @@ pub fn advise(plan: &Scenario, asked: &Question, work: &mut Work<'_>) -> Result<
 ///
 /// # Errors
 /// As [`advise`].
-pub fn next(plan: &Scenario, seed: u64, work: &mut Work<'_>) -> Result<Option<Advice>, Failed> {
+pub fn quick_advice(plan: &Scenario, seed: u64, work: &mut ExecOptions<'_>) -> Result<Option<Advice>, SearchFailure> {
     let runner = BatchRunner::new(work)?;
     let mut search = FixSearch::new(plan, CandidateFixRunner::new(plan, &runner), &[], seed);
     let mut unchanged = search.simulate_original_scenario()?;
@@ -143,7 +149,7 @@ impl FixSearch<'_, '_, '_, '_> {
         &mut self,
         unchanged: &mut TestedScenarioChanges,
         all_seeds: &[u64],
-    ) -> Result<(TestedScenarioChanges, FixConfirmationResults), Failed> {
+    ) -> Result<(TestedScenarioChanges, FixConfirmationResults), SearchFailure> {
         let (mut state, mut resumptions) = (unchanged.clone(), 0);
         loop {
             state = self.apply_fixes_until_none_left(state)?;
@@ -171,7 +177,7 @@ impl FixSearch<'_, '_, '_, '_> {
         &mut self,
         unchanged: &TestedScenarioChanges,
         state: TestedScenarioChanges,
-    ) -> Result<TestedScenarioChanges, Failed> {
+    ) -> Result<TestedScenarioChanges, SearchFailure> {
         // An upgrade that was blocked never reached its later problems, so those are not regressions.
         let was_blocked = unchanged.normal_start.problems.values().any(|problem| problem.severity == Severity::Blocks);
         let is_no_worse = |state: &TestedScenarioChanges| {
@@ -199,7 +205,7 @@ impl FixSearch<'_, '_, '_, '_> {
         state: &TestedScenarioChanges,
         all_seeds: &[u64],
         stop_at_new_problem: bool,
-    ) -> Result<(FixConfirmationResults, Vec<u64>), Failed> {
+    ) -> Result<(FixConfirmationResults, Vec<u64>), SearchFailure> {
         let mut confirmed =
             FixConfirmationResults { normal_start: state.normal_start.clone(), slow_start: state.slow_start.clone() };
         let rest = all_seeds.iter().copied().filter(|seed| !self.seeds.contains(seed)).collect_vec();
@@ -238,9 +244,13 @@ impl FixSearch<'_, '_, '_, '_> {
 
     /// Measures each advised change's effect by simulating without it, and stores the results in `needed`. One set of
     /// runs omits a scenario key for all workloads at once.
-    fn measure_without_each_change(&self, state: &TestedScenarioChanges, needed: &mut [Needed]) -> Result<(), Failed> {
+    fn measure_without_each_change(
+        &self,
+        state: &TestedScenarioChanges,
+        needed: &mut [AdvisedChange],
+    ) -> Result<(), SearchFailure> {
         let changes = search::effective_changes(&state.steps);
-        let mut without: BTreeMap<String, Came> = BTreeMap::new();
+        let mut without: BTreeMap<String, SeedResults> = BTreeMap::new();
         let keys = changes.iter().map(|change| change.setting.key).collect_set();
         for key in keys.into_iter().take_while(|_| !self.is_out_of_time()) {
             let mut steps: Vec<ScenarioFixStep> = state.steps.clone();
@@ -261,7 +271,7 @@ impl FixSearch<'_, '_, '_, '_> {
 
     /// The workloads that would still drop requests with worse assumptions about SIGTERM handling and keep-alive
     /// clients. Only their own code can prevent that.
-    fn workloads_needing_code_changes(&self, state: &TestedScenarioChanges) -> Result<Vec<ObjectName>, Failed> {
+    fn workloads_needing_code_changes(&self, state: &TestedScenarioChanges) -> Result<Vec<ObjectName>, SearchFailure> {
         let changed = self
             .trial_runner
             .scenario_with_changes(&search::effective_changes(&state.steps))

@@ -11,7 +11,7 @@ use crate::prove::findings::{Problem, ProblemSubject};
 use crate::prove::remedies::ScenarioIndex;
 use crate::scenario::Severity;
 use crate::sim::evidence::ObservedWorkloadProblems;
-use crate::sim::scene::likeness;
+use crate::sim::scene::equivalence_classes;
 use crate::world::ids::AppId;
 
 /// A problem that a workload is presumed to have because it is configured like a workload that showed the problem.
@@ -26,7 +26,7 @@ pub(super) fn problems_inferred_from_peers(
     index: &ScenarioIndex<'_>,
     observed: &BTreeMap<ProblemSubject, Problem>,
 ) -> Vec<ProblemInferredFromPeer> {
-    let (plan, likeness) = (index.plan, likeness(&index.plan.spec));
+    let (plan, likeness) = (index.plan, equivalence_classes(&index.plan.spec));
     let class = |app: AppId| (likeness[app], plan.layout.workload_layout(app).eligibility_class);
     // Blocked drains and missing pods depend on scheduling rules and capacity, so similar workloads may not share them.
     let is_transient = |problem: &&Problem| {

@@ -10,7 +10,7 @@ use super::trials::MultiSeedResults;
 use crate::base::{Collect, DynSort};
 use crate::prove::findings::{self, Problem, ProblemSubject};
 use crate::prove::remedies::{self, ScenarioIndex, SettingChange};
-use crate::prove::stored::batch::Failed;
+use crate::prove::stored::batch::SearchFailure;
 use crate::scenario::{ObjectName, Scenario};
 use crate::sim::MODEL_VERSION;
 use crate::sim::caveats::Caveats;
@@ -19,7 +19,7 @@ use crate::sim::outcome::{LIMIT, ScenarioId, Verdict};
 
 /// The results of a scenario on the seeds that were simulated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
-pub struct Came {
+pub struct SeedResults {
     /// The number of seeds that were simulated.
     pub seeds: u64,
     /// The number of seeds on which the scenario does not hold.
@@ -36,7 +36,7 @@ pub struct Came {
 
 /// An advised change to one scenario key.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Needed {
+pub struct AdvisedChange {
     /// The full scenario key to change, such as `app.web.pre_stop`.
     pub path: String,
     /// The name of the changed workload or, for other changes, of the scenario table, such as `strategy`.
@@ -51,7 +51,7 @@ pub struct Needed {
     pub field: &'static str,
     /// The workload's results without this change, with slow start-ups if those are worse. `seeds` is 0 if this was not
     /// simulated, as for large clusters.
-    pub without: Came,
+    pub without: SeedResults,
 }
 
 /// The changes that are advised for one problem.
@@ -61,7 +61,7 @@ pub struct Fix {
     /// The problem before the changes. Its `fix` lists the changes in words.
     #[serde(flatten)]
     pub finding: Finding,
-    /// The scenario key ([`Needed::path`]) of each change, such as `app.web.pre_stop`.
+    /// The scenario key ([`AdvisedChange::path`]) of each change, such as `app.web.pre_stop`.
     pub paths: Vec<String>,
     /// Whether the problem occurs only if pods start more slowly, or exit sooner, than assumed.
     pub only_with_slow_start: bool,
@@ -73,16 +73,16 @@ pub struct Fix {
 
 /// A problem that remains after all advised changes, because no change removes it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Remains {
+pub struct RemainingProblem {
     /// The name of the workload, or of the violated invariant, that the remaining problem concerns.
     pub of: String,
     /// The problem's cause, and why no change removes the problem.
     pub why: String,
 }
 
-impl Remains {
-    pub(in crate::prove) fn from_finding(finding: &Finding) -> Remains {
-        Remains {
+impl RemainingProblem {
+    pub(in crate::prove) fn from_finding(finding: &Finding) -> RemainingProblem {
+        RemainingProblem {
             of: finding
                 .workload
                 .clone()
@@ -113,22 +113,22 @@ pub struct Advice {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub existing_problems: Vec<String>,
     /// The simulation results without the advised changes.
-    pub before: Came,
+    pub before: SeedResults,
     /// The simulation results with the advised changes.
-    pub after: Came,
+    pub after: SeedResults,
     /// The results with the changes if pods take 60 s to start. `seeds` is 0 if that was not simulated.
-    pub slow_start: Came,
+    pub slow_start: SeedResults,
     /// The results with one injected fault. `None` if they were not requested, or the scenario fails without faults.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub with_faults: Option<super::WithFaults>,
+    pub with_faults: Option<super::SingleFaultResults>,
     /// The advised changes, starting with the changes for the worst problem.
-    pub changes: Vec<Needed>,
+    pub changes: Vec<AdvisedChange>,
     /// The advised changes, grouped by the problem that they fix.
     pub fixes: Vec<Fix>,
     /// The problems that remain after the changes, worst first.
     pub findings: Vec<Finding>,
     /// A summary of each remaining problem, and any simulation limit that was reached.
-    pub remains: Vec<Remains>,
+    pub remains: Vec<RemainingProblem>,
     /// The workloads that would still drop requests of keep-alive clients, or requests in flight, unless their own code
     /// shuts down gracefully. Manifests do not show whether the code does.
     pub application_changes: Vec<ObjectName>,
@@ -150,10 +150,10 @@ impl Advice {
 }
 
 /// A candidate fix's results for one workload or invariant. Uses the slow-start runs if more of those fail.
-pub(super) fn fix_results_for_problem(subject: &ProblemSubject, state: &TestedScenarioChanges) -> Came {
+pub(super) fn fix_results_for_problem(subject: &ProblemSubject, state: &TestedScenarioChanges) -> SeedResults {
     let of = |tried: &MultiSeedResults| {
         let evidence = tried.problems.get(subject).map(|problem| &problem.evidence);
-        Came {
+        SeedResults {
             failing: tried.failing_seeds.iter().filter(|(_, subjects)| subjects.contains(subject)).count() as u64,
             lost: evidence.map_or(0, |evidence| evidence.lost_requests),
             exposed_s: evidence.map_or(0.0, |evidence| evidence.time_at_risk.as_secs_f64()),
@@ -164,15 +164,15 @@ pub(super) fn fix_results_for_problem(subject: &ProblemSubject, state: &TestedSc
     if slow.failing > usual.failing { slow } else { usual }
 }
 
-fn advised_change(change: &SettingChange) -> Needed {
-    Needed {
+fn advised_change(change: &SettingChange) -> AdvisedChange {
+    AdvisedChange {
         path: change.path(),
         of: change.workload().unwrap_or(&change.table).to_owned(),
         value: change.value.clone(),
         about: change.setting.effect,
         cost: change.setting.cost,
         field: change.setting.manifest_field,
-        without: Came::default(),
+        without: SeedResults::default(),
     }
 }
 
@@ -192,7 +192,7 @@ impl FixSearch<'_, '_, '_, '_> {
         unchanged: &TestedScenarioChanges,
         state: &TestedScenarioChanges,
         confirmed: FixConfirmationResults,
-    ) -> Result<Advice, Failed> {
+    ) -> Result<Advice, SearchFailure> {
         let plan = self.index.plan;
         let after = match self
             .trial_runner
@@ -206,9 +206,11 @@ impl FixSearch<'_, '_, '_, '_> {
         };
         let findings = self.remaining_findings(original_scenario, state, &confirmed.normal_start);
         let at_limit =
-            confirmed.normal_start.failing_seeds.iter().any(|(_, subjects)| subjects.is_empty()).then(|| Remains {
-                of: LIMIT.to_owned(),
-                why: "a simulation limit is reached before the upgrade ends; raise it in [limits]".to_owned(),
+            confirmed.normal_start.failing_seeds.iter().any(|(_, subjects)| subjects.is_empty()).then(|| {
+                RemainingProblem {
+                    of: LIMIT.to_owned(),
+                    why: "a simulation limit is reached before the upgrade ends; raise it in [limits]".to_owned(),
+                }
             });
         let (fixes, changes) = self.fixes_and_changes(original_scenario, unchanged, state);
         Ok(Advice {
@@ -229,7 +231,7 @@ impl FixSearch<'_, '_, '_, '_> {
             with_faults: None,
             changes,
             fixes,
-            remains: findings.iter().map(Remains::from_finding).chain(at_limit).collect_vec(),
+            remains: findings.iter().map(RemainingProblem::from_finding).chain(at_limit).collect_vec(),
             findings: findings.into_iter().filter(|_| after.failing > 0).collect_vec(),
             application_changes: Vec::new(),
             out_of_time: self.is_out_of_time(),
@@ -244,7 +246,7 @@ impl FixSearch<'_, '_, '_, '_> {
         original_scenario: &Scenario,
         unchanged: &TestedScenarioChanges,
         state: &TestedScenarioChanges,
-    ) -> (Vec<Fix>, Vec<Needed>) {
+    ) -> (Vec<Fix>, Vec<AdvisedChange>) {
         let mut changes =
             search::effective_changes(&state.steps).into_iter().map(|change| (change.path(), change)).collect_map();
         let mut paths: BTreeMap<&ProblemSubject, Vec<String>> = BTreeMap::new();

@@ -12,7 +12,7 @@ use super::trials::{CandidateFixRunner, MultiSeedResults, none_if_cluster_never_
 use crate::base::{Collect, Span};
 use crate::prove::findings::{Problem, ProblemSubject};
 use crate::prove::remedies::{Remedy, ScenarioIndex, SettingChange, change};
-use crate::prove::stored::batch::Failed;
+use crate::prove::stored::batch::SearchFailure;
 use crate::scenario::{Scenario, Severity};
 use crate::world::ids::AppId;
 
@@ -136,7 +136,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
     }
 
     /// Simulates the unchanged scenario. Unlike for a candidate fix, a failure to run is an error.
-    pub(super) fn simulate_original_scenario(&self) -> Result<TestedScenarioChanges, Failed> {
+    pub(super) fn simulate_original_scenario(&self) -> Result<TestedScenarioChanges, SearchFailure> {
         self.simulate_candidate(self.index.plan.clone(), Vec::new(), BTreeMap::new())
     }
 
@@ -145,7 +145,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         &self,
         steps: Vec<ScenarioFixStep>,
         blockers: &BTreeMap<AppId, Problem>,
-    ) -> Result<Option<TestedScenarioChanges>, Failed> {
+    ) -> Result<Option<TestedScenarioChanges>, SearchFailure> {
         let Some(plan) = self.trial_runner.scenario_with_changes(&effective_changes(&steps)) else { return Ok(None) };
         let plan = if blockers.is_empty() {
             plan
@@ -160,7 +160,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         plan: Scenario,
         steps: Vec<ScenarioFixStep>,
         blockers: BTreeMap<AppId, Problem>,
-    ) -> Result<TestedScenarioChanges, Failed> {
+    ) -> Result<TestedScenarioChanges, SearchFailure> {
         // Test slow pod start-ups for each changed workload, and for each workload whose start-up time is only assumed.
         let changed = steps.iter().filter_map(|step| step.subject.workload()).collect_set();
         let is_tested = |app: &AppId| changed.contains(app) || self.index.is_start_up_time_assumed(*app);
@@ -196,7 +196,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         candidate: CandidateFixCacheKey,
         plan: &Scenario,
         slow_start_plan: Option<&Scenario>,
-    ) -> Result<CandidateFixResults, Failed> {
+    ) -> Result<CandidateFixResults, SearchFailure> {
         let mut known = self.cached_results.borrow().get(&candidate).cloned().unwrap_or_default();
         let seeds = &self.seeds[known.normal_start.totals.seeds as usize..];
         let [usual, slow_start_plan] = self.trial_runner.run_scenarios_on_seeds([
@@ -214,7 +214,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
     pub(super) fn apply_fixes_until_none_left(
         &mut self,
         mut state: TestedScenarioChanges,
-    ) -> Result<TestedScenarioChanges, Failed> {
+    ) -> Result<TestedScenarioChanges, SearchFailure> {
         let mut harmless = state.clone();
         for round in 1..=MAX_FIX_SEARCH_ROUNDS {
             if self.is_out_of_time() {
@@ -243,7 +243,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
     fn apply_next_untried_fixes(
         &mut self,
         state: &TestedScenarioChanges,
-    ) -> Result<Option<TestedScenarioChanges>, Failed> {
+    ) -> Result<Option<TestedScenarioChanges>, SearchFailure> {
         let index = ScenarioIndex::new(&state.scenario);
         let (mut kept, mut blockers, mut added) =
             (state.steps.clone(), state.unfixed_drain_blockers.clone(), Vec::new());
@@ -371,7 +371,7 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
         steps: &[ScenarioFixStep],
         is_acceptable: &dyn Fn(&TestedScenarioChanges) -> bool,
         rejection_reason: &str,
-    ) -> Result<TestedScenarioChanges, Failed> {
+    ) -> Result<TestedScenarioChanges, SearchFailure> {
         let mut parts = vec![steps];
         while let Some(part) = parts.pop().filter(|_| !self.is_out_of_time()) {
             match (
@@ -392,7 +392,10 @@ impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
     }
 
     /// Removes the optional changes that do not help, one scenario key at a time, starting with the latest key.
-    fn remove_useless_fix_steps(&mut self, mut state: TestedScenarioChanges) -> Result<TestedScenarioChanges, Failed> {
+    fn remove_useless_fix_steps(
+        &mut self,
+        mut state: TestedScenarioChanges,
+    ) -> Result<TestedScenarioChanges, SearchFailure> {
         let key_of = |step: &ScenarioFixStep| {
             step.changes.first().filter(|_| !step.is_standard_practice).map(|change| change.setting.key)
         };

@@ -5,21 +5,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use super::Came;
+use super::SeedResults;
 use crate::base::Collect;
 use crate::engine::Dist;
 use crate::prove::findings::{Problem, ProblemSubject, diagnose_problems};
 use crate::prove::remedies::{ScenarioIndex, SettingChange};
-use crate::prove::stored::batch::{BatchRunner, Failed, catch_run_failure};
+use crate::prove::stored::batch::{BatchRunner, SearchFailure, catch_run_failure};
 use crate::scenario::{self, Scenario};
 use crate::sim::outcome::Verdict;
-use crate::sim::{self, Outcome, OutcomeDetailLevel, Watch};
+use crate::sim::{self, Outcome, OutcomeDetailLevel, RunOptions};
 use crate::world::ids::AppId;
 use crate::world::spec::OnSigterm;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct MultiSeedResults {
-    pub(super) totals: Came,
+    pub(super) totals: SeedResults,
     /// The worst problem of each workload or invariant on any seed, with the causes from all seeds. Accepted problems
     /// are left out.
     pub(super) problems: BTreeMap<ProblemSubject, Problem>,
@@ -30,7 +30,7 @@ pub(super) struct MultiSeedResults {
 
 impl MultiSeedResults {
     fn from_run(seed: u64, outcome: &Outcome, index: &ScenarioIndex<'_>) -> MultiSeedResults {
-        let came = Came {
+        let came = SeedResults {
             seeds: 1,
             failing: u64::from(outcome.verdict != Verdict::Holds),
             lost: outcome.requests.lost,
@@ -111,7 +111,7 @@ impl<'p, 'c, 'a, 'w> CandidateFixRunner<'p, 'c, 'a, 'w> {
     pub(super) fn run_scenarios_on_seeds<const N: usize>(
         &self,
         plans: [(&Scenario, &[u64]); N],
-    ) -> Result<[MultiSeedResults; N], Failed> {
+    ) -> Result<[MultiSeedResults; N], SearchFailure> {
         self.run_scenarios_until(plans, &|| false)
     }
 
@@ -120,19 +120,19 @@ impl<'p, 'c, 'a, 'w> CandidateFixRunner<'p, 'c, 'a, 'w> {
         &self,
         plans: [(&Scenario, &[u64]); N],
         is_out_of_time: &(dyn Fn() -> bool + Sync),
-    ) -> Result<[MultiSeedResults; N], Failed> {
+    ) -> Result<[MultiSeedResults; N], SearchFailure> {
         let stop = self.runner.stop_flag();
         let indexes = plans.map(|(plan, _)| ScenarioIndex::new(plan));
         let runs = (0..N).flat_map(|at| plans[at].1.iter().map(move |seed| (at, *seed))).collect_vec();
         let one = |&(at, seed): &(usize, u64)| {
             // Check for cancellation here, because a short run can end before it checks the flag itself.
             if stop.load(Ordering::Relaxed) {
-                return Err(Failed::Stopped);
+                return Err(SearchFailure::Stopped);
             }
             if is_out_of_time() {
                 return Ok((MultiSeedResults::default(), 0));
             }
-            let watch = Watch { stop: Some(stop), ..Watch::default() };
+            let watch = RunOptions { stop: Some(stop), ..RunOptions::default() };
             let outcome = catch_run_failure(seed, Vec::new, || {
                 sim::run_with_detail_level(OutcomeDetailLevel::Findings, plans[at].0, seed, watch)
             })?
@@ -166,9 +166,9 @@ pub(super) fn with_slow_start(plan: &Scenario, apps: impl Iterator<Item = AppId>
 }
 
 /// Maps a "cluster never becomes healthy" error to `None`: it rules out a candidate fix, but is not fatal.
-pub(super) fn none_if_cluster_never_healthy<T>(result: Result<T, Failed>) -> Result<Option<T>, Failed> {
+pub(super) fn none_if_cluster_never_healthy<T>(result: Result<T, SearchFailure>) -> Result<Option<T>, SearchFailure> {
     match result {
-        Err(Failed::Broken { never_healthy: true, .. }) => Ok(None),
+        Err(SearchFailure::Broken { never_healthy: true, .. }) => Ok(None),
         result => result.map(Some),
     }
 }

@@ -10,17 +10,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
 
 use super::control::{ControlRunSample, ControlRunSpec, ControlRuns, InjectedFault, WorstHarm};
-use super::cost::{Cost, harm_limit_with_tolerance, to_nanos};
+use super::cost::{ControlRunHarm, harm_limit_with_tolerance, to_nanos};
 use super::unavoidable::{self, FailoverReplay};
-use super::violations::{Measure, ViolatingRun, Violation, ViolationClass};
+use super::violations::{HarmMetric, ViolatingRun, Violation, ViolationClass};
 use crate::base::{Collect, DynSort, Span};
 use crate::config::{Value, ValueKind};
-use crate::fault::Target;
+use crate::fault::FaultTarget;
 use crate::observe::failovers::{ControlPlaneFailover, ControlPlaneFailoverKind};
 use crate::observe::laws::{self, Objective};
 use crate::scenario::{Scenario, Severity};
 use crate::sim::outcome::{LIMIT, Verdict};
-use crate::sim::{InternalError, Outcome};
+use crate::sim::{Outcome, RunError};
 use crate::world::ids::AppId;
 
 /// How many of the most harmful control runs (same faults, no upgrade) are repeated, in rotation, with the upgrade's
@@ -51,7 +51,7 @@ pub(crate) struct HarmClassifier {
 #[derive(Debug, Default)]
 pub(crate) struct HarmClassification {
     /// The harm that the same faults do without an upgrade, if that had to be measured.
-    pub(crate) harm_without_upgrade: Option<Cost>,
+    pub(crate) harm_without_upgrade: Option<ControlRunHarm>,
     /// The run's flaws (avoidable harm from faults) or, if it has none, its worst residual risk (unavoidable harm).
     pub(crate) violations: Vec<Violation>,
 }
@@ -61,7 +61,7 @@ pub(crate) struct HarmClassification {
 struct HarmBeyondControlRuns {
     invariant: String,
     app: Option<AppId>,
-    measure: Measure,
+    measure: HarmMetric,
     observed: Span,
 }
 
@@ -69,10 +69,10 @@ impl HarmBeyondControlRuns {
     /// The worst value of this metric (such as outage length) in the control runs (same faults, no upgrade).
     fn worst_value_in_control_runs(&self, controls: &WorstHarm) -> Span {
         match (self.measure, self.app) {
-            (Measure::TotalOutage, Some(app)) => controls.of_workload(app).longest_outage,
-            (Measure::TimeAtRisk, Some(app)) => controls.of_workload(app).time_at_risk,
-            (Measure::TimeAtRisk, None) => Span::nanos(controls.cluster_harm.exposed),
-            (Measure::TotalOutage, None) | (Measure::Invariant, _) => Span::ZERO,
+            (HarmMetric::TotalOutage, Some(app)) => controls.of_workload(app).longest_outage,
+            (HarmMetric::TimeAtRisk, Some(app)) => controls.of_workload(app).time_at_risk,
+            (HarmMetric::TimeAtRisk, None) => Span::nanos(controls.cluster_harm.exposed),
+            (HarmMetric::TotalOutage, None) | (HarmMetric::Invariant, _) => Span::ZERO,
         }
     }
 }
@@ -127,7 +127,7 @@ impl HarmClassifier {
         outcome: &mut Outcome,
         faults: &[InjectedFault<'_>],
         stop: &AtomicBool,
-    ) -> Result<HarmClassification, InternalError> {
+    ) -> Result<HarmClassification, RunError> {
         if outcome.verdict != Verdict::Refuted || faults.is_empty() {
             return Ok(HarmClassification::default());
         }
@@ -168,7 +168,7 @@ impl HarmClassifier {
         outcome.reasons.retain(|reason| refutes(&reason.law));
         let harms = classified.violations.iter().map(|violation| &violation.example);
         if let Some(worst) =
-            harms.filter(|example| example.measure != Measure::Invariant).max_by_key(|it| it.severity_key())
+            harms.filter(|example| example.measure != HarmMetric::Invariant).max_by_key(|it| it.severity_key())
         {
             let exposure = outcome.reasons.iter_mut().filter(|reason| reason.law == laws::NO_EXPOSURE);
             exposure.for_each(|reason| reason.message = worst.describe_fault_harm());
@@ -183,7 +183,11 @@ impl HarmClassifier {
 
     /// Builds the pass criteria for a counterexample file. Fixed limits replace the comparison with control runs (same
     /// faults, no upgrade). A run with `time_at_risk` of dropping requests still exceeds them.
-    pub(crate) fn counterexample_objective(&self, control_cost: &Cost, time_at_risk: Option<Span>) -> Objective {
+    pub(crate) fn counterexample_objective(
+        &self,
+        control_cost: &ControlRunHarm,
+        time_at_risk: Option<Span>,
+    ) -> Objective {
         let mut objective = self.objective.clone();
         if self.is_compared_with_control_runs(laws::NO_EXPOSURE) {
             let limit =
@@ -211,7 +215,7 @@ impl HarmClassifier {
     fn is_managed_control_plane_risk(&self, faults: &[InjectedFault<'_>], flaws: &[HarmBeyondControlRuns]) -> bool {
         self.is_control_plane_assumed
             && !flaws.is_empty()
-            && faults.iter().all(|(fault, _)| matches!(fault.target, Target::Master(_)))
+            && faults.iter().all(|(fault, _)| matches!(fault.target, FaultTarget::Master(_)))
             && flaws
                 .iter()
                 .all(|flaw| flaw.invariant == laws::NO_EXPOSURE && self.is_compared_with_control_runs(&flaw.invariant))
@@ -229,20 +233,20 @@ impl HarmClassifier {
                 let before = all.len();
                 all.extend(outcome.impact.workloads.iter().filter_map(|(app, harm)| {
                     let measures =
-                        [(Measure::TotalOutage, harm.longest_outage), (Measure::TimeAtRisk, harm.time_at_risk)];
+                        [(HarmMetric::TotalOutage, harm.longest_outage), (HarmMetric::TimeAtRisk, harm.time_at_risk)];
                     measures.into_iter().map(|(measure, span)| excess(Some(*app), measure, span)).find(exceeds)
                 }));
-                let overall = Some(excess(None, Measure::TimeAtRisk, at_risk));
+                let overall = Some(excess(None, HarmMetric::TimeAtRisk, at_risk));
                 all.extend(overall.filter(|overall| all.len() == before && exceeds(overall)));
             } else if law == laws::NO_EXPOSURE {
-                all.push(excess(None, Measure::TimeAtRisk, at_risk));
+                all.push(excess(None, HarmMetric::TimeAtRisk, at_risk));
             } else if !(self.is_compared_with_control_runs(law) && controls.cluster_harm.laws.contains(law))
                 && all.iter().all(|known| known.invariant != *law)
             {
                 let etcd = outcome.etcd.as_ref().filter(|_| law == laws::ETCD_QUORUM);
                 all.push(excess(
                     None,
-                    Measure::Invariant,
+                    HarmMetric::Invariant,
                     Span::nanos(etcd.map_or(0, |it| to_nanos(it.quorum_lost_s))),
                 ));
             }
@@ -251,12 +255,12 @@ impl HarmClassifier {
     }
 
     fn exceeds_harm_in_control_runs(&self, excess: &HarmBeyondControlRuns, controls: &WorstHarm) -> bool {
-        if excess.measure == Measure::Invariant {
+        if excess.measure == HarmMetric::Invariant {
             return !controls.cluster_harm.laws.contains(&excess.invariant);
         }
         let accepts = |severity| excess.app.is_none_or(|app| self.accepted_findings.contains(&(app, severity)));
         let is_accepted =
-            accepts(Severity::Outage) || excess.measure == Measure::TimeAtRisk && accepts(Severity::Errors);
+            accepts(Severity::Outage) || excess.measure == HarmMetric::TimeAtRisk && accepts(Severity::Errors);
         // Ignore harm that the scenario accepts. If it accepts any, also ignore the cluster-wide time at risk of
         // dropping requests, because that includes the accepted workloads.
         if is_accepted && !self.accepted_findings.is_empty()
@@ -278,7 +282,7 @@ impl HarmClassifier {
         &self,
         run: RunToClassify<'_>,
         standard_controls: &ControlRunSample,
-    ) -> Result<HarmInControlRuns, InternalError> {
+    ) -> Result<HarmInControlRuns, RunError> {
         let harms = |controls: &WorstHarm| {
             let all = self.harm_beyond_control_runs(run.outcome, controls);
             // Harm that follows a loss of etcd quorum always counts, even if the faults do as much without an upgrade.
@@ -338,7 +342,7 @@ impl HarmClassifier {
         let had = |kind| compared.is_some_and(|compared| compared.failovers.iter().any(|other| other.kind == kind));
         let violation = |excess: &HarmBeyondControlRuns| {
             let compared = compared.filter(|_| {
-                self.is_compared_with_control_runs(&excess.invariant) && excess.measure != Measure::Invariant
+                self.is_compared_with_control_runs(&excess.invariant) && excess.measure != HarmMetric::Invariant
             });
             let replayed = compared.filter(|compared| !compared.failovers.is_empty());
             let example = ViolatingRun {
@@ -379,7 +383,7 @@ fn accepted_outages_and_errors(plan: &Scenario) -> BTreeSet<(AppId, Severity)> {
 /// Selects the control runs (same faults, no upgrade) that harmed the workload most. They are then repeated with the
 /// upgrade's unavoidable leader failovers and API reconnections.
 fn control_runs_to_replay<'s>(sample: &'s ControlRunSample, excess: &HarmBeyondControlRuns) -> Vec<&'s ControlRunSpec> {
-    let at_risk = HarmBeyondControlRuns { measure: Measure::TimeAtRisk, ..excess.clone() };
+    let at_risk = HarmBeyondControlRuns { measure: HarmMetric::TimeAtRisk, ..excess.clone() };
     let is_harmless = at_risk.worst_value_in_control_runs(&sample.worst).is_zero();
     let mut runs = sample
         .runs

@@ -8,15 +8,15 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
-use super::cost::{Cost, to_nanos};
+use super::cost::{ControlRunHarm, to_nanos};
 use super::outage;
 use super::unavoidable::FailoverReplay;
 use crate::base::{Collect, Span, Time, Version};
-use crate::fault::{FaultSpec, Target, Trigger};
-use crate::prove::explore::placement::Aimed;
-use crate::scenario::{Chosen, Scenario};
+use crate::fault::{FaultSpec, FaultTarget, Trigger};
+use crate::prove::explore::placement::TargetedFault;
+use crate::scenario::{Scenario, SelectedStrategy};
 use crate::sim::impact::ClientDisruption;
-use crate::sim::{InternalError, Simulation, Watch, settles_within};
+use crate::sim::{RunError, RunOptions, Simulation, settles_within};
 use crate::strategy::none::NONE;
 use crate::world::ids::AppId;
 use crate::world::spec::Spec;
@@ -47,7 +47,7 @@ pub(crate) struct ControlRunSpec {
     seed: u64,
     /// How long the run's fault injection is delayed, in multiples of [`CONTROL_RUN_INJECTION_STAGGER`].
     injection_delay_steps: u64,
-    targets: Vec<Target>,
+    targets: Vec<FaultTarget>,
 }
 
 /// The result of one control run (same faults, no upgrade).
@@ -61,7 +61,7 @@ pub(crate) struct ControlRunResult {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct WorstHarm {
     /// The harm to the cluster as a whole.
-    pub(crate) cluster_harm: Cost,
+    pub(crate) cluster_harm: ControlRunHarm,
     workload_harm: BTreeMap<AppId, ClientDisruption>,
 }
 
@@ -108,7 +108,7 @@ pub(crate) struct ControlRuns {
 struct ClusterWithoutUpgrade {
     scenario: Scenario,
     /// The cached initial cluster state for each seed from 1, because placing all pods costs more than the run.
-    initial_states: [OnceLock<Result<Simulation, InternalError>>; MIN_CONTROL_RUNS],
+    initial_states: [OnceLock<Result<Simulation, RunError>>; MIN_CONTROL_RUNS],
 }
 
 impl ControlRuns {
@@ -130,10 +130,10 @@ impl ControlRuns {
         &self,
         faults: &[InjectedFault<'_>],
         stop: &AtomicBool,
-    ) -> Result<Arc<ControlRunSample>, InternalError> {
+    ) -> Result<Arc<ControlRunSample>, RunError> {
         let alike = faults
             .iter()
-            .map(|(fault, _)| Aimed::equivalent_targets(fault.kind, fault.target, self.cluster_spec()))
+            .map(|(fault, _)| TargetedFault::equivalent_targets(fault.kind, fault.target, self.cluster_spec()))
             .collect_vec();
         let key = match faults {
             [(fault, _)] => Some(format!("{} {:?}", fault.kind.entry.name, alike[0][0])),
@@ -146,7 +146,7 @@ impl ControlRuns {
                 (0..targets.clamp(MIN_CONTROL_RUNS, MAX_CONTROL_RUNS)).map(move |index| (cluster, index))
             }) {
                 // Each fault steps through its targets with a different stride, to vary the combinations.
-                let target = |(fault, all): (usize, &Vec<Target>)| all[(index * (fault + 1) + fault) % all.len()];
+                let target = |(fault, all): (usize, &Vec<FaultTarget>)| all[(index * (fault + 1) + fault) % all.len()];
                 // The seed decides pod placement, so change it only after a fault has hit every target once.
                 let seed = (index / targets) as u64 + 1;
                 let targets = alike.iter().enumerate().map(target).collect_vec();
@@ -178,7 +178,7 @@ impl ControlRuns {
         app: AppId,
         faults: &[InjectedFault<'_>],
     ) -> Vec<ControlRunSpec> {
-        let is_node = |target: Target| matches!(target, Target::Machine { .. });
+        let is_node = |target: FaultTarget| matches!(target, FaultTarget::Machine { .. });
         let nodes: u32 = self.cluster_spec().pools.iter().map(|pool| pool.count).sum();
         if !faults.iter().any(|(fault, _)| is_node(fault.target))
             || faults.len() == 1 && nodes as usize <= MAX_CONTROL_RUNS
@@ -188,7 +188,7 @@ impl ControlRuns {
         let replicas = self.cluster_spec().apps[app].replicas;
         let trial = |first: u32| {
             let target = |(ordinal, (fault, _)): (u32, &InjectedFault<'_>)| match is_node(fault.target) {
-                true => Target::HostOf { app, ordinal: ordinal % replicas },
+                true => FaultTarget::HostOf { app, ordinal: ordinal % replicas },
                 false => fault.target,
             };
             let targets = (first..).zip(faults).map(target).collect_vec();
@@ -209,7 +209,7 @@ impl ControlRuns {
         parameters: ControlRunSpec,
         faults: &[InjectedFault<'_>],
         stop: &AtomicBool,
-    ) -> Result<Option<Arc<ControlRunResult>>, InternalError> {
+    ) -> Result<Option<Arc<ControlRunResult>>, RunError> {
         let key = match faults {
             [(fault, _)] if parameters.seed == 1 => Some(format!("{} {parameters:?}", fault.kind.entry.name)),
             _ => None,
@@ -227,7 +227,7 @@ impl ControlRuns {
         faults: &[InjectedFault<'_>],
         replay: Option<FailoverReplay<'_>>,
         stop: &AtomicBool,
-    ) -> Result<Option<ControlRunResult>, InternalError> {
+    ) -> Result<Option<ControlRunResult>, RunError> {
         let first = faults.iter().map(|(_, at)| *at).min().unwrap_or_default();
         let begin = Time::ZERO + CONTROL_RUN_WARM_UP + CONTROL_RUN_INJECTION_STAGGER * parameters.injection_delay_steps;
         let moved = |at: Time| Time::from_nanos((begin.nanos() + at.nanos()).saturating_sub(first.nanos()));
@@ -235,26 +235,28 @@ impl ControlRuns {
         let cluster = &self.clusters[parameters.cluster_index];
         let plan = cluster.scenario_with_recovery_time(over.unwrap_or(begin));
         let mut run = match cluster.start_simulation(&plan, parameters.seed) {
-            Err(InternalError::NeverHealthy(_)) => return Ok(None),
+            Err(RunError::NeverHealthy(_)) => return Ok(None),
             run => run?,
         };
         for ((fault, at), target) in faults.iter().zip(&parameters.targets) {
             let (at, target) = (moved(*at), *target);
             run.add_fault(FaultSpec { target, trigger: Trigger::At(at), ..(*fault).clone() }, Some(at));
         }
-        let failing =
-            parameters.targets.iter().find_map(|it| if let Target::Master(master) = it { Some(*master) } else { None });
+        let failing = parameters
+            .targets
+            .iter()
+            .find_map(|it| if let FaultTarget::Master(master) = it { Some(*master) } else { None });
         for (at, change) in replay.map(|replay| replay.scripted_changes(&plan.spec, failing)).unwrap_or_default() {
             run.schedule_scripted_change(moved(at), change);
         }
         if run.reach(&plan, |_| stop.load(Ordering::Relaxed))? == Some(true) {
-            return Err(InternalError::Stopped { at: run.now() });
+            return Err(RunError::Stopped { at: run.now() });
         }
         // A leader failover or API reconnection is temporary, so replaying one never excuses permanent harm.
         let lasts = run.is_exposed() && replay.is_none();
-        let outcome = run.with_summary_statistics_only().complete(&plan, Watch::default())?.outcome;
+        let outcome = run.with_summary_statistics_only().complete(&plan, RunOptions::default())?.outcome;
         let laws = outcome.reasons.into_iter().map(|reason| reason.law).collect_set();
-        let cost = Cost { exposed: to_nanos(outcome.requests.exposed_s), lasts, laws };
+        let cost = ControlRunHarm { exposed: to_nanos(outcome.requests.exposed_s), lasts, laws };
         Ok(Some(ControlRunResult {
             parameters,
             harm: WorstHarm { cluster_harm: cost, workload_harm: outcome.impact.workloads },
@@ -267,7 +269,7 @@ impl ClusterWithoutUpgrade {
         let mut plan = plan.clone();
         let spec = Arc::make_mut(&mut plan.spec);
         (spec.control_plane.from, spec.control_plane.to) = (version, version);
-        plan.strategy = Chosen::plain(&NONE);
+        plan.strategy = SelectedStrategy::plain(&NONE);
         plan.rollouts.clear();
         plan.faults.clear();
         // Drop the TOML table: every run would clone it, and this scenario is never written to a file.
@@ -284,7 +286,7 @@ impl ClusterWithoutUpgrade {
         plan
     }
 
-    fn start_simulation(&self, plan: &Scenario, seed: u64) -> Result<Simulation, InternalError> {
+    fn start_simulation(&self, plan: &Scenario, seed: u64) -> Result<Simulation, RunError> {
         let new = || Simulation::new(plan, seed, false);
         match usize::try_from(seed.wrapping_sub(1)).ok().and_then(|index| self.initial_states.get(index)) {
             Some(start) => Ok(start.get_or_init(new).as_ref().map_err(Clone::clone)?.with_time_limit_of(plan)),
@@ -297,8 +299,8 @@ impl ClusterWithoutUpgrade {
 fn get_cached_or_compute<T: Clone>(
     cache: &Mutex<BTreeMap<String, T>>,
     key: Option<String>,
-    compute: impl FnOnce() -> Result<T, InternalError>,
-) -> Result<T, InternalError> {
+    compute: impl FnOnce() -> Result<T, RunError>,
+) -> Result<T, RunError> {
     let Some(key) = key else { return compute() };
     let lock = || cache.lock().unwrap_or_else(PoisonError::into_inner);
     if let Some(known) = lock().get(&key) {
@@ -320,7 +322,7 @@ mod tests {
         let plan = scenario::parse("book.toml", shipped::find("book-ch18").unwrap().text, &crash, None).unwrap();
         let controls = ControlRuns::new(&plan);
         let sample = |stop| controls.standard_control_runs(&[(&plan.faults[0], Time::ZERO)], &AtomicBool::new(stop));
-        assert!(matches!(sample(true), Err(InternalError::Stopped { at }) if at == Time::ZERO));
+        assert!(matches!(sample(true), Err(RunError::Stopped { at }) if at == Time::ZERO));
         assert!(sample(false).unwrap().worst.cluster_harm.exposed > 0);
     }
 }

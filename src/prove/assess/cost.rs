@@ -6,9 +6,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::Span;
 
+// The names of earlier releases.
+pub use self::{ControlRunHarm as Cost, FaultTimeAtRisk as Ordinary};
+
 /// The worst harm that a set of faults does in control runs, which have no upgrade.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Cost {
+pub struct ControlRunHarm {
     /// The longest time at risk of dropping requests in any of these runs, in nanoseconds.
     pub exposed: u64,
     /// Whether some run with these faults but no upgrade never recovered.
@@ -17,7 +20,7 @@ pub struct Cost {
     pub laws: BTreeSet<String>,
 }
 
-impl Cost {
+impl ControlRunHarm {
     /// The longest time at risk of dropping requests that is attributed to the faults rather than the upgrade, in
     /// nanoseconds. `None` if a run without an upgrade never recovered.
     pub(in crate::prove) fn tolerated_time_at_risk_ns(&self) -> Option<u64> {
@@ -38,7 +41,7 @@ const NODE_LEASE_RENEW_PERIOD: Span = Span::secs(10);
 
 /// The time at risk of dropping requests that some fault kinds cause, both without and with the upgrade.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Ordinary {
+pub struct FaultTimeAtRisk {
     /// The longest time at risk of dropping requests with these faults but no upgrade, in nanoseconds.
     pub exposed: u64,
     /// Whether some run with these faults but no upgrade never recovered.
@@ -47,8 +50,8 @@ pub struct Ordinary {
     pub in_upgrade: u64,
 }
 
-impl Ordinary {
-    pub(in crate::prove) fn add(&mut self, other: Ordinary) {
+impl FaultTimeAtRisk {
+    pub(in crate::prove) fn add(&mut self, other: FaultTimeAtRisk) {
         self.exposed = self.exposed.max(other.exposed);
         self.lasts |= other.lasts;
         self.in_upgrade = self.in_upgrade.max(other.in_upgrade);

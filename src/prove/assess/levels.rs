@@ -4,8 +4,11 @@ use serde::Serialize;
 
 use super::risk::Risk;
 use crate::base::Collect;
-use crate::prove::report::{Method, Proof, Stage, count_phrase};
+use crate::prove::report::{Proof, ProofStage, SearchMethod, count_phrase};
 use crate::sim::outcome::Verdict;
+
+// The names of earlier releases.
+pub use self::FaultCountVerdict as Level;
 
 /// Reports always list the verdicts for up to this number of faults, even if they were not requested.
 const MAX_ALWAYS_LISTED_FAULT_COUNT: u32 = 2;
@@ -13,7 +16,7 @@ const MAX_ALWAYS_LISTED_FAULT_COUNT: u32 = 2;
 /// The verdict for one number of injected faults.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
-pub struct Level {
+pub struct FaultCountVerdict {
     /// The number of injected faults.
     pub faults: u32,
     /// The verdict, or `None` if this number of faults was not tested.
@@ -27,24 +30,24 @@ pub struct Level {
 }
 
 /// The search's verdict for each number of injected faults. All other fields of `proof` must be final.
-pub(in crate::prove) fn verdicts_by_fault_count(proof: &Proof) -> Vec<Level> {
+pub(in crate::prove) fn verdicts_by_fault_count(proof: &Proof) -> Vec<FaultCountVerdict> {
     (0..=proof.scope.faults.max(MAX_ALWAYS_LISTED_FAULT_COUNT))
         .map(|faults| verdict_for_fault_count(proof, faults))
         .collect_vec()
 }
 
-fn verdict_for_fault_count(proof: &Proof, faults: u32) -> Level {
+fn verdict_for_fault_count(proof: &Proof, faults: u32) -> FaultCountVerdict {
     let stages = proof.stages.iter().filter(|stage| stage.faults == faults).collect_vec();
-    let is_reduced = |stage: &&Stage| match stage.firsts {
+    let is_reduced = |stage: &&ProofStage| match stage.firsts {
         Some(_) => !proof.scope.every_placement,
         None => stage.every > 1 || stage.alike.is_some_and(|alike| alike.left_out > 0),
     };
-    let is_decided = |stage: &&Stage| stage.complete && stage.tally.undecided == 0;
+    let is_decided = |stage: &&ProofStage| stage.complete && stage.tally.undecided == 0;
     let verdict = if stages.is_empty() {
         None
     } else if stages.iter().any(|stage| stage.tally.refuted > 0) {
         Some(Verdict::Refuted)
-    } else if stages.iter().all(is_decided) && stages.iter().any(|stage| stage.method == Method::Sampled) {
+    } else if stages.iter().all(is_decided) && stages.iter().any(|stage| stage.method == SearchMethod::Sampled) {
         Some(proof.caveats.caveat_adjusted_verdict(Verdict::Holds))
     } else {
         Some(Verdict::Undecided)
@@ -57,10 +60,10 @@ fn verdict_for_fault_count(proof: &Proof, faults: u32) -> Level {
         Some(verdict) => summary_with_faults(proof, verdict, faults),
     };
     let runs = stages.iter().fold(0_u64, |runs, stage| runs.saturating_add(stage.tally.runs));
-    Level { faults, verdict, summary, runs, reduced: stages.iter().any(is_reduced) }
+    FaultCountVerdict { faults, verdict, summary, runs, reduced: stages.iter().any(is_reduced) }
 }
 
-fn fault_free_verdict_text(proof: &Proof, verdict: Verdict, stages: &[&Stage]) -> String {
+fn fault_free_verdict_text(proof: &Proof, verdict: Verdict, stages: &[&ProofStage]) -> String {
     let is_lossless = stages.iter().all(|stage| stage.tally.lost_max == 0 && stage.tally.exposed_max == 0);
     let has_clients = proof.caveats.coverage.with_clients > 0;
     match verdict {

@@ -1,21 +1,24 @@
 //! The objective (limits and invariants) that an upgrade plan is checked against, for each number of faults.
 
-use super::outage::Term;
+use super::outage::OutageDelay;
 use crate::observe::laws::{self, Completion, Objective};
-use crate::prove::ask::Ask;
-use crate::scenario::{Scenario, of_any_plan};
+use crate::prove::ask::ProveOptions;
+use crate::scenario::{Scenario, default_with_faults};
+
+// The names of earlier releases.
+pub use self::with_objective_for as held_to;
 
 /// Returns the pass criteria for runs with this number of faults. They are the scenario's criteria for that number, or
 /// for the next lower number, or else the defaults.
 ///
 /// By default, an upgrade with faults may lose requests and may stop safely. Its time at risk of dropping requests and
 /// its other violations are compared with the same faults without an upgrade. The last parameter is unused.
-pub fn with_faults(scenario: &Scenario, ask: &Ask, faults: u32, _: &[Term]) -> Objective {
+pub fn with_faults(scenario: &Scenario, ask: &ProveOptions, faults: u32, _: &[OutageDelay]) -> Objective {
     let own = scenario.objective_with_faults.iter().rev().find(|(number, _)| *number <= faults);
     let mut objective = match own {
         _ if faults == 0 => scenario.objective.clone(),
         Some((_, own)) => own.clone(),
-        None => of_any_plan(&scenario.objective),
+        None => default_with_faults(&scenario.objective),
     };
     if let Some(laws) = &ask.laws {
         objective.laws = laws.clone();
@@ -24,7 +27,7 @@ pub fn with_faults(scenario: &Scenario, ask: &Ask, faults: u32, _: &[Term]) -> O
 }
 
 /// A copy of the scenario with the objective (limits and invariants) for this number of faults.
-pub fn held_to(scenario: &Scenario, ask: &Ask, faults: u32, terms: &[Term]) -> Scenario {
+pub fn with_objective_for(scenario: &Scenario, ask: &ProveOptions, faults: u32, terms: &[OutageDelay]) -> Scenario {
     let mut held = scenario.clone();
     held.objective = with_faults(scenario, ask, faults, terms);
     held.max_duration = scenario.max_duration.filter(|_| faults == 0);

@@ -9,12 +9,15 @@ use crate::base::{Ratio, Span};
 use crate::engine::Dist;
 use crate::scenario::Scenario;
 use crate::world::behaviour::Behaviour;
-use crate::world::components::api::{PING_FINDS_DEAD, TCP_GIVES_UP};
-use crate::world::spec::{Connections, GroupSpec, Spec};
+use crate::world::components::api::{HTTP2_PING_TIMEOUT, TCP_RETRANSMIT_TIMEOUT};
+use crate::world::spec::{ClientGroupSpec, Connections, Spec};
+
+// The names of earlier releases.
+pub use self::OutageDelay as Term;
 
 /// One delay that contributes to the worst-case outage after a node failure.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Term {
+pub struct OutageDelay {
     /// The name of the delay, such as `cache sync`.
     pub name: &'static str,
     /// The longest duration of the delay, in seconds.
@@ -35,19 +38,20 @@ fn distribution_max(dist: &Dist) -> Span {
 }
 
 /// The delays of the worst-case outage in a scenario, in the order in which they occur.
-pub fn terms(scenario: &Scenario) -> Vec<Term> {
+pub fn terms(scenario: &Scenario) -> Vec<OutageDelay> {
     let spec = &scenario.spec;
     let (plane, timings) = (&spec.control_plane, &spec.timings);
     let controllers = &plane.controllers;
     let versions = [Behaviour::of(plane.from), Behaviour::of(plane.to)];
-    let term = |name, span: Span, source| Term { name, seconds: span.as_secs_f64(), source, span };
+    let term = |name, span: Span, source| OutageDelay { name, seconds: span.as_secs_f64(), source, span };
     let grace = controllers
         .node_monitor_grace
         .unwrap_or_else(|| versions.iter().map(|version| version.node_monitor_grace).max().unwrap_or_default());
     let gate = timings
         .proxy_min_sync
         .unwrap_or_else(|| versions.iter().map(|version| version.proxy_min_sync).max().unwrap_or_default());
-    let dead_api = if versions.iter().all(|version| version.http2_ping) { PING_FINDS_DEAD } else { TCP_GIVES_UP };
+    let dead_api =
+        if versions.iter().all(|version| version.http2_ping) { HTTP2_PING_TIMEOUT } else { TCP_RETRANSMIT_TIMEOUT };
     let writes =
         (distribution_max(&timings.reconcile) + distribution_max(&timings.watch) + distribution_max(&timings.network))
             * 3;
@@ -96,14 +100,14 @@ pub fn terms(scenario: &Scenario) -> Vec<Term> {
 
 /// The longest time that clients keep a connection open to a failed node.
 pub(in crate::prove) fn dead_connection_timeout(spec: &Spec) -> Span {
-    let kept = |group: &GroupSpec| match group.connections {
+    let kept = |group: &ClientGroupSpec| match group.connections {
         Connections::New => Span::ZERO,
-        Connections::KeptAlive { .. } | Connections::LastUsed | Connections::Stream { .. } => TCP_GIVES_UP,
+        Connections::KeptAlive { .. } | Connections::LastUsed | Connections::Stream { .. } => TCP_RETRANSMIT_TIMEOUT,
     };
     spec.groups.iter().map(kept).max().unwrap_or_default()
 }
 
 /// Returns the worst-case outage after a node failure: the sum of these delays.
-pub fn sum(terms: &[Term]) -> Span {
+pub fn sum(terms: &[OutageDelay]) -> Span {
     terms.iter().map(|term| term.span).sum()
 }

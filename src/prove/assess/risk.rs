@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-pub use super::violations::Measure;
+pub use super::violations::{HarmMetric, HarmMetric as Measure};
 use super::violations::{RiskPlotPoint, ViolatingRun, ViolationClass, ViolationGroup, ViolationKey, Violations};
 use crate::base::{Collect, DynSort, Span, Time};
 use crate::observe::laws;
@@ -15,6 +15,9 @@ use crate::prove::probability;
 use crate::prove::stored::tally::FaultKeys;
 use crate::scenario::Scenario;
 use crate::statistics::binomial::clopper_pearson;
+
+// The names of earlier releases.
+pub use self::{FlawFix as Fix, TriggeringFault as Trigger};
 
 /// The default mean time between failures of one kind on one node, process or pod: 90 days. An estimate.
 pub const DEFAULT_MTBF: Span = Span::mins(90 * 24 * 60);
@@ -46,11 +49,11 @@ pub struct Risk {
     #[serde(flatten)]
     pub chance: Option<Chance>,
     /// The fault kinds that trigger the risk, starting with the kind to which the upgrade is vulnerable for longest.
-    pub by_fault: Vec<Trigger>,
+    pub by_fault: Vec<TriggeringFault>,
     /// The run in which the faults did the most extra harm, compared with the same faults without an upgrade.
     pub worst: WorstRun,
     /// A scenario change that removes the risk, if the risk is avoidable (a flaw).
-    pub fix: Option<Fix>,
+    pub fix: Option<FlawFix>,
     #[serde(skip)]
     pub(crate) example: ViolatingRun,
     #[serde(skip)]
@@ -64,7 +67,7 @@ pub struct Risk {
 /// A change to the scenario that addresses the cause of a flaw (avoidable harm from a fault).
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
-pub struct Fix {
+pub struct FlawFix {
     /// A human-readable description of the scenario change.
     pub description: String,
     /// The change as `--set` arguments. Empty if it was not tested.
@@ -88,7 +91,7 @@ pub struct Chance {
 /// A fault kind that does more harm during the upgrade than without it.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
-pub struct Trigger {
+pub struct TriggeringFault {
     /// The fault kind. Several kinds in one run are joined by ` + `.
     pub kind: String,
     /// Whether a fault targets the control plane.
@@ -127,7 +130,7 @@ pub struct WorstRun {
     /// The violated invariant.
     pub invariant: String,
     /// The metric on which the run is worse than the same faults without an upgrade.
-    pub measure: Measure,
+    pub measure: HarmMetric,
     /// The harmed workload, if the harm is specific to one.
     pub workload: Option<String>,
     /// The amount of harm (see `measure`), in seconds. For `etcd-quorum`, the time without quorum.
@@ -159,9 +162,9 @@ pub struct Risks {
     /// measured.
     pub residual_total: Option<Chance>,
     #[serde(skip)]
-    flaw_windows: Vec<Trigger>,
+    flaw_windows: Vec<TriggeringFault>,
     #[serde(skip)]
-    residual_windows: Vec<Trigger>,
+    residual_windows: Vec<TriggeringFault>,
     #[serde(skip)]
     pub(crate) map: RiskPlotData,
 }
@@ -240,7 +243,7 @@ impl Risks {
             )
         };
         for (id, groups) in group_by_failure_mechanism(violations) {
-            let trigger = |group: &&ViolationGroup| Trigger {
+            let trigger = |group: &&ViolationGroup| TriggeringFault {
                 kind: group.key.kinds.clone(),
                 control_plane: group.key.control_plane,
                 runs: group.runs,
@@ -264,7 +267,7 @@ impl Risks {
                 let window = Window::new(hits, sampled, windows.injection_period, confidence)
                     .with_known_vulnerable_time(searched.unwrap_or_default());
                 let FaultCategory { kind, control_plane } = stratum.clone();
-                (runs > 0).then_some(Trigger { kind, control_plane, runs, window: Some(window) })
+                (runs > 0).then_some(TriggeringFault { kind, control_plane, runs, window: Some(window) })
             };
             risks.flaw_windows.extend(total(sampled.violations.flawed, true));
             risks.residual_windows.extend(total(sampled.violations.residual, false));
@@ -295,7 +298,7 @@ impl Risks {
             }
         };
         // Faults arrive as a Poisson process, so the chance of at least one in a window is 1 - exp(-expected number).
-        let chance = |triggers: &[Trigger]| {
+        let chance = |triggers: &[TriggeringFault]| {
             let over = |seconds: fn(&Window) -> f64| {
                 let expected = triggers.iter().map(|it| Some(seconds(it.window.as_ref()?) * per_second(&it.kind)));
                 expected.sum::<Option<f64>>().filter(|_| !triggers.is_empty()).map(|expected| -libm::expm1(-expected))
@@ -334,8 +337,8 @@ impl Window {
 }
 
 impl Risk {
-    fn new(id: String, worst: &ViolationGroup, mut by_fault: Vec<Trigger>) -> Risk {
-        let length = |trigger: &Trigger| trigger.window.map_or(0.0, |window| window.window_s);
+    fn new(id: String, worst: &ViolationGroup, mut by_fault: Vec<TriggeringFault>) -> Risk {
+        let length = |trigger: &TriggeringFault| trigger.window.map_or(0.0, |window| window.window_s);
         by_fault.dyn_sort_by(|one, other| length(other).total_cmp(&length(one)).then(other.runs.cmp(&one.runs)));
         let (key, example) = (&worst.key, &worst.worst);
         let (title, explanation) = match key.class {
@@ -408,9 +411,9 @@ pub(in crate::prove) fn group_by_failure_mechanism(violations: &Violations) -> V
 
 fn failure_mechanism_id(key: &ViolationKey) -> String {
     let harm = key.harm.as_ref().map(|(invariant, measure)| match measure {
-        Measure::TimeAtRisk => "time-at-risk",
-        Measure::TotalOutage => "total-outage",
-        Measure::Invariant => invariant,
+        HarmMetric::TimeAtRisk => "time-at-risk",
+        HarmMetric::TotalOutage => "total-outage",
+        HarmMetric::Invariant => invariant,
     });
     let parts = match key.class {
         ViolationClass::Flaw => [harm, key.workload.as_deref(), key.control_plane.then_some("control-plane")],
@@ -424,10 +427,10 @@ fn failure_mechanism_id(key: &ViolationKey) -> String {
 fn fault_harm_title(key: &ViolationKey, example: &ViolatingRun) -> String {
     let subject = key.workload.as_ref().map_or_else(|| "the cluster".to_owned(), |app| format!("workload {app}"));
     let harm = match example.measure {
-        Measure::TimeAtRisk => format!("{subject} drops requests"),
-        Measure::TotalOutage => format!("{subject} has a total outage"),
-        Measure::Invariant if example.invariant == laws::ETCD_QUORUM => "etcd loses quorum".to_owned(),
-        Measure::Invariant => format!("invariant {} is violated", example.invariant),
+        HarmMetric::TimeAtRisk => format!("{subject} drops requests"),
+        HarmMetric::TotalOutage => format!("{subject} has a total outage"),
+        HarmMetric::Invariant if example.invariant == laws::ETCD_QUORUM => "etcd loses quorum".to_owned(),
+        HarmMetric::Invariant => format!("invariant {} is violated", example.invariant),
     };
     match (key.faults, key.control_plane) {
         (1, true) => format!("{harm} after a control-plane fault"),

@@ -8,9 +8,9 @@ use crate::base::{Collect, Span, Time};
 use crate::observe::failovers::{ControlPlaneFailover, ControlPlaneFailoverKind};
 use crate::sim::ScriptedClusterChange;
 use crate::sim::impact::RunClientImpact;
-use crate::world::components::api::{ApiDisturbance, PING_FINDS_DEAD};
+use crate::world::components::api::{ApiDisturbance, HTTP2_PING_TIMEOUT};
 use crate::world::ids::MasterId;
-use crate::world::messages::disturbance::{Disturbance, MasterProcess, Signal};
+use crate::world::messages::disturbance::{ControlPlaneProcess, Disturbance, Signal};
 use crate::world::spec::Spec;
 
 /// Time shifts, in seconds, for reproducing leader failovers and API reconnections in a run without an upgrade. There,
@@ -72,7 +72,9 @@ impl<'h> FailoverReplay<'h> {
         {
             let (from, to) = api_stall_period(handover, spec);
             all.push((self.apply_time_shift(from), ScriptedClusterChange::MoveClientsToApiServer(master)));
-            for (process, signal) in [(MasterProcess::Etcd, Signal::Kill), (MasterProcess::ApiServer, Signal::Term)] {
+            for (process, signal) in
+                [(ControlPlaneProcess::Etcd, Signal::Kill), (ControlPlaneProcess::ApiServer, Signal::Term)]
+            {
                 all.push((
                     self.apply_time_shift(from),
                     ScriptedClusterChange::ApplyDisturbance(Disturbance::StopProcess { master, process, signal }),
@@ -97,7 +99,7 @@ impl<'h> FailoverReplay<'h> {
             let at = self.apply_time_shift(at);
             all.extend((0..spec.control_plane.replicas).map(|master| (at, disturbance(MasterId(master)))));
         };
-        let process = MasterProcess::ControllerManager;
+        let process = ControlPlaneProcess::ControllerManager;
         for (stop, restart) in periods(ControlPlaneFailoverKind::LeaderFailover)
             .map(|handover| controller_stop_and_restart_times(handover, spec))
         {
@@ -133,8 +135,8 @@ fn controller_stop_and_restart_times(failover: &ControlPlaneFailover, spec: &Spe
 /// The period in which an API server's clients may be unable to write, or may see no updates.
 fn api_stall_period(failover: &ControlPlaneFailover, spec: &Spec) -> (Time, Time) {
     let length = match spec.control_plane.machine.closes_sockets {
-        true => (failover.to.since(failover.from) + POD_STATUS_RETRY_PERIOD).min(PING_FINDS_DEAD),
-        false => PING_FINDS_DEAD,
+        true => (failover.to.since(failover.from) + POD_STATUS_RETRY_PERIOD).min(HTTP2_PING_TIMEOUT),
+        false => HTTP2_PING_TIMEOUT,
     };
     (failover.from, failover.from + length)
 }

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::control::InjectedFault;
 use crate::base::{Collect, DynSort};
-use crate::fault::Target;
+use crate::fault::FaultTarget;
 use crate::observe::laws;
 use crate::prove::stored::tally::FaultKeys;
 
@@ -25,7 +25,7 @@ pub(crate) enum ViolationClass {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
-pub enum Measure {
+pub enum HarmMetric {
     /// The total time at risk of dropping requests.
     TimeAtRisk,
     /// The longest period in which every request of a client group failed.
@@ -41,7 +41,7 @@ pub(crate) struct ViolatingRun {
     /// When the first fault was injected.
     pub(crate) at_ns: u64,
     pub(crate) invariant: String,
-    pub(crate) measure: Measure,
+    pub(crate) measure: HarmMetric,
     pub(crate) workload: Option<String>,
     /// The harm in this run, as the quantity that `measure` names. For `etcd-quorum`, the time without quorum.
     pub(crate) observed_ns: u64,
@@ -63,7 +63,7 @@ impl ViolatingRun {
         self.observed_ns.saturating_sub(self.control_ns.unwrap_or(0))
     }
 
-    pub(crate) fn severity_key(&self) -> (Measure, u64) {
+    pub(crate) fn severity_key(&self) -> (HarmMetric, u64) {
         (self.measure, self.harm_added_by_upgrade_ns())
     }
 
@@ -72,17 +72,17 @@ impl ViolatingRun {
         let subject = self.workload.as_ref().map_or_else(|| "the cluster".to_owned(), |app| format!("workload {app}"));
         let (observed, lost) = (format_seconds(self.observed_ns), self.lost);
         let (harm, control) = match self.measure {
-            Measure::TimeAtRisk => ("is at risk of dropping requests", "puts requests at risk"),
-            Measure::TotalOutage => ("has a total outage", "causes a total outage"),
-            Measure::Invariant if self.invariant == laws::ETCD_QUORUM => {
+            HarmMetric::TimeAtRisk => ("is at risk of dropping requests", "puts requests at risk"),
+            HarmMetric::TotalOutage => ("has a total outage", "causes a total outage"),
+            HarmMetric::Invariant if self.invariant == laws::ETCD_QUORUM => {
                 return format!("etcd loses quorum for {observed}");
             }
-            Measure::Invariant => return format!("invariant {} is violated", self.invariant),
+            HarmMetric::Invariant => return format!("invariant {} is violated", self.invariant),
         };
         let fault = if self.faults.len() == 1 { "the same fault" } else { "the same combination of faults" };
         let control = match (self.control_ns, self.measure) {
             (None, _) => String::new(),
-            (Some(0), Measure::TotalOutage) => format!("; without an upgrade, {fault} causes no total outage"),
+            (Some(0), HarmMetric::TotalOutage) => format!("; without an upgrade, {fault} causes no total outage"),
             (Some(0), _) => format!("; without an upgrade, {fault} puts no request at risk"),
             (Some(most), _) => format!("; without an upgrade, {fault} {control} for up to {}", format_seconds(most)),
         };
@@ -104,7 +104,7 @@ pub(crate) struct ViolationKey {
     pub(crate) class: ViolationClass,
     pub(crate) faults: u32,
     /// For harm that another upgrade plan could avoid, the violated invariant and the metric of the harm.
-    pub(crate) harm: Option<(String, Measure)>,
+    pub(crate) harm: Option<(String, HarmMetric)>,
     /// For avoidable harm (a flaw), the harmed workload.
     pub(crate) workload: Option<String>,
     pub(crate) control_plane: bool,
@@ -128,7 +128,7 @@ impl Violation {
             faults: faults.len() as u32,
             harm: flaw.map(|flaw| (flaw.invariant.clone(), flaw.measure)),
             workload: flaw.and_then(|flaw| flaw.workload.clone()),
-            control_plane: faults.iter().any(|(fault, _)| matches!(fault.target, Target::Master(_))),
+            control_plane: faults.iter().any(|(fault, _)| matches!(fault.target, FaultTarget::Master(_))),
             kinds: kinds.join(" + "),
         };
         Violation { key, example }

@@ -8,16 +8,19 @@
 use serde::Serialize;
 
 use crate::base::{Collect, Span};
-use crate::prove::report::Stage;
-use crate::statistics::sequential::{Count, confidence_sequence};
+use crate::prove::report::ProofStage;
+use crate::statistics::sequential::{TrialCounts, confidence_sequence};
+
+// The names of earlier releases.
+pub use self::{FailureProbability as Weighed, FaultCountTerm as Part, MIN_SEEDS as SEEDS_LEAST};
 
 /// The fewest seeds for each number of faults when estimating a failure probability. If many runs fail, the sequential
 /// test would stop after a handful, which says little about the rate.
-pub const SEEDS_LEAST: u64 = 1_000;
+pub const MIN_SEEDS: u64 = 1_000;
 
 /// The probability that an upgrade has a given number of faults, and its failure rate with that many faults.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-pub struct Part {
+pub struct FaultCountTerm {
     /// The number of faults during one upgrade.
     pub faults: u32,
     /// The probability that exactly this many faults occur during an upgrade.
@@ -28,13 +31,13 @@ pub struct Part {
 
 /// The probability that an upgrade fails under random faults.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Weighed {
+pub struct FailureProbability {
     /// The expected number of faults per hour.
     pub faults_per_hour: f64,
     /// The duration of the fault-free upgrade, in hours.
     pub hours: f64,
     /// For each number of faults, its probability and the upgrade's failure rate with that many faults.
-    pub parts: Vec<Part>,
+    pub parts: Vec<FaultCountTerm>,
     /// The probability of more faults than were tested.
     pub more: f64,
     /// The confidence interval of the probability that an upgrade fails.
@@ -44,29 +47,29 @@ pub struct Weighed {
 /// Combines the failure rates for up to `faults` faults into one probability. The error probability is split evenly
 /// among the intervals, so that all hold simultaneously.
 pub(in crate::prove) fn failure_probability(
-    stages: &[Stage],
+    stages: &[ProofStage],
     faults: u32,
     faults_per_hour: f64,
     confidence: f64,
     upgrade_duration: Span,
-) -> Weighed {
+) -> FailureProbability {
     let hours = upgrade_duration.as_secs_f64() / 3600.0;
     let mean = faults_per_hour * hours;
     let each = 1.0 - (1.0 - confidence) / f64::from(faults + 1);
     let fails = |number: u32| {
         let sampled = stages.iter().find(|stage| stage.faults == number && stage.rate.is_some());
         sampled.map_or([0.0, 1.0], |stage| {
-            let count = Count { failed: stage.tally.refuted, runs: stage.tally.runs };
+            let count = TrialCounts { failed: stage.tally.refuted, runs: stage.tally.runs };
             let interval = confidence_sequence(count, each);
             [interval.low, interval.high]
         })
     };
-    let part = |faults| Part { faults, chance: poisson_pmf(mean, faults), fails: fails(faults) };
+    let part = |faults| FaultCountTerm { faults, chance: poisson_pmf(mean, faults), fails: fails(faults) };
     let parts = (0..=faults).map(part).collect_vec();
     let more = (1.0 - parts.iter().map(|part| part.chance).sum::<f64>()).max(0.0);
     let sum = |end: usize| parts.iter().map(|part| part.chance * part.fails[end]).sum::<f64>();
     let fails = [sum(0), (sum(1) + more).min(1.0)];
-    Weighed { faults_per_hour, hours, parts, more, fails }
+    FailureProbability { faults_per_hour, hours, parts, more, fails }
 }
 
 pub(in crate::prove) fn poisson_pmf(mean: f64, count: u32) -> f64 {

@@ -4,17 +4,20 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::sweep::Point;
+use super::sweep::HistogramSample;
 use crate::base::{Collect, DynSort};
 use crate::prove::assess::cost::to_nanos;
 use crate::sim::Outcome;
 use crate::sim::outcome::{FiredFault, LIMIT, UpgradeResult, Verdict};
 
+// The names of earlier releases.
+pub use self::{RunEnding as Ending, RunMetrics as Drawn};
+
 /// How an upgrade ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
-pub enum Ending {
+pub enum RunEnding {
     /// The upgrade completed.
     Completed,
     /// The upgrade tool gave up and restored the previous nodes.
@@ -27,46 +30,46 @@ pub enum Ending {
     Unfinished,
 }
 
-impl Ending {
-    pub(in crate::prove) fn from_outcome(outcome: &Outcome) -> Ending {
+impl RunEnding {
+    pub(in crate::prove) fn from_outcome(outcome: &Outcome) -> RunEnding {
         match outcome.upgrade.result {
-            UpgradeResult::Completed => Ending::Completed,
-            UpgradeResult::Failed if outcome.upgrade.rolled_back => Ending::RolledBack,
-            UpgradeResult::Failed => Ending::Failed,
-            UpgradeResult::Stalled => Ending::Stalled,
-            UpgradeResult::Horizon => Ending::Unfinished,
+            UpgradeResult::Completed => RunEnding::Completed,
+            UpgradeResult::Failed if outcome.upgrade.rolled_back => RunEnding::RolledBack,
+            UpgradeResult::Failed => RunEnding::Failed,
+            UpgradeResult::Stalled => RunEnding::Stalled,
+            UpgradeResult::Horizon => RunEnding::Unfinished,
         }
     }
 
     /// The name of this upgrade outcome in reports.
     pub const fn name(self) -> &'static str {
         match self {
-            Ending::Completed => "completed",
-            Ending::RolledBack => "rolled back",
-            Ending::Failed => "failed",
-            Ending::Stalled => "stalled",
-            Ending::Unfinished => "unfinished",
+            RunEnding::Completed => "completed",
+            RunEnding::RolledBack => "rolled back",
+            RunEnding::Failed => "failed",
+            RunEnding::Stalled => "stalled",
+            RunEnding::Unfinished => "unfinished",
         }
     }
 
     /// Whether the upgrade tool has exited.
     pub const fn is_final(self) -> bool {
         match self {
-            Ending::Completed | Ending::RolledBack | Ending::Failed => true,
-            Ending::Stalled | Ending::Unfinished => false,
+            RunEnding::Completed | RunEnding::RolledBack | RunEnding::Failed => true,
+            RunEnding::Stalled | RunEnding::Unfinished => false,
         }
     }
 }
 
 /// The metrics of one run in a comparison of upgrade variants. Times are in nanoseconds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Drawn {
+pub struct RunMetrics {
     pub(crate) refuted: bool,
     /// Whether the run met the scenario's limits and invariants. False for refuted and for undecided runs.
     pub(crate) holds: bool,
     /// The names of the violated invariants.
     pub(crate) violated: Vec<String>,
-    pub(crate) ending: Ending,
+    pub(crate) ending: RunEnding,
     pub(crate) lost: u64,
     pub(crate) exposed: u64,
     /// The duration of the upgrade. `None` unless it completed.
@@ -89,17 +92,17 @@ pub struct Drawn {
     pub(in crate::prove) no_return: Option<u64>,
     pub(in crate::prove) causes: BTreeMap<String, u64>,
     pub(crate) digest: String,
-    pub(in crate::prove) point: Point,
+    pub(in crate::prove) point: HistogramSample,
 }
 
 pub(crate) fn to_seconds(nanos: u64) -> f64 {
     nanos as f64 / 1e9
 }
 
-impl Drawn {
+impl RunMetrics {
     /// Extracts the metrics that are compared from a run's outcome.
-    pub fn of(outcome: &Outcome) -> Drawn {
-        let (refuted, ending) = (outcome.verdict == Verdict::Refuted, Ending::from_outcome(outcome));
+    pub fn of(outcome: &Outcome) -> RunMetrics {
+        let (refuted, ending) = (outcome.verdict == Verdict::Refuted, RunEnding::from_outcome(outcome));
         let reasons = outcome.reasons.iter().filter(|reason| refuted && reason.law != LIMIT);
         let mut violated = reasons.map(|reason| reason.law.clone()).collect_vec();
         violated.dyn_sort();
@@ -107,14 +110,14 @@ impl Drawn {
         let faults = |keep: fn(&FiredFault) -> bool| {
             outcome.faults_fired.iter().filter(|fired| keep(fired)).map(|fired| fired.fault.clone()).collect_vec()
         };
-        Drawn {
+        RunMetrics {
             refuted,
             holds: outcome.verdict == Verdict::Holds,
             violated,
             ending,
             lost: outcome.requests.lost,
             exposed: to_nanos(outcome.requests.exposed_s),
-            duration: (ending == Ending::Completed).then(|| to_nanos(outcome.upgrade.seconds)),
+            duration: (ending == RunEnding::Completed).then(|| to_nanos(outcome.upgrade.seconds)),
             windows: outcome.upgrade.maintenance_windows,
             margin: outcome.etcd.as_ref().map(|etcd| etcd.min_margin),
             api_gap: to_nanos(outcome.api.longest_gap_s),
@@ -129,12 +132,12 @@ impl Drawn {
             no_return: time_to_first_control_plane_change(outcome),
             causes: outcome.requests.by_cause.clone(),
             digest: outcome.digest.clone(),
-            point: Point::of(outcome),
+            point: HistogramSample::of(outcome),
         }
     }
 
     pub(crate) fn is_completed(&self) -> bool {
-        self.ending == Ending::Completed
+        self.ending == RunEnding::Completed
     }
 
     pub(crate) fn extra_node_hours(&self) -> f64 {

@@ -3,25 +3,28 @@
 //! Every ranking has a first row, even if only by chance. That row beats another only if, on the same seeds, it is
 //! significantly better in one criterion and no worse in any more important one.
 //!
-//! To add a criterion, add a [`Figure`], put it into `RANKING_CRITERIA`, and give it a `RunMetric`.
+//! To add a criterion, add a [`ComparedMetric`], put it into `RANKING_CRITERIA`, and give it a `RunMetric`.
 
 use std::cmp::Ordering;
 
 use serde::Serialize;
 
-use super::compare::{Pair, Row, VariantRisk};
-use super::drawn::Drawn;
+use super::compare::{PairedComparison, VariantResult, VariantRisk};
+use super::drawn::RunMetrics;
 use crate::base::{Collect, DynSort};
 use crate::prove::assess::cost::to_nanos;
 use crate::prove::assess::risk::Chance;
 use crate::prove::probability;
 use crate::statistics::{holm, paired};
 
+// The names of earlier releases.
+pub use self::ComparedMetric as Figure;
+
 /// A metric in which the compared variants can differ.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
-pub enum Figure {
+pub enum ComparedMetric {
     /// The number of seeds on which the run violates the scenario's limits or invariants, or is undecided.
     Refuted,
     /// The number of seeds on which the upgrade completed.
@@ -39,17 +42,24 @@ pub enum Figure {
 }
 
 /// The ranking criteria, most important first.
-const RANKING_CRITERIA: [Figure; 6] =
-    [Figure::Refuted, Figure::Completed, Figure::Exposure, Figure::FlawChance, Figure::ResidualChance, Figure::Length];
+const RANKING_CRITERIA: [ComparedMetric; 6] = [
+    ComparedMetric::Refuted,
+    ComparedMetric::Completed,
+    ComparedMetric::Exposure,
+    ComparedMetric::FlawChance,
+    ComparedMetric::ResidualChance,
+    ComparedMetric::Length,
+];
 /// The metrics that are reported for tied variants if they differ significantly.
-const TIE_TRADE_OFF_METRICS: [Figure; 3] = [Figure::Exposure, Figure::Length, Figure::ExtraNodeHours];
+const TIE_TRADE_OFF_METRICS: [ComparedMetric; 3] =
+    [ComparedMetric::Exposure, ComparedMetric::Length, ComparedMetric::ExtraNodeHours];
 
 /// The difference between two variants in one metric on the same seeds: the second variant's value minus the first's.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Difference {
     /// The metric that is compared.
-    pub figure: Figure,
+    pub figure: ComparedMetric,
     /// Confidence interval of the variants' median difference. `None` with too few seeds, or for a count of seeds.
     pub interval: Option<(f64, f64)>,
     /// The range of the difference between two variants' probabilities of harm, from both confidence intervals. `None`
@@ -96,7 +106,7 @@ pub enum NoWinner {
 
 #[derive(Default)]
 pub(in crate::prove) struct TopVariantComparison {
-    pub(in crate::prove) pairs: Vec<Pair>,
+    pub(in crate::prove) pairs: Vec<PairedComparison>,
     pub(in crate::prove) ties: Vec<Tie>,
     pub(in crate::prove) lead_over_second: Option<Difference>,
     pub(in crate::prove) no_winner: Option<NoWinner>,
@@ -104,45 +114,45 @@ pub(in crate::prove) struct TopVariantComparison {
 
 enum RunMetric {
     /// Whether the run succeeded. Compared with the McNemar test.
-    Success(fn(&Row, &Drawn) -> bool),
+    Success(fn(&VariantResult, &RunMetrics) -> bool),
     /// A numeric metric, stored in billionths; lower is better. Two variants are compared by their median difference
     /// over the seeds on which both have a value.
-    Amount(fn(&Drawn) -> Option<u64>),
+    Amount(fn(&RunMetrics) -> Option<u64>),
     /// The probability that one fault does harm, from the variant's fault search rather than from one run. `None` if
     /// the search found no such harm.
     HarmProbability(fn(&VariantRisk) -> Option<Chance>),
 }
 
-impl Figure {
+impl ComparedMetric {
     fn per_run_metric(self) -> RunMetric {
         match self {
-            Figure::Refuted => RunMetric::Success(|_, run| run.holds),
-            Figure::Completed => RunMetric::Success(|row, run| run.is_completed() && !row.skips_upgrade),
-            Figure::Exposure => RunMetric::Amount(|run| Some(run.exposed)),
-            Figure::Length => RunMetric::Amount(|run| run.duration),
-            Figure::ExtraNodeHours => {
+            ComparedMetric::Refuted => RunMetric::Success(|_, run| run.holds),
+            ComparedMetric::Completed => RunMetric::Success(|row, run| run.is_completed() && !row.skips_upgrade),
+            ComparedMetric::Exposure => RunMetric::Amount(|run| Some(run.exposed)),
+            ComparedMetric::Length => RunMetric::Amount(|run| run.duration),
+            ComparedMetric::ExtraNodeHours => {
                 RunMetric::Amount(|run| run.ending.is_final().then(|| to_nanos(run.extra_node_hours())))
             }
-            Figure::FlawChance => RunMetric::HarmProbability(|risk| risk.flaw_total),
-            Figure::ResidualChance => RunMetric::HarmProbability(|risk| risk.residual_total),
+            ComparedMetric::FlawChance => RunMetric::HarmProbability(|risk| risk.flaw_total),
+            ComparedMetric::ResidualChance => RunMetric::HarmProbability(|risk| risk.residual_total),
         }
     }
 
     /// Compares two variants on this metric. Returns `Less` if `one` is better.
-    fn compare_rows(self, one: &Row, other: &Row) -> Ordering {
-        let by = |figure: fn(&Row) -> f64| figure(one).total_cmp(&figure(other));
+    fn compare_rows(self, one: &VariantResult, other: &VariantResult) -> Ordering {
+        let by = |figure: fn(&VariantResult) -> f64| figure(one).total_cmp(&figure(other));
         match self {
-            Figure::Refuted => other.holds.cmp(&one.holds),
-            Figure::Completed => other.seeds_with_completed_upgrade().cmp(&one.seeds_with_completed_upgrade()),
-            Figure::Exposure => by(|row| row.exposed_s.median).then(by(|row| row.exposed_s.high)),
-            Figure::Length => by(|row| row.seconds.median),
-            Figure::ExtraNodeHours => by(|row| row.extra_node_hours),
-            Figure::FlawChance => by(|row| harm_chance_sort_key(row, |risk| risk.flaw_total)),
-            Figure::ResidualChance => by(|row| harm_chance_sort_key(row, |risk| risk.residual_total)),
+            ComparedMetric::Refuted => other.holds.cmp(&one.holds),
+            ComparedMetric::Completed => other.seeds_with_completed_upgrade().cmp(&one.seeds_with_completed_upgrade()),
+            ComparedMetric::Exposure => by(|row| row.exposed_s.median).then(by(|row| row.exposed_s.high)),
+            ComparedMetric::Length => by(|row| row.seconds.median),
+            ComparedMetric::ExtraNodeHours => by(|row| row.extra_node_hours),
+            ComparedMetric::FlawChance => by(|row| harm_chance_sort_key(row, |risk| risk.flaw_total)),
+            ComparedMetric::ResidualChance => by(|row| harm_chance_sort_key(row, |risk| risk.residual_total)),
         }
     }
 
-    fn difference(self, first: &Row, second: &Row, confidence: f64) -> Difference {
+    fn difference(self, first: &VariantResult, second: &VariantResult, confidence: f64) -> Difference {
         let unknown = Difference { figure: self, interval: None, chance_interval: None };
         let amount = match self.per_run_metric() {
             RunMetric::Success(_) => return unknown,
@@ -165,7 +175,7 @@ impl Figure {
 
 /// The key for sorting variants by the probability of harm that `select_chance` returns. Variants without that harm
 /// come first, and variants whose risk was not measured come last.
-fn harm_chance_sort_key(row: &Row, select_chance: fn(&VariantRisk) -> Option<Chance>) -> f64 {
+fn harm_chance_sort_key(row: &VariantResult, select_chance: fn(&VariantRisk) -> Option<Chance>) -> f64 {
     row.risk.as_ref().map_or(f64::INFINITY, |risk| select_chance(risk).map_or(-1.0, |it| it.chance))
 }
 
@@ -182,32 +192,32 @@ fn chance_difference_interval(first: Option<Chance>, second: Option<Chance>) -> 
     [second_low - first_high, second_high - first_low]
 }
 
-fn deciding_rank_criterion(one: &Row, other: &Row) -> Option<Figure> {
+fn deciding_rank_criterion(one: &VariantResult, other: &VariantResult) -> Option<ComparedMetric> {
     RANKING_CRITERIA.into_iter().find(|figure| figure.compare_rows(one, other).is_ne())
 }
 
 /// Sorts the variants' results, best first, and compares the best variant with each other variant.
 pub(in crate::prove) fn rank_variants(
-    rows: &mut [Row],
+    rows: &mut [VariantResult],
     confidence: f64,
     requires_risk_measurement: bool,
 ) -> TopVariantComparison {
     // Break ties by extra node-hours, then by name, so that the variants' input order does not affect the ranking.
     rows.dyn_sort_by(|one, other| {
-        let figure = deciding_rank_criterion(one, other).unwrap_or(Figure::ExtraNodeHours);
+        let figure = deciding_rank_criterion(one, other).unwrap_or(ComparedMetric::ExtraNodeHours);
         figure.compare_rows(one, other).then_with(|| one.name.cmp(&other.name))
     });
     mark_pareto_front(rows);
     let Some((first, others)) = rows.split_first() else { return TopVariantComparison::default() };
-    let p_values_of = |figure: Figure| match figure.per_run_metric() {
+    let p_values_of = |figure: ComparedMetric| match figure.per_run_metric() {
         RunMetric::Success(succeeds) => pairwise_mcnemar_p_values(rows, succeeds),
         RunMetric::Amount(_) | RunMetric::HarmProbability(_) => Vec::new(),
     };
     let p_by_criterion = RANKING_CRITERIA.map(|figure| (figure, p_values_of(figure)));
-    let is_refuted: fn(&Row, &Drawn) -> bool = |_, run| run.refuted;
+    let is_refuted: fn(&VariantResult, &RunMetrics) -> bool = |_, run| run.refuted;
     let mut ranking = TopVariantComparison::default();
     for ((index, other), p) in others.iter().enumerate().zip(pairwise_mcnemar_p_values(rows, is_refuted)) {
-        let difference = |figure: Figure| figure.difference(first, other, confidence);
+        let difference = |figure: ComparedMetric| figure.difference(first, other, confidence);
         let is_significant = |lead: &Difference| {
             let p = p_by_criterion.iter().find(|(figure, _)| *figure == lead.figure).and_then(|(_, p)| p.get(index));
             p.map_or(lead.is_significantly_positive(), |p| *p <= 1.0 - confidence)
@@ -225,13 +235,13 @@ pub(in crate::prove) fn rank_variants(
             let differs = TIE_TRADE_OFF_METRICS.into_iter().map(difference).filter(excludes_zero).collect_vec();
             ranking.ties.push(Tie { name: other.name.clone(), ranked_by, differs });
         }
-        ranking.pairs.push(Pair {
+        ranking.pairs.push(PairedComparison {
             first: first.name.clone(),
             second: other.name.clone(),
             only: discordant_seed_counts(first, other, is_refuted),
             p,
-            exposed_s: difference(Figure::Exposure).interval,
-            seconds: difference(Figure::Length).interval,
+            exposed_s: difference(ComparedMetric::Exposure).interval,
+            seconds: difference(ComparedMetric::Length).interval,
         });
     }
     let obstacles = [
@@ -248,9 +258,10 @@ pub(in crate::prove) fn rank_variants(
     ranking
 }
 
-fn mark_pareto_front(rows: &mut [Row]) {
-    let point =
-        |row: &Row| (row.seeds_with_completed_upgrade() > 0).then_some((row.exposed_s.median, row.seconds.median));
+fn mark_pareto_front(rows: &mut [VariantResult]) {
+    let point = |row: &VariantResult| {
+        (row.seeds_with_completed_upgrade() > 0).then_some((row.exposed_s.median, row.seconds.median))
+    };
     let points = rows.iter().filter_map(point).collect_vec();
     for row in rows {
         let is_beaten = |own: (f64, f64)| points.iter().any(|it| it.0 <= own.0 && it.1 <= own.1 && *it != own);
@@ -259,7 +270,11 @@ fn mark_pareto_front(rows: &mut [Row]) {
 }
 
 /// The number of seeds on which `is_success` is true for the first variant only, and for the second variant only.
-fn discordant_seed_counts(first: &Row, second: &Row, is_success: fn(&Row, &Drawn) -> bool) -> (u64, u64) {
+fn discordant_seed_counts(
+    first: &VariantResult,
+    second: &VariantResult,
+    is_success: fn(&VariantResult, &RunMetrics) -> bool,
+) -> (u64, u64) {
     let results =
         first.runs.iter().zip(&second.runs).map(|(one, other)| (is_success(first, one), is_success(second, other)));
     results
@@ -267,7 +282,7 @@ fn discordant_seed_counts(first: &Row, second: &Row, is_success: fn(&Row, &Drawn
 }
 
 /// McNemar p-values of all pairs of variants, Holm-corrected. Those of the top-ranked variant come first.
-fn pairwise_mcnemar_p_values(rows: &[Row], is_success: fn(&Row, &Drawn) -> bool) -> Vec<f64> {
+fn pairwise_mcnemar_p_values(rows: &[VariantResult], is_success: fn(&VariantResult, &RunMetrics) -> bool) -> Vec<f64> {
     let pairs = (0..rows.len()).flat_map(|one| (one + 1..rows.len()).map(move |other| (one, other)));
     let splits = pairs.map(|(one, other)| discordant_seed_counts(&rows[one], &rows[other], is_success));
     holm::adjusted(&splits.map(|(one, other)| paired::mcnemar(one, other).two_sided()).collect_vec())

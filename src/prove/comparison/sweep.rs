@@ -7,9 +7,12 @@ use serde::{Deserialize, Serialize};
 use crate::sim::Outcome;
 use crate::sim::outcome::UpgradeResult;
 
+// The names of earlier releases.
+pub use self::{HistogramSample as Point, SeedHistograms as Sweep};
+
 /// Histograms of the results of many runs. Runs are counted by value, so the size does not grow with their number.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Sweep {
+pub struct SeedHistograms {
     /// Histogram of runs by their number of lost requests, rounded down to three significant digits.
     pub lost: BTreeMap<u64, u64>,
     /// Histogram of completed upgrades by their duration in whole seconds, rounded up.
@@ -18,20 +21,20 @@ pub struct Sweep {
     pub first_lost: BTreeMap<u64, u64>,
 }
 
-/// The values that one run adds to the histograms of a [`Sweep`].
+/// The values that one run adds to the histograms of a [`SeedHistograms`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Point {
+pub struct HistogramSample {
     lost: u64,
     seconds: Option<u64>,
     first_lost: Option<u64>,
 }
 
-impl Point {
+impl HistogramSample {
     /// Extracts the values that a run adds to the histograms: lost requests, duration and time of the first loss.
-    pub fn of(outcome: &Outcome) -> Point {
+    pub fn of(outcome: &Outcome) -> HistogramSample {
         let whole = |seconds: f64| libm::ceil(seconds.max(0.0)) as u64;
         let completed = outcome.upgrade.result == UpgradeResult::Completed;
-        Point {
+        HistogramSample {
             lost: to_three_significant_digits(outcome.requests.lost),
             seconds: completed.then(|| whole(outcome.upgrade.seconds)),
             first_lost: outcome.requests.first_lost_s.map(whole),
@@ -39,8 +42,8 @@ impl Point {
     }
 
     /// Drops the duration, for a run that was cut short before its upgrade ended.
-    pub(in crate::prove) fn without_duration(self) -> Point {
-        Point { seconds: None, ..self }
+    pub(in crate::prove) fn without_duration(self) -> HistogramSample {
+        HistogramSample { seconds: None, ..self }
     }
 }
 
@@ -52,9 +55,9 @@ fn to_three_significant_digits(value: u64) -> u64 {
     value / scale * scale
 }
 
-impl Sweep {
+impl SeedHistograms {
     /// Adds one run to the histograms.
-    pub fn add(&mut self, point: Point) {
+    pub fn add(&mut self, point: HistogramSample) {
         *self.lost.entry(point.lost).or_default() += 1;
         for (counts, value) in [(&mut self.seconds, point.seconds), (&mut self.first_lost, point.first_lost)] {
             if let Some(value) = value {
@@ -63,7 +66,7 @@ impl Sweep {
         }
     }
     /// Adds the counts of another set of histograms.
-    pub fn add_sweep(&mut self, other: &Sweep) {
+    pub fn add_sweep(&mut self, other: &SeedHistograms) {
         let mine = [&mut self.lost, &mut self.seconds, &mut self.first_lost];
         for (mine, theirs) in mine.into_iter().zip([&other.lost, &other.seconds, &other.first_lost]) {
             for (value, count) in theirs {
@@ -89,14 +92,18 @@ mod tests {
 
     #[test]
     fn merged_histograms_equal_one_histogram_of_all_runs() {
-        let point = |lost, first_lost| Point { lost: to_three_significant_digits(lost), seconds: Some(60), first_lost };
+        let point = |lost, first_lost| HistogramSample {
+            lost: to_three_significant_digits(lost),
+            seconds: Some(60),
+            first_lost,
+        };
         let points = [point(0, None), point(7, Some(12)), point(123_456, Some(12)), point(0, None)];
-        let mut all = Sweep::default();
+        let mut all = SeedHistograms::default();
         points.iter().for_each(|point| all.add(*point));
         assert_eq!((all.runs(), all.losing()), (4, 2));
         assert_eq!(all.lost, BTreeMap::from([(0, 2), (7, 1), (123_000, 1)]));
         assert_eq!((&all.seconds, &all.first_lost), (&BTreeMap::from([(60, 4)]), &BTreeMap::from([(12, 2)])));
-        let (mut first, mut second) = (Sweep::default(), Sweep::default());
+        let (mut first, mut second) = (SeedHistograms::default(), SeedHistograms::default());
         points[..1].iter().for_each(|point| first.add(*point));
         points[1..].iter().for_each(|point| second.add(*point));
         first.add_sweep(&second);

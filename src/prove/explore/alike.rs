@@ -6,16 +6,19 @@
 
 use std::collections::BTreeMap;
 
-use super::instants::Beside;
-use super::placement::Aimed;
+use super::instants::NearbyEvents;
+use super::placement::TargetedFault;
 use crate::base::{Collect, Id, IdVec, Name};
 use crate::engine::Draws;
-use crate::fault::{PlanUnit, Target};
-use crate::sim::scene::{Scene, Situation, likeness};
-use crate::sim::{Begun, Simulation};
+use crate::fault::{FaultTarget, UpgradeUnitRef};
+use crate::sim::scene::{FaultTargetState, RunSnapshot, equivalence_classes};
+use crate::sim::{Simulation, StartedPhase};
 use crate::world::ids::AppId;
 use crate::world::messages::fact::StepPhase;
 use crate::world::spec::Spec;
+
+// The names of earlier releases.
+pub use self::{InjectionCoverage as Reach, SearchOptions as Manner, Shard as Part};
 
 /// About how many random injections run to the end, to validate skipping equivalent faults and stopping early.
 const FULL_RUN_INJECTION_SAMPLE_SIZE: u64 = 64;
@@ -24,7 +27,7 @@ const MAX_EXHAUSTIVE_FAULT_INJECTIONS: u64 = 40_000;
 
 /// Which fault injections are simulated, and for how long.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reach {
+pub enum InjectionCoverage {
     /// Simulate a few of each group of equivalent faults until the cluster recovers, and a random sample to the end.
     Classes,
     /// Run every fault injection to the end of the upgrade.
@@ -33,26 +36,26 @@ pub enum Reach {
 
 /// Options for a proof (a search over seeds and faults): coverage, early termination and sharding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Manner {
+pub struct SearchOptions {
     /// Which fault injections are simulated.
-    pub reach: Reach,
+    pub reach: InjectionCoverage,
     /// Whether to stop after the first batch of runs in which the upgrade fails, and report that run unminimized.
     pub fail_fast: bool,
     /// The shard of the search to run. Runs of other shards count as passing, so the result is no verdict: it only
     /// stores results for merging the shards.
-    pub part: Option<Part>,
+    pub part: Option<Shard>,
 }
 
 /// One of several equal shards of a search over seeds and faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Part {
+pub struct Shard {
     /// The shard's number, starting at 1.
     pub number: u32,
     /// The total number of shards into which the search is split.
     pub of: u32,
 }
 
-impl Part {
+impl Shard {
     /// Whether a batch belongs to this shard. Decided by the hash of its name, so that all processes agree.
     pub(in crate::prove) fn shard_contains_batch(self, batch: &str) -> bool {
         self.shard_contains_index(Name::new(batch).0)
@@ -68,9 +71,9 @@ impl Part {
     }
 }
 
-impl Default for Manner {
-    fn default() -> Manner {
-        Manner { reach: Reach::Classes, fail_fast: false, part: None }
+impl Default for SearchOptions {
+    fn default() -> SearchOptions {
+        SearchOptions { reach: InjectionCoverage::Classes, fail_fast: false, part: None }
     }
 }
 
@@ -89,11 +92,11 @@ pub(in crate::prove) enum FaultInjectionRole {
 #[derive(Clone, Copy, Debug)]
 pub(in crate::prove) struct InjectionPoint<'a> {
     /// The upgrade phase in which the fault is injected, if any.
-    pub(in crate::prove) started_phase: Option<&'a Begun>,
+    pub(in crate::prove) started_phase: Option<&'a StartedPhase>,
     /// The position within the phase: 0 for the start, 1 for the middle, 2 for the end.
     pub(in crate::prove) position_in_phase: usize,
     /// The leader election or endpoint change just before or after this fault injection time, if any.
-    pub(in crate::prove) adjacent_change: Option<&'a Beside>,
+    pub(in crate::prove) adjacent_change: Option<&'a NearbyEvents>,
 }
 
 /// The properties by which two fault injection times count as equivalent, such as their upgrade phase.
@@ -120,11 +123,11 @@ enum NodeGroupKey {
 
 /// Groups equivalent fault injections (same kind, similar target and time), and decides which to simulate.
 pub(in crate::prove) struct EquivalenceClasses {
-    injection_coverage: Reach,
+    injection_coverage: InjectionCoverage,
     workload_classes: IdVec<AppId, u32>,
     kind_and_target_indices: Vec<(usize, usize)>,
-    targets: Vec<Target>,
-    target_state_ids: BTreeMap<Situation, u32>,
+    targets: Vec<FaultTarget>,
+    target_state_ids: BTreeMap<FaultTargetState, u32>,
     injection_point_classes: BTreeMap<InjectionPointClass, u32>,
     kind_count: usize,
     /// The number of fault injections seen per group of equivalent ones. Indexed by class of injection time, then by
@@ -140,8 +143,8 @@ pub(in crate::prove) struct EquivalenceClasses {
 impl EquivalenceClasses {
     /// Creates empty groups of equivalent fault injections, for about `expected_injections` injections in total.
     pub(in crate::prove) fn new(
-        injection_coverage: Reach,
-        targeted_faults: &[Aimed],
+        injection_coverage: InjectionCoverage,
+        targeted_faults: &[TargetedFault],
         spec: &Spec,
         seed: u64,
         expected_injections: u64,
@@ -155,7 +158,7 @@ impl EquivalenceClasses {
         let drawn = (0..FULL_RUN_INJECTION_SAMPLE_SIZE).map(|_| draw.below(expected_injections)).collect_set();
         EquivalenceClasses {
             injection_coverage,
-            workload_classes: likeness(spec),
+            workload_classes: equivalence_classes(spec),
             kind_and_target_indices: targeted_faults,
             targets,
             target_state_ids: BTreeMap::new(),
@@ -175,7 +178,7 @@ impl EquivalenceClasses {
         run: &Simulation,
         injection_points: &[InjectionPoint<'_>],
     ) -> Vec<Vec<FaultInjectionRole>> {
-        if self.injection_coverage == Reach::Every || injection_points.is_empty() {
+        if self.injection_coverage == InjectionCoverage::Every || injection_points.is_empty() {
             return vec![
                 vec![FaultInjectionRole::Representative; self.kind_and_target_indices.len()];
                 injection_points.len()
@@ -188,7 +191,7 @@ impl EquivalenceClasses {
         for moment in injection_points {
             let sort = intern(&mut self.injection_point_classes, classify_injection_point(moment, &scene));
             let changing = moment.adjacent_change.iter().flat_map(|beside| scene.apps_of(&beside.pods)).collect_vec();
-            let class = |(target, situation): (&Target, &u32)| {
+            let class = |(target, situation): (&FaultTarget, &u32)| {
                 (*situation as usize * 2 + usize::from(targets_any_of(*target, &changing))) * self.kind_count
             };
             let classes = self.targets.iter().zip(&standing).map(class).collect_vec();
@@ -218,13 +221,13 @@ impl EquivalenceClasses {
     }
 }
 
-fn classify_injection_point(moment: &InjectionPoint<'_>, scene: &Scene<'_>) -> InjectionPointClass {
-    let group = |begun: &Begun| match begun.unit {
-        Some(PlanUnit::Master(_) | PlanUnit::Masters) => (NodeGroupKey::ControlPlane, scene.ahead(None)),
-        Some(PlanUnit::Machine { pool, .. } | PlanUnit::Pool(pool)) => {
+fn classify_injection_point(moment: &InjectionPoint<'_>, scene: &RunSnapshot<'_>) -> InjectionPointClass {
+    let group = |begun: &StartedPhase| match begun.unit {
+        Some(UpgradeUnitRef::Master(_) | UpgradeUnitRef::Masters) => (NodeGroupKey::ControlPlane, scene.ahead(None)),
+        Some(UpgradeUnitRef::Machine { pool, .. } | UpgradeUnitRef::Pool(pool)) => {
             (NodeGroupKey::Pool(pool.index()), scene.ahead(Some(pool)))
         }
-        Some(PlanUnit::Cluster) | None => (NodeGroupKey::Other, 0),
+        Some(UpgradeUnitRef::Cluster) | None => (NodeGroupKey::Other, 0),
     };
     let (group, ahead) = moment.started_phase.map(group).unzip();
     let changes = moment
@@ -241,9 +244,9 @@ fn classify_injection_point(moment: &InjectionPoint<'_>, scene: &Scene<'_>) -> I
 }
 
 /// Whether the target is one of these workloads or one of their pods.
-fn targets_any_of(target: Target, apps: &[AppId]) -> bool {
+fn targets_any_of(target: FaultTarget, apps: &[AppId]) -> bool {
     match target {
-        Target::Pod { app, .. } | Target::App(app) => apps.contains(&app),
+        FaultTarget::Pod { app, .. } | FaultTarget::App(app) => apps.contains(&app),
         _ => false,
     }
 }

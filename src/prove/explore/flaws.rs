@@ -8,19 +8,19 @@ use crate::base::Collect;
 use crate::fault::FaultEntry;
 use crate::observe::harm::WorkloadDowntime;
 use crate::observe::laws;
-use crate::prove::ask::Ask;
-use crate::prove::assess::objective::held_to;
-use crate::prove::assess::risk::{Fix, Measure, Risk};
+use crate::prove::ask::ProveOptions;
+use crate::prove::assess::objective::with_objective_for;
+use crate::prove::assess::risk::{FlawFix, HarmMetric, Risk};
 use crate::prove::explore::screening::FaultSampleScreening;
 use crate::prove::explore::search::{self, FaultAnalysisDepth};
 use crate::prove::findings::{Problem, ProblemSubject, diagnose_problems};
 use crate::prove::minimize::counterexample::with_faults;
 use crate::prove::remedies::{self, Cause, ScenarioIndex, SettingChange};
 use crate::prove::report::Proof;
-use crate::prove::stored::batch::{Failed, NoJournal, Work, catch_run_failure};
-use crate::prove::{Manner, progress};
+use crate::prove::stored::batch::{ExecOptions, NoJournal, SearchFailure, catch_run_failure};
+use crate::prove::{SearchOptions, progress};
 use crate::scenario::{self, Scenario};
-use crate::sim::{self, Watch};
+use crate::sim::{self, RunOptions};
 
 /// The most runs that are replayed to diagnose flaws (avoidable harm from faults).
 const MAX_RUNS_TO_DIAGNOSE_FAULTS: usize = 32;
@@ -37,21 +37,22 @@ const QUICK_PROOF_SEEDS: u64 = 8;
 /// run was not replayed.
 pub(crate) fn diagnose_each_fault_harm(
     plan: &Scenario,
-    request: &Ask,
+    request: &ProveOptions,
     flaws: &[Risk],
     stop: Option<&AtomicBool>,
-) -> Result<Vec<Option<Problem>>, sim::InternalError> {
+) -> Result<Vec<Option<Problem>>, sim::RunError> {
     let index = ScenarioIndex::new(plan);
     let mut replayed = BTreeMap::new();
     let mut all = Vec::new();
     for flaw in flaws {
         let run = (flaw.example.seed, &flaw.example.faults);
         if replayed.len() < MAX_RUNS_TO_DIAGNOSE_FAULTS && !replayed.contains_key(&run) {
-            let table = with_faults(&held_to(plan, request, flaw.faults, &[]), run.1);
+            let table = with_faults(&with_objective_for(plan, request, flaw.faults, &[]), run.1);
             let problems = match scenario::from_table(&plan.name, table, &plan.own) {
-                Ok(faulty) => {
-                    diagnose_problems(&index, &sim::run(&faulty, run.0, Watch { stop, ..Watch::default() })?.outcome)
-                }
+                Ok(faulty) => diagnose_problems(
+                    &index,
+                    &sim::run(&faulty, run.0, RunOptions { stop, ..RunOptions::default() })?.outcome,
+                ),
                 Err(_) => Vec::new(),
             };
             replayed.insert(run, problems);
@@ -87,17 +88,17 @@ fn problem_behind_fault_harm(flaw: &Risk, problems: &[Problem], index: &Scenario
             .workload()
             .is_some_and(|app| !index.plan.layout.node_group_allows_workload(&index.plan.spec, app, None));
     let main = match example.measure {
-        Measure::Invariant if example.invariant == laws::ETCD_QUORUM => Some(Cause::NoSpareEtcdMember),
-        Measure::Invariant if example.invariant == laws::APP_QUORUM => Some(Cause::NoSpareAppMember),
-        Measure::Invariant => None,
+        HarmMetric::Invariant if example.invariant == laws::ETCD_QUORUM => Some(Cause::NoSpareEtcdMember),
+        HarmMetric::Invariant if example.invariant == laws::APP_QUORUM => Some(Cause::NoSpareAppMember),
+        HarmMetric::Invariant => None,
         _ if is_stranded => Some(Cause::KubeletsOnFailedApiServer),
         _ if has(&[Cause::SingleReplica, Cause::PdbBypassed]) => None,
         _ if flaw.control_plane && has(&[Cause::NoPreStop, Cause::ShortPreStop, Cause::ShortLameduck]) => {
             Some(Cause::SlowEndpointUpdate)
         }
-        Measure::TotalOutage => Some(Cause::NoSpareReplica),
-        Measure::TimeAtRisk if has(&[Cause::ShortPreStop, Cause::ShortLameduck]) => Some(Cause::SlowEndpointUpdate),
-        Measure::TimeAtRisk => None,
+        HarmMetric::TotalOutage => Some(Cause::NoSpareReplica),
+        HarmMetric::TimeAtRisk if has(&[Cause::ShortPreStop, Cause::ShortLameduck]) => Some(Cause::SlowEndpointUpdate),
+        HarmMetric::TimeAtRisk => None,
     };
     // Drop causes that are only the injected fault itself (a failed pod and its restart), which also occur without an
     // upgrade.
@@ -112,11 +113,11 @@ fn problem_behind_fault_harm(flaw: &Risk, problems: &[Problem], index: &Scenario
 /// worst flaws.
 pub(crate) fn add_causes_and_fixes(
     plan: &Scenario,
-    request: &Ask,
+    request: &ProveOptions,
     flaws: &mut [Risk],
     problems: &[Option<Problem>],
-    work: Option<&Work<'_>>,
-) -> Result<(), Failed> {
+    work: Option<&ExecOptions<'_>>,
+) -> Result<(), SearchFailure> {
     let mut tester = work.map(|work| FixTester {
         scenario: plan,
         proof_options: request,
@@ -138,7 +139,7 @@ pub(crate) fn add_causes_and_fixes(
         let remedy =
             || ScenarioIndex::new(plan).remedy_for_causes(problem.subject.workload(), &problem.causes).summary();
         let description = || problem.runbook.as_ref().and_then(|blame| blame.fix.clone()).unwrap_or_else(remedy);
-        flaw.fix = fix.or_else(|| Some(Fix { description: description(), set: Vec::new(), tested: false }));
+        flaw.fix = fix.or_else(|| Some(FlawFix { description: description(), set: Vec::new(), tested: false }));
     }
     Ok(())
 }
@@ -156,8 +157,8 @@ struct FixProofCacheKey {
 /// worst harm, and injects it at every candidate time.
 struct FixTester<'a, 'w> {
     scenario: &'a Scenario,
-    proof_options: &'a Ask,
-    execution_options: &'a Work<'w>,
+    proof_options: &'a ProveOptions,
+    execution_options: &'a ExecOptions<'w>,
     /// The avoidable harm from faults that remains with each tested fix. `None` if the fix fails without faults.
     remaining_risks_by_fix: BTreeMap<FixProofCacheKey, Option<Vec<Risk>>>,
     /// The tested changes that keep etcd's quorum, and the scenario with them.
@@ -165,7 +166,7 @@ struct FixTester<'a, 'w> {
 }
 
 impl FixTester<'_, '_> {
-    fn find_fix(&mut self, flaw: &Risk, problem: &Problem) -> Result<Option<Fix>, Failed> {
+    fn find_fix(&mut self, flaw: &Risk, problem: &Problem) -> Result<Option<FlawFix>, SearchFailure> {
         let Some(kind) = fault_kind_of_worst_run(flaw, self.proof_options) else { return Ok(None) };
         let document = scenario::document(self.scenario);
         // No workload change helps while etcd has lost quorum, so test the workload's fix on top of the control-plane
@@ -202,17 +203,17 @@ impl FixTester<'_, '_> {
                     0,
                 );
                 let ask = match flaw.needs_sampling {
-                    true => Ask {
+                    true => ProveOptions {
                         faults: 1,
                         kinds: vec![kind],
                         statics: false,
                         faults_per_hour: None,
                         ..self.proof_options.clone()
                     },
-                    false => Ask { laws: self.proof_options.laws.clone(), ..quick_proof_options(vec![kind]) },
+                    false => ProveOptions { laws: self.proof_options.laws.clone(), ..quick_proof_options(vec![kind]) },
                 };
                 let found = match run_nested_fault_search(&changed, &ask, self.execution_options) {
-                    Err(Failed::Broken { never_healthy: true, .. }) => None,
+                    Err(SearchFailure::Broken { never_healthy: true, .. }) => None,
                     proof => Some(proof?).filter(tested_all_single_faults).map(|proof| proof.risks.flaws),
                 };
                 self.remaining_risks_by_fix.insert(key.clone(), found);
@@ -229,7 +230,7 @@ impl FixTester<'_, '_> {
                 if flaw.example.invariant == laws::ETCD_QUORUM {
                     self.quorum_fix = Some((changes, changed));
                 }
-                return Ok(Some(Fix { description, set, tested: true }));
+                return Ok(Some(FlawFix { description, set, tested: true }));
             }
         }
         Ok(None)
@@ -237,14 +238,14 @@ impl FixTester<'_, '_> {
 }
 
 /// The fault kind in the worst run of a flaw (avoidable harm from a fault).
-pub(crate) fn fault_kind_of_worst_run(flaw: &Risk, request: &Ask) -> Option<&'static FaultEntry> {
+pub(crate) fn fault_kind_of_worst_run(flaw: &Risk, request: &ProveOptions) -> Option<&'static FaultEntry> {
     let (_, name) = flaw.example.faults.first()?.iter().find(|(key, _)| key == "kind")?;
     request.kinds.iter().copied().find(|kind| kind.entry.name == name.trim_matches('"'))
 }
 
 /// Options for a quick search that injects these fault kinds systematically and samples only a few seeds.
-pub(crate) fn quick_proof_options(kinds: Vec<&'static FaultEntry>) -> Ask {
-    Ask { kinds, seeds: QUICK_PROOF_SEEDS, statics: false, ..Ask::default() }
+pub(crate) fn quick_proof_options(kinds: Vec<&'static FaultEntry>) -> ProveOptions {
+    ProveOptions { kinds, seeds: QUICK_PROOF_SEEDS, statics: false, ..ProveOptions::default() }
 }
 
 /// Whether the search has injected single faults at all their candidate times.
@@ -254,13 +255,17 @@ fn tested_all_single_faults(proof: &Proof) -> bool {
 
 /// Searches seeds and faults only to find avoidable harm, as part of a larger search. Reports no progress, stores no
 /// results, builds no counterexample and does not measure when faults do harm.
-pub(crate) fn run_nested_fault_search(plan: &Scenario, request: &Ask, outer: &Work<'_>) -> Result<Proof, Failed> {
-    let Work { jobs, stop, over, .. } = *outer;
-    let mut work = Work { jobs, progress: &|_, _, _| {}, stop, over, journal: &mut NoJournal };
+pub(crate) fn run_nested_fault_search(
+    plan: &Scenario,
+    request: &ProveOptions,
+    outer: &ExecOptions<'_>,
+) -> Result<Proof, SearchFailure> {
+    let ExecOptions { jobs, stop, over, .. } = *outer;
+    let mut work = ExecOptions { jobs, progress: &|_, _, _| {}, stop, over, journal: &mut NoJournal };
     search::search_for_violation(
         plan,
         request,
-        Manner::default(),
+        SearchOptions::default(),
         FaultSampleScreening::Disabled,
         FaultAnalysisDepth::ClassifyHarm,
         &mut work,
@@ -270,10 +275,10 @@ pub(crate) fn run_nested_fault_search(plan: &Scenario, request: &Ask, outer: &Wo
 /// The problems behind the flaws (avoidable harm from faults) of a proof.
 pub(crate) fn diagnose_fault_harms(
     plan: &Scenario,
-    request: &Ask,
+    request: &ProveOptions,
     proof: &Proof,
     stop: &AtomicBool,
-) -> Result<Vec<Problem>, Failed> {
+) -> Result<Vec<Problem>, SearchFailure> {
     let all = catch_run_failure(search::ENUMERATED_SEED, Vec::new, || {
         diagnose_each_fault_harm(plan, request, &proof.risks.flaws, Some(stop))
     })?;

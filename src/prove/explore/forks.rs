@@ -3,25 +3,27 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::alike::{EquivalenceClasses, FaultInjectionRole, InjectionPoint, Reach};
+use super::alike::{EquivalenceClasses, FaultInjectionRole, InjectionCoverage, InjectionPoint};
 use super::fault_order::FaultKindPass;
-use super::instants::{FAULT_OFFSET_FROM_CLUSTER_CHANGE, Instants};
-use super::placement::Aimed;
+use super::instants::{FAULT_OFFSET_FROM_CLUSTER_CHANGE, InjectionTimes};
+use super::placement::TargetedFault;
 use crate::base::{Collect, Span, Time};
 use crate::fault::{FaultSpec, Trigger};
 use crate::observe::failovers::ControlPlaneFailoverKind;
 use crate::prove::assess::classify::HarmClassifier;
 use crate::prove::assess::cost::to_nanos;
-use crate::prove::stored::batch::{Failed, catch_run_failure};
+use crate::prove::stored::batch::{SearchFailure, catch_run_failure};
 use crate::scenario::Scenario;
-use crate::sim::{self, Begun, Calm, Held, Outcome, RecoveryCheckGranularity, Simulation, Watch};
+use crate::sim::{
+    self, FaultFreeReference, Outcome, PauseReason, RecoveryCheckGranularity, RunOptions, Simulation, StartedPhase,
+};
 use crate::world::messages::fact::StepPhase;
 
 /// The most paused copies of the simulation that are kept in memory at once to inject faults into.
 const MAX_RUN_FORKS_PER_BATCH: usize = 48;
 /// The most fault injections that are enumerated exhaustively. Beyond that, only every n-th injection point is used,
 /// and the report says so.
-pub const WHOLE: u64 = 400_000;
+pub const MAX_EXHAUSTIVE_INJECTIONS: u64 = 400_000;
 /// The most fault injections that are enumerated when equivalence classes reduce the number of runs.
 const MAX_GROUPED_FAULT_INJECTIONS: u64 = 100_000_000;
 
@@ -30,16 +32,16 @@ pub(crate) struct SingleFaultContext<'a> {
     pub(crate) scenario: &'a Scenario,
     pub(crate) classifier: &'a HarmClassifier,
     pub(crate) seed: u64,
-    pub(crate) targeted_faults: &'a [Aimed],
+    pub(crate) targeted_faults: &'a [TargetedFault],
     /// The full specification of each of `targeted_faults`, cached because its default settings are parsed from text.
     faults: Vec<FaultSpec>,
-    pub(crate) injection_points: Instants,
+    pub(crate) injection_points: InjectionTimes,
     /// The periods of the fault-free run in which a fault is most likely to matter, by label.
     pub(crate) notable_periods: Vec<(&'static str, Vec<(Time, Time)>)>,
     /// Only every n-th candidate time for a fault injection is used.
     pub(crate) stride: u64,
     /// The fault-free reference run, if runs may stop early once they have recovered.
-    pub(crate) fault_free_health: Option<Calm>,
+    pub(crate) fault_free_health: Option<FaultFreeReference>,
 }
 
 impl<'a> SingleFaultContext<'a> {
@@ -48,25 +50,27 @@ impl<'a> SingleFaultContext<'a> {
         plan: &'a Scenario,
         classifier: &'a HarmClassifier,
         seed: u64,
-        targeted_faults: &'a [Aimed],
-        injection_coverage: Reach,
+        targeted_faults: &'a [TargetedFault],
+        injection_coverage: InjectionCoverage,
         stop: &AtomicBool,
-    ) -> Result<SingleFaultContext<'a>, Failed> {
-        let watch = Watch { stop: Some(stop), ..Watch::default() };
-        let ran = catch_run_failure(seed, Vec::new, || sim::run(plan, seed, Watch { trace: true, ..watch }))?;
+    ) -> Result<SingleFaultContext<'a>, SearchFailure> {
+        let watch = RunOptions { stop: Some(stop), ..RunOptions::default() };
+        let ran = catch_run_failure(seed, Vec::new, || sim::run(plan, seed, RunOptions { trace: true, ..watch }))?;
         let activities = failover_and_drain_periods(&ran.outcome);
-        let instants = ran.trace.map(|trace| Instants::of(&ran.outcome, &trace)).unwrap_or_default();
+        let instants = ran.trace.map(|trace| InjectionTimes::of(&ran.outcome, &trace)).unwrap_or_default();
         let all = instants.count() * targeted_faults.len() as u64;
-        let grain = if all > WHOLE {
+        let grain = if all > MAX_EXHAUSTIVE_INJECTIONS {
             RecoveryCheckGranularity::WorkloadRedundancy
         } else {
             RecoveryCheckGranularity::PodsPerNode
         };
         let (most, calm) = match injection_coverage {
-            Reach::Every => (WHOLE, None),
-            Reach::Classes => (
+            InjectionCoverage::Every => (MAX_EXHAUSTIVE_INJECTIONS, None),
+            InjectionCoverage::Classes => (
                 MAX_GROUPED_FAULT_INJECTIONS,
-                catch_run_failure(seed, Vec::new, || Calm::record_fault_free_run(plan, seed, grain, watch))?,
+                catch_run_failure(seed, Vec::new, || {
+                    FaultFreeReference::record_fault_free_run(plan, seed, grain, watch)
+                })?,
             ),
         };
         let faults = targeted_faults.iter().map(|one| one.when(Trigger::At(Time::ZERO))).collect_vec();
@@ -158,7 +162,7 @@ enum PendingInjectionPoint {
     /// Just before or after a leader or endpoint change, given by its index.
     LeaderOrEndpointChange(usize),
     /// A fault injection time at the start, middle or end of an upgrade phase.
-    Phase { phase_start: Begun, offset_index: usize },
+    Phase { phase_start: StartedPhase, offset_index: usize },
 }
 
 /// Advances the fault-free run, and yields copies of it that are paused at the fault injection points.
@@ -185,9 +189,9 @@ pub(crate) struct RunForkGenerator<'a> {
 impl<'a> RunForkGenerator<'a> {
     pub(crate) fn new(
         context: &'a SingleFaultContext<'a>,
-        injection_coverage: Reach,
+        injection_coverage: InjectionCoverage,
         fault_pass: FaultKindPass,
-    ) -> Result<RunForkGenerator<'a>, Failed> {
+    ) -> Result<RunForkGenerator<'a>, SearchFailure> {
         let mut run =
             catch_run_failure(context.seed, Vec::new, || Simulation::new(context.scenario, context.seed, false))?;
         let classes = EquivalenceClasses::new(
@@ -225,19 +229,23 @@ impl<'a> RunForkGenerator<'a> {
 
     /// Returns the next paused copies of the fault-free run, until they hold `size` faults that stand for groups of
     /// equivalent ones, or the search is cancelled. `None` when there are no more.
-    pub(crate) fn next_batch(&mut self, size: usize, stop: &AtomicBool) -> Result<Option<Vec<PausedRunFork>>, Failed> {
+    pub(crate) fn next_batch(
+        &mut self,
+        size: usize,
+        stop: &AtomicBool,
+    ) -> Result<Option<Vec<PausedRunFork>>, SearchFailure> {
         let (mut batch, mut standing) = (Vec::new(), 0);
         while batch.len() < MAX_RUN_FORKS_PER_BATCH && standing < size && !stop.load(Ordering::Relaxed) {
             let until = self.pending_points.first_key_value().map_or(Time::NEVER, |((at, _), _)| *at);
             let fork = match catch_run_failure(self.context.seed, Vec::new, || {
                 self.fault_free_run.advance(self.context.scenario, until)
             })? {
-                Held::Ended => return Ok((!batch.is_empty()).then_some(batch)),
-                Held::Moment => self
+                PauseReason::Ended => return Ok((!batch.is_empty()).then_some(batch)),
+                PauseReason::Moment => self
                     .pending_points
                     .pop_first()
                     .and_then(|((at, armed), due)| self.fork_current_state(at, armed, &due)),
-                Held::Phases(begun) => self.on_phases_started(&begun),
+                PauseReason::Phases(begun) => self.on_phases_started(&begun),
             };
             standing += fork.as_ref().map_or(0, |fork| fork.representatives.len());
             batch.extend(fork);
@@ -246,7 +254,7 @@ impl<'a> RunForkGenerator<'a> {
     }
 
     /// Copies the run at the start of these upgrade phases, and schedules the later fault injection times in them.
-    fn on_phases_started(&mut self, phases: &[Begun]) -> Option<PausedRunFork> {
+    fn on_phases_started(&mut self, phases: &[StartedPhase]) -> Option<PausedRunFork> {
         let (scheduled, mut starts) = (self.fault_free_run.scheduled_event_count(), Vec::new());
         for &begun in phases {
             // Scenario files cannot name every upgrade phase. In such a phase, the fault is triggered by time and
@@ -312,7 +320,7 @@ impl<'a> RunForkGenerator<'a> {
 
 impl PendingInjectionPoint {
     /// The scenario trigger for this fault injection time, and the properties that decide which times are equivalent.
-    fn trigger_and_point<'m>(&'m self, at: Time, instants: &'m Instants) -> (Trigger, InjectionPoint<'m>) {
+    fn trigger_and_point<'m>(&'m self, at: Time, instants: &'m InjectionTimes) -> (Trigger, InjectionPoint<'m>) {
         match self {
             PendingInjectionPoint::LeaderOrEndpointChange(place) => (
                 Trigger::At(at),
@@ -343,17 +351,21 @@ mod tests {
         let plan = scenario::parse("book.toml", shipped::find("book-ch18").unwrap().text, &[], None).unwrap();
         let kinds = crate::prove::ask::kinds(&["orchestrator-crash".to_owned()]).unwrap();
         let (aimed, classifier, stop) =
-            (Aimed::all(&kinds, &plan.spec), HarmClassifier::new(&plan, 1), AtomicBool::new(false));
+            (TargetedFault::all(&kinds, &plan.spec), HarmClassifier::new(&plan, 1), AtomicBool::new(false));
         let context =
-            SingleFaultContext::from_fault_free_run(&plan, &classifier, 1, &aimed, Reach::Every, &stop).unwrap();
-        let mut forks = RunForkGenerator::new(&context, Reach::Every, FaultKindPass::All).unwrap();
+            SingleFaultContext::from_fault_free_run(&plan, &classifier, 1, &aimed, InjectionCoverage::Every, &stop)
+                .unwrap();
+        let mut forks = RunForkGenerator::new(&context, InjectionCoverage::Every, FaultKindPass::All).unwrap();
         while let Some(batch) = forks.next_batch(usize::MAX, &stop).unwrap() {
             for (fork, placed) in batch.iter().flat_map(PausedRunFork::representative_injections) {
                 let mut own = plan.clone();
                 own.faults.push(context.fault_spec(placed));
-                let whole = sim::run(&own, 1, Watch::default()).unwrap().outcome;
-                let branch =
-                    fork.with_fault(&context.fault_spec(placed)).complete(&plan, Watch::default()).unwrap().outcome;
+                let whole = sim::run(&own, 1, RunOptions::default()).unwrap().outcome;
+                let branch = fork
+                    .with_fault(&context.fault_spec(placed))
+                    .complete(&plan, RunOptions::default())
+                    .unwrap()
+                    .outcome;
                 assert_eq!(branch.digest, whole.digest, "{:?}", placed.1);
             }
         }

@@ -9,6 +9,9 @@ use crate::sim::Outcome;
 use crate::world::ids::PodId;
 use crate::world::messages::fact::Fact;
 
+// The names of earlier releases.
+pub use self::{InjectionTimes as Instants, NearbyEvents as Beside};
+
 /// How long before and after a leader or endpoint change a fault is injected.
 pub(in crate::prove) const FAULT_OFFSET_FROM_CLUSTER_CHANGE: Span = Span::millis(1);
 /// An upgrade phase shorter than this gets faults injected only at its start.
@@ -16,7 +19,7 @@ const MIN_PHASE_LENGTH_FOR_3_INJECTION_POINTS: Span = Span::millis(100);
 
 /// The leader elections and endpoint changes that occur just before or after a fault injection point.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Beside {
+pub struct NearbyEvents {
     /// Whether etcd elects a leader.
     pub leader: bool,
     /// Whether a controller manager or scheduler acquires its leader lease.
@@ -29,20 +32,20 @@ pub struct Beside {
 
 /// The times in a fault-free upgrade at which faults are injected.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Instants {
+pub struct InjectionTimes {
     /// For each upgrade phase, in order of start time, the offsets from its start at which faults are injected.
     pub offsets: Vec<Vec<Span>>,
     /// The fault injection times just before and after leader and endpoint changes, in order.
     pub changes: Vec<Time>,
     /// For each fault injection time in `changes`, the leader or endpoint changes just before or after it.
-    pub beside: Vec<Beside>,
+    pub beside: Vec<NearbyEvents>,
     /// The start of the first upgrade phase and the end of the last.
     pub during: (Time, Time),
 }
 
-impl Instants {
+impl InjectionTimes {
     /// Finds the times at which to inject faults, from the outcome and trace of a fault-free run.
-    pub fn of(outcome: &Outcome, trace: &Trace) -> Instants {
+    pub fn of(outcome: &Outcome, trace: &Trace) -> InjectionTimes {
         let nanos = |seconds: f64| (seconds * 1e9).round() as u64;
         let steps = &outcome.upgrade.steps;
         let offsets = steps.iter().map(|step| match step.end_s {
@@ -54,7 +57,7 @@ impl Instants {
         let to = ends.max().unwrap_or(from).max(from);
         let during = (Time::from_nanos(from), Time::from_nanos(to));
         let (changes, beside) = fault_times_near_cluster_changes(trace, during).into_iter().unzip();
-        Instants { offsets: offsets.collect_vec(), changes, beside, during }
+        InjectionTimes { offsets: offsets.collect_vec(), changes, beside, during }
     }
 
     /// The number of times in the upgrade at which faults are injected.
@@ -72,7 +75,7 @@ fn start_middle_end_offsets(phase_length: Span) -> Vec<Span> {
     vec![Span::ZERO, Span::millis(millis / 2), Span::millis(millis.saturating_sub(1))]
 }
 
-fn fault_times_near_cluster_changes(trace: &Trace, during: (Time, Time)) -> BTreeMap<Time, Beside> {
+fn fault_times_near_cluster_changes(trace: &Trace, during: (Time, Time)) -> BTreeMap<Time, NearbyEvents> {
     let millis = |at: Time| Time::from_nanos(at.nanos() / 1_000_000 * 1_000_000);
     let beside = |at: Time| {
         let at = millis(at);
@@ -82,7 +85,7 @@ fn fault_times_near_cluster_changes(trace: &Trace, during: (Time, Time)) -> BTre
         ]
         .map(|span| Time::ZERO + span)
     };
-    let mut all: BTreeMap<Time, Beside> = BTreeMap::new();
+    let mut all: BTreeMap<Time, NearbyEvents> = BTreeMap::new();
     for record in trace.records.iter().filter(|record| (during.0..=during.1).contains(&record.at)) {
         let (leader, lease, pod) = match record.fact {
             Fact::MemberLeads { .. } => (true, false, None),

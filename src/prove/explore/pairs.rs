@@ -7,8 +7,8 @@
 
 use std::sync::atomic::AtomicBool;
 
-use super::alike::{EquivalenceClasses, FaultInjectionRole, InjectionPoint, Reach};
-use super::placement::Aimed;
+use super::alike::{EquivalenceClasses, FaultInjectionRole, InjectionCoverage, InjectionPoint};
+use super::placement::TargetedFault;
 use super::singles::simulate_fork;
 use crate::base::{Collect, Name, Time};
 use crate::engine::Draws;
@@ -16,11 +16,14 @@ use crate::fault::{FaultSpec, Trigger};
 use crate::prove::assess::classify::HarmClassifier;
 use crate::prove::progress;
 use crate::prove::stored::batch::{
-    BatchRunner, Failed, RunResult, aggregate_runs, catch_run_failure, none_if_timed_out,
+    BatchRunner, RunResult, SearchFailure, aggregate_runs, catch_run_failure, none_if_timed_out,
 };
-use crate::prove::stored::tally::{BatchResult, Sum, Tally};
+use crate::prove::stored::tally::{BatchResult, RunAggregator, RunTotals};
 use crate::scenario::Scenario;
-use crate::sim::{Begun, Calm, Held, Simulation};
+use crate::sim::{FaultFreeReference, PauseReason, Simulation, StartedPhase};
+
+// The names of earlier releases.
+pub use self::FaultPairResults as Pairs;
 
 /// The number of first faults in a batch of fault pairs. Each is combined with all its second faults.
 const FIRST_FAULTS_PER_BATCH: usize = 16;
@@ -29,7 +32,7 @@ const FULL_RUN_ONE_IN_N_FAULT_PAIRS: u64 = 64;
 
 /// The result of enumerating pairs of faults.
 #[derive(Clone, Debug)]
-pub struct Pairs {
+pub struct FaultPairResults {
     /// The number of times at which the first fault is injected: the phase starts of the fault-free upgrade.
     pub instants: u64,
     /// The number of combinations of fault kind and target.
@@ -37,12 +40,12 @@ pub struct Pairs {
     /// The number of injections of a fault pair's first fault that were simulated.
     pub firsts: u64,
     /// The totals of the runs with two faults.
-    pub tally: Tally,
+    pub tally: RunTotals,
     /// Whether the enumeration finished, rather than stopping at the time budget or at a refutation.
     pub complete: bool,
 }
 
-impl Pairs {
+impl FaultPairResults {
     /// The number of ordered pairs of fault injections in the fault-free run, before equivalent ones are skipped.
     pub fn before(&self) -> u64 {
         (self.instants * self.aimed).pow(2)
@@ -52,7 +55,7 @@ impl Pairs {
 /// The first fault of a pair: the index of a paused run, the phase that has just started in it, and the fault's index.
 struct FirstFaultOfPair {
     paused_run_index: usize,
-    started_phase: Begun,
+    started_phase: StartedPhase,
     fault_index: usize,
 }
 
@@ -61,23 +64,23 @@ pub(in crate::prove) fn enumerate_fault_pairs(
     plan: &Scenario,
     seed: u64,
     classifier: &HarmClassifier,
-    targeted_faults: &[Aimed],
-    injection_coverage: Reach,
+    targeted_faults: &[TargetedFault],
+    injection_coverage: InjectionCoverage,
     runner: &mut BatchRunner<'_, '_>,
-) -> Result<Pairs, Failed> {
+) -> Result<FaultPairResults, SearchFailure> {
     let calm = match injection_coverage {
-        Reach::Classes => catch_run_failure(seed, Vec::new, || Calm::of(plan, seed))?,
-        Reach::Every => None,
+        InjectionCoverage::Classes => catch_run_failure(seed, Vec::new, || FaultFreeReference::of(plan, seed))?,
+        InjectionCoverage::Every => None,
     };
     let calm = calm.as_ref();
     let mut classes = EquivalenceClasses::new(injection_coverage, targeted_faults, &plan.spec, seed, u64::MAX);
     let mut run = catch_run_failure(seed, Vec::new, || Simulation::new(plan, seed, false))?;
-    let (mut sum, mut number, mut complete, mut instants, mut firsts) = (Sum::default(), 0, true, 0, 0);
+    let (mut sum, mut number, mut complete, mut instants, mut firsts) = (RunAggregator::default(), 0, true, 0, 0);
     let mut waiting: (Vec<Simulation>, Vec<FirstFaultOfPair>) = (Vec::new(), Vec::new());
     loop {
         let held = catch_run_failure(seed, Vec::new, || run.advance(plan, Time::NEVER))?;
-        let ended = !matches!(held, Held::Phases(_));
-        if let Held::Phases(begun) = held {
+        let ended = !matches!(held, PauseReason::Phases(_));
+        if let PauseReason::Phases(begun) = held {
             for begun in begun.into_iter().filter(|begun| begun.unit.is_some()) {
                 instants += 1;
                 let firsts = faults_to_inject(&mut classes, &run, &begun);
@@ -126,7 +129,13 @@ pub(in crate::prove) fn enumerate_fault_pairs(
             number += 1;
         }
         if ended || !complete {
-            return Ok(Pairs { instants, aimed: targeted_faults.len() as u64, firsts, tally: sum.finish(), complete });
+            return Ok(FaultPairResults {
+                instants,
+                aimed: targeted_faults.len() as u64,
+                firsts,
+                tally: sum.finish(),
+                complete,
+            });
         }
         if waiting.1.is_empty() {
             waiting.0.clear();
@@ -135,7 +144,7 @@ pub(in crate::prove) fn enumerate_fault_pairs(
 }
 
 /// The indices of the faults to inject at the start of this phase, without those skipped as equivalent.
-fn faults_to_inject(classes: &mut EquivalenceClasses, run: &Simulation, started_phase: &Begun) -> Vec<usize> {
+fn faults_to_inject(classes: &mut EquivalenceClasses, run: &Simulation, started_phase: &StartedPhase) -> Vec<usize> {
     let lots = classes.select_injections(
         run,
         &[InjectionPoint { started_phase: Some(started_phase), position_in_phase: 0, adjacent_change: None }],
@@ -144,7 +153,7 @@ fn faults_to_inject(classes: &mut EquivalenceClasses, run: &Simulation, started_
     lots.filter(|(_, lot)| *lot != FaultInjectionRole::Skipped).map(|(place, _)| place).collect_vec()
 }
 
-fn phase_trigger(started_phase: &Begun) -> Option<Trigger> {
+fn phase_trigger(started_phase: &StartedPhase) -> Option<Trigger> {
     started_phase.unit.map(|unit| Trigger::Phase { unit, phase: started_phase.phase, offset: crate::base::Span::ZERO })
 }
 
@@ -153,9 +162,9 @@ struct FaultPairSearch<'a> {
     seed: u64,
     classifier: &'a HarmClassifier,
     /// The fault-free reference run, if runs may stop early once they have recovered.
-    fault_free_health: Option<&'a Calm>,
-    targeted_faults: &'a [Aimed],
-    injection_coverage: Reach,
+    fault_free_health: Option<&'a FaultFreeReference>,
+    targeted_faults: &'a [TargetedFault],
+    injection_coverage: InjectionCoverage,
     stop: &'a AtomicBool,
 }
 
@@ -184,7 +193,7 @@ impl FaultPairSearch<'_> {
                 for second in later {
                     ran.push(self.run_pair(&run, &one.0, one.1, second, &first.started_phase));
                 }
-                while let Held::Phases(begun) = run.advance(self.plan, Time::NEVER)? {
+                while let PauseReason::Phases(begun) = run.advance(self.plan, Time::NEVER)? {
                     for begun in begun.iter().filter(|begun| begun.unit.is_some()) {
                         for second in faults_to_inject(&mut classes, &run, begun) {
                             ran.push(self.run_pair(&run, &one.0, one.1, second, begun));
@@ -201,7 +210,7 @@ impl FaultPairSearch<'_> {
     }
 
     /// Whether this fault pair is sampled to run to the end, to verify that stopping early is safe.
-    fn is_sampled_for_full_run(&self, at: Time, second_fault_index: usize, started_phase: &Begun) -> bool {
+    fn is_sampled_for_full_run(&self, at: Time, second_fault_index: usize, started_phase: &StartedPhase) -> bool {
         let pair = Name::new("a check of pairs").part(at.nanos()).part(started_phase.at.nanos());
         Draws::new(self.seed, 1).at(0, pair, second_fault_index as u64).below(FULL_RUN_ONE_IN_N_FAULT_PAIRS) == 0
     }
@@ -213,9 +222,9 @@ impl FaultPairSearch<'_> {
         first: &FaultSpec,
         at: Time,
         second_fault_index: usize,
-        started_phase: &Begun,
+        started_phase: &StartedPhase,
     ) -> RunResult {
-        let Some(trigger) = phase_trigger(started_phase) else { return Err(Failed::Stopped) };
+        let Some(trigger) = phase_trigger(started_phase) else { return Err(SearchFailure::Stopped) };
         let other = self.targeted_faults[second_fault_index].when(trigger);
         let keys = || vec![first.keys(&self.plan.spec), other.keys(&self.plan.spec)];
         let calm =

@@ -1,52 +1,60 @@
 //! The combinations of fault kind and target that the fault search injects.
 
 use crate::base::Collect;
-use crate::fault::{FaultEntry, FaultSpec, Target, Trigger};
+use crate::fault::{FaultEntry, FaultSpec, FaultTarget, Trigger};
 use crate::world::ids::PoolId;
-use crate::world::spec::{Place, Spec};
+use crate::world::spec::{ClientPlacement, Spec};
+
+// The names of earlier releases.
+pub use self::TargetedFault as Aimed;
 
 /// A fault kind and its target, without an injection time.
 #[derive(Clone, Copy, Debug)]
-pub struct Aimed {
+pub struct TargetedFault {
     /// The fault kind. It is injected with its default settings.
     pub kind: &'static FaultEntry,
     /// The node, pod or component that the fault hits.
-    pub target: Target,
+    pub target: FaultTarget,
 }
 
-impl Aimed {
+impl TargetedFault {
     /// Every combination of these kinds with their possible targets, in the order of `kinds`.
-    pub fn all(kinds: &[&'static FaultEntry], spec: &Spec) -> Vec<Aimed> {
+    pub fn all(kinds: &[&'static FaultEntry], spec: &Spec) -> Vec<TargetedFault> {
         let at = |kind: &&'static FaultEntry| {
             let kind = *kind;
-            Target::all(kind.aim, spec).into_iter().map(move |target| Aimed { kind, target })
+            FaultTarget::all(kind.aim, spec).into_iter().map(move |target| TargetedFault { kind, target })
         };
         kinds.iter().flat_map(at).collect_vec()
     }
 
     /// Every combination of kind and target, except for nodes that only run the simulated clients. A fault there says
     /// nothing about the upgrade.
-    pub(in crate::prove) fn excluding_client_nodes(kinds: &[&'static FaultEntry], spec: &Spec) -> Vec<Aimed> {
+    pub(in crate::prove) fn excluding_client_nodes(kinds: &[&'static FaultEntry], spec: &Spec) -> Vec<TargetedFault> {
         let measures = |pool: PoolId| {
             let of = &spec.pools[pool];
-            !of.runs_apps && !of.upgrade && spec.groups.iter().any(|group| group.place == Place::Pool(pool))
+            !of.runs_apps && !of.upgrade && spec.groups.iter().any(|group| group.place == ClientPlacement::Pool(pool))
         };
-        let is_instrument = |aimed: &Aimed| match aimed.target {
-            Target::Machine { pool, .. } | Target::Group(Some(pool)) => measures(pool),
+        let is_instrument = |aimed: &TargetedFault| match aimed.target {
+            FaultTarget::Machine { pool, .. } | FaultTarget::Group(Some(pool)) => measures(pool),
             _ => false,
         };
-        Aimed::all(kinds, spec).into_iter().filter(|aimed| !is_instrument(aimed)).collect_vec()
+        TargetedFault::all(kinds, spec).into_iter().filter(|aimed| !is_instrument(aimed)).collect_vec()
     }
 
     /// The targets equivalent to `target` for this kind: any worker, any pod of the same workload, or any control-plane
     /// node.
-    pub(in crate::prove) fn equivalent_targets(kind: &'static FaultEntry, target: Target, spec: &Spec) -> Vec<Target> {
-        let same = |other: Target| match (target, other) {
-            (Target::Machine { .. }, Target::Machine { .. }) | (Target::Master(_), Target::Master(_)) => true,
-            (Target::Pod { app, .. }, Target::Pod { app: other, .. }) => app == other,
+    pub(in crate::prove) fn equivalent_targets(
+        kind: &'static FaultEntry,
+        target: FaultTarget,
+        spec: &Spec,
+    ) -> Vec<FaultTarget> {
+        let same = |other: FaultTarget| match (target, other) {
+            (FaultTarget::Machine { .. }, FaultTarget::Machine { .. })
+            | (FaultTarget::Master(_), FaultTarget::Master(_)) => true,
+            (FaultTarget::Pod { app, .. }, FaultTarget::Pod { app: other, .. }) => app == other,
             _ => target == other,
         };
-        let all = Aimed::excluding_client_nodes(&[kind], spec).iter().map(|aimed| aimed.target).collect_vec();
+        let all = TargetedFault::excluding_client_nodes(&[kind], spec).iter().map(|aimed| aimed.target).collect_vec();
         let alike = all.into_iter().filter(|other| same(*other)).collect_vec();
         if alike.is_empty() { vec![target] } else { alike }
     }

@@ -6,17 +6,20 @@
 use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::placement::Aimed;
+use super::placement::TargetedFault;
 use crate::base::{Collect, DynSort, Name, Time};
 use crate::engine::Draws;
 use crate::fault::{FaultSpec, Trigger};
 use crate::prove::assess::classify::HarmClassifier;
 use crate::prove::progress;
-use crate::prove::stored::batch::{BatchRunner, Failed, RunResult, catch_run_failure, none_if_timed_out};
-use crate::prove::stored::tally::{BatchResult, Seen, Sum, Tally};
+use crate::prove::stored::batch::{BatchRunner, RunResult, SearchFailure, catch_run_failure, none_if_timed_out};
+use crate::prove::stored::tally::{BatchResult, RunAggregator, RunSummary, RunTotals};
 use crate::scenario::Scenario;
-use crate::sim::{Simulation, Watch};
-use crate::statistics::sequential::{Count, Decision, RateTest};
+use crate::sim::{RunOptions, Simulation};
+use crate::statistics::sequential::{Decision, RateTest, TrialCounts};
+
+// The names of earlier releases.
+pub use self::SamplingResult as Sampled;
 
 /// Seeds per batch of runs. The first batches are smaller, because one failing seed already refutes the plan.
 const SAMPLED_SEEDS_PER_BATCH: u64 = 256;
@@ -24,11 +27,11 @@ const SEEDS_IN_FIRST_BATCH: u64 = 8;
 
 /// The result of sampling seeds with a fixed number of faults.
 #[derive(Clone, Debug)]
-pub struct Sampled {
+pub struct SamplingResult {
     /// The number of faults in each run.
     pub faults: u32,
     /// The totals of the runs, aggregated in seed order from seed 1.
-    pub tally: Tally,
+    pub tally: RunTotals,
     /// The decision of the sequential test of the failure rate, or `None` if there were too few seeds.
     pub decision: Option<Decision>,
 }
@@ -38,7 +41,7 @@ pub(in crate::prove) struct SamplingOptions<'a> {
     pub(in crate::prove) fault_count: u32,
     pub(in crate::prove) test: RateTest,
     /// The possible targets, grouped by fault kind.
-    pub(in crate::prove) targets_by_kind: &'a [Vec<Aimed>],
+    pub(in crate::prove) targets_by_kind: &'a [Vec<TargetedFault>],
     pub(in crate::prove) injection_period: (Time, Time),
     pub(in crate::prove) seed_count_range: RangeInclusive<u64>,
 }
@@ -46,8 +49,8 @@ pub(in crate::prove) struct SamplingOptions<'a> {
 /// The state of seed sampling. It can be paused and resumed without changing the result.
 #[derive(Debug, Default)]
 pub(in crate::prove) struct SeedSampler {
-    totals: Sum,
-    run_counts: Count,
+    totals: RunAggregator,
+    run_counts: TrialCounts,
     decision: Option<Decision>,
     last_seed: u64,
     ran_out_of_time: bool,
@@ -60,7 +63,7 @@ impl SeedSampler {
         options: &SamplingOptions<'_>,
         last_seed: u64,
         runner: &mut BatchRunner<'_, '_>,
-    ) -> Result<(), Failed> {
+    ) -> Result<(), SearchFailure> {
         let faults = options.fault_count;
         let what = progress::sampling_stage_name(faults);
         let most = *options.seed_count_range.end();
@@ -102,7 +105,7 @@ impl SeedSampler {
         is_asked && self.last_seed < *options.seed_count_range.end() && !self.ran_out_of_time
     }
 
-    pub(in crate::prove) fn totals(&self) -> &Tally {
+    pub(in crate::prove) fn totals(&self) -> &RunTotals {
         self.totals.so_far()
     }
 
@@ -110,19 +113,19 @@ impl SeedSampler {
         self.run_counts.failed > 0
     }
 
-    pub(in crate::prove) fn finish(self, faults: u32) -> Sampled {
-        Sampled { faults, tally: self.totals.finish(), decision: self.decision }
+    pub(in crate::prove) fn finish(self, faults: u32) -> SamplingResult {
+        SamplingResult { faults, tally: self.totals.finish(), decision: self.decision }
     }
 }
 
 /// Sums runs in seed order until the sequential failure-rate test decides and `min_runs` runs are counted.
 fn sum_until_rate_test_decides(
     runs: Vec<RunResult>,
-    mut count: Count,
+    mut count: TrialCounts,
     min_runs: u64,
     test: RateTest,
-) -> Result<BatchResult, Failed> {
-    let mut sum = Sum::default();
+) -> Result<BatchResult, SearchFailure> {
+    let mut sum = RunAggregator::default();
     for run in runs {
         let seen = run?;
         count.push(seen.refutes());
@@ -147,7 +150,7 @@ impl FaultedRunSimulator<'_> {
     pub(in crate::prove) fn run(self, seed: u64, faults: &[(FaultSpec, Time)]) -> RunResult {
         let FaultedRunSimulator { plan, classifier, stop } = self;
         if stop.load(Ordering::Relaxed) {
-            return Err(Failed::Stopped);
+            return Err(SearchFailure::Stopped);
         }
         let keys = || faults.iter().map(|(fault, _)| fault.keys(&plan.spec)).collect_vec();
         catch_run_failure(seed, keys, || {
@@ -155,21 +158,22 @@ impl FaultedRunSimulator<'_> {
             for (fault, at) in faults {
                 run.add_fault(fault.clone(), Some(*at));
             }
-            let finished =
-                run.with_summary_statistics_only().complete(plan, Watch { stop: Some(stop), ..Watch::default() })?;
+            let finished = run
+                .with_summary_statistics_only()
+                .complete(plan, RunOptions { stop: Some(stop), ..RunOptions::default() })?;
             let faults = faults.iter().map(|(fault, at)| (fault, *at)).collect_vec();
             match classifier {
                 Some(classifier) => {
-                    Seen::from_classified_outcome(finished.outcome, &faults, classifier, &plan.spec, stop)
+                    RunSummary::from_classified_outcome(finished.outcome, &faults, classifier, &plan.spec, stop)
                 }
-                None => Ok(Seen::of(&finished.outcome, &[], &plan.spec)),
+                None => Ok(RunSummary::of(&finished.outcome, &[], &plan.spec)),
             }
         })
     }
 }
 
 /// Samples the faults for a seed, in time order. Times are whole milliseconds.
-fn sample_faults(seed: u64, faults: u32, kinds: &[Vec<Aimed>], from: Time, to: Time) -> Vec<(FaultSpec, Time)> {
+fn sample_faults(seed: u64, faults: u32, kinds: &[Vec<TargetedFault>], from: Time, to: Time) -> Vec<(FaultSpec, Time)> {
     let draws = Draws::new(seed, 1);
     let moments = to.since(from).as_nanos() / 1_000_000 + 1;
     let first = from.nanos() / 1_000_000;

@@ -3,14 +3,14 @@
 //! The full search takes many minutes, and a sample already finds avoidable harm in most upgrade plans. A sample can
 //! only make a plan fail: if it passes, the full search runs as if there had been no sample.
 
-use super::alike::Reach;
+use super::alike::InjectionCoverage;
 use super::fault_order::FaultKindPass;
-use super::forks::{PausedRunFork, RunForkGenerator, SingleFaultContext, WHOLE};
-use super::singles::{self, Alike, FAULT_INJECTIONS_PER_BATCH, Singles};
+use super::forks::{MAX_EXHAUSTIVE_INJECTIONS, PausedRunFork, RunForkGenerator, SingleFaultContext};
+use super::singles::{self, FAULT_INJECTIONS_PER_BATCH, SingleFaultSearch, SkippedInjections};
 use crate::base::Collect;
 use crate::prove::progress;
-use crate::prove::stored::batch::{BatchRunner, Failed, none_if_timed_out};
-use crate::prove::stored::tally::{Sum, Tally};
+use crate::prove::stored::batch::{BatchRunner, SearchFailure, none_if_timed_out};
+use crate::prove::stored::tally::{RunAggregator, RunTotals};
 
 /// The name prefix of the batches of runs that try a sample of single faults before the full search.
 pub(super) const FAULT_SAMPLE_BATCH_PREFIX: &str = "screening/";
@@ -34,7 +34,7 @@ pub(crate) enum FaultSampleScreening {
 }
 
 /// Whether the totals of the fault-free runs show that a full search would be slow.
-pub(super) fn has_many_events(fault_free: &Tally) -> bool {
+pub(super) fn has_many_events(fault_free: &RunTotals) -> bool {
     fault_free.events / fault_free.runs.max(1) >= MIN_EVENTS_PER_RUN_TO_SAMPLE_FAULTS
 }
 
@@ -43,19 +43,19 @@ pub(super) fn has_many_events(fault_free: &Tally) -> bool {
 pub(super) fn run_fault_sample_for_failure(
     context: &SingleFaultContext<'_>,
     runner: &mut BatchRunner<'_, '_>,
-) -> Result<Option<Singles>, Failed> {
-    if context.injection_count() <= WHOLE {
+) -> Result<Option<SingleFaultSearch>, SearchFailure> {
+    if context.injection_count() <= MAX_EXHAUSTIVE_INJECTIONS {
         return Ok(None);
     }
-    let mut sum = Sum::default();
+    let mut sum = RunAggregator::default();
     none_if_timed_out(run_single_fault_sample(context, FAULT_SCREENING_SAMPLE_RUNS, &mut sum, runner))?;
     let tally = sum.finish();
-    Ok((tally.refuted > 0).then(|| Singles {
+    Ok((tally.refuted > 0).then(|| SingleFaultSearch {
         instants: context.injection_points.count(),
         aimed: context.targeted_faults.len() as u64,
         every: context.stride,
         tally,
-        alike: Some(Alike::default()),
+        alike: Some(SkippedInjections::default()),
         complete: false,
     }))
 }
@@ -64,12 +64,13 @@ pub(super) fn run_fault_sample_for_failure(
 fn run_single_fault_sample(
     context: &SingleFaultContext<'_>,
     runs: u64,
-    totals: &mut Sum,
+    totals: &mut RunAggregator,
     runner: &mut BatchRunner<'_, '_>,
-) -> Result<(), Failed> {
+) -> Result<(), SearchFailure> {
     runner.report_progress(progress::FAULT_SAMPLE_PROGRESS_LABEL, 0, 0);
     let generator = |stride| {
-        RunForkGenerator::new(context, Reach::Classes, FaultKindPass::All).map(|it| it.with_sampling_stride(stride))
+        RunForkGenerator::new(context, InjectionCoverage::Classes, FaultKindPass::All)
+            .map(|it| it.with_sampling_stride(stride))
     };
     let mut counter = generator(u64::MAX)?;
     while runner.fail_if_cancelled(counter.next_batch(usize::MAX, runner.stop_flag()))?.is_some() {}
@@ -101,20 +102,22 @@ mod tests {
 
     use super::*;
     use crate::prove::assess::classify::HarmClassifier;
-    use crate::prove::explore::placement::Aimed;
-    use crate::prove::{NoJournal, Work, ask};
+    use crate::prove::explore::placement::TargetedFault;
+    use crate::prove::{ExecOptions, NoJournal, ask};
     use crate::scenario::{self, shipped};
 
     #[test]
     fn fault_sample_has_the_requested_size_and_finds_quorum_loss_of_a_three_member_etcd() {
         let plan = scenario::parse("book.toml", shipped::find("book-ch18").unwrap().text, &[], None).unwrap();
-        let aimed = Aimed::all(&ask::kinds(&["etcd-member-stop".to_owned()]).unwrap(), &plan.spec);
+        let aimed = TargetedFault::all(&ask::kinds(&["etcd-member-stop".to_owned()]).unwrap(), &plan.spec);
         let (classifier, stop) = (HarmClassifier::new(&plan, 1), AtomicBool::new(false));
         let context =
-            SingleFaultContext::from_fault_free_run(&plan, &classifier, 1, &aimed, Reach::Classes, &stop).unwrap();
+            SingleFaultContext::from_fault_free_run(&plan, &classifier, 1, &aimed, InjectionCoverage::Classes, &stop)
+                .unwrap();
         assert!(context.injection_count() > 400);
-        let mut work = Work { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
-        let mut sum = Sum::default();
+        let mut work =
+            ExecOptions { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
+        let mut sum = RunAggregator::default();
         run_single_fault_sample(&context, 50, &mut sum, &mut BatchRunner::new(&mut work).unwrap()).unwrap();
         let tally = sum.finish();
         assert!((40..=50).contains(&tally.runs), "{}", tally.runs);

@@ -2,9 +2,9 @@
 
 use std::sync::atomic::AtomicBool;
 
-use super::alike::{Manner, Reach};
+use super::alike::{InjectionCoverage, SearchOptions};
 use super::forks::SingleFaultContext;
-use super::placement::Aimed;
+use super::placement::TargetedFault;
 use super::sampled::{FaultedRunSimulator, SamplingOptions, SeedSampler};
 use super::screening::{self, FAULT_SAMPLE_BATCH_PREFIX, FaultSampleScreening};
 use super::shortcuts::{EARLY_STOPPED_RUN_BATCH_PREFIX, EQUIVALENT_FAULTS_BATCH_PREFIX, FULL_FAULT_RUN_BATCH_PREFIX};
@@ -15,26 +15,29 @@ use crate::base::{Collect, Time};
 use crate::engine::fingerprint;
 use crate::fault::{FaultEntry, FaultSet};
 use crate::observe::laws;
-use crate::prove::ask::Ask;
+use crate::prove::ask::ProveOptions;
 use crate::prove::assess::classify::{HarmClassifier, scenario_limits_time_at_risk};
 use crate::prove::assess::levels::verdicts_by_fault_count;
-use crate::prove::assess::objective::{describe_pass_criteria, held_to};
-use crate::prove::assess::outage::{self, Term};
+use crate::prove::assess::objective::{describe_pass_criteria, with_objective_for};
+use crate::prove::assess::outage::{self, OutageDelay};
 use crate::prove::assess::risk::{FailureRate, RiskPlotData, Risks};
 use crate::prove::assess::violations::Violations;
-use crate::prove::assess::weighing::{self, Weighed};
-use crate::prove::checks::{self, Finding};
+use crate::prove::assess::weighing::{self, FailureProbability};
+use crate::prove::checks::{self, StaticFinding};
 use crate::prove::explore::flaws;
 use crate::prove::findings;
 use crate::prove::minimize::counterexample::{self, Counterexample};
-use crate::prove::report::{HeldTo, Proof, QuietDay, Stage, count_phrase};
+use crate::prove::report::{ControlRunComparison, PassCriteria, Proof, ProofStage, count_phrase};
 use crate::prove::review::{AssumptionReview, ProgressAndCancellation};
-use crate::prove::stored::batch::{BatchRunner, Failed, Work, catch_run_failure, none_if_timed_out};
+use crate::prove::stored::batch::{BatchRunner, ExecOptions, SearchFailure, catch_run_failure, none_if_timed_out};
 use crate::scenario::Scenario;
 use crate::sim::caveats::Caveats;
 use crate::sim::outcome::{ScenarioId, Verdict};
-use crate::sim::{self, InternalError, MODEL_VERSION, Watch};
+use crate::sim::{self, MODEL_VERSION, RunError, RunOptions};
 use crate::statistics::sequential::RateTest;
+
+// The names of earlier releases.
+pub use self::SearchVersion as Course;
 
 /// The seed of the runs in which faults are enumerated.
 pub const ENUMERATED_SEED: u64 = 1;
@@ -50,7 +53,7 @@ const VULNERABLE_WINDOW_BUDGET_DIVISOR: u64 = 12;
 /// digests in a stored result (a proof certificate), but not the verdict. Only the newest version is run. A certificate
 /// with another version is from an older simulation model, so its search is redone from scratch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Course {
+pub enum SearchVersion {
     /// Search version 1: all fault-free seeds run first, and every refuting run continues to its end.
     First = 1,
     /// Search version 2: with `--fail-fast`, single faults come after the first few fault-free seeds. A run that fails
@@ -60,9 +63,9 @@ pub enum Course {
     Third = 3,
 }
 
-impl Course {
+impl SearchVersion {
     /// The version of the procedure for searching seeds and faults that new searches use.
-    pub const NEWEST: Course = Course::Third;
+    pub const NEWEST: SearchVersion = SearchVersion::Third;
 }
 
 /// How much analysis a search does beyond its verdict. Each level includes the previous levels.
@@ -81,17 +84,17 @@ pub(in crate::prove) enum FaultAnalysisDepth {
 /// The state of a proof (a search over seeds and faults) in progress.
 struct ProofSearch<'s, 'a, 'w> {
     plan: &'s Scenario,
-    options: &'s Ask,
-    search_mode: Manner,
+    options: &'s ProveOptions,
+    search_mode: SearchOptions,
     screening: FaultSampleScreening,
     /// Whether the cluster was large enough to try a sample of single faults before the full search.
     was_screened: bool,
     /// Whether the search ended early because an initial sample of single faults made the upgrade plan fail.
     stopped_after_screening: bool,
-    outage_delays: Vec<Term>,
+    outage_delays: Vec<OutageDelay>,
     /// For each number of faults from 1, the scenario with its pass criteria, and the classifier for failing runs.
     scenarios_by_fault_count: Vec<(Scenario, HarmClassifier)>,
-    stages: Vec<Stage>,
+    stages: Vec<ProofStage>,
     /// When the fault-free upgrade starts and ends, once that is known.
     upgrade_period: Option<(Time, Time)>,
     /// The fault kinds and the periods of the fault-free upgrade that the risk plot shows, once they are known.
@@ -106,39 +109,44 @@ struct ProofSearch<'s, 'a, 'w> {
 ///
 /// # Errors
 /// Fails if a run cannot be completed.
-pub fn prove(plan: &Scenario, ask: &Ask, work: &mut Work<'_>) -> Result<Proof, Failed> {
-    prove_within(plan, ask, Manner::default(), work)
+pub fn prove(plan: &Scenario, ask: &ProveOptions, work: &mut ExecOptions<'_>) -> Result<Proof, SearchFailure> {
+    prove_within(plan, ask, SearchOptions::default(), work)
 }
 
 /// Searches seeds and faults like [`prove`], with options for coverage, early termination and sharding.
 ///
 /// # Errors
 /// Fails if a run cannot be completed.
-pub fn prove_within(plan: &Scenario, ask: &Ask, manner: Manner, work: &mut Work<'_>) -> Result<Proof, Failed> {
+pub fn prove_within(
+    plan: &Scenario,
+    ask: &ProveOptions,
+    manner: SearchOptions,
+    work: &mut ExecOptions<'_>,
+) -> Result<Proof, SearchFailure> {
     prove_with_screening(plan, ask, manner, FaultSampleScreening::Disabled, work)
 }
 
 /// Searches seeds and faults like [`prove_within`], but may stop if a large cluster fails on a sample of faults.
 pub(crate) fn prove_with_screening(
     plan: &Scenario,
-    request: &Ask,
-    search_mode: Manner,
+    request: &ProveOptions,
+    search_mode: SearchOptions,
     screening: FaultSampleScreening,
-    work: &mut Work<'_>,
-) -> Result<Proof, Failed> {
+    work: &mut ExecOptions<'_>,
+) -> Result<Proof, SearchFailure> {
     prove_to_depth(plan, request, search_mode, screening, FaultAnalysisDepth::Fixes, work)
 }
 
 /// Searches seeds and faults like [`prove`], with the same verdict, but builds no counterexample.
 pub(crate) fn prove_without_counterexample(
     plan: &Scenario,
-    options: &Ask,
-    work: &mut Work<'_>,
-) -> Result<Proof, Failed> {
+    options: &ProveOptions,
+    work: &mut ExecOptions<'_>,
+) -> Result<Proof, SearchFailure> {
     prove_to_depth(
         plan,
         options,
-        Manner::default(),
+        SearchOptions::default(),
         FaultSampleScreening::Disabled,
         FaultAnalysisDepth::ClassifyHarm,
         work,
@@ -148,14 +156,14 @@ pub(crate) fn prove_without_counterexample(
 /// Searches seeds and faults like [`prove_with_screening`], but does only the analysis that `depth` asks for.
 pub(in crate::prove) fn prove_to_depth(
     plan: &Scenario,
-    request: &Ask,
-    search_mode: Manner,
+    request: &ProveOptions,
+    search_mode: SearchOptions,
     screening: FaultSampleScreening,
     depth: FaultAnalysisDepth,
-    work: &mut Work<'_>,
-) -> Result<Proof, Failed> {
+    work: &mut ExecOptions<'_>,
+) -> Result<Proof, SearchFailure> {
     let (stop, over) = (work.stop, work.over);
-    let without_faults = |plan: &Scenario| held_to(plan, request, 0, &[]);
+    let without_faults = |plan: &Scenario| with_objective_for(plan, request, 0, &[]);
     let review = review_assumptions_even_if_out_of_time(stop, over, |stop| {
         AssumptionReview::new(&without_faults(plan), ENUMERATED_SEED, stop)
     })?;
@@ -177,7 +185,7 @@ pub(in crate::prove) fn prove_to_depth(
     proof.levels = verdicts_by_fault_count(&proof);
     if let Some(witness) = proof.stages.first().and_then(|stage| stage.tally.first.as_ref()) {
         proof.findings = review_assumptions_even_if_out_of_time(stop, over, |stop| {
-            let (held, watch) = (without_faults(&basis), Watch { stop, ..Watch::default() });
+            let (held, watch) = (without_faults(&basis), RunOptions { stop, ..RunOptions::default() });
             let mut finished = sim::run(&held, witness.seed, watch)?;
             findings::add_findings(&mut finished, &held, plan, watch)?;
             Ok(finished.outcome.findings)
@@ -191,7 +199,7 @@ pub(in crate::prove) fn prove_to_depth(
     let is_cut_short = search_mode.fail_fast || proof.stopped_after_screening || proof.over_after.is_some();
     let tests_fixes = depth == FaultAnalysisDepth::Fixes && !is_cut_short;
     match flaws::add_causes_and_fixes(&basis, request, found, &problems, tests_fixes.then_some(&*work)) {
-        Err(Failed::Stopped) if over() => flaws::add_causes_and_fixes(&basis, request, found, &problems, None)?,
+        Err(SearchFailure::Stopped) if over() => flaws::add_causes_and_fixes(&basis, request, found, &problems, None)?,
         explained => explained?,
     }
     Ok(proof)
@@ -202,10 +210,12 @@ pub(in crate::prove) fn prove_to_depth(
 fn review_assumptions_even_if_out_of_time<T>(
     stop: &AtomicBool,
     is_out_of_time: &dyn Fn() -> bool,
-    review: impl Fn(Option<&AtomicBool>) -> Result<T, InternalError>,
-) -> Result<T, Failed> {
+    review: impl Fn(Option<&AtomicBool>) -> Result<T, RunError>,
+) -> Result<T, SearchFailure> {
     match catch_run_failure(ENUMERATED_SEED, Vec::new, || review(Some(stop))) {
-        Err(Failed::Stopped) if is_out_of_time() => catch_run_failure(ENUMERATED_SEED, Vec::new, || review(None)),
+        Err(SearchFailure::Stopped) if is_out_of_time() => {
+            catch_run_failure(ENUMERATED_SEED, Vec::new, || review(None))
+        }
         result => result,
     }
 }
@@ -213,16 +223,16 @@ fn review_assumptions_even_if_out_of_time<T>(
 /// Searches seeds and faults for an invariant violation, without varying the scenario's assumed values.
 pub(in crate::prove) fn search_for_violation(
     plan: &Scenario,
-    request: &Ask,
-    search_mode: Manner,
+    request: &ProveOptions,
+    search_mode: SearchOptions,
     screening: FaultSampleScreening,
     depth: FaultAnalysisDepth,
-    work: &mut Work<'_>,
-) -> Result<Proof, Failed> {
+    work: &mut ExecOptions<'_>,
+) -> Result<Proof, SearchFailure> {
     let checks = if request.statics { checks::all(plan) } else { Vec::new() };
     let terms = outage::terms(plan);
     let level = |faults| {
-        let held = held_to(plan, request, faults, &terms);
+        let held = with_objective_for(plan, request, faults, &terms);
         let classifier = HarmClassifier::new(&held, faults);
         (held, classifier)
     };
@@ -259,7 +269,8 @@ pub(in crate::prove) fn search_for_violation(
                 search.runner.report_progress("minimizing the counterexample", 0, 0);
             }
             let level = scenario_and_classifier_for(&search.scenarios_by_fault_count, faults);
-            let held = level.map_or_else(|| held_to(plan, request, 0, &search.outage_delays), |(held, _)| held.clone());
+            let held = level
+                .map_or_else(|| with_objective_for(plan, request, 0, &search.outage_delays), |(held, _)| held.clone());
             let classifier = level.map(|(_, classifier)| classifier);
             let (stop, over) = (search.runner.stop_flag(), search.runner.timeout_callback());
             Some(counterexample::build_counterexample(plan, held, classifier, witness, small, stop, over)?)
@@ -269,7 +280,7 @@ pub(in crate::prove) fn search_for_violation(
     let mut proof = search.into_proof(checks, counterexample);
     if proof.verdict == Verdict::Holds && !plan.faults.is_empty() {
         proof.next = match unfired_fault_hints(plan, stop) {
-            Err(Failed::Stopped) if over() => Vec::new(),
+            Err(SearchFailure::Stopped) if over() => Vec::new(),
             next => next?,
         };
     }
@@ -284,7 +295,7 @@ fn scenario_and_classifier_for(
 }
 
 impl ProofSearch<'_, '_, '_> {
-    fn run(&mut self) -> Result<(), Failed> {
+    fn run(&mut self) -> Result<(), SearchFailure> {
         let weighs = self.options.faults_per_hour.is_some();
         let hurries = self.search_mode.fail_fast && self.options.faults > 0 && !weighs;
         let mut calm = SeedSampler::default();
@@ -293,7 +304,10 @@ impl ProofSearch<'_, '_, '_> {
             if !calm.has_failing_seed() && !self.runner.poll_is_out_of_time() {
                 self.inject_single_faults()?;
             }
-        } else if self.screening == FaultSampleScreening::Allowed && self.search_mode == Manner::default() && !weighs {
+        } else if self.screening == FaultSampleScreening::Allowed
+            && self.search_mode == SearchOptions::default()
+            && !weighs
+        {
             self.sample_seeds(&mut calm, 0, INITIAL_FAULT_FREE_SEEDS)?;
             let is_open = !calm.has_failing_seed() && !self.runner.has_timed_out();
             if self.options.faults > 0 && is_open && screening::has_many_events(calm.totals()) {
@@ -303,7 +317,7 @@ impl ProofSearch<'_, '_, '_> {
         if !self.is_refuted() {
             self.sample_seeds(&mut calm, 0, u64::MAX)?;
         }
-        self.stages.insert(0, Stage::sampled(calm.finish(0), 0, self.options.confidence));
+        self.stages.insert(0, ProofStage::sampled(calm.finish(0), 0, self.options.confidence));
         if self.is_refuted() && !weighs || self.options.faults == 0 || self.runner.poll_is_out_of_time() {
             return Ok(());
         }
@@ -323,33 +337,39 @@ impl ProofSearch<'_, '_, '_> {
             let mut sampling = SeedSampler::default();
             self.sample_seeds(&mut sampling, faults, u64::MAX)?;
             let aimed = self.targets_by_kind().iter().map(Vec::len).sum::<usize>() as u64;
-            self.stages.push(Stage::sampled(sampling.finish(faults), aimed, self.options.confidence));
+            self.stages.push(ProofStage::sampled(sampling.finish(faults), aimed, self.options.confidence));
         }
         Ok(())
     }
 
     /// Injects a sample of the single faults, and keeps the result only if it makes the upgrade plan fail.
-    fn screen_single_faults(&mut self) -> Result<(), Failed> {
+    fn screen_single_faults(&mut self) -> Result<(), SearchFailure> {
         self.was_screened = true;
         let (one, classifier) = &self.scenarios_by_fault_count[0];
-        let aimed = Aimed::excluding_client_nodes(&self.options.kinds, &self.plan.spec);
+        let aimed = TargetedFault::excluding_client_nodes(&self.options.kinds, &self.plan.spec);
         let stop = self.runner.stop_flag();
-        let context =
-            SingleFaultContext::from_fault_free_run(one, classifier, ENUMERATED_SEED, &aimed, Reach::Classes, stop);
+        let context = SingleFaultContext::from_fault_free_run(
+            one,
+            classifier,
+            ENUMERATED_SEED,
+            &aimed,
+            InjectionCoverage::Classes,
+            stop,
+        );
         let Some(context) = none_if_timed_out(self.runner.fail_if_cancelled(context))? else { return Ok(()) };
         if let Some(found) = screening::run_fault_sample_for_failure(&context, &mut self.runner)? {
             self.upgrade_period = Some(context.injection_points.during);
             self.risk_plot.notable_periods = context.notable_periods.clone();
             self.stopped_after_screening = true;
-            self.stages.push(Stage::singles(found));
+            self.stages.push(ProofStage::singles(found));
         }
         Ok(())
     }
 
     /// Injects one fault per run, at each candidate time of the fault-free upgrade.
-    fn inject_single_faults(&mut self) -> Result<(), Failed> {
+    fn inject_single_faults(&mut self) -> Result<(), SearchFailure> {
         let (one, classifier) = &self.scenarios_by_fault_count[0];
-        let aimed = Aimed::excluding_client_nodes(&self.options.kinds, &self.plan.spec);
+        let aimed = TargetedFault::excluding_client_nodes(&self.options.kinds, &self.plan.spec);
         let context = SingleFaultContext::from_fault_free_run(
             one,
             classifier,
@@ -371,15 +391,15 @@ impl ProofSearch<'_, '_, '_> {
             });
             return Ok(());
         }
-        self.stages.push(Stage::singles(found));
+        self.stages.push(ProofStage::singles(found));
         Ok(())
     }
 
     /// Injects pairs of faults. Only the core fault kinds are used, because they are few enough to enumerate.
-    fn inject_fault_pairs(&mut self) -> Result<(), Failed> {
+    fn inject_fault_pairs(&mut self) -> Result<(), SearchFailure> {
         let core = |kind: &&'static FaultEntry| kind.set == FaultSet::Core;
         let kinds = self.options.kinds.iter().copied().filter(core).collect_vec();
-        let aimed = Aimed::excluding_client_nodes(&kinds, &self.plan.spec);
+        let aimed = TargetedFault::excluding_client_nodes(&kinds, &self.plan.spec);
         if aimed.is_empty() {
             return Ok(());
         }
@@ -392,21 +412,27 @@ impl ProofSearch<'_, '_, '_> {
             self.search_mode.reach,
             &mut self.runner,
         )?;
-        self.stages.push(Stage::pairs(found));
+        self.stages.push(ProofStage::pairs(found));
         Ok(())
     }
 
-    fn targets_by_kind(&self) -> Vec<Vec<Aimed>> {
-        let kinds = self.options.kinds.iter().map(|kind| Aimed::excluding_client_nodes(&[*kind], &self.plan.spec));
+    fn targets_by_kind(&self) -> Vec<Vec<TargetedFault>> {
+        let kinds =
+            self.options.kinds.iter().map(|kind| TargetedFault::excluding_client_nodes(&[*kind], &self.plan.spec));
         kinds.filter(|aimed| !aimed.is_empty()).collect_vec()
     }
 
     /// Continues sampling seeds with this number of faults, up to about seed `last_seed`.
-    fn sample_seeds(&mut self, sampling: &mut SeedSampler, fault_count: u32, last_seed: u64) -> Result<(), Failed> {
-        let least = if self.options.faults_per_hour.is_some() { weighing::SEEDS_LEAST } else { 0 };
+    fn sample_seeds(
+        &mut self,
+        sampling: &mut SeedSampler,
+        fault_count: u32,
+        last_seed: u64,
+    ) -> Result<(), SearchFailure> {
+        let least = if self.options.faults_per_hour.is_some() { weighing::MIN_SEEDS } else { 0 };
         let question = SamplingOptions {
             runner: FaultedRunSimulator {
-                plan: &held_to(self.plan, self.options, fault_count, &self.outage_delays),
+                plan: &with_objective_for(self.plan, self.options, fault_count, &self.outage_delays),
                 classifier: scenario_and_classifier_for(&self.scenarios_by_fault_count, fault_count)
                     .map(|(_, classifier)| classifier),
                 stop: self.runner.stop_flag(),
@@ -421,7 +447,7 @@ impl ProofSearch<'_, '_, '_> {
     }
 
     /// For each violation that single faults have caused, measures for how long during the upgrade a fault causes it.
-    fn measure_vulnerable_windows(&mut self) -> Result<(), Failed> {
+    fn measure_vulnerable_windows(&mut self) -> Result<(), SearchFailure> {
         let (Some((_, end)), Some((plan, classifier))) = (self.upgrade_period, self.scenarios_by_fault_count.first())
         else {
             return Ok(());
@@ -433,7 +459,7 @@ impl ProofSearch<'_, '_, '_> {
         }
         let events = self.stages.iter().fold(0_u64, |events, stage| events.saturating_add(stage.tally.events));
         let per_run = self.stages[0].tally.events / self.stages[0].tally.runs.max(1);
-        let aimed = Aimed::excluding_client_nodes(&self.options.kinds, &self.plan.spec);
+        let aimed = TargetedFault::excluding_client_nodes(&self.options.kinds, &self.plan.spec);
         let question = windows::VulnerableWindowOptions {
             runner: FaultedRunSimulator { plan, classifier: Some(classifier), stop: self.runner.stop_flag() },
             targeted_faults: &aimed,
@@ -445,7 +471,8 @@ impl ProofSearch<'_, '_, '_> {
         let windows = windows::measure_vulnerable_windows(&question, &mut self.runner)?;
         if windows.tally.refuted > 0 && self.stages.iter().all(|stage| stage.faults != 1 || stage.tally.refuted == 0) {
             let position = self.stages.partition_point(|stage| stage.faults <= 1);
-            self.stages.insert(position, Stage::from_vulnerable_window_runs(windows.tally.clone(), aimed.len() as u64));
+            self.stages
+                .insert(position, ProofStage::from_vulnerable_window_runs(windows.tally.clone(), aimed.len() as u64));
         }
         self.windows = Some(windows);
         Ok(())
@@ -486,7 +513,7 @@ impl ProofSearch<'_, '_, '_> {
     }
 
     /// The probability that an upgrade fails, if a fault rate was given and the upgrade's duration is known.
-    fn failure_probability(&self) -> Option<Weighed> {
+    fn failure_probability(&self) -> Option<FailureProbability> {
         let (from, to) = self.upgrade_period?;
         let rate = self.options.faults_per_hour?;
         Some(weighing::failure_probability(
@@ -502,7 +529,7 @@ impl ProofSearch<'_, '_, '_> {
         self.stages.iter().any(|stage| stage.tally.refuted > 0)
     }
 
-    fn into_proof(self, checks: Vec<Finding>, counterexample: Option<Counterexample>) -> Proof {
+    fn into_proof(self, checks: Vec<StaticFinding>, counterexample: Option<Counterexample>) -> Proof {
         let (plan, ask) = (self.plan, self.options);
         let undecided = self.undecided_reasons();
         let verdict = match (self.is_refuted(), undecided.is_empty()) {
@@ -510,11 +537,11 @@ impl ProofSearch<'_, '_, '_> {
             (false, true) => Verdict::Holds,
             (false, false) => Verdict::Undecided,
         };
-        let objectives = (0..=ask.faults).map(|faults| HeldTo {
+        let objectives = (0..=ask.faults).map(|faults| PassCriteria {
             faults,
             own: faults == 0 || plan.objective_with_faults.iter().any(|(number, _)| *number <= faults),
             says: describe_pass_criteria(
-                &held_to(plan, ask, faults, &self.outage_delays),
+                &with_objective_for(plan, ask, faults, &self.outage_delays),
                 faults > 0 && !scenario_limits_time_at_risk(plan, faults),
             ),
         });
@@ -535,7 +562,7 @@ impl ProofSearch<'_, '_, '_> {
             levels: Vec::new(),
             findings: Vec::new(),
             risks,
-            quiet_day: QuietDay::from_stages(&self.stages),
+            quiet_day: ControlRunComparison::from_stages(&self.stages),
             next: Vec::new(),
             undecided: if verdict == Verdict::Undecided { undecided } else { Vec::new() },
             caveats: Caveats::default(),

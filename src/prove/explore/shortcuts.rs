@@ -6,7 +6,10 @@ use std::collections::BTreeSet;
 use serde::{Serialize, Serializer};
 
 use crate::base::Collect;
-use crate::prove::stored::tally::Tally;
+use crate::prove::stored::tally::RunTotals;
+
+// The names of earlier releases.
+pub use self::ShortcutChecks as Shortcuts;
 
 /// The name prefix of stored batches of single-fault runs. Each of these runs stands for a group of equivalent fault
 /// injections.
@@ -17,7 +20,7 @@ pub(in crate::prove) const EARLY_STOPPED_RUN_BATCH_PREFIX: &str = "singles-follo
 /// The result of validating two search shortcuts on sampled faults: skipping equivalent faults and stopping early.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
-pub struct Shortcuts {
+pub struct ShortcutChecks {
     /// The number of fault injections that were run both to the end and with early stopping.
     pub both_ways: u64,
     /// The number of sampled fault injections that fail the plan when run to the end of the upgrade.
@@ -28,9 +31,9 @@ pub struct Shortcuts {
     pub missed_kinds: Vec<String>,
 }
 
-impl Shortcuts {
+impl ShortcutChecks {
     /// Compares the fault injections that were run both to the end and with early stopping, given a search's batches.
-    pub fn of(batches: &[(String, Tally)]) -> Shortcuts {
+    pub fn of(batches: &[(String, RunTotals)]) -> ShortcutChecks {
         let refuting = |sort: &str| -> BTreeSet<&String> {
             let kinds = batches.iter().filter(|(name, _)| name.starts_with(sort)).flat_map(|(_, tally)| &tally.by_kind);
             kinds.filter(|(_, counts)| counts.refuted > 0).map(|(kind, _)| kind).collect_set()
@@ -39,7 +42,7 @@ impl Shortcuts {
             .difference(&refuting(EQUIVALENT_FAULTS_BATCH_PREFIX))
             .map(|kind| (*kind).clone())
             .collect_vec();
-        let mut found = Shortcuts { missed_kinds, ..Shortcuts::default() };
+        let mut found = ShortcutChecks { missed_kinds, ..ShortcutChecks::default() };
         for ((_, whole), (name, followed)) in batches.iter().zip(batches.iter().skip(1)) {
             if name.starts_with(EARLY_STOPPED_RUN_BATCH_PREFIX) {
                 found.both_ways += followed.runs;
@@ -53,10 +56,10 @@ impl Shortcuts {
 
 /// Serializes only the comparison of full runs with early-stopped runs. The stored result has all the batches.
 pub(in crate::prove) fn serialize_early_stop_check<S: Serializer>(
-    batches: &[(String, Tally)],
+    batches: &[(String, RunTotals)],
     serializer: S,
 ) -> Result<S::Ok, S::Error> {
-    Shortcuts::of(batches).serialize(serializer)
+    ShortcutChecks::of(batches).serialize(serializer)
 }
 
 #[cfg(test)]
@@ -68,9 +71,9 @@ mod tests {
     fn failures_found_only_by_sampled_full_runs_are_counted_and_named() {
         let batch = |name: &str, kind: &str, refuted| {
             let by_kind = [(kind.to_owned(), Counts { runs: 5, refuted })].into();
-            (name.to_owned(), Tally { runs: 5, refuted, by_kind, ..Tally::default() })
+            (name.to_owned(), RunTotals { runs: 5, refuted, by_kind, ..RunTotals::default() })
         };
-        let found = Shortcuts::of(&[
+        let found = ShortcutChecks::of(&[
             batch("singles/0", "pod-crash", 1),
             batch("singles-alike/0", "slow-node", 2),
             batch("singles-followed/0", "slow-node", 1),
@@ -78,6 +81,6 @@ mod tests {
             batch("singles-alike/1", "pod-crash", 3),
         ]);
         let missed_kinds = vec!["slow-node".to_owned()];
-        assert_eq!(found, Shortcuts { both_ways: 5, refuted_to_the_end: 2, refuted_until_over: 1, missed_kinds });
+        assert_eq!(found, ShortcutChecks { both_ways: 5, refuted_to_the_end: 2, refuted_until_over: 1, missed_kinds });
     }
 }

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde::Serialize;
 
-use super::alike::{Manner, Reach};
+use super::alike::{InjectionCoverage, SearchOptions};
 use super::fault_order::FaultKindPass;
 use super::forks::{ForkInjection, PausedRunFork, RunForkGenerator, SingleFaultContext};
 use super::shortcuts::{EARLY_STOPPED_RUN_BATCH_PREFIX, EQUIVALENT_FAULTS_BATCH_PREFIX, FULL_FAULT_RUN_BATCH_PREFIX};
@@ -15,13 +15,16 @@ use crate::fault::FaultSpec;
 use crate::prove::assess::classify::HarmClassifier;
 use crate::prove::progress;
 use crate::prove::stored::batch::{
-    BatchRunner, Failed, RunResult, aggregate_runs, catch_run_failure, none_if_timed_out,
+    BatchRunner, RunResult, SearchFailure, aggregate_runs, catch_run_failure, none_if_timed_out,
 };
-use crate::prove::stored::tally::{BatchResult, Seen, Sum, Tally};
+use crate::prove::stored::tally::{BatchResult, RunAggregator, RunSummary, RunTotals};
 use crate::scenario::Scenario;
-use crate::sim::{Calm, InternalError, Simulation, Watch};
+use crate::sim::{FaultFreeReference, RunError, RunOptions, Simulation};
 
-pub use super::forks::WHOLE;
+pub use super::forks::{MAX_EXHAUSTIVE_INJECTIONS, MAX_EXHAUSTIVE_INJECTIONS as WHOLE};
+
+// The names of earlier releases.
+pub use self::{SingleFaultSearch as Singles, SkippedInjections as Alike};
 
 /// The minimum size of a batch of fault injections that are simulated and stored together. Injections at the same time
 /// share a batch. The first batches are smaller, so that an early failure is reported quickly.
@@ -30,7 +33,7 @@ const FAULT_RUNS_IN_FIRST_BATCH: usize = 32;
 
 /// The result of injecting one fault per run, systematically by fault kind, target and time.
 #[derive(Clone, Debug)]
-pub struct Singles {
+pub struct SingleFaultSearch {
     /// The number of times in the upgrade at which faults are injected.
     pub instants: u64,
     /// The number of combinations of fault kind and target.
@@ -38,9 +41,9 @@ pub struct Singles {
     /// Only every n-th candidate time for a fault injection was used.
     pub every: u64,
     /// The totals of the runs with one fault.
-    pub tally: Tally,
+    pub tally: RunTotals,
     /// Statistics on the fault injections skipped as equivalent to others. `None` if every one was run to the end.
-    pub alike: Option<Alike>,
+    pub alike: Option<SkippedInjections>,
     /// Whether the enumeration finished, rather than stopping at the time budget or through `--fail-fast`.
     pub complete: bool,
 }
@@ -48,7 +51,7 @@ pub struct Singles {
 /// The number of fault injections that were skipped as equivalent to others, and the result of the random sample that
 /// cross-checks the skipping.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Alike {
+pub struct SkippedInjections {
     /// The number of fault injections that were skipped because an equivalent one was run.
     pub left_out: u64,
     /// The number of uniformly sampled fault injections that were run to the end of the upgrade.
@@ -60,18 +63,18 @@ pub struct Alike {
 /// Injects single faults systematically, as `search_mode` selects. The result is partial if the time budget runs out.
 pub(in crate::prove) fn enumerate_single_faults(
     context: &SingleFaultContext<'_>,
-    search_mode: Manner,
+    search_mode: SearchOptions,
     runner: &mut BatchRunner<'_, '_>,
-) -> Result<Singles, Failed> {
-    let (mut sum, mut alike) = (Sum::default(), Alike::default());
+) -> Result<SingleFaultSearch, SearchFailure> {
+    let (mut sum, mut alike) = (RunAggregator::default(), SkippedInjections::default());
     let complete = none_if_timed_out(run_single_fault_batches(context, search_mode, &mut sum, &mut alike, runner))?
         .unwrap_or(false);
-    Ok(Singles {
+    Ok(SingleFaultSearch {
         instants: context.injection_points.count(),
         aimed: context.targeted_faults.len() as u64,
         every: context.stride,
         tally: sum.finish(),
-        alike: (search_mode.reach == Reach::Classes).then_some(alike),
+        alike: (search_mode.reach == InjectionCoverage::Classes).then_some(alike),
         complete,
     })
 }
@@ -79,11 +82,11 @@ pub(in crate::prove) fn enumerate_single_faults(
 /// Runs the batches of single faults in order, and returns whether all batches were run.
 fn run_single_fault_batches(
     context: &SingleFaultContext<'_>,
-    search_mode: Manner,
-    totals: &mut Sum,
-    equivalence_stats: &mut Alike,
+    search_mode: SearchOptions,
+    totals: &mut RunAggregator,
+    equivalence_stats: &mut SkippedInjections,
     runner: &mut BatchRunner<'_, '_>,
-) -> Result<bool, Failed> {
+) -> Result<bool, SearchFailure> {
     let (mut number, mut placed) = (0_u32, 0);
     let has_any = |round: &&FaultKindPass| context.targeted_faults.iter().any(|aimed| round.includes(aimed.kind));
     for round in FaultKindPass::passes_in_order(search_mode.fail_fast).iter().filter(has_any) {
@@ -134,12 +137,12 @@ pub(super) fn run_injection_batch(
     name_prefix: &str,
     number: u32,
     context: &SingleFaultContext<'_>,
-    fault_free_health: Option<&Calm>,
+    fault_free_health: Option<&FaultFreeReference>,
     injections: &[ForkInjection<'_>],
     runner: &mut BatchRunner<'_, '_>,
-) -> Result<Tally, Failed> {
+) -> Result<RunTotals, SearchFailure> {
     match runner.poll_is_out_of_time() {
-        true => Err(Failed::Over),
+        true => Err(SearchFailure::Over),
         false => runner
             .run_or_load_batch(&format!("{name_prefix}{number}"), 0, |runner| {
                 run_injections(context, fault_free_health, injections, runner)
@@ -150,14 +153,14 @@ pub(super) fn run_injection_batch(
 
 fn run_injections(
     context: &SingleFaultContext<'_>,
-    fault_free_health: Option<&Calm>,
+    fault_free_health: Option<&FaultFreeReference>,
     injections: &[ForkInjection<'_>],
     runner: &BatchRunner<'_, '_>,
-) -> Result<BatchResult, Failed> {
+) -> Result<BatchResult, SearchFailure> {
     let (stop, plan) = (runner.stop_flag(), context.scenario);
     let one = |(fork, placed): &ForkInjection<'_>| -> RunResult {
         if stop.load(Ordering::Relaxed) {
-            return Err(Failed::Stopped);
+            return Err(SearchFailure::Stopped);
         }
         let fault = context.fault_spec(placed);
         let run = || {
@@ -190,10 +193,10 @@ pub(in crate::prove) fn simulate_fork(
     faults: &[(&FaultSpec, Time)],
     plan: &Scenario,
     classifier: &HarmClassifier,
-    fault_free_health: Option<&Calm>,
+    fault_free_health: Option<&FaultFreeReference>,
     stop: &AtomicBool,
-) -> Result<Seen, InternalError> {
-    let watch = Watch { stop: Some(stop), ..Watch::default() };
+) -> Result<RunSummary, RunError> {
+    let watch = RunOptions { stop: Some(stop), ..RunOptions::default() };
     let followed = fault_free_health
         .map(|fault_free_health| {
             make_fork().with_summary_statistics_only().run_until_recovered(plan, fault_free_health, watch)
@@ -204,6 +207,6 @@ pub(in crate::prove) fn simulate_fork(
         Some(ended) => ended,
         None => (make_fork().with_summary_statistics_only().complete(plan, watch)?, false),
     };
-    let seen = Seen::from_classified_outcome(finished.outcome, faults, classifier, &plan.spec, stop)?;
+    let seen = RunSummary::from_classified_outcome(finished.outcome, faults, classifier, &plan.spec, stop)?;
     Ok(if followed { seen.mark_stopped_early() } else { seen })
 }

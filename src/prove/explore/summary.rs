@@ -2,20 +2,20 @@
 
 use std::sync::atomic::AtomicBool;
 
-use super::alike::{Manner, Reach};
-use super::placement::Aimed;
+use super::alike::{InjectionCoverage, SearchOptions};
+use super::placement::TargetedFault;
 use super::search::ENUMERATED_SEED;
 use crate::base::Collect;
-use crate::prove::ask::Ask;
+use crate::prove::ask::ProveOptions;
 use crate::prove::assess::risk::Risks;
 use crate::prove::minimize::counterexample::Counterexample;
-use crate::prove::report::{Scope, Stage, count_phrase};
-use crate::prove::stored::batch::{Failed, catch_run_failure};
+use crate::prove::report::{ProofStage, Scope, count_phrase};
+use crate::prove::stored::batch::{SearchFailure, catch_run_failure};
 use crate::scenario::Scenario;
 use crate::sim::outcome::Verdict;
-use crate::sim::{self, Watch};
+use crate::sim::{self, RunOptions};
 
-pub(super) fn fault_search_scope(plan: &Scenario, request: &Ask, search_mode: Manner) -> Scope {
+pub(super) fn fault_search_scope(plan: &Scenario, request: &ProveOptions, search_mode: SearchOptions) -> Scope {
     Scope {
         faults: request.faults,
         kinds: request.kinds.iter().map(|kind| kind.entry.name).collect_vec(),
@@ -26,14 +26,14 @@ pub(super) fn fault_search_scope(plan: &Scenario, request: &Ask, search_mode: Ma
         confidence: request.confidence,
         enumerated_seed: ENUMERATED_SEED,
         static_checks: request.statics,
-        every_placement: search_mode.reach == Reach::Every,
+        every_placement: search_mode.reach == InjectionCoverage::Every,
         fail_fast: search_mode.fail_fast,
     }
 }
 
 /// A hint for each fault in the scenario that was never injected, because a passing verdict does not cover it.
-pub(super) fn unfired_fault_hints(plan: &Scenario, stop: &AtomicBool) -> Result<Vec<String>, Failed> {
-    let run = || sim::run(plan, ENUMERATED_SEED, Watch { stop: Some(stop), ..Watch::default() });
+pub(super) fn unfired_fault_hints(plan: &Scenario, stop: &AtomicBool) -> Result<Vec<String>, SearchFailure> {
+    let run = || sim::run(plan, ENUMERATED_SEED, RunOptions { stop: Some(stop), ..RunOptions::default() });
     let told = |fault: &String| {
         format!(
             "With seed {ENUMERATED_SEED}, this fault in the scenario was never injected: {fault}. Set its `at` to a \
@@ -43,8 +43,9 @@ pub(super) fn unfired_fault_hints(plan: &Scenario, stop: &AtomicBool) -> Result<
     Ok(catch_run_failure(ENUMERATED_SEED, Vec::new, run)?.outcome.never_struck.iter().map(told).collect_vec())
 }
 
-fn fault_kinds_without_target(plan: &Scenario, request: &Ask) -> Vec<&'static str> {
-    let without = request.kinds.iter().filter(|kind| Aimed::excluding_client_nodes(&[**kind], &plan.spec).is_empty());
+fn fault_kinds_without_target(plan: &Scenario, request: &ProveOptions) -> Vec<&'static str> {
+    let without =
+        request.kinds.iter().filter(|kind| TargetedFault::excluding_client_nodes(&[**kind], &plan.spec).is_empty());
     without.map(|kind| kind.entry.name).collect_vec()
 }
 
@@ -52,8 +53,8 @@ fn fault_kinds_without_target(plan: &Scenario, request: &Ask) -> Vec<&'static st
 pub(super) fn summary_sentence(
     verdict: Verdict,
     plan: &Scenario,
-    request: &Ask,
-    stages: &[Stage],
+    request: &ProveOptions,
+    stages: &[ProofStage],
     counterexample: Option<&Counterexample>,
     risks: &Risks,
 ) -> String {

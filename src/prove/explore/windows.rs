@@ -6,16 +6,16 @@
 
 use std::collections::BTreeMap;
 
-use super::placement::Aimed;
+use super::placement::TargetedFault;
 use super::sampled::FaultedRunSimulator;
 use crate::base::{Collect, Name, Span, Time};
 use crate::engine::Draws;
-use crate::fault::{Target, Trigger};
+use crate::fault::{FaultTarget, Trigger};
 use crate::prove::assess::risk::group_by_failure_mechanism;
 use crate::prove::assess::violations::{ViolationGroup, ViolationKey, Violations};
 use crate::prove::progress;
-use crate::prove::stored::batch::{BatchRunner, Failed, aggregate_runs, none_if_timed_out};
-use crate::prove::stored::tally::{BatchResult, Sum, Tally};
+use crate::prove::stored::batch::{BatchRunner, SearchFailure, aggregate_runs, none_if_timed_out};
+use crate::prove::stored::tally::{BatchResult, RunAggregator, RunTotals};
 
 /// The prefix of the names of the batches that measure when the upgrade is vulnerable to a fault.
 pub(crate) const VULNERABLE_WINDOW_BATCH_PREFIX: &str = "windows/";
@@ -64,13 +64,13 @@ pub(crate) struct VulnerableWindows {
     /// one such period, and only the violations that no randomly timed fault caused.
     pub(crate) searched_durations: BTreeMap<ViolationKey, Span>,
     /// The totals of all runs that measured when the upgrade is vulnerable.
-    pub(crate) tally: Tally,
+    pub(crate) tally: RunTotals,
 }
 
 pub(crate) struct VulnerableWindowOptions<'a> {
     pub(crate) runner: FaultedRunSimulator<'a>,
     /// Every fault kind on every target.
-    pub(crate) targeted_faults: &'a [Aimed],
+    pub(crate) targeted_faults: &'a [TargetedFault],
     /// The invariant violations that the search over seeds and faults has found so far.
     pub(crate) known_violations: &'a Violations,
     /// The time at which the fault-free upgrade ends, measured on one seed.
@@ -85,24 +85,24 @@ pub(crate) struct VulnerableWindowOptions<'a> {
 pub(crate) fn measure_vulnerable_windows(
     options: &VulnerableWindowOptions<'_>,
     runner: &mut BatchRunner<'_, '_>,
-) -> Result<VulnerableWindows, Failed> {
+) -> Result<VulnerableWindows, SearchFailure> {
     // Extend the injection period by 10%, because upgrades on other seeds take up to that much longer (an estimate). A
     // fault after the end of the upgrade causes no violation.
     let mut windows = VulnerableWindows {
         injection_period: options.upgrade_end.since(Time::ZERO) * 11 / 10,
         ..VulnerableWindows::default()
     };
-    let mut sum = Sum::default();
+    let mut sum = RunAggregator::default();
     none_if_timed_out(sample_and_search_fault_windows(&mut windows, &mut sum, options, runner))?;
     Ok(VulnerableWindows { tally: sum.finish(), ..windows })
 }
 
 fn sample_and_search_fault_windows(
     windows: &mut VulnerableWindows,
-    totals: &mut Sum,
+    totals: &mut RunAggregator,
     options: &VulnerableWindowOptions<'_>,
     runner: &mut BatchRunner<'_, '_>,
-) -> Result<(), Failed> {
+) -> Result<(), SearchFailure> {
     let singles = options.known_violations.groups.iter().filter(|group| group.key.faults == 1);
     let strata = singles.map(|group| FaultCategory::of_violation(&group.key)).collect_set();
     let runs = (options.total_runs / strata.len().max(1) as u64)
@@ -157,19 +157,19 @@ fn sample_and_search_fault_windows(
 fn run_vulnerable_window_batch(
     name: &str,
     runner: &mut BatchRunner<'_, '_>,
-    run: impl FnOnce(&BatchRunner<'_, '_>) -> Result<BatchResult, Failed>,
-) -> Result<BatchResult, Failed> {
+    run: impl FnOnce(&BatchRunner<'_, '_>) -> Result<BatchResult, SearchFailure>,
+) -> Result<BatchResult, SearchFailure> {
     if runner.poll_is_out_of_time() {
-        Err(Failed::Over)
+        Err(SearchFailure::Over)
     } else {
         runner.run_or_load_batch(&format!("{VULNERABLE_WINDOW_BATCH_PREFIX}{name}"), 0, run)
     }
 }
 
-fn faults_in_category(targeted_faults: &[Aimed], stratum: &FaultCategory) -> Vec<Aimed> {
-    let belongs = |targeted_faults: &&Aimed| {
+fn faults_in_category(targeted_faults: &[TargetedFault], stratum: &FaultCategory) -> Vec<TargetedFault> {
+    let belongs = |targeted_faults: &&TargetedFault| {
         targeted_faults.kind.entry.name == stratum.kind
-            && matches!(targeted_faults.target, Target::Master(_)) == stratum.control_plane
+            && matches!(targeted_faults.target, FaultTarget::Master(_)) == stratum.control_plane
     };
     targeted_faults.iter().filter(belongs).copied().collect_vec()
 }
@@ -178,10 +178,10 @@ fn faults_in_category(targeted_faults: &[Aimed], stratum: &FaultCategory) -> Vec
 fn find_harmful_fault_time_bounds(
     options: &VulnerableWindowOptions<'_>,
     group: &ViolationGroup,
-) -> Result<BatchResult, Failed> {
-    let (example, spec, mut sum) = (&group.worst, &options.runner.plan.spec, Sum::default());
+) -> Result<BatchResult, SearchFailure> {
+    let (example, spec, mut sum) = (&group.worst, &options.runner.plan.spec, RunAggregator::default());
     let label = example.faults.iter().flatten().find(|(key, _)| key == "target").map(|(_, it)| it.trim_matches('"'));
-    let is_target = |aimed: &Aimed| aimed.target.label(spec) == label.unwrap_or_default();
+    let is_target = |aimed: &TargetedFault| aimed.target.label(spec) == label.unwrap_or_default();
     let Some(aimed) = faults_in_category(options.targeted_faults, &FaultCategory::of_violation(&group.key))
         .into_iter()
         .find(is_target)
@@ -195,7 +195,7 @@ fn find_harmful_fault_time_bounds(
             let seen = options.runner.run(example.seed, &[(aimed.when(Trigger::At(at)), at)])?;
             let violates = seen.has_violation(&group.key);
             sum.add(seen);
-            Ok::<bool, Failed>(violates)
+            Ok::<bool, SearchFailure>(violates)
         };
         let (mut inside, mut outside) = (0, None);
         for step in FAULT_WINDOW_SEARCH_STEPS_MS {

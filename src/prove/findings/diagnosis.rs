@@ -11,10 +11,10 @@ use crate::scenario::Severity;
 use crate::sim::Outcome;
 use crate::sim::evidence::ObservedWorkloadProblems;
 use crate::sim::outcome::{LIMIT, Reason, UpgradeResult};
-use crate::strategy::typed_drain;
+use crate::strategy::kubectl_drain_settings;
 use crate::world::ids::AppId;
 use crate::world::messages::fact::Fact;
-use crate::world::spec::{Keeper, OnSigterm, RolloutKind, Spread};
+use crate::world::spec::{OnSigterm, PodController, RolloutKind, Spread};
 
 const VERSION_SKEW_INVARIANT: &str = "version-skew";
 
@@ -155,7 +155,8 @@ fn blocking_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId, pdbs
         return None;
     }
     let pods = index.plan.layout.workload_layout(app);
-    let drain = typed_drain(&index.plan.strategy.values).or_else(|| outcome.upgrade.runbook_stop.as_ref()?.drain);
+    let drain =
+        kubectl_drain_settings(&index.plan.strategy.values).or_else(|| outcome.upgrade.runbook_stop.as_ref()?.drain);
     let drain = drain.filter(|_| outcome.upgrade.result == UpgradeResult::Failed);
     let peers = || index.pdbs(app).iter().flat_map(|budget| &budget.apps).filter_map(|app| outcome.workloads.get(app));
     let waiting = || match () {
@@ -168,7 +169,7 @@ fn blocking_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId, pdbs
     };
     let is_annotated = pods.do_not_disrupt.is_some() || pods.safe_to_evict == Some(false);
     [
-        drain.as_ref().filter(|drain| spec.keeper == Keeper::Nobody && !drain.force).map(|_| Cause::BarePod),
+        drain.as_ref().filter(|drain| spec.keeper == PodController::Nobody && !drain.force).map(|_| Cause::BarePod),
         permanent_pdb_block_cause(index, app).filter(|_| pdbs_block),
         drain.as_ref().filter(|drain| spec.local_data && !drain.delete_emptydir_data).map(|_| Cause::EmptyDir),
         (at_stop.tool_awaits_annotation && is_annotated).then_some(Cause::DoNotDisrupt),
@@ -229,7 +230,7 @@ fn traffic_problem(
 fn unavailability_cause(index: &ScenarioIndex<'_>, app: AppId, evidence: &ObservedWorkloadProblems) -> Cause {
     let spec = index.app(app);
     match evidence.pending_reason {
-        _ if spec.keeper == Keeper::Nobody => Cause::NotRecreated,
+        _ if spec.keeper == PodController::Nobody => Cause::NotRecreated,
         Some(_) if spec.volume.is_some_and(|volume| volume.on_node) => Cause::LocalVolume,
         Some(_) => Cause::Unschedulable,
         None => Cause::NeverReady,
@@ -298,7 +299,7 @@ fn no_endpoints_cause(index: &ScenarioIndex<'_>, app: AppId, evidence: &Observed
     let was_deleted =
         evidence.downtime.as_ref().is_some_and(|down| matches!(down.start_event.fact, Fact::PodDeleting { .. }));
     match () {
-        () if spec.keeper == Keeper::Nobody => Cause::NotRecreated,
+        () if spec.keeper == PodController::Nobody => Cause::NotRecreated,
         () if spec.replicas <= 1 => Cause::SingleReplica,
         () if spec.is_daemon() => Cause::DaemonSetPod,
         () if spec.rollout.kind == RolloutKind::Recreate && spec.restart_at.is_some() => Cause::Recreate,

@@ -20,7 +20,7 @@ use crate::scenario::{Scenario, Severity};
 use crate::sim::evidence::ObservedWorkloadProblems;
 use crate::sim::findings::Finding;
 use crate::sim::outcome::UpgradeResult;
-use crate::sim::{self, Finished, InternalError, Watch};
+use crate::sim::{self, FinishedRun, RunError, RunOptions};
 use crate::world::ids::AppId;
 
 /// The most additional runs of a blocked upgrade. Each run removes all drain blockers found so far. The first run finds
@@ -30,11 +30,11 @@ const MAX_RERUNS_WITHOUT_DRAIN_BLOCKERS: usize = 4;
 /// Adds the findings and the safe workloads to a finished run of `simulated`. `original_scenario` is the scenario as it
 /// was read, which knows where its workloads are defined.
 pub(super) fn add_findings(
-    finished: &mut Finished,
+    finished: &mut FinishedRun,
     simulated: &Scenario,
     original_scenario: &Scenario,
-    watch: Watch<'_>,
-) -> Result<(), InternalError> {
+    watch: RunOptions<'_>,
+) -> Result<(), RunError> {
     let index = ScenarioIndex::new(simulated);
     let mut report =
         FindingCollector { index: &index, original_scenario, findings: Vec::new(), subjects: BTreeSet::new() };
@@ -49,11 +49,11 @@ pub(super) fn add_findings(
             break;
         }
         let unblocked = simulated.without_eviction_blockers(&blockers);
-        let again = match sim::run(&unblocked, finished.outcome.seed, Watch { progress: None, ..watch }) {
+        let again = match sim::run(&unblocked, finished.outcome.seed, RunOptions { progress: None, ..watch }) {
             Ok(again) => again,
-            Err(stopped @ InternalError::Stopped { .. }) => return Err(stopped),
+            Err(stopped @ RunError::Stopped { .. }) => return Err(stopped),
             // If the rerun without drain blockers fails, keep the findings so far: its scenario is not the user's own.
-            Err(InternalError::NeverHealthy(_) | InternalError::Broken { .. }) => break,
+            Err(RunError::NeverHealthy(_) | RunError::Broken { .. }) => break,
         };
         problems = diagnose_problems(&ScenarioIndex::new(&unblocked), &again.outcome);
         problems.retain(|problem| !report.subjects.contains(&problem.subject));
@@ -99,7 +99,7 @@ struct FindingCollector<'a> {
 }
 
 impl FindingCollector<'_> {
-    fn add_problems(&mut self, problems: &[Problem], run: &Finished, after_unblocking: bool) {
+    fn add_problems(&mut self, problems: &[Problem], run: &FinishedRun, after_unblocking: bool) {
         for problem in problems {
             let found = describe_problem(self.index, problem, run.trace.as_ref());
             let location = found
@@ -114,7 +114,7 @@ impl FindingCollector<'_> {
 
     /// Reports the DNS queries that were only delayed. They count as time at risk, because an application with a short
     /// timeout fails, but the verdict does not depend on them.
-    fn report_delayed_dns_queries(&mut self, run: &mut Finished) {
+    fn report_delayed_dns_queries(&mut self, run: &mut FinishedRun) {
         let mut problems = Vec::new();
         for (&app, evidence) in run.outcome.workloads.iter().filter(|(_, it)| !it.delayed_queries.total.is_zero()) {
             run.outcome.requests.exposed_s += evidence.delayed_queries.beyond_other_risks.as_secs_f64();
@@ -140,7 +140,7 @@ impl FindingCollector<'_> {
     }
 
     /// The workloads with clients that a run did not harm; `None` if its upgrade did not complete.
-    fn workloads_without_problems(&self, run: &Finished) -> Option<Vec<AppId>> {
+    fn workloads_without_problems(&self, run: &FinishedRun) -> Option<Vec<AppId>> {
         let is_harmed = |app: &AppId| {
             self.subjects.contains(&ProblemSubject::Workload(*app))
                 || run.outcome.workloads.get(app).is_some_and(|evidence| evidence.request_failure_severity().is_some())

@@ -1,7 +1,7 @@
 //! Diagnoses the problems of replicated applications and of the PodDisruptionBudgets that their operators manage.
 
 use super::Problem;
-use crate::base::words::{counted, length};
+use crate::base::words::{counted, format_duration};
 use crate::base::{Collect, Span};
 use crate::observe::harm::RequestFailureSymptom;
 use crate::prove::remedies::{Cause, ScenarioIndex};
@@ -149,7 +149,7 @@ pub(super) fn operator_problem_evidence(index: &ScenarioIndex<'_>, app: AppId, p
     }
     let (state, _) = problem.evidence.quorum_loss.filter(|_| problem.severity == Severity::Outage)?;
     let lagging = (cause == Cause::ReadyBeforeInSync).then(|| {
-        let time = length(worst_case_time(&application.catch_up_time).as_secs_f64());
+        let time = format_duration(worst_case_time(&application.catch_up_time).as_secs_f64());
         format!(
             " {} Ready but not in sync; catching up takes up to {time}.",
             match state.members_lagging {

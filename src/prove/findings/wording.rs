@@ -1,16 +1,16 @@
 //! Puts a diagnosed problem into words.
 
 use super::{Problem, ProblemSubject};
-use crate::base::words::{counted, length, listed};
+use crate::base::words::{counted, format_duration, listed};
 use crate::base::{Collect, Span};
 use crate::observe::harm::{PodStartupStage, RequestFailureSymptom, WorkloadDowntime};
 use crate::observe::trace::Trace;
-use crate::observe::{Heard, laws, tell};
+use crate::observe::{ObservedEvent, laws, tell};
 use crate::prove::remedies::{Cause, ScenarioIndex};
 use crate::scenario::{ObjectName, Severity};
 use crate::sim::findings::Finding;
 use crate::world::ids::AppId;
-use crate::world::spec::{BudgetRule, Place};
+use crate::world::spec::{ClientPlacement, PdbRule};
 
 /// The name of the invariant that no deletion violates a PodDisruptionBudget.
 pub(super) const PDB_INVARIANT: &str = "budget";
@@ -93,7 +93,7 @@ fn downtime_of_outage(problem: &Problem) -> Option<&WorkloadDowntime> {
     evidence.downtime.as_ref().filter(|_| problem.severity == Severity::Outage && lacked_pods)
 }
 
-pub(super) fn problem_start_event(problem: &Problem) -> Option<Heard> {
+pub(super) fn problem_start_event(problem: &Problem) -> Option<ObservedEvent> {
     let evidence = &problem.evidence;
     match problem.severity {
         Severity::Blocks => evidence.at_stop.first_refused_eviction.or(evidence.pdb_violation),
@@ -107,7 +107,7 @@ pub(super) fn problem_start_event(problem: &Problem) -> Option<Heard> {
     }
 }
 
-fn event_chain(trace: &Trace, first_trace_event: Heard, problem: &Problem) -> Vec<String> {
+fn event_chain(trace: &Trace, first_trace_event: ObservedEvent, problem: &Problem) -> Vec<String> {
     let recovery = downtime_of_outage(problem).into_iter().flat_map(|down| &down.recovery_stages);
     let mut lines = tell::causal_chain_to(trace, &first_trace_event);
     lines.extend(recovery.map(|(_, step)| tell::describe_record(step, &trace.names)));
@@ -116,7 +116,7 @@ fn event_chain(trace: &Trace, first_trace_event: Heard, problem: &Problem) -> Ve
 
 fn problem_headline(index: &ScenarioIndex<'_>, app: AppId, problem: &Problem) -> String {
     let evidence = &problem.evidence;
-    let at_risk = length(evidence.time_at_risk.as_secs_f64());
+    let at_risk = format_duration(evidence.time_at_risk.as_secs_f64());
     match (problem.severity, evidence.ready_pods_if_unavailable, downtime_of_outage(problem)) {
         (Severity::Blocks, ..) if problem.causes == [Cause::WebhookDown] => "blocks writes to the API".to_owned(),
         (Severity::Blocks, ..) if evidence.pdb_violation.is_some() => {
@@ -129,9 +129,14 @@ fn problem_headline(index: &ScenarioIndex<'_>, app: AppId, problem: &Problem) ->
             format!("{ready} of {} pods ready after the upgrade", index.app(app).replicas)
         }
         (Severity::Outage, None, _) if evidence.quorum_loss.is_some() => {
-            format!("no quorum for {}", length(evidence.quorum_loss.map_or(0.0, |(_, lost)| lost.as_secs_f64())))
+            format!(
+                "no quorum for {}",
+                format_duration(evidence.quorum_loss.map_or(0.0, |(_, lost)| lost.as_secs_f64()))
+            )
         }
-        (Severity::Outage, None, Some(down)) => format!("no ready pod for {}", length(down.duration.as_secs_f64())),
+        (Severity::Outage, None, Some(down)) => {
+            format!("no ready pod for {}", format_duration(down.duration.as_secs_f64()))
+        }
         (Severity::Outage, None, None) => format!("fails requests for {at_risk}"),
         (Severity::Errors, None, _) if evidence.lost_requests == 0 => format!("can drop requests for {at_risk}"),
         (Severity::Errors, None, _) => format!("drops requests for {at_risk}"),
@@ -157,8 +162,8 @@ fn problem_details(index: &ScenarioIndex<'_>, app: AppId, problem: &Problem) -> 
         Cause::PdbAllowsNoEviction => index.pdbs(app).first().map(|budget| {
             let pods: u32 = budget.apps.iter().map(|app| index.app(*app).replicas).sum();
             let rule = match budget.rule {
-                BudgetRule::MinAvailable(least) => format!("minAvailable: {least}"),
-                BudgetRule::MaxUnavailable(most) => format!("maxUnavailable: {most}"),
+                PdbRule::MinAvailable(least) => format!("minAvailable: {least}"),
+                PdbRule::MaxUnavailable(most) => format!("maxUnavailable: {most}"),
             };
             format!("It sets {rule} and selects {}.", counted(pods.into(), "pod"))
         }),
@@ -176,7 +181,7 @@ fn problem_details(index: &ScenarioIndex<'_>, app: AppId, problem: &Problem) -> 
 /// What the pod that ended an outage was waiting for during most of that outage.
 fn describe_longest_startup_wait(index: &ScenarioIndex<'_>, app: AppId, downtime: &WorkloadDowntime) -> Option<String> {
     let (stage, span) = downtime.slowest_startup_stage().filter(|_| !downtime.pod_was_only_unready())?;
-    let (spec, time) = (index.app(app), length(span.as_secs_f64()));
+    let (spec, time) = (index.app(app), format_duration(span.as_secs_f64()));
     let attaches = spec.volume.is_some_and(|volume| !volume.on_node);
     let what = match stage {
         PodStartupStage::Creation if spec.is_stateful() => "for the old pod to be removed",
@@ -200,8 +205,8 @@ fn describe_longest_startup_wait(index: &ScenarioIndex<'_>, app: AppId, downtime
 fn affected_workloads(index: &ScenarioIndex<'_>, app: AppId, problem: &Problem) -> Vec<String> {
     let groups = problem.evidence.client_groups_at_risk.iter().map(|group| &index.plan.spec.groups[*group]);
     let others = groups.flat_map(|group| match group.place {
-        Place::App(caller) => [Some(group.app), Some(caller)],
-        Place::Pool(_) | Place::Outside => [Some(group.app), None],
+        ClientPlacement::App(caller) => [Some(group.app), Some(caller)],
+        ClientPlacement::Pool(_) | ClientPlacement::Outside => [Some(group.app), None],
     });
     let others = others.flatten().filter(|other| *other != app).collect_set();
     others.into_iter().map(|other| index.plan.workload_object_name(other).qualified()).collect_vec()

@@ -16,11 +16,14 @@ use crate::observe::trace::Trace;
 use crate::prove::assess::classify::HarmClassifier;
 use crate::prove::assess::risk::format_fault_keys;
 use crate::prove::explain;
-use crate::prove::stored::batch::{Failed, catch_run_failure};
-use crate::prove::stored::tally::{FaultKeys, Witness};
+use crate::prove::stored::batch::{SearchFailure, catch_run_failure};
+use crate::prove::stored::tally::{FaultKeys, RefutingRun};
 use crate::scenario::Scenario;
 use crate::sim::runbook::RunbookLine;
-use crate::sim::{self, Finished, Watch};
+use crate::sim::{self, FinishedRun, RunOptions};
+
+// The names of earlier releases.
+pub use self::OriginalFailure as PlansOwn;
 
 /// The smallest run found that refutes an upgrade plan.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -52,7 +55,7 @@ pub struct Counterexample {
     /// Hash of all trace events of the run, to check that a replay reproduces it.
     pub digest: String,
     /// The failing run of the original scenario, before minimization.
-    pub plans_own: PlansOwn,
+    pub plans_own: OriginalFailure,
 }
 
 impl fmt::Display for Counterexample {
@@ -66,7 +69,7 @@ impl fmt::Display for Counterexample {
 
 /// A failing run of the original scenario, before minimization.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct PlansOwn {
+pub struct OriginalFailure {
     /// The seed of the run.
     pub seed: u64,
     /// The injected faults, one per line.
@@ -89,11 +92,11 @@ pub(in crate::prove) fn build_counterexample(
     original: &Scenario,
     mut adjusted: Scenario,
     classifier: Option<&HarmClassifier>,
-    witness: &Witness,
+    witness: &RefutingRun,
     minimize: bool,
     stop: &AtomicBool,
     is_out_of_time: &dyn Fn() -> bool,
-) -> Result<Counterexample, Failed> {
+) -> Result<Counterexample, SearchFailure> {
     if let (Some(classifier), Some(cost)) = (classifier, &witness.ordinary) {
         let at_risk = (witness.law == laws::NO_EXPOSURE).then_some(Span::nanos(witness.exposed_ns));
         adjusted.objective = classifier.counterexample_objective(cost, at_risk);
@@ -118,14 +121,14 @@ pub(in crate::prove) fn build_counterexample(
     // Minimize only if the run still fails when it is replayed from a scenario file, which it always should.
     if chain.is_some() && minimize {
         match minimizer.minimize() {
-            Err(Failed::Stopped) if is_out_of_time() => {}
+            Err(SearchFailure::Stopped) if is_out_of_time() => {}
             ended => ended?,
         }
     }
     if !minimizer.applied_simplifications().is_empty() {
         finished = replay_with_trace(&minimizer, witness, stop, is_out_of_time)?;
     }
-    let plans_own = PlansOwn {
+    let plans_own = OriginalFailure {
         seed: witness.seed,
         faults: witness.faults.iter().map(format_fault_keys).collect_vec(),
         message: witness.message.clone(),
@@ -180,34 +183,34 @@ fn pass_criteria_table(plan: &Scenario) -> Value {
 /// Replays the current counterexample with a trace. Completes even if the time budget has run out.
 fn replay_with_trace(
     minimizer: &Minimizer<'_>,
-    witness: &Witness,
+    witness: &RefutingRun,
     stop: &AtomicBool,
     is_out_of_time: &dyn Fn() -> bool,
-) -> Result<Finished, Failed> {
+) -> Result<FinishedRun, SearchFailure> {
     let plan = minimizer
         .parse_scenario(minimizer.current_scenario_table())
         .map_err(|refused| replay_error(witness, refused.to_string()))?;
     let run = |stop| {
-        let watch = Watch { trace: true, stop, ..Watch::default() };
+        let watch = RunOptions { trace: true, stop, ..RunOptions::default() };
         catch_run_failure(minimizer.seed(), || witness.faults.clone(), || sim::run(&plan, minimizer.seed(), watch))
     };
     match run(Some(stop)) {
-        Err(Failed::Stopped) if is_out_of_time() => run(None),
+        Err(SearchFailure::Stopped) if is_out_of_time() => run(None),
         ran => ran,
     }
 }
 
-fn replay_error(witness: &Witness, why: String) -> Failed {
-    Failed::Broken { why, seed: witness.seed, faults: witness.faults.clone(), never_healthy: false }
+fn replay_error(witness: &RefutingRun, why: String) -> SearchFailure {
+    SearchFailure::Broken { why, seed: witness.seed, faults: witness.faults.clone(), never_healthy: false }
 }
 
 fn assemble_counterexample(
     plan: &Scenario,
     minimizer: &Minimizer<'_>,
-    finished: &Finished,
-    witness: &Witness,
-    original_failure: PlansOwn,
-) -> Result<Counterexample, Failed> {
+    finished: &FinishedRun,
+    witness: &RefutingRun,
+    original_failure: OriginalFailure,
+) -> Result<Counterexample, SearchFailure> {
     let reason = finished.outcome.reasons.iter().find(|reason| reason.law == witness.law);
     let Some(reason) = reason else {
         let what = "a run resumed from a snapshot differs from the same run replayed from the start";
@@ -247,7 +250,7 @@ fn scenario_file_text(description: &str, minimizer: &Minimizer<'_>) -> String {
 }
 
 /// The trace events around `time_secs`, without the frequent ones such as kube-proxy syncs and probe results.
-fn event_lines_around(finished: &Finished, time_secs: f64) -> Vec<String> {
+fn event_lines_around(finished: &FinishedRun, time_secs: f64) -> Vec<String> {
     let Some(trace) = &finished.trace else { return Vec::new() };
     let line = |place: usize| {
         let record = &trace.records[place];

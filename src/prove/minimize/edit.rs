@@ -1,28 +1,28 @@
 //! Edits a scenario's parsed TOML table, for example to minimize a counterexample.
 
 use crate::base::Collect;
-use crate::config::{Diagnostics, Key, Place, Sources, Table, Value, ValueKind, parse};
+use crate::config::{Diagnostics, InputLocation, Key, Sources, Table, Value, ValueKind, parse};
 
 /// A TOML string without a source location.
 pub(crate) fn string_value(text: &str) -> Value {
-    Value { kind: ValueKind::String(text.to_owned()), place: Place::Nowhere }
+    Value { kind: ValueKind::String(text.to_owned()), place: InputLocation::Nowhere }
 }
 
 /// A TOML integer without a source location.
 pub(crate) fn integer_value(number: i64) -> Value {
-    Value { kind: ValueKind::Integer(number), place: Place::Nowhere }
+    Value { kind: ValueKind::Integer(number), place: InputLocation::Nowhere }
 }
 
 /// A TOML array without a source location.
 pub(crate) fn array_value(items: Vec<Value>) -> Value {
-    Value { kind: ValueKind::Array(items), place: Place::Nowhere }
+    Value { kind: ValueKind::Array(items), place: InputLocation::Nowhere }
 }
 
 /// A TOML table without a source location.
 pub(crate) fn table_value(entries: Vec<(&str, Value)>) -> Value {
-    let key = |name: &str| Key { name: name.to_owned(), place: Place::Nowhere };
+    let key = |name: &str| Key { name: name.to_owned(), place: InputLocation::Nowhere };
     let entries = entries.into_iter().map(|(name, value)| (key(name), value)).collect_vec();
-    Value { kind: ValueKind::Table(Table { entries, place: Place::Nowhere }), place: Place::Nowhere }
+    Value { kind: ValueKind::Table(Table { entries, place: InputLocation::Nowhere }), place: InputLocation::Nowhere }
 }
 
 /// Builds a table without source locations from keys and their values as TOML text.
@@ -31,7 +31,7 @@ pub(crate) fn table_from_toml_pairs(keys: &[(String, String)]) -> Value {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let id = sources.add("a fault of a proof", &text);
     let read = parse(&sources, id, &problems);
-    without_locations(&Value { kind: ValueKind::Table(read), place: Place::Nowhere })
+    without_locations(&Value { kind: ValueKind::Table(read), place: InputLocation::Nowhere })
 }
 
 /// A copy of the value without source locations, which would refer to generated text.
@@ -41,7 +41,7 @@ fn without_locations(value: &Value) -> Value {
         ValueKind::Table(inner) => table_value(
             inner.entries.iter().map(|(key, value)| (key.name.as_str(), without_locations(value))).collect_vec(),
         ),
-        kind => Value { kind: kind.clone(), place: Place::Nowhere },
+        kind => Value { kind: kind.clone(), place: InputLocation::Nowhere },
     }
 }
 
@@ -73,7 +73,7 @@ pub(crate) fn value_at_path_mut<'t>(root: &'t mut Table, path: &[PathSegment]) -
 pub(crate) fn set_key(root: &mut Table, key: &str, value: Value) {
     match root.get_mut(key) {
         Some(old) => *old = value,
-        None => root.entries.push((Key { name: key.to_owned(), place: Place::Nowhere }, value)),
+        None => root.entries.push((Key { name: key.to_owned(), place: InputLocation::Nowhere }, value)),
     }
 }
 

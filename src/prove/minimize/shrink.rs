@@ -13,11 +13,11 @@ use crate::fault::CATALOG;
 use crate::observe::laws;
 use crate::prove::assess::classify::HarmClassifier;
 use crate::prove::explain;
-use crate::prove::stored::batch::{Failed, catch_run_failure};
-use crate::scenario::{self, Own, Refused, Scenario};
+use crate::prove::stored::batch::{SearchFailure, catch_run_failure};
+use crate::scenario::{self, Extensions, Scenario, ScenarioError};
 use crate::sim::outcome::{Reason, Verdict};
 use crate::sim::runbook::RunbookLine;
-use crate::sim::{self, Finished, Outcome, Watch};
+use crate::sim::{self, FinishedRun, Outcome, RunOptions};
 
 /// Separates the new value from the old one in the description of a minimization step.
 const NEW_VS_OLD_VALUE_SEPARATOR: &str = " instead of ";
@@ -50,7 +50,7 @@ pub(crate) struct FailingRun<'a> {
     /// The scenario, including the faults that the proof injected.
     pub(crate) table: Table,
     /// The custom invariants, strategies and fault kinds, which are not in the TOML table.
-    pub(crate) extensions: &'a Own,
+    pub(crate) extensions: &'a Extensions,
     pub(crate) seed: u64,
     pub(crate) invariant: &'a str,
     /// The number of faults that the scenario had before the proof added its own.
@@ -61,7 +61,7 @@ pub(crate) struct Minimizer<'s> {
     name: String,
     table: Table,
     /// The custom invariants, strategies and fault kinds, which are not in the TOML table.
-    extensions: Own,
+    extensions: Extensions,
     seed: u64,
     invariant: String,
     /// The number of faults in the original scenario. They precede the proof's faults and are never changed.
@@ -134,7 +134,7 @@ impl<'s> Minimizer<'s> {
     }
 
     /// Parses a table as a scenario, with the custom extensions.
-    pub(crate) fn parse_scenario(&self, table: &Table) -> Result<Scenario, Refused> {
+    pub(crate) fn parse_scenario(&self, table: &Table) -> Result<Scenario, ScenarioError> {
         scenario::from_table(&self.name, table.clone(), &self.extensions)
     }
 
@@ -165,7 +165,7 @@ impl<'s> Minimizer<'s> {
 
     /// Records the original failing run, which must have a trace. Returns its causal chain, or `None` if it does not
     /// violate the invariant.
-    pub(crate) fn record_original_run(&mut self, failing_run: &Finished) -> Option<Vec<String>> {
+    pub(crate) fn record_original_run(&mut self, failing_run: &FinishedRun) -> Option<Vec<String>> {
         (self.run_count, self.event_count) = (1, failing_run.outcome.events);
         (self.main_loss_cause, self.causal_chain_ends) =
             (main_loss_cause(&failing_run.outcome), normalized_causal_chain_ends(&self.causal_chain(failing_run)));
@@ -183,7 +183,7 @@ impl<'s> Minimizer<'s> {
         ]
     }
 
-    fn causal_chain(&self, finished: &Finished) -> Vec<String> {
+    fn causal_chain(&self, finished: &FinishedRun) -> Vec<String> {
         let told = |reason| explain::indented_lines(&explain::chain_to_first_violation(finished, reason));
         self.target_invariant_violation(&finished.outcome).map(told).unwrap_or_default()
     }
@@ -194,16 +194,16 @@ impl<'s> Minimizer<'s> {
     }
 
     /// Whether the smaller scenario's causal chain starts and ends like that of the original failing run.
-    fn has_same_causal_chain(&mut self, table: &Table) -> Result<bool, Failed> {
+    fn has_same_causal_chain(&mut self, table: &Table) -> Result<bool, SearchFailure> {
         let Ok(plan) = self.parse_scenario(table) else { return Ok(false) };
-        let watch = Watch { trace: true, stop: Some(self.stop), ..Watch::default() };
+        let watch = RunOptions { trace: true, stop: Some(self.stop), ..RunOptions::default() };
         let finished = catch_run_failure(self.seed, Vec::new, || sim::run(&plan, self.seed, watch))?;
         self.event_count += finished.outcome.events;
         Ok(normalized_causal_chain_ends(&self.causal_chain(&finished)) == self.causal_chain_ends)
     }
 
     /// Whether the smaller scenario meets the fault-free pass criteria once the injected faults are removed.
-    fn holds_without_faults(&mut self, table: &Table) -> Result<bool, Failed> {
+    fn holds_without_faults(&mut self, table: &Table) -> Result<bool, SearchFailure> {
         let mut calm = table.clone();
         for fault in edit::child_paths(table, &key_path(&["fault"])).iter().skip(self.scenario_fault_count).rev() {
             edit::remove_value_at_path(&mut calm, fault);
@@ -214,7 +214,7 @@ impl<'s> Minimizer<'s> {
 
     /// Whether the smaller scenario's run still violates the invariant after discounting the harm that the same faults
     /// do without an upgrade.
-    fn is_worse_than_faults_alone(&self, table: &Table, outcome: &Outcome) -> Result<bool, Failed> {
+    fn is_worse_than_faults_alone(&self, table: &Table, outcome: &Outcome) -> Result<bool, SearchFailure> {
         let (Some(classifier), Ok(plan)) = (self.classifier, self.parse_scenario(table)) else { return Ok(true) };
         let injected = |index: usize| {
             let injection = outcome.impact.fault_injections.iter().find(|(fault, _)| fault.index() == index);
@@ -238,19 +238,19 @@ impl<'s> Minimizer<'s> {
     }
 
     /// Simulates a smaller scenario. `None` if it is invalid, never becomes healthy or hits a simulator error.
-    fn simulate_smaller(&mut self, table: &Table) -> Result<Option<Outcome>, Failed> {
+    fn simulate_smaller(&mut self, table: &Table) -> Result<Option<Outcome>, SearchFailure> {
         if self.stop.load(Ordering::Relaxed) {
-            return Err(Failed::Stopped);
+            return Err(SearchFailure::Stopped);
         }
         self.run_count += 1;
         let Ok(plan) = self.parse_scenario(table) else { return Ok(None) };
-        let watch = Watch { stop: Some(self.stop), ..Watch::default() };
+        let watch = RunOptions { stop: Some(self.stop), ..RunOptions::default() };
         match catch_run_failure(self.seed, Vec::new, || sim::run(&plan, self.seed, watch)) {
             Ok(finished) => {
                 self.event_count += finished.outcome.events;
                 Ok(Some(finished.outcome))
             }
-            Err(Failed::Stopped) => Err(Failed::Stopped),
+            Err(SearchFailure::Stopped) => Err(SearchFailure::Stopped),
             Err(_) => Ok(None),
         }
     }
@@ -260,14 +260,14 @@ impl<'s> Minimizer<'s> {
     }
 
     /// The smaller scenario's outcome, if it violates the original invariant with the same main cause of lost requests.
-    fn failing_outcome(&mut self, table: &Table) -> Result<Option<Outcome>, Failed> {
+    fn failing_outcome(&mut self, table: &Table) -> Result<Option<Outcome>, SearchFailure> {
         let outcome = self.simulate_smaller(table)?;
         let outcome = outcome.filter(|outcome| self.blamed_runbook_lines(outcome) == self.runbook_lines);
         Ok(outcome.filter(|outcome| self.violates_target_invariant(outcome) && self.has_same_loss_cause(outcome)))
     }
 
     /// Whether every injected fault is necessary: if any one fault is removed, the invariant holds.
-    fn needs_every_fault(&mut self, table: &Table) -> Result<bool, Failed> {
+    fn needs_every_fault(&mut self, table: &Table) -> Result<bool, SearchFailure> {
         let faults = edit::child_paths(table, &key_path(&["fault"]));
         for fault in &faults[self.scenario_fault_count.min(faults.len())..] {
             let mut without = table.clone();
@@ -281,7 +281,7 @@ impl<'s> Minimizer<'s> {
     }
 
     /// Adopts the smaller scenario if it fails like the original run, and returns whether it did.
-    fn adopt_if_still_failing(&mut self, table: Table, step_description: String) -> Result<bool, Failed> {
+    fn adopt_if_still_failing(&mut self, table: Table, step_description: String) -> Result<bool, SearchFailure> {
         if self.is_run_budget_spent() {
             return Ok(false);
         }
@@ -313,7 +313,7 @@ impl<'s> Minimizer<'s> {
     }
 
     /// Applies all minimization passes until none makes progress or the limit on runs or events is reached.
-    pub(crate) fn minimize(&mut self) -> Result<(), Failed> {
+    pub(crate) fn minimize(&mut self) -> Result<(), SearchFailure> {
         if self.is_run_budget_spent() {
             return Ok(());
         }
@@ -333,7 +333,7 @@ impl<'s> Minimizer<'s> {
         self.round_fault_times()
     }
 
-    fn remove_faults(&mut self) -> Result<(), Failed> {
+    fn remove_faults(&mut self) -> Result<(), SearchFailure> {
         let mut index = self.scenario_fault_count;
         while self.injected_fault_count() > 0 && index < self.scenario_fault_count + self.injected_fault_count() {
             let mut table = self.table.clone();
@@ -358,7 +358,7 @@ impl<'s> Minimizer<'s> {
         edit::child_paths(&self.table, &key_path(&["fault"])).split_off(self.scenario_fault_count)
     }
 
-    fn simplify_faults(&mut self) -> Result<(), Failed> {
+    fn simplify_faults(&mut self) -> Result<(), SearchFailure> {
         for fault in self.injected_fault_paths() {
             let Some(kind) = self.string_setting_at(&fault, "kind") else { continue };
             // Skip custom fault kinds, because no simpler kind is known that could replace them.
@@ -381,7 +381,7 @@ impl<'s> Minimizer<'s> {
     }
 
     /// While there are many workloads, tries to remove half of them at a time, then a quarter, and so on.
-    fn bulk_remove_workloads(&mut self) -> Result<(), Failed> {
+    fn bulk_remove_workloads(&mut self) -> Result<(), SearchFailure> {
         let apps = |table: &Table| edit::child_paths(table, &key_path(&["app"]));
         let (all, told) = (apps(&self.table).len(), self.applied_steps.len());
         let mut size = all.div_ceil(2);
@@ -399,7 +399,7 @@ impl<'s> Minimizer<'s> {
         Ok(())
     }
 
-    fn shrink_cluster(&mut self) -> Result<(), Failed> {
+    fn shrink_cluster(&mut self) -> Result<(), SearchFailure> {
         for path in edit::child_paths(&self.table, &key_path(&["app"])).into_iter().rev() {
             self.try_remove(&path)?;
         }
@@ -424,7 +424,7 @@ impl<'s> Minimizer<'s> {
         Ok(())
     }
 
-    fn shrink_request_load(&mut self) -> Result<(), Failed> {
+    fn shrink_request_load(&mut self) -> Result<(), SearchFailure> {
         for app in edit::child_paths(&self.table, &key_path(&["app"])) {
             let groups = [app, key_path(&["traffic"])].concat();
             for path in edit::child_paths(&self.table, &groups).into_iter().rev() {
@@ -437,7 +437,7 @@ impl<'s> Minimizer<'s> {
         Ok(())
     }
 
-    fn try_remove(&mut self, path: &[PathSegment]) -> Result<(), Failed> {
+    fn try_remove(&mut self, path: &[PathSegment]) -> Result<(), SearchFailure> {
         let mut table = self.table.clone();
         if edit::remove_value_at_path(&mut table, path) {
             self.adopt_if_still_failing(table, format!("removed {}", edit::format_path(path)))?;
@@ -446,7 +446,7 @@ impl<'s> Minimizer<'s> {
     }
 
     /// Tries to lower the count at this scenario key to 1, 2, 3 or half its value while the run still fails.
-    fn try_lower_count(&mut self, path: &[PathSegment]) -> Result<(), Failed> {
+    fn try_lower_count(&mut self, path: &[PathSegment]) -> Result<(), SearchFailure> {
         let mut table = self.table.clone();
         let Some(Value { kind: ValueKind::Integer(now), .. }) = edit::value_at_path_mut(&mut table, path) else {
             return Ok(());
@@ -479,7 +479,7 @@ impl<'s> Minimizer<'s> {
     }
 
     /// Tries to round each fault's time to whole minutes, tens of seconds, seconds or tenths of a second.
-    fn round_fault_times(&mut self) -> Result<(), Failed> {
+    fn round_fault_times(&mut self) -> Result<(), SearchFailure> {
         const FAULT_TIME_ROUNDING_STEPS_MS: [u64; 4] = [60_000, 10_000, 1_000, 100];
         for fault in self.injected_fault_paths() {
             for key in ["offset", "at"] {
@@ -540,7 +540,7 @@ at = "workers-1:gate"
 "#;
 
     fn new_minimizer(table: Table, stop: &AtomicBool) -> Minimizer<'_> {
-        let extensions = &Own::new();
+        let extensions = &Extensions::new();
         let run =
             FailingRun { name: "exposed", table, extensions, seed: 1, invariant: "no-exposure", scenario_faults: 0 };
         Minimizer::new(run, None, edit::table_value(vec![]), stop)
@@ -557,8 +557,8 @@ at = "workers-1:gate"
         let stop = AtomicBool::new(false);
         let table = scenario_table();
         let mut minimizer = new_minimizer(table.clone(), &stop);
-        let found =
-            sim::run(&minimizer.parse_scenario(&table).expect("it is valid"), 1, Watch::default()).expect("it runs");
+        let found = sim::run(&minimizer.parse_scenario(&table).expect("it is valid"), 1, RunOptions::default())
+            .expect("it runs");
         assert!(minimizer.record_original_run(&found).is_some());
         let mut calm = table.clone();
         edit::remove_value_at_path(&mut calm, &key_path(&["fault"]));
@@ -572,6 +572,6 @@ at = "workers-1:gate"
     fn minimization_stops_when_cancelled() {
         let stop = AtomicBool::new(true);
         let mut minimizer = new_minimizer(scenario_table(), &stop);
-        assert!(matches!(minimizer.minimize(), Err(Failed::Stopped)));
+        assert!(matches!(minimizer.minimize(), Err(SearchFailure::Stopped)));
     }
 }

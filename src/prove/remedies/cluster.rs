@@ -3,7 +3,7 @@
 use super::change::{self, SettingChange, TunableSetting};
 use super::{Cause, Remedy, ScenarioIndex};
 use crate::base::{Collect, IntOrPercent, Span};
-use crate::config::Kind;
+use crate::config::SettingKind;
 use crate::world::ids::AppId;
 
 /// Spare capacity to aim for when adding nodes, as a percentage of the pods' requests. An estimate.
@@ -147,16 +147,16 @@ impl ScenarioIndex<'_> {
         let values = &self.plan.strategy.values;
         let kind = values.entry().settings.iter().find(|setting| setting.key == key)?.kind;
         let count = || match kind {
-            Kind::IntOrPercent => Some(values.int_or_percent(key)),
-            Kind::Count { .. } => Some(IntOrPercent::Int(u32::try_from(values.count(key)).unwrap_or(u32::MAX))),
+            SettingKind::IntOrPercent => Some(values.int_or_percent(key)),
+            SettingKind::Count { .. } => Some(IntOrPercent::Int(u32::try_from(values.count(key)).unwrap_or(u32::MAX))),
             _ => None,
         };
         let nodes = self.plan.spec.pools.iter().map(|pool| pool.count).max().unwrap_or_default();
-        let span = || matches!(kind, Kind::Duration { .. }).then(|| values.span(key));
+        let span = || matches!(kind, SettingKind::Duration { .. }).then(|| values.span(key));
         let minutes = |seconds: u64| format!("\"{}m\"", seconds / 60);
         match suggestion {
             SuggestedValue::Flag(value) => {
-                (matches!(kind, Kind::Bool) && values.flag(key) != value).then(|| value.to_string())
+                (matches!(kind, SettingKind::Bool) && values.flag(key) != value).then(|| value.to_string())
             }
             SuggestedValue::LowerToOne => (count()?.of_rounding_up(nodes) > 1).then(|| "1".to_owned()),
             SuggestedValue::AtLeastOne => (count()?.of_rounding_up(nodes) == 0).then(|| "1".to_owned()),

@@ -20,7 +20,7 @@ pub(super) use scenario_index::ScenarioIndex;
 use crate::base::Collect;
 use crate::base::words::listed;
 use crate::world::ids::AppId;
-use crate::world::spec::Keeper;
+use crate::world::spec::PodController;
 use cluster::StrategyGoal;
 
 /// The scenario changes and manual steps that fix the root cause of a finding.
@@ -205,7 +205,7 @@ impl ScenarioIndex<'_> {
     /// The remedy for a workload whose pods are all evicted at the same time.
     fn keep_one_pod_ready_remedy(&self, app: AppId, cause: Cause) -> Remedy {
         // Suggest an integer minAvailable, the only kind of PDB that works for pods without a scale subresource.
-        if cause == Cause::NoPdb && self.app(app).keeper != Keeper::Controller {
+        if cause == Cause::NoPdb && self.app(app).keeper != PodController::Controller {
             let least = self.app(app).replicas.saturating_sub(1);
             return Remedy::manual(format!("add a PodDisruptionBudget with minAvailable: {least}"));
         }

@@ -6,7 +6,7 @@ use crate::base::{Collect, IdVec, Span};
 use crate::scenario::assumed::AssumptionTopic;
 use crate::scenario::{Scenario, WorkloadRole};
 use crate::world::ids::AppId;
-use crate::world::spec::{AppSpec, BudgetSpec, Keeper, OnSigterm, ProbeSpec};
+use crate::world::spec::{AppSpec, OnSigterm, PdbSpec, PodController, ProbeSpec};
 
 /// The start-up time that a fix must tolerate. An estimate of a slow server, such as a JVM with a warm-up.
 const SLOW_POD_START_UP_TIME: Span = Span::secs(60);
@@ -14,7 +14,7 @@ const SLOW_POD_START_UP_TIME: Span = Span::secs(60);
 /// A scenario with an index of each workload's PodDisruptionBudgets, clients and assumed values.
 pub(crate) struct ScenarioIndex<'p> {
     pub(crate) plan: &'p Scenario,
-    pdbs: IdVec<AppId, Vec<&'p BudgetSpec>>,
+    pdbs: IdVec<AppId, Vec<&'p PdbSpec>>,
     workloads_with_clients: BTreeSet<AppId>,
     /// For each workload whose pod addresses clients cache, the longest time between their DNS lookups.
     pub(super) address_caches: BTreeMap<AppId, Span>,
@@ -24,7 +24,7 @@ pub(crate) struct ScenarioIndex<'p> {
 
 impl<'p> ScenarioIndex<'p> {
     pub(crate) fn new(plan: &'p Scenario) -> ScenarioIndex<'p> {
-        let mut budgets: IdVec<AppId, Vec<&BudgetSpec>> = plan.spec.apps.iter().map(|_| Vec::new()).collect();
+        let mut budgets: IdVec<AppId, Vec<&PdbSpec>> = plan.spec.apps.iter().map(|_| Vec::new()).collect();
         for budget in &plan.spec.budgets {
             budget.apps.iter().for_each(|app| budgets[*app].push(budget));
         }
@@ -54,7 +54,7 @@ impl<'p> ScenarioIndex<'p> {
         &self.plan.spec.apps[app]
     }
 
-    pub(crate) fn pdbs(&self, app: AppId) -> &[&'p BudgetSpec] {
+    pub(crate) fn pdbs(&self, app: AppId) -> &[&'p PdbSpec] {
         &self.pdbs[app]
     }
 
@@ -87,7 +87,7 @@ impl<'p> ScenarioIndex<'p> {
         let shares_a_volume = spec.volume.is_some() && !spec.is_stateful();
         let is_addable =
             is_interchangeable && self.replicated_application(app).is_none() || self.operator_adds_members(app);
-        is_addable && spec.keeper == Keeper::Controller && !spec.is_daemon() && !shares_a_volume
+        is_addable && spec.keeper == PodController::Controller && !spec.is_daemon() && !shares_a_volume
     }
 
     /// The slowest start-up to test: [`SLOW_POD_START_UP_TIME`], unless a probe would kill the container sooner.

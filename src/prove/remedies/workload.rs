@@ -8,7 +8,7 @@ use crate::config::ValueKind;
 use crate::engine::Dist;
 use crate::scenario::WorkloadRole;
 use crate::world::ids::AppId;
-use crate::world::spec::{BudgetSpec, ExternalPolicy, Keeper, OnSigterm, Spread, UnhealthyEviction};
+use crate::world::spec::{ExternalPolicy, OnSigterm, PdbSpec, PodController, Spread, UnhealthyEviction};
 
 /// The preStop sleep beyond a load balancer's known delay, in seconds. Endpoint updates take about 1 s in a healthy
 /// cluster; the rest is a margin for a busy control plane. An estimate.
@@ -66,8 +66,10 @@ impl ScenarioIndex<'_> {
     pub(super) fn cannot_scale_remedy(&self, app: AppId, cause: Cause) -> Remedy {
         let spec = self.app(app);
         let obstacle = match self.plan.workload_role(app) {
-            _ if spec.keeper == Keeper::Nobody => return Remedy::manual(super::manual_fix(Cause::BarePod)),
-            _ if spec.keeper == Keeper::Job => "evicting a Job's pod restarts its work. Let the Job finish first",
+            _ if spec.keeper == PodController::Nobody => return Remedy::manual(super::manual_fix(Cause::BarePod)),
+            _ if spec.keeper == PodController::Job => {
+                "evicting a Job's pod restarts its work. Let the Job finish first"
+            }
             _ if spec.is_daemon() => "this DaemonSet runs on one node. Add a second node that it can run on",
             WorkloadRole::QuorumMember => "a consensus group needs three configured members to lose one. Add members",
             WorkloadRole::Singleton => {
@@ -98,7 +100,7 @@ impl ScenarioIndex<'_> {
     pub(super) fn missing_safeguard_changes(&self, app: AppId) -> Vec<SettingChange> {
         let spec = self.app(app);
         let is_evicted_safely = spec.replicas > 1 || self.can_add_replica(app);
-        if !self.has_clients(app) || !is_evicted_safely || spec.keeper != Keeper::Controller {
+        if !self.has_clients(app) || !is_evicted_safely || spec.keeper != PodController::Controller {
             return Vec::new();
         }
         let mut changes = self.replicas_and_pdb_changes(app);
@@ -125,7 +127,7 @@ impl ScenarioIndex<'_> {
         let fewest = spec.hpa.map_or(spec.replicas, |hpa| hpa.min.min(spec.replicas));
         let mut changes = if fewest == 1 { self.scaling_changes(app, 2) } else { Vec::new() };
         let replicas = if changes.is_empty() { spec.replicas } else { spec.replicas.max(2) };
-        let takes_pdb = replicas > 1 && spec.keeper == Keeper::Controller && !spec.is_daemon();
+        let takes_pdb = replicas > 1 && spec.keeper == PodController::Controller && !spec.is_daemon();
         match *self.pdbs(app) {
             [] if takes_pdb => changes.push(self.inline_pdb_change(app, None, "a PodDisruptionBudget")),
             [own]
@@ -141,11 +143,11 @@ impl ScenarioIndex<'_> {
     }
 
     /// Whether the PodDisruptionBudget is the workload's own `pdb` key, rather than a shared `[[budget]]` table.
-    pub(super) fn is_inline_workload_pdb(&self, app: AppId, budget: &BudgetSpec) -> bool {
+    pub(super) fn is_inline_workload_pdb(&self, app: AppId, budget: &PdbSpec) -> bool {
         budget.apps == [app] && budget.name == self.app(app).name
     }
 
-    pub(super) fn inline_pdb_change(&self, app: AppId, old: Option<&BudgetSpec>, summary: &str) -> SettingChange {
+    pub(super) fn inline_pdb_change(&self, app: AppId, old: Option<&PdbSpec>, summary: &str) -> SettingChange {
         let value = match old.map(|budget| budget.unhealthy) {
             Some(UnhealthyEviction::AlwaysAllow) => "{ max_unavailable = 1, unhealthy_pod_eviction = \"AlwaysAllow\" }",
             Some(UnhealthyEviction::IfHealthyBudget) | None => "{ max_unavailable = 1 }",
@@ -157,7 +159,7 @@ impl ScenarioIndex<'_> {
     pub(super) fn shared_pdb_limit_changes(&self, app: AppId) -> Vec<SettingChange> {
         let spec = &self.plan.spec;
         let shared = self.pdbs(app).iter().filter(|budget| !self.is_inline_workload_pdb(app, budget));
-        let limit = |budget: &&BudgetSpec| {
+        let limit = |budget: &&PdbSpec| {
             let summary = format!("maxUnavailable: 1 in PodDisruptionBudget {}", budget.name);
             change::SHARED_PDB_SETTING.change_to(&format!("budget.{}", budget.name), 1, summary)
         };

@@ -6,7 +6,7 @@ use crate::scenario::Scenario;
 use crate::scenario::assumed::AssumptionTopic;
 use crate::sim::caveats::Assumption;
 use crate::world::ids::AppId;
-use crate::world::spec::Place;
+use crate::world::spec::ClientPlacement;
 
 /// Example `--facts` file lines that state the assumed value for the first affected workload. `None` if that file
 /// cannot state the topic, or the workload was not imported.
@@ -47,7 +47,7 @@ pub(super) fn example_facts_file_lines(plan: &Scenario, assumption: &Assumption)
 fn workload_hosting_clients(plan: &Scenario, app: AppId, subject: &str) -> Option<AppId> {
     let (_, name) = subject.split_once('/')?;
     let group = plan.spec.groups.iter().find(|group| group.app == app && group.name == name)?;
-    let Place::App(caller) = group.place else { return None };
+    let ClientPlacement::App(caller) = group.place else { return None };
     Some(caller)
 }
 

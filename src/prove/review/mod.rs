@@ -21,7 +21,7 @@ use crate::scenario::Scenario;
 use crate::scenario::assumed::{AssumedValuesEntry, AssumptionTopic};
 use crate::sim::caveats::{Assumption, Caveats, Coverage};
 use crate::sim::outcome::{Reason, Verdict};
-use crate::sim::{self, Finished, InternalError, Outcome, OutcomeDetailLevel, Watch};
+use crate::sim::{self, FinishedRun, Outcome, OutcomeDetailLevel, RunError, RunOptions};
 use crate::world::messages::fact::Fact;
 
 /// The kinds of assumed infrastructure value that may be to blame for a violation.
@@ -43,7 +43,7 @@ const WORSE_VALUES_PROGRESS_LABEL: &str = "testing the assumptions";
 ///
 /// # Errors
 /// As [`sim::run`].
-pub fn run(plan: &Scenario, seed: u64, watch: Watch<'_>) -> Result<Finished, InternalError> {
+pub fn run(plan: &Scenario, seed: u64, watch: RunOptions<'_>) -> Result<FinishedRun, RunError> {
     run_with_progress(plan, seed, watch, &|_, _, _| {})
 }
 
@@ -55,11 +55,11 @@ pub fn run(plan: &Scenario, seed: u64, watch: Watch<'_>) -> Result<Finished, Int
 pub fn run_with_progress(
     plan: &Scenario,
     seed: u64,
-    watch: Watch<'_>,
+    watch: RunOptions<'_>,
     stage: &dyn Fn(&str, u64, u64),
-) -> Result<Finished, InternalError> {
+) -> Result<FinishedRun, RunError> {
     let mut finished = sim::run(plan, seed, watch)?;
-    let monitor = ProgressAndCancellation { watch: Watch { trace: false, ..watch }, report_progress: stage };
+    let monitor = ProgressAndCancellation { watch: RunOptions { trace: false, ..watch }, report_progress: stage };
     let review = AssumptionReview::from_run(plan, &finished, monitor)?;
     let basis = review.scenario_to_simulate(plan);
     if review.violation_due_to_assumption.is_some() {
@@ -88,7 +88,7 @@ pub(super) fn with_worse_assumptions(plan: &Scenario, topics: &[AssumptionTopic]
 /// The progress callback and cancellation flag of the runs that test assumed values.
 #[derive(Clone, Copy)]
 pub(super) struct ProgressAndCancellation<'a> {
-    watch: Watch<'a>,
+    watch: RunOptions<'a>,
     report_progress: &'a dyn Fn(&str, u64, u64),
 }
 
@@ -97,7 +97,7 @@ impl<'a> ProgressAndCancellation<'a> {
         stop: Option<&'a AtomicBool>,
         report_progress: &'a dyn Fn(&str, u64, u64),
     ) -> ProgressAndCancellation<'a> {
-        ProgressAndCancellation { watch: Watch { stop, ..Watch::default() }, report_progress }
+        ProgressAndCancellation { watch: RunOptions { stop, ..RunOptions::default() }, report_progress }
     }
 }
 
@@ -129,13 +129,9 @@ impl AssumptionReview {
 
     /// Checks on one seed whether assumed infrastructure alone causes a violation. Simulates nothing unless the
     /// scenario assumes infrastructure.
-    pub(super) fn new(
-        plan: &Scenario,
-        seed: u64,
-        stop: Option<&AtomicBool>,
-    ) -> Result<AssumptionReview, InternalError> {
+    pub(super) fn new(plan: &Scenario, seed: u64, stop: Option<&AtomicBool>) -> Result<AssumptionReview, RunError> {
         let first = match plan.assumed.iter().any(|assumed| INFRASTRUCTURE_TOPICS.contains(&assumed.topic)) {
-            true => run_if_simulable(plan, seed, Watch { stop, ..Watch::default() })?,
+            true => run_if_simulable(plan, seed, RunOptions { stop, ..RunOptions::default() })?,
             false => None,
         };
         first.map_or(Ok(AssumptionReview::keeping_assumed_values(seed)), |first| {
@@ -147,9 +143,9 @@ impl AssumptionReview {
     /// its seed.
     fn from_run(
         plan: &Scenario,
-        first_run: &Finished,
+        first_run: &FinishedRun,
         monitor: ProgressAndCancellation<'_>,
-    ) -> Result<AssumptionReview, InternalError> {
+    ) -> Result<AssumptionReview, RunError> {
         let (seed, stop) = (first_run.outcome.seed, monitor.watch.stop);
         let suspects = if first_run.outcome.verdict == Verdict::Refuted {
             assumptions_suspected_in_failure(plan, first_run, stop)?
@@ -199,7 +195,7 @@ impl AssumptionReview {
         simulated_scenario: &Scenario,
         simulated_verdict: Verdict,
         monitor: ProgressAndCancellation<'_>,
-    ) -> Result<Caveats, InternalError> {
+    ) -> Result<Caveats, RunError> {
         let mut assumptions = Vec::new();
         let topics = simulated_scenario.assumed.chunk_by(|one, next| one.topic == next.topic);
         let total = topics.clone().count() as u64;
@@ -243,8 +239,8 @@ impl SensitivityRun {
         plan: &Scenario,
         topic: AssumptionTopic,
         seed: u64,
-        watch: Watch<'_>,
-    ) -> Result<SensitivityRun, InternalError> {
+        watch: RunOptions<'_>,
+    ) -> Result<SensitivityRun, RunError> {
         let Some(worse) = variants::with_worse_assumed_values(plan, topic) else {
             return Ok(SensitivityRun { changed_objects: BTreeSet::new(), outcome: None });
         };
@@ -323,11 +319,11 @@ fn untested_assumption(assumed: &AssumedValuesEntry) -> Assumption {
 
 /// Simulates a scenario that was generated to test an assumed value. Returns `None` if it cannot be simulated, so that
 /// the verdict on the user's own scenario is kept. Fails only on cancellation.
-fn run_if_simulable(plan: &Scenario, seed: u64, watch: Watch<'_>) -> Result<Option<Finished>, InternalError> {
+fn run_if_simulable(plan: &Scenario, seed: u64, watch: RunOptions<'_>) -> Result<Option<FinishedRun>, RunError> {
     match sim::run_with_detail_level(OutcomeDetailLevel::Totals, plan, seed, watch) {
         Ok(finished) => Ok(Some(finished)),
-        Err(stopped @ InternalError::Stopped { .. }) => Err(stopped),
-        Err(InternalError::NeverHealthy(_) | InternalError::Broken { .. }) => Ok(None),
+        Err(stopped @ RunError::Stopped { .. }) => Err(stopped),
+        Err(RunError::NeverHealthy(_) | RunError::Broken { .. }) => Ok(None),
     }
 }
 
@@ -335,7 +331,7 @@ fn passes_confirmation_seeds(
     plan: &Scenario,
     first_seed: u64,
     monitor: ProgressAndCancellation<'_>,
-) -> Result<bool, InternalError> {
+) -> Result<bool, RunError> {
     for done in 0..CONFIRMATION_SEEDS {
         (monitor.report_progress)(FAVORABLE_INFRA_PROGRESS_LABEL, done, CONFIRMATION_SEEDS);
         let finished = run_if_simulable(plan, first_seed.wrapping_add(done), monitor.watch)?;
@@ -350,15 +346,15 @@ fn passes_confirmation_seeds(
 /// node: otherwise more nodes would merely change the order of evictions, and could hide a problem of the workload.
 fn assumptions_suspected_in_failure(
     plan: &Scenario,
-    run: &Finished,
+    run: &FinishedRun,
     stop: Option<&AtomicBool>,
-) -> Result<Vec<AssumptionTopic>, InternalError> {
+) -> Result<Vec<AssumptionTopic>, RunError> {
     let mut suspects = INFRASTRUCTURE_TOPICS.to_vec();
     suspects.retain(|topic| plan.assumed.iter().any(|assumed| assumed.topic == *topic));
     if suspects.iter().any(|topic| *topic != AssumptionTopic::LoadBalancer) {
         let lacked_nodes = match &run.trace {
             Some(trace) => had_pending_pod(trace),
-            None => run_if_simulable(plan, run.outcome.seed, Watch { trace: true, stop, progress: None })?
+            None => run_if_simulable(plan, run.outcome.seed, RunOptions { trace: true, stop, progress: None })?
                 .and_then(|traced| traced.trace)
                 .is_some_and(|trace| had_pending_pod(&trace)),
         };

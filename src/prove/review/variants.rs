@@ -8,7 +8,7 @@ use crate::engine::Dist;
 use crate::prove::minimize::edit;
 use crate::prove::remedies::ScenarioIndex;
 use crate::scenario::assumed::{AssumptionTopic, ReplicationTopic};
-use crate::scenario::{self, Refused, Scenario};
+use crate::scenario::{self, Scenario, ScenarioError};
 use crate::world::spec::{AppSpec, ExternalPolicy, ReplicatedApp, worst_case_time};
 
 /// The upper end of the default pod start-up time. A slower start-up is tested only if the workload's probes allow more
@@ -35,7 +35,7 @@ const GENERIC_LOAD_BALANCER_PRESET: &str = "generic";
 
 /// A scenario with other values in place of the assumed ones.
 pub(super) struct ModifiedScenario {
-    pub(super) scenario: Result<Scenario, Refused>,
+    pub(super) scenario: Result<Scenario, ScenarioError>,
     /// The workloads, client groups or node pools whose values were replaced.
     pub(super) changed_objects: BTreeSet<String>,
 }

@@ -6,8 +6,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::Collect;
 use crate::prove::assess::risk::StoredRisk;
-use crate::prove::{Ask, Proof};
+use crate::prove::{Proof, ProveOptions};
 use crate::sim::outcome::Verdict;
+
+// The names of earlier releases.
+pub use self::{AcceptedResult as Accepted, baseline_key as plan_of, format_options as question};
 
 /// The accepted proof results of each upgrade plan, against which later proofs are checked for regressions.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -15,12 +18,12 @@ pub struct Baseline {
     /// Version of the file format for accepted proof results (the regression baseline), currently 1.
     pub schema: u32,
     /// The accepted proof results by scenario and strategy, such as `book-ch18 kops-1.15`.
-    pub plans: BTreeMap<String, Accepted>,
+    pub plans: BTreeMap<String, AcceptedResult>,
 }
 
 /// The accepted result of one upgrade plan: the worst values over all runs of its proof.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Accepted {
+pub struct AcceptedResult {
     /// The proof's options (faults, kinds, invariants, seeds) and the model version. Results with different options are
     /// not compared.
     pub asked: String,
@@ -53,7 +56,7 @@ pub struct AcceptedRisks {
 
 impl AcceptedRisks {
     fn regressions(&self, proof: &Proof) -> Vec<String> {
-        let (plan, risks) = (plan_of(proof), &proof.risks);
+        let (plan, risks) = (baseline_key(proof), &proof.risks);
         let lists =
             [("flaw", &self.flaws, &risks.flaws), ("residual risk", &self.residual_risks, &risks.residual_risks)];
         let mut lines = Vec::new();
@@ -86,15 +89,15 @@ impl BaselineFile {
 
     /// Adds or replaces the accepted result for the proof's scenario and strategy.
     pub fn accept(&mut self, proof: &Proof) {
-        self.baseline.plans.insert(plan_of(proof), Accepted::of(proof));
-        self.risks.flaws.insert(plan_of(proof), StoredRisk::from_risks(&proof.risks.flaws));
-        self.risks.residual_risks.insert(plan_of(proof), StoredRisk::from_risks(&proof.risks.residual_risks));
+        self.baseline.plans.insert(baseline_key(proof), AcceptedResult::of(proof));
+        self.risks.flaws.insert(baseline_key(proof), StoredRisk::from_risks(&proof.risks.flaws));
+        self.risks.residual_risks.insert(baseline_key(proof), StoredRisk::from_risks(&proof.risks.residual_risks));
     }
 
     /// Lists how `proof` is worse than the stored accepted result of the same scenario and strategy, one line each.
     pub fn regressions(&self, proof: &Proof) -> Vec<String> {
-        let Some(before) = self.baseline.plans.get(&plan_of(proof)) else { return Vec::new() };
-        let mut lines = before.worse(&Accepted::of(proof));
+        let Some(before) = self.baseline.plans.get(&baseline_key(proof)) else { return Vec::new() };
+        let mut lines = before.worse(&AcceptedResult::of(proof));
         if !before.unfinished {
             lines.extend(self.risks.regressions(proof));
         }
@@ -102,7 +105,7 @@ impl BaselineFile {
     }
 }
 
-/// Separates the proof options from the model version in `Accepted::asked`. Entries of model version 1 lack this
+/// Separates the proof options from the model version in `AcceptedResult::asked`. Entries of model version 1 lack this
 /// suffix.
 const MODEL_VERSION_SEPARATOR: &str = ", model ";
 
@@ -113,12 +116,12 @@ impl Default for Baseline {
 }
 
 /// The key under which a proof's accepted result is stored for regression checks: scenario name and strategy.
-pub fn plan_of(proof: &Proof) -> String {
+pub fn baseline_key(proof: &Proof) -> String {
     format!("{} {}", proof.scenario.name, proof.strategy)
 }
 
 /// Formats the options of a proof (a search over seeds and faults) on one line, as stored with accepted results.
-pub fn question(ask: &Ask) -> String {
+pub fn format_options(ask: &ProveOptions) -> String {
     let kinds = ask.kinds.iter().map(|kind| kind.entry.name).collect_vec();
     format_search_options(ask.faults, &kinds, ask.laws.as_deref(), ask.seeds, ask.bound, ask.confidence)
 }
@@ -141,9 +144,9 @@ fn split_proof_options(formatted_options: &str) -> Vec<(&str, &str)> {
     formatted_options.split(", ").map(|part| part.split_once(' ').unwrap_or((part, ""))).collect_vec()
 }
 
-impl Accepted {
+impl AcceptedResult {
     /// Summarizes a proof as an accepted result, against which later proofs are checked for regressions.
-    pub fn of(proof: &Proof) -> Accepted {
+    pub fn of(proof: &Proof) -> AcceptedResult {
         let scope = &proof.scope;
         let tallies = || proof.stages.iter().map(|stage| &stage.tally);
         let mut refuting = BTreeMap::new();
@@ -159,7 +162,7 @@ impl Accepted {
             scope.confidence,
         );
         let millis = tallies().map(|tally| tally.exposed_max.div_ceil(1_000_000)).max().unwrap_or(0);
-        Accepted {
+        AcceptedResult {
             asked: format!("{question}{MODEL_VERSION_SEPARATOR}{}", proof.model_version),
             refuted: proof.verdict == Verdict::Refuted,
             refuting,
@@ -188,7 +191,7 @@ impl Accepted {
     }
 
     /// Lists how `now` is worse than this accepted result. If this result ran out of time, compares only the verdicts.
-    pub fn worse(&self, now: &Accepted) -> Vec<String> {
+    pub fn worse(&self, now: &AcceptedResult) -> Vec<String> {
         let mut lines = Vec::new();
         if now.refuted && !self.refuted {
             let before = if self.unfinished { "not refuted within the time budget" } else { "was HOLDS" };
@@ -225,9 +228,9 @@ impl Accepted {
 mod tests {
     use super::*;
 
-    fn sample_baseline_entry() -> Accepted {
+    fn sample_baseline_entry() -> AcceptedResult {
         let refuting = BTreeMap::from([(0, 0), (1, 3)]);
-        Accepted {
+        AcceptedResult {
             asked: String::new(),
             refuted: false,
             refuting,
@@ -241,8 +244,8 @@ mod tests {
     #[test]
     fn an_entry_without_a_model_version_is_read_as_version_1() {
         let asked = "faults 1, kinds a,b, laws of the objective, seeds 100, bound 0.05, confidence 0.95";
-        let first = Accepted { asked: asked.to_owned(), ..sample_baseline_entry() };
-        let second = Accepted { asked: format!("{asked}, model 2"), ..sample_baseline_entry() };
+        let first = AcceptedResult { asked: asked.to_owned(), ..sample_baseline_entry() };
+        let second = AcceptedResult { asked: format!("{asked}, model 2"), ..sample_baseline_entry() };
         assert_eq!((first.question(), first.model_version()), (second.question(), "1"));
         assert_eq!(second.model_version(), "2");
     }
@@ -250,7 +253,7 @@ mod tests {
     #[test]
     fn each_differing_proof_option_is_reported() {
         let asked = "faults 1, kinds a,b, laws of the objective, seeds 100, bound 0.05, confidence 0.95, model 2";
-        let before = Accepted { asked: asked.to_owned(), ..sample_baseline_entry() };
+        let before = AcceptedResult { asked: asked.to_owned(), ..sample_baseline_entry() };
         let now = "faults 2, kinds a,b, laws no-loss, seeds 100, bound 0.05, confidence 0.95";
         assert_eq!(before.apart(now), ["faults: was 1, now 2", "laws: was of the objective, now no-loss"]);
         assert!(before.apart(before.question()).is_empty());
@@ -259,9 +262,10 @@ mod tests {
     #[test]
     fn only_metrics_that_got_worse_are_reported_as_regressions() {
         assert!(sample_baseline_entry().worse(&sample_baseline_entry()).is_empty());
-        let better = Accepted { exposed_s: 0.1, margin: Some(1), refuting: BTreeMap::new(), ..sample_baseline_entry() };
+        let better =
+            AcceptedResult { exposed_s: 0.1, margin: Some(1), refuting: BTreeMap::new(), ..sample_baseline_entry() };
         assert!(sample_baseline_entry().worse(&better).is_empty());
-        let worse = Accepted {
+        let worse = AcceptedResult {
             refuted: true,
             refuting: BTreeMap::from([(0, 1), (1, 3)]),
             lost: 12,
@@ -272,9 +276,9 @@ mod tests {
         };
         let lines = sample_baseline_entry().worse(&worse);
         assert_eq!(lines.len(), 5, "{lines:?}");
-        let unfinished = Accepted { unfinished: true, ..sample_baseline_entry() };
+        let unfinished = AcceptedResult { unfinished: true, ..sample_baseline_entry() };
         assert_eq!(unfinished.worse(&worse), ["verdict: not refuted within the time budget, now REFUTED"]);
-        let refuted = Accepted { refuted: true, ..unfinished };
+        let refuted = AcceptedResult { refuted: true, ..unfinished };
         assert!(refuted.worse(&worse).is_empty(), "it had not come to the rest");
         assert!(lines.contains(&"requests lost in the worst run: was 0, now 12".to_owned()));
     }

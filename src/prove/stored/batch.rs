@@ -6,16 +6,19 @@ use std::sync::{Mutex, PoisonError};
 
 use rayon::prelude::*;
 
-use super::tally::{BatchResult, FaultKeys, Seen, Sum, Tally};
+use super::tally::{BatchResult, FaultKeys, RunAggregator, RunSummary, RunTotals};
 use crate::prove::assess::violations::Violations;
-use crate::prove::comparison::drawn::Drawn;
-use crate::prove::explore::alike::Part;
-use crate::sim::InternalError;
+use crate::prove::comparison::drawn::RunMetrics;
+use crate::prove::explore::alike::Shard;
+use crate::sim::RunError;
+
+// The names of earlier releases.
+pub use self::{ExecOptions as Work, SearchFailure as Failed};
 
 /// Why a search over seeds and faults ended without a result.
 #[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
-pub enum Failed {
+pub enum SearchFailure {
     /// The cluster never became healthy, a simulator self-check failed, or the simulator panicked.
     #[error("{why}")]
     Broken {
@@ -53,12 +56,12 @@ pub enum Failed {
 /// Stores the results of completed batches by name, so that a resumed search can skip them.
 pub trait Journal {
     /// The stored result of a batch of runs, if there is one.
-    fn known(&self, batch: &str) -> Option<Tally>;
+    fn known(&self, batch: &str) -> Option<RunTotals>;
     /// Stores the result of a completed batch of runs.
     ///
     /// # Errors
     /// Returns the reason if the result cannot be stored.
-    fn keep(&mut self, batch: &str, tally: &Tally) -> Result<(), String>;
+    fn keep(&mut self, batch: &str, tally: &RunTotals) -> Result<(), String>;
     /// The flaws and residual risks (avoidable and unavoidable harm from faults) of a completed batch. If this returns
     /// `None`, a batch that may have found such harm is run again.
     fn known_violations(&self, _batch: &str) -> Option<Violations> {
@@ -69,12 +72,12 @@ pub trait Journal {
     ///
     /// # Errors
     /// Returns the reason if the batch cannot be stored.
-    fn keep_with_violations(&mut self, batch: &str, tally: &Tally, _violations: &Violations) -> Result<(), String> {
+    fn keep_with_violations(&mut self, batch: &str, tally: &RunTotals, _violations: &Violations) -> Result<(), String> {
         self.keep(batch, tally)
     }
     /// The stored result of one run of a comparison, if there is one. The name `2/17` means seed 17 of the second
     /// variant.
-    fn known_run(&self, _run: &str) -> Option<Drawn> {
+    fn known_run(&self, _run: &str) -> Option<RunMetrics> {
         None
     }
     /// Stores the result of one run of a comparison. Called for every run in a fixed order, including runs already
@@ -82,7 +85,7 @@ pub trait Journal {
     ///
     /// # Errors
     /// Returns the reason if the result cannot be stored.
-    fn keep_run(&mut self, _run: &str, _drawn: &Drawn) -> Result<(), String> {
+    fn keep_run(&mut self, _run: &str, _drawn: &RunMetrics) -> Result<(), String> {
         Ok(())
     }
 }
@@ -92,17 +95,17 @@ pub trait Journal {
 pub struct NoJournal;
 
 impl Journal for NoJournal {
-    fn known(&self, _: &str) -> Option<Tally> {
+    fn known(&self, _: &str) -> Option<RunTotals> {
         None
     }
-    fn keep(&mut self, _: &str, _: &Tally) -> Result<(), String> {
+    fn keep(&mut self, _: &str, _: &RunTotals) -> Result<(), String> {
         Ok(())
     }
 }
 
 /// Execution options of a search: threads, progress, cancellation and journal. They do not change the result of any
 /// run.
-pub struct Work<'a> {
+pub struct ExecOptions<'a> {
     /// Number of worker threads, or 0 for one per processor.
     pub jobs: usize,
     /// Progress callback with the stage name, the work done and the total (0 if unknown). Called from any thread, but
@@ -119,8 +122,8 @@ pub struct Work<'a> {
 
 /// Runs batches of simulations on a thread pool, and handles stored results, progress and the time limit.
 pub(in crate::prove) struct BatchRunner<'a, 'w> {
-    shard: Option<Part>,
-    work: &'a mut Work<'w>,
+    shard: Option<Shard>,
+    work: &'a mut ExecOptions<'w>,
     pool: rayon::ThreadPool,
     /// The name and result of each completed batch, in order.
     pub(in crate::prove) batches: Vec<(String, BatchResult)>,
@@ -151,12 +154,12 @@ impl ProgressState {
 }
 
 /// The summary of one run, or the error that ended it.
-pub(in crate::prove) type RunResult = Result<Seen, Failed>;
+pub(in crate::prove) type RunResult = Result<RunSummary, SearchFailure>;
 
 impl<'a, 'w> BatchRunner<'a, 'w> {
-    pub(in crate::prove) fn new(work: &'a mut Work<'w>) -> Result<BatchRunner<'a, 'w>, Failed> {
+    pub(in crate::prove) fn new(work: &'a mut ExecOptions<'w>) -> Result<BatchRunner<'a, 'w>, SearchFailure> {
         let pool = rayon::ThreadPoolBuilder::new().num_threads(work.jobs).build();
-        let pool = pool.map_err(|error| Failed::Threads(error.to_string()))?;
+        let pool = pool.map_err(|error| SearchFailure::Threads(error.to_string()))?;
         Ok(BatchRunner {
             shard: None,
             work,
@@ -169,7 +172,7 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
     }
 
     /// Restricts the runner to one shard (one part of a search that is split up), if `shard` is given.
-    pub(in crate::prove) fn with_shard(self, shard: Option<Part>) -> BatchRunner<'a, 'w> {
+    pub(in crate::prove) fn with_shard(self, shard: Option<Shard>) -> BatchRunner<'a, 'w> {
         BatchRunner { shard, ..self }
     }
 
@@ -189,7 +192,7 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
     }
 
     /// The threads, progress callback and cancellation flag of this search, for a nested search to use.
-    pub(in crate::prove) const fn work_for_nested_search(&self) -> &Work<'w> {
+    pub(in crate::prove) const fn work_for_nested_search(&self) -> &ExecOptions<'w> {
         self.work
     }
 
@@ -231,26 +234,29 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         self.pool.install(|| items.par_iter().with_max_len(1).map(counted).collect::<Vec<_>>())
     }
 
-    pub(in crate::prove) fn stored_variant_run(&self, name: &str) -> Option<Drawn> {
+    pub(in crate::prove) fn stored_variant_run(&self, name: &str) -> Option<RunMetrics> {
         self.work.journal.known_run(name)
     }
 
-    pub(in crate::prove) fn store_variant_run(&mut self, name: &str, run: &Drawn) -> Result<(), Failed> {
-        self.work.journal.keep_run(name, run).map_err(Failed::Journal)
+    pub(in crate::prove) fn store_variant_run(&mut self, name: &str, run: &RunMetrics) -> Result<(), SearchFailure> {
+        self.work.journal.keep_run(name, run).map_err(SearchFailure::Journal)
     }
 
     /// The error for a cancelled batch of runs. If the time limit caused it, also records the last time check before
     /// the batch, so that verification of the stored results stops at the same point.
-    fn cancellation_error(&mut self) -> Failed {
+    fn cancellation_error(&mut self) -> SearchFailure {
         if !(self.work.over)() {
-            return Failed::Stopped;
+            return SearchFailure::Stopped;
         }
         self.timed_out_at_check = self.timed_out_at_check.or(Some(self.time_check_count.saturating_sub(1)));
-        Failed::Over
+        SearchFailure::Over
     }
 
     /// Returns `result`, or the cancellation error if the search was cancelled in the meantime.
-    pub(in crate::prove) fn fail_if_cancelled<T>(&mut self, result: Result<T, Failed>) -> Result<T, Failed> {
+    pub(in crate::prove) fn fail_if_cancelled<T>(
+        &mut self,
+        result: Result<T, SearchFailure>,
+    ) -> Result<T, SearchFailure> {
         if self.work.stop.load(Ordering::Relaxed) { Err(self.cancellation_error()) } else { result }
     }
 
@@ -265,13 +271,13 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         &mut self,
         name: &str,
         runs: u64,
-        run: impl FnOnce(&BatchRunner<'_, '_>) -> Result<BatchResult, Failed>,
-    ) -> Result<BatchResult, Failed> {
+        run: impl FnOnce(&BatchRunner<'_, '_>) -> Result<BatchResult, SearchFailure>,
+    ) -> Result<BatchResult, SearchFailure> {
         if self.work.stop.load(Ordering::Relaxed) {
             return Err(self.cancellation_error());
         }
         if self.shard.is_some_and(|part| !part.shard_contains_batch(name)) {
-            return Ok(BatchResult { tally: Tally { runs, ..Tally::default() }, ..BatchResult::default() });
+            return Ok(BatchResult { tally: RunTotals { runs, ..RunTotals::default() }, ..BatchResult::default() });
         }
         let journal = &self.work.journal;
         let known = journal.known(name).and_then(|tally| {
@@ -287,7 +293,7 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
                 self.work
                     .journal
                     .keep_with_violations(name, &batch.tally, &batch.violations)
-                    .map_err(Failed::Journal)?;
+                    .map_err(SearchFailure::Journal)?;
                 batch
             }
         };
@@ -304,34 +310,36 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
 }
 
 /// Maps the error for an exhausted time budget to `None`.
-pub(in crate::prove) fn none_if_timed_out<T>(result: Result<T, Failed>) -> Result<Option<T>, Failed> {
+pub(in crate::prove) fn none_if_timed_out<T>(result: Result<T, SearchFailure>) -> Result<Option<T>, SearchFailure> {
     match result {
-        Err(Failed::Over) => Ok(None),
+        Err(SearchFailure::Over) => Ok(None),
         result => result.map(Some),
     }
 }
 
 /// Aggregates runs in order, or returns the first error among them.
-pub(in crate::prove) fn aggregate_runs(runs: impl IntoIterator<Item = RunResult>) -> Result<BatchResult, Failed> {
-    let mut sum = Sum::default();
+pub(in crate::prove) fn aggregate_runs(
+    runs: impl IntoIterator<Item = RunResult>,
+) -> Result<BatchResult, SearchFailure> {
+    let mut sum = RunAggregator::default();
     for run in runs {
         sum.add(run?);
     }
     Ok(sum.into_batch_result())
 }
 
-/// Calls `run`, and converts a panic or simulator error to a `Failed` with the seed and faults that reproduce it.
+/// Calls `run`, and converts a panic or simulator error to a `SearchFailure` with the seed and faults that reproduce it.
 pub(crate) fn catch_run_failure<R>(
     seed: u64,
     faults: impl Fn() -> Vec<FaultKeys>,
-    run: impl FnOnce() -> Result<R, InternalError>,
-) -> Result<R, Failed> {
-    let broken = |why: String, never_healthy| Failed::Broken { why, seed, faults: faults(), never_healthy };
+    run: impl FnOnce() -> Result<R, RunError>,
+) -> Result<R, SearchFailure> {
+    let broken = |why: String, never_healthy| SearchFailure::Broken { why, seed, faults: faults(), never_healthy };
     match catch_unwind(AssertUnwindSafe(run)) {
         Ok(Ok(found)) => Ok(found),
-        Ok(Err(InternalError::Stopped { .. })) => Err(Failed::Stopped),
+        Ok(Err(RunError::Stopped { .. })) => Err(SearchFailure::Stopped),
         Ok(Err(error)) => {
-            let never_healthy = matches!(error, InternalError::NeverHealthy(_));
+            let never_healthy = matches!(error, RunError::NeverHealthy(_));
             Err(broken(error.to_string(), never_healthy))
         }
         Err(panic) => Err(broken(panic_message(&*panic), false)),

@@ -8,19 +8,22 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::batch::{Failed, Journal, Work};
-use super::tally::Tally;
+use super::batch::{ExecOptions, Journal, SearchFailure};
+use super::tally::RunTotals;
 use crate::base::Collect;
-use crate::prove::ask::{self, Ask};
+use crate::prove::ask::{self, ProveOptions};
 use crate::prove::assess::risk::StoredRisk;
 use crate::prove::assess::violations::Violations;
-use crate::prove::explore::alike::{Manner, Reach};
+use crate::prove::explore::alike::{InjectionCoverage, SearchOptions};
 use crate::prove::explore::screening::{FaultSampleScreening, SEARCH_VERSION_WITH_FAULT_SAMPLE};
-use crate::prove::explore::search::{self, Course, FaultAnalysisDepth};
+use crate::prove::explore::search::{self, FaultAnalysisDepth, SearchVersion};
 use crate::prove::report::Proof;
-use crate::scenario::{self, Own, Scenario};
+use crate::scenario::{self, Extensions, Scenario};
 use crate::sim::MODEL_VERSION;
 use crate::sim::outcome::Verdict;
+
+// The names of earlier releases.
+pub use self::{StoredProveOptions as Asked, UnusableCertificate as Unusable};
 
 /// Version of the proof certificate format.
 pub const SCHEMA: u32 = 1;
@@ -39,7 +42,7 @@ pub struct Certificate {
     /// Fingerprint of the random number samplers that produced the runs.
     pub samplers: String,
     /// The options of the search over seeds and faults.
-    pub asked: Asked,
+    pub asked: StoredProveOptions,
     /// The verdict: `holds`, `refuted` or `undecided`.
     pub verdict: String,
     /// One hash over the digests of all simulation runs that this proof certificate covers.
@@ -47,7 +50,7 @@ pub struct Certificate {
     /// If the search ran out of time, the number of time limit checks that passed first. Otherwise `None`.
     pub over_after: Option<u64>,
     /// The name and result of each batch of simulation runs, in order.
-    pub batches: Vec<(String, Tally)>,
+    pub batches: Vec<(String, RunTotals)>,
 }
 
 /// The keys that a certificate file has beside those of [`Certificate`]. Parse this type and `Certificate` from the
@@ -91,7 +94,7 @@ pub struct CertificateFile {
 
 impl CertificateFile {
     /// Builds the contents of `certificate.json`, from which others can verify the proof.
-    pub fn new(plan: &Scenario, ask: &Ask, proof: &Proof) -> CertificateFile {
+    pub fn new(plan: &Scenario, ask: &ProveOptions, proof: &Proof) -> CertificateFile {
         CertificateFile { certificate: certificate(plan, ask, proof), risks: CertifiedRisks::of(proof) }
     }
 
@@ -106,7 +109,7 @@ impl CertificateFile {
 
 /// The options of a proof (a search over seeds and faults), in serializable form.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Asked {
+pub struct StoredProveOptions {
     /// The maximum number of faults in one run.
     pub faults: u32,
     /// The names of the injected fault kinds.
@@ -140,7 +143,7 @@ pub struct Asked {
 
 /// The version of the proof's search algorithm to assume for a stored certificate that records none.
 const fn first_search_version() -> u32 {
-    Course::First as u32
+    SearchVersion::First as u32
 }
 
 fn is_first_search_version(version: &u32) -> bool {
@@ -150,7 +153,7 @@ fn is_first_search_version(version: &u32) -> bool {
 /// Why a proof certificate cannot be verified.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub struct Unusable(pub String);
+pub struct UnusableCertificate(pub String);
 
 /// The verdict's name in JSON.
 const fn verdict_json_name(verdict: Verdict) -> &'static str {
@@ -162,7 +165,7 @@ const fn verdict_json_name(verdict: Verdict) -> &'static str {
 }
 
 /// The names of all custom invariants, strategies and fault kinds.
-fn custom_definition_names(custom_catalog: &Own) -> Vec<String> {
+fn custom_definition_names(custom_catalog: &Extensions) -> Vec<String> {
     custom_catalog
         .laws()
         .iter()
@@ -172,7 +175,7 @@ fn custom_definition_names(custom_catalog: &Own) -> Vec<String> {
 }
 
 /// Builds the certificate of a proof: the stored scenario, options and results from which others can verify it.
-pub fn certificate(plan: &Scenario, ask: &Ask, proof: &Proof) -> Certificate {
+pub fn certificate(plan: &Scenario, ask: &ProveOptions, proof: &Proof) -> Certificate {
     let owned = |names: &[&'static str]| names.iter().map(|name| (*name).to_owned()).collect_vec();
     Certificate {
         schema: SCHEMA,
@@ -180,7 +183,7 @@ pub fn certificate(plan: &Scenario, ask: &Ask, proof: &Proof) -> Certificate {
         hash: plan.hash.clone(),
         model_version: proof.model_version.clone(),
         samplers: proof.samplers.clone(),
-        asked: Asked {
+        asked: StoredProveOptions {
             faults: ask.faults,
             kinds: ask.kinds.iter().map(|kind| kind.entry.name.to_owned()).collect_vec(),
             laws: ask.laws.as_deref().map(owned),
@@ -190,7 +193,7 @@ pub fn certificate(plan: &Scenario, ask: &Ask, proof: &Proof) -> Certificate {
             statics: ask.statics,
             every_placement: proof.scope.every_placement,
             fail_fast: proof.scope.fail_fast,
-            course: if proof.was_screened { SEARCH_VERSION_WITH_FAULT_SAMPLE } else { Course::NEWEST as u32 },
+            course: if proof.was_screened { SEARCH_VERSION_WITH_FAULT_SAMPLE } else { SearchVersion::NEWEST as u32 },
             faults_per_hour: ask.faults_per_hour,
             own: custom_definition_names(&plan.own),
         },
@@ -201,8 +204,8 @@ pub fn certificate(plan: &Scenario, ask: &Ask, proof: &Proof) -> Certificate {
     }
 }
 
-fn version_mismatch(version_kind: &str, build_version: &str, certificate_version: &str) -> Unusable {
-    Unusable(format!(
+fn version_mismatch(version_kind: &str, build_version: &str, certificate_version: &str) -> UnusableCertificate {
+    UnusableCertificate(format!(
         "the proof certificate has {version_kind} {certificate_version}, but this build of rollproof has \
          {build_version}"
     ))
@@ -213,15 +216,15 @@ impl Certificate {
     ///
     /// # Errors
     /// If this build cannot verify the certificate.
-    pub fn question(&self) -> Result<(Scenario, Ask), Unusable> {
-        self.question_with(&Own::default())
+    pub fn question(&self) -> Result<(Scenario, ProveOptions), UnusableCertificate> {
+        self.question_with(&Extensions::default())
     }
 
     /// The scenario and proof options, resolved with the custom extensions in `own`.
     ///
     /// # Errors
     /// If this build cannot verify the certificate.
-    pub fn question_with(&self, own: &Own) -> Result<(Scenario, Ask), Unusable> {
+    pub fn question_with(&self, own: &Extensions) -> Result<(Scenario, ProveOptions), UnusableCertificate> {
         if self.model_version != MODEL_VERSION {
             return Err(version_mismatch("model version", MODEL_VERSION, &self.model_version));
         }
@@ -239,7 +242,7 @@ impl Certificate {
     ///
     /// # Errors
     /// If the certificate is invalid or incompatible with this build.
-    pub fn question_anew(&self, own: &Own) -> Result<(Scenario, Ask), Unusable> {
+    pub fn question_anew(&self, own: &Extensions) -> Result<(Scenario, ProveOptions), UnusableCertificate> {
         let samplers: String = crate::engine::fingerprint().iter().map(|byte| format!("{byte:02x}")).collect();
         if self.schema != SCHEMA {
             return Err(version_mismatch("schema version", &SCHEMA.to_string(), &self.schema.to_string()));
@@ -249,17 +252,22 @@ impl Certificate {
         }
         let known = custom_definition_names(own);
         if let Some(unknown) = self.asked.own.iter().find(|name| !known.contains(name)) {
-            return Err(Unusable(format!(
+            return Err(UnusableCertificate(format!(
                 "the proof certificate uses the custom extension `{unknown}`; verify it with the program that \
                  created it"
             )));
         }
         let plan = scenario::parse_with("certificate.toml", &self.scenario, (&[], None), own);
-        let plan = plan.map_err(|refused| Unusable(refused.to_string()))?;
+        let plan = plan.map_err(|refused| UnusableCertificate(refused.to_string()))?;
         let asked = &self.asked;
-        let kinds = ask::kinds_with(&asked.kinds, own).map_err(|unknown| Unusable(unknown.to_string()))?;
-        let laws = asked.laws.as_deref().map(ask::laws).transpose().map_err(|unknown| Unusable(unknown.to_string()))?;
-        let ask = Ask {
+        let kinds = ask::kinds_with(&asked.kinds, own).map_err(|unknown| UnusableCertificate(unknown.to_string()))?;
+        let laws = asked
+            .laws
+            .as_deref()
+            .map(ask::laws)
+            .transpose()
+            .map_err(|unknown| UnusableCertificate(unknown.to_string()))?;
+        let ask = ProveOptions {
             faults: asked.faults,
             kinds,
             laws,
@@ -273,15 +281,15 @@ impl Certificate {
             .mistake()
             .or_else(|| self.batches.iter().find_map(|(name, tally)| describe_impossible_run_counts(name, tally)))
         {
-            Some(mistake) => Err(Unusable(mistake)),
+            Some(mistake) => Err(UnusableCertificate(mistake)),
             None => Ok((plan, ask)),
         }
     }
 
     /// The search options with which to repeat the certificate's runs.
-    pub fn manner(&self) -> Manner {
-        let reach = if self.asked.every_placement { Reach::Every } else { Reach::Classes };
-        Manner { reach, fail_fast: self.asked.fail_fast || self.must_rerun_until_refuted(), part: None }
+    pub fn manner(&self) -> SearchOptions {
+        let reach = if self.asked.every_placement { InjectionCoverage::Every } else { InjectionCoverage::Classes };
+        SearchOptions { reach, fail_fast: self.asked.fail_fast || self.must_rerun_until_refuted(), part: None }
     }
 
     /// Whether an older simulation model refuted the plan and then ran out of time. The current model may need more
@@ -294,7 +302,12 @@ impl Certificate {
     ///
     /// # Errors
     /// If a run cannot be completed.
-    pub fn prove_again(&self, plan: &Scenario, ask: &Ask, work: &mut Work<'_>) -> Result<Proof, Failed> {
+    pub fn prove_again(
+        &self,
+        plan: &Scenario,
+        ask: &ProveOptions,
+        work: &mut ExecOptions<'_>,
+    ) -> Result<Proof, SearchFailure> {
         let screening = if self.asked.course == SEARCH_VERSION_WITH_FAULT_SAMPLE {
             FaultSampleScreening::Allowed
         } else {
@@ -369,7 +382,7 @@ impl Certificate {
 }
 
 /// Describes a batch that records more failing and undecided runs than it has runs.
-fn describe_impossible_run_counts(batch_name: &str, tally: &Tally) -> Option<String> {
+fn describe_impossible_run_counts(batch_name: &str, tally: &RunTotals) -> Option<String> {
     let most = tally.refuted.saturating_add(tally.undecided);
     (most > tally.runs).then(|| {
         format!("batch {batch_name} of the proof certificate records more results than its {} runs", tally.runs)
@@ -415,7 +428,7 @@ impl<'c> Verifier<'c> {
 }
 
 impl Journal for Verifier<'_> {
-    fn known(&self, batch: &str) -> Option<Tally> {
+    fn known(&self, batch: &str) -> Option<RunTotals> {
         let place = self.batch_index(batch)?;
         (!place.is_multiple_of(self.rerun_every_nth)).then(|| self.certificate.batches[place].1.clone())
     }
@@ -424,14 +437,14 @@ impl Journal for Verifier<'_> {
         Some(self.violations?.get(batch).cloned().unwrap_or_default())
     }
 
-    fn keep_with_violations(&mut self, batch: &str, tally: &Tally, violations: &Violations) -> Result<(), String> {
+    fn keep_with_violations(&mut self, batch: &str, tally: &RunTotals, violations: &Violations) -> Result<(), String> {
         if self.known_violations(batch).is_some_and(|stored| stored != *violations) {
             self.differing.push(batch.to_owned());
         }
         self.keep(batch, tally)
     }
 
-    fn keep(&mut self, batch: &str, tally: &Tally) -> Result<(), String> {
+    fn keep(&mut self, batch: &str, tally: &RunTotals) -> Result<(), String> {
         self.again += 1;
         self.runs += tally.runs;
         let same =

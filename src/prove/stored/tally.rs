@@ -9,19 +9,22 @@ use crate::base::{Collect, Time};
 use crate::fault::FaultSpec;
 use crate::observe::laws;
 use crate::prove::assess::classify::{HarmClassification, HarmClassifier};
-use crate::prove::assess::cost::{Cost, Ordinary};
+use crate::prove::assess::cost::{ControlRunHarm, FaultTimeAtRisk};
 use crate::prove::assess::violations::{Violation, ViolationKey, Violations};
-use crate::prove::comparison::sweep::{Point, Sweep};
+use crate::prove::comparison::sweep::{HistogramSample, SeedHistograms};
 use crate::sim::outcome::Verdict;
-use crate::sim::{InternalError, Outcome};
+use crate::sim::{Outcome, RunError};
 use crate::world::spec::Spec;
+
+// The names of earlier releases.
+pub use self::{RefutingRun as Witness, RunAggregator as Sum, RunSummary as Seen, RunTotals as Tally};
 
 /// The keys of a `[[fault]]`, each with its value as TOML.
 pub type FaultKeys = Vec<(String, String)>;
 
 /// Totals over a set of simulation runs, such as the number of failing runs and the most requests lost.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Tally {
+pub struct RunTotals {
     /// The number of simulation runs.
     pub runs: u64,
     /// The number of runs that show the upgrade plan to be unsafe.
@@ -39,7 +42,7 @@ pub struct Tally {
     pub by_law: BTreeMap<String, u64>,
     /// The time at risk of dropping requests without and with the upgrade, for fault kinds that were run both ways.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub ordinary: BTreeMap<String, Ordinary>,
+    pub ordinary: BTreeMap<String, FaultTimeAtRisk>,
     /// The longest time at risk of dropping requests in any run, in nanoseconds.
     pub exposed_max: u64,
     /// The most requests lost in any run.
@@ -48,10 +51,10 @@ pub struct Tally {
     pub margin_min: Option<i64>,
     /// The failing run to show as the example. Chosen by catalog order of the violated invariant, then by the most time
     /// at risk of dropping requests that the upgrade adds to the faults, then by run order.
-    pub first: Option<Witness>,
+    pub first: Option<RefutingRun>,
     /// Histograms of the runs' lost requests and durations.
     #[serde(default)]
-    pub sweep: Sweep,
+    pub sweep: SeedHistograms,
     /// One hash over the digests of all counted simulation runs in order, as 32 hexadecimal digits.
     pub digest: String,
 }
@@ -67,7 +70,7 @@ pub struct Counts {
 
 /// A run that shows the upgrade plan to be unsafe.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Witness {
+pub struct RefutingRun {
     /// The random seed that reproduces this failing simulation run.
     pub seed: u64,
     /// The injected faults, as the keys of `[[fault]]` tables.
@@ -85,10 +88,10 @@ pub struct Witness {
     pub exposed_ns: u64,
     /// The harm that the same faults do without an upgrade, if it was measured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub ordinary: Option<Cost>,
+    pub ordinary: Option<ControlRunHarm>,
 }
 
-impl Witness {
+impl RefutingRun {
     /// Sorts failing runs by catalog order of the violated invariant, then by most added time at risk of request loss.
     fn clearest_refutation_sort_key(&self) -> (usize, std::cmp::Reverse<u64>) {
         let law = laws::CATALOG.iter().position(|law| law.name() == self.law).unwrap_or(usize::MAX);
@@ -97,13 +100,13 @@ impl Witness {
     }
 }
 
-impl Tally {
+impl RunTotals {
     /// Whether two tallies agree in everything but the wording of their example of a refuting run, which may change
     /// between releases.
-    pub(in crate::prove) fn has_same_results(&self, other: &Tally) -> bool {
-        let without_message = |tally: &Tally| {
-            let first = tally.first.clone().map(|witness| Witness { message: String::new(), ..witness });
-            Tally { first, ..tally.clone() }
+    pub(in crate::prove) fn has_same_results(&self, other: &RunTotals) -> bool {
+        let without_message = |tally: &RunTotals| {
+            let first = tally.first.clone().map(|witness| RefutingRun { message: String::new(), ..witness });
+            RunTotals { first, ..tally.clone() }
         };
         without_message(self) == without_message(other)
     }
@@ -113,7 +116,7 @@ impl Tally {
         !self.by_kind.is_empty() && (self.refuted > 0 || !self.ordinary.is_empty())
     }
 
-    fn keep_clearest_refuting_run(&mut self, witness: &Witness) {
+    fn keep_clearest_refuting_run(&mut self, witness: &RefutingRun) {
         if self
             .first
             .as_ref()
@@ -126,7 +129,7 @@ impl Tally {
 
 /// The summary of one simulation run, from which the totals over many runs are computed.
 #[derive(Clone, Debug)]
-pub struct Seen {
+pub struct RunSummary {
     verdict: Verdict,
     events: u64,
     time_at_risk_ns: u64,
@@ -135,18 +138,18 @@ pub struct Seen {
     digest: String,
     /// The injected fault kinds, joined by a plus sign. Empty without faults.
     fault_kinds: String,
-    witness: Option<Witness>,
-    baseline_comparison: Option<Ordinary>,
+    witness: Option<RefutingRun>,
+    baseline_comparison: Option<FaultTimeAtRisk>,
     stopped_early: bool,
-    sweep_point: Point,
+    sweep_point: HistogramSample,
     violations: Vec<Violation>,
 }
 
-impl Seen {
+impl RunSummary {
     /// Summarizes the outcome of a run with these faults.
-    pub fn of(outcome: &Outcome, faults: &[&FaultSpec], spec: &Spec) -> Seen {
+    pub fn of(outcome: &Outcome, faults: &[&FaultSpec], spec: &Spec) -> RunSummary {
         let reason = outcome.reasons.first().filter(|_| outcome.verdict == Verdict::Refuted);
-        let witness = reason.map(|reason| Witness {
+        let witness = reason.map(|reason| RefutingRun {
             seed: outcome.seed,
             faults: faults.iter().map(|fault| fault.keys(spec)).collect_vec(),
             law: reason.law.clone(),
@@ -156,7 +159,7 @@ impl Seen {
             exposed_ns: (outcome.requests.exposed_s * 1e9).round() as u64,
             ordinary: None,
         });
-        Seen {
+        RunSummary {
             verdict: outcome.verdict,
             events: outcome.events,
             time_at_risk_ns: (outcome.requests.exposed_s * 1e9).round() as u64,
@@ -167,7 +170,7 @@ impl Seen {
             witness,
             baseline_comparison: None,
             stopped_early: false,
-            sweep_point: Point::of(outcome),
+            sweep_point: HistogramSample::of(outcome),
             violations: Vec::new(),
         }
     }
@@ -179,12 +182,12 @@ impl Seen {
         classifier: &HarmClassifier,
         spec: &Spec,
         stop: &AtomicBool,
-    ) -> Result<Seen, InternalError> {
+    ) -> Result<RunSummary, RunError> {
         let HarmClassification { harm_without_upgrade: cost, violations } =
             classifier.classify(&mut outcome, faults, stop)?;
         let specs = faults.iter().map(|(fault, _)| *fault).collect_vec();
-        let mut seen = Seen { violations, ..Seen::of(&outcome, &specs, spec) };
-        seen.baseline_comparison = cost.as_ref().map(|cost| Ordinary {
+        let mut seen = RunSummary { violations, ..RunSummary::of(&outcome, &specs, spec) };
+        seen.baseline_comparison = cost.as_ref().map(|cost| FaultTimeAtRisk {
             exposed: cost.exposed,
             lasts: cost.lasts,
             in_upgrade: seen.time_at_risk_ns,
@@ -196,8 +199,8 @@ impl Seen {
     }
 
     /// Marks the run as stopped early after recovery, which leaves the duration of its upgrade unknown.
-    pub(in crate::prove) fn mark_stopped_early(self) -> Seen {
-        Seen { stopped_early: true, sweep_point: self.sweep_point.without_duration(), ..self }
+    pub(in crate::prove) fn mark_stopped_early(self) -> RunSummary {
+        RunSummary { stopped_early: true, sweep_point: self.sweep_point.without_duration(), ..self }
     }
 
     /// Whether the run has a violation with this key. The key ignores the seed and the fault's target and time.
@@ -213,21 +216,21 @@ impl Seen {
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::prove) struct BatchResult {
-    pub(in crate::prove) tally: Tally,
+    pub(in crate::prove) tally: RunTotals,
     pub(in crate::prove) violations: Violations,
 }
 
-/// Adds up the results of simulation runs, in order, into one set of totals (`Tally`).
+/// Adds up the results of simulation runs, in order, into one set of totals (`RunTotals`).
 #[derive(Debug, Default)]
-pub struct Sum {
-    tally: Tally,
+pub struct RunAggregator {
+    tally: RunTotals,
     digest: blake3::Hasher,
     violations: Violations,
 }
 
-impl Sum {
+impl RunAggregator {
     /// Adds one run's summary to the totals.
-    pub fn add(&mut self, seen: Seen) {
+    pub fn add(&mut self, seen: RunSummary) {
         let tally = &mut self.tally;
         tally.runs += 1;
         tally.events += seen.events;
@@ -255,7 +258,7 @@ impl Sum {
     }
 
     /// Adds the totals of another set of runs.
-    pub fn add_tally(&mut self, other: &Tally) {
+    pub fn add_tally(&mut self, other: &RunTotals) {
         let tally = &mut self.tally;
         // Use saturating addition, because the counts may come from a hand-edited file.
         tally.runs = tally.runs.saturating_add(other.runs);
@@ -286,7 +289,7 @@ impl Sum {
     }
 
     /// The totals over the simulation runs added so far. Their combined hash, `digest`, is not yet computed.
-    pub const fn so_far(&self) -> &Tally {
+    pub const fn so_far(&self) -> &RunTotals {
         &self.tally
     }
 
@@ -296,7 +299,7 @@ impl Sum {
     }
 
     /// Returns the totals over all added runs, including the hash of their digests.
-    pub fn finish(mut self) -> Tally {
+    pub fn finish(mut self) -> RunTotals {
         self.tally.digest = self.digest.finalize().to_hex()[..32].to_owned();
         self.tally
     }

@@ -9,7 +9,7 @@ use super::palette::{
     AXIS_LINE_COLOR, BLUE, GREEN, GRID_LINE_COLOR, MUTED_TEXT_COLOR, ORANGE, Rgba, TEXT_COLOR, VERMILLION, WHITE,
 };
 use crate::base::Collect;
-use crate::prove::compare::{Comparison, Row};
+use crate::prove::compare::{Comparison, VariantResult};
 use crate::report::figures::counted;
 use crate::report::sections::compare_content::{self as content, VariantStatus};
 use crate::report::sections::winner;
@@ -126,7 +126,7 @@ fn draw_cost_time_chart(comparison: &Comparison, top: i32) -> Canvas {
     canvas.height = y.1 + 64;
     let plotted = || comparison.rows.iter().enumerate().filter(|(_, row)| row.completed > 0);
     let is_priced = comparison.rows.iter().all(|row| row.extra_cost.is_some());
-    let cost = |row: &Row| row.extra_cost.filter(|_| is_priced).unwrap_or(row.extra_node_hours);
+    let cost = |row: &VariantResult| row.extra_cost.filter(|_| is_priced).unwrap_or(row.extra_node_hours);
     let across = duration_axis(plotted().map(|(_, row)| row.seconds.high).fold(60.0, f64::max));
     let up = ZeroBasedAxis::new(
         plotted().map(|(_, row)| cost(row)).fold(0.04, f64::max),

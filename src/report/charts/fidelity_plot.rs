@@ -9,7 +9,7 @@ use super::canvas::{Align, Canvas, truncate_to};
 use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{BLUE, GREEN, GRID_LINE_COLOR, MUTED_TEXT_COLOR, SKY_BLUE, TEXT_COLOR, VERMILLION};
 use crate::base::Collect;
-use crate::fidelity::report::{Family, Figure, Setting, Verdict};
+use crate::fidelity::report::{ConfigResult, ExperimentResult, MetricResult, MetricVerdict};
 use crate::fidelity::row::Unit;
 use crate::report::charts::panels::{LABEL_FONT_PX, SMALL_FONT_PX};
 use crate::report::figures::counted;
@@ -27,7 +27,7 @@ const DATA_DOT_RADIUS_PX: i32 = 5;
 ///
 /// # Errors
 /// Fails only because of a bug: the fonts and the output are in memory.
-pub fn svg(family: &Family) -> Result<String, DrawError> {
+pub fn svg(family: &ExperimentResult) -> Result<String, DrawError> {
     draw_fidelity_plot(family).svg()
 }
 
@@ -35,12 +35,12 @@ pub fn svg(family: &Family) -> Result<String, DrawError> {
 ///
 /// # Errors
 /// Fails only because of a bug: the fonts and the output are in memory.
-pub fn png(family: &Family) -> Result<Vec<u8>, DrawError> {
+pub fn png(family: &ExperimentResult) -> Result<Vec<u8>, DrawError> {
     draw_fidelity_plot(family).png()
 }
 
-fn draw_fidelity_plot(family: &Family) -> Canvas {
-    let height = |setting: &Setting| HEADING_HEIGHT_PX + METRIC_ROW_HEIGHT_PX * setting.rows.len() as i32;
+fn draw_fidelity_plot(family: &ExperimentResult) -> Canvas {
+    let height = |setting: &ConfigResult| HEADING_HEIGHT_PX + METRIC_ROW_HEIGHT_PX * setting.rows.len() as i32;
     let mut canvas = Canvas::new(CHART_WIDTH_PX, CONTENT_TOP_PX + family.settings.iter().map(height).sum::<i32>() + 20);
     let title = truncate_to(&plot_title(family), CONTENT_X_RANGE_PX.1 - CONTENT_X_RANGE_PX.0, 22, true);
     canvas.bold_text((CONTENT_X_RANGE_PX.0, 30), &title, 22, TEXT_COLOR, Align::Start);
@@ -64,10 +64,10 @@ fn draw_fidelity_plot(family: &Family) -> Canvas {
 }
 
 /// The plot's title, such as `rollout: 3 of 26 metrics do not fit: ...`.
-fn plot_title(family: &Family) -> String {
+fn plot_title(family: &ExperimentResult) -> String {
     let rows = || family.settings.iter().flat_map(|setting| &setting.rows);
-    let fails = |row: &&Figure| matches!(row.verdict, Verdict::Off | Verdict::TooWide);
-    let judged = rows().filter(|row| fails(row) || row.verdict == Verdict::Fits).count() as u64;
+    let fails = |row: &&MetricResult| matches!(row.verdict, MetricVerdict::Off | MetricVerdict::TooWide);
+    let judged = rows().filter(|row| fails(row) || row.verdict == MetricVerdict::Fits).count() as u64;
     let mut failing = rows().filter(fails).map(|row| row.name.as_str()).collect_vec();
     let count = failing.len();
     failing.dedup();
@@ -77,7 +77,7 @@ fn plot_title(family: &Family) -> String {
     }
 }
 
-fn draw_experiment_setting(canvas: &mut Canvas, top: i32, setting: &Setting) {
+fn draw_experiment_setting(canvas: &mut Canvas, top: i32, setting: &ConfigResult) {
     let params = truncate_to(&setting.params, CONTENT_X_RANGE_PX.1 - CONTENT_X_RANGE_PX.0, LABEL_FONT_PX, true);
     canvas.bold_text(
         (CONTENT_X_RANGE_PX.0, top + HEADING_HEIGHT_PX / 2),
@@ -95,16 +95,16 @@ fn draw_experiment_setting(canvas: &mut Canvas, top: i32, setting: &Setting) {
     }
 }
 
-fn draw_metric_row(canvas: &mut Canvas, y: i32, row: &Figure) {
+fn draw_metric_row(canvas: &mut Canvas, y: i32, row: &MetricResult) {
     let name = truncate_to(&row.name, AXIS_X_RANGE_PX.0 - CONTENT_X_RANGE_PX.0 - 80, LABEL_FONT_PX, false);
     canvas.text((CONTENT_X_RANGE_PX.0 + 12, y), &name, LABEL_FONT_PX, TEXT_COLOR, Align::Start);
     canvas.line((AXIS_X_RANGE_PX.0, y), (AXIS_X_RANGE_PX.1, y), GRID_LINE_COLOR);
     let (word, ink) = match row.verdict {
-        Verdict::Fits => ("fits", GREEN),
-        Verdict::Off => ("does not fit", VERMILLION),
-        Verdict::TooWide => ("too wide", VERMILLION),
-        Verdict::NotJudged => ("excluded", MUTED_TEXT_COLOR),
-        Verdict::Fitted => ("calibrated", MUTED_TEXT_COLOR),
+        MetricVerdict::Fits => ("fits", GREEN),
+        MetricVerdict::Off => ("does not fit", VERMILLION),
+        MetricVerdict::TooWide => ("too wide", VERMILLION),
+        MetricVerdict::NotJudged => ("excluded", MUTED_TEXT_COLOR),
+        MetricVerdict::Fitted => ("calibrated", MUTED_TEXT_COLOR),
     };
     canvas.bold_text((CONTENT_X_RANGE_PX.1, y), word, SMALL_FONT_PX, ink, Align::End);
     let shown = row.measured.iter().copied().chain([row.low, row.high, row.median]).flatten();

@@ -6,7 +6,7 @@ use super::compare_plot::{draw_title, wrap_name};
 use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{AXIS_LINE_COLOR, BLUE, GRID_LINE_COLOR, MUTED_TEXT_COLOR, PANEL_COLOR, TEXT_COLOR, VERMILLION};
 use crate::base::Collect;
-use crate::prove::compare::{Comparison, Pair};
+use crate::prove::compare::{Comparison, PairedComparison};
 use crate::report::charts::panels::{LABEL_FONT_PX, SMALL_FONT_PX};
 use crate::report::figures::{counted, short_length};
 use crate::report::sections::compare_content::confidence_percent_text;
@@ -39,11 +39,11 @@ pub fn png(found: &Comparison) -> Result<Vec<u8>, DrawError> {
 struct MetricPanel {
     title: &'static str,
     x_range: (i32, i32),
-    interval: fn(&Pair) -> Option<(f64, f64)>,
+    interval: fn(&PairedComparison) -> Option<(f64, f64)>,
 }
 
 fn draw_pairwise_chart(comparison: &Comparison) -> Canvas {
-    let name = |(row, rank): (&crate::prove::compare::Row, usize)| {
+    let name = |(row, rank): (&crate::prove::compare::VariantResult, usize)| {
         wrap_name(&format!("#{rank} {}", row.label), VARIANT_NAME_WIDTH_PX, LABEL_FONT_PX)
     };
     let names = comparison.rows.iter().zip(1..).skip(1).map(name).collect_vec();
@@ -92,14 +92,14 @@ fn draw_pairwise_chart(comparison: &Comparison) -> Canvas {
 
 impl MetricPanel {
     /// Half the range of the panel's axis of differences between variants, in seconds.
-    fn axis_half_range_secs(&self, pairs: &[Pair]) -> f64 {
+    fn axis_half_range_secs(&self, pairs: &[PairedComparison]) -> f64 {
         let ends = pairs.iter().filter_map(self.interval).flat_map(|(low, high)| [low.abs(), high.abs()]);
         let most = ends.fold(1.0, f64::max);
         let steps = [1.0, 2.0, 5.0, 10.0, 20.0, 30.0, 60.0, 120.0, 300.0, 600.0, 1_200.0, 3_600.0, 7_200.0, 18_000.0];
         steps.into_iter().find(|step| *step >= most).unwrap_or(most)
     }
 
-    fn draw(&self, canvas: &mut Canvas, pairs: &[Pair], row_height: i32) {
+    fn draw(&self, canvas: &mut Canvas, pairs: &[PairedComparison], row_height: i32) {
         let ((left, right), range, bottom) =
             (self.x_range, self.axis_half_range_secs(pairs), PLOT_TOP_MARGIN_PX + row_height * pairs.len() as i32);
         let x = |seconds: f64| left + ((seconds / range + 1.0) / 2.0 * f64::from(right - left)).round() as i32;

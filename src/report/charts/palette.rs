@@ -1,6 +1,6 @@
 //! Colours that colour-blind people can tell apart: Okabe and Ito, "Color Universal Design" (2008), and greys.
 
-use crate::world::messages::fact::{Loss, StepPhase};
+use crate::world::messages::fact::{LossCause, StepPhase};
 
 /// An RGB colour with an opacity in percent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,18 +68,18 @@ pub(crate) const fn phase_is_dark(phase: StepPhase) -> bool {
 }
 
 /// The colour of a cause of request loss.
-pub(crate) const fn loss_color(loss: Loss) -> Rgba {
+pub(crate) const fn loss_color(loss: LossCause) -> Rgba {
     match loss {
-        Loss::Refused => VERMILLION,
-        Loss::Reset => PURPLE,
-        Loss::BlackHole => opaque_rgb(0x00, 0x00, 0x00),
-        Loss::NoEndpoint => BLUE,
-        Loss::Overload => ORANGE,
-        Loss::StreamDropped => SKY_BLUE,
+        LossCause::Refused => VERMILLION,
+        LossCause::Reset => PURPLE,
+        LossCause::BlackHole => opaque_rgb(0x00, 0x00, 0x00),
+        LossCause::NoEndpoint => BLUE,
+        LossCause::Overload => ORANGE,
+        LossCause::StreamDropped => SKY_BLUE,
         // Request loss is never drawn in green, because green signals success.
-        Loss::NoTarget => opaque_rgb(0x88, 0x11, 0x44),
-        Loss::ServerError => opaque_rgb(0x99, 0x44, 0x00),
-        Loss::Dns => opaque_rgb(0x66, 0x66, 0x66),
+        LossCause::NoTarget => opaque_rgb(0x88, 0x11, 0x44),
+        LossCause::ServerError => opaque_rgb(0x99, 0x44, 0x00),
+        LossCause::Dns => opaque_rgb(0x66, 0x66, 0x66),
     }
 }
 
@@ -104,8 +104,8 @@ mod tests {
                 assert_ne!(phase_color(one), phase_color(other), "{one:?} {other:?}");
             }
         }
-        for (index, &one) in Loss::ALL.iter().enumerate() {
-            for &other in &Loss::ALL[..index] {
+        for (index, &one) in LossCause::ALL.iter().enumerate() {
+            for &other in &LossCause::ALL[..index] {
                 assert_ne!(loss_color(one), loss_color(other), "{one:?} {other:?}");
             }
         }

@@ -6,11 +6,11 @@ use crate::report::charts::canvas::{Align, Canvas};
 use crate::report::charts::palette::{
     self, AXIS_LINE_COLOR, BLUE, GREEN, MUTED_TEXT_COLOR, ORANGE, SKY_BLUE, TEXT_COLOR, VERMILLION,
 };
-use crate::report::figures::{count, length};
+use crate::report::figures::{format_count, format_duration};
 use crate::report::history::api_clients::ApiClientSeries;
 use crate::report::history::lanes::Interval;
 use crate::report::history::series::{ApiHealth, LostRequestBatch, ReadyPodSeries, StepSeries};
-use crate::world::messages::fact::Loss;
+use crate::world::messages::fact::LossCause;
 
 pub(crate) const LABEL_FONT_PX: i32 = 14;
 /// Font size of axis labels and notes, in pixels. All font sizes are even, because plotters rounds the half pixels of
@@ -132,9 +132,9 @@ fn etcd_quorum_note(axis: &TimeAxis, steps: &StepSeries<i64>) -> String {
     };
     let (broken, bare) = (lasting(|margin| margin < 0), lasting(|margin| margin == 0));
     if broken > 0.0 {
-        format!("no quorum for {}", length(broken))
+        format!("no quorum for {}", format_duration(broken))
     } else if bare > 0.0 {
-        format!("zero for {}", length(bare))
+        format!("zero for {}", format_duration(bare))
     } else {
         "always at least 1".to_owned()
     }
@@ -147,7 +147,7 @@ pub(crate) fn draw_api(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, st
         pieces.iter().filter(|(_, api)| *api == ApiHealth::Unavailable).map(|((from, to), _)| to - from).sum();
     let note = match (steps.is_empty(), gone > 0.0) {
         (true, _) => "not observed".to_owned(),
-        (false, true) => format!("unavailable for {}", length(gone)),
+        (false, true) => format!("unavailable for {}", format_duration(gone)),
         (false, false) => "always available".to_owned(),
     };
     draw_panel_labels(canvas, axis, area, "API server", &note);
@@ -183,7 +183,7 @@ pub(crate) fn draw_api_clients(canvas: &mut Canvas, axis: &TimeAxis, area: Panel
         let inside = |(from, to): (f64, f64)| (to - from.max(axis.start_secs)).max(0.0);
         let cut =
             pieces.iter().filter(|(_, is)| is.served < is.total).map(|(stretch, _)| inside(*stretch)).sum::<f64>();
-        let note = if cut > 0.0 { format!("API gaps {}", length(cut)) } else { "connected".to_owned() };
+        let note = if cut > 0.0 { format!("API gaps {}", format_duration(cut)) } else { "connected".to_owned() };
         let words = crate::report::charts::canvas::truncate_to(
             &format!("{}: {note}", kind.name),
             axis.left - 14,
@@ -239,8 +239,8 @@ pub(crate) fn draw_requests(canvas: &mut Canvas, axis: &TimeAxis, area: PanelAre
     let bars = PanelArea { top: area.top, height: area.height - AT_RISK_STRIP_HEIGHT_PX - 4 };
     let total: u64 = marks.iter().map(|mark| mark.count).sum();
     let time: f64 = exposed.iter().map(|(from, to)| to - from).sum();
-    let lost = if total == 0 { "none lost".to_owned() } else { format!("{} lost", count(total)) };
-    let note = if time > 0.0 { format!("{lost}, at risk {}", length(time)) } else { lost };
+    let lost = if total == 0 { "none lost".to_owned() } else { format!("{} lost", format_count(total)) };
+    let note = if time > 0.0 { format!("{lost}, at risk {}", format_duration(time)) } else { lost };
     draw_panel_labels(canvas, axis, area, "requests per second", &note);
     let bins = bin_losses(axis, marks);
     let second = f64::from(axis.width()) / (axis.end_secs - axis.start_secs) / f64::from(HISTOGRAM_BIN_WIDTH_PX);
@@ -253,14 +253,14 @@ pub(crate) fn draw_requests(canvas: &mut Canvas, axis: &TimeAxis, area: PanelAre
             canvas.fill(x, bars.bottom() - up(rate), w, 2, GREEN);
         }
     }
-    draw_tick_label(canvas, axis, bars.top + 5, &count(top.round() as u64));
+    draw_tick_label(canvas, axis, bars.top + 5, &format_count(top.round() as u64));
     draw_tick_label(canvas, axis, bars.bottom() - 5, "0");
     // Label the middle of the logarithmic axis, so that a few lost requests do not look like half of all requests.
     let powers = (0..10).map(|power| 10_u64.pow(power));
     let middle = powers.min_by_key(|rate| (up(*rate as f64) - bars.height / 2).abs()).unwrap_or(1);
     if (16..=bars.height - 16).contains(&up(middle as f64)) {
         let y = bars.bottom() - up(middle as f64);
-        draw_tick_label(canvas, axis, y, &count(middle));
+        draw_tick_label(canvas, axis, y, &format_count(middle));
         canvas.line((axis.left, y), (axis.left + 6, y), MUTED_TEXT_COLOR);
     }
     for &stretch in exposed {
@@ -289,7 +289,7 @@ pub(crate) fn draw_requests(canvas: &mut Canvas, axis: &TimeAxis, area: PanelAre
     for (index, bin) in bins.iter().enumerate() {
         let x = axis.left + index as i32 * HISTOGRAM_BIN_WIDTH_PX;
         let (mut y, all) = (bars.bottom(), bin.iter().sum::<f64>().max(f64::MIN_POSITIVE));
-        for (loss, &lost) in Loss::ALL.iter().zip(bin) {
+        for (loss, &lost) in LossCause::ALL.iter().zip(bin) {
             let height = (lost / all * f64::from(up(all * second).max(3))).round() as i32;
             let height = if lost > 0.0 { height.max(2) } else { 0 };
             y -= height;
@@ -299,12 +299,12 @@ pub(crate) fn draw_requests(canvas: &mut Canvas, axis: &TimeAxis, area: PanelAre
 }
 
 /// Counts lost requests by histogram bar and cause. Losses that span several bars are spread evenly over them.
-fn bin_losses(axis: &TimeAxis, loss_batches: &[LostRequestBatch]) -> Vec<[f64; Loss::ALL.len()]> {
-    let mut bins = vec![[0.0; Loss::ALL.len()]; (axis.width() / HISTOGRAM_BIN_WIDTH_PX).max(1) as usize];
+fn bin_losses(axis: &TimeAxis, loss_batches: &[LostRequestBatch]) -> Vec<[f64; LossCause::ALL.len()]> {
+    let mut bins = vec![[0.0; LossCause::ALL.len()]; (axis.width() / HISTOGRAM_BIN_WIDTH_PX).max(1) as usize];
     let last = bins.len() - 1;
     let bin = |seconds: f64| (((axis.x_of_time(seconds) - axis.left) / HISTOGRAM_BIN_WIDTH_PX) as usize).min(last);
     for mark in loss_batches {
-        let cause = Loss::ALL.iter().position(|&loss| loss == mark.loss).unwrap_or_default();
+        let cause = LossCause::ALL.iter().position(|&loss| loss == mark.loss).unwrap_or_default();
         let (first, end) = (bin(mark.from), bin(mark.to));
         for slot in &mut bins[first..=end] {
             slot[cause] += mark.count as f64 / (end - first + 1) as f64;
@@ -330,8 +330,8 @@ mod tests {
     #[test]
     fn binning_preserves_the_total_of_lost_requests() {
         let marks = [
-            LostRequestBatch { from: 5.0, to: 300.0, loss: Loss::Refused, count: 31 },
-            LostRequestBatch { from: 990.0, to: 1000.0, loss: Loss::NoTarget, count: 7 },
+            LostRequestBatch { from: 5.0, to: 300.0, loss: LossCause::Refused, count: 31 },
+            LostRequestBatch { from: 990.0, to: 1000.0, loss: LossCause::NoTarget, count: 7 },
         ];
         let total: f64 = bin_losses(&TEST_TIME_AXIS, &marks).iter().flatten().sum();
         assert!((total - 38.0).abs() < 1e-9, "{total}");

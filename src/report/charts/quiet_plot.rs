@@ -5,9 +5,9 @@ use super::canvas::{Align, Canvas, truncate_to};
 use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{BLUE, PANEL_COLOR, TEXT_COLOR, VERMILLION};
 use crate::prove::Proof;
-use crate::prove::report::QuietDay;
+use crate::prove::report::ControlRunComparison;
 use crate::report::charts::panels::{LABEL_FONT_PX, SMALL_FONT_PX};
-use crate::report::figures::length;
+use crate::report::figures::format_duration;
 
 const CHART_WIDTH_PX: i32 = 1200;
 const PLOT_LEFT_PX: i32 = 330;
@@ -56,11 +56,12 @@ fn draw_risk_bar_chart(proof: &Proof) -> Canvas {
     canvas
 }
 
-fn draw_risk_bar_row(canvas: &mut Canvas, top: i32, day: &QuietDay, axis_max: f64) {
+fn draw_risk_bar_row(canvas: &mut Canvas, top: i32, day: &ControlRunComparison, axis_max: f64) {
     let name = truncate_to(&day.faults, PLOT_LEFT_PX - 50, LABEL_FONT_PX, false);
     canvas.text((PLOT_LEFT_PX - 14, top + FAULT_ROW_HEIGHT_PX / 2), &name, LABEL_FONT_PX, TEXT_COLOR, Align::End);
-    let at_rest = if day.lasts { (axis_max, "no recovery".to_owned()) } else { (day.exposed_s, length(day.exposed_s)) };
-    let bars = [(at_rest, BLUE), ((day.in_upgrade_s, length(day.in_upgrade_s)), VERMILLION)];
+    let at_rest =
+        if day.lasts { (axis_max, "no recovery".to_owned()) } else { (day.exposed_s, format_duration(day.exposed_s)) };
+    let bars = [(at_rest, BLUE), ((day.in_upgrade_s, format_duration(day.in_upgrade_s)), VERMILLION)];
     for (place, ((seconds, told), color)) in bars.into_iter().enumerate() {
         let y = top + 7 + place as i32 * (BAR_HEIGHT_PX + 3);
         let width = (seconds / axis_max * f64::from(PLOT_RIGHT_PX - PLOT_LEFT_PX)).round() as i32;

@@ -9,11 +9,14 @@ use super::palette::{
 };
 use crate::base::Collect;
 use crate::prove::compare::Comparison;
-use crate::prove::report::{Method, Proof, Stage};
-use crate::prove::sweep::Sweep;
+use crate::prove::report::{Proof, ProofStage, SearchMethod};
+use crate::prove::sweep::SeedHistograms;
 use crate::report::charts::panels::{LABEL_FONT_PX, SMALL_FONT_PX};
-use crate::report::figures::{about, counted, length};
+use crate::report::figures::{counted, format_duration, rough_duration};
 use crate::statistics::binomial::clopper_pearson;
+
+// The names of earlier releases.
+pub use self::SweepCharts as Pictures;
 
 const CHART_SIZE_PX: (i32, i32) = (1200, 760);
 const CONTENT_X_RANGE_PX: (i32, i32) = (28, 1172);
@@ -31,38 +34,41 @@ struct DashPattern {
 /// One data series, which is drawn in every panel of the chart.
 struct ChartSeries<'a> {
     name: String,
-    sweep: &'a Sweep,
+    sweep: &'a SeedHistograms,
     color: Rgba,
     dash_pattern: DashPattern,
 }
 
 /// A chart of how lost requests and upgrade duration are distributed over many seeds.
-pub struct Pictures(Canvas);
+pub struct SweepCharts(Canvas);
 
-impl Pictures {
+impl SweepCharts {
     /// The distributions of a proof's random runs, by number of faults. `None` if the proof has no random runs.
-    pub fn of_proof(proof: &Proof) -> Option<Pictures> {
-        let sampled = proof.stages.iter().filter(|stage| stage.method == Method::Sampled);
-        let name = |stage: &Stage| match stage.faults {
+    pub fn of_proof(proof: &Proof) -> Option<SweepCharts> {
+        let sampled = proof.stages.iter().filter(|stage| stage.method == SearchMethod::Sampled);
+        let name = |stage: &ProofStage| match stage.faults {
             0 => "no fault".to_owned(),
             faults => format!("{} at random times", counted(u64::from(faults), "fault")),
         };
-        Pictures::from_sweeps(&proof.scenario.name, sampled.map(|stage| (name(stage), &stage.tally.sweep)))
+        SweepCharts::from_sweeps(&proof.scenario.name, sampled.map(|stage| (name(stage), &stage.tally.sweep)))
     }
     /// The distributions of a comparison's top-ranked variants, as many as there are colours.
-    pub fn of_comparison(found: &Comparison) -> Option<Pictures> {
+    pub fn of_comparison(found: &Comparison) -> Option<SweepCharts> {
         let name = match found.rows.len() > SERIES_COLORS.len() {
             true => format!("{}, top {} of {} variants", found.scenario.name, SERIES_COLORS.len(), found.rows.len()),
             false => found.scenario.name.clone(),
         };
         // Truncate each variant's label so that the legend fits in two rows of three entries.
         let label = |rank: usize, label: &str| truncate_to(&format!("#{rank} {label}"), 260, SMALL_FONT_PX, false);
-        Pictures::from_sweeps(
+        SweepCharts::from_sweeps(
             &name,
             found.rows.iter().zip(1..).map(|(row, rank)| (label(rank, &row.label), &row.sweep)),
         )
     }
-    fn from_sweeps<'a>(scenario: &str, sweeps: impl Iterator<Item = (String, &'a Sweep)>) -> Option<Pictures> {
+    fn from_sweeps<'a>(
+        scenario: &str,
+        sweeps: impl Iterator<Item = (String, &'a SeedHistograms)>,
+    ) -> Option<SweepCharts> {
         let some = sweeps.filter(|(_, sweep)| sweep.runs() > 0);
         let mut lines = some
             .zip(SERIES_COLORS)
@@ -78,7 +84,7 @@ impl Pictures {
             .iter_mut()
             .zip(0..)
             .for_each(|(line, place)| line.dash_pattern = DashPattern { series_index: place, series_count: all });
-        (!lines.is_empty()).then(|| Pictures(draw_distributions(scenario, &lines)))
+        (!lines.is_empty()).then(|| SweepCharts(draw_distributions(scenario, &lines)))
     }
     /// Renders the chart as SVG.
     ///
@@ -143,7 +149,7 @@ fn chart_title(scenario: &str, lines: &[ChartSeries<'_>]) -> String {
                     format!(
                         "{scenario}: {losing} of {} lost requests; earliest loss after {}",
                         counted(runs, "run"),
-                        length(*first as f64)
+                        format_duration(*first as f64)
                     )
                 }
             }
@@ -246,7 +252,9 @@ fn draw_lost_requests_cdf(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {
     let frame = PanelFrame { x_range: (84, 580), y_range: (130, 370), x_max: f64::from(decades) + 1.0 };
     let label = |power: u32| match power {
         0 => (frame.x_pixel(0.0), "none".to_owned()),
-        power => (frame.x_pixel(f64::from(power)), crate::report::figures::count(10_u64.saturating_pow(power - 1))),
+        power => {
+            (frame.x_pixel(f64::from(power)), crate::report::figures::format_count(10_u64.saturating_pow(power - 1)))
+        }
     };
     let ticks = (0..=decades + 1).map(label).collect_vec();
     draw_axes(canvas, frame, "share of runs that lost at most this many requests", &ticks);
@@ -265,7 +273,7 @@ fn round_time_axis_end(seconds: f64) -> f64 {
 
 fn time_ticks(frame: PanelFrame) -> Vec<(i32, String)> {
     let tick = |part: i32| frame.x_max * f64::from(part) / 5.0;
-    (0..=5).map(|part| (frame.x_pixel(tick(part)), about(tick(part)))).collect_vec()
+    (0..=5).map(|part| (frame.x_pixel(tick(part)), rough_duration(tick(part)))).collect_vec()
 }
 
 fn draw_duration_cdf(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {

@@ -16,7 +16,7 @@ use crate::base::{Collect, DynSort, Version};
 use crate::observe::trace::Trace;
 use crate::report::charts::panels::{self, PanelArea, RequestSeries, SMALL_FONT_PX, TimeAxis};
 use crate::report::charts::{fault_marks, rows};
-use crate::report::figures::{clock, clock_with_hours, count, counted};
+use crate::report::figures::{clock, clock_with_hours, counted, format_count};
 use crate::report::finding::title;
 use crate::report::history::api_clients::{self, ApiClientSeries};
 use crate::report::history::lanes::{LaneKind, TimelineLane, build_timeline_lanes};
@@ -24,7 +24,7 @@ use crate::report::history::series::{self, LostRequestBatch, ReadyPodSeries};
 use crate::report::sections::phase_timeline::phase_with_meaning;
 use crate::sim::Outcome;
 use crate::sim::outcome::{Requests, Verdict};
-use crate::world::messages::fact::{Fact, Loss};
+use crate::world::messages::fact::{Fact, LossCause};
 
 const IMAGE_SIZE_PX: (i32, i32) = (1200, 800);
 const TIME_AXIS_X_RANGE_PX: (i32, i32) = (212, 1172);
@@ -368,12 +368,17 @@ fn legend_rows(outcome: &Outcome, trace: &Trace, data: &TimelineData) -> Vec<(&'
     if no_quorum {
         state.push(LegendEntry::new(Swatch::Hatched, VERMILLION, "etcd without quorum"));
     }
-    let lost = |loss: Loss| -> u64 { data.losses.iter().filter(|mark| mark.loss == loss).map(|mark| mark.count).sum() };
-    let mut losses = Loss::ALL
+    let lost =
+        |loss: LossCause| -> u64 { data.losses.iter().filter(|mark| mark.loss == loss).map(|mark| mark.count).sum() };
+    let mut losses = LossCause::ALL
         .into_iter()
         .filter(|&loss| lost(loss) > 0)
         .map(|loss| {
-            LegendEntry::new(Swatch::Solid, palette::loss_color(loss), format!("{} {}", loss.name(), count(lost(loss))))
+            LegendEntry::new(
+                Swatch::Solid,
+                palette::loss_color(loss),
+                format!("{} {}", loss.name(), format_count(lost(loss))),
+            )
         })
         .collect_vec();
     if !data.at_risk_intervals.is_empty() {

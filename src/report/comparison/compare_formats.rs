@@ -2,7 +2,7 @@
 
 use super::{compare_html, compare_markdown};
 use crate::prove::compare::Comparison;
-use crate::prove::drawn::{Drawn, to_seconds};
+use crate::prove::drawn::{RunMetrics, to_seconds};
 use crate::report::charts::canvas::DrawError;
 use crate::report::formats::table::{CsvCell, csv_text};
 
@@ -72,7 +72,7 @@ fn per_seed_runs_csv(comparison: &Comparison) -> String {
     csv_text(head, runs).unwrap_or_default()
 }
 
-fn seed_csv_row(variant: &str, seed: u64, run: &Drawn) -> [CsvCell; 14] {
+fn seed_csv_row(variant: &str, seed: u64, run: &RunMetrics) -> [CsvCell; 14] {
     let verdict = match (run.holds, run.refuted) {
         (true, _) => "holds",
         (false, true) => "refuted",

@@ -179,7 +179,7 @@ fn assumptions_html(comparison: &Comparison) -> String {
 }
 
 fn variant_details_html(comparison: &Comparison) -> String {
-    let card = |(index, row): (usize, &crate::prove::compare::Row)| {
+    let card = |(index, row): (usize, &crate::prove::compare::VariantResult)| {
         let item = |line: &String| {
             format!(
                 "<li{}>{}</li>",

@@ -1,7 +1,7 @@
 //! Students' lab progress as CSV, with one row for each lab folder.
 
 use crate::base::Collect;
-use crate::lab::{Progress, StudentProgressRow};
+use crate::lab::{LabProgress, StudentProgressRow};
 use crate::report::formats::table::{CsvCell, csv_text as csv};
 use crate::report::terminal::class_text::lab_state_label;
 
@@ -12,14 +12,14 @@ const BYTE_ORDER_MARK: char = '\u{feff}';
 const SPREADSHEET_SIGNIFICANT_DIGITS: usize = 15;
 
 /// Renders students' progress as CSV, with one row for each lab folder, in the given order.
-pub fn table(class: &[Progress]) -> String {
+pub fn table(class: &[LabProgress]) -> String {
     lab_status_csv(&class.iter().map(StudentProgressRow::from).collect_vec())
 }
 
 /// Renders students' lab progress as CSV. The column `lab` has a built-in lab's number, or a custom lab's name.
 pub(crate) fn lab_status_csv(rows: &[StudentProgressRow]) -> String {
     let cells = |row: &StudentProgressRow| {
-        let Progress { student, lab, folder, state, hints } = &row.progress;
+        let LabProgress { student, lab, folder, state, hints } = &row.progress;
         [
             csv_cell_for_name(student),
             csv_cell_for_name(&lab.map(|number| number.to_string()).or_else(|| row.name.clone()).unwrap_or_default()),
@@ -46,12 +46,12 @@ fn csv_cell_for_name(name: &str) -> CsvCell {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lab::State;
+    use crate::lab::LabState;
 
     #[test]
     fn folder_name_that_looks_like_a_spreadsheet_formula_is_escaped() {
         let student = "=HYPERLINK(\"http://x\",\"me\")".to_owned();
-        let one = Progress { folder: student.clone(), student, lab: Some(1), state: State::Passed, hints: 2 };
+        let one = LabProgress { folder: student.clone(), student, lab: Some(1), state: LabState::Passed, hints: 2 };
         let text = table(&[one]);
         let row = text.lines().nth(1).expect("a row below the head");
         assert!(row.starts_with("\"'=HYPERLINK(") && row.contains(",1,"), "{row}");

@@ -4,8 +4,8 @@ use serde_json::{Value, json};
 
 use crate::base::{Collect, Version};
 use crate::import::patch::is_label_stable_across_releases;
-use crate::import::{Files, Options, Workload, import};
-use crate::prove::advise::{Advice, Needed};
+use crate::import::{InputFiles, Options, Workload, import};
+use crate::prove::advise::{Advice, AdvisedChange};
 use crate::prove::patch::Patch;
 
 /// The files of the component, by name, for a cluster of this version.
@@ -16,14 +16,14 @@ pub fn files(advice: &Advice, workloads: &[Workload], version: Version) -> Vec<(
     let built_in = || workloads.iter().filter(|workload| workload.api == "apps/v1");
     let items = built_in().flat_map(placeholder_manifests).collect_vec();
     let list = json!({ "apiVersion": "v1", "kind": "List", "items": items });
-    let files = Files::of_text("workloads.json", &list.to_string()).unwrap_or_default();
+    let files = InputFiles::of_text("workloads.json", &list.to_string()).unwrap_or_default();
     // The import names workloads by their order, so a re-imported workload may get a different name than it has in
     // `advice`.
     let imported = import(&files, &Options::default()).map(|imported| imported.workloads).unwrap_or_default();
     let identity = |it: &Workload| [&it.kind, &it.namespace, &it.name].map(String::clone);
     let new_names = imported.iter().map(|it| (identity(it), it.app.as_str())).collect_map();
     let names = built_in().filter_map(|it| Some((it.app.as_str(), *new_names.get(&identity(it))?))).collect_map();
-    let path = |change: &Needed| {
+    let path = |change: &AdvisedChange| {
         let (app, key) = change.path.strip_prefix("app.")?.split_once('.')?;
         Some(format!("app.{}.{key}", names.get(app)?))
     };

@@ -3,7 +3,7 @@
 use serde_json::{Map, Value as Json, json};
 
 use crate::base::Collect;
-use crate::lab::{AskedQuestion, Checked, Lab, LabDefinition, LabGrade, LabWithDefects, builtin, changes};
+use crate::lab::{AskedQuestion, Lab, LabCheck, LabDefinition, LabGrade, LabWithDefects, builtin, changes};
 
 /// Lists all training labs as JSON.
 pub fn list() -> Json {
@@ -40,7 +40,7 @@ pub(crate) fn lab_start_json(lab: &LabDefinition, file: &str) -> Json {
 }
 
 /// The result of `lab check`. The fields for failure reasons that do not apply are empty.
-pub fn checked((number, lab): (usize, &Lab), checked: &Checked) -> Json {
+pub fn checked((number, lab): (usize, &Lab), checked: &LabCheck) -> Json {
     lab_grade_json(&lab.to_numbered_definition(number), &checked.into())
 }
 

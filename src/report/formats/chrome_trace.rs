@@ -5,7 +5,7 @@
 
 use serde_json::{Value as Json, json};
 
-use super::{Format, Found, Origin};
+use super::{Format, RenderedResult, ResultOrigin};
 use crate::base::Collect;
 use crate::observe::trace::Trace;
 use crate::report::history::series;
@@ -27,8 +27,8 @@ pub static FORMAT: Format = Format {
 const UPGRADE_TRACE_PID: u32 = 1;
 const CLUSTER_TRACE_PID: u32 = 2;
 
-fn render_chrome_trace(run_or_proof: Found<'_>, _: Origin<'_>) -> Option<String> {
-    let Found::Run(outcome, trace) = run_or_proof else { return None };
+fn render_chrome_trace(run_or_proof: RenderedResult<'_>, _: ResultOrigin<'_>) -> Option<String> {
+    let RenderedResult::Run(outcome, trace) = run_or_proof else { return None };
     let mut events = vec![
         process_name_event(UPGRADE_TRACE_PID, &outcome.strategy),
         process_name_event(CLUSTER_TRACE_PID, "cluster"),

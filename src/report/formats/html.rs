@@ -1,6 +1,6 @@
 //! The `html` output format: a self-contained page that replays the run.
 
-use super::{Format, Found, Origin};
+use super::{Format, RenderedResult, ResultOrigin};
 use crate::report::replay;
 
 /// This format's entry in the catalogue of output formats.
@@ -12,7 +12,7 @@ pub static FORMAT: Format = Format {
     render: render_replay_html,
 };
 
-fn render_replay_html(run_or_proof: Found<'_>, origin: Origin<'_>) -> Option<String> {
-    let Found::Run(outcome, Some(trace)) = run_or_proof else { return None };
+fn render_replay_html(run_or_proof: RenderedResult<'_>, origin: ResultOrigin<'_>) -> Option<String> {
+    let RenderedResult::Run(outcome, Some(trace)) = run_or_proof else { return None };
     replay::render(outcome, trace, origin.command)
 }

@@ -2,11 +2,11 @@
 
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
-use super::{Format, Found, Origin};
+use super::{Format, RenderedResult, ResultOrigin};
 use crate::base::Collect;
 use crate::observe::laws;
 use crate::prove::Proof;
-use crate::report::figures::timed;
+use crate::report::figures::reformat_timestamp;
 use crate::report::safe::escaped;
 use crate::report::sections::hints::suggested_next_steps;
 use crate::sim::Outcome;
@@ -22,10 +22,10 @@ pub static FORMAT: Format = Format {
     render: render_junit_xml,
 };
 
-fn render_junit_xml(run_or_proof: Found<'_>, origin: Origin<'_>) -> Option<String> {
+fn render_junit_xml(run_or_proof: RenderedResult<'_>, origin: ResultOrigin<'_>) -> Option<String> {
     let (name, cases) = match run_or_proof {
-        Found::Run(outcome, _) => (&outcome.scenario.name, junit_cases_for_run(outcome)),
-        Found::Proof(proof) => (&proof.scenario.name, junit_cases_for_proof(proof)),
+        RenderedResult::Run(outcome, _) => (&outcome.scenario.name, junit_cases_for_run(outcome)),
+        RenderedResult::Proof(proof) => (&proof.scenario.name, junit_cases_for_proof(proof)),
     };
     let mut suite = TestSuite::new(name.as_str());
     suite.add_test_cases(cases);
@@ -34,8 +34,8 @@ fn render_junit_xml(run_or_proof: Found<'_>, origin: Origin<'_>) -> Option<Strin
     let mut report = Report::new("rollproof");
     report.add_test_suite(suite);
     let (findings, safe) = match run_or_proof {
-        Found::Run(outcome, _) => (&outcome.findings, outcome.safe_workloads.as_slice()),
-        Found::Proof(proof) => (&proof.findings, &[][..]),
+        RenderedResult::Run(outcome, _) => (&outcome.findings, outcome.safe_workloads.as_slice()),
+        RenderedResult::Proof(proof) => (&proof.findings, &[][..]),
     };
     if !(findings.is_empty() && safe.is_empty()) {
         report.add_test_suite(workload_suite(name, findings, safe));
@@ -73,7 +73,7 @@ fn workload_suite(scenario: &str, findings: &[Finding], safe: &[ObjectName]) -> 
 
 fn junit_cases_for_run(outcome: &Outcome) -> Vec<TestCase> {
     let class = format!("{}.seed-{}", outcome.scenario.name, outcome.seed);
-    let mut names = laws::CATALOG.iter().map(laws::Law::name).collect_vec();
+    let mut names = laws::CATALOG.iter().map(laws::BuiltinInvariant::name).collect_vec();
     // Also add test cases for the failure reasons that are not invariants, such as a simulation limit.
     names.extend(outcome.reasons.iter().map(|reason| reason.law.as_str()).filter(|law| laws::find(law).is_none()));
     names.dedup();
@@ -91,7 +91,7 @@ fn junit_cases_for_run(outcome: &Outcome) -> Vec<TestCase> {
 
 fn junit_cases_for_proof(proof: &Proof) -> Vec<TestCase> {
     let class = format!("{}.proof", proof.scenario.name);
-    let stage = |stage: &crate::prove::report::Stage| {
+    let stage = |stage: &crate::prove::report::ProofStage| {
         let name = format!("{} faults, {}", stage.faults, stage.method.name());
         let refuted = if stage.tally.refuted > 0 { proof.finding.as_str() } else { "" };
         let found = proof.counterexample.as_ref().filter(|found| found.faults == stage.faults as usize);
@@ -115,7 +115,7 @@ fn junit_cases_for_proof(proof: &Proof) -> Vec<TestCase> {
 
 /// Formats a causal chain with one event on each line.
 fn causal_chain_text(cause: &[String]) -> String {
-    cause.iter().map(|line| timed(line)).collect_vec().join("\n")
+    cause.iter().map(|line| reformat_timestamp(line)).collect_vec().join("\n")
 }
 
 fn next_steps_text(steps: &[String]) -> Option<String> {

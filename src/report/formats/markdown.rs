@@ -1,9 +1,9 @@
 //! A summary for a pull request, in GitHub's Markdown.
 
-use super::{Format, Found, Origin};
+use super::{Format, RenderedResult, ResultOrigin};
 use crate::base::Collect;
 use crate::prove::Proof;
-use crate::report::figures::{count, instant, length, timed};
+use crate::report::figures::{format_count, format_duration, instant, reformat_timestamp};
 use crate::report::safe::escaped;
 use crate::report::sections::hints::suggested_next_steps;
 use crate::report::sections::{caveats, finding_list, reasons, risk_text};
@@ -26,10 +26,10 @@ const MAX_LISTED_FINDINGS: usize = 100;
 /// The maximum number of invariant violations that the Markdown summary lists. The rest are only counted.
 const MAX_LISTED_VIOLATIONS: usize = 5;
 
-fn render_markdown_summary(run_or_proof: Found<'_>, origin: Origin<'_>) -> Option<String> {
+fn render_markdown_summary(run_or_proof: RenderedResult<'_>, origin: ResultOrigin<'_>) -> Option<String> {
     let mut lines = match run_or_proof {
-        Found::Run(outcome, _) => run_summary_markdown_lines(outcome),
-        Found::Proof(proof) => proof_summary_markdown_lines(proof),
+        RenderedResult::Run(outcome, _) => run_summary_markdown_lines(outcome),
+        RenderedResult::Proof(proof) => proof_summary_markdown_lines(proof),
     };
     lines.extend([String::new(), "Reproduce:".to_owned(), String::new()]);
     lines.push(format!("    {}", escaped(origin.command)));
@@ -54,13 +54,13 @@ fn run_summary_markdown_lines(outcome: &Outcome) -> Vec<String> {
     row("Strategy", escape_md(&outcome.strategy));
     row(
         "Upgrade",
-        format!("{} after {}", upgrade_result_label(outcome.upgrade.result), length(outcome.upgrade.seconds)),
+        format!("{} after {}", upgrade_result_label(outcome.upgrade.result), format_duration(outcome.upgrade.seconds)),
     );
-    row("Requests", format!("{} sent, {} lost", count(requests.sent), count(requests.lost)));
-    row("Time at risk of dropping requests", length(requests.exposed_s));
+    row("Requests", format!("{} sent, {} lost", format_count(requests.sent), format_count(requests.lost)));
+    row("Time at risk of dropping requests", format_duration(requests.exposed_s));
     row("Seed", outcome.seed.to_string());
     for (cause, lost) in &requests.by_cause {
-        row(&format!("Lost: {}", escape_md(cause)), count(*lost));
+        row(&format!("Lost: {}", escape_md(cause)), format_count(*lost));
     }
     lines.extend(caveat_lines(&outcome.caveats, outcome.verdict));
     let reasons = reasons::reasons_excluding_caveats(outcome);
@@ -112,7 +112,7 @@ fn caveat_lines(caveats: &Caveats, verdict: Verdict) -> Vec<String> {
 
 /// Formats a causal chain as a nested numbered list.
 fn causal_chain_lines(cause: &[String]) -> Vec<String> {
-    cause.iter().map(|line| format!("  1. {}", escape_md(&timed(line.trim_start())))).collect_vec()
+    cause.iter().map(|line| format!("  1. {}", escape_md(&reformat_timestamp(line.trim_start())))).collect_vec()
 }
 
 /// The Markdown lines of the "Next steps" list. Empty if there are no steps.
@@ -144,7 +144,12 @@ fn proof_summary_markdown_lines(proof: &Proof) -> Vec<String> {
     lines.extend(["| faults injected | method | runs | failed runs |".to_owned(), "|--:|---|--:|--:|".to_owned()]);
     lines.extend(proof.stages.iter().map(|stage| {
         let (faults, tally) = (stage.faults, &stage.tally);
-        format!("| {faults} | {} | {} | {} |", stage.method.name(), count(tally.runs), count(tally.refuted))
+        format!(
+            "| {faults} | {} | {} | {} |",
+            stage.method.name(),
+            format_count(tally.runs),
+            format_count(tally.refuted)
+        )
     }));
     lines.extend(proof.undecided.iter().map(|why| format!("- {}", escape_md(why))));
     lines.extend(caveat_lines(&proof.caveats, proof.verdict));

@@ -16,9 +16,12 @@ use crate::observe::trace::Trace;
 use crate::prove::Proof;
 use crate::sim::Outcome;
 
+// The names of earlier releases.
+pub use self::{RenderedResult as Found, ResultOrigin as Origin};
+
 /// The result to render: a single simulation run, or a proof (a search over seeds and faults).
 #[derive(Clone, Copy, Debug)]
-pub enum Found<'a> {
+pub enum RenderedResult<'a> {
     /// A run, with its trace if one was recorded.
     Run(&'a Outcome, Option<&'a Trace>),
     /// The result of `rollproof prove`.
@@ -27,7 +30,7 @@ pub enum Found<'a> {
 
 /// The input and the command that produced a result.
 #[derive(Clone, Copy, Debug)]
-pub struct Origin<'a> {
+pub struct ResultOrigin<'a> {
     /// The path of the scenario file, as the user gave it.
     pub path: &'a str,
     /// The command that reproduces the result.
@@ -46,7 +49,7 @@ pub struct Format {
     /// Whether the format can render a proof (a search over seeds and faults). All formats can render a single run.
     pub of_proofs: bool,
     /// Renders the file, or returns `None` if the format does not support this result.
-    pub render: fn(Found<'_>, Origin<'_>) -> Option<String>,
+    pub render: fn(RenderedResult<'_>, ResultOrigin<'_>) -> Option<String>,
 }
 
 /// All output formats for a run or a proof (a search over seeds and faults), in the order of the manual.
@@ -61,7 +64,7 @@ pub static CATALOG: &[&Format] = &[
     &openmetrics::FORMAT,
 ];
 
-/// Joins a command's words into one shell-quoted line, for [`Origin::command`].
+/// Joins a command's words into one shell-quoted line, for [`ResultOrigin::command`].
 pub fn reproduce(words: &[String]) -> String {
     super::layout::command::shell_quoted_line(words)
 }

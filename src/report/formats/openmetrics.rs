@@ -5,7 +5,7 @@
 
 use std::fmt::Write;
 
-use super::{Format, Found, Origin};
+use super::{Format, RenderedResult, ResultOrigin};
 use crate::base::Collect;
 use crate::report::history::series;
 use crate::report::safe::escaped;
@@ -19,8 +19,8 @@ pub static FORMAT: Format = Format {
     render: render_openmetrics,
 };
 
-fn render_openmetrics(run_or_proof: Found<'_>, _: Origin<'_>) -> Option<String> {
-    let Found::Run(outcome, trace) = run_or_proof else { return None };
+fn render_openmetrics(run_or_proof: RenderedResult<'_>, _: ResultOrigin<'_>) -> Option<String> {
+    let RenderedResult::Run(outcome, trace) = run_or_proof else { return None };
     let mut page = MetricsWriter::default();
     let end = outcome.sim_seconds;
     page.write_family("rollproof_requests", "counter", "Requests sent.");

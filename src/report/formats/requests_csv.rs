@@ -1,7 +1,7 @@
 //! CSV of each client group's requests, with lost requests by cause.
 
 use super::table::{CsvCell, csv_text};
-use super::{Format, Found, Origin};
+use super::{Format, RenderedResult, ResultOrigin};
 
 /// This format's entry in the catalogue of output formats.
 pub static FORMAT: Format = Format {
@@ -12,8 +12,8 @@ pub static FORMAT: Format = Format {
     render: render_requests_csv,
 };
 
-fn render_requests_csv(run_or_proof: Found<'_>, _: Origin<'_>) -> Option<String> {
-    let Found::Run(outcome, _) = run_or_proof else { return None };
+fn render_requests_csv(run_or_proof: RenderedResult<'_>, _: ResultOrigin<'_>) -> Option<String> {
+    let RenderedResult::Run(outcome, _) = run_or_proof else { return None };
     let rows = outcome.requests.by_client.iter().flat_map(|(client, share)| {
         let whole = [
             CsvCell::text(client),

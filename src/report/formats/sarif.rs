@@ -4,12 +4,12 @@
 
 use serde_json::{Value as Json, json};
 
-use super::{Format, Found, Origin};
+use super::{Format, RenderedResult, ResultOrigin};
 use crate::base::Collect;
 use crate::observe::laws;
 use crate::prove::Proof;
 use crate::prove::risk::Risk;
-use crate::report::figures::timed;
+use crate::report::figures::reformat_timestamp;
 use crate::report::json;
 use crate::report::sections::risk_text;
 use crate::sim::findings::Finding;
@@ -84,7 +84,7 @@ impl<'a> SarifResult<'a> {
     }
 }
 
-fn render_sarif(run_or_proof: Found<'_>, origin: Origin<'_>) -> Option<String> {
+fn render_sarif(run_or_proof: RenderedResult<'_>, origin: ResultOrigin<'_>) -> Option<String> {
     let entries = sarif_results(run_or_proof);
     let mut rules =
         laws::CATALOG.iter().map(|law| sarif_rule_json(law.name(), law.entry.about, law.entry.details)).collect_vec();
@@ -107,9 +107,9 @@ fn render_sarif(run_or_proof: Found<'_>, origin: Origin<'_>) -> Option<String> {
     })))
 }
 
-fn sarif_results(run_or_proof: Found<'_>) -> Vec<SarifResult<'_>> {
+fn sarif_results(run_or_proof: RenderedResult<'_>) -> Vec<SarifResult<'_>> {
     match run_or_proof {
-        Found::Run(outcome, _) => {
+        RenderedResult::Run(outcome, _) => {
             // Violations are already reported as findings. Fall back to `reasons` for a run without unaccepted
             // findings, such as an undecided run or one from `sim::run`.
             let is_explained = outcome.findings.iter().any(|finding| !finding.accepted);
@@ -117,7 +117,7 @@ fn sarif_results(run_or_proof: Found<'_>) -> Vec<SarifResult<'_>> {
             let reasons = reasons.map(|reason| SarifResult::from_rule(&reason.law, &reason.message, &reason.cause));
             outcome.findings.iter().map(SarifResult::from_finding).chain(reasons).collect_vec()
         }
-        Found::Proof(proof) => proof_sarif_results(proof),
+        RenderedResult::Proof(proof) => proof_sarif_results(proof),
     }
 }
 
@@ -141,7 +141,7 @@ fn sarif_rule_json(name: &str, about: &str, details: &str) -> Json {
     })
 }
 
-fn sarif_result_json(entry: &SarifResult<'_>, origin: Origin<'_>) -> Json {
+fn sarif_result_json(entry: &SarifResult<'_>, origin: ResultOrigin<'_>) -> Json {
     let at = |location: &'_ str| {
         let (file, line) = location.rsplit_once(':')?;
         // Omit the SARIF location for `<stdin>` or a live cluster, which are not files that a viewer can open.
@@ -159,8 +159,7 @@ fn sarif_result_json(entry: &SarifResult<'_>, origin: Origin<'_>) -> Json {
         result["suppressions"] = json!([{ "kind": "external", "status": "accepted" }]);
     }
     if !entry.causal_chain.is_empty() {
-        let step =
-            |line: &String| json!({ "location": { "physicalLocation": place, "message": { "text": timed(line) } } });
+        let step = |line: &String| json!({ "location": { "physicalLocation": place, "message": { "text": reformat_timestamp(line) } } });
         let steps = entry.causal_chain.iter().map(step).collect_vec();
         result["codeFlows"] = json!([{ "threadFlows": [{ "locations": steps }] }]);
     }

@@ -1,7 +1,7 @@
 //! CSV of the upgrade phases of each node or node group.
 
 use super::table::{CsvCell, csv_text};
-use super::{Format, Found, Origin};
+use super::{Format, RenderedResult, ResultOrigin};
 
 /// This format's entry in the catalogue of output formats.
 pub static FORMAT: Format = Format {
@@ -12,8 +12,8 @@ pub static FORMAT: Format = Format {
     render: render_steps_csv,
 };
 
-fn render_steps_csv(run_or_proof: Found<'_>, _: Origin<'_>) -> Option<String> {
-    let Found::Run(outcome, _) = run_or_proof else { return None };
+fn render_steps_csv(run_or_proof: RenderedResult<'_>, _: ResultOrigin<'_>) -> Option<String> {
+    let RenderedResult::Run(outcome, _) = run_or_proof else { return None };
     let rows = outcome.upgrade.steps.iter().map(|step| {
         let (start, end) = (CsvCell::seconds(Some(step.start_s)), CsvCell::seconds(step.end_s));
         [CsvCell::text(&step.unit), CsvCell::text(&step.phase), start, end]

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use crate::base::{Collect, DynSort, Id, Time};
 use crate::observe::trace::Trace;
 use crate::world::ids::{AppId, GroupId, PodId};
-use crate::world::messages::fact::{Fact, Loss};
+use crate::world::messages::fact::{Fact, LossCause};
 
 /// A step function: each value holds from its time, in seconds, until the next entry.
 pub(crate) type StepSeries<T> = Vec<(f64, T)>;
@@ -34,7 +34,7 @@ pub(crate) struct LostRequestBatch {
     pub(crate) from: f64,
     /// When the last request was lost, in seconds.
     pub(crate) to: f64,
-    pub(crate) loss: Loss,
+    pub(crate) loss: LossCause,
     pub(crate) count: u64,
 }
 
@@ -158,7 +158,7 @@ pub(crate) fn lost_request_batches(trace: &Trace) -> Vec<LostRequestBatch> {
 
 /// The intervals in which requests were at risk of being dropped, merged and sorted, in seconds.
 pub(crate) fn at_risk_intervals(trace: &Trace) -> Vec<(f64, f64)> {
-    let mut open: BTreeMap<(GroupId, Option<PodId>, Loss), Time> = BTreeMap::new();
+    let mut open: BTreeMap<(GroupId, Option<PodId>, LossCause), Time> = BTreeMap::new();
     let mut spans: Vec<(Time, Time)> = Vec::new();
     for record in &trace.records {
         if let Fact::Exposed { lasting, .. } = record.fact {
@@ -219,7 +219,7 @@ mod tests {
 
     #[test]
     fn overlapping_at_risk_intervals_are_merged() {
-        let (group, pod, loss) = (GroupId(0), None, Loss::Refused);
+        let (group, pod, loss) = (GroupId(0), None, LossCause::Refused);
         let spans = at_risk_intervals(&trace_from_events(&[
             (10, Fact::ExposureBegan { group, pod, loss }),
             (12, Fact::Exposed { group, pod, loss, lasting: Span::secs(4) }),

@@ -1,20 +1,23 @@
 //! Terminal settings for text reports: colour and width.
 
+// The names of earlier releases.
+pub use self::TerminalStyle as Look;
+
 /// The default line width, used when the terminal's width is unknown.
 pub(crate) const DEFAULT_COLUMNS: usize = 80;
 
 /// The colour setting and width of a terminal. A `bool` converts to 80 columns with (`true`) or without (`false`)
 /// colour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Look {
+pub struct TerminalStyle {
     /// Whether to use colour. No report relies on it for meaning.
     pub color: bool,
     /// The terminal's width in columns. Reports clamp it to between 60 and 130.
     pub columns: usize,
 }
 
-impl From<bool> for Look {
-    fn from(color: bool) -> Look {
-        Look { color, columns: DEFAULT_COLUMNS }
+impl From<bool> for TerminalStyle {
+    fn from(color: bool) -> TerminalStyle {
+        TerminalStyle { color, columns: DEFAULT_COLUMNS }
     }
 }

@@ -4,8 +4,8 @@
 
 use anstyle::{AnsiColor, Style as Ink};
 
-use super::look::Look;
-use crate::report::safe::{broken, columns, escaped, wrapped};
+use super::look::TerminalStyle;
+use crate::report::safe::{columns, escaped, wrap_verbatim, wrapped};
 
 /// Clamps a terminal's width: longer lines are hard to read, and tables do not fit in shorter ones.
 pub(crate) fn clamp_width(columns: usize) -> usize {
@@ -44,7 +44,7 @@ pub(crate) struct Page {
 
 impl Page {
     /// Creates an empty page for a terminal with these settings.
-    pub(crate) fn new(look: impl Into<Look>) -> Page {
+    pub(crate) fn new(look: impl Into<TerminalStyle>) -> Page {
         let look = look.into();
         Page::with_width(clamp_width(look.columns), look.color)
     }
@@ -67,7 +67,7 @@ impl Page {
 
     /// Appends a line, escaping control characters and wrapping it if necessary.
     pub(crate) fn line(&mut self, line: &str) {
-        for part in broken(line, self.columns) {
+        for part in wrap_verbatim(line, self.columns) {
             self.text.push_str(part.trim_end());
             self.text.push('\n');
         }
@@ -75,7 +75,7 @@ impl Page {
 
     /// Appends a line in which `head` is coloured.
     pub(crate) fn styled_line(&mut self, tone: Tone, head: &str, rest: &str) {
-        let mut parts = broken(&format!("{head}{rest}"), self.columns).into_iter();
+        let mut parts = wrap_verbatim(&format!("{head}{rest}"), self.columns).into_iter();
         let first = parts.next().unwrap_or_default();
         let end = escaped(head).len().min(first.len());
         let (head, rest) = first.split_at(if first.is_char_boundary(end) { end } else { first.len() });

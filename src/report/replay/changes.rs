@@ -12,7 +12,7 @@ use crate::observe::trace::{Record, Trace};
 use crate::report::history::api_clients::{self, ApiClientSeries};
 use crate::report::history::series;
 use crate::world::ids::{AppId, NodeId, PodId};
-use crate::world::messages::fact::{Fact, Loss, StepPhase, Unit};
+use crate::world::messages::fact::{Fact, LossCause, StepPhase, UpgradeUnit};
 use crate::world::store::{Endpoint, NodeReady};
 use crate::world::tables::watch::ClientKind;
 
@@ -40,8 +40,8 @@ pub(super) fn upgrade_phase_index(phase: StepPhase) -> usize {
 }
 
 /// The index of a cause of request loss in the HTML replay page's list of causes.
-fn loss_cause_index(loss: Loss) -> usize {
-    Loss::ALL.iter().position(|one| *one == loss).unwrap_or_default()
+fn loss_cause_index(loss: LossCause) -> usize {
+    LossCause::ALL.iter().position(|one| *one == loss).unwrap_or_default()
 }
 
 /// All cluster state changes in time order. The flags add those of individual pods and of etcd members.
@@ -202,7 +202,7 @@ fn pod_state_change(at: f64, fact: &Fact) -> Option<Json> {
 /// Tracks the upgrade phases in progress on each node or node group. The replay page shows the one that started last.
 #[derive(Default)]
 struct PhasesInProgress {
-    open: BTreeMap<Unit, Vec<StepPhase>>,
+    open: BTreeMap<UpgradeUnit, Vec<StepPhase>>,
 }
 
 impl PhasesInProgress {
@@ -221,10 +221,10 @@ impl PhasesInProgress {
         let shown = self.open.get(&unit).and_then(|open| open.last());
         let shown = shown.map_or(-1, |phase| upgrade_phase_index(*phase) as i64);
         Some(match unit {
-            Unit::Node(node) => json!([at, "phase", node.0, shown]),
-            Unit::Pool(pool) => json!([at, "phase", -1, shown, format!("pool {}", pool.0 + 1)]),
-            Unit::Masters => json!([at, "phase", -1, shown, "masters"]),
-            Unit::Cluster => json!([at, "phase", -1, shown, "cluster"]),
+            UpgradeUnit::Node(node) => json!([at, "phase", node.0, shown]),
+            UpgradeUnit::Pool(pool) => json!([at, "phase", -1, shown, format!("pool {}", pool.0 + 1)]),
+            UpgradeUnit::Masters => json!([at, "phase", -1, shown, "masters"]),
+            UpgradeUnit::Cluster => json!([at, "phase", -1, shown, "cluster"]),
         })
     }
 }

@@ -3,7 +3,7 @@
 use serde::Serialize;
 use serde_json::Value as Json;
 
-use super::super::figures::{clock, count};
+use super::super::figures::{clock, format_count};
 use super::super::finding::{title, versions};
 use super::super::safe::escaped;
 use super::changes::{self, round_to_microseconds, upgrade_phase_index};
@@ -22,7 +22,7 @@ use crate::sim::Outcome;
 use crate::sim::outcome::{Share, UpgradeResult, Verdict};
 use crate::world::ids::NodeId;
 use crate::world::messages::fact::StepPhase;
-use crate::world::messages::fact::{Fact, Loss};
+use crate::world::messages::fact::{Fact, LossCause};
 
 /// In runs with more pods than this, the HTML replay page shows pod counts per node instead of individual pods.
 const MAX_PODS_SHOWN_INDIVIDUALLY: usize = 3_000;
@@ -151,7 +151,7 @@ pub(super) fn replay_data(outcome: &Outcome, trace: &Trace, command: &str) -> Re
         phases: StepPhase::ALL.iter().map(|phase| phase.name()).collect_vec(),
         phase_colors: StepPhase::ALL.iter().map(|phase| color(*phase)).collect_vec(),
         phase_legend: StepPhase::ALL.iter().map(|phase| phase_with_meaning(phase.name())).collect_vec(),
-        losses: Loss::ALL.iter().map(|loss| loss.name()).collect_vec(),
+        losses: LossCause::ALL.iter().map(|loss| loss.name()).collect_vec(),
         start: if first < end { round_to_microseconds((first - (end - first) * 0.02).max(0.0)) } else { 0.0 },
         end: round_to_microseconds(end),
         masters: trace.masters,
@@ -211,7 +211,7 @@ fn page_header(outcome: &Outcome, trace: &Trace, command: &str) -> ReplayPageHea
             "scenario hash {}, model version {}, {} events, run digest {}",
             outcome.scenario.hash,
             outcome.model_version,
-            count(outcome.events),
+            format_count(outcome.events),
             outcome.digest
         )),
     }
@@ -310,13 +310,18 @@ fn replay_workloads(trace: &Trace) -> Vec<ReplayWorkload> {
 fn summary_tables(outcome: &Outcome) -> Vec<ReplaySummaryTable> {
     let row = |cells: &[&str]| cells.iter().map(|cell| (*cell).to_owned()).collect_vec();
     let share = |(name, share): (&String, &Share)| {
-        vec![escape_control_chars(name), count(share.sent), count(share.lost), format!("{:.3} s", share.exposed_s)]
+        vec![
+            escape_control_chars(name),
+            format_count(share.sent),
+            format_count(share.lost),
+            format!("{:.3} s", share.exposed_s),
+        ]
     };
     let requests = &outcome.requests;
     let mut users = vec![row(&["client group", "sent", "lost", "time at risk"])];
     users.extend(requests.by_client.iter().map(share));
     let mut causes = vec![row(&["cause", "requests"])];
-    causes.extend(requests.by_cause.iter().map(|(cause, lost)| vec![escape_control_chars(cause), count(*lost)]));
+    causes.extend(requests.by_cause.iter().map(|(cause, lost)| vec![escape_control_chars(cause), format_count(*lost)]));
     if causes.len() == 1 {
         causes.push(row(&["none", "0"]));
     }
@@ -330,13 +335,13 @@ fn summary_tables(outcome: &Outcome) -> Vec<ReplaySummaryTable> {
     let mut plan = vec![vec!["result".to_owned(), ended.to_owned()]];
     plan.push(vec!["duration".to_owned(), clock(upgrade.seconds)]);
     plan.extend(upgrade.blocker.iter().map(|why| vec!["blocked by".to_owned(), escape_control_chars(why)]));
-    plan.push(vec!["pods moved".to_owned(), count(outcome.pods.moves)]);
+    plan.push(vec!["pods moved".to_owned(), format_count(outcome.pods.moves)]);
     plan.push(vec!["extra node-hours".to_owned(), format!("{:.2}", outcome.cost.extra_node_hours)]);
     let mut control = Vec::new();
     if let Some(etcd) = &outcome.etcd {
         control.push(vec!["lowest etcd failure tolerance".to_owned(), etcd.min_margin.to_string()]);
         control.push(vec!["time without etcd quorum".to_owned(), format!("{:.3} s", etcd.quorum_lost_s)]);
-        control.push(vec!["etcd leader changes".to_owned(), count(etcd.leader_changes)]);
+        control.push(vec!["etcd leader changes".to_owned(), format_count(etcd.leader_changes)]);
     } else {
         control.push(row(&["etcd", "not observable"]));
     }

@@ -10,7 +10,7 @@ use crate::base::Collect;
 use crate::observe::tell;
 use crate::observe::trace::{Record, Trace};
 use crate::world::ids::NodeId;
-use crate::world::messages::fact::{Fact, Unit};
+use crate::world::messages::fact::{Fact, UpgradeUnit};
 
 /// The most events that the HTML replay page lists. Pod events are dropped first. In large clusters, only a sample of
 /// the nodes is listed, each with its complete history.
@@ -158,7 +158,7 @@ fn causal_chains(trace: &Trace) -> BTreeMap<usize, Vec<usize>> {
         matches!(record.fact, Fact::RequestsLost { .. } | Fact::Exposed { .. } | Fact::ExposureBegan { .. })
     };
     let all = trace.records.iter().enumerate().filter(of_users).take(MAX_CAUSAL_CHAINS);
-    all.map(|(place, _)| (place, tell::leading_to(trace, place))).collect_map()
+    all.map(|(place, _)| (place, tell::causal_chain_indices(trace, place))).collect_map()
 }
 
 /// Selects the trace records to show in the replay page's event list, and returns their indices.
@@ -196,8 +196,8 @@ fn select_records_to_list(
 
 fn node_of_trace_event(fact: &Fact) -> Option<NodeId> {
     match *fact {
-        Fact::StepBegan { unit: Unit::Node(node), .. }
-        | Fact::StepEnded { unit: Unit::Node(node), .. }
+        Fact::StepBegan { unit: UpgradeUnit::Node(node), .. }
+        | Fact::StepEnded { unit: UpgradeUnit::Node(node), .. }
         | Fact::MachineLaunched { node }
         | Fact::MachineStopping { node }
         | Fact::MachineOff { node }

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use super::winner::{most_frequent_failure, signed_duration};
 use crate::base::Collect;
-use crate::prove::compare::{Comparison, FinalState, Pair, Row};
-use crate::prove::drawn::Ending;
+use crate::prove::compare::{Comparison, FinalState, PairedComparison, VariantResult};
+use crate::prove::drawn::RunEnding;
 use crate::prove::risk::Chance;
-use crate::report::figures::{count, counted, length, short_length, timed};
+use crate::report::figures::{counted, format_count, format_duration, reformat_timestamp, short_length};
 use crate::report::sections::risk_text;
 use crate::sim::outcome::NodeCount;
 
@@ -51,7 +51,7 @@ impl VariantStatus {
     }
 
     /// A short label, such as `too slow`, for a variant that has this status.
-    pub(crate) fn short_label(self, row: &Row) -> &'static str {
+    pub(crate) fn short_label(self, row: &VariantResult) -> &'static str {
         match self {
             VariantStatus::Winner => "recommended",
             VariantStatus::Safe => "safe",
@@ -60,7 +60,7 @@ impl VariantStatus {
             VariantStatus::Unsafe => "unsafe",
             VariantStatus::Inconclusive if !row.faults_missed.is_empty() => "fault missed",
             VariantStatus::Inconclusive if row.skips_upgrade => "no upgrade",
-            VariantStatus::Inconclusive => most_frequent_failure(row).map_or("undecided", Ending::name),
+            VariantStatus::Inconclusive => most_frequent_failure(row).map_or("undecided", RunEnding::name),
         }
     }
 }
@@ -116,7 +116,7 @@ fn build_metric_table<const N: usize>(
 }
 
 /// A variant's median upgrade duration, or how its upgrade ends if it never completes.
-pub(crate) fn median_duration_text(row: &Row) -> String {
+pub(crate) fn median_duration_text(row: &VariantResult) -> String {
     match most_frequent_failure(row).filter(|_| row.completed == 0) {
         Some(ending) => ending.name().to_owned(),
         None => short_length(row.seconds.median),
@@ -124,7 +124,7 @@ pub(crate) fn median_duration_text(row: &Row) -> String {
 }
 
 /// Formats a variant's total of a quantity that grows with time. Appends `+` (at least) if some run never ended.
-pub(crate) fn format_amount_or_lower_bound(row: &Row, amount: f64) -> String {
+pub(crate) fn format_amount_or_lower_bound(row: &VariantResult, amount: f64) -> String {
     format!("{amount:.2}{}", if row.endings.keys().all(|ending| ending.is_final()) { "" } else { "+" })
 }
 
@@ -141,9 +141,11 @@ pub(crate) fn ranking_metrics_table(comparison: &Comparison) -> MetricTable {
         build_metric_column(rows, ["complete", "Completed", ""], MISSING_METRIC_CELL_TEXT, |row| {
             of_seeds(row.completed)
         }),
-        build_metric_column(rows, faults, MISSING_METRIC_CELL_TEXT, |row| has_faults.then(|| count(row.faults_fired))),
+        build_metric_column(rows, faults, MISSING_METRIC_CELL_TEXT, |row| {
+            has_faults.then(|| format_count(row.faults_fired))
+        }),
         build_metric_column(rows, ["lost", "Requests lost", ""], MISSING_METRIC_CELL_TEXT, |row| {
-            Some(count(row.lost.median as u64))
+            Some(format_count(row.lost.median as u64))
         }),
         build_metric_column(rows, at_risk, MISSING_METRIC_CELL_TEXT, |row| Some(short_length(row.exposed_s.median))),
         build_metric_column(rows, ["duration", "Duration", ""], MISSING_METRIC_CELL_TEXT, |row| {
@@ -171,7 +173,7 @@ pub(crate) fn risks_table(comparison: &Comparison) -> MetricTable {
     let residual = ["residual chance", "Chance of a residual risk", "is that of harm that no plan avoids"];
     let columns = [
         build_metric_column(rows, flaws, MISSING_METRIC_CELL_TEXT, |row| {
-            Some(count(row.risk.as_ref()?.flaws.len() as u64))
+            Some(format_count(row.risk.as_ref()?.flaws.len() as u64))
         }),
         build_metric_column(rows, of_flaw, MISSING_METRIC_CELL_TEXT, |row| Some(odds(row.risk.as_ref()?.flaw_total))),
         build_metric_column(rows, residual, MISSING_METRIC_CELL_TEXT, |row| {
@@ -191,8 +193,8 @@ pub(crate) fn costs_table(comparison: &Comparison) -> MetricTable {
     let hours = ["node-hours", "Extra node-hours", "is the mean use above that size"];
     let cost = ["cost", "Cost", "is the price of those node-hours"];
     let columns = [
-        build_metric_column(rows, windows, MISSING_METRIC_CELL_TEXT, |row| row.maintenance_windows.map(count)),
-        build_metric_column(rows, peak, MISSING_METRIC_CELL_TEXT, |row| Some(count(row.peak_extra_nodes))),
+        build_metric_column(rows, windows, MISSING_METRIC_CELL_TEXT, |row| row.maintenance_windows.map(format_count)),
+        build_metric_column(rows, peak, MISSING_METRIC_CELL_TEXT, |row| Some(format_count(row.peak_extra_nodes))),
         build_metric_column(rows, hours, MISSING_METRIC_CELL_TEXT, |row| {
             Some(format_amount_or_lower_bound(row, row.extra_node_hours))
         }),
@@ -248,8 +250,10 @@ pub(crate) fn same_seed_comparison_table(comparison: &Comparison) -> MetricTable
     let better = ["better", "Better", "counts the reverse"];
     let p = ["p", "p", "is the p-value of that difference (exact McNemar test, Holm-corrected over all pairs)"];
     let columns = [
-        build_metric_column(pairs, worse, MISSING_METRIC_CELL_TEXT, |pair: &Pair| Some(count(pair.only.1))),
-        build_metric_column(pairs, better, MISSING_METRIC_CELL_TEXT, |pair| Some(count(pair.only.0))),
+        build_metric_column(pairs, worse, MISSING_METRIC_CELL_TEXT, |pair: &PairedComparison| {
+            Some(format_count(pair.only.1))
+        }),
+        build_metric_column(pairs, better, MISSING_METRIC_CELL_TEXT, |pair| Some(format_count(pair.only.0))),
         build_metric_column(pairs, p, MISSING_METRIC_CELL_TEXT, |pair| Some(format!("{:.3}", pair.p))),
         build_metric_column(pairs, ["at risk", "Time at risk", ""], MISSING_METRIC_CELL_TEXT, |pair| {
             range(pair.exposed_s)
@@ -318,8 +322,8 @@ pub(crate) fn labeled_assumptions(comparison: &Comparison) -> Vec<(&'static str,
 }
 
 /// Lines that explain a variant's result. An indented line belongs to the line before it.
-pub(crate) fn variant_detail_lines(row: &Row, seeds: u64) -> Vec<String> {
-    let mut lines = row.mechanism.iter().map(|line| timed(line)).collect_vec();
+pub(crate) fn variant_detail_lines(row: &VariantResult, seeds: u64) -> Vec<String> {
+    let mut lines = row.mechanism.iter().map(|line| reformat_timestamp(line)).collect_vec();
     for (fault, missed) in &row.faults_missed {
         lines.push(format!("fault missed on {missed} of {}: {fault}", counted(seeds, "seed")));
     }
@@ -347,11 +351,11 @@ fn mentions_upgrade_blocker(line: &str, state: &FinalState) -> bool {
 
 fn upgrade_end_state_text(state: &FinalState, is_explained: bool) -> String {
     let rollback = match state.rollback_s {
-        Some(seconds) => format!(" (the rollback took {})", length(seconds)),
+        Some(seconds) => format!(" (the rollback took {})", format_duration(seconds)),
         None => ", not rolled back".to_owned(),
     };
     let blocker = state.blocker.as_ref().filter(|_| !is_explained).map(|blocker| format!(": {blocker}"));
-    let (ending, after) = (state.ending.name(), length(state.after_s));
+    let (ending, after) = (state.ending.name(), format_duration(state.after_s));
     format!("final state of seed {}: {ending} after {after}{rollback}{}", state.seed, blocker.unwrap_or_default())
 }
 

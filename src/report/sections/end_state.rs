@@ -1,6 +1,6 @@
 //! The parts of a run's text report on injected faults, the capacity used, and the state after a failure.
 
-use crate::report::figures::{clock, count, counted, length};
+use crate::report::figures::{clock, counted, format_count, format_duration};
 use crate::report::layout::page::Page;
 use crate::report::safe::padded;
 use crate::sim::Outcome;
@@ -28,7 +28,7 @@ fn describe_fired_fault(fault: &FiredFault) -> String {
 /// Prints the maintenance windows and extra capacity used and, if the upgrade did not complete, the state of the nodes.
 pub(crate) fn print_end_state_section(page: &mut Page, outcome: &Outcome) {
     if let Some(windows) = outcome.upgrade.maintenance_windows {
-        page.line(&format!("  maintenance windows used: {}", count(windows)));
+        page.line(&format!("  maintenance windows used: {}", format_count(windows)));
     }
     if outcome.peak_extra_nodes > 0 || outcome.cost.extra_node_hours > 0.0 {
         let cost = outcome.extra_cost.map_or(String::new(), |cost| format!(", costing {cost:.2}"));
@@ -49,7 +49,7 @@ pub(crate) fn print_end_state_section(page: &mut Page, outcome: &Outcome) {
 fn rollback_summary(upgrade: &Upgrade) -> String {
     let began = upgrade.steps.iter().any(|step| step.phase == "rollback");
     let rollback = match (upgrade.rollback_s, began) {
-        (Some(seconds), _) => format!("rolled back in {}", length(seconds)),
+        (Some(seconds), _) => format!("rolled back in {}", format_duration(seconds)),
         (None, true) => "the rollback did not finish".to_owned(),
         (None, false) => "not rolled back".to_owned(),
     };
@@ -60,7 +60,9 @@ fn rollback_summary(upgrade: &Upgrade) -> String {
 }
 
 fn describe_node_states(nodes: &NodeCount) -> String {
-    let ready = if nodes.ready == nodes.nodes { "all".to_owned() } else { format!("only {}", count(nodes.ready)) };
-    let cordoned = if nodes.cordoned > 0 { format!(", {} cordoned", count(nodes.cordoned)) } else { String::new() };
+    let ready =
+        if nodes.ready == nodes.nodes { "all".to_owned() } else { format!("only {}", format_count(nodes.ready)) };
+    let cordoned =
+        if nodes.cordoned > 0 { format!(", {} cordoned", format_count(nodes.cordoned)) } else { String::new() };
     format!("{} on {}, {ready} Ready{cordoned}", counted(nodes.nodes, "node"), nodes.version)
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::base::Collect;
-use crate::report::figures::{count, counted, listed};
+use crate::report::figures::{counted, format_count, listed};
 use crate::report::layout::page::{Page, Tone};
 use crate::report::safe::{columns, escaped};
 use crate::sim::Outcome;
@@ -43,7 +43,7 @@ pub(crate) fn affected_workload_count_text(outcome: &Outcome) -> Option<String> 
         (outcome.safe_workloads.len(), "is safe", "are safe"),
     ];
     let part = |(index, (number, one, many)): (usize, (usize, &str, &str))| {
-        let subject = if index == 0 { counted(number as u64, "workload") } else { count(number as u64) };
+        let subject = if index == 0 { counted(number as u64, "workload") } else { format_count(number as u64) };
         format!("{subject} {}", if number == 1 { one } else { many })
     };
     Some(parts.into_iter().filter(|(number, ..)| *number > 0).enumerate().map(part).collect_vec().join(", "))
@@ -88,7 +88,7 @@ fn severity_label(finding: &Finding) -> (Tone, &'static str) {
 
 fn lost_requests_suffix(finding: &Finding, listing: FindingListOptions) -> String {
     match finding.lost {
-        1.. if listing.shows_lost_requests => format!(" ({} lost)", count(finding.lost)),
+        1.. if listing.shows_lost_requests => format!(" ({} lost)", format_count(finding.lost)),
         _ => String::new(),
     }
 }

@@ -4,12 +4,12 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use crate::base::{Collect, DynSort};
-use crate::report::figures::{count, counted, expected, length};
+use crate::report::figures::{counted, expected, format_count, format_duration};
 use crate::report::layout::page::Page;
 use crate::report::safe::padded;
 use crate::sim::Outcome;
 use crate::sim::outcome::Share;
-use crate::world::messages::fact::Loss;
+use crate::world::messages::fact::LossCause;
 
 /// The maximum number of rows in each list of lost requests: the one by workload and the one by client group.
 const MAX_LOSS_BREAKDOWN_ROWS: usize = 5;
@@ -21,20 +21,28 @@ pub(crate) fn print_requests_section(page: &mut Page, outcome: &Outcome) {
     if requests.lost == 0 && requests.exposed_s <= 0.0 {
         page.heading(
             "REQUESTS",
-            &format!("{} sent, none lost, never at risk of dropping requests", count(requests.sent)),
+            &format!("{} sent, none lost, never at risk of dropping requests", format_count(requests.sent)),
         );
         print_latency_and_unfinished(page, outcome);
         return;
     }
     let share = 100.0 * requests.lost as f64 / (requests.sent.max(1)) as f64;
-    page.heading("LOST", &format!("{} of {} ({share:.4}%)", count(requests.lost), counted(requests.sent, "request")));
+    page.heading(
+        "LOST",
+        &format!("{} of {} ({share:.4}%)", format_count(requests.lost), counted(requests.sent, "request")),
+    );
     let most = requests.by_cause.values().copied().max().unwrap_or_default().max(1);
     for (cause, lost) in loss_causes_by_count_descending(&requests.by_cause) {
         let cells = (u128::from(lost) * u128::from(LOSS_BAR_MAX_WIDTH_COLUMNS)).div_ceil(u128::from(most)) as usize;
         let bar = "█".repeat(cells);
-        page.line(&format!("  {} {:>11}  {bar:<14}  {}", padded(cause, 15), count(lost), describe_loss_cause(cause)));
+        page.line(&format!(
+            "  {} {:>11}  {bar:<14}  {}",
+            padded(cause, 15),
+            format_count(lost),
+            describe_loss_cause(cause)
+        ));
     }
-    let (exposed, outage) = (length(requests.exposed_s), length(requests.longest_outage_s));
+    let (exposed, outage) = (format_duration(requests.exposed_s), format_duration(requests.longest_outage_s));
     let average = expected(requests.expected_lost);
     page.paragraph("  ", &format!("at risk for {exposed}; expected loss {average} requests; longest outage {outage}"));
     print_loss_breakdown(page, "by workload", &requests.by_app);
@@ -46,7 +54,7 @@ pub(crate) fn print_requests_section(page: &mut Page, outcome: &Outcome) {
 
 /// Describes a cause of request loss. Returns an empty string for an unknown cause.
 fn describe_loss_cause(cause: &str) -> &'static str {
-    Loss::ALL.into_iter().find(|loss| loss.name() == cause).map_or("", Loss::description)
+    LossCause::ALL.into_iter().find(|loss| loss.name() == cause).map_or("", LossCause::description)
 }
 
 /// The causes that lost at least one request, sorted by the number lost, highest first.
@@ -63,11 +71,11 @@ fn print_loss_breakdown(page: &mut Page, heading: &str, shares: &BTreeMap<String
     hit.dyn_sort_by_key(|(name, share)| (Reverse(share.lost), (*name).clone()));
     for (index, (name, share)) in hit.iter().take(MAX_LOSS_BREAKDOWN_ROWS).enumerate() {
         let before = if index == 0 { heading } else { "" };
-        let (lost, sent) = (count(share.lost), count(share.sent));
+        let (lost, sent) = (format_count(share.lost), format_count(share.sent));
         page.line(&format!(
             "  {before:<11}  {} {lost:>9} of {sent:<11} at risk {}",
             padded(name, 20),
-            length(share.exposed_s)
+            format_duration(share.exposed_s)
         ));
     }
     page.append_omitted_count("               ", hit.len().saturating_sub(MAX_LOSS_BREAKDOWN_ROWS), "");
@@ -79,16 +87,16 @@ fn print_latency_and_unfinished(page: &mut Page, outcome: &Outcome) {
     if requests.ok > 0 {
         page.line(&format!(
             "  latency: p50 {}, p99 {}, max {}",
-            length(latency.p50),
-            length(latency.p99),
-            length(latency.max)
+            format_duration(latency.p50),
+            format_duration(latency.p99),
+            format_duration(latency.max)
         ));
     }
     if requests.abandoned > 0 || requests.in_flight > 0 {
         page.line(&format!(
             "  cancelled by clients: {}; in flight when the run ended: {}",
-            count(requests.abandoned),
-            count(requests.in_flight)
+            format_count(requests.abandoned),
+            format_count(requests.in_flight)
         ));
     }
 }

@@ -2,7 +2,7 @@
 //! letters.
 
 use crate::base::Collect;
-use crate::report::figures::{clock, length};
+use crate::report::figures::{clock, format_duration};
 use crate::report::history::overlap::visible_phases;
 use crate::report::safe::padded;
 use crate::sim::outcome::Step;
@@ -71,7 +71,7 @@ impl PhaseBar<'_> {
             "  {} {:>7} {:>11}  {}",
             padded(self.node_or_group, NODE_LABEL_WIDTH_COLUMNS),
             clock(self.start()),
-            length(self.end() - self.start()),
+            format_duration(self.end() - self.start()),
             self.format_bar(from, to, columns)
         )
     }

@@ -1,6 +1,6 @@
 //! The events that led to a run's worst finding, and the list of violated invariants.
 
-use crate::report::figures::{instant, timed};
+use crate::report::figures::{instant, reformat_timestamp};
 use crate::report::layout::page::{Page, Tone};
 use crate::sim::Outcome;
 use crate::sim::outcome::Reason;
@@ -35,7 +35,7 @@ pub(crate) fn print_causal_chain(page: &mut Page, outcome: &Outcome) {
         {
             true if index == CAUSAL_CHAIN_HEAD_EVENT_COUNT => page.append_omitted_count("    ", left_out, " events"),
             true => {}
-            false => page.paragraph(if index == 0 { "    " } else { "  → " }, &timed(line)),
+            false => page.paragraph(if index == 0 { "    " } else { "  → " }, &reformat_timestamp(line)),
         }
     }
 }

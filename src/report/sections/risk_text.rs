@@ -3,9 +3,9 @@
 
 use crate::base::Collect;
 use crate::prove::Proof;
-use crate::prove::levels::Level;
-use crate::prove::risk::{Chance, FailureRate, Fix, Measure, Risk, Trigger};
-use crate::report::figures::{count, counted, length, listed};
+use crate::prove::levels::FaultCountVerdict;
+use crate::prove::risk::{Chance, FailureRate, FlawFix, HarmMetric, Risk, TriggeringFault};
+use crate::report::figures::{counted, format_count, format_duration, listed};
 use crate::report::layout::page::{Page, Tone};
 use crate::sim::outcome::Verdict;
 
@@ -26,7 +26,7 @@ pub(crate) fn fault_count_label(number: u32) -> String {
 }
 
 /// Summarizes a proof's (fault search's) result for one number of injected faults, with its number of runs.
-pub(crate) fn fault_count_result_summary(level: &Level) -> String {
+pub(crate) fn fault_count_result_summary(level: &FaultCountVerdict) -> String {
     match level.verdict {
         Some(_) => format!("{} ({})", level.summary, counted(level.runs, "run")),
         None => level.summary.clone(),
@@ -57,13 +57,13 @@ pub(crate) fn skipped_fault_injections_note(proof: &Proof) -> Option<String> {
         return Some(format!(
             "partial search: a sample of {} of the {} injection points refutes the plan. There may be more flaws \
              (--full-search finds them). To prove the upgrade without faults, use --faults 0.",
-            count(stage.tally.runs),
-            count(stage.placements_before.unwrap_or_default())
+            format_count(stage.tally.runs),
+            format_count(stage.placements_before.unwrap_or_default())
         ));
     }
     let first = proof.levels.iter().find(|level| level.reduced)?;
     let stage = proof.stages.iter().find(|stage| stage.faults == first.faults)?;
-    let (runs, all) = (count(stage.tally.runs), count(stage.placements_before.unwrap_or_default()));
+    let (runs, all) = (format_count(stage.tally.runs), format_count(stage.placements_before.unwrap_or_default()));
     let what = if first.faults == 1 { "injection points" } else { "fault pairs" };
     Some(match proof.scope.every_placement {
         true => format!("not exhaustive: {runs} of {all} {what} were simulated, at evenly spaced times"),
@@ -135,7 +135,7 @@ pub(crate) fn flaw_detail_paragraphs(flaw: &Risk) -> Vec<(&'static str, String)>
     all.into_iter().filter(|(_, text)| !text.is_empty()).collect_vec()
 }
 
-fn fix_text(fix: &Fix) -> String {
+fn fix_text(fix: &FlawFix) -> String {
     format!("{} ({})", fix.description, if fix.tested { "tested" } else { "not confirmed" })
 }
 
@@ -144,29 +144,31 @@ pub(crate) fn describe_worst_run_impact(risk: &Risk) -> String {
     let worst = &risk.worst;
     let subject = worst.workload.as_deref().unwrap_or("the cluster");
     let harm = match worst.measure {
-        Measure::TimeAtRisk => format!("{subject} is at risk of dropping requests for {}", length(worst.harm_s)),
-        Measure::TotalOutage => format!("{subject} has a total outage of {}", length(worst.harm_s)),
-        Measure::Invariant => return worst.message.clone(),
+        HarmMetric::TimeAtRisk => {
+            format!("{subject} is at risk of dropping requests for {}", format_duration(worst.harm_s))
+        }
+        HarmMetric::TotalOutage => format!("{subject} has a total outage of {}", format_duration(worst.harm_s)),
+        HarmMetric::Invariant => return worst.message.clone(),
     };
     match (worst.control_s, worst.unavoidable_s) {
         (None, _) => harm,
         (Some(control), Some(replayed)) if replayed > control => format!(
             "{harm} ({} without an upgrade, {} with only the unavoidable events)",
-            length(control),
-            length(replayed)
+            format_duration(control),
+            format_duration(replayed)
         ),
-        (Some(control), _) => format!("{harm} ({} without an upgrade)", length(control)),
+        (Some(control), _) => format!("{harm} ({} without an upgrade)", format_duration(control)),
     }
 }
 
 /// Describes for how long the upgrade is vulnerable to this risk, and the chance per upgrade, if those were measured.
 pub(crate) fn vulnerable_time_window_text(risk: &Risk) -> Option<String> {
-    let Trigger { kind, window, .. } = risk.by_fault.first()?;
+    let TriggeringFault { kind, window, .. } = risk.by_fault.first()?;
     let window = window.as_ref()?;
     let seconds = match (window.hits, risk.window_s) {
-        (0, None) => format!("under {}", length(window.window_interval_s[1])),
-        (0, Some(seconds)) => format!("at least {}", length(seconds)),
-        _ => format!("about {}", length(window.window_s)),
+        (0, None) => format!("under {}", format_duration(window.window_interval_s[1])),
+        (0, Some(seconds)) => format!("at least {}", format_duration(seconds)),
+        _ => format!("about {}", format_duration(window.window_s)),
     };
     let kind = if risk.by_fault.len() > 1 { format!(" for {kind}") } else { String::new() };
     Some(format!("{seconds}{kind}; chance per upgrade {}", format_chance_with_interval(risk.chance?)))
@@ -190,7 +192,7 @@ pub(crate) fn format_odds(probability: f64) -> String {
     }
     let exact = (1.0 / probability).round() as u64;
     let unit = 10_u64.pow(exact.ilog10().saturating_sub(1));
-    format!("1 in {}", count(exact.saturating_add(unit / 2) / unit * unit))
+    format!("1 in {}", format_count(exact.saturating_add(unit / 2) / unit * unit))
 }
 
 /// Describes a fault rate in words, for reports.
@@ -201,7 +203,7 @@ pub(crate) fn describe_fault_rate(rate: FailureRate) -> String {
             let mtbf = if mtbf >= 2.0 * SECONDS_PER_DAY {
                 format!("{:.0} days", mtbf / SECONDS_PER_DAY)
             } else {
-                length(mtbf)
+                format_duration(mtbf)
             };
             format!("each kind of fault hits each node or pod once every {mtbf} (--mtbf)")
         }

@@ -1,11 +1,11 @@
 //! The recommendation of a comparison: the winner and why it wins, or why there is none.
 
 use crate::base::Collect;
-use crate::prove::compare::{Comparison, DifferenceKind, Row};
-use crate::prove::drawn::Ending;
-use crate::prove::ranking::{Difference, Figure, NoWinner, Tie};
+use crate::prove::compare::{Comparison, DifferenceKind, VariantResult};
+use crate::prove::drawn::RunEnding;
+use crate::prove::ranking::{ComparedMetric, Difference, NoWinner, Tie};
 use crate::prove::risk::Chance;
-use crate::report::figures::{count, counted, listed, short_length};
+use crate::report::figures::{counted, format_count, listed, short_length};
 use crate::report::sections::risk_text;
 
 /// The maximum number of variants that one sentence or list names. The remaining variants are only counted.
@@ -69,7 +69,7 @@ pub(crate) fn ranking_reason_sentences(comparison: &Comparison) -> Vec<String> {
 
 /// Warnings about anything that could make the ranking of the variants misleading.
 pub(crate) fn ranking_warnings(comparison: &Comparison) -> Vec<String> {
-    let names = |keep: fn(&Row) -> bool| {
+    let names = |keep: fn(&VariantResult) -> bool| {
         let labels = comparison.rows.iter().filter(|row| keep(row)).map(|row| row.label.as_str()).collect_vec();
         match labels.len() {
             0 => None,
@@ -110,13 +110,13 @@ pub(crate) fn ranking_warnings(comparison: &Comparison) -> Vec<String> {
 fn seeds_phrase(matching_seeds: u64, total_seeds: u64) -> String {
     match (matching_seeds == total_seeds, total_seeds) {
         (true, 1) => "on the only seed".to_owned(),
-        (true, _) => format!("on all {} seeds", count(total_seeds)),
-        (false, _) => format!("on {} of {}", count(matching_seeds), counted(total_seeds, "seed")),
+        (true, _) => format!("on all {} seeds", format_count(total_seeds)),
+        (false, _) => format!("on {} of {}", format_count(matching_seeds), counted(total_seeds, "seed")),
     }
 }
 
 /// Describes a variant's results as a phrase that follows its name, such as `meets the objectives ...`.
-fn variant_result_phrase(row: &Row, seeds: u64) -> String {
+fn variant_result_phrase(row: &VariantResult, seeds: u64) -> String {
     let objectives = match row.refuted {
         0 => format!("meets the objectives {}", seeds_phrase(row.holds, seeds)),
         refuted => format!("violates {} {}", violated_objectives(row), seeds_phrase(refuted, seeds)),
@@ -124,7 +124,7 @@ fn variant_result_phrase(row: &Row, seeds: u64) -> String {
     if row.completed == 0 {
         return format!(
             "{objectives}, and its upgrade ends as \"{}\"",
-            most_frequent_failure(row).map_or("", Ending::name)
+            most_frequent_failure(row).map_or("", RunEnding::name)
         );
     }
     let partly = if row.completed < seeds { format!(" {}", seeds_phrase(row.completed, seeds)) } else { String::new() };
@@ -141,33 +141,35 @@ fn variant_result_phrase(row: &Row, seeds: u64) -> String {
     )
 }
 
-fn violated_objectives(row: &Row) -> String {
+fn violated_objectives(row: &VariantResult) -> String {
     listed(&row.violations.keys().collect_vec())
 }
 
 /// The most frequent way in which a variant's upgrade ends without completing.
-pub(crate) fn most_frequent_failure(row: &Row) -> Option<Ending> {
-    let failures = row.endings.iter().filter(|(ending, _)| **ending != Ending::Completed);
+pub(crate) fn most_frequent_failure(row: &VariantResult) -> Option<RunEnding> {
+    let failures = row.endings.iter().filter(|(ending, _)| **ending != RunEnding::Completed);
     failures.max_by_key(|(_, seeds)| **seeds).map(|(ending, _)| *ending)
 }
 
 /// Says why a variant ranks behind the top-ranked variant, as a phrase that follows its name.
-fn why_ranked_lower(row: &Row, lead: &Difference, seeds: u64) -> Option<String> {
+fn why_ranked_lower(row: &VariantResult, lead: &Difference, seeds: u64) -> Option<String> {
     match lead.figure {
-        Figure::Refuted if row.refuted > 0 => {
+        ComparedMetric::Refuted if row.refuted > 0 => {
             Some(format!("violates {} {}", violated_objectives(row), seeds_phrase(row.refuted, seeds)))
         }
-        Figure::Refuted => Some(format!("reaches no verdict {}", seeds_phrase(seeds - row.holds, seeds))),
-        Figure::Completed => Some(format!(
+        ComparedMetric::Refuted => Some(format!("reaches no verdict {}", seeds_phrase(seeds - row.holds, seeds))),
+        ComparedMetric::Completed => Some(format!(
             "does not complete the upgrade {}",
             seeds_phrase(seeds - row.seeds_with_completed_upgrade(), seeds)
         )),
-        Figure::Exposure | Figure::Length | Figure::ExtraNodeHours => describe_significant_difference(lead),
-        Figure::FlawChance => {
+        ComparedMetric::Exposure | ComparedMetric::Length | ComparedMetric::ExtraNodeHours => {
+            describe_significant_difference(lead)
+        }
+        ComparedMetric::FlawChance => {
             let risk = row.risk.as_ref()?;
             Some(format!("has {}", flaw_count_and_chance(risk.flaws.len(), risk.flaw_total?)))
         }
-        Figure::ResidualChance => {
+        ComparedMetric::ResidualChance => {
             let chance = risk_text::format_chance_with_interval(row.risk.as_ref()?.residual_total?);
             Some(format!("has a higher chance of a residual risk, {chance} per upgrade"))
         }
@@ -183,11 +185,11 @@ fn flaw_count_and_chance(flaw_count: usize, chance: Chance) -> String {
 }
 
 /// A note that names the safe variant with the fewest extra node-hours, if the winner needs noticeably more.
-fn cheaper_variant_note(comparison: &Comparison, first: &Row) -> Option<String> {
+fn cheaper_variant_note(comparison: &Comparison, first: &VariantResult) -> Option<String> {
     /// A variant is mentioned if it needs less than this fraction of the winner's node-hours. The threshold is an
     /// estimate.
     const CHEAPER_VARIANT_MAX_COST_RATIO: f64 = 0.9;
-    let is_safe = |row: &&Row| {
+    let is_safe = |row: &&VariantResult| {
         row.passes_on_every_seed()
             && row.seeds_with_completed_upgrade() == comparison.seeds
             && row.faults_missed.is_empty()
@@ -209,9 +211,10 @@ fn cheaper_variant_note(comparison: &Comparison, first: &Row) -> Option<String> 
 }
 
 /// A note that names the best safe variant whose etcd tolerates more failures than that of the top-ranked variant.
-fn higher_etcd_tolerance_note(comparison: &Comparison, first: &Row) -> Option<String> {
+fn higher_etcd_tolerance_note(comparison: &Comparison, first: &VariantResult) -> Option<String> {
     let own = first.quorum_margin?;
-    let is_safe = |row: &&Row| row.passes_on_every_seed() && row.seeds_with_completed_upgrade() == comparison.seeds;
+    let is_safe =
+        |row: &&VariantResult| row.passes_on_every_seed() && row.seeds_with_completed_upgrade() == comparison.seeds;
     let row = comparison.rows.iter().filter(is_safe).find(|row| row.quorum_margin > Some(own))?;
     Some(format!(
         "{} keeps a higher etcd failure tolerance ({} instead of {own}). The ranking does not credit that, because it \
@@ -233,13 +236,15 @@ fn describe_variant_tie(comparison: &Comparison, tie: &Tie) -> String {
 fn describe_insignificant_lead(difference: &Difference) -> String {
     let too_few = |fewer: &str| format!("it {fewer} on fewer seeds, but the difference is not significant");
     let figure = match difference.figure {
-        Figure::Refuted => return too_few("meets the objectives"),
-        Figure::Completed => return too_few("completes"),
-        Figure::FlawChance => return "their chances of a flaw do not differ significantly".to_owned(),
-        Figure::ResidualChance => return "their chances of a residual risk do not differ significantly".to_owned(),
-        Figure::Exposure => "time at risk",
-        Figure::Length => "duration",
-        Figure::ExtraNodeHours => "extra node-hours",
+        ComparedMetric::Refuted => return too_few("meets the objectives"),
+        ComparedMetric::Completed => return too_few("completes"),
+        ComparedMetric::FlawChance => return "their chances of a flaw do not differ significantly".to_owned(),
+        ComparedMetric::ResidualChance => {
+            return "their chances of a residual risk do not differ significantly".to_owned();
+        }
+        ComparedMetric::Exposure => "time at risk",
+        ComparedMetric::Length => "duration",
+        ComparedMetric::ExtraNodeHours => "extra node-hours",
     };
     match difference.interval {
         None => format!("there are too few seeds to compare their {figure}"),
@@ -261,11 +266,14 @@ fn describe_significant_difference(difference: &Difference) -> Option<String> {
     let range = |[least, most]: [String; 2]| if least == most { most } else { format!("{least} to {most}") };
     let (times, hours) = (range([least, most].map(short_length)), range([least, most].map(|it| format!("{it:.2}"))));
     Some(match difference.figure {
-        Figure::Refuted | Figure::Completed | Figure::FlawChance | Figure::ResidualChance => return None,
-        Figure::ExtraNodeHours if most < MIN_REPORTED_NODE_HOURS_DIFFERENCE => return None,
-        Figure::Exposure => format!("spends {times} {} at risk of dropping requests", word("more", "less")),
-        Figure::Length => format!("is {} by {times}", word("slower", "faster")),
-        Figure::ExtraNodeHours => format!("uses {hours} {} extra node-hours", word("more", "fewer")),
+        ComparedMetric::Refuted
+        | ComparedMetric::Completed
+        | ComparedMetric::FlawChance
+        | ComparedMetric::ResidualChance => return None,
+        ComparedMetric::ExtraNodeHours if most < MIN_REPORTED_NODE_HOURS_DIFFERENCE => return None,
+        ComparedMetric::Exposure => format!("spends {times} {} at risk of dropping requests", word("more", "less")),
+        ComparedMetric::Length => format!("is {} by {times}", word("slower", "faster")),
+        ComparedMetric::ExtraNodeHours => format!("uses {hours} {} extra node-hours", word("more", "fewer")),
     })
 }
 

@@ -3,8 +3,8 @@
 use super::text::Style;
 use crate::base::Collect;
 use crate::base::words::abbreviated_list;
-use crate::prove::advise::{Advice, Came, Needed};
-use crate::report::figures::{about, count, counted, length};
+use crate::prove::advise::{Advice, AdvisedChange, SeedResults};
+use crate::report::figures::{counted, format_count, format_duration, rough_duration};
 use crate::report::layout::command;
 use crate::report::layout::look::DEFAULT_COLUMNS;
 use crate::report::layout::page::{Page, Tone, clamp_width};
@@ -91,16 +91,16 @@ fn print_verdict(page: &mut Page, advice: &Advice) {
     }
 }
 
-fn failed_seeds_text(results: &Came) -> String {
-    format!("{} of {} failed", count(results.failing), counted(results.seeds, "seed"))
+fn failed_seeds_text(results: &SeedResults) -> String {
+    format!("{} of {} failed", format_count(results.failing), counted(results.seeds, "seed"))
 }
 
-fn advice_results_summary(results: &Came) -> String {
+fn advice_results_summary(results: &SeedResults) -> String {
     let at_risk = match results.exposed_s > 0.0 {
-        true => format!("requests at risk for up to {}", length(results.exposed_s)),
+        true => format!("requests at risk for up to {}", format_duration(results.exposed_s)),
         false => "no requests lost".to_owned(),
     };
-    format!("{}, {at_risk}; the upgrade takes up to {}", failed_seeds_text(results), about(results.seconds))
+    format!("{}, {at_risk}; the upgrade takes up to {}", failed_seeds_text(results), rough_duration(results.seconds))
 }
 
 fn print_remaining_problems(page: &mut Page, advice: &Advice) {
@@ -131,13 +131,13 @@ fn print_graceful_shutdown_advice(page: &mut Page, workloads: &[ObjectName]) {
 }
 
 /// The path of a changed key without its `app.NAME.` prefix, or the full path if the key is not in a workload's table.
-fn key_without_workload_prefix(change: &Needed) -> &str {
+fn key_without_workload_prefix(change: &AdvisedChange) -> &str {
     let within = change.path.strip_prefix("app.").and_then(|rest| rest.strip_prefix(&change.of)?.strip_prefix('.'));
     within.unwrap_or(&change.path)
 }
 
 /// Prints the effect and the cost of each changed scenario key, once per key.
-fn print_setting_change_effects(page: &mut Page, changes: &[Needed]) {
+fn print_setting_change_effects(page: &mut Page, changes: &[AdvisedChange]) {
     if !changes.is_empty() {
         page.heading("EFFECT", "what each scenario key does and costs");
     }

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use crate::base::{Collect, DynSort};
-use crate::lab::{Progress, State, StudentProgressRow, builtin};
-use crate::report::layout::look::Look;
+use crate::lab::{LabProgress, LabState, StudentProgressRow, builtin};
+use crate::report::layout::look::TerminalStyle;
 use crate::report::layout::page::{Page, Tone};
 use crate::report::safe::{columns, padded};
 
@@ -12,12 +12,12 @@ use crate::report::safe::{columns, padded};
 const STUDENT_NAME_WIDTH_COLUMNS: usize = 16;
 
 /// Renders the progress in all lab folders.
-pub fn page(class: &[Progress], look: impl Into<Look>) -> String {
+pub fn page(class: &[LabProgress], look: impl Into<TerminalStyle>) -> String {
     lab_progress_overview(&class.iter().map(StudentProgressRow::from).collect_vec(), look.into())
 }
 
 /// Renders every student's lab progress, followed by the problems that kept some labs from being graded.
-pub(crate) fn lab_progress_overview(rows: &[StudentProgressRow], look: Look) -> String {
+pub(crate) fn lab_progress_overview(rows: &[StudentProgressRow], look: TerminalStyle) -> String {
     let mut page = Page::new(look);
     if rows.iter().any(|row| row.progress.folder.contains('/')) {
         print_progress_per_student(rows, &mut page);
@@ -84,7 +84,7 @@ fn print_progress_per_student(rows: &[StudentProgressRow], page: &mut Page) {
         };
         let states = labs.iter().map(best).collect_vec();
         let signs: String = states.iter().map(|state| format!("{:>3}", state.map_or(" ", lab_state_symbol))).collect();
-        let passed = states.iter().filter(|state| **state == Some(State::Passed)).count();
+        let passed = states.iter().filter(|state| **state == Some(LabState::Passed)).count();
         let fits = columns(student) <= STUDENT_NAME_WIDTH_COLUMNS;
         if !fits {
             page.line(student);
@@ -101,18 +101,18 @@ fn print_progress_per_student(rows: &[StudentProgressRow], page: &mut Page) {
         .for_each(|lab| page.line(&format!("{} = {}", lab.heading, lab.lab_name)));
 }
 
-pub(in crate::report) fn lab_state_label(state: State) -> &'static str {
+pub(in crate::report) fn lab_state_label(state: LabState) -> &'static str {
     match state {
-        State::Passed => "passed",
-        State::Open => "not yet",
-        State::Unreadable => "unreadable",
+        LabState::Passed => "passed",
+        LabState::Open => "not yet",
+        LabState::Unreadable => "unreadable",
     }
 }
 
-fn lab_state_symbol(state: State) -> &'static str {
+fn lab_state_symbol(state: LabState) -> &'static str {
     match state {
-        State::Passed => "✓",
-        State::Open => "·",
-        State::Unreadable => "!",
+        LabState::Passed => "✓",
+        LabState::Open => "·",
+        LabState::Unreadable => "!",
     }
 }

@@ -2,15 +2,15 @@
 //! behaviour.
 
 use crate::base::Collect;
-use crate::prove::explain::Step;
-use crate::report::figures::timed;
-use crate::report::layout::look::Look;
+use crate::prove::explain::CausalStep;
+use crate::report::figures::reformat_timestamp;
+use crate::report::layout::look::TerminalStyle;
 use crate::report::layout::page::{Page, Tone};
 use crate::sim::Outcome;
 use crate::sim::outcome::Reason;
 
 /// Renders the causal chains at the width that `look` gives. Every line ends with a newline.
-pub fn render(outcome: &Outcome, chains: &[(Reason, Vec<Step>)], look: impl Into<Look>) -> String {
+pub fn render(outcome: &Outcome, chains: &[(Reason, Vec<CausalStep>)], look: impl Into<TerminalStyle>) -> String {
     let mut page = Page::new(look);
     let about = format!("{}, {}, seed {}", outcome.scenario.name, outcome.strategy, outcome.seed);
     if chains.is_empty() {
@@ -20,7 +20,7 @@ pub fn render(outcome: &Outcome, chains: &[(Reason, Vec<Step>)], look: impl Into
     for finding in findings.iter().filter(|finding| finding.workload.is_some() && !chains.is_empty()) {
         page.styled_paragraph(Tone::Failure, &format!("{}: ", finding.severity.name()), &finding.title());
         page.paragraph("  ", &finding.description());
-        finding.chain.iter().for_each(|line| page.paragraph("    ", &timed(line)));
+        finding.chain.iter().for_each(|line| page.paragraph("    ", &reformat_timestamp(line)));
         page.blank_line();
     }
     for (index, (reason, steps)) in chains.iter().enumerate() {
@@ -31,7 +31,7 @@ pub fn render(outcome: &Outcome, chains: &[(Reason, Vec<Step>)], look: impl Into
         page.paragraph("  ", &format!("{} ({about})", reason.message));
         for step in steps {
             let margin = "  ".repeat(step.depth + 1);
-            page.paragraph(&margin, &timed(&step.text));
+            page.paragraph(&margin, &reformat_timestamp(&step.text));
             if let Some(reference) = step.reference {
                 page.styled_line(Tone::Dim, &format!("{margin}    [{reference}]"), "");
             }

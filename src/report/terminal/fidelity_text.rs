@@ -4,10 +4,12 @@
 use std::collections::BTreeMap;
 
 use crate::base::{Collect, DynSort};
-use crate::fidelity::report::{Coverage, Family, Fidelity, Figure, PublicCase, Setting, Totals, Verdict};
-use crate::fidelity::row::{Aspect, Unit};
+use crate::fidelity::report::{
+    ConfigResult, Coverage, ExperimentResult, FidelityReport, MetricResult, MetricVerdict, PublishedResult, Totals,
+};
+use crate::fidelity::row::{MetricCategory, Unit};
 use crate::report::figures::counted;
-use crate::report::layout::look::{DEFAULT_COLUMNS, Look};
+use crate::report::layout::look::{DEFAULT_COLUMNS, TerminalStyle};
 use crate::report::layout::page::{Page, Tone};
 use crate::report::safe::{columns, padded};
 
@@ -19,7 +21,7 @@ const MEDIAN_COLUMN_WIDTH: usize = 6;
 const SIM_RANGE_COLUMN_WIDTH: usize = 15;
 
 /// Renders the comparison with measured clusters at the width that `look` gives. Every line ends with a newline.
-pub fn render(fidelity: &Fidelity, look: impl Into<Look>) -> String {
+pub fn render(fidelity: &FidelityReport, look: impl Into<TerminalStyle>) -> String {
     let mut page = Page::new(look);
     print_verdict(&mut page, fidelity);
     for family in &fidelity.families {
@@ -32,7 +34,7 @@ pub fn render(fidelity: &Fidelity, look: impl Into<Look>) -> String {
     page.finish()
 }
 
-fn print_verdict(page: &mut Page, fidelity: &Fidelity) {
+fn print_verdict(page: &mut Page, fidelity: &FidelityReport) {
     let rows = &fidelity.rows;
     if fidelity.fits {
         let all = match rows.judged {
@@ -58,14 +60,14 @@ fn print_verdict(page: &mut Page, fidelity: &Fidelity) {
     page.paragraph("  ", &format!("{settings}, {seeds} each, model version {}", fidelity.model_version));
 }
 
-fn print_experiment_metrics(page: &mut Page, family: &Family) {
+fn print_experiment_metrics(page: &mut Page, family: &ExperimentResult) {
     page.heading(&family.name.to_uppercase(), family.about);
     for setting in &family.settings {
         print_metrics_table(page, setting);
     }
 }
 
-fn print_metrics_table(page: &mut Page, setting: &Setting) {
+fn print_metrics_table(page: &mut Page, setting: &ConfigResult) {
     page.blank_line();
     page.paragraph("  ", &setting.params);
     let judged = setting.repetitions.iter().filter(|repetition| repetition.judged).count();
@@ -77,8 +79,8 @@ fn print_metrics_table(page: &mut Page, setting: &Setting) {
     print_metric_row(page, Some(Tone::Dim), head.map(str::to_owned), "");
     for row in &setting.rows {
         let tone = match row.verdict {
-            Verdict::Off | Verdict::TooWide => Some(Tone::Failure),
-            Verdict::Fits | Verdict::NotJudged | Verdict::Fitted => None,
+            MetricVerdict::Off | MetricVerdict::TooWide => Some(Tone::Failure),
+            MetricVerdict::Fits | MetricVerdict::NotJudged | MetricVerdict::Fitted => None,
         };
         let cells = [
             row.name.clone(),
@@ -118,19 +120,19 @@ fn print_metric_row(
     }
 }
 
-const fn verdict_label(verdict: Verdict) -> &'static str {
+const fn verdict_label(verdict: MetricVerdict) -> &'static str {
     match verdict {
-        Verdict::Fits => "fits",
-        Verdict::Off => "OFF",
-        Verdict::TooWide => "WIDE",
-        Verdict::NotJudged => "excluded",
-        Verdict::Fitted => "calibrated",
+        MetricVerdict::Fits => "fits",
+        MetricVerdict::Off => "OFF",
+        MetricVerdict::TooWide => "WIDE",
+        MetricVerdict::NotJudged => "excluded",
+        MetricVerdict::Fitted => "calibrated",
     }
 }
 
 /// Formats the measured values that were compared (all values if none was): as a list, or as a range if that is too
 /// wide.
-fn format_measured_values(row: &Figure) -> String {
+fn format_measured_values(row: &MetricResult) -> String {
     let judged = row.measured.iter().zip(&row.judged).filter(|(_, judged)| **judged).map(|(value, _)| *value);
     let mut values = judged.collect_vec();
     if values.is_empty() {
@@ -154,7 +156,7 @@ fn format_range(from: &str, to: &str, max_columns: usize) -> String {
     if columns(&wide) <= max_columns { wide } else { format!("{from}..{to}") }
 }
 
-fn format_simulated_range(row: &Figure) -> String {
+fn format_simulated_range(row: &MetricResult) -> String {
     match (row.low, row.high) {
         (Some(low), Some(high)) => format_range(
             &format_metric_value(Some(low), row.unit),
@@ -179,9 +181,9 @@ fn format_metric_value(value: Option<f64>, unit: Unit) -> String {
     }
 }
 
-fn p_value_cell_text(row: &Figure) -> String {
+fn p_value_cell_text(row: &MetricResult) -> String {
     match (row.verdict, row.p) {
-        (Verdict::NotJudged | Verdict::Fitted, _) | (_, None) => String::new(),
+        (MetricVerdict::NotJudged | MetricVerdict::Fitted, _) | (_, None) => String::new(),
         (_, Some(p)) => format_p_value(p),
     }
 }
@@ -195,7 +197,7 @@ fn format_p_value(p: f64) -> String {
     }
 }
 
-fn print_published_case_checks(page: &mut Page, cases: &[PublicCase]) {
+fn print_published_case_checks(page: &mut Page, cases: &[PublishedResult]) {
     if cases.is_empty() {
         return;
     }
@@ -227,7 +229,7 @@ fn print_interval_coverage(page: &mut Page, tests: &[Coverage]) {
     );
     page.styled_line(Tone::Dim, "  metrics    interval   inside  near  expected  p few near  p many inside", "");
     for test in tests {
-        let aspect = test.aspect.map_or("all", Aspect::name);
+        let aspect = test.aspect.map_or("all", MetricCategory::name);
         let inside = format!("{} of {}", test.inside, test.of);
         let line = format!(
             "  {} {:>6} % {inside:>8}  {:>4}  {:>8.1}  {:>10}  {:>13}  {}",
@@ -244,7 +246,7 @@ fn print_interval_coverage(page: &mut Page, tests: &[Coverage]) {
 }
 
 /// Prints how well the metrics fit for each measured Kubernetes version, if there are several.
-fn print_fit_by_k8s_version(page: &mut Page, families: &[Family]) {
+fn print_fit_by_k8s_version(page: &mut Page, families: &[ExperimentResult]) {
     let mut found = BTreeMap::<&str, (Totals, [usize; 2])>::new();
     for setting in families.iter().flat_map(|family| &family.settings) {
         let (totals, values) = found.entry(setting.version()).or_default();
@@ -272,7 +274,7 @@ fn print_fit_by_k8s_version(page: &mut Page, families: &[Family]) {
     }
 }
 
-fn print_metric_fit_totals(page: &mut Page, fidelity: &Fidelity) {
+fn print_metric_fit_totals(page: &mut Page, fidelity: &FidelityReport) {
     let rows = &fidelity.rows;
     let sum = format!(
         "{} compared: {} fit, {} differ (OFF), {} with too wide a simulated range (WIDE)",

@@ -1,22 +1,25 @@
 //! Terminal report of the findings of a scenario's static checks.
 
 use crate::base::Collect;
-use crate::prove::checks::Finding;
+use crate::prove::checks::StaticFinding;
 use crate::report::layout::look::DEFAULT_COLUMNS;
 use crate::report::layout::page::{Page, clamp_width};
 
+// The names of earlier releases.
+pub use self::{SharedFinding as Shared, group_similar as shared};
+
 /// A finding, with the names of the other workloads that have the same finding.
-pub struct Shared<'a> {
-    finding: &'a Finding,
+pub struct SharedFinding<'a> {
+    finding: &'a StaticFinding,
     other_workloads: Vec<&'a str>,
 }
 
 /// Groups findings of the same rule whose messages differ only in the first quoted name.
-pub fn shared(findings: &[Finding]) -> Vec<Shared<'_>> {
-    let mut all: Vec<Shared<'_>> = Vec::new();
+pub fn group_similar(findings: &[StaticFinding]) -> Vec<SharedFinding<'_>> {
+    let mut all: Vec<SharedFinding<'_>> = Vec::new();
     for finding in findings {
         let (name, rest) = split_at_backquoted_name(&finding.message);
-        let same = |one: &&mut Shared<'_>| {
+        let same = |one: &&mut SharedFinding<'_>| {
             let other = one.finding;
             !name.is_empty()
                 && (other.rule, &other.help) == (finding.rule, &finding.help)
@@ -24,7 +27,7 @@ pub fn shared(findings: &[Finding]) -> Vec<Shared<'_>> {
         };
         match all.iter_mut().find(same) {
             Some(first) => first.other_workloads.push(name),
-            None => all.push(Shared { finding, other_workloads: Vec::new() }),
+            None => all.push(SharedFinding { finding, other_workloads: Vec::new() }),
         }
     }
     all
@@ -38,21 +41,21 @@ fn split_at_backquoted_name(message: &str) -> (&str, (&str, &str)) {
 }
 
 /// Renders each finding with its suggested fix. Returns an empty string if there are no findings.
-pub fn render(findings: &[Finding]) -> String {
+pub fn render(findings: &[StaticFinding]) -> String {
     render_within(findings, DEFAULT_COLUMNS)
 }
 
 /// Renders each finding with its suggested fix, for a terminal that is `columns` wide.
-pub fn render_within(findings: &[Finding], columns: usize) -> String {
+pub fn render_within(findings: &[StaticFinding], columns: usize) -> String {
     let mut page = Page::with_width(clamp_width(columns), false);
     print_findings(&mut page, findings);
     page.finish()
 }
 
-pub(in crate::report) fn print_findings(page: &mut Page, findings: &[Finding]) {
+pub(in crate::report) fn print_findings(page: &mut Page, findings: &[StaticFinding]) {
     /// The maximum number of other workloads that are named for one finding.
     const MAX_WORKLOADS_LISTED_PER_FINDING: usize = 6;
-    for Shared { finding, other_workloads: others } in shared(findings) {
+    for SharedFinding { finding, other_workloads: others } in group_similar(findings) {
         page.paragraph("  note: ", &format!("{} ({})", finding.message, finding.rule));
         if !others.is_empty() {
             let names =
@@ -73,12 +76,12 @@ mod tests {
 
     #[test]
     fn identical_findings_for_forty_workloads_are_printed_once() {
-        let finding = |app: usize| Finding {
+        let finding = |app: usize| StaticFinding {
             rule: "single-replica",
             message: format!("`web-{app}` has one replica"),
             help: "two or more".to_owned(),
         };
-        let findings: Vec<Finding> = (1..=40).map(finding).collect();
+        let findings: Vec<StaticFinding> = (1..=40).map(finding).collect();
         let wanted = "  note: `web-1` has one replica (single-replica)
         also applies to `web-2`, `web-3`, `web-4`, `web-5`, `web-6`, `web-7` and
         33 more

@@ -5,19 +5,19 @@ use std::path::Path;
 use super::lab_readme::render_lab_readme;
 use crate::base::Collect;
 use crate::lab::{
-    Checked, Lab, LabDefinition, LabGrade, LabHint, LabWithDefects, RUNBOOK_FILE, SCENARIO_FILE, builtin, changes,
+    Lab, LabCheck, LabDefinition, LabGrade, LabHint, LabWithDefects, RUNBOOK_FILE, SCENARIO_FILE, builtin, changes,
     reference_answers_file,
 };
-use crate::report::figures::timed;
+use crate::report::figures::reformat_timestamp;
 use crate::report::layout::command::shell_quoted_line;
-use crate::report::layout::look::Look;
+use crate::report::layout::look::TerminalStyle;
 use crate::report::layout::page::{Page, Tone};
 
 /// The maximum number of changed keys that `lab check` lists. Deleting one object changes dozens of keys.
 const MAX_LISTED_CHANGED_KEYS: usize = 10;
 
 /// Lists all training labs for a terminal.
-pub fn list(look: impl Into<Look>) -> String {
+pub fn list(look: impl Into<TerminalStyle>) -> String {
     let mut page = Page::new(look);
     page.styled_line(Tone::Heading, &format!("      {:<48} {:<15} minutes", "lab", "chapter 18"), "");
     for lab in builtin::all_labs() {
@@ -29,7 +29,7 @@ pub fn list(look: impl Into<Look>) -> String {
 }
 
 /// The instructions for a lab that was started in `folder`, where `file` is the one to edit.
-pub fn begin((number, lab): (usize, &Lab), folder: &str, file: &str, look: impl Into<Look>) -> String {
+pub fn begin((number, lab): (usize, &Lab), folder: &str, file: &str, look: impl Into<TerminalStyle>) -> String {
     let look = look.into();
     let mut page = Page::new(look);
     page.paragraph("", &format!("Edit {folder}/{file}."));
@@ -37,7 +37,7 @@ pub fn begin((number, lab): (usize, &Lab), folder: &str, file: &str, look: impl 
 }
 
 /// The lab's README, followed by an empty line.
-pub(crate) fn render_lab_instructions(lab: &LabDefinition, look: Look) -> String {
+pub(crate) fn render_lab_instructions(lab: &LabDefinition, look: TerminalStyle) -> String {
     let mut page = Page::new(look);
     for line in render_lab_readme(lab).lines() {
         match line.strip_prefix("# ").or_else(|| line.strip_prefix("## ")) {
@@ -50,7 +50,7 @@ pub(crate) fn render_lab_instructions(lab: &LabDefinition, look: Look) -> String
 }
 
 /// Renders a hint for a training lab, with its number and the total number of hints.
-pub fn hint((number, of): (usize, usize), hint: &str, look: impl Into<Look>) -> String {
+pub fn hint((number, of): (usize, usize), hint: &str, look: impl Into<TerminalStyle>) -> String {
     let mut page = Page::new(look);
     let mut lines = hint.lines();
     page.paragraph("", &format!("Hint {number} of {of}: {}", lines.next().unwrap_or_default()));
@@ -73,12 +73,17 @@ pub(crate) fn hint_with_edits(hint: &LabHint) -> String {
 }
 
 /// The result of `lab check`.
-pub fn checked((number, lab): (usize, &Lab), checked: &Checked, folder: &str, look: impl Into<Look>) -> String {
+pub fn checked(
+    (number, lab): (usize, &Lab),
+    checked: &LabCheck,
+    folder: &str,
+    look: impl Into<TerminalStyle>,
+) -> String {
     render_lab_grade(&lab.to_numbered_definition(number), &checked.into(), Path::new(folder), look.into())
 }
 
 /// The result of `lab check` for the student's directory `dir`.
-pub(crate) fn render_lab_grade(lab: &LabDefinition, grade: &LabGrade, dir: &Path, look: Look) -> String {
+pub(crate) fn render_lab_grade(lab: &LabDefinition, grade: &LabGrade, dir: &Path, look: TerminalStyle) -> String {
     let mut page = Page::new(look);
     let failed = format!("✗ lab {}: ", lab.id());
     match grade {
@@ -101,7 +106,7 @@ pub(crate) fn render_lab_grade(lab: &LabDefinition, grade: &LabGrade, dir: &Path
             page.styled_line(Tone::Failure, &format!("✗ lab {} still fails: ", lab.id()), "the goal is not met");
             print_indented_paragraphs(&shortfall.reason, &mut page);
             for line in shortfall.counterexample.iter().flat_map(|found| &found.chain) {
-                page.line(&format!("    {}", timed(line).trim_start()));
+                page.line(&format!("    {}", reformat_timestamp(line).trim_start()));
             }
             shortfall.warnings.iter().flat_map(|warning| warning.lines()).for_each(|it| page.line(&format!("  {it}")));
         }
@@ -137,12 +142,12 @@ fn print_passed_lab(lab: &LabDefinition, dir: &Path, page: &mut Page) {
 }
 
 /// The solutions of these labs with their explanations, each with whether it passed its check.
-pub fn answers(tried: &[((usize, &Lab), bool)], look: impl Into<Look>) -> String {
+pub fn answers(tried: &[((usize, &Lab), bool)], look: impl Into<TerminalStyle>) -> String {
     render_lab_solutions(&LabWithDefects::from_legacy_labs(tried), look.into())
 }
 
 /// Renders the solutions of these training labs, with their explanations and defects.
-pub(crate) fn render_lab_solutions(labs: &[LabWithDefects], look: Look) -> String {
+pub(crate) fn render_lab_solutions(labs: &[LabWithDefects], look: TerminalStyle) -> String {
     let mut page = Page::new(look);
     for (place, LabWithDefects { lab, defects }) in labs.iter().enumerate() {
         if place > 0 {

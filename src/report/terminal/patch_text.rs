@@ -4,12 +4,15 @@ use serde::Serialize;
 
 use crate::base::words::abbreviated_list;
 use crate::config::escape::shell_quote;
-use crate::prove::patch::{Patch, Trial, Verified};
-use crate::report::figures::{count, counted};
-use crate::report::layout::look::Look;
+use crate::prove::patch::{Patch, PatchTrial, PatchVerdicts};
+use crate::report::figures::{counted, format_count};
+use crate::report::layout::look::TerminalStyle;
 use crate::report::layout::page::{Page, Tone};
 use crate::report::safe::columns;
 use crate::sim::outcome::Verdict;
+
+// The names of earlier releases.
+pub use self::{PatchProcedure as Procedure, WrittenPatch as Delivery};
 
 /// The maximum number of objects or workloads that one sentence names.
 const MAX_LISTED_OBJECT_NAMES: usize = 4;
@@ -19,7 +22,7 @@ const MAX_LISTED_MANUAL_CHANGES: usize = 20;
 /// result.
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
-pub struct Delivery<'p> {
+pub struct WrittenPatch<'p> {
     /// The folder that the patch was written to. `None` if the patch was not written.
     pub folder: Option<String>,
     /// The patch that contains the suggested manifest changes.
@@ -27,38 +30,38 @@ pub struct Delivery<'p> {
     pub patch: &'p Patch,
     /// The verdicts from simulating the patched manifests, if they were simulated.
     #[serde(flatten)]
-    pub verified: Option<&'p Verified>,
+    pub verified: Option<&'p PatchVerdicts>,
     /// The ways to apply the patch, the preferred way first.
-    pub apply: Vec<Procedure>,
+    pub apply: Vec<PatchProcedure>,
 }
 
 /// One way to apply a patch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
-pub struct Procedure {
+pub struct PatchProcedure {
     /// What the commands achieve. The wording may change between releases.
     pub purpose: String,
     /// The commands to run in one shell, each as its words.
     pub commands: Vec<Vec<String>>,
 }
 
-impl Procedure {
+impl PatchProcedure {
     /// Creates a way to apply a patch. If `commands` is empty, `purpose` is an instruction to follow by hand.
-    pub fn new(purpose: &str, commands: Vec<Vec<String>>) -> Procedure {
-        Procedure { purpose: purpose.to_owned(), commands }
+    pub fn new(purpose: &str, commands: Vec<Vec<String>>) -> PatchProcedure {
+        PatchProcedure { purpose: purpose.to_owned(), commands }
     }
 }
 
-impl<'p> Delivery<'p> {
+impl<'p> WrittenPatch<'p> {
     /// Describes a patch that has not been written to a folder.
-    pub const fn new(patch: &'p Patch, verified: Option<&'p Verified>) -> Delivery<'p> {
-        Delivery { folder: None, patch, verified, apply: Vec::new() }
+    pub const fn new(patch: &'p Patch, verified: Option<&'p PatchVerdicts>) -> WrittenPatch<'p> {
+        WrittenPatch { folder: None, patch, verified, apply: Vec::new() }
     }
 }
 
 /// A warning line for the top of the report if the written patch alone gives another verdict than `complete`, the
 /// verdict with the manual changes too. Empty otherwise.
-pub fn headline(delivery: &Delivery<'_>, complete: Verdict, look: Look) -> String {
+pub fn headline(delivery: &WrittenPatch<'_>, complete: Verdict, look: TerminalStyle) -> String {
     let verdict = delivery.verified.map_or(complete, |verified| verified.patch_only.verdict);
     if delivery.folder.is_none() || delivery.patch.manual.is_empty() || verdict == complete {
         return String::new();
@@ -71,8 +74,8 @@ pub fn headline(delivery: &Delivery<'_>, complete: Verdict, look: Look) -> Strin
 }
 
 /// Renders the PATCH section, which is printed after the report of [`advise_text`](crate::report::advise_text).
-pub fn render(delivery: &Delivery<'_>, look: Look) -> String {
-    let (Delivery { patch, verified, .. }, mut page) = (delivery, Page::new(look));
+pub fn render(delivery: &WrittenPatch<'_>, look: TerminalStyle) -> String {
+    let (WrittenPatch { patch, verified, .. }, mut page) = (delivery, Page::new(look));
     let total = patch.included.len() + patch.manual.len();
     let share = format!("{} of {}", patch.included.len(), counted(total as u64, "change"));
     let sum = match &delivery.folder {
@@ -98,16 +101,16 @@ pub fn render(delivery: &Delivery<'_>, look: Look) -> String {
     page.finish()
 }
 
-fn print_patch_verdicts(page: &mut Page, patch: &Patch, verified: &Verified) {
+fn print_patch_verdicts(page: &mut Page, patch: &Patch, verified: &PatchVerdicts) {
     let alone = if patch.manual.is_empty() { "with the patched manifests" } else { "with the patch alone" };
     print_patch_test_result(page, &verified.patch_only, alone);
-    let summary = |trial: &Trial| (trial.verdict, trial.affected.clone());
+    let summary = |trial: &PatchTrial| (trial.verdict, trial.affected.clone());
     if let Some(complete) = verified.with_manual.as_ref().filter(|it| summary(it) != summary(&verified.patch_only)) {
         print_patch_test_result(page, complete, "once the changes by hand are made too");
     }
 }
 
-fn print_instructions(page: &mut Page, Delivery { patch, apply, .. }: &Delivery<'_>) {
+fn print_instructions(page: &mut Page, WrittenPatch { patch, apply, .. }: &WrittenPatch<'_>) {
     if !patch.notes.is_empty() {
         page.blank_line();
         page.line("  Check before you merge:");
@@ -160,9 +163,9 @@ const fn verdict_label(verdict: Verdict) -> (Tone, &'static str) {
     }
 }
 
-fn print_patch_test_result(page: &mut Page, trial: &Trial, condition: &str) {
+fn print_patch_test_result(page: &mut Page, trial: &PatchTrial, condition: &str) {
     let (tone, word) = verdict_label(trial.verdict);
-    let seeds = format!("{} of {} failed", count(trial.figures.failing), counted(trial.figures.seeds, "seed"));
+    let seeds = format!("{} of {} failed", format_count(trial.figures.failing), counted(trial.figures.seeds, "seed"));
     page.styled_line(tone, &format!("  {word}"), &format!(" {condition}: {seeds}"));
     if !trial.affected.is_empty() {
         page.paragraph(

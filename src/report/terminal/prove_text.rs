@@ -6,9 +6,9 @@ use crate::base::Collect;
 use crate::prove::Proof;
 use crate::prove::checks::NO_CLIENTS;
 use crate::prove::counterexample::Counterexample;
-use crate::prove::report::{Method, Stage};
-use crate::prove::shortcuts::Shortcuts;
-use crate::report::figures::{count, counted, instant, length, timed};
+use crate::prove::report::{ProofStage, SearchMethod};
+use crate::prove::shortcuts::ShortcutChecks;
+use crate::report::figures::{counted, format_count, format_duration, instant, reformat_timestamp};
 use crate::report::layout::command;
 use crate::report::layout::look::DEFAULT_COLUMNS;
 use crate::report::layout::page::{Page, Tone, clamp_width};
@@ -137,7 +137,7 @@ fn print_failure_cause(page: &mut Page, counterexample: &Counterexample) {
         page.paragraph("  fault: ", fault);
     }
     for line in &own.chain {
-        page.line(&format!("  {}", timed(line)));
+        page.line(&format!("  {}", reformat_timestamp(line)));
     }
 }
 
@@ -157,7 +157,7 @@ fn print_counterexample(page: &mut Page, counterexample: &Counterexample) {
     page.blank_line();
     let from = counterexample.transcript.len().saturating_sub(TRANSCRIPT_TAIL_LINE_COUNT);
     for line in &counterexample.transcript[from..] {
-        page.line(&format!("  {}", timed(line)));
+        page.line(&format!("  {}", reformat_timestamp(line)));
     }
 }
 
@@ -179,7 +179,8 @@ fn print_search_stages(page: &mut Page, proof: &Proof) {
         for (kinds, counts) in
             tally.by_kind.iter().filter(|(_, counts)| counts.refuted > 0).take(MAX_LISTED_FAULT_KINDS)
         {
-            let of = format!("{} of {} runs with {kinds} failed", count(counts.refuted), count(counts.runs));
+            let of =
+                format!("{} of {} runs with {kinds} failed", format_count(counts.refuted), format_count(counts.runs));
             page.paragraph("            - ", &of);
         }
         let left =
@@ -188,15 +189,15 @@ fn print_search_stages(page: &mut Page, proof: &Proof) {
     }
 }
 
-fn proof_stage_summary(stage: &Stage, proof: &Proof) -> String {
+fn proof_stage_summary(stage: &ProofStage, proof: &Proof) -> String {
     let tally = &stage.tally;
     let refuted = match tally.refuted {
         0 => "none failed".to_owned(),
         1 => "1 failed".to_owned(),
-        n => format!("{} failed", count(n)),
+        n => format!("{} failed", format_count(n)),
     };
     match (stage.method, stage.firsts) {
-        (Method::Sampled, _) => {
+        (SearchMethod::Sampled, _) => {
             let confidence = proof.scope.confidence * 100.0;
             let decided = match stage.decision {
                 Some("below") => format!("the failure rate is below {}", proof.scope.bound),
@@ -215,27 +216,29 @@ fn proof_stage_summary(stage: &Stage, proof: &Proof) -> String {
                 _ => format!("{runs}{drawn}, {refuted}: {decided}, at {confidence}% confidence (sequential test)"),
             }
         }
-        (Method::Enumerated, None) => {
+        (SearchMethod::Enumerated, None) => {
             let moments = counted(stage.moments.unwrap_or_default(), "injection time");
             let aimed = counted(stage.aimed, "fault/target pair");
             let every =
                 if stage.every > 1 { format!(", testing 1 in {} injection times", stage.every) } else { String::new() };
-            let before = count(stage.placements_before.unwrap_or_default());
+            let before = format_count(stage.placements_before.unwrap_or_default());
             let whole = if stage.complete { "" } else { " (search incomplete)" };
             let run = match stage.alike {
-                _ if proof.stopped_after_screening => format!("a sample of {} simulated{whole}", count(tally.runs)),
-                None => format!("{} simulated to the end{whole}", count(tally.runs)),
+                _ if proof.stopped_after_screening => {
+                    format!("a sample of {} simulated{whole}", format_count(tally.runs))
+                }
+                None => format!("{} simulated to the end{whole}", format_count(tally.runs)),
                 Some(alike) => {
                     let stands = match alike.left_out {
                         0 => String::new(),
-                        more => format!(", representing {} more equivalent ones", count(more)),
+                        more => format!(", representing {} more equivalent ones", format_count(more)),
                     };
                     format!(
                         "{} simulated{whole}{stands}: {} until the cluster recovered and the rest to the end, \
                          including a random sample of {} as a cross-check",
-                        count(tally.runs),
-                        count(tally.followed),
-                        count(alike.checked)
+                        format_count(tally.runs),
+                        format_count(tally.followed),
+                        format_count(alike.checked)
                     )
                 }
             };
@@ -244,14 +247,14 @@ fn proof_stage_summary(stage: &Stage, proof: &Proof) -> String {
                 shortcut_validation_summary(proof)
             )
         }
-        (Method::Enumerated, Some(firsts)) => fault_pairs_summary(stage, proof, firsts, &refuted),
+        (SearchMethod::Enumerated, Some(firsts)) => fault_pairs_summary(stage, proof, firsts, &refuted),
     }
 }
 
 /// The fault search stops runs at recovery and skips equivalent faults. Describes whether a random sample of runs
 /// without those shortcuts gave the same results.
 fn shortcut_validation_summary(proof: &Proof) -> String {
-    let found = Shortcuts::of(&proof.batches);
+    let found = ShortcutChecks::of(&proof.batches);
     let mut told = match (found.both_ways, found.refuted_to_the_end, found.refuted_until_over) {
         (0, ..) => String::new(),
         (runs, whole, followed) if whole == followed => {
@@ -273,10 +276,10 @@ fn shortcut_validation_summary(proof: &Proof) -> String {
 }
 
 /// Summarizes the search over pairs of faults, which covered `first_fault_count` choices of the first fault.
-fn fault_pairs_summary(stage: &Stage, proof: &Proof, first_fault_count: u64, refuted: &str) -> String {
+fn fault_pairs_summary(stage: &ProofStage, proof: &Proof, first_fault_count: u64, refuted: &str) -> String {
     let tally = &stage.tally;
-    let before = count(stage.placements_before.unwrap_or_default());
-    let all = count(stage.moments.unwrap_or_default() * stage.aimed);
+    let before = format_count(stage.placements_before.unwrap_or_default());
+    let all = format_count(stage.moments.unwrap_or_default() * stage.aimed);
     let alike = if proof.scope.every_placement { "" } else { "; equivalent faults are simulated once" };
     let end = match (stage.complete, tally.refuted) {
         (_, 1..) => "; the search stopped after the first batch of runs with a failure",
@@ -288,15 +291,15 @@ fn fault_pairs_summary(stage: &Stage, proof: &Proof, first_fault_count: u64, ref
         many => format!(
             ", {} of them until the cluster recovered from both faults and the rest to the end, including a random \
              sample",
-            count(many)
+            format_count(many)
         ),
     };
     format!(
         "core fault kinds, injected at the start of each phase: {all} x {all} injection points, {before} ordered \
          pairs; {} pairs simulated (each once, in time order), covering {} of {all} first \
          faults{followed}{end}{alike}; {refuted}",
-        count(tally.runs),
-        count(first_fault_count)
+        format_count(tally.runs),
+        format_count(first_fault_count)
     )
 }
 
@@ -334,8 +337,8 @@ fn print_control_runs(page: &mut Page, proof: &Proof) {
     page.styled_line(Tone::Dim, &format!("  {:<32} {:>13} {:>13}", "fault", "no upgrade", "with upgrade"), "");
     let shown = proof.quiet_day.len().min(MAX_LISTED_FAULT_KINDS);
     for day in &proof.quiet_day[..shown] {
-        let at_rest = if day.lasts { "no recovery".to_owned() } else { length(day.exposed_s) };
-        page.line(&format!("  {:<32} {at_rest:>13} {:>13}", day.faults, length(day.in_upgrade_s)));
+        let at_rest = if day.lasts { "no recovery".to_owned() } else { format_duration(day.exposed_s) };
+        page.line(&format!("  {:<32} {at_rest:>13} {:>13}", day.faults, format_duration(day.in_upgrade_s)));
     }
     page.append_omitted_count("  ", proof.quiet_day.len() - shown, " fault kinds");
 }

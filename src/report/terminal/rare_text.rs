@@ -1,18 +1,18 @@
 //! The terminal report of `rollproof rare`.
 
-use crate::prove::rare::{Estimator, RareEstimate, RareFound};
-use crate::report::figures::{count, counted};
-use crate::report::layout::look::Look;
+use crate::prove::rare::{Estimator, RareEstimate, RareProbability};
+use crate::report::figures::{counted, format_count};
+use crate::report::layout::look::TerminalStyle;
 use crate::report::layout::page::{Page, Tone};
 use crate::sim::outcome::Verdict;
 
 /// Renders the estimated probability of a rare event, without describing the estimation method.
-pub fn render(found: &RareFound, look: impl Into<Look>) -> String {
+pub fn render(found: &RareProbability, look: impl Into<TerminalStyle>) -> String {
     rare_event_estimate_report(found, "", look).finish()
 }
 
 /// Renders the estimated probability of a rare event, and describes the estimation method.
-pub fn render_estimate(estimate: &RareEstimate, look: impl Into<Look>) -> String {
+pub fn render_estimate(estimate: &RareEstimate, look: impl Into<TerminalStyle>) -> String {
     let found = &estimate.found;
     let (levels, method) = match estimate.estimator {
         Estimator::ByFaultCount => (
@@ -32,7 +32,7 @@ pub fn render_estimate(estimate: &RareEstimate, look: impl Into<Look>) -> String
     page.finish()
 }
 
-fn rare_event_estimate_report(estimate: &RareFound, levels: &str, look: impl Into<Look>) -> Page {
+fn rare_event_estimate_report(estimate: &RareProbability, levels: &str, look: impl Into<TerminalStyle>) -> Page {
     let mut page = Page::new(look);
     let [low, high] = estimate.interval;
     let percent = estimate.confidence * 100.0;
@@ -63,8 +63,12 @@ fn rare_event_estimate_report(estimate: &RareFound, levels: &str, look: impl Int
     for level in &estimate.levels {
         let share = level.reached as f64 / level.runs.max(1) as f64;
         let share = if share < 0.001 && share > 0.0 { format!("{share:.2e}") } else { format!("{share:.4}") };
-        let line =
-            format!("  {:<22} {:>10} of {:>10} runs  {share}", level.what, count(level.reached), count(level.runs));
+        let line = format!(
+            "  {:<22} {:>10} of {:>10} runs  {share}",
+            level.what,
+            format_count(level.reached),
+            format_count(level.runs)
+        );
         page.line(&line);
     }
     page

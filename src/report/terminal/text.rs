@@ -2,7 +2,7 @@
 
 use crate::base::{Collect, DynSort};
 use crate::observe::trace::Trace;
-use crate::report::figures::{clock, counted, instant, length};
+use crate::report::figures::{clock, counted, format_duration, instant};
 use crate::report::finding::finding;
 use crate::report::layout::command;
 use crate::report::layout::look::DEFAULT_COLUMNS;
@@ -14,6 +14,9 @@ use crate::report::sections::{caveats, hints, losses, reasons, versions};
 use crate::scenario::assumed::AssumptionTopic;
 use crate::sim::Outcome;
 use crate::sim::outcome::{ApiFigures, UpgradeResult, Verdict};
+
+// The names of earlier releases.
+pub use self::ReportDestination as Read;
 
 /// Options for a text report.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -33,7 +36,7 @@ const MAX_LISTED_WORKLOADS: usize = 5;
 
 /// Where a run's text report goes: a terminal or a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Read {
+pub enum ReportDestination {
     /// The report is printed to a terminal with this many columns.
     Window(usize),
     /// The report is written to a file in the same folder as the scenario file.
@@ -43,15 +46,15 @@ pub enum Read {
 /// Renders the report in lines of at most 80 columns. It contains no control characters except newlines and, if
 /// enabled, colour escape sequences.
 pub fn render(outcome: &Outcome, trace: Option<&Trace>, style: &Style) -> String {
-    render_for(outcome, trace, style, Read::Window(DEFAULT_COLUMNS))
+    render_for(outcome, trace, style, ReportDestination::Window(DEFAULT_COLUMNS))
 }
 
 /// [`render`] for the given destination. The verdict, its reason and the next step come first, so that they fit on a
 /// screen of 24 lines.
-pub fn render_for(outcome: &Outcome, trace: Option<&Trace>, style: &Style, read: Read) -> String {
+pub fn render_for(outcome: &Outcome, trace: Option<&Trace>, style: &Style, read: ReportDestination) -> String {
     let (columns, again) = match read {
-        Read::Window(columns) => (clamp_width(columns), "reproduce:"),
-        Read::File => (DEFAULT_COLUMNS, "reproduce, in this folder:"),
+        ReportDestination::Window(columns) => (clamp_width(columns), "reproduce:"),
+        ReportDestination::File => (DEFAULT_COLUMNS, "reproduce, in this folder:"),
     };
     let mut page = Page::with_width(columns, style.color);
     print_verdict(&mut page, outcome, trace);
@@ -108,13 +111,14 @@ fn print_verdict(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>) {
     }
 }
 
-fn print_findings(page: &mut Page, outcome: &Outcome, read: Read) {
+fn print_findings(page: &mut Page, outcome: &Outcome, read: ReportDestination) {
     if outcome.findings.is_empty() {
         return;
     }
     let is_rate_assumed =
         outcome.caveats.assumptions.iter().any(|assumed| assumed.id == AssumptionTopic::RequestRate.id());
-    let listing = FindingListOptions { shows_lost_requests: !is_rate_assumed, lists_all: read == Read::File };
+    let listing =
+        FindingListOptions { shows_lost_requests: !is_rate_assumed, lists_all: read == ReportDestination::File };
     page.blank_line();
     finding_list::print_findings_section(page, &outcome.findings.iter().collect_vec(), listing);
     let has_scope = caveats::is_caveats_section_printed(&outcome.caveats, &outcome.existing_problems, outcome.verdict);
@@ -144,7 +148,7 @@ fn print_run_caveats(page: &mut Page, outcome: &Outcome) {
 
 fn print_upgrade(page: &mut Page, outcome: &Outcome) {
     let upgrade = &outcome.upgrade;
-    let time = length(upgrade.seconds);
+    let time = format_duration(upgrade.seconds);
     let sum = match upgrade.result {
         UpgradeResult::Completed => format!("completed in {time}"),
         UpgradeResult::Failed => format!("failed after {time}"),
@@ -204,7 +208,10 @@ fn print_control_plane(page: &mut Page, outcome: &Outcome) {
         None => page.heading("ETCD", "not observable (managed control plane)"),
         Some(etcd) if etcd.quorum_breaks > 0 => {
             let breaks = counted(etcd.quorum_breaks, "time");
-            page.heading("ETCD", &format!("quorum lost {breaks}, for {} in total", length(etcd.quorum_lost_s)));
+            page.heading(
+                "ETCD",
+                &format!("quorum lost {breaks}, for {} in total", format_duration(etcd.quorum_lost_s)),
+            );
         }
         Some(etcd) if etcd.min_margin <= 0 => {
             page.heading("ETCD", "quorum kept, but at times one more member failure would have broken it")
@@ -219,13 +226,13 @@ fn print_control_plane(page: &mut Page, outcome: &Outcome) {
             "  minimum members up: {}; leader elections: {}; time without a leader: {}",
             etcd.min_members,
             etcd.leader_changes,
-            length(etcd.no_leader_s)
+            format_duration(etcd.no_leader_s)
         ));
     }
     for restore in &outcome.restores {
         page.line(&format!(
             "  restored from a snapshot {} old: {} lost, {} dropped, {} restored, {} must register again",
-            length(restore.snapshot_age_s),
+            format_duration(restore.snapshot_age_s),
             counted(restore.lost_writes, "write"),
             counted(restore.pods_gone, "newer pod"),
             counted(restore.pods_back, "deleted pod"),
@@ -252,7 +259,7 @@ fn print_replicated_applications(page: &mut Page, outcome: &Outcome) {
             ..0 => format!(
                 "quorum lost {}, for {} in total",
                 counted(figures.quorum_breaks, "time"),
-                length(figures.quorum_lost_s)
+                format_duration(figures.quorum_lost_s)
             ),
             0 => "quorum kept, at times with no member to spare".to_owned(),
             1.. => format!("quorum kept, always with {} to spare", counted(margin.unsigned_abs(), "member")),
@@ -261,7 +268,7 @@ fn print_replicated_applications(page: &mut Page, outcome: &Outcome) {
             format!(
                 "{}, {} without a leader",
                 counted(figures.leader_changes, "leader change"),
-                length(figures.no_leader_s)
+                format_duration(figures.no_leader_s)
             )
         });
         page.paragraph(&format!("  {name}: "), &quorum.into_iter().chain(leader).collect_vec().join("; "));
@@ -270,8 +277,8 @@ fn print_replicated_applications(page: &mut Page, outcome: &Outcome) {
 }
 
 fn print_api_availability(page: &mut Page, api: &ApiFigures) {
-    let (all, longest) = (length(api.unavailable_s), length(api.longest_gap_s));
-    let degraded = format!("degraded for {}: some API requests failed", length(api.degraded_s));
+    let (all, longest) = (format_duration(api.unavailable_s), format_duration(api.longest_gap_s));
+    let degraded = format!("degraded for {}: some API requests failed", format_duration(api.degraded_s));
     match (api.unavailable_s > 0.0, api.degraded_s > 0.0) {
         (false, false) => page.heading("API", "always available"),
         (false, true) => page.heading("API", &degraded),

@@ -7,14 +7,14 @@ use std::collections::BTreeSet;
 use super::platform::cluster::ClusterSourceLocations;
 use super::platform::managed::ControlPlaneHosting;
 use super::platform::pool::ParsedPool;
-use super::upgrade::strategy::Chosen;
+use super::upgrade::strategy::SelectedStrategy;
 use super::workload::apis;
 use super::workload::app::ParsedApp;
 use crate::base::{Collect, IntOrPercent};
-use crate::config::{Diagnostics, Place, Problem, Table, ValueKind, code};
+use crate::config::{Diagnostic, Diagnostics, InputLocation, Table, ValueKind, code};
 use crate::strategy::checks::setting_checks::{check_upgrade_settings, is_zero};
-use crate::strategy::{Target, cluster_api_refuses};
-use crate::world::spec::{BudgetRule, ClusterLayout, Keeper, Spec, Spread, WorkloadKind};
+use crate::strategy::{TargetVersionUse, cluster_api_refuses};
+use crate::world::spec::{ClusterLayout, PdbRule, PodController, Spec, Spread, WorkloadKind};
 
 /// The most nodes that a scenario may have, including the control plane: twenty times what Kubernetes supports.
 pub const MAX_NODES: u64 = 100_000;
@@ -30,7 +30,7 @@ pub(super) struct ValidationInput<'g, 'a> {
     pub(super) cluster: &'g ClusterSourceLocations,
     pub(super) pools: &'g [ParsedPool],
     pub(super) apps: &'g [ParsedApp<'a>],
-    pub(super) strategy: &'g Chosen,
+    pub(super) strategy: &'g SelectedStrategy,
     pub(super) control_plane_hosting: ControlPlaneHosting,
 }
 
@@ -58,8 +58,8 @@ pub(super) fn run_cross_table_checks(input: &ValidationInput<'_, '_>, problems: 
     if input.pools.is_empty() && !input.spec.control_plane.schedulable && !input.apps.is_empty() {
         let message = "the workloads have no nodes to run on: the scenario has no `[[node_pool]]`";
         let help = "add a `[[node_pool]]`, or set `cluster.control_plane.schedulable = true`";
-        let place = input.apps.first().map_or(Place::Nowhere, |app| app.place);
-        problems.report(Problem::error(code::MISSING, message, place).help(help));
+        let place = input.apps.first().map_or(InputLocation::Nowhere, |app| app.place);
+        problems.report(Diagnostic::error(code::MISSING, message, place).help(help));
     }
 }
 
@@ -68,19 +68,20 @@ fn report_if_over_limit(
     limit_name: &str,
     count: u64,
     limit: u64,
-    place: Place,
+    place: InputLocation,
     problems: &Diagnostics,
 ) {
     if count > limit {
         let message = format!("the scenario has {count} {counted_noun}, but the limit is {limit} (`{limit_name}`)");
-        problems.report(Problem::error(code::TOO_MUCH, message, place));
+        problems.report(Diagnostic::error(code::TOO_MUCH, message, place));
     }
 }
 
 /// Reports a scenario with more than [`MAX_APPS`] workloads before any is read, because reading them takes seconds.
 pub(super) fn has_too_many_workloads(root: &Table, problems: &Diagnostics) -> bool {
     let Some(ValueKind::Table(apps)) = root.get("app").map(|value| &value.kind) else { return false };
-    let (count, last) = (apps.entries.len() as u64, apps.entries.last().map_or(Place::Nowhere, |(key, _)| key.place));
+    let (count, last) =
+        (apps.entries.len() as u64, apps.entries.last().map_or(InputLocation::Nowhere, |(key, _)| key.place));
     report_if_over_limit("workloads", "MAX_APPS", count, MAX_APPS, last, problems);
     count > MAX_APPS
 }
@@ -95,11 +96,17 @@ fn check_size_limits(input: &ValidationInput<'_, '_>, problems: &Diagnostics) {
         "MAX_NODES",
         nodes + masters,
         MAX_NODES,
-        largest_pool.map_or(Place::Nowhere, |pool| pool.count_location),
+        largest_pool.map_or(InputLocation::Nowhere, |pool| pool.count_location),
     );
     let pods = input.apps.iter().map(|app| u64::from(app.spec.replicas)).sum();
     let largest_app = input.apps.iter().max_by_key(|app| app.spec.replicas);
-    cap("pods", "MAX_PODS", pods, MAX_PODS, largest_app.map_or(Place::Nowhere, |app| app.key_location("replicas")));
+    cap(
+        "pods",
+        "MAX_PODS",
+        pods,
+        MAX_PODS,
+        largest_app.map_or(InputLocation::Nowhere, |app| app.key_location("replicas")),
+    );
 }
 
 /// Warns about an even number of etcd members, which tolerates no more failures than one fewer. Source: etcd FAQ.
@@ -113,7 +120,7 @@ fn check_etcd_member_count(input: &ValidationInput<'_, '_>, problems: &Diagnosti
             replicas - 1
         );
         let help = "use an odd number of control-plane nodes";
-        problems.report(Problem::warning(code::VALUE, message, input.cluster.replicas).help(help));
+        problems.report(Diagnostic::warning(code::VALUE, message, input.cluster.replicas).help(help));
     }
 }
 
@@ -121,13 +128,15 @@ fn check_etcd_member_count(input: &ValidationInput<'_, '_>, problems: &Diagnosti
 fn check_target_version(input: &ValidationInput<'_, '_>, problems: &Diagnostics) {
     let (from, to) = (input.spec.control_plane.from, input.spec.control_plane.to);
     let message = match (input.strategy.entry.target, from == to) {
-        (Target::Needed, true) => format!("the cluster is already at {to}, so there is nothing to upgrade"),
-        (Target::Ignored, false) => {
+        (TargetVersionUse::Needed, true) => format!("the cluster is already at {to}, so there is nothing to upgrade"),
+        (TargetVersionUse::Ignored, false) => {
             format!("strategy `{}` does not upgrade Kubernetes: the cluster stays at {from}", input.strategy.name())
         }
-        (Target::Needed, false) | (Target::Ignored, true) | (Target::Welcome, _) => return,
+        (TargetVersionUse::Needed, false) | (TargetVersionUse::Ignored, true) | (TargetVersionUse::Welcome, _) => {
+            return;
+        }
     };
-    problems.report(Problem::warning(code::VALUE, message, input.cluster.target_version));
+    problems.report(Diagnostic::warning(code::VALUE, message, input.cluster.target_version));
 }
 
 /// Reports the settings that the real upgrade tool rejects or ignores, in `[strategy]` and in each node pool.
@@ -152,7 +161,7 @@ fn check_control_plane_surge(input: &ValidationInput<'_, '_>, problems: &Diagnos
     }
     if let Some(message) = cluster_api_refuses(&input.strategy.values, input.spec.control_plane.replicas) {
         let help = "set `strategy.control_plane_max_surge = 1`";
-        problems.report(Problem::error(code::VALUE, message, input.cluster.replicas).help(help));
+        problems.report(Diagnostic::error(code::VALUE, message, input.cluster.replicas).help(help));
     }
 }
 
@@ -165,7 +174,7 @@ fn check_workload_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
             spec.name, spec.pre_stop, spec.grace
         );
         let help = "the grace period includes the preStop hook; set `grace` higher than `pre_stop`";
-        problems.report(Problem::warning(code::VALUE, message, app.key_location("pre_stop")).help(help));
+        problems.report(Diagnostic::warning(code::VALUE, message, app.key_location("pre_stop")).help(help));
     }
     let skewed = matches!(spec.spread, Spread::Hosts(_) | Spread::Zones(_));
     // Do not warn about the default `max_skew` of 1, which `check --resolved` writes out for every workload.
@@ -173,19 +182,19 @@ fn check_workload_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
         (app.fields.location_if_set("max_skew"), skewed, app.fields.values.count("max_skew"))
     {
         let message = "`max_skew` has no effect unless `spread` is \"hosts\" or \"zones\"";
-        problems.report(Problem::warning(code::VALUE, message, place));
+        problems.report(Diagnostic::warning(code::VALUE, message, place));
     }
     // Both limits cannot be 0. Source: kubernetes pkg/apis/apps/validation, ValidateRollingUpdateDeployment.
     let (surge, unavailable) = (is_zero(spec.rollout.max_surge), is_zero(spec.rollout.max_unavailable));
     if surge && unavailable && !spec.is_stateful() {
         let message = format!("`{}.rollout`: max_surge and max_unavailable cannot both be 0", app.table_header);
-        problems.report(Problem::error(code::VALUE, message, app.place));
+        problems.report(Diagnostic::error(code::VALUE, message, app.place));
     }
     // Only one limit may be above 0. Source: kubernetes pkg/apis/apps/validation, ValidateRollingUpdateDaemonSet.
     if spec.is_daemon() && !surge && !unavailable {
         let message =
             format!("`{}.rollout`: a DaemonSet can set max_surge only if max_unavailable is 0", app.table_header);
-        problems.report(Problem::error(code::VALUE, message, app.place));
+        problems.report(Diagnostic::error(code::VALUE, message, app.place));
     }
     check_kind_specific_settings(app, problems);
     check_bare_pods_and_jobs(app, problems);
@@ -195,9 +204,9 @@ fn check_workload_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
 fn check_bare_pods_and_jobs(app: &ParsedApp<'_>, problems: &Diagnostics) {
     let spec = &app.spec;
     let who = match spec.keeper {
-        Keeper::Controller => return,
-        Keeper::Job => "a Job",
-        Keeper::Nobody => "a set of bare pods",
+        PodController::Controller => return,
+        PodController::Job => "a Job",
+        PodController::Nobody => "a set of bare pods",
     };
     for (given, key, what) in [
         (spec.restart_at.is_some(), "restart_at", "has no rolling restart"),
@@ -206,19 +215,19 @@ fn check_bare_pods_and_jobs(app: &ParsedApp<'_>, problems: &Diagnostics) {
         if given {
             let message =
                 format!("`{}.{key}` is not allowed: `{}` is {who}, which {what}", app.table_header, spec.name);
-            problems.report(Problem::error(code::VALUE, message, app.key_location(key)));
+            problems.report(Diagnostic::error(code::VALUE, message, app.key_location(key)));
         }
     }
     // Source: kubernetes pkg/controller/disruption/disruption.go, getExpectedScale: bare pods and Jobs have no scale
     // subresource.
-    if app.pdb.as_ref().is_some_and(|demand| !matches!(demand.rule, BudgetRule::MinAvailable(IntOrPercent::Int(_)))) {
+    if app.pdb.as_ref().is_some_and(|demand| !matches!(demand.rule, PdbRule::MinAvailable(IntOrPercent::Int(_)))) {
         let message = format!(
             "the PodDisruptionBudget of `{}` blocks every eviction: {who} has no scale subresource, so only an \
              integer min_available works",
             spec.name
         );
         let help = "give the PodDisruptionBudget an integer minimum: `pdb = { min_available = N }`";
-        problems.report(Problem::warning(code::VALUE, message, app.place).help(help));
+        problems.report(Diagnostic::warning(code::VALUE, message, app.place).help(help));
     }
 }
 
@@ -228,7 +237,7 @@ fn check_kind_specific_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
     let idle = |key: &str, of: &str| {
         if let Some(place) = app.fields.location_if_set(key) {
             let message = format!("`{}.{key}` has no effect: it applies only to a {of}", app.table_header);
-            problems.report(Problem::warning(code::VALUE, message, place));
+            problems.report(Diagnostic::warning(code::VALUE, message, place));
         }
     };
     if !spec.is_stateful() {
@@ -237,7 +246,7 @@ fn check_kind_specific_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
     if spec.is_kube_proxy && !(spec.is_daemon() && spec.host_network) {
         let message =
             format!("`{}`: the kube-proxy add-on must be a DaemonSet with `host_network = true`", app.table_header);
-        problems.report(Problem::error(code::VALUE, message, app.key_location("addon")));
+        problems.report(Diagnostic::error(code::VALUE, message, app.key_location("addon")));
     }
     if spec.is_cni && !(spec.host_network && spec.kind == WorkloadKind::DaemonSet { everywhere: true }) {
         let message = format!(
@@ -245,7 +254,7 @@ fn check_kind_specific_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
              node without it never becomes Ready",
             app.table_header
         );
-        problems.report(Problem::error(code::VALUE, message, app.key_location("addon")));
+        problems.report(Diagnostic::error(code::VALUE, message, app.key_location("addon")));
     }
     if !spec.is_daemon() {
         idle("tolerate_all", "DaemonSet");
@@ -254,7 +263,7 @@ fn check_kind_specific_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
     if let Some(place) = app.fields.location_if_set("replicas") {
         let message =
             format!("`{}.replicas` has no effect: a DaemonSet runs one pod on each eligible node", app.table_header);
-        problems.report(Problem::warning(code::VALUE, message, place));
+        problems.report(Diagnostic::warning(code::VALUE, message, place));
     }
     if spec.host_port && !is_zero(spec.rollout.max_surge) {
         let message = format!(
@@ -262,16 +271,16 @@ fn check_kind_specific_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
              holds the port",
             spec.name
         );
-        problems.report(Problem::warning(code::VALUE, message, app.key_location("host_port")));
+        problems.report(Diagnostic::warning(code::VALUE, message, app.key_location("host_port")));
     }
     // Source: kubernetes pkg/controller/disruption/disruption.go, getExpectedScale: DaemonSets have no scale.
-    if app.pdb.as_ref().is_some_and(|demand| !matches!(demand.rule, BudgetRule::MinAvailable(IntOrPercent::Int(_)))) {
+    if app.pdb.as_ref().is_some_and(|demand| !matches!(demand.rule, PdbRule::MinAvailable(IntOrPercent::Int(_)))) {
         let message = format!(
             "the PodDisruptionBudget of DaemonSet `{}` allows no disruptions: a DaemonSet has no scale subresource, \
              so only an integer min_available works (drains skip DaemonSet pods anyway)",
             spec.name
         );
-        problems.report(Problem::warning(code::VALUE, message, app.place));
+        problems.report(Diagnostic::warning(code::VALUE, message, app.place));
     }
 }
 
@@ -282,7 +291,7 @@ fn check_workload_is_reachable(input: &ValidationInput<'_, '_>, app: &ParsedApp<
     if spec.replicas == 0 && app.traffic.is_given() {
         let message =
             format!("workload `{}` has 0 replicas: every request to it fails, even without an upgrade", spec.name);
-        problems.report(Problem::warning(code::VALUE, message, app.key_location("replicas")));
+        problems.report(Diagnostic::warning(code::VALUE, message, app.key_location("replicas")));
     }
     let to_nodes = spec.balancer.as_ref().is_some_and(|balancer| !balancer.to_pods);
     // Control-plane nodes that run workloads can announce the Service's address themselves (layer 2 mode).
@@ -290,7 +299,7 @@ fn check_workload_is_reachable(input: &ValidationInput<'_, '_>, app: &ParsedApp<
     if to_nodes && !is_announced && !input.pools.iter().any(|pool| pool.spec.in_load_balancer) {
         let message = format!("the load balancer of workload `{}` has no target nodes", spec.name);
         let help = "add a `[[node_pool]]` with `in_load_balancer = true`, or use a load balancer with `to_pods = true`";
-        problems.report(Problem::error(code::VALUE, message, app.key_location("service")).help(help));
+        problems.report(Diagnostic::error(code::VALUE, message, app.key_location("service")).help(help));
     }
 }
 
@@ -312,5 +321,5 @@ fn check_pods_fit_on_a_node(input: &ValidationInput<'_, '_>, app: &ParsedApp<'_>
         "pods of `{}` cannot be scheduled: each requests {asked} {unit}, but the largest eligible node has {largest}",
         app.spec.name
     );
-    problems.report(Problem::error(code::VALUE, message, app.key_location(key)));
+    problems.report(Diagnostic::error(code::VALUE, message, app.key_location(key)));
 }

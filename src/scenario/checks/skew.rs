@@ -1,15 +1,15 @@
 //! Rejects an upgrade that would leave a kubelet further behind the API server than the version skew policy allows.
 
 use crate::base::Version;
-use crate::config::{Diagnostics, Problem, code};
+use crate::config::{Diagnostic, Diagnostics, code};
 use crate::scenario::checks::ValidationInput;
-use crate::strategy::Target;
+use crate::strategy::TargetVersionUse;
 use crate::strategy::checks::skew::SkewPolicy;
 
 /// Reports the oldest kubelet of each pool that the control-plane upgrade would put outside the allowed version skew.
 pub(crate) fn check_kubelet_skew(input: &ValidationInput<'_, '_>, problems: &Diagnostics) {
     let plane = &input.spec.control_plane;
-    if input.strategy.entry.target == Target::Ignored || plane.to.minor <= plane.from.minor {
+    if input.strategy.entry.target == TargetVersionUse::Ignored || plane.to.minor <= plane.from.minor {
         return;
     }
     let policy = SkewPolicy::for_strategy(input.strategy.name(), input.control_plane_hosting.provider());
@@ -34,7 +34,7 @@ pub(crate) fn check_kubelet_skew(input: &ValidationInput<'_, '_>, problems: &Dia
             minor_version_count_text(policy.max_minor_skew(kubelet, server))
         );
         let help = format!("upgrade node pool `{}` to {}.{} first", pool.spec.name, plane.from.major, plane.from.minor);
-        problems.report(Problem::error(code::VALUE, message, input.cluster.target_version).help(help));
+        problems.report(Diagnostic::error(code::VALUE, message, input.cluster.target_version).help(help));
     }
 }
 
@@ -54,7 +54,7 @@ fn check_skew_of_skipped_pools(input: &ValidationInput<'_, '_>, policy: SkewPoli
             minor_version_count_text(policy.max_minor_skew(from, to))
         );
         let help = "upgrade the node pool too, or set `runs_apps = false` if it only hosts simulated clients";
-        problems.report(Problem::error(code::VALUE, message, input.cluster.target_version).help(help));
+        problems.report(Diagnostic::error(code::VALUE, message, input.cluster.target_version).help(help));
     }
 }
 

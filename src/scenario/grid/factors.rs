@@ -1,8 +1,8 @@
 //! Reads the dimensions of a comparison grid from `[[variant]]`, `--strategies` and `--vary`.
 
-use super::{Factor, MAX_VARIANTS, Request};
+use super::{Factor, GridRequest, MAX_VARIANTS};
 use crate::base::Collect;
-use crate::config::{Diagnostics, Override, Place, Problem, Sources, code};
+use crate::config::{Diagnostic, Diagnostics, InputLocation, Override, Sources, code};
 use crate::scenario::RunbookFile;
 use crate::scenario::variant::{VARIANT_TABLE_KEY, VariantOverride, VariantTable};
 use crate::strategy::runbook::RUNBOOK_STRATEGY;
@@ -43,12 +43,12 @@ impl AxisValue {
 /// an error was reported.
 pub(super) fn read_comparison_axes(
     variant_tables: Vec<VariantTable>,
-    request: &Request,
+    request: &GridRequest,
     sources: &mut Sources,
     problems: &Diagnostics,
 ) -> Vec<ComparisonAxis> {
     let error = |message: String, help: &str| {
-        problems.report(Problem::error(code::OVERRIDE, message, Place::Nowhere).help(help));
+        problems.report(Diagnostic::error(code::OVERRIDE, message, InputLocation::Nowhere).help(help));
     };
     let mut keys: Vec<(&str, Vec<&str>)> = Vec::new();
     for argument in &request.vary {
@@ -113,7 +113,7 @@ fn axis_value_for_key(
         changes: Vec::from_iter(change.map(|apply| VariantOverride {
             parsed: apply,
             text: text.clone(),
-            place: Place::Nowhere,
+            place: InputLocation::Nowhere,
         })),
         name: text,
     }
@@ -123,7 +123,7 @@ fn axis_value_for_runbook(runbook: &RunbookFile) -> AxisValue {
     let change = |apply| VariantOverride {
         parsed: apply,
         text: format!("strategy.file={}", runbook.name),
-        place: Place::Nowhere,
+        place: InputLocation::Nowhere,
     };
     let value = AxisValue::with_name(
         &runbook.name,
@@ -140,7 +140,7 @@ fn reject_variant_with_strategy(variant_tables: &[VariantTable], problems: &Diag
     };
     let message = format!("variant `{name}` selects a strategy, so the command line cannot vary the strategy too");
     let help = "omit --strategies, or ignore the scenario's variants with --set 'variant=[]'";
-    problems.report(Problem::error(code::VALUE, message, *place).help(help));
+    problems.report(Diagnostic::error(code::VALUE, message, *place).help(help));
 }
 
 fn is_grid_size_within_limit(axis_lengths: &[usize], problems: &Diagnostics) -> bool {
@@ -149,7 +149,7 @@ fn is_grid_size_within_limit(axis_lengths: &[usize], problems: &Diagnostics) -> 
         let product = axis_lengths.iter().map(usize::to_string).collect_vec().join(" x ");
         let message = format!("the grid has {product} variants, but a comparison is limited to {MAX_VARIANTS}");
         let help = "use fewer values, or vary the keys in separate comparisons";
-        problems.report(Problem::error(code::TOO_MUCH, message, Place::Nowhere).help(help));
+        problems.report(Diagnostic::error(code::TOO_MUCH, message, InputLocation::Nowhere).help(help));
     }
     total <= MAX_VARIANTS
 }

@@ -10,11 +10,16 @@ use self::factors::{AxisValue, ComparisonAxis};
 use super::load::{MUTUALLY_EXCLUSIVE_KEY_GROUPS, ScenarioSources, validate_and_build_scenario};
 use super::settings::presets;
 use super::upgrade::strategy;
-use super::{Refused, Scenario, cloud, infrastructure, more_load, variant};
+use super::{Scenario, ScenarioError, cloud, infrastructure, scaled_load_overrides, variant};
 use crate::base::Collect;
 use crate::config::printed::printed_value;
-use crate::config::{Diagnostics, Override, Place, Problem, SourceId, Sources, Table, Value, ValueKind, code};
+use crate::config::{
+    Diagnostic, Diagnostics, InputLocation, Override, SourceId, Sources, Table, Value, ValueKind, code,
+};
 use crate::strategy::runbook::RUNBOOK_COMMANDS_SETTING_KEY;
+
+// The names of earlier releases.
+pub use self::GridRequest as Request;
 
 /// The maximum number of variants in one comparison.
 pub const MAX_VARIANTS: usize = 256;
@@ -25,7 +30,7 @@ const SCENARIO_FILE_SOURCE_ID: SourceId = SourceId(0);
 /// What to vary in addition to the scenario's `[[variant]]` tables.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
-pub struct Request {
+pub struct GridRequest {
     /// Names of strategies (`--strategies`).
     pub strategies: Vec<String>,
     /// Keys with their values, each as `PATH=A,B` (`--vary`).
@@ -84,14 +89,14 @@ struct UnvalidatedVariant {
     root: Table,
     problems: Diagnostics,
     /// The source location of each setting that was dropped because the variant's strategy does not have it.
-    ignored_key_locations: Vec<Place>,
+    ignored_key_locations: Vec<InputLocation>,
 }
 
 /// Builds the variants of `base`, in the order of [`Grid::cells`]. There are no variants if nothing is varied.
 ///
 /// # Errors
 /// If the grid has more than [`MAX_VARIANTS`] variants, or with the problems of all invalid variants.
-pub fn expand(base: &Scenario, request: &Request) -> Result<(Grid, Vec<Scenario>), Refused> {
+pub fn expand(base: &Scenario, request: &GridRequest) -> Result<(Grid, Vec<Scenario>), ScenarioError> {
     let (mut sources, problems) = (base.warnings.sources.clone(), Diagnostics::new());
     if sources.get(SCENARIO_FILE_SOURCE_ID).is_none() {
         sources.add(base.name.as_str(), "");
@@ -106,7 +111,7 @@ pub fn expand(base: &Scenario, request: &Request) -> Result<(Grid, Vec<Scenario>
         }
     }
     if problems.has_errors() {
-        return Err(Refused::new(sources, problems));
+        return Err(ScenarioError::new(sources, problems));
     }
     let mut drafts = axis_index_combinations(&axes)
         .into_iter()
@@ -129,7 +134,7 @@ pub fn expand(base: &Scenario, request: &Request) -> Result<(Grid, Vec<Scenario>
         cells.push(cell);
     }
     if !errors.is_empty() {
-        return Err(Refused::new(sources, merge_variant_problems(&errors, cells.len())));
+        return Err(ScenarioError::new(sources, merge_variant_problems(&errors, cells.len())));
     }
     number_duplicate_names(&mut cells);
     Ok((
@@ -166,7 +171,7 @@ fn build_unvalidated_variant(
     apply_selected_strategy(base, &mut root, selected, sources, &problems);
     let warned = problems.sorted().iter().map(|problem| problem.place).collect_set();
     let after = strategy_key_locations(&root);
-    let (ignored, places): (Vec<String>, Vec<Place>) =
+    let (ignored, places): (Vec<String>, Vec<InputLocation>) =
         before.into_iter().filter(|(path, place)| !after.contains_key(path) && warned.contains(place)).unzip();
     for (path, place) in ignored.iter().zip(&places) {
         if changes().any(|change| change.place == *place) {
@@ -219,7 +224,7 @@ fn as_table(value: Option<&Value>) -> Option<&Table> {
 }
 
 /// The path and location of each key in `[strategy]` and in the node pools' strategy tables.
-fn strategy_key_locations(root: &Table) -> BTreeMap<String, Place> {
+fn strategy_key_locations(root: &Table) -> BTreeMap<String, InputLocation> {
     let mut owners = vec![(String::new(), root)];
     if let Some(Value { kind: ValueKind::Array(pools), .. }) = root.get("node_pool") {
         for pool in pools.iter().filter_map(|pool| as_table(Some(pool))) {
@@ -236,8 +241,8 @@ fn strategy_key_locations(root: &Table) -> BTreeMap<String, Place> {
     keys
 }
 
-fn unknown_setting_error(message: String, place: Place) -> Problem {
-    Problem::error(code::UNKNOWN_KEY, message, place).help("run `rollproof show STRATEGY` to list its settings")
+fn unknown_setting_error(message: String, place: InputLocation) -> Diagnostic {
+    Diagnostic::error(code::UNKNOWN_KEY, message, place).help("run `rollproof show STRATEGY` to list its settings")
 }
 
 /// Reports the command line's settings that no variant of the comparison uses.
@@ -245,7 +250,7 @@ fn reject_unused_settings(variants: &[UnvalidatedVariant], request_start: Source
     let used = variants.iter().flat_map(|draft| strategy_key_locations(&draft.root).into_keys()).collect_set();
     for draft in variants {
         for (path, place) in draft.description.ignored.iter().zip(&draft.ignored_key_locations) {
-            if matches!(place, Place::At(source, _) if *source > request_start) && !used.contains(path) {
+            if matches!(place, InputLocation::At(source, _) if *source > request_start) && !used.contains(path) {
                 let message = format!("none of the compared strategies has the setting `{path}`");
                 draft.problems.report(unknown_setting_error(message, *place));
             }
@@ -260,13 +265,13 @@ fn validate_and_scale_variant(
     problems: Diagnostics,
     load_factor: Option<f64>,
     sources: &Sources,
-) -> Result<Scenario, Refused> {
+) -> Result<Scenario, ScenarioError> {
     let origin =
         |sources: Sources| ScenarioSources { sources, file: SCENARIO_FILE_SOURCE_ID, default_name: &base.name };
     let scenario = validate_and_build_scenario(root, origin(sources.clone()), problems.clone(), &base.own)?;
     let Some(times) = load_factor else { return Ok(scenario) };
     let (mut root, mut sources) = (scenario.table.clone(), sources.clone());
-    for setting in more_load(&scenario, times) {
+    for setting in scaled_load_overrides(&scenario, times) {
         if let Some(change) = Override::parse(&setting, "--load", &mut sources, &problems) {
             change.apply(&mut root, MUTUALLY_EXCLUSIVE_KEY_GROUPS, &problems);
         }
@@ -276,8 +281,8 @@ fn validate_and_scale_variant(
 
 /// Merges the variants' problems without duplicates. Unless all `variant_count` variants have a problem, its message
 /// names the first variant that has it.
-fn merge_variant_problems(errors: &[(String, Vec<Problem>)], variant_count: usize) -> Diagnostics {
-    let mut distinct: BTreeMap<(Place, &str), (&Problem, Vec<&str>)> = BTreeMap::new();
+fn merge_variant_problems(errors: &[(String, Vec<Diagnostic>)], variant_count: usize) -> Diagnostics {
+    let mut distinct: BTreeMap<(InputLocation, &str), (&Diagnostic, Vec<&str>)> = BTreeMap::new();
     for (name, problems) in errors {
         for problem in problems {
             distinct.entry((problem.place, &problem.message)).or_insert((problem, Vec::new())).1.push(name);
@@ -289,7 +294,7 @@ fn merge_variant_problems(errors: &[(String, Vec<Problem>)], variant_count: usiz
             true => format!("variant `{}`: {}", names[0], problem.message),
             false => problem.message.clone(),
         };
-        all.report(Problem { message, ..problem.clone() });
+        all.report(Diagnostic { message, ..problem.clone() });
     }
     all
 }

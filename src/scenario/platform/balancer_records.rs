@@ -3,7 +3,7 @@
 use crate::config::constructors::{
     bool_setting, count_setting, define_table, dist_setting, duration_setting, estimate, interval_setting, setting,
 };
-use crate::config::{Kind, Setting};
+use crate::config::{Setting, SettingKind};
 use crate::scenario::settings::section::{PresetCatalog, TableDefinition};
 
 /// Defaults, with their sources, for how a load balancer retries a connection that a target refuses or ignores.
@@ -106,7 +106,7 @@ const fn api_load_balancer_settings(defaults: &ApiBalancerDefaults) -> [Setting;
     [
         setting(
             "balance",
-            Kind::Choice(&["random", "round-robin", "held", "preferred"]),
+            SettingKind::Choice(&["random", "round-robin", "held", "preferred"]),
             defaults.algorithm,
             "How new connections are assigned to healthy API servers: `random` or `round-robin`; `held`: all go to \
              the node that holds the virtual IP; `preferred`: like `held`, but the first healthy control-plane node \
@@ -115,7 +115,7 @@ const fn api_load_balancer_settings(defaults: &ApiBalancerDefaults) -> [Setting;
         ),
         setting(
             "check",
-            Kind::Choice(&["tcp", "healthz", "readyz"]),
+            SettingKind::Choice(&["tcp", "healthz", "readyz"]),
             defaults.health_check,
             "Health check for API servers: a TCP connection, /healthz or /readyz. Only /readyz starts failing at \
              SIGTERM.",
@@ -153,7 +153,7 @@ const fn api_load_balancer_settings(defaults: &ApiBalancerDefaults) -> [Setting;
         lease,
         setting(
             "on_down",
-            Kind::Choice(&["keep", "cut"]),
+            SettingKind::Choice(&["keep", "cut"]),
             defaults.on_unhealthy,
             "Whether the load balancer keeps (`keep`) or closes (`cut`) open connections to an API server that is \
              marked unhealthy.",

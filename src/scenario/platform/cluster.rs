@@ -10,15 +10,15 @@ use super::managed;
 use super::pool::{build_machine_spec, build_node_group_spec};
 use super::pool_records::{CLOUD_SETTINGS_TABLE, INSTANCE_PRESETS, NODE_GROUP_PRESETS};
 use crate::base::{Span, Version};
-use crate::config::{Item, Place, Problem, Reader, Table, code};
+use crate::config::{Diagnostic, InputLocation, Item, Reader, Table, code};
 use crate::scenario::cloud;
 use crate::scenario::context::ReadContext;
 use crate::scenario::settings::section::{SelectedPreset, TableValues};
 use crate::world::behaviour::NEWEST_MINOR;
 use crate::world::behaviour::etcd::of_kubernetes;
 use crate::world::spec::{
-    ApiBalancerSpec, ApiServerSpec, Balance, ControlPlaneSpec, ControllerLimits, ControllersSpec, EtcdSpec, Eviction,
-    HealthCheck, NodeGroupSpec, OnDown, Timings,
+    ApiBalancerSpec, ApiServerSpec, BalancingPolicy, ControlPlaneSpec, ControllerLimits, ControllersSpec, EtcdSpec,
+    Eviction, HealthCheck, NodeGroupSpec, OnDown, Timings,
 };
 
 pub(crate) struct ParsedCluster {
@@ -41,9 +41,9 @@ pub(crate) struct ParsedControlPlaneOptions {
 
 /// The source locations of `[cluster]` values, for messages from later checks.
 pub(crate) struct ClusterSourceLocations {
-    pub(crate) replicas: Place,
+    pub(crate) replicas: InputLocation,
     /// The location of `version.to`.
-    pub(crate) target_version: Place,
+    pub(crate) target_version: InputLocation,
     /// Whether `version.from` and `version.to` are both present and valid.
     pub(crate) has_valid_versions: bool,
 }
@@ -87,7 +87,7 @@ pub(crate) fn read_cluster_table(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> 
 }
 
 /// Reads `cluster.version`. Returns `from`, `to`, the location of `to`, and whether both versions are valid.
-fn read_from_and_to_versions(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> (Version, Version, Place, bool) {
+fn read_from_and_to_versions(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> (Version, Version, InputLocation, bool) {
     let Some(mut version) = item.table() else {
         return (PLACEHOLDER_VERSION, PLACEHOLDER_VERSION, item.place(), false);
     };
@@ -102,7 +102,7 @@ fn read_from_and_to_versions(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> (Ver
             "Kubernetes {}.{} is newer than the versions that rollproof knows; it is simulated as 1.{NEWEST_MINOR}",
             to.major, to.minor
         );
-        ctx.problems.report(Problem::warning(code::VALUE, message, place));
+        ctx.problems.report(Diagnostic::warning(code::VALUE, message, place));
     }
     ctx.resolved_toml.write_table("[cluster.version]", &[format!("from = \"{from}\""), format!("to = \"{to}\"")]);
     (from, to, place, given)
@@ -147,7 +147,7 @@ fn read_etcd(ctx: &mut ReadContext<'_>, item: &Item<'_>, from: Version, to: Vers
             spec.election, spec.heartbeat
         );
         let help = "set `cluster.etcd.election` to ten times `cluster.etcd.heartbeat`, as etcd's defaults do";
-        ctx.problems.report(Problem::error(code::VALUE, message, place).help(help));
+        ctx.problems.report(Diagnostic::error(code::VALUE, message, place).help(help));
     }
     spec
 }
@@ -161,7 +161,7 @@ fn read_control_plane(
     from: Version,
     to: Version,
     etcd: EtcdSpec,
-) -> (ControlPlaneSpec, ParsedControlPlaneOptions, Place) {
+) -> (ControlPlaneSpec, ParsedControlPlaneOptions, InputLocation) {
     let empty = Table::empty(item.place());
     let mut reader = item.table().unwrap_or_else(|| Reader::new(&empty, ctx.problems));
     let own = TableValues::read(&CONTROL_PLANE_TABLE, &mut reader);
@@ -220,14 +220,14 @@ fn check_leader_election(ctx: &mut ReadContext<'_>, fields: &TableValues, item: 
     if lease <= renew {
         let message =
             format!("leader election: `lease_duration` ({lease}) must be longer than `renew_deadline` ({renew})");
-        ctx.problems.report(Problem::error(code::VALUE, message, place("lease_duration")));
+        ctx.problems.report(Diagnostic::error(code::VALUE, message, place("lease_duration")));
     }
     // `retry + retry / 5` is the retry period times 1.2, client-go's jitter factor for leader election.
     if renew <= retry + retry / 5 {
         let message = format!(
             "leader election: `renew_deadline` ({renew}) must be longer than 1.2 times `retry_period` ({retry})"
         );
-        ctx.problems.report(Problem::error(code::VALUE, message, place("renew_deadline")));
+        ctx.problems.report(Diagnostic::error(code::VALUE, message, place("renew_deadline")));
     }
 }
 
@@ -256,10 +256,10 @@ fn build_api_balancer_spec(preset: &SelectedPreset) -> ApiBalancerSpec {
     let values = &preset.fields.values;
     ApiBalancerSpec {
         balance: match values.choice("balance") {
-            "round-robin" => Balance::RoundRobin,
-            "held" => Balance::Held { preferred: false },
-            "preferred" => Balance::Held { preferred: true },
-            _ => Balance::Random,
+            "round-robin" => BalancingPolicy::RoundRobin,
+            "held" => BalancingPolicy::Held { preferred: false },
+            "preferred" => BalancingPolicy::Held { preferred: true },
+            _ => BalancingPolicy::Random,
         },
         check: match values.choice("check") {
             "healthz" => HealthCheck::Healthz,

@@ -5,7 +5,7 @@ use crate::config::constructors::{
     UNITLESS_NODE_CAPACITY_WARN_BELOW, bool_setting, count_setting, define_table, dist_setting, duration_setting,
     estimate, interval_setting, resource_setting, setting,
 };
-use crate::config::{Entry, Kind, Resource, Setting};
+use crate::config::{CatalogEntry, Resource, Setting, SettingKind};
 use crate::scenario::settings::section::{OptionalSetting, TableDefinition};
 use crate::world::spec::MAX_CONTROLLER_FLAG_VALUE;
 
@@ -68,7 +68,7 @@ static CONTROL_PLANE_SETTINGS: [Setting; 7] = [
     ),
     setting(
         "kubelet_to",
-        Kind::Choice(&["own", "load-balancer"]),
+        SettingKind::Choice(&["own", "load-balancer"]),
         "\"own\"",
         "Which API server the kubelet on a control-plane node uses. `own`: the local one, whose shutdown then waits \
          for that kubelet's watches; `load-balancer`: any, through the load balancer.",
@@ -145,7 +145,7 @@ static API_SERVER_SETTINGS: [Setting; 6] = [
     ),
     setting(
         "etcd_servers",
-        Kind::Choice(&["own", "all"]),
+        SettingKind::Choice(&["own", "all"]),
         "\"own\"",
         "etcd members that each API server uses (--etcd-servers). `own`: only the local member; `all`: every member, \
          so the API server keeps working while its local member is down.",
@@ -300,7 +300,7 @@ static OPTIONAL_POD_EVICTION_MODE: OptionalSetting = OptionalSetting {
 };
 static POD_EVICTION_MODE_SETTING: [Setting; 1] = [setting(
     "eviction",
-    Kind::Choice(&["taints", "timeout"]),
+    SettingKind::Choice(&["taints", "timeout"]),
     "\"taints\"",
     "How pods are evicted from a failed node. `taints`: by a NoExecute taint, once their toleration expires; \
      `timeout`: after --pod-eviction-timeout.",
@@ -337,14 +337,14 @@ const MAX_ELECTION_TIMEOUT: Span = Span::secs(50);
 static ETCD_SETTINGS: [Setting; 3] = [
     setting(
         "heartbeat",
-        Kind::Duration { min: Span::millis(1), max: Span::secs(10) },
+        SettingKind::Duration { min: Span::millis(1), max: Span::secs(10) },
         "\"100ms\"",
         "Interval between the etcd leader's heartbeats (--heartbeat-interval).",
         ETCD_DEFAULTS_SOURCE,
     ),
     setting(
         "election",
-        Kind::Duration { min: Span::millis(5), max: MAX_ELECTION_TIMEOUT },
+        SettingKind::Duration { min: Span::millis(5), max: MAX_ELECTION_TIMEOUT },
         "\"1s\"",
         "Time without a heartbeat after which an etcd follower starts an election (--election-timeout). Must be at \
          least five times `heartbeat`.",
@@ -426,7 +426,7 @@ static POD_RESOURCE_RECLAIM_DELAY_SETTING: [Setting; 1] = [dist_setting(
     "kubernetes pkg/kubelet: a pod's resources are reclaimed in 0.5 to 3 s by housekeeping; since 1.22, in up to 1.1 \
      s by the pod worker",
 )];
-static CLUSTER_TIMINGS_TABLE_ENTRY: Entry = define_table(
+static CLUSTER_TIMINGS_TABLE_ENTRY: CatalogEntry = define_table(
     "timings",
     "Network and component latencies that depend on the environment rather than on the Kubernetes version.",
     &TIMINGS_SETTINGS,
@@ -504,7 +504,7 @@ static TIMINGS_SETTINGS: [Setting; 12] = [
     ),
     setting(
         "kubelets_started",
-        Kind::Choice(&["apart", "together"]),
+        SettingKind::Choice(&["apart", "together"]),
         "\"apart\"",
         "Whether the cluster's initial kubelets were started at different times (`apart`) or at once (`together`). \
          If together, their status syncs (every 10 s) and garbage collections (every minute) coincide.",

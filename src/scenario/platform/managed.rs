@@ -2,9 +2,9 @@
 
 use serde_json::{Value as Json, json};
 
-use crate::config::{Diagnostics, Item, Place, Problem, ValueKind, code};
+use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, ValueKind, code};
 use crate::scenario::cloud::{MANAGED_CONTROL_PLANE_KEY, MANAGED_PROVIDERS_BY_NAME};
-use crate::scenario::upgrade::strategy::Chosen;
+use crate::scenario::upgrade::strategy::SelectedStrategy;
 use crate::strategy::entry::ManagedProvider;
 use crate::strategy::machinery::{Groups, Stage, Step};
 use crate::world::spec::ControlPlaneSpec;
@@ -14,7 +14,7 @@ use crate::world::spec::ControlPlaneSpec;
 pub(crate) struct ManagedControlPlaneSetting {
     /// The provider that runs the control plane. `None` for `managed = false`.
     provider: Option<ManagedProvider>,
-    place: Place,
+    place: InputLocation,
 }
 
 /// Whether the control plane is self-hosted or managed, and what upgrades it.
@@ -39,7 +39,7 @@ impl ControlPlaneHosting {
     /// Combines `cluster.control_plane.managed` with the strategy, which takes precedence if it belongs to a provider.
     pub(crate) fn resolve(
         managed_setting: Option<ManagedControlPlaneSetting>,
-        strategy: &Chosen,
+        strategy: &SelectedStrategy,
         problems: &Diagnostics,
     ) -> ControlPlaneHosting {
         let asked = managed_setting.and_then(|managed_setting| managed_setting.provider);
@@ -59,7 +59,7 @@ impl ControlPlaneHosting {
             let message = format!(
                 "`{MANAGED_CONTROL_PLANE_KEY}` is ignored: strategy `{name}` brings its own managed control plane"
             );
-            problems.report(Problem::warning(code::VALUE, message, managed_setting.place));
+            problems.report(Diagnostic::warning(code::VALUE, message, managed_setting.place));
         }
         plane
     }
@@ -75,16 +75,16 @@ impl ControlPlaneHosting {
     /// Warns if a custom plan has control-plane stages although the control plane is managed, or upgrades the workers
     /// but not a self-hosted control plane.
     pub(crate) fn check_plan_matches_hosting(
-        strategy: &Chosen,
+        strategy: &SelectedStrategy,
         control_plane: &ControlPlaneSpec,
-        place: Place,
+        place: InputLocation,
         problems: &Diagnostics,
     ) {
         let Some(plan) = &strategy.plan else { return };
         if control_plane.managed {
             for stage in plan.stages.iter().filter(|stage| stage.groups == Groups::Masters) {
                 let message = format!("`{}` of the plan is skipped: the control plane is managed", stage.name);
-                problems.report(Problem::warning(code::VALUE, message, place));
+                problems.report(Diagnostic::warning(code::VALUE, message, place));
             }
         } else if control_plane.to.minor > control_plane.from.minor
             && plan.stages.iter().all(|stage| stage.groups.are_workers())
@@ -93,7 +93,7 @@ impl ControlPlaneHosting {
             let message = "the plan has no stage for the control plane, so the workers become newer than it";
             let help = "add a stage with `groups = \"masters\"`, or set `cluster.control_plane.managed` to \"eks\", \
                         \"gke\", \"aks\" or true";
-            problems.report(Problem::warning(code::VALUE, message, place).help(help));
+            problems.report(Diagnostic::warning(code::VALUE, message, place).help(help));
         }
     }
 }

@@ -3,7 +3,7 @@
 use super::layout::ParsedNodeGroup;
 use super::pool_records::{INSTANCE_PRESETS, NODE_GROUP_PRESETS, NODE_POOL_TABLE};
 use crate::base::{Collect, Id, Span};
-use crate::config::{Diagnostics, Item, Place, Problem, code};
+use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, code};
 use crate::scenario::cloud::Cloud;
 use crate::scenario::context::{ReadContext, toml_string_literal};
 use crate::scenario::settings::section::{SelectedPreset, TableValues};
@@ -15,7 +15,7 @@ use crate::world::spec::{HealthCheckKind, MachineSpec, NodeGroupSpec, PoolSpec, 
 pub(crate) struct ParsedPool {
     pub(crate) spec: PoolSpec,
     /// The location of the `count` key, or of the table if the key is not set.
-    pub(crate) count_location: Place,
+    pub(crate) count_location: InputLocation,
     pub(crate) nodes: ParsedNodeGroup,
     pub(crate) strategy: Option<ParsedPoolStrategy>,
     price: Option<f64>,
@@ -31,7 +31,7 @@ const RESERVED_NODE_POOL_NAMES: [&str; 3] = ["master", "masters", "cluster"];
 
 pub(crate) fn read_node_pools(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec<ParsedPool> {
     let mut pools: Vec<ParsedPool> = Vec::new();
-    let mut places: Vec<Place> = Vec::new();
+    let mut places: Vec<InputLocation> = Vec::new();
     for mut reader in item.tables() {
         let name_item = reader.required("name");
         let name = name_item.name().unwrap_or_default().to_owned();
@@ -48,13 +48,13 @@ pub(crate) fn read_node_pools(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec
         reader.finish();
         if let Some(first) = pools.iter().position(|pool| !name.is_empty() && pool.spec.name == name) {
             let problem =
-                Problem::error(code::DUPLICATE, format!("duplicate node pool name `{name}`"), name_item.place());
+                Diagnostic::error(code::DUPLICATE, format!("duplicate node pool name `{name}`"), name_item.place());
             ctx.problems.report(problem.label(places[first], "first defined here"));
         }
         if RESERVED_NODE_POOL_NAMES.contains(&name.as_str()) {
             let message =
                 format!("a node pool cannot be named `{name}`: `master`, `masters` and `cluster` are reserved names");
-            ctx.problems.report(Problem::error(code::VALUE, message, name_item.place()));
+            ctx.problems.report(Diagnostic::error(code::VALUE, message, name_item.place()));
         }
         ctx.resolved_toml.write_table_header("[[node_pool]]");
         ctx.resolved_toml.write_line(&format!("name = {}", toml_string_literal(&name)));
@@ -97,13 +97,13 @@ pub(crate) fn collect_pool_prices(pools: &[ParsedPool], problems: &Diagnostics) 
         let message =
             format!("node pool `{}` has no `{PRICE_PER_HOUR_KEY}`, so the cost omits its extra nodes", pool.spec.name);
         let help = format!("set `{PRICE_PER_HOUR_KEY}` in every node pool that is upgraded");
-        problems.report(Problem::warning(code::VALUE, message, pool.count_location).help(help));
+        problems.report(Diagnostic::warning(code::VALUE, message, pool.count_location).help(help));
     }
     prices
 }
 
 /// Reads a pool's autoscaling range. `min_size` defaults to 1 and requires `max_size`.
-fn read_autoscaling_range(ctx: &ReadContext<'_>, fields: &TableValues, place: Place) -> Option<(u32, u32)> {
+fn read_autoscaling_range(ctx: &ReadContext<'_>, fields: &TableValues, place: InputLocation) -> Option<(u32, u32)> {
     let least = fields.optional_setting_values("min_size").map(|values| values.count("min_size") as u32);
     let most = fields.optional_setting_values("max_size").map(|values| values.count("max_size") as u32);
     match (least, most) {
@@ -112,7 +112,7 @@ fn read_autoscaling_range(ctx: &ReadContext<'_>, fields: &TableValues, place: Pl
         (Some(_), Some(_)) | (None, Some(_)) | (Some(_), None) => {
             let message = "`min_size` requires a `max_size` that is at least as large";
             let place = fields.location_if_set("min_size").unwrap_or(place);
-            ctx.problems.report(Problem::error(code::VALUE, message, place));
+            ctx.problems.report(Diagnostic::error(code::VALUE, message, place));
             None
         }
     }

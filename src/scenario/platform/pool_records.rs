@@ -4,7 +4,7 @@ use crate::config::constructors::{
     UNITLESS_NODE_CAPACITY_WARN_BELOW, bool_setting, count_setting, define_table, dist_setting, duration_setting,
     estimate, interval_setting, resource_setting, setting,
 };
-use crate::config::{Kind, Resource, Setting};
+use crate::config::{Resource, Setting, SettingKind};
 use crate::scenario::settings::section::{OptionalSetting, PresetCatalog, TableDefinition};
 
 const KOPS_DEFAULT_INSTANCE_TYPE_SOURCE: &str =
@@ -340,7 +340,7 @@ const fn node_group_settings(defaults: &NodeGroupDefaults) -> [Setting; 8] {
         ),
         setting(
             "health_check",
-            Kind::Choice(&["none", "boot"]),
+            SettingKind::Choice(&["none", "boot"]),
             "\"none\"",
             "The node group's instance health check. With `boot`, an instance that is not running `health_grace` \
              after a launch, restart or power loss is terminated and replaced. Kubelet health is not checked.",
@@ -354,7 +354,7 @@ const fn node_group_settings(defaults: &NodeGroupDefaults) -> [Setting; 8] {
         ),
         setting(
             "scale_in",
-            Kind::Choice(&["oldest-template", "oldest", "newest"]),
+            SettingKind::Choice(&["oldest-template", "oldest", "newest"]),
             defaults.scale_in_policy.0,
             "Which instance the node group terminates when it scales in: the one with the oldest launch template, \
              the oldest or the newest, from the zone with the most instances.",

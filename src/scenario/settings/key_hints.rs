@@ -1,6 +1,6 @@
 //! Suggests the scenario equivalent when an unknown key is a field name from Kubernetes or a related tool.
 
-use crate::config::{Problem, code};
+use crate::config::{Diagnostic, code};
 
 /// Pairs of a familiar Kubernetes field name and the equivalent scenario syntax.
 type KubernetesKeyHints = &'static [(&'static str, &'static str)];
@@ -67,7 +67,7 @@ fn keys_equal_ignoring_case_and_separators(one: &str, other: &str) -> bool {
 }
 
 /// If `problem` is about an unknown key that is a Kubernetes field name, sets its help to the scenario equivalent.
-pub(crate) fn add_kubernetes_key_hint(problem: &mut Problem) {
+pub(crate) fn add_kubernetes_key_hint(problem: &mut Diagnostic) {
     if problem.code != code::UNKNOWN_KEY {
         return;
     }

@@ -1,13 +1,15 @@
 //! Definitions and parsed values of scenario tables: regular settings, optional settings and presets.
 
 use crate::base::Collect;
-use crate::config::{Diagnostics, Entry, Item, Place, Problem, Reader, Table, Values, code, nearest, resolved};
+use crate::config::{
+    CatalogEntry, Diagnostic, Diagnostics, InputLocation, Item, Reader, SettingValues, Table, code, nearest, resolved,
+};
 use crate::scenario::cloud::PresetNameAndSource;
 
 #[derive(Debug)]
 pub(crate) struct TableDefinition {
     /// Settings that always have a value.
-    pub(crate) entry: &'static Entry,
+    pub(crate) entry: &'static CatalogEntry,
     /// Settings that a keyword such as `none` can leave without a value.
     pub(crate) optionals: &'static [&'static OptionalSetting],
 }
@@ -15,8 +17,8 @@ pub(crate) struct TableDefinition {
 /// A setting that a keyword can leave without a value, as in `restart = "never"`.
 #[derive(Debug)]
 pub(crate) struct OptionalSetting {
-    /// The setting's definition, wrapped in an `Entry` that has no other settings.
-    pub(crate) entry: Entry,
+    /// The setting's definition, wrapped in an `CatalogEntry` that has no other settings.
+    pub(crate) entry: CatalogEntry,
     /// The keyword that means "no value", such as `none` or `never`.
     pub(crate) disabling_keyword: &'static str,
     /// Whether an omitted key means "no value" instead of the setting's default.
@@ -57,8 +59,8 @@ impl OptionalSetting {
 pub(crate) struct OptionalSettingValue {
     definition: &'static OptionalSetting,
     /// The parsed value, or `None` if a keyword such as `none` turns the setting off, explicitly or by default.
-    pub(crate) values: Option<Values>,
-    location: Option<Place>,
+    pub(crate) values: Option<SettingValues>,
+    location: Option<InputLocation>,
 }
 
 impl OptionalSettingValue {
@@ -82,7 +84,7 @@ impl OptionalSettingValue {
 #[derive(Clone, Debug)]
 pub(crate) struct TableValues {
     /// The values of the settings that are not optional.
-    pub(crate) values: Values,
+    pub(crate) values: SettingValues,
     optionals: Vec<OptionalSettingValue>,
 }
 
@@ -113,7 +115,7 @@ impl TableValues {
     }
 
     pub(crate) fn defaults(section: &'static TableDefinition) -> TableValues {
-        let (table, problems) = (Table::empty(Place::Nowhere), Diagnostics::new());
+        let (table, problems) = (Table::empty(InputLocation::Nowhere), Diagnostics::new());
         let mut reader = Reader::new(&table, &problems);
         let fields = TableValues::read(section, &mut reader);
         reader.finish();
@@ -121,14 +123,14 @@ impl TableValues {
     }
 
     /// The value of the optional setting `key`, or `None` if it is turned off.
-    pub(crate) fn optional_setting_values(&self, key: &str) -> Option<&Values> {
+    pub(crate) fn optional_setting_values(&self, key: &str) -> Option<&SettingValues> {
         let field = self.optionals.iter().find(|field| field.definition.key() == key);
         debug_assert!(field.is_some(), "`{}` declares no optional setting `{key}`", self.values.entry().name);
         field.and_then(|field| field.values.as_ref())
     }
 
     /// The location of `key`, or `None` if the scenario does not set it.
-    pub(crate) fn location_if_set(&self, key: &str) -> Option<Place> {
+    pub(crate) fn location_if_set(&self, key: &str) -> Option<InputLocation> {
         let optional = self.optionals.iter().find(|field| field.definition.key() == key);
         optional.map_or_else(|| self.values.given(key), |field| field.location)
     }
@@ -238,7 +240,7 @@ pub(crate) fn find_name_index_or_report<'n>(
                 names => format!("known names include {names}"),
             },
         };
-        problems.report(Problem::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
+        problems.report(Diagnostic::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
     }
     found
 }

@@ -1,22 +1,22 @@
 //! `[[actor]]`: other automation that runs during the upgrade, such as an autoscaler or descheduler.
 
 use crate::base::Collect;
-use crate::config::{Item, Problem, Reader, Values, code, resolved};
+use crate::config::{Diagnostic, Item, Reader, SettingValues, code, resolved};
 use crate::scenario::context::{ReadContext, toml_string_literal};
 use crate::strategy::Actor;
-use crate::strategy::beside::{BesideEntry, CATALOG, find};
+use crate::strategy::beside::{BackgroundActorEntry, CATALOG, find};
 use crate::world::spec::Spec;
 
 /// An `[[actor]]` table: automation that runs alongside the upgrade strategy, with its settings.
 #[derive(Clone, Debug)]
-pub struct Beside {
+pub struct BackgroundActor {
     /// The definition of this kind of automation, such as an autoscaler, with its constructor.
-    pub entry: &'static BesideEntry,
+    pub entry: &'static BackgroundActorEntry,
     /// The settings from the `[[actor]]` table.
-    pub values: Values,
+    pub values: SettingValues,
 }
 
-impl Beside {
+impl BackgroundActor {
     /// Builds the simulated automation, such as an autoscaler, in its initial state.
     pub fn actor(&self) -> Box<dyn Actor> {
         (self.entry.build)(&self.values)
@@ -24,11 +24,11 @@ impl Beside {
 }
 
 /// Reads all `[[actor]]` tables, which describe automation that runs during the upgrade, such as an autoscaler.
-pub(crate) fn read_actor_tables(ctx: &mut ReadContext<'_>, item: &Item<'_>, spec: &Spec) -> Vec<Beside> {
+pub(crate) fn read_actor_tables(ctx: &mut ReadContext<'_>, item: &Item<'_>, spec: &Spec) -> Vec<BackgroundActor> {
     item.tables().into_iter().filter_map(|reader| read_background_actor(ctx, reader, spec)).collect_vec()
 }
 
-fn read_background_actor(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>, spec: &Spec) -> Option<Beside> {
+fn read_background_actor(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>, spec: &Spec) -> Option<BackgroundActor> {
     let item = reader.required("name");
     let Some(entry) = item.string().and_then(|name| find_actor_or_report(ctx, &item, name)) else {
         reader.abandon();
@@ -38,17 +38,17 @@ fn read_background_actor(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>, spec
     if entry.entry.name == "cluster-autoscaler" && !scales {
         let message = "the cluster-autoscaler has nothing to scale: no node pool sets `max_size`";
         let help = "set `min_size` and `max_size` in a `[[node_pool]]`";
-        ctx.problems.report(Problem::warning(code::VALUE, message, item.place()).help(help));
+        ctx.problems.report(Diagnostic::warning(code::VALUE, message, item.place()).help(help));
     }
     ctx.resolved_toml.write_table_header("[[actor]]");
     ctx.resolved_toml.write_line(&format!("name = {}", toml_string_literal(entry.entry.name)));
     let values = crate::config::read(entry.entry, &mut reader);
     reader.finish();
     ctx.resolved_toml.write_lines(&resolved(&values));
-    Some(Beside { entry, values })
+    Some(BackgroundActor { entry, values })
 }
 
-fn find_actor_or_report(ctx: &ReadContext<'_>, item: &Item<'_>, name: &str) -> Option<&'static BesideEntry> {
+fn find_actor_or_report(ctx: &ReadContext<'_>, item: &Item<'_>, name: &str) -> Option<&'static BackgroundActorEntry> {
     match find(name) {
         Ok(entry) => Some(entry),
         Err(unknown) => {
@@ -59,7 +59,7 @@ fn find_actor_or_report(ctx: &ReadContext<'_>, item: &Item<'_>, name: &str) -> O
                     format!("available actors: {}", names.join(", "))
                 }
             };
-            let problem = Problem::error(code::UNKNOWN_CHOICE, unknown.to_string(), item.place());
+            let problem = Diagnostic::error(code::UNKNOWN_CHOICE, unknown.to_string(), item.place());
             ctx.problems.report(problem.help(help));
             None
         }

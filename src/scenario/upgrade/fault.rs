@@ -4,9 +4,9 @@
 //! failure; with `every` each target fails independently.
 
 use crate::base::{Collect, Ratio, Span, Time};
-use crate::config::quantity::{LONGEST, span};
-use crate::config::{Item, Problem, Reader, code, resolved};
-use crate::fault::{Aim, FaultEntry, FaultSpec, PlanUnit, Target, Trigger};
+use crate::config::quantity::{MAX_DURATION, span};
+use crate::config::{Diagnostic, Item, Reader, code, resolved};
+use crate::fault::{FaultEntry, FaultSpec, FaultTarget, FaultTargetKind, Trigger, UpgradeUnitRef};
 use crate::scenario::context::{ReadContext, toml_string_literal};
 use crate::world::messages::fact::StepPhase;
 use crate::world::spec::{ClusterLayout, Spec};
@@ -52,7 +52,7 @@ impl ParsedFaults {
 
 /// The placeholder trigger of a fault that a runbook's `fault` command injects. No tool reports this phase.
 pub(crate) const RUNBOOK_FAULT_PLACEHOLDER_TRIGGER: Trigger =
-    Trigger::Phase { unit: PlanUnit::Cluster, phase: StepPhase::Rebalancing, offset: Span::ZERO };
+    Trigger::Phase { unit: UpgradeUnitRef::Cluster, phase: StepPhase::Rebalancing, offset: Span::ZERO };
 
 /// When the faults of one `[[fault]]` table fire.
 #[derive(Clone, Copy)]
@@ -70,7 +70,7 @@ impl From<Trigger> for FaultTiming {
 /// The `Trigger` of a fault that fires `offset` after a percentage of the upgrade. `Trigger` has no variant for that,
 /// so this uses a cluster-wide phase that no upgrade tool ever starts.
 const fn placeholder_for_percent_trigger(offset: Span) -> Trigger {
-    Trigger::Phase { unit: PlanUnit::Cluster, phase: StepPhase::Transition, offset }
+    Trigger::Phase { unit: UpgradeUnitRef::Cluster, phase: StepPhase::Transition, offset }
 }
 
 /// Whether `trigger` is the placeholder for a fault that fires at a percentage of the upgrade.
@@ -112,7 +112,7 @@ pub(crate) fn read_fault(
     reader.finish();
     ctx.resolved_toml.write_lines(&resolved(&values));
     let (FaultTiming { trigger, upgrade_progress: share }, lasting) = (trigger?, lasting?);
-    let one = |target: Target| FaultSpec { kind, values: values.clone(), target, trigger, lasting };
+    let one = |target: FaultTarget| FaultSpec { kind, values: values.clone(), target, trigger, lasting };
     Some((targets?.into_iter().map(one).collect_vec(), share))
 }
 
@@ -128,7 +128,7 @@ fn find_fault_kind_or_report(ctx: &ReadContext<'_>, item: &Item<'_>, name: &str)
                     format!("available fault kinds: {}", names.join(", "))
                 }
             };
-            let problem = Problem::error(code::UNKNOWN_CHOICE, unknown.to_string(), item.place());
+            let problem = Diagnostic::error(code::UNKNOWN_CHOICE, unknown.to_string(), item.place());
             ctx.problems.report(problem.help(help));
             None
         }
@@ -140,28 +140,28 @@ fn read_fault_targets(
     reader: &mut Reader<'_>,
     kind: &FaultEntry,
     cluster: FaultTargetCluster<'_>,
-) -> Option<Vec<Target>> {
+) -> Option<Vec<FaultTarget>> {
     match kind.aim {
-        Aim::Api => return Some(vec![Target::Api]),
-        Aim::Plan => return Some(vec![Target::Plan]),
-        Aim::Account => return Some(vec![Target::Account]),
-        Aim::Cluster => return Some(vec![Target::Cluster]),
-        Aim::Node | Aim::VolumeHost | Aim::Master | Aim::Pod => {}
-        Aim::Zone | Aim::Group | Aim::App | Aim::Webhook => {}
+        FaultTargetKind::Api => return Some(vec![FaultTarget::Api]),
+        FaultTargetKind::Plan => return Some(vec![FaultTarget::Plan]),
+        FaultTargetKind::Account => return Some(vec![FaultTarget::Account]),
+        FaultTargetKind::Cluster => return Some(vec![FaultTarget::Cluster]),
+        FaultTargetKind::Node | FaultTargetKind::VolumeHost | FaultTargetKind::Master | FaultTargetKind::Pod => {}
+        FaultTargetKind::Zone | FaultTargetKind::Group | FaultTargetKind::App | FaultTargetKind::Webhook => {}
     }
     let item = reader.required("target");
     let label = item.string()?;
     ctx.resolved_toml.write_line(&format!("target = {}", toml_string_literal(label)));
     if label == EACH_FAULT_TARGET_KEYWORD {
-        return Some(Target::all(kind.aim, cluster.spec));
+        return Some(FaultTarget::all(kind.aim, cluster.spec));
     }
-    let resolve = |label: &str| Target::resolve(label, kind.aim, cluster.spec);
+    let resolve = |label: &str| FaultTarget::resolve(label, kind.aim, cluster.spec);
     match resolve(label)
         .or_else(|unknown| cluster.positional_node_name(label).map_or(Err(unknown), |label| resolve(&label)))
     {
         Ok(target) => Some(vec![target]),
         Err(unknown) => {
-            let problem = Problem::error(code::UNKNOWN_CHOICE, unknown.what, item.place());
+            let problem = Diagnostic::error(code::UNKNOWN_CHOICE, unknown.what, item.place());
             ctx.problems.report(problem.help(unknown.help));
             None
         }
@@ -189,7 +189,7 @@ fn read_recurring_fault_trigger(
 ) -> Option<Trigger> {
     for other in ["at", "offset"].map(|key| reader.optional(key)) {
         if other.is_given() {
-            let problem = Problem::error(
+            let problem = Diagnostic::error(
                 code::VALUE,
                 "a recurring fault (`every`) cannot also set `at` or `offset`",
                 other.place(),
@@ -197,7 +197,7 @@ fn read_recurring_fault_trigger(
             ctx.problems.report(problem.help("use `every` for a recurring fault, or `at` for a single one"));
         }
     }
-    let mean = every.span_within(Span::secs(1)..=LONGEST)?;
+    let mean = every.span_within(Span::secs(1)..=MAX_DURATION)?;
     ctx.resolved_toml.write_line(&format!("every = \"{mean}\""));
     Some(Trigger::Every(mean))
 }
@@ -230,7 +230,7 @@ fn read_one_time_fault_trigger(
             match resolve(text).or_else(|unknown| by_node_name().unwrap_or(Err(unknown))) {
                 Ok(trigger) => Some(trigger.into()),
                 Err(unknown) => {
-                    let problem = Problem::error(code::UNKNOWN_CHOICE, unknown.what, at.place());
+                    let problem = Diagnostic::error(code::UNKNOWN_CHOICE, unknown.what, at.place());
                     ctx.problems.report(problem.help(unknown.help));
                     None
                 }
@@ -247,7 +247,8 @@ fn read_one_time_fault_trigger(
 fn read_progress_percentage(ctx: &ReadContext<'_>, at_item: &Item<'_>) -> Option<Ratio> {
     let share = at_item.ratio()?;
     if share == Ratio::ZERO {
-        let problem = Problem::error(code::VALUE, "a fault's share of the upgrade must be above 0%", at_item.place());
+        let problem =
+            Diagnostic::error(code::VALUE, "a fault's share of the upgrade must be above 0%", at_item.place());
         ctx.problems.report(problem.help("use `at = \"0s\"` for a fault that is present from the start"));
         return None;
     }
@@ -269,7 +270,7 @@ fn read_fault_duration(
         ctx.resolved_toml.write_line(&format!("lasting = \"{PERMANENT_FAULT_KEYWORD}\""));
         return Some(None);
     }
-    let lasting = item.span_within(Span::millis(1)..=LONGEST)?;
+    let lasting = item.span_within(Span::millis(1)..=MAX_DURATION)?;
     debug_assert!(
         span(&lasting.to_string()) == Ok(lasting),
         "a fault's printed duration does not parse back to the same value"

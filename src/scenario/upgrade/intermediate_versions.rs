@@ -1,18 +1,18 @@
 //! `strategy.hops` and `strategy.hop_nodes`: the intermediate versions of an upgrade across several minor versions.
 
 use crate::base::{Collect, Version};
-use crate::config::{Place, Problem, Reader, ValueKind, code};
+use crate::config::{Diagnostic, InputLocation, Reader, ValueKind, code};
 use crate::scenario::context::ReadContext;
-use crate::strategy::{Refusal, each_minor, walk_check};
+use crate::strategy::{VersionSkewError, check_upgrade_path, each_minor};
 use crate::world::spec::ControlPlaneSpec;
 
 /// The intermediate versions that a scenario requests, and how worker nodes follow them.
 #[derive(Clone, Debug, Default)]
-pub struct Hops {
+pub struct IntermediateVersions {
     path: UpgradePath,
     /// Whether worker nodes skip as many intermediate versions as the version skew policy allows.
     pub jump: bool,
-    place: Option<Place>,
+    place: Option<InputLocation>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -24,7 +24,10 @@ enum UpgradePath {
 }
 
 /// Reads the intermediate versions (`hops`) and how workers follow them (`hop_nodes`) from `[strategy]`.
-pub(in crate::scenario) fn read_intermediate_versions(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>) -> Hops {
+pub(in crate::scenario) fn read_intermediate_versions(
+    ctx: &mut ReadContext<'_>,
+    reader: &mut Reader<'_>,
+) -> IntermediateVersions {
     let hops = reader.optional("hops");
     let nodes = reader.optional("hop_nodes");
     let jump = nodes.choice(&[("walk", false), ("jump", true)]).unwrap_or(false);
@@ -47,10 +50,10 @@ pub(in crate::scenario) fn read_intermediate_versions(ctx: &mut ReadContext<'_>,
     if nodes.is_given() {
         ctx.resolved_toml.write_line(&format!("hop_nodes = \"{}\"", if jump { "jump" } else { "walk" }));
     }
-    Hops { path: way, jump, place: hops.is_given().then(|| hops.place()) }
+    IntermediateVersions { path: way, jump, place: hops.is_given().then(|| hops.place()) }
 }
 
-impl Hops {
+impl IntermediateVersions {
     /// Lets a runbook cross several minor versions without `strategy.hops`, because it names its own versions. With a
     /// managed control plane, `hops` is an error: the provider upgrades it only once, before the runbook.
     pub(in crate::scenario) fn adapt_upgrade_path_to_runbook(&mut self, ctx: &ReadContext<'_>, is_managed: bool) {
@@ -59,7 +62,7 @@ impl Hops {
             (Some(place), true) => {
                 let message = "on a managed control plane, a runbook can be simulated for only one minor version";
                 let help = "remove `strategy.hops`, and make the next minor version the target";
-                ctx.problems.report(Problem::error(code::VALUE, message, place).help(help));
+                ctx.problems.report(Diagnostic::error(code::VALUE, message, place).help(help));
             }
             (None, true) | (Some(_), false) => {}
         }
@@ -72,7 +75,7 @@ impl Hops {
         ctx: &ReadContext<'_>,
         from: Version,
         to: Version,
-        target_location: Place,
+        target_location: InputLocation,
     ) -> Vec<Version> {
         let mut hops = match &self.path {
             UpgradePath::Direct => vec![to],
@@ -82,15 +85,15 @@ impl Hops {
         if hops.last() != Some(&to) {
             hops.push(to);
         }
-        let Err(refusal) = walk_check(from, &hops) else { return hops };
+        let Err(refusal) = check_upgrade_path(from, &hops) else { return hops };
         let help = match (refusal, self.place) {
-            (Refusal::SkippedMinor { from, .. }, Some(_)) => {
+            (VersionSkewError::SkippedMinor { from, .. }, Some(_)) => {
                 format!("add a {}.{} version to `hops`, or set `hops = \"each-minor\"`", from.major, from.minor + 1)
             }
             _ => refusal.help(),
         };
         let place = self.place.unwrap_or(target_location);
-        ctx.problems.report(Problem::error(code::VALUE, refusal.to_string(), place).help(help));
+        ctx.problems.report(Diagnostic::error(code::VALUE, refusal.to_string(), place).help(help));
         hops
     }
 }
@@ -120,7 +123,7 @@ const MIN_ETCD_FOR_UPGRADE_TO_3_7: Version = Version::new(3, 6, 11);
 pub(in crate::scenario) fn check_etcd_upgrade(
     ctx: &ReadContext<'_>,
     control_plane: &ControlPlaneSpec,
-    target_location: Place,
+    target_location: InputLocation,
 ) {
     let steps = [control_plane.etcd.from]
         .into_iter()
@@ -132,7 +135,7 @@ pub(in crate::scenario) fn check_etcd_upgrade(
         if from.major == to.major && to.minor > from.minor + 1 {
             let message =
                 format!("etcd would be upgraded from {from} to {to}, but it supports only one minor version at a time");
-            ctx.problems.report(Problem::warning(code::VALUE, message, target_location));
+            ctx.problems.report(Diagnostic::warning(code::VALUE, message, target_location));
         }
         if to.at_least(3, 6) && !from.at_least(3, 6) && from < MIN_ETCD_FOR_UPGRADE_TO_3_6 {
             let message = format!(
@@ -142,7 +145,7 @@ pub(in crate::scenario) fn check_etcd_upgrade(
             let help = format!(
                 "upgrade etcd to {MIN_ETCD_FOR_UPGRADE_TO_3_6} first, and set `cluster.etcd.version.from` to match"
             );
-            ctx.problems.report(Problem::warning(code::VALUE, message, target_location).help(help));
+            ctx.problems.report(Diagnostic::warning(code::VALUE, message, target_location).help(help));
         }
         if to.at_least(3, 7) && from < MIN_ETCD_FOR_UPGRADE_TO_3_7 {
             let message = format!(
@@ -152,7 +155,7 @@ pub(in crate::scenario) fn check_etcd_upgrade(
             let help = format!(
                 "upgrade etcd to {MIN_ETCD_FOR_UPGRADE_TO_3_7} first, and set `cluster.etcd.version.from` to match"
             );
-            ctx.problems.report(Problem::warning(code::VALUE, message, target_location).help(help));
+            ctx.problems.report(Diagnostic::warning(code::VALUE, message, target_location).help(help));
         }
     }
 }

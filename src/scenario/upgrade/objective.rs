@@ -1,10 +1,10 @@
 //! `[objective]`: the limits that an upgrade is checked against. `[limits]`: the maximum length of a simulation run.
 
-use super::strategy::Chosen;
+use super::strategy::SelectedStrategy;
 use crate::base::{Collect, DynSort, Span};
 use crate::config::constructors::{count_setting, define_table, duration_setting, interval_setting, setting};
-use crate::config::quantity::LONGEST;
-use crate::config::{Item, Kind, Problem, Setting, code};
+use crate::config::quantity::MAX_DURATION;
+use crate::config::{Diagnostic, Item, Setting, SettingKind, code};
 use crate::observe::laws::{self, Completion, Objective};
 use crate::scenario::context::{ReadContext, toml_string_literal};
 use crate::scenario::settings::section::{OptionalSetting, TableDefinition, TableValues, find_name_index_or_report};
@@ -44,7 +44,7 @@ pub(crate) static PASS_CRITERIA_TABLE: TableDefinition = TableDefinition {
 };
 static PASS_CRITERIA_SETTINGS: [Setting; 1] = [setting(
     "completion",
-    Kind::Choice(&["must-complete", "may-stop-safely"]),
+    SettingKind::Choice(&["must-complete", "may-stop-safely"]),
     "\"must-complete\"",
     "Whether the upgrade must finish (`must-complete`), or may fail or stall as long as the other limits are met \
      (`may-stop-safely`).",
@@ -237,7 +237,7 @@ pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Pas
                 key.name
             );
             let help = format!("use a number from 1 to {MAX_FAULTS_WITH_PASS_CRITERIA}, as in [objective.faults.1]");
-            ctx.problems.report(Problem::error(code::VALUE, message, key.place).help(help));
+            ctx.problems.report(Diagnostic::error(code::VALUE, message, key.place).help(help));
             continue;
         };
         let fields = TableValues::read(&PASS_CRITERIA_TABLE, &mut reader);
@@ -255,7 +255,7 @@ fn read_max_duration(ctx: &mut ReadContext<'_>, fields: &TableValues, objective:
     ctx.resolved_toml.write_lines(&fields.to_toml_lines());
     if !objective.laws.contains(&laws::COMPLETION) {
         let message = "`objective.max_duration` has no effect unless `objective.laws` includes \"completion\"";
-        ctx.problems.report(Problem::warning(code::VALUE, message, place));
+        ctx.problems.report(Diagnostic::warning(code::VALUE, message, place));
     }
     Some(most)
 }
@@ -263,7 +263,7 @@ fn read_max_duration(ctx: &mut ReadContext<'_>, fields: &TableValues, objective:
 /// The default pass criteria for runs with faults. They equal `plain`, the criteria without faults, except that the
 /// upgrade may lose requests and may stop safely. Unless `[objective.faults.N]` limits the time at risk of dropping
 /// requests, that time is compared with a run that has the same faults but no upgrade.
-pub fn of_any_plan(plain: &Objective) -> Objective {
+pub fn default_with_faults(plain: &Objective) -> Objective {
     Objective { max_lost: None, completion: Completion::MayStopSafely, ..plain.clone() }
 }
 
@@ -275,7 +275,7 @@ fn pass_criteria_with_faults(
     invariants: Option<Vec<&'static str>>,
     no_fault_objective: &Objective,
 ) -> Objective {
-    let (own, any) = (pass_criteria_from_fields(fields, invariants.clone()), of_any_plan(no_fault_objective));
+    let (own, any) = (pass_criteria_from_fields(fields, invariants.clone()), default_with_faults(no_fault_objective));
     let given = |key: &str| fields.location_if_set(key).is_some();
     let objective = Objective {
         max_lost: if given("max_lost") { own.max_lost } else { any.max_lost },
@@ -334,7 +334,7 @@ fn pass_criteria_from_fields(fields: &TableValues, invariant_names: Option<Vec<&
             "may-stop-safely" => Completion::MayStopSafely,
             _ => Completion::MustComplete,
         },
-        laws: invariant_names.unwrap_or_else(|| laws::CATALOG.iter().map(laws::Law::name).collect_vec()),
+        laws: invariant_names.unwrap_or_else(|| laws::CATALOG.iter().map(laws::BuiltinInvariant::name).collect_vec()),
     }
 }
 
@@ -374,7 +374,7 @@ fn default_source_toml_comment(is_set_in_scenario: bool) -> String {
 /// Reads the invariant names in `laws`, and reports unknown ones. `None` if the key is absent.
 fn read_invariant_names(ctx: &ReadContext<'_>, item: &Item<'_>) -> Option<Vec<&'static str>> {
     item.value()?;
-    let known = laws::CATALOG.iter().map(laws::Law::name);
+    let known = laws::CATALOG.iter().map(laws::BuiltinInvariant::name);
     let mut found = Vec::new();
     for law in item.items() {
         let index = law
@@ -389,7 +389,7 @@ fn read_invariant_names(ctx: &ReadContext<'_>, item: &Item<'_>) -> Option<Vec<&'
 pub(crate) fn read_limits_table(
     ctx: &mut ReadContext<'_>,
     item: &Item<'_>,
-    strategy: &Chosen,
+    strategy: &SelectedStrategy,
     max_duration: Option<Span>,
 ) -> Limits {
     let fields = TableValues::read_or_defaults(&SIMULATION_LIMITS_TABLE, item);
@@ -397,7 +397,7 @@ pub(crate) fn read_limits_table(
     let window = strategy.actor().maintenance_window().filter(|window| window.lasts < window.every);
     let windows = window.map(|window| window.opens + window.every * DEFAULT_MAINTENANCE_WINDOW_COUNT);
     let allowed = max_duration.map(|most| most + fields.values.span("tail") + Span::secs(1));
-    let needed = windows.max(allowed).map_or(Span::ZERO, |needed| (strategy.start() + needed).min(LONGEST));
+    let needed = windows.max(allowed).map_or(Span::ZERO, |needed| (strategy.start() + needed).min(MAX_DURATION));
     if fields.location_if_set("horizon").is_none() && needed > horizon {
         horizon = needed;
         let why = "extended to cover the maintenance windows and `objective.max_duration`";

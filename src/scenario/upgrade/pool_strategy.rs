@@ -2,9 +2,11 @@
 
 use serde_json::{Map, Value as Json, json};
 
-use super::strategy::Chosen;
+use super::strategy::SelectedStrategy;
 use crate::base::{Collect, Id};
-use crate::config::{Diagnostics, Item, Key, Problem, Table, Value, ValueKind, Values, code, nearest, resolved};
+use crate::config::{
+    Diagnostic, Diagnostics, Item, Key, SettingValues, Table, Value, ValueKind, code, nearest, resolved,
+};
 use crate::scenario::context::{ReadContext, closed_object_schema, json_schema_properties, toml_string_literal};
 use crate::scenario::platform::pool::ParsedPool;
 use crate::strategy::Actor;
@@ -14,12 +16,12 @@ use crate::world::ids::PoolId;
 /// A parsed `[node_pool.strategy]` table, before it inherits from `[strategy]`.
 pub(crate) struct ParsedPoolStrategy {
     tool: &'static PerPoolUpgradeTool,
-    values: Values,
+    values: SettingValues,
 }
 
 impl ParsedPoolStrategy {
     /// The pool's upgrade settings. If it uses the cluster's upgrade tool, unset values come from `[strategy]`.
-    pub(crate) fn effective_settings(&self, cluster_strategy: &Chosen) -> Values {
+    pub(crate) fn effective_settings(&self, cluster_strategy: &SelectedStrategy) -> SettingValues {
         if self.tool.name() == cluster_strategy.name() {
             self.values.with_unset_values_from(&cluster_strategy.values)
         } else {
@@ -47,11 +49,12 @@ pub(crate) fn read_pool_strategy(
         reader.abandon();
         return None;
     };
-    let values = Values::read_listed_keys_else_defaults(tool.strategy.entry, tool.per_pool_setting_keys, &mut reader);
+    let values =
+        SettingValues::read_listed_keys_else_defaults(tool.strategy.entry, tool.per_pool_setting_keys, &mut reader);
     reader.finish();
     if !is_upgraded {
         let message = format!("`{}` has no effect: the node pool has `upgrade = false`", item.path());
-        ctx.problems.report(Problem::warning(code::VALUE, message, item.place()));
+        ctx.problems.report(Diagnostic::warning(code::VALUE, message, item.place()));
     }
     ctx.resolved_toml.write_table_header("[node_pool.strategy]");
     if name.is_given() {
@@ -86,7 +89,7 @@ fn select_pool_upgrade_tool(
             table.path(),
             backticked_tool_names(PER_POOL_UPGRADE_TOOLS.iter())
         );
-        ctx.problems.report(Problem::error(code::VALUE, message, table.place()).help(help));
+        ctx.problems.report(Diagnostic::error(code::VALUE, message, table.place()).help(help));
         return None;
     };
     if !name.is_given() {
@@ -103,11 +106,11 @@ fn select_pool_upgrade_tool(
             "a node pool upgraded by `{given}` cannot be simulated in a cluster upgraded by `{}`",
             cluster.name()
         );
-        Problem::error(code::VALUE, message, name.place()).help(choices)
+        Diagnostic::error(code::VALUE, message, name.place()).help(choices)
     } else {
         let meant = nearest(given, accepted().map(PerPoolUpgradeTool::name));
         let help = meant.map_or(choices, |meant| format!("did you mean `{meant}`?"));
-        Problem::error(code::UNKNOWN_CHOICE, format!("unknown strategy `{given}`"), name.place()).help(help)
+        Diagnostic::error(code::UNKNOWN_CHOICE, format!("unknown strategy `{given}`"), name.place()).help(help)
     };
     ctx.problems.report(problem);
     None
@@ -119,7 +122,7 @@ fn backticked_tool_names<'t>(tools: impl Iterator<Item = &'t PerPoolUpgradeTool>
 
 impl PoolStrategies {
     /// Collects the node pools' own upgrade strategies. `None` if no pool has a `strategy` table.
-    pub(crate) fn from_pools(pools: &[ParsedPool], strategy: &Chosen) -> Option<PoolStrategies> {
+    pub(crate) fn from_pools(pools: &[ParsedPool], strategy: &SelectedStrategy) -> Option<PoolStrategies> {
         let cluster = PerPoolUpgradeTool::find(strategy.name())?;
         let own = |(index, pool): (usize, &ParsedPool)| {
             let own = pool.strategy.as_ref()?;
@@ -135,7 +138,7 @@ impl PoolStrategies {
 
     /// Builds the simulated tool that upgrades all node pools. `None` if `strategy` is not the one that the pools'
     /// settings were read for.
-    pub(crate) fn build_pool_upgrade_tool(&self, strategy: &Chosen) -> Option<Box<dyn Actor>> {
+    pub(crate) fn build_pool_upgrade_tool(&self, strategy: &SelectedStrategy) -> Option<Box<dyn Actor>> {
         std::ptr::eq(self.cluster_tool.strategy, strategy.entry)
             .then(|| self.cluster_tool.build_actor(&strategy.values, &self.pools))
     }
@@ -192,7 +195,7 @@ fn drop_incompatible_pool_keys(
                  setting"
             ),
         };
-        problems.report(Problem::warning(code::UNKNOWN_KEY, message, key.place));
+        problems.report(Diagnostic::warning(code::UNKNOWN_KEY, message, key.place));
         false
     });
     !table.entries.is_empty()

@@ -2,12 +2,12 @@
 
 use crate::base::IdVec;
 use crate::config::constructors::{define_table, dist_setting, duration_setting, estimate, interval_setting};
-use crate::config::{Item, Problem, Reader, Setting, code};
-use crate::fault::{Aim, Target};
+use crate::config::{Diagnostic, Item, Reader, Setting, code};
+use crate::fault::{FaultTarget, FaultTargetKind};
 use crate::scenario::context::{ReadContext, toml_string_literal};
 use crate::scenario::settings::section::{OptionalSetting, TableDefinition, TableValues};
 use crate::world::ids::ProbeId;
-use crate::world::spec::{PlaneProbeSpec, ProbeKind, ProbeTarget, Spec};
+use crate::world::spec::{ControlPlaneProbeSpec, ProbeKind, ProbeTarget, Spec};
 
 /// The settings of `[[probe]]`, except `name`, `kind` and `target`.
 pub(crate) static SYNTHETIC_PROBE_TABLE: TableDefinition = TableDefinition {
@@ -102,8 +102,8 @@ pub(crate) fn read_synthetic_probes(
     ctx: &mut ReadContext<'_>,
     item: &Item<'_>,
     spec: &Spec,
-) -> IdVec<ProbeId, PlaneProbeSpec> {
-    let mut probes: Vec<PlaneProbeSpec> = Vec::new();
+) -> IdVec<ProbeId, ControlPlaneProbeSpec> {
+    let mut probes: Vec<ControlPlaneProbeSpec> = Vec::new();
     for reader in item.tables() {
         probes.extend(read_synthetic_probe(ctx, reader, spec, &probes));
     }
@@ -114,8 +114,8 @@ fn read_synthetic_probe(
     ctx: &mut ReadContext<'_>,
     mut reader: Reader<'_>,
     spec: &Spec,
-    earlier_probes: &[PlaneProbeSpec],
-) -> Option<PlaneProbeSpec> {
+    earlier_probes: &[ControlPlaneProbeSpec],
+) -> Option<ControlPlaneProbeSpec> {
     let (name_item, kind_item) = (reader.required("name"), reader.required("kind"));
     let target_item = reader.required("target");
     let fields = TableValues::read(&SYNTHETIC_PROBE_TABLE, &mut reader);
@@ -123,7 +123,7 @@ fn read_synthetic_probe(
     let name = name_item.name()?.to_owned();
     if earlier_probes.iter().any(|probe| probe.name == name) {
         let message = format!("duplicate synthetic probe name `{name}`");
-        ctx.problems.report(Problem::error(code::DUPLICATE, message, name_item.place()));
+        ctx.problems.report(Diagnostic::error(code::DUPLICATE, message, name_item.place()));
     }
     let kind = kind_item.choice(&PROBE_KINDS_BY_NAME)?;
     let target = read_probe_target(ctx, &target_item, kind, spec)?;
@@ -134,7 +134,7 @@ fn read_synthetic_probe(
     ctx.resolved_toml
         .write_line(&format!("target = {}", toml_string_literal(target_item.string().unwrap_or_default())));
     ctx.resolved_toml.write_lines(&fields.to_toml_lines());
-    Some(PlaneProbeSpec {
+    Some(ControlPlaneProbeSpec {
         name,
         kind,
         target,
@@ -159,18 +159,18 @@ fn read_probe_target(ctx: &ReadContext<'_>, item: &Item<'_>, kind: ProbeKind, sp
             let help = format!(
                 "set `target` to `{PROBE_ALL_CONTROL_PLANES_KEYWORD}`, or to a control-plane node such as `master-1`"
             );
-            ctx.problems.report(Problem::error(code::VALUE, message, item.place()).help(help));
+            ctx.problems.report(Diagnostic::error(code::VALUE, message, item.place()).help(help));
             None
         }
-        (label, _) => match Target::resolve(label, Aim::Master, spec) {
-            Ok(Target::Master(master)) => Some(ProbeTarget::Master(master)),
+        (label, _) => match FaultTarget::resolve(label, FaultTargetKind::Master, spec) {
+            Ok(FaultTarget::Master(master)) => Some(ProbeTarget::Master(master)),
             Ok(_) | Err(_) => {
                 let message = format!("`{label}` is not a valid target for a synthetic probe");
                 let help = format!(
                     "set `target` to `{PROBE_ALL_CONTROL_PLANES_KEYWORD}`, `{LOAD_BALANCER_TARGET_KEYWORD}`, or a \
                      control-plane node such as `master-1`"
                 );
-                ctx.problems.report(Problem::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
+                ctx.problems.report(Diagnostic::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
                 None
             }
         },

@@ -1,44 +1,44 @@
 //! `[strategy]`: the upgrade strategy and its settings. Also applies `--strategy`, which replaces it.
 
-use super::intermediate_versions::{self, Hops};
+use super::intermediate_versions::{self, IntermediateVersions};
 use crate::base::{Collect, Span};
 use crate::config::printed::printed_value;
 use crate::config::{
-    Diagnostics, Entry, Item, Override, Place, Problem, Reader, Severity, Sources, Table, ValueKind, Values, code,
-    resolved,
+    CatalogEntry, Diagnostic, Diagnostics, InputLocation, Item, Override, Reader, SettingValues, Severity, Sources,
+    Table, ValueKind, code, resolved,
 };
 use crate::scenario::context::{ReadContext, toml_string_literal};
-use crate::scenario::custom_definitions::Own;
+use crate::scenario::custom_definitions::Extensions;
 use crate::scenario::infrastructure::preserve_kops_and_managed_settings;
 use crate::scenario::platform::pool::ParsedPool;
 use crate::strategy::catalog::{CATALOG, StrategyEntry};
 use crate::strategy::checks::setting_checks::check_upgrade_settings;
-use crate::strategy::machinery::{Plan, Run, toml};
+use crate::strategy::machinery::{Plan, PlanExecutor, toml};
 use crate::strategy::runbook::{RUNBOOK_COMMANDS_SETTING_KEY, RUNBOOK_STRATEGY};
 use crate::strategy::start::START;
-use crate::strategy::{Actor, Hops as Walk, own_plan};
-use crate::world::messages::reported::Goal;
+use crate::strategy::{Actor, MultiVersionUpgrade as Walk, own_plan};
+use crate::world::messages::reported::TargetVersions;
 
 /// A scenario's upgrade strategy and its settings.
 #[derive(Clone, Debug)]
-pub struct Chosen {
+pub struct SelectedStrategy {
     /// The strategy's definition, with the constructor of its simulated upgrade tool.
     pub entry: &'static StrategyEntry,
     /// The values of the upgrade strategy's settings, from `[strategy]`.
-    pub values: Values,
+    pub values: SettingValues,
     /// The custom upgrade plan, if the strategy is `plan`.
     pub plan: Option<Plan>,
     /// The intermediate versions requested for an upgrade across several minor versions.
-    pub hops: Hops,
+    pub hops: IntermediateVersions,
     /// The control-plane and worker versions of each step of a multi-version upgrade. Empty if there is only one step.
-    pub goals: Vec<Goal>,
+    pub goals: Vec<TargetVersions>,
 }
 
-impl Chosen {
+impl SelectedStrategy {
     /// A strategy with default settings and no intermediate versions.
-    pub fn plain(entry: &'static StrategyEntry) -> Chosen {
-        let (hops, goals) = (Hops::default(), Vec::new());
-        Chosen { entry, values: entry.entry.defaults(), plan: None, hops, goals }
+    pub fn plain(entry: &'static StrategyEntry) -> SelectedStrategy {
+        let (hops, goals) = (IntermediateVersions::default(), Vec::new());
+        SelectedStrategy { entry, values: entry.entry.defaults(), plan: None, hops, goals }
     }
 
     /// The strategy's name, such as `kubeadm`.
@@ -65,7 +65,7 @@ impl Chosen {
     /// Builds the simulated upgrade tool for an upgrade to one target version, with no intermediate versions.
     pub(crate) fn build_single_version_upgrader(&self) -> Box<dyn Actor> {
         match &self.plan {
-            Some(plan) => Box::new(Run::new(plan.clone())),
+            Some(plan) => Box::new(PlanExecutor::new(plan.clone())),
             None => (self.entry.build)(&self.values),
         }
     }
@@ -77,8 +77,12 @@ impl Chosen {
 }
 
 /// Reads `[strategy]`. After an error, returns the first built-in strategy as a placeholder.
-pub(crate) fn read_strategy_table(ctx: &mut ReadContext<'_>, item: &Item<'_>, pools: &[ParsedPool]) -> Chosen {
-    let first = || Chosen::plain(CATALOG[0]);
+pub(crate) fn read_strategy_table(
+    ctx: &mut ReadContext<'_>,
+    item: &Item<'_>,
+    pools: &[ParsedPool],
+) -> SelectedStrategy {
+    let first = || SelectedStrategy::plain(CATALOG[0]);
     let Some(mut reader) = item.table() else { return first() };
     let name_item = reader.required("name");
     let name = name_item.string();
@@ -89,7 +93,7 @@ pub(crate) fn read_strategy_table(ctx: &mut ReadContext<'_>, item: &Item<'_>, po
     };
     let values = crate::config::read(entry.entry, &mut reader);
     if std::ptr::eq(entry, &RUNBOOK_STRATEGY) && values.given(RUNBOOK_COMMANDS_SETTING_KEY).is_none() {
-        let problem = Problem::error(code::MISSING, "the `runbook` strategy has no commands", name_item.place());
+        let problem = Diagnostic::error(code::MISSING, "the `runbook` strategy has no commands", name_item.place());
         ctx.problems.report(problem.help("pass --runbook FILE, or put the runbook's text in `strategy.commands`"));
     }
     let stages = std::ptr::eq(entry, &own_plan::PLAN).then(|| reader.required(UPGRADE_PLAN_STAGES_KEY));
@@ -105,7 +109,7 @@ pub(crate) fn read_strategy_table(ctx: &mut ReadContext<'_>, item: &Item<'_>, po
         let pools = pools.iter().map(|pool| pool.spec.name.as_str()).collect_vec();
         toml::plan(&values, &stages, &pools)
     });
-    Chosen { entry, values, plan, hops, goals: Vec::new() }
+    SelectedStrategy { entry, values, plan, hops, goals: Vec::new() }
 }
 
 /// The key that holds the stages of a custom upgrade plan.
@@ -113,7 +117,7 @@ const UPGRADE_PLAN_STAGES_KEY: &str = "stage";
 
 pub(crate) fn find_strategy_or_report(
     ctx: &ReadContext<'_>,
-    place: Place,
+    place: InputLocation,
     name: &str,
 ) -> Option<&'static StrategyEntry> {
     match ctx.custom_catalog.find_strategy(name) {
@@ -127,7 +131,7 @@ pub(crate) fn find_strategy_or_report(
                     format!("available strategies: {}", names.join(", "))
                 }
             };
-            ctx.problems.report(Problem::error(code::UNKNOWN_CHOICE, unknown.to_string(), place).help(help));
+            ctx.problems.report(Diagnostic::error(code::UNKNOWN_CHOICE, unknown.to_string(), place).help(help));
             None
         }
     }
@@ -138,7 +142,7 @@ pub(crate) fn find_strategy_or_report(
 pub(crate) fn replace_scenario_strategy(
     root: &mut Table,
     name: &str,
-    custom_catalog: &Own,
+    custom_catalog: &Extensions,
     sources: &mut Sources,
     problems: &Diagnostics,
 ) {
@@ -157,7 +161,7 @@ pub(crate) fn replace_scenario_strategy(
             let ignored = is_other_strategy_key(&key.name, entry.entry, &all);
             if ignored {
                 let message = format!("`strategy.{}` is ignored: strategy `{name}` has no such setting", key.name);
-                problems.report(Problem::warning(code::UNKNOWN_KEY, message, key.place));
+                problems.report(Diagnostic::warning(code::UNKNOWN_KEY, message, key.place));
             }
             !ignored
         });
@@ -170,8 +174,8 @@ pub(crate) fn replace_scenario_strategy(
 
 /// Drops, with a warning, the old strategy's setting values that `new_strategy` would reject. A value is kept if it has
 /// another source than the old strategy's name, such as `--set`, because it is then meant for `new_strategy`.
-fn drop_settings_strategy_rejects(table: &mut Table, new_strategy: &'static Entry, problems: &Diagnostics) {
-    let source = |place: Place| if let Place::At(source, _) = place { Some(source) } else { None };
+fn drop_settings_strategy_rejects(table: &mut Table, new_strategy: &'static CatalogEntry, problems: &Diagnostics) {
+    let source = |place: InputLocation| if let InputLocation::At(source, _) = place { Some(source) } else { None };
     let own_source = table.get("name").and_then(|name| source(name.place));
     let unreported = Diagnostics::new();
     let mut reader = Reader::new(table, &unreported);
@@ -182,15 +186,15 @@ fn drop_settings_strategy_rejects(table: &mut Table, new_strategy: &'static Entr
     {
         if let Some(place) = values.given(objection.key).filter(|place| source(*place) == own_source) {
             let message = format!("`strategy.{}` is ignored: {}", objection.key, objection.message);
-            problems.report(Problem::warning(code::VALUE, message, place));
+            problems.report(Diagnostic::warning(code::VALUE, message, place));
             table.entries.retain(|(key, _)| key.name != objection.key);
         }
     }
 }
 
 /// Whether `key` is a setting of some upgrade strategy, but not of `strategy`. False for an unknown key.
-fn is_other_strategy_key(key: &str, strategy: &Entry, all_strategies: &[&Entry]) -> bool {
-    let has = |entry: &Entry| entry.settings.iter().any(|setting| setting.key == key);
+fn is_other_strategy_key(key: &str, strategy: &CatalogEntry, all_strategies: &[&CatalogEntry]) -> bool {
+    let has = |entry: &CatalogEntry| entry.settings.iter().any(|setting| setting.key == key);
     let foreign = all_strategies.iter().any(|entry| has(entry)) || key == UPGRADE_PLAN_STAGES_KEY;
     key != "name"
         && !has(strategy)
@@ -201,14 +205,14 @@ fn is_other_strategy_key(key: &str, strategy: &Entry, all_strategies: &[&Entry])
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::{Kind, Setting};
+    use crate::config::{Setting, SettingKind};
 
     static TEST_SURGE_SETTING: [Setting; 1] =
-        [Setting { key: "surge", about: "", kind: Kind::Bool, default: "true", unit: "", source: "" }];
-    static TEST_STRATEGY_WITH_SURGE: Entry =
-        Entry { name: "with", about: "", details: "", settings: &TEST_SURGE_SETTING, sources: &[] };
-    static TEST_STRATEGY_WITHOUT_SURGE: Entry =
-        Entry { name: "without", about: "", details: "", settings: &[], sources: &[] };
+        [Setting { key: "surge", about: "", kind: SettingKind::Bool, default: "true", unit: "", source: "" }];
+    static TEST_STRATEGY_WITH_SURGE: CatalogEntry =
+        CatalogEntry { name: "with", about: "", details: "", settings: &TEST_SURGE_SETTING, sources: &[] };
+    static TEST_STRATEGY_WITHOUT_SURGE: CatalogEntry =
+        CatalogEntry { name: "without", about: "", details: "", settings: &[], sources: &[] };
 
     #[test]
     fn only_settings_of_other_strategies_are_ignored() {

@@ -2,7 +2,7 @@
 
 use super::app::ParsedApp;
 use crate::base::{Collect, Version};
-use crate::config::{Diagnostics, Item, Problem, code, nearest};
+use crate::config::{Diagnostic, Diagnostics, Item, code, nearest};
 use crate::scenario::context::ReadContext;
 use crate::world::behaviour::removed_apis::{REMOVED_APIS, RemovedApi, removed_api};
 
@@ -23,7 +23,7 @@ pub(crate) fn read_used_api_versions(ctx: &mut ReadContext<'_>, item: &Item<'_>)
                     }
                 };
                 let message = format!("`uses_apis` lists \"{name}\", which is not a known removed API version");
-                ctx.problems.report(Problem::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
+                ctx.problems.report(Diagnostic::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
             }
         }
     }
@@ -51,6 +51,6 @@ pub(crate) fn warn_about_removed_apis(app: &ParsedApp<'_>, from: Version, to: Ve
             (true, false) => continue,
         };
         let help = format!("migrate the workload to {} before the upgrade", api.instead);
-        problems.report(Problem::warning(code::VALUE, message, app.place).help(help));
+        problems.report(Diagnostic::warning(code::VALUE, message, app.place).help(help));
     }
 }

@@ -12,16 +12,16 @@ use super::service_balancer_records::{GENERIC_LB_PRESET_TABLE, SERVICE_LOAD_BALA
 use crate::base::{Collect, DynSort, Id, Rate};
 use crate::config::printed::printed_key;
 use crate::config::quantity::is_label;
-use crate::config::{Item, Key, Place, Problem, Reader, ValueKind, Values, code};
+use crate::config::{Diagnostic, InputLocation, Item, Key, Reader, SettingValues, ValueKind, code};
 use crate::scenario::context::ReadContext;
 use crate::scenario::platform::layout::ParsedPodPlacement;
 use crate::scenario::platform::pool::ParsedPool;
 use crate::scenario::settings::section::{TableValues, find_name_index_or_report};
 use crate::world::ids::{AppId, PoolId};
 use crate::world::spec::{
-    AppSpec, ControlPlaneSpec, ExternalPolicy, FlawSpec, HpaSpec, Keeper, NewImage, OnDown, OnSigterm, PreStopKind,
-    ProbeSpec, RolloutKind, RolloutSpec, RouterSpec, ServiceBalancerSpec, ServiceKind, Spread, VolumeSpec,
-    WorkloadKind,
+    AppSpec, ControlPlaneSpec, ExternalPolicy, HpaSpec, NewImage, OnDown, OnSigterm, PodController, PreStopKind,
+    ProbeSpec, RolloutKind, RolloutSpec, RouterSpec, ServiceBalancerSpec, ServiceKind, Spread, TemplateDefects,
+    VolumeSpec, WorkloadKind,
 };
 
 /// The value that disables an optional feature of a workload, such as a probe or PodDisruptionBudget.
@@ -44,14 +44,14 @@ pub(crate) struct ParsedApp<'a> {
     pub(crate) role: Option<crate::scenario::WorkloadRole>,
     pub(crate) object_name: crate::scenario::ObjectName,
     pub(crate) time_at_risk_limit: Option<super::workload_limit::TimeAtRiskLimit>,
-    pub(crate) place: Place,
+    pub(crate) place: InputLocation,
     /// The name of the workload that serves this workload's HPA metrics, and the location of that name.
-    hpa_metrics_provider: Option<(String, Place)>,
+    hpa_metrics_provider: Option<(String, InputLocation)>,
 }
 
 impl ParsedApp<'_> {
     /// The location of `key`, or of the workload itself if the key is not set.
-    pub(crate) fn key_location(&self, key: &str) -> Place {
+    pub(crate) fn key_location(&self, key: &str) -> InputLocation {
         self.fields.location_if_set(key).unwrap_or(self.place)
     }
 }
@@ -67,7 +67,7 @@ pub(crate) fn read_workloads<'a>(
         if !is_label(&key.name) {
             let help = "use at most 63 lower-case letters, digits and `-`, starting and ending with a letter or digit";
             let message = format!("invalid workload name \"{}\"", key.name);
-            ctx.problems.report(Problem::error(code::VALUE, message, key.place).help(help));
+            ctx.problems.report(Diagnostic::error(code::VALUE, message, key.place).help(help));
         }
         if let Some(reader) = value.table() {
             apps.push(read_app(ctx, key, reader, pools, control_plane));
@@ -85,7 +85,7 @@ fn resolve_hpa_metrics_servers(ctx: &ReadContext<'_>, apps: &mut [ParsedApp<'_>]
         let found = names.iter().position(|known| known == name).map(AppId::from_index);
         if found.is_none() {
             let message = format!("`{}.hpa.metrics`: there is no workload `{name}`", app.table_header);
-            ctx.problems.report(Problem::error(code::UNKNOWN_CHOICE, message, *place));
+            ctx.problems.report(Diagnostic::error(code::UNKNOWN_CHOICE, message, *place));
         }
         app.spec.hpa = app.spec.hpa.map(|hpa| HpaSpec { metrics: found, ..hpa });
     }
@@ -97,7 +97,7 @@ fn read_hpa(
     header: &str,
     item: &Item<'_>,
     cpu_request: u64,
-) -> (Option<HpaSpec>, Option<(String, Place)>) {
+) -> (Option<HpaSpec>, Option<(String, InputLocation)>) {
     if !item.is_given() || is_none_keyword(item) {
         let comment =
             if item.is_given() { String::new() } else { format!("  # default: {FEATURE_ABSENT_BY_DEFAULT_SOURCE}") };
@@ -115,7 +115,7 @@ fn read_hpa(
     let (min, max) = (values.count("min") as u32, values.count("max") as u32);
     if min > max {
         let message = format!("`{header}.hpa`: `min` ({min}) must not be greater than `max` ({max})");
-        ctx.problems.report(Problem::error(code::VALUE, message, item.place()));
+        ctx.problems.report(Diagnostic::error(code::VALUE, message, item.place()));
     }
     // The requests per second at which a pod reaches the target CPU utilization.
     let by_cpu = u128::from(cpu_request) * u128::from(values.ratio("target_cpu").ppm()) * 1_000_000
@@ -127,7 +127,7 @@ fn read_hpa(
             "`{header}.hpa`: the scaling target is 0 requests per second per pod; set `target`, or both `target_cpu` \
              and the workload's `cpu`, above 0"
         );
-        ctx.problems.report(Problem::error(code::VALUE, message, item.place()));
+        ctx.problems.report(Diagnostic::error(code::VALUE, message, item.place()));
     }
     let metrics = fields.optional_setting_values("metrics").map(|values| values.text("metrics").to_owned());
     let metrics = metrics.map(|name| (name, fields.location_if_set("metrics").unwrap_or(item.place())));
@@ -297,7 +297,7 @@ fn read_volume(ctx: &mut ReadContext<'_>, header: &str, kind: WorkloadKind, item
             "`{header}.volume`: a DaemonSet cannot have a volume, because its pods on different nodes cannot share a \
              ReadWriteOnce volume"
         );
-        ctx.problems.report(Problem::error(code::VALUE, message, item.place()));
+        ctx.problems.report(Diagnostic::error(code::VALUE, message, item.place()));
     }
     let on_node = fields.values.choice("binds") == "node";
     Some(VolumeSpec { on_node, attach: fields.values.dist("attach"), detach: fields.values.dist("detach") })
@@ -314,7 +314,7 @@ fn read_load_balancer(
         if item.is_given() {
             let message = format!("`{header}.load_balancer` has no effect: the Service is of type ClusterIP");
             let help = "set `service = \"LoadBalancer\"`, or remove `load_balancer`";
-            ctx.problems.report(Problem::error(code::VALUE, message, item.place()).help(help));
+            ctx.problems.report(Diagnostic::error(code::VALUE, message, item.place()).help(help));
         }
         return None;
     }
@@ -342,12 +342,12 @@ fn read_l2_load_balancer(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_
     if given != neutral {
         let message = format!("`{header}.load_balancer` describes a load balancer, but `l2_announcement` replaces it");
         let help = "keep only `external_traffic_policy` in `load_balancer`, or set `l2_announcement = \"none\"`";
-        ctx.problems.report(Problem::error(code::VALUE, message, item.place()).help(help));
+        ctx.problems.report(Diagnostic::error(code::VALUE, message, item.place()).help(help));
     }
     ServiceBalancerSpec { to_pods: false, ..neutral }
 }
 
-fn build_load_balancer_spec(values: &Values) -> ServiceBalancerSpec {
+fn build_load_balancer_spec(values: &SettingValues) -> ServiceBalancerSpec {
     ServiceBalancerSpec {
         policy: match values.choice("external_traffic_policy") {
             "Local" => ExternalPolicy::Local,
@@ -386,11 +386,11 @@ fn read_workload_kind(fields: &TableValues) -> WorkloadKind {
     }
 }
 
-fn read_pod_owner(fields: &TableValues) -> Keeper {
+fn read_pod_owner(fields: &TableValues) -> PodController {
     match fields.values.choice("kind") {
-        "Pod" => Keeper::Nobody,
-        "Job" => Keeper::Job,
-        _ => Keeper::Controller,
+        "Pod" => PodController::Nobody,
+        "Job" => PodController::Job,
+        _ => PodController::Controller,
     }
 }
 
@@ -408,13 +408,13 @@ fn read_rollout(
     ctx: &mut ReadContext<'_>,
     header: &str,
     kind: WorkloadKind,
-    pod_owner: Keeper,
+    pod_owner: PodController,
     item: &Item<'_>,
 ) -> RolloutSpec {
-    if pod_owner != Keeper::Controller {
+    if pod_owner != PodController::Controller {
         if item.is_given() {
             let message = format!("`{header}.rollout` is not allowed: bare pods and Jobs have no update strategy");
-            ctx.problems.report(Problem::error(code::VALUE, message, item.place()));
+            ctx.problems.report(Diagnostic::error(code::VALUE, message, item.place()));
         }
         return RolloutSpec::DEFAULT;
     }
@@ -475,8 +475,8 @@ fn read_proxy_settings(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>)
     })
 }
 
-fn read_bad_release_settings(fields: &TableValues) -> FlawSpec {
-    FlawSpec {
+fn read_bad_release_settings(fields: &TableValues) -> TemplateDefects {
+    TemplateDefects {
         never_ready: fields.values.flag("never_ready"),
         errors: fields.values.ratio("errors"),
         slower: fields.values.count("slower") as u32,
@@ -556,7 +556,7 @@ fn build_workload_spec(name: String, fields: &TableValues) -> AppSpec {
         warm_up: values.span("warm_up"),
         router: None,
         delivered: false,
-        flaw: FlawSpec::NONE,
+        flaw: TemplateDefects::NONE,
         hpa: None,
         uses_apis: Vec::new(),
         restart_at: fields.optional_setting_values("restart_at").map(|values| values.span("restart_at")),

@@ -5,8 +5,8 @@ use crate::config::constructors::{
     UNITLESS_POD_REQUEST_WARN_BELOW, bool_setting, count_setting, define_table, dist_setting, duration_setting,
     estimate, interval_setting, resource_setting, setting,
 };
-use crate::config::quantity::LONGEST;
-use crate::config::{Kind, Resource, Setting};
+use crate::config::quantity::MAX_DURATION;
+use crate::config::{Resource, Setting, SettingKind};
 use crate::scenario::settings::section::{OptionalSetting, PresetCatalog, TableDefinition};
 
 const APPS_V1_API_DEFAULTS_SOURCE: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
@@ -30,7 +30,7 @@ pub(crate) static WORKLOAD_TABLE: TableDefinition = TableDefinition {
 static WORKLOAD_SETTINGS: [Setting; 26] = [
     setting(
         "kind",
-        Kind::Choice(&["Deployment", "StatefulSet", "DaemonSet", "Pod", "Job"]),
+        SettingKind::Choice(&["Deployment", "StatefulSet", "DaemonSet", "Pod", "Job"]),
         "\"Deployment\"",
         "Workload kind. A Deployment runs `replicas` interchangeable pods; a StatefulSet runs at most one pod per \
          ordinal (`web-0`, `web-1`); a DaemonSet runs one pod on each eligible node, even if cordoned. `Pod` means \
@@ -47,7 +47,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
     ),
     setting(
         "pod_management",
-        Kind::Choice(&["OrderedReady", "Parallel"]),
+        SettingKind::Choice(&["OrderedReady", "Parallel"]),
         "\"OrderedReady\"",
         "podManagementPolicy of a StatefulSet: `OrderedReady` creates each pod once the previous one is Ready; \
          `Parallel` creates all pods at once.",
@@ -103,7 +103,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
     ),
     setting(
         "spread",
-        Kind::Choice(&["default", "none", "together", "hosts", "zones", "one-per-host"]),
+        SettingKind::Choice(&["default", "none", "together", "hosts", "zones", "one-per-host"]),
         "\"default\"",
         "How pods are spread over nodes. `default`: the scheduler's best-effort spreading; `none`: no spreading; \
          `together`: required podAffinity by hostname, which keeps all pods on one node at all times, so that a drain \
@@ -122,7 +122,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
     ),
     setting(
         "node_taints_policy",
-        Kind::Choice(&["Ignore", "Honor"]),
+        SettingKind::Choice(&["Ignore", "Honor"]),
         "\"Ignore\"",
         "nodeTaintsPolicy of the topology spread constraint. `Honor` excludes nodes whose taints the pods do not \
          tolerate. With `Ignore`, a tainted control-plane node counts as an empty domain, which limits every other \
@@ -137,7 +137,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
     ),
     setting(
         "pre_stop_kind",
-        Kind::Choice(&["exec", "sleep"]),
+        SettingKind::Choice(&["exec", "sleep"]),
         "\"exec\"",
         "Handler of the preStop hook: `exec` runs a sleep command in the container; `sleep` uses the kubelet's \
          built-in sleep action (Kubernetes 1.30 and later).",
@@ -151,7 +151,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
     ),
     setting(
         "on_sigterm",
-        Kind::Choice(&["exit", "close-idle", "drain", "ignore"]),
+        SettingKind::Choice(&["exit", "close-idle", "drain", "ignore"]),
         "\"exit\"",
         "How the process handles SIGTERM. `exit`: exits immediately; `close-idle`: stops accepting, closes idle \
          connections and finishes in-flight requests; `drain`: the same, after sending Connection: close or GOAWAY; \
@@ -185,7 +185,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
     ),
     setting(
         "service",
-        Kind::Choice(&["ClusterIP", "LoadBalancer"]),
+        SettingKind::Choice(&["ClusterIP", "LoadBalancer"]),
         "\"ClusterIP\"",
         "Type of the workload's Service: `ClusterIP` is reachable only inside the cluster; `LoadBalancer` adds an \
          external load balancer.",
@@ -193,7 +193,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
     ),
     setting(
         "addon",
-        Kind::Choice(&["none", "kube-proxy", "cni", "cni-proxy", "dns"]),
+        SettingKind::Choice(&["none", "kube-proxy", "cni", "cni-proxy", "dns"]),
         "\"none\"",
         "Marks a workload as a cluster add-on. `kube-proxy`: while its pod is down, the node's Service rules are \
          not updated. `cni`: a new node is Ready only after its pod has started (`join` then covers only the \
@@ -241,7 +241,7 @@ static OPTIONAL_ELIGIBLE_NODE_POOLS: OptionalSetting = OptionalSetting {
 };
 static ELIGIBLE_NODE_POOLS_SETTING: [Setting; 1] = [setting(
     "pool",
-    Kind::Names,
+    SettingKind::Names,
     "\"workers\"",
     "Node pools that the pods may be scheduled in, as with a nodeSelector. `any` means every pool with `runs_apps = \
      true`.",
@@ -302,7 +302,7 @@ pub(crate) static CONTAINER_PROBE_TABLE: TableDefinition = TableDefinition {
     ),
     optionals: &[],
 };
-const MIN_ONE_SECOND_DURATION_KIND: Kind = Kind::Duration { min: Span::secs(1), max: LONGEST };
+const MIN_ONE_SECOND_DURATION_KIND: SettingKind = SettingKind::Duration { min: Span::secs(1), max: MAX_DURATION };
 static CONTAINER_PROBE_SETTINGS: [Setting; 5] = [
     duration_setting(
         "initial_delay",
@@ -357,7 +357,7 @@ pub(crate) static VOLUME_TABLE: TableDefinition = TableDefinition {
 static VOLUME_SETTINGS: [Setting; 3] = [
     setting(
         "binds",
-        Kind::Choice(&["zone", "node"]),
+        SettingKind::Choice(&["zone", "node"]),
         "\"zone\"",
         "Node affinity of the volume. `zone`: attaches to one node at a time within its zone; `node`: a local \
          PersistentVolume, which is lost when its node is replaced or wiped.",
@@ -402,7 +402,7 @@ static SIDECAR_SETTINGS: [Setting; 3] = [
     ),
     setting(
         "on_sigterm",
-        Kind::Choice(&["exit", "close-idle", "drain"]),
+        SettingKind::Choice(&["exit", "close-idle", "drain"]),
         "\"close-idle\"",
         "How the sidecar handles SIGTERM. The values mean the same as in the workload's `on_sigterm`.",
         "Envoy and linkerd2-proxy stop accepting connections and take a few seconds to finish in-flight requests",
@@ -438,7 +438,7 @@ static HPA_SETTINGS: [Setting; 4] = [
     ),
     setting(
         "target_cpu",
-        Kind::Ratio,
+        SettingKind::Ratio,
         "0.8",
         "The HPA's target CPU usage, as a fraction of each pod's CPU request (averageUtilization).",
         HPA_SOURCE,
@@ -457,7 +457,7 @@ static OPTIONAL_HPA_TARGET_RATE: OptionalSetting = OptionalSetting {
 };
 static HPA_TARGET_RATE_SETTING: [Setting; 1] = [setting(
     "target",
-    Kind::Rate,
+    SettingKind::Rate,
     "100",
     "The HPA's target in requests per second per pod (averageValue). `cpu` uses `target_cpu` instead.",
     "kubernetes: a per-pod request rate is a custom metric and needs a metrics adapter",
@@ -474,7 +474,7 @@ static OPTIONAL_HPA_METRICS_SERVER: OptionalSetting = OptionalSetting {
 };
 static HPA_METRICS_SERVER_SETTING: [Setting; 1] = [setting(
     "metrics",
-    Kind::Text,
+    SettingKind::Text,
     "\"metrics-server\"",
     "Name of the workload that serves the HPA's metrics. The HPA cannot scale while that workload has no Ready pod. \
      `always` means metrics are always available.",
@@ -555,7 +555,7 @@ static RELEASE_DEFECT_SETTINGS: [Setting; 3] = [
     ),
     setting(
         "errors",
-        Kind::Ratio,
+        SettingKind::Ratio,
         "0",
         "Fraction of requests that pods of the new version answer with a 5xx error.",
         NO_RELEASE_DEFECTS_SOURCE,

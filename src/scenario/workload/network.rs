@@ -10,13 +10,13 @@ use super::network_records::{
     CLIENT_ADDRESS_CACHE_TABLE, DNS_QUERIES_TABLE, L2_ANNOUNCEMENT_PRESETS, LAMEDUCK_PERIOD_TABLE,
 };
 use crate::base::Id;
-use crate::config::{Diagnostics, Item, Place as Location, Problem, Reader, code};
+use crate::config::{Diagnostic, Diagnostics, InputLocation as Location, Item, Reader, code};
 use crate::scenario::context::ReadContext;
 use crate::scenario::settings::section::{TableDefinition, TableValues, find_name_index_or_report};
 use crate::world::ids::{AppId, GroupId};
 use crate::world::spec::{
-    ClientAddressing, Connections, DnsCacheRefresh, DnsCacheSettings, DnsQueries, GroupSpec, L2Announcement,
-    L2AnnouncerElection, Lameduck, NetworkSpec, Place, ServiceKind,
+    ClientAddressing, ClientGroupSpec, ClientPlacement, Connections, DnsCacheRefresh, DnsCacheSettings, DnsQueries,
+    L2Announcement, L2AnnouncerElection, Lameduck, NetworkSpec, ServiceKind,
 };
 
 /// The value of a workload's `addon` key that marks it as the cluster DNS server.
@@ -44,7 +44,7 @@ impl<'a> ParsedWorkloadNetwork<'a> {
             ctx.resolved_toml.write_lines(&fields.to_toml_lines());
         } else if let Some(place) = fields.location_if_set("lameduck_fails_readiness") {
             let message = "`lameduck_fails_readiness` has no effect without `lameduck`";
-            ctx.problems.report(Problem::warning(code::VALUE, message, place));
+            ctx.problems.report(Diagnostic::warning(code::VALUE, message, place));
         }
         let speaker = reader.optional(L2_SPEAKER_KEY);
         ctx.resolved_toml.write_key_if_set(L2_SPEAKER_KEY, &speaker);
@@ -101,7 +101,11 @@ impl<'a> ClientAddressingItems<'a> {
     }
 
     /// Parses `dns_queries` and `address_cache`, and reports those that conflict with the other settings of `group`.
-    pub(super) fn parse_addressing(&self, ctx: &mut ReadContext<'_>, group: &GroupSpec) -> Option<ClientAddressing> {
+    pub(super) fn parse_addressing(
+        &self,
+        ctx: &mut ReadContext<'_>,
+        group: &ClientGroupSpec,
+    ) -> Option<ClientAddressing> {
         let queries = read_table_unless_none(ctx, &DNS_QUERIES_TABLE, &self.dns_queries).map(|fields| DnsQueries {
             reuses_ports: fields.values.choice("ports") == "reused",
             tolerates_stale_entries: fields.values.flag("tolerate_stale"),
@@ -122,7 +126,7 @@ impl<'a> ClientAddressingItems<'a> {
         };
         let conflict = if queries.is_some() && cache.is_some() {
             "cannot be combined with `address_cache`; remove one of them"
-        } else if group.place == Place::Outside || group.via.is_some() {
+        } else if group.place == ClientPlacement::Outside || group.via.is_some() {
             "needs clients inside the cluster that call the workload directly; set `from` to \"pool:NAME\" or \
              \"app:NAME\", and remove `via`"
         } else if queries.is_some() && group.connections != Connections::New {
@@ -177,7 +181,7 @@ fn check_single_service_proxy(plugin: &ParsedApp<'_>, apps: &[ParsedApp<'_>], pr
         let message =
             format!("`{}` replaces kube-proxy, but `{}` also implements Services", plugin.spec.name, other.spec.name);
         let help = "remove the other workload, or set `addon = \"cni\"` on this one";
-        problems.report(Problem::error(code::VALUE, message, plugin.key_location("addon")).help(help));
+        problems.report(Diagnostic::error(code::VALUE, message, plugin.key_location("addon")).help(help));
     }
 }
 
@@ -189,11 +193,11 @@ fn resolve_l2_announcement(
 ) -> Option<L2Announcement> {
     let ParsedWorkloadNetwork { announcement, announcement_item, speaker: item, .. } = &app.network;
     let report = |place: Location, message: String, help: &str| {
-        problems.report(Problem::error(code::VALUE, message, place).help(help));
+        problems.report(Diagnostic::error(code::VALUE, message, place).help(help));
     };
     if announcement.is_none() && item.is_given() {
         let message = format!("`{}` has no effect without `{L2_ANNOUNCEMENT_KEY}`", item.path());
-        problems.report(Problem::warning(code::VALUE, message, item.place()));
+        problems.report(Diagnostic::warning(code::VALUE, message, item.place()));
     }
     let announcement = (*announcement)?;
     if app.spec.service != ServiceKind::LoadBalancer {

@@ -3,7 +3,7 @@
 use crate::config::constructors::{
     bool_setting, define_table, dist_setting, duration_setting, estimate, interval_setting, setting,
 };
-use crate::config::{Kind, Setting};
+use crate::config::{Setting, SettingKind};
 use crate::scenario::settings::section::{PresetCatalog, TableDefinition};
 
 const COREDNS_HEALTH_PLUGIN_SOURCE: &str = "coredns plugin/health/README.md";
@@ -49,7 +49,7 @@ pub(crate) static DNS_QUERIES_TABLE: TableDefinition = TableDefinition {
 static DNS_QUERY_SETTINGS: [Setting; 2] = [
     setting(
         "ports",
-        Kind::Choice(&["random", "reused"]),
+        SettingKind::Choice(&["random", "reused"]),
         "\"random\"",
         "Source ports of the queries. `random`: a new socket for each query, whose port sometimes has an entry from an \
          earlier query; `reused`: clients keep their sockets.",
@@ -79,7 +79,7 @@ pub(crate) static CLIENT_ADDRESS_CACHE_TABLE: TableDefinition = TableDefinition 
 static ADDRESS_CACHE_SETTINGS: [Setting; 2] = [
     setting(
         "refresh",
-        Kind::Choice(&["on-disconnect", "periodic"]),
+        SettingKind::Choice(&["on-disconnect", "periodic"]),
         "\"on-disconnect\"",
         "When a client looks up the addresses again. `on-disconnect`: after a connection has ended, and meanwhile it \
          uses the others, as gRPC does; `periodic`: every `interval`, and meanwhile it uses all cached addresses.",
@@ -151,7 +151,7 @@ const fn l2_announcement_settings(defaults: &L2AnnouncementDefaults) -> [Setting
     [
         setting(
             "election",
-            Kind::Choice(&["hash", "lease"]),
+            SettingKind::Choice(&["hash", "lease"]),
             defaults.election,
             "How the announcing node is chosen. `hash`: the first eligible node in a fixed order, so the address \
              returns to a restarted node; `lease`: the node that acquires a Lease through the API, which then keeps \

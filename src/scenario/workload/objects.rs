@@ -8,11 +8,11 @@ use serde::Serialize;
 use serde_json::{Value as Json, json};
 
 use crate::base::Collect;
-use crate::config::{Problem, Reader, ValueKind, code};
+use crate::config::{Diagnostic, Reader, ValueKind, code};
 use crate::scenario::Scenario;
 use crate::scenario::context::ReadContext;
 use crate::world::ids::AppId;
-use crate::world::spec::{AppSpec, Keeper, WorkloadKind};
+use crate::world::spec::{AppSpec, PodController, WorkloadKind};
 
 /// Identifies a Kubernetes object.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -36,11 +36,11 @@ impl ObjectName {
     /// The default object for a workload without an `object` key: its kind and name, without a namespace.
     pub(crate) fn from_workload(app: &AppSpec) -> ObjectName {
         let kind = match (app.keeper, app.kind) {
-            (Keeper::Nobody, _) => "Pod",
-            (Keeper::Job, _) => "Job",
-            (Keeper::Controller, WorkloadKind::Deployment) => "Deployment",
-            (Keeper::Controller, WorkloadKind::StatefulSet { .. }) => "StatefulSet",
-            (Keeper::Controller, WorkloadKind::DaemonSet { .. }) => "DaemonSet",
+            (PodController::Nobody, _) => "Pod",
+            (PodController::Job, _) => "Job",
+            (PodController::Controller, WorkloadKind::Deployment) => "Deployment",
+            (PodController::Controller, WorkloadKind::StatefulSet { .. }) => "StatefulSet",
+            (PodController::Controller, WorkloadKind::DaemonSet { .. }) => "DaemonSet",
         };
         ObjectName { kind: kind.to_owned(), namespace: None, name: app.name.clone() }
     }
@@ -65,7 +65,7 @@ pub(crate) fn read_object_name(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_
     ctx.resolved_toml.write_key_if_set("object", &item);
     let object = ObjectName::parse(item.string()?);
     if object.is_none() {
-        let problem = Problem::error(code::VALUE, "`object` must have the form KIND NAMESPACE/NAME", item.place());
+        let problem = Diagnostic::error(code::VALUE, "`object` must have the form KIND NAMESPACE/NAME", item.place());
         ctx.problems.report(problem.help("write it as in object = \"Deployment shop/web\""));
     }
     object

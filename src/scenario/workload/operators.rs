@@ -6,7 +6,7 @@ use serde_json::{Value as Json, json};
 use super::app::ParsedApp;
 use crate::base::{Collect, DynSort, Id, Span};
 use crate::config::printed::printed_key;
-use crate::config::{Diagnostics, Item, Place, Problem, Reader, Values, code};
+use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, Reader, SettingValues, code};
 use crate::scenario::context::{ReadContext, toml_string_literal};
 use crate::scenario::settings::section::{TableDefinition, TableValues, find_name_index_or_report};
 use crate::world::ids::{AppId, NodeId, WebhookId};
@@ -35,14 +35,14 @@ pub(crate) struct ParsedOperatorSettings<'a> {
     replication: Option<ParsedReplication<'a>>,
     resource: Option<CustomResource>,
     pdb: OperatorPdbPolicy,
-    pdb_place: Place,
+    pdb_place: InputLocation,
 }
 
 struct ParsedReplication<'a> {
-    values: Values,
+    values: SettingValues,
     /// The unresolved workload lists of the `replication` table, in the order of [`REPLICATION_LIST_KEYS_AND_HELP`].
     workload_lists: [Item<'a>; 3],
-    place: Place,
+    place: InputLocation,
 }
 
 /// Reads `replication` and `operator` from the table of the workload `header`.
@@ -61,8 +61,12 @@ pub(crate) fn read_operator_settings<'a>(
             .for_each(|((key, _), item)| ctx.resolved_toml.write_key_if_set(key, item));
         ParsedReplication { values: fields.values, workload_lists: lists, place }
     });
-    let mut keys =
-        ParsedOperatorSettings { replication, resource: None, pdb: OperatorPdbPolicy::None, pdb_place: Place::Nowhere };
+    let mut keys = ParsedOperatorSettings {
+        replication,
+        resource: None,
+        pdb: OperatorPdbPolicy::None,
+        pdb_place: InputLocation::Nowhere,
+    };
     let Some(mut reader) = app.optional("operator").table() else { return keys };
     let entries = reader.optional("fields").entries();
     let entries = entries.iter().filter_map(|(key, item)| Some((key.name.clone(), item.string()?.to_owned())));
@@ -79,7 +83,7 @@ pub(crate) fn read_operator_settings<'a>(
     keys
 }
 
-fn read_operator_pdb_mode(values: &Values) -> OperatorPdbPolicy {
+fn read_operator_pdb_mode(values: &SettingValues) -> OperatorPdbPolicy {
     match (values.choice("pdb"), values.choice("last_copy")) {
         ("by-role", _) => OperatorPdbPolicy::ByRole,
         ("until-in-sync", _) => OperatorPdbPolicy::UntilInSync,
@@ -114,7 +118,7 @@ pub(crate) fn read_eviction_hook(
     ctx.resolved_toml.write_table("[webhook.evictions]", &fields.to_toml_lines());
     ctx.resolved_toml.write_key_if_set("of", &list);
     if !spec.rules.iter().any(|rule| rule.matches("CREATE", "pods/eviction")) {
-        let problem = Problem::error(code::VALUE, "`evictions` needs a rule that matches evictions", item.place());
+        let problem = Diagnostic::error(code::VALUE, "`evictions` needs a rule that matches evictions", item.place());
         ctx.problems.report(problem.help("add \"CREATE pods/eviction\" to the webhook's `rules`"));
     }
     let mut of = resolve_workload_names(ctx.problems, &list, apps);
@@ -149,7 +153,7 @@ pub(crate) fn add_operators_to_layout(
         let Some(replication) = &keys.replication else {
             if keys.pdb != OperatorPdbPolicy::None {
                 let message = format!("`{}.operator.pdb` needs a `replication` table", parsed.table_header);
-                problems.report(Problem::error(code::VALUE, message, keys.pdb_place));
+                problems.report(Diagnostic::error(code::VALUE, message, keys.pdb_place));
             }
             continue;
         };
@@ -164,7 +168,7 @@ pub(crate) fn add_operators_to_layout(
             .chain(taken)
         {
             let message = format!("`{}.replication`: {conflict}", parsed.table_header);
-            problems.report(Problem::error(code::VALUE, message, replication.place));
+            problems.report(Diagnostic::error(code::VALUE, message, replication.place));
         }
         let index = operators.applications.len();
         operators.application_index.extend(application.workloads().map(|app| (app, index)));
@@ -177,7 +181,9 @@ pub(crate) fn add_operators_to_layout(
 /// Makes clients that retry across a replicated application's members open a new connection per request. They lose
 /// nothing when a connection closes, so their connection pools need not be simulated.
 fn use_new_connections_for_retrying_clients(operators: &OperatorLayout, spec: &mut Spec) {
-    for group in spec.groups.iter_mut().filter(|group| group.via.is_none() && group.place != spec::Place::Outside) {
+    for group in
+        spec.groups.iter_mut().filter(|group| group.via.is_none() && group.place != spec::ClientPlacement::Outside)
+    {
         let retries = operators.replicated_app_of(group.app).is_some_and(|it| it.client_retry_period > Span::ZERO);
         if retries && !matches!(group.connections, Connections::Stream { .. }) {
             group.connections = Connections::New;
@@ -236,14 +242,14 @@ impl ParsedReplication<'_> {
         if found.is_none() {
             let place = self.values.given("leader_node").unwrap_or(self.place);
             let problem =
-                Problem::error(code::UNKNOWN_CHOICE, format!("`leader_node`: there is no node `{name}`"), place);
+                Diagnostic::error(code::UNKNOWN_CHOICE, format!("`leader_node`: there is no node `{name}`"), place);
             problems.report(problem.help("name a node that a pool lists in `nodes`, or remove the key"));
         }
         found
     }
 }
 
-fn build_leader_spec(values: &Values, initial_node: Option<NodeId>) -> AppLeadershipSpec {
+fn build_leader_spec(values: &SettingValues, initial_node: Option<NodeId>) -> AppLeadershipSpec {
     AppLeadershipSpec {
         switchover: match values.choice("switchover") {
             "on-stop" => LeaderSwitchover::OnStop,
@@ -262,7 +268,11 @@ fn build_leader_spec(values: &Values, initial_node: Option<NodeId>) -> AppLeader
 }
 
 /// Describes how the `replication` keys of a replicated application contradict each other or its workloads.
-fn replication_setting_conflicts(application: &ReplicatedApp, values: &Values, spec: &Spec) -> Vec<&'static str> {
+fn replication_setting_conflicts(
+    application: &ReplicatedApp,
+    values: &SettingValues,
+    spec: &Spec,
+) -> Vec<&'static str> {
     let (is_daemon, has_leader) = (application.node_storage.is_some(), application.leader.is_some());
     let mut others = application.workloads().skip(1);
     let is_about_leader = values.choice("switchover") != "never"

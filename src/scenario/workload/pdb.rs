@@ -4,11 +4,11 @@ use super::app::ParsedApp;
 use crate::base::{Collect, Id, IntOrPercent};
 use crate::config::constructors::{define_table, setting};
 use crate::config::printed::printed_value;
-use crate::config::{Item, Kind, Problem, Reader, Setting, code};
+use crate::config::{Diagnostic, Item, Reader, Setting, SettingKind, code};
 use crate::scenario::context::{ReadContext, toml_string_literal};
 use crate::scenario::settings::section::{TableDefinition, TableValues, find_name_index_or_report};
 use crate::world::ids::AppId;
-use crate::world::spec::{BudgetRule, BudgetSpec, UnhealthyEviction};
+use crate::world::spec::{PdbRule, PdbSpec, UnhealthyEviction};
 
 /// The settings of a PodDisruptionBudget (`pdb` or `[[budget]]`), except `min_available` and `max_unavailable`.
 pub(crate) static PDB_TABLE: TableDefinition = TableDefinition {
@@ -23,7 +23,7 @@ pub(crate) static PDB_TABLE: TableDefinition = TableDefinition {
 
 static PDB_SETTINGS: [Setting; 1] = [setting(
     "unhealthy_pod_eviction",
-    Kind::Choice(&["IfHealthyBudget", "AlwaysAllow"]),
+    SettingKind::Choice(&["IfHealthyBudget", "AlwaysAllow"]),
     "\"IfHealthyBudget\"",
     "The PDB's unhealthyPodEvictionPolicy (since 1.27). `AlwaysAllow` permits evicting a pod that is not Ready even \
      when the PDB is not met.",
@@ -32,7 +32,7 @@ static PDB_SETTINGS: [Setting; 1] = [setting(
 
 /// A PodDisruptionBudget's availability rule, unhealthy-pod eviction policy and lines in the resolved scenario.
 pub(crate) struct ParsedPdb {
-    pub(crate) rule: BudgetRule,
+    pub(crate) rule: PdbRule,
     pub(crate) unhealthy_eviction: UnhealthyEviction,
     pub(crate) toml_lines: Vec<String>,
 }
@@ -44,8 +44,8 @@ pub(crate) fn read_pdb(reader: &mut Reader<'_>) -> Option<ParsedPdb> {
     let (key, item) = reader.one_of(&["min_available", "max_unavailable"])?;
     let bound: IntOrPercent = item.int_or_percent()?;
     let rule = match key {
-        "min_available" => BudgetRule::MinAvailable(bound),
-        _ => BudgetRule::MaxUnavailable(bound),
+        "min_available" => PdbRule::MinAvailable(bound),
+        _ => PdbRule::MaxUnavailable(bound),
     };
     let unhealthy = match fields.values.choice("unhealthy_pod_eviction") {
         "AlwaysAllow" => UnhealthyEviction::AlwaysAllow,
@@ -57,11 +57,11 @@ pub(crate) fn read_pdb(reader: &mut Reader<'_>) -> Option<ParsedPdb> {
 }
 
 /// Collects all PodDisruptionBudgets: first each workload's own, then the `[[budget]]` tables.
-pub(crate) fn read_all_pdbs(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[ParsedApp<'_>]) -> Vec<BudgetSpec> {
+pub(crate) fn read_all_pdbs(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[ParsedApp<'_>]) -> Vec<PdbSpec> {
     let own = apps.iter().enumerate().filter_map(|(index, app)| {
         let demand = app.pdb.as_ref()?;
         let apps = vec![AppId::from_index(index)];
-        Some(BudgetSpec { name: app.spec.name.clone(), apps, rule: demand.rule, unhealthy: demand.unhealthy_eviction })
+        Some(PdbSpec { name: app.spec.name.clone(), apps, rule: demand.rule, unhealthy: demand.unhealthy_eviction })
     });
     let mut budgets = own.collect_vec();
     for mut reader in item.tables() {
@@ -86,10 +86,10 @@ pub(crate) fn read_all_pdbs(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[
             let message = format!(
                 "duplicate PodDisruptionBudget name `{name}` (a workload's own `pdb` is named after the workload)"
             );
-            ctx.problems.report(Problem::error(code::DUPLICATE, message, name_item.place()));
+            ctx.problems.report(Diagnostic::error(code::DUPLICATE, message, name_item.place()));
         }
         if selected.is_given() && selected.items().is_empty() {
-            ctx.problems.report(Problem::error(
+            ctx.problems.report(Diagnostic::error(
                 code::VALUE,
                 "a PodDisruptionBudget must list at least one workload in `apps`",
                 selected.place(),
@@ -102,7 +102,7 @@ pub(crate) fn read_all_pdbs(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[
         ctx.resolved_toml.write_line(&format!("apps = [{}]", names.join(", ")));
         ctx.resolved_toml.write_lines(&demand.toml_lines);
         let apps = chosen.iter().filter_map(|(_, index)| index.map(AppId::from_index)).collect_vec();
-        budgets.push(BudgetSpec { name, apps, rule: demand.rule, unhealthy: demand.unhealthy_eviction });
+        budgets.push(PdbSpec { name, apps, rule: demand.rule, unhealthy: demand.unhealthy_eviction });
     }
     budgets
 }

@@ -2,12 +2,12 @@
 
 use super::app::ParsedApp;
 use crate::base::{Collect, Id, Time};
-use crate::config::{Item, Problem, Reader, code, resolved};
+use crate::config::{Diagnostic, Item, Reader, code, resolved};
 use crate::scenario::context::{ReadContext, toml_string_literal};
 use crate::scenario::settings::section::find_name_index_or_report;
-use crate::strategy::delivery::{Asked, CATALOG, Rollout, find};
+use crate::strategy::delivery::{CATALOG, Rollout, RolloutRequest, find};
 use crate::world::ids::AppId;
-use crate::world::spec::Keeper;
+use crate::world::spec::PodController;
 
 /// Reads all `[[rollout]]` tables, and marks the workloads whose ReplicaSets the delivery tool manages.
 pub(crate) fn read_rollouts(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &mut [ParsedApp<'_>]) -> Vec<Rollout> {
@@ -36,7 +36,7 @@ fn read_rollout(
     let values = crate::config::read(entry.entry, &mut reader);
     reader.finish();
     if let Err(why) = (entry.check)(&values) {
-        ctx.problems.report(Problem::error(code::VALUE, why, tool_item.place()));
+        ctx.problems.report(Diagnostic::error(code::VALUE, why, tool_item.place()));
     }
     let (name, at) = (app_item.string()?, at.span()?);
     let known = apps.iter().map(|app| app.spec.name.as_str());
@@ -44,12 +44,12 @@ fn read_rollout(
     let app = AppId::from_index(index);
     if earlier_rollouts.iter().any(|rollout| rollout.asked.app == app) {
         let message = format!("workload `{name}` has two rollouts; only one `[[rollout]]` per workload is supported");
-        ctx.problems.report(Problem::error(code::DUPLICATE, message, app_item.place()));
+        ctx.problems.report(Diagnostic::error(code::DUPLICATE, message, app_item.place()));
     }
     let spec = &apps[index].spec;
-    if spec.is_daemon() || spec.is_stateful() || spec.keeper != Keeper::Controller {
+    if spec.is_daemon() || spec.is_stateful() || spec.keeper != PodController::Controller {
         let message = format!("workload `{name}` is not a Deployment; `[[rollout]]` supports only Deployments");
-        ctx.problems.report(Problem::error(code::VALUE, message, app_item.place()));
+        ctx.problems.report(Diagnostic::error(code::VALUE, message, app_item.place()));
     }
     if apps[index].spec.restart_at.is_some() {
         let message = format!(
@@ -57,14 +57,14 @@ fn read_rollout(
              supported"
         );
         let help = "remove either the `[[rollout]]` or `restart_at`";
-        ctx.problems.report(Problem::error(code::VALUE, message, app_item.place()).help(help));
+        ctx.problems.report(Diagnostic::error(code::VALUE, message, app_item.place()).help(help));
     }
     ctx.resolved_toml.write_table_header("[[rollout]]");
     ctx.resolved_toml.write_line(&format!("app = {}", toml_string_literal(name)));
     ctx.resolved_toml.write_line(&format!("tool = {}", toml_string_literal(entry.entry.name)));
     ctx.resolved_toml.write_line(&format!("at = \"{at}\""));
     ctx.resolved_toml.write_lines(&resolved(&values));
-    Some(Rollout { asked: Asked { app, name: name.to_owned(), at: Time::ZERO + at }, entry, values })
+    Some(Rollout { asked: RolloutRequest { app, name: name.to_owned(), at: Time::ZERO + at }, entry, values })
 }
 
 fn find_delivery_tool_or_report(
@@ -82,7 +82,7 @@ fn find_delivery_tool_or_report(
                 }
             };
             let message = format!("unknown delivery tool `{name}`");
-            ctx.problems.report(Problem::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
+            ctx.problems.report(Diagnostic::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
         })
         .ok()
 }

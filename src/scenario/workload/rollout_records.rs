@@ -1,7 +1,7 @@
 //! Setting definitions for `[app.NAME.rollout]`, for each kind of workload.
 
 use crate::config::constructors::{count_setting, define_table, duration_setting, setting};
-use crate::config::{Kind, Setting};
+use crate::config::{Setting, SettingKind};
 use crate::scenario::settings::section::TableDefinition;
 
 const APPS_DEFAULTS_SOURCE: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
@@ -18,7 +18,7 @@ pub(crate) static DEPLOYMENT_ROLLOUT_TABLE: TableDefinition = TableDefinition {
 static DEPLOYMENT_ROLLOUT_SETTINGS: [Setting; 6] = [
     setting(
         "type",
-        Kind::Choice(&["RollingUpdate", "Recreate"]),
+        SettingKind::Choice(&["RollingUpdate", "Recreate"]),
         "\"RollingUpdate\"",
         "The Deployment's strategy.type: `RollingUpdate` replaces a few pods at a time; `Recreate` creates new pods \
          only after all old pods are gone.",
@@ -26,14 +26,14 @@ static DEPLOYMENT_ROLLOUT_SETTINGS: [Setting; 6] = [
     ),
     setting(
         "max_surge",
-        Kind::IntOrPercent,
+        SettingKind::IntOrPercent,
         "\"25%\"",
         "Extra pods allowed during a rolling update (maxSurge). A percentage is rounded up.",
         APPS_DEFAULTS_SOURCE,
     ),
     setting(
         "max_unavailable",
-        Kind::IntOrPercent,
+        SettingKind::IntOrPercent,
         "\"25%\"",
         "Pods that can be unavailable during a rolling update (maxUnavailable). A percentage is rounded down.",
         APPS_DEFAULTS_SOURCE,
@@ -70,7 +70,7 @@ static STATEFUL_SET_ROLLOUT_SETTINGS: [Setting; 5] = [
     ),
     setting(
         "max_unavailable",
-        Kind::IntOrPercent,
+        SettingKind::IntOrPercent,
         "1",
         "StatefulSet pods that can be unavailable during a rollout (maxUnavailable). A percentage is rounded down, \
          to at least one pod. Only Kubernetes 1.35.0 to 1.35.3, and 1.37 and later, honor it.",
@@ -93,7 +93,7 @@ static DAEMON_SET_ROLLOUT_SETTINGS: [Setting; 5] = [
     UPDATE_STRATEGY_TYPE_SETTING,
     setting(
         "max_unavailable",
-        Kind::IntOrPercent,
+        SettingKind::IntOrPercent,
         "1",
         "Nodes that can lack an available DaemonSet pod during a rollout (maxUnavailable). A percentage is rounded \
          up. Must be 0 if `max_surge` is set.",
@@ -101,7 +101,7 @@ static DAEMON_SET_ROLLOUT_SETTINGS: [Setting; 5] = [
     ),
     setting(
         "max_surge",
-        Kind::IntOrPercent,
+        SettingKind::IntOrPercent,
         "0",
         "Nodes that can run an old and a new DaemonSet pod at once (maxSurge). A percentage is rounded up. Requires \
          `max_unavailable = 0`.",
@@ -113,7 +113,7 @@ static DAEMON_SET_ROLLOUT_SETTINGS: [Setting; 5] = [
 
 const UPDATE_STRATEGY_TYPE_SETTING: Setting = setting(
     "type",
-    Kind::Choice(&["RollingUpdate", "OnDelete"]),
+    SettingKind::Choice(&["RollingUpdate", "OnDelete"]),
     "\"RollingUpdate\"",
     "updateStrategy.type: with `RollingUpdate` the controller replaces old pods; with `OnDelete` a pod is updated \
      only when something else deletes it.",
@@ -127,7 +127,7 @@ const MIN_READY_TIME_SETTING: Setting = duration_setting(
 );
 const ROLLOUT_IMAGE_SETTING: Setting = setting(
     "image",
-    Kind::Choice(&["good", "never-ready"]),
+    SettingKind::Choice(&["good", "never-ready"]),
     "\"good\"",
     "Image in the workload's first rollout: `good` behaves like the old image; `never-ready` never opens its port.",
     "rollproof's choice: a rollout uses a working image unless the scenario says otherwise",

@@ -3,7 +3,7 @@
 use crate::config::constructors::{
     bool_setting, count_setting, dist_setting, duration_setting, interval_setting, setting,
 };
-use crate::config::{Kind, Setting};
+use crate::config::{Setting, SettingKind};
 use crate::scenario::platform::balancer_records::{RetryDefaults, lb_retry_settings};
 
 /// The defaults of one Service load balancer preset, as TOML values, and their sources.
@@ -52,7 +52,7 @@ pub(super) const fn load_balancer_settings(defaults: &LoadBalancerDefaults) -> [
     [
         setting(
             "external_traffic_policy",
-            Kind::Choice(&["Cluster", "Local"]),
+            SettingKind::Choice(&["Cluster", "Local"]),
             defaults.traffic_policy,
             "The Service's externalTrafficPolicy: with `Cluster` a node forwards traffic to any endpoint; with \
              `Local`, only to pods on that node.",
@@ -158,7 +158,7 @@ const fn lb_propagation_delay_settings(defaults: &LbPropagationDelays) -> [Setti
 }
 
 const fn lb_target_removal_settings(defaults: &LbTargetRemovalDefaults) -> [Setting; 3] {
-    const KEEP_OR_CUT_KIND: Kind = Kind::Choice(&["keep", "cut"]);
+    const KEEP_OR_CUT_KIND: SettingKind = SettingKind::Choice(&["keep", "cut"]);
     [
         setting(
             "on_deregistered",

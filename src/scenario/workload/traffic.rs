@@ -8,17 +8,18 @@ use super::traffic_records::{CLIENT_GROUP_TABLE, REQUEST_RATE_WAVE_TABLE};
 use crate::base::{Collect, Id, Ratio};
 use crate::config::printed::{printed_key, printed_value};
 use crate::config::quantity::is_label;
-use crate::config::{Diagnostics, Item, Problem, Reader, Values, code};
+use crate::config::{Diagnostic, Diagnostics, Item, Reader, SettingValues, code};
 use crate::scenario::context::{ReadContext, toml_string_literal};
 use crate::scenario::platform::pool::ParsedPool;
 use crate::scenario::settings::section::{TableValues, find_name_index_or_report};
 use crate::world::ids::{AppId, GroupId, PoolId};
 use crate::world::spec::{
-    AppSpec, Arrivals, ClientAddressing, Connections, GroupSpec, Place, RateStep, ServiceKind, Settling, Wave,
+    AppSpec, Arrivals, ClientAddressing, ClientGroupSpec, ClientPlacement, Connections, RateStep, RequestModel,
+    ServiceKind, Wave,
 };
 
 pub(crate) struct ClientGroups {
-    pub(crate) specs: Vec<GroupSpec>,
+    pub(crate) specs: Vec<ClientGroupSpec>,
     /// The DNS query and address cache settings of the groups of simulated clients that have them.
     pub(crate) addressing: BTreeMap<GroupId, ClientAddressing>,
 }
@@ -38,7 +39,7 @@ pub(crate) fn read_client_groups(
                 let message = format!("invalid client group name \"{}\"", key.name);
                 let help =
                     "use at most 63 lower-case letters, digits and `-`, starting and ending with a letter or digit";
-                ctx.problems.report(Problem::error(code::VALUE, message, key.place).help(help));
+                ctx.problems.report(Diagnostic::error(code::VALUE, message, key.place).help(help));
             }
             let Some(mut reader) = item.table() else { continue };
             ctx.resolved_toml.write_table_header(&format!("[{}.traffic.{}]", app.table_header, printed_key(&key.name)));
@@ -76,22 +77,22 @@ fn read_client_group(
     name: String,
     mut reader: Reader<'_>,
     scope: &ClientGroupReadContext<'_, '_>,
-) -> GroupSpec {
+) -> ClientGroupSpec {
     let from = reader.required("from");
     let via = read_proxy_workload(ctx, &reader.optional("via"), scope);
-    let place = read_client_location(ctx, &from, via, scope).unwrap_or(Place::Outside);
+    let place = read_client_location(ctx, &from, via, scope).unwrap_or(ClientPlacement::Outside);
     let fields = TableValues::read(&CLIENT_GROUP_TABLE, &mut reader);
     let steps = read_request_rate_steps(ctx, &reader.optional("steps"));
     let wave = reader.optional("wave");
     reader.finish();
     if via.is_some() && fields.values.choice("connections") == "stream" {
         let message = "`connections = \"stream\"` cannot be combined with `via`: proxied streams are not simulated";
-        ctx.problems.report(Problem::error(code::VALUE, message, from.place()));
+        ctx.problems.report(Diagnostic::error(code::VALUE, message, from.place()));
     }
     ctx.resolved_toml.write_lines(&fields.to_toml_lines());
     let wave = read_request_rate_wave(ctx, &wave);
     let values = &fields.values;
-    GroupSpec {
+    ClientGroupSpec {
         name,
         app: scope.app,
         via,
@@ -114,13 +115,13 @@ fn read_client_group(
         retry_budget: fields.optional_setting_values("retry_budget").map(|values| values.ratio("retry_budget")),
         idempotent: values.flag("idempotent"),
         settling: match values.choice("mode") {
-            "per-request" => Settling::PerRequest,
-            _ => Settling::Interval,
+            "per-request" => RequestModel::PerRequest,
+            _ => RequestModel::Interval,
         },
     }
 }
 
-fn read_client_connection_mode(values: &Values) -> Connections {
+fn read_client_connection_mode(values: &SettingValues) -> Connections {
     match values.choice("connections") {
         "kept-alive" if values.choice("pool") == "last-used" => Connections::LastUsed,
         "kept-alive" => Connections::KeptAlive { pool: values.count("pool_size") as u32 },
@@ -131,10 +132,10 @@ fn read_client_connection_mode(values: &Values) -> Connections {
 
 /// The connection mode that the workload sees. A layer 7 load balancer picks a target per request, so external
 /// keep-alive clients behave like new connections. Streams stay on their pod.
-fn effective_connection_mode(connections: Connections, place: Place, target_app: &AppSpec) -> Connections {
+fn effective_connection_mode(connections: Connections, place: ClientPlacement, target_app: &AppSpec) -> Connections {
     let per_request = target_app.balancer.as_ref().is_some_and(|balancer| balancer.per_request);
     match connections {
-        Connections::KeptAlive { .. } | Connections::LastUsed if per_request && place == Place::Outside => {
+        Connections::KeptAlive { .. } | Connections::LastUsed if per_request && place == ClientPlacement::Outside => {
             Connections::New
         }
         Connections::New | Connections::KeptAlive { .. } | Connections::LastUsed | Connections::Stream { .. } => {
@@ -160,7 +161,7 @@ fn read_proxy_workload(
         None
     };
     if let Some(message) = refused {
-        ctx.problems.report(Problem::error(code::VALUE, message, item.place()));
+        ctx.problems.report(Diagnostic::error(code::VALUE, message, item.place()));
     }
     Some(via)
 }
@@ -171,7 +172,7 @@ fn read_client_location(
     item: &Item<'_>,
     proxy: Option<AppId>,
     scope: &ClientGroupReadContext<'_, '_>,
-) -> Option<Place> {
+) -> Option<ClientPlacement> {
     let text = item.string()?;
     ctx.resolved_toml.write_line(&format!("from = {}", toml_string_literal(text)));
     let problems = ctx.problems;
@@ -186,23 +187,23 @@ fn read_client_location(
                      their results do not reflect the workload's availability"
                 );
                 let help = format!("move the clients to a separate node pool, or set `upgrade = false` for `{name}`");
-                problems.report(Problem::warning(code::VALUE, message, item.place()).help(help));
+                problems.report(Diagnostic::warning(code::VALUE, message, item.place()).help(help));
             }
-            Some(Place::Pool(pool))
+            Some(ClientPlacement::Pool(pool))
         }
-        Some(("app", name)) => scope.resolve_workload_name(name, item, problems).map(Place::App),
+        Some(("app", name)) => scope.resolve_workload_name(name, item, problems).map(ClientPlacement::App),
         None if text == "outside" => {
             if scope.apps[proxy.unwrap_or(scope.app).index()].spec.service != ServiceKind::LoadBalancer {
                 let message = "clients outside the cluster need a Service of type LoadBalancer";
                 let help = "set `service = \"LoadBalancer\"` on the workload that the clients connect to";
-                problems.report(Problem::error(code::VALUE, message, item.place()).help(help));
+                problems.report(Diagnostic::error(code::VALUE, message, item.place()).help(help));
             }
-            Some(Place::Outside)
+            Some(ClientPlacement::Outside)
         }
         Some(_) | None => {
             let message = format!("`{}` cannot be \"{text}\"", item.path());
             let help = "say where the clients run: use \"pool:NAME\", \"app:NAME\" or \"outside\"";
-            problems.report(Problem::error(code::VALUE, message, item.place()).help(help));
+            problems.report(Diagnostic::error(code::VALUE, message, item.place()).help(help));
             None
         }
     }
@@ -219,7 +220,7 @@ fn read_request_rate_steps(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec<Ra
             let message = format!(
                 "traffic `steps` must be in time order: the step at {begin} is not later than the previous one"
             );
-            ctx.problems.report(Problem::error(code::VALUE, message, at.place()));
+            ctx.problems.report(Diagnostic::error(code::VALUE, message, at.place()));
         }
         steps.push(RateStep { at: begin, rate });
     }

@@ -3,7 +3,7 @@
 use crate::config::constructors::{
     bool_setting, count_setting, define_table, duration_setting, interval_setting, setting,
 };
-use crate::config::{Kind, Setting};
+use crate::config::{Setting, SettingKind};
 use crate::scenario::settings::section::{OptionalSetting, TableDefinition};
 
 /// The settings of `[app.NAME.traffic.NAME]`, except `from`, `via`, `steps` and `wave`.
@@ -20,7 +20,7 @@ const SIMPLEST_CLIENT_DEFAULT_SOURCE: &str = "rollproof's choice: clients defaul
 static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
     setting(
         "connections",
-        Kind::Choice(&["new", "kept-alive", "stream"]),
+        SettingKind::Choice(&["new", "kept-alive", "stream"]),
         "\"new\"",
         "How clients connect. `new`: one connection per request; `kept-alive`: a pool of keep-alive connections; \
          `stream`: long-lived streams.",
@@ -28,7 +28,7 @@ static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
     ),
     setting(
         "pool",
-        Kind::Choice(&["fixed", "last-used"]),
+        SettingKind::Choice(&["fixed", "last-used"]),
         "\"fixed\"",
         "How clients reuse keep-alive connections. `fixed`: each request uses any of `pool_size` connections; \
          `last-used`: the pool grows on demand and each request uses the most recently used idle connection (Go \
@@ -53,14 +53,14 @@ static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
     ),
     setting(
         "rps",
-        Kind::Rate,
+        SettingKind::Rate,
         "10",
         "Total requests per second that the client group sends at the start of the run.",
         SIMPLEST_CLIENT_DEFAULT_SOURCE,
     ),
     setting(
         "arrivals",
-        Kind::Choice(&["constant", "poisson"]),
+        SettingKind::Choice(&["constant", "poisson"]),
         "\"poisson\"",
         "Request arrival pattern: `constant` uses equal intervals; `poisson` uses independent random intervals.",
         "rollproof's choice: requests arrive as a Poisson process, because that models many independent clients",
@@ -95,7 +95,7 @@ static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
     ),
     setting(
         "mode",
-        Kind::Choice(&["interval", "per-request"]),
+        SettingKind::Choice(&["interval", "per-request"]),
         "\"interval\"",
         "How requests are simulated: `interval` counts them in aggregate between cluster state changes; \
          `per-request` simulates each one.",
@@ -115,7 +115,7 @@ static OPTIONAL_RETRY_BUDGET: OptionalSetting = OptionalSetting {
 };
 static RETRY_BUDGET_SETTING: [Setting; 1] = [setting(
     "retry_budget",
-    Kind::Ratio,
+    SettingKind::Ratio,
     "0.2",
     "Retry budget: the maximum number of retries, as a fraction of all requests. `none` means no limit.",
     "Envoy: budget_percent 20",
@@ -140,7 +140,7 @@ static REQUEST_RATE_WAVE_SETTINGS: [Setting; 2] = [
     ),
     setting(
         "amplitude",
-        Kind::Ratio,
+        SettingKind::Ratio,
         "0.5",
         "How far the request rate rises above and falls below the base rate, as a fraction of the base rate.",
         SIMPLEST_CLIENT_DEFAULT_SOURCE,

@@ -4,7 +4,7 @@ use super::app::ParsedApp;
 use crate::base::{Collect, Id, IdVec, Span};
 use crate::config::constructors::{define_table, setting};
 use crate::config::printed::printed_value;
-use crate::config::{Item, Kind, Problem, Reader, Setting, code};
+use crate::config::{Diagnostic, Item, Reader, Setting, SettingKind, code};
 use crate::scenario::context::{ReadContext, toml_string_literal};
 use crate::scenario::settings::section::{TableDefinition, TableValues, find_name_index_or_report};
 use crate::world::ids::{AppId, WebhookId};
@@ -24,7 +24,7 @@ const WEBHOOK_DEFAULTS_SOURCE: &str = "kubernetes pkg/apis/admissionregistration
 static WEBHOOK_SETTINGS: [Setting; 3] = [
     setting(
         "type",
-        Kind::Choice(&["validating", "mutating"]),
+        SettingKind::Choice(&["validating", "mutating"]),
         "\"validating\"",
         "Type of admission webhook. Mutating webhooks are called first, one at a time; validating webhooks are then \
          called in parallel.",
@@ -32,7 +32,7 @@ static WEBHOOK_SETTINGS: [Setting; 3] = [
     ),
     setting(
         "failure_policy",
-        Kind::Choice(&["Fail", "Ignore"]),
+        SettingKind::Choice(&["Fail", "Ignore"]),
         "\"Fail\"",
         "Whether an API request is rejected (`Fail`) or admitted (`Ignore`) when the webhook does not respond \
          (failurePolicy).",
@@ -40,7 +40,7 @@ static WEBHOOK_SETTINGS: [Setting; 3] = [
     ),
     setting(
         "timeout",
-        Kind::Duration { min: Span::secs(1), max: Span::secs(30) },
+        SettingKind::Duration { min: Span::secs(1), max: Span::secs(30) },
         "\"10s\"",
         "How long the API server waits for the webhook to respond (timeoutSeconds).",
         WEBHOOK_DEFAULTS_SOURCE,
@@ -103,7 +103,7 @@ fn read_webhook(
     let name = name_item.name()?.to_owned();
     if earlier_webhooks.iter().any(|webhook| webhook.name == name) {
         let message = format!("duplicate webhook name `{name}`");
-        ctx.problems.report(Problem::error(code::DUPLICATE, message, name_item.place()));
+        ctx.problems.report(Diagnostic::error(code::DUPLICATE, message, name_item.place()));
     }
     let app = of(ctx, &app_item)?;
     ctx.resolved_toml.write_table_header("[[webhook]]");
@@ -144,7 +144,7 @@ fn parse_webhook_rule(ctx: &ReadContext<'_>, item: &Item<'_>) -> Option<WebhookR
                 WEBHOOK_RULE_OPERATIONS.join(", "),
                 WEBHOOK_RULE_RESOURCES.join(", ")
             );
-            ctx.problems.report(Problem::error(code::VALUE, message, item.place()).help(help));
+            ctx.problems.report(Diagnostic::error(code::VALUE, message, item.place()).help(help));
             None
         }
     }

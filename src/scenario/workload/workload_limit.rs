@@ -6,7 +6,7 @@ use serde_json::{Value as Json, json};
 
 use super::app::ParsedApp;
 use crate::base::{Id, Span};
-use crate::config::{Diagnostics, Place, Problem, Reader, code};
+use crate::config::{Diagnostic, Diagnostics, InputLocation, Reader, code};
 use crate::scenario::Scenario;
 use crate::scenario::context::ReadContext;
 use crate::world::ids::AppId;
@@ -17,7 +17,7 @@ const TIME_AT_RISK_LIMIT_KEY: &str = "max_exposed";
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TimeAtRiskLimit {
     max_duration: Span,
-    place: Place,
+    place: InputLocation,
 }
 
 /// Reads a workload's `max_exposed`: its limit on the time at risk of dropping requests.
@@ -46,7 +46,7 @@ pub(crate) fn collect_time_at_risk_limits(
                 "set `objective.{TIME_AT_RISK_LIMIT_KEY}` to at most {}, and give other workloads their own",
                 limit.max_duration
             );
-            problems.report(Problem::error(code::VALUE, message, limit.place).help(help));
+            problems.report(Diagnostic::error(code::VALUE, message, limit.place).help(help));
         }
         limits.insert(AppId::from_index(index), limit.max_duration);
     }

@@ -2,7 +2,7 @@
 
 use crate::scenario::{self, Scenario};
 use crate::sim::outcome::Verdict;
-use crate::sim::{Outcome, Watch, run};
+use crate::sim::{Outcome, RunOptions, run};
 use crate::world::spec::ControllerLimits;
 
 /// Twelve workloads that each have a pod on every node, so that a drain evicts twelve pods at once.
@@ -24,7 +24,7 @@ fn scenario_with_controller_limits(controllers_toml: &str) -> Scenario {
 }
 
 fn run_with_controller_limits(controllers_toml: &str) -> Outcome {
-    run(&scenario_with_controller_limits(controllers_toml), 1, Watch::default())
+    run(&scenario_with_controller_limits(controllers_toml), 1, RunOptions::default())
         .expect("the cluster is healthy")
         .outcome
 }

@@ -1,8 +1,8 @@
 //! Tests of upgrade strategies on nodes that start out cordoned or on an older minor version.
 
 use crate::scenario::parse;
-use crate::sim::{Simulation, Watch};
-use crate::strategy::{CATALOG, Target};
+use crate::sim::{RunOptions, Simulation};
+use crate::strategy::{CATALOG, TargetVersionUse};
 
 const MIXED_VERSION_SCENARIO_TOML: &str = r#"
 schema = 1
@@ -18,14 +18,14 @@ nodes = [{ name = "old", version = "OLDEST" }, { name = "closed", cordoned = tru
 #[test]
 fn every_strategy_upgrades_old_and_cordoned_nodes() {
     let mut left_behind = Vec::new();
-    for strategy in CATALOG.iter().filter(|it| it.target == Target::Needed && it.entry.name != "plan") {
+    for strategy in CATALOG.iter().filter(|it| it.target == TargetVersionUse::Needed && it.entry.name != "plan") {
         // Use the oldest node version that the strategy accepts: some platforms allow less skew than Kubernetes does.
         let with = |version| {
             parse("old", &MIXED_VERSION_SCENARIO_TOML.replace("OLDEST", version), &[], Some(strategy.entry.name)).ok()
         };
         let scenario = ["1.31.0", "1.32.0", "1.33.0"].into_iter().find_map(with).expect("one of them is valid");
         let mut run = Simulation::new(&scenario, 1, false).expect("it starts");
-        run.run_event_loop(&scenario, Watch::default()).expect("it runs");
+        run.run_event_loop(&scenario, RunOptions::default()).expect("it runs");
         let workers = run.world.cloud().instances().iter().filter(|it| it.running && it.pool.is_some());
         let old = workers.filter(|it| it.version != scenario.spec.control_plane.to);
         left_behind.extend(old.map(|it| format!("{}: {}", strategy.entry.name, it.label)));

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 
 use crate::scenario::{self, Scenario};
 use crate::sim::outcome::{Outcome, Requests};
-use crate::sim::simulation::{Simulation, Watch};
+use crate::sim::simulation::{RunOptions, Simulation};
 use crate::world::cluster::World;
 
 /// Scenarios in which kube-proxies sync, restart, lose their API server and terminate with their nodes.
@@ -74,7 +74,7 @@ fn digest_and_event_count(scenario_name: &str, seed: u64, change: fn(&mut World)
 fn run_with_modified_world(scenario: &Scenario, seed: u64, modify_world: fn(&mut World)) -> Outcome {
     let mut simulation = Simulation::new(scenario, seed, false).expect("its cluster is healthy");
     modify_world(&mut simulation.world);
-    simulation.complete(scenario, Watch::default()).expect("it ends").outcome
+    simulation.complete(scenario, RunOptions::default()).expect("it ends").outcome
 }
 
 proptest! {

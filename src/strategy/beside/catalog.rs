@@ -1,11 +1,11 @@
 //! The catalog of background controllers, such as autoscalers, that can run during an upgrade.
 
-pub use super::entry::BesideEntry;
+pub use super::entry::{BackgroundActorEntry, BackgroundActorEntry as BesideEntry};
 use super::{cluster_autoscaler, descheduler, machine_health_check, node_repair, out_of_service, spot};
 use crate::config::nearest;
 
 /// All background controllers, such as autoscalers, in the order in which the manual lists them.
-pub static CATALOG: &[&BesideEntry] = &[
+pub static CATALOG: &[&BackgroundActorEntry] = &[
     &cluster_autoscaler::CLUSTER_AUTOSCALER,
     &descheduler::DESCHEDULER,
     &node_repair::GKE_AUTO_REPAIR_ACTOR,
@@ -32,7 +32,7 @@ pub struct UnknownActor {
 ///
 /// # Errors
 /// Fails if no actor has this name. The error suggests a similar name if there is one.
-pub fn find(name: &str) -> Result<&'static BesideEntry, UnknownActor> {
+pub fn find(name: &str) -> Result<&'static BackgroundActorEntry, UnknownActor> {
     let known = CATALOG.iter().find(|actor| actor.entry.name == name);
     known.copied().ok_or_else(|| UnknownActor {
         name: name.to_owned(),

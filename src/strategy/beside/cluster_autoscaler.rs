@@ -3,23 +3,25 @@
 mod settings;
 
 use self::settings::CLUSTER_AUTOSCALER_CATALOG_ENTRY;
-use super::entry::BesideEntry;
+use super::entry::BackgroundActorEntry;
 use super::scheduling_snapshot::{SchedulingSnapshot, apps_of_pods_to_reschedule};
 use crate::base::{Collect, Id, Name, Ratio, Span, Time};
-use crate::config::Values;
-use crate::strategy::actor::{Actor, Orders, Poll, Wait};
+use crate::config::SettingValues;
+use crate::strategy::actor::{Actor, Orders, Poll, Wakeups};
 use crate::strategy::checks::pdb_checks::first_pdb_blocked_eviction;
 use crate::strategy::drain::{Drain, DrainSettings};
-use crate::strategy::turn::{OrderNumbers, Turn};
+use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::{AppId, NodeId, PoolId, ZoneId};
-use crate::world::messages::command::{Answer, Command};
-use crate::world::messages::reported::{Reported, Sight};
+use crate::world::messages::command::{Command, CommandResponse};
+use crate::world::messages::reported::{ReportedState, WatchedState};
 use crate::world::purpose::Purpose;
-use crate::world::spec::{AppSpec, Keeper};
+use crate::world::spec::{AppSpec, PodController};
 use crate::world::store::NodeReady;
 
-pub(super) static CLUSTER_AUTOSCALER: BesideEntry =
-    BesideEntry { entry: &CLUSTER_AUTOSCALER_CATALOG_ENTRY, build: |values| Box::new(ClusterAutoscaler::new(values)) };
+pub(super) static CLUSTER_AUTOSCALER: BackgroundActorEntry = BackgroundActorEntry {
+    entry: &CLUSTER_AUTOSCALER_CATALOG_ENTRY,
+    build: |values| Box::new(ClusterAutoscaler::new(values)),
+};
 
 /// Maximum number of nodes removed concurrently; only one of them may be non-empty. Source:
 /// --max-scale-down-parallelism, --max-empty-bulk-delete.
@@ -74,7 +76,7 @@ struct ClusterAutoscaler {
     skip_nodes_with_system_pods: bool,
     system_pod_timeout: Span,
     uses_least_waste_expander: bool,
-    command_ids: OrderNumbers,
+    command_ids: CommandIds,
     requested_nodes: Vec<RequestedNode>,
     /// Scale-down candidates, each with the time since which it has been unneeded.
     unneeded_since: Vec<(NodeId, Time)>,
@@ -87,7 +89,7 @@ struct ClusterAutoscaler {
 }
 
 impl ClusterAutoscaler {
-    fn new(values: &Values) -> ClusterAutoscaler {
+    fn new(values: &SettingValues) -> ClusterAutoscaler {
         ClusterAutoscaler {
             scan_interval: values.span("scan_interval"),
             scale_down: values.flag("scale_down"),
@@ -102,7 +104,7 @@ impl ClusterAutoscaler {
             skip_nodes_with_system_pods: values.flag("skip_critical"),
             system_pod_timeout: values.span("system_pod_timeout"),
             uses_least_waste_expander: values.choice("expander") == "least-waste",
-            command_ids: OrderNumbers::default(),
+            command_ids: CommandIds::default(),
             requested_nodes: Vec::new(),
             unneeded_since: Vec::new(),
             node_removals: Vec::new(),
@@ -117,7 +119,7 @@ impl ClusterAutoscaler {
     }
 
     /// Counts a node pool's instances, including those requested but not launched yet.
-    fn pool_size_with_requested(&self, pool: PoolId, cluster_view: &Reported<'_>) -> u32 {
+    fn pool_size_with_requested(&self, pool: PoolId, cluster_view: &ReportedState<'_>) -> u32 {
         let own = |machine: &crate::world::messages::reported::Instance| {
             machine.running && !machine.detached && machine.pool == Some(pool)
         };
@@ -131,7 +133,7 @@ impl ClusterAutoscaler {
     }
 
     /// Stops tracking requested instances that are Ready, and abandons those that did not register in time.
-    fn prune_ready_or_overdue_nodes(&mut self, turn: &mut Turn<'_, '_>) {
+    fn prune_ready_or_overdue_nodes(&mut self, turn: &mut ActorTurn<'_, '_>) {
         let (now, seen) = (turn.now(), turn.seen);
         for order in std::mem::take(&mut self.requested_nodes) {
             let machine = order.launched_instance(seen);
@@ -174,7 +176,7 @@ impl ClusterAutoscaler {
     }
 
     /// Returns a scheduling snapshot of the current nodes plus those being provisioned in autoscaled pools.
-    fn snapshot_with_upcoming_nodes(&self, cluster_view: &Reported<'_>) -> SchedulingSnapshot {
+    fn snapshot_with_upcoming_nodes(&self, cluster_view: &ReportedState<'_>) -> SchedulingSnapshot {
         let (now, mut snapshot) = (cluster_view.now, SchedulingSnapshot::capture(cluster_view));
         for (node, machine) in cluster_view.instances() {
             let Some(pool) = machine.pool.filter(|pool| cluster_view.spec.pools[*pool].size.is_some()) else {
@@ -202,7 +204,11 @@ impl ClusterAutoscaler {
     }
 
     /// Simulates scheduling the Pending pods and returns the workload of each pod that does not fit.
-    fn apps_of_unschedulable_pods(&self, snapshot: &mut SchedulingSnapshot, cluster_view: &Reported<'_>) -> Vec<AppId> {
+    fn apps_of_unschedulable_pods(
+        &self,
+        snapshot: &mut SchedulingSnapshot,
+        cluster_view: &ReportedState<'_>,
+    ) -> Vec<AppId> {
         // A DaemonSet pod can run only on its own node, so scaling up does not help it.
         let apps = cluster_view.spec.apps.ids().filter(|app| !cluster_view.spec.apps[*app].is_daemon());
         let waiting = apps.flat_map(|app| {
@@ -219,7 +225,7 @@ impl ClusterAutoscaler {
     }
 
     /// Scales up one node pool for the unschedulable pods. Returns whether it did.
-    fn scale_up(&mut self, snapshot: &SchedulingSnapshot, pending: &[AppId], turn: &mut Turn<'_, '_>) -> bool {
+    fn scale_up(&mut self, snapshot: &SchedulingSnapshot, pending: &[AppId], turn: &mut ActorTurn<'_, '_>) -> bool {
         let (now, seen) = (turn.now(), turn.seen);
         let mut helping: Vec<(PoolId, Vec<u32>, u64)> = Vec::new();
         for (pool, asked) in seen.spec.pools.entries() {
@@ -279,7 +285,7 @@ impl ClusterAutoscaler {
         true
     }
 
-    fn first_free_pool_slot(&self, pool: PoolId, claimed_slots: &[u32], cluster_view: &Reported<'_>) -> u32 {
+    fn first_free_pool_slot(&self, pool: PoolId, claimed_slots: &[u32], cluster_view: &ReportedState<'_>) -> u32 {
         let taken = |slot: u32| {
             claimed_slots.contains(&slot)
                 || self.requested_nodes.iter().any(|order| order.pool == pool && order.slot == slot)
@@ -289,7 +295,7 @@ impl ClusterAutoscaler {
     }
 
     /// Updates the scale-down candidates, keeping the time since which each has been unneeded.
-    fn update_unneeded_nodes(&mut self, snapshot: &SchedulingSnapshot, turn: &Turn<'_, '_>) {
+    fn update_unneeded_nodes(&mut self, snapshot: &SchedulingSnapshot, turn: &ActorTurn<'_, '_>) {
         let (now, seen) = (turn.now(), turn.seen);
         let mut snapshot = snapshot.clone();
         let mut left =
@@ -312,7 +318,7 @@ impl ClusterAutoscaler {
         self.unneeded_since = unneeded;
     }
 
-    fn is_removable(&self, node: NodeId, snapshot: &SchedulingSnapshot, cluster_view: &Reported<'_>) -> bool {
+    fn is_removable(&self, node: NodeId, snapshot: &SchedulingSnapshot, cluster_view: &ReportedState<'_>) -> bool {
         let apps = apps_of_pods_to_reschedule(node, cluster_view);
         if first_pdb_blocked_eviction(node, cluster_view).is_some()
             || (self.skip_nodes_with_system_pods && self.has_blocking_system_pod(node, cluster_view))
@@ -322,7 +328,7 @@ impl ClusterAutoscaler {
         // Pods with local data or no controller block a node's removal unless they are `safe-to-evict`. See "types of
         // pods that can prevent CA from removing a node" in the autoscaler FAQ.
         let fixed = |asked: &AppSpec| asked.volume.is_some_and(|volume| volume.on_node);
-        let keeps = |asked: &AppSpec| asked.local_data || asked.keeper == Keeper::Nobody || fixed(asked);
+        let keeps = |asked: &AppSpec| asked.local_data || asked.keeper == PodController::Nobody || fixed(asked);
         let is_safe = |app: &AppId| {
             cluster_view
                 .store()
@@ -342,7 +348,7 @@ impl ClusterAutoscaler {
 
     /// Whether a system pod blocks the node's scale-down: one that has no PodDisruptionBudget and is younger than
     /// `system_pod_timeout`. Source: simulator/drainability/rules/system/rule.go.
-    fn has_blocking_system_pod(&self, node: NodeId, cluster_view: &Reported<'_>) -> bool {
+    fn has_blocking_system_pod(&self, node: NodeId, cluster_view: &ReportedState<'_>) -> bool {
         let pods = cluster_view.pods_on(node).iter().filter(|pod| !cluster_view.is_of_daemon_set(**pod));
         pods.filter_map(|pod| cluster_view.pod(*pod)).any(|pod| {
             let uncovered = cluster_view.store().budgets_of(pod.app).is_empty();
@@ -355,14 +361,14 @@ impl ClusterAutoscaler {
     }
 
     /// Returns the earliest time at which a node that has been unneeded since `unneeded_since` may be removed.
-    fn removable_at(&self, node: NodeId, unneeded_since: Time, cluster_view: &Reported<'_>) -> Time {
+    fn removable_at(&self, node: NodeId, unneeded_since: Time, cluster_view: &ReportedState<'_>) -> Time {
         let unready = cluster_view.node(node).is_some_and(|object| object.ready != NodeReady::True);
         let wait = if unready { self.unready_time } else { self.unneeded_time };
         (unneeded_since + wait).max(self.scale_down_paused_until)
     }
 
     /// Starts removing nodes that have been unneeded long enough: empty ones in parallel, others one at a time.
-    fn scale_down(&mut self, turn: &mut Turn<'_, '_>) {
+    fn scale_down(&mut self, turn: &mut ActorTurn<'_, '_>) {
         let (now, seen) = (turn.now(), turn.seen);
         for (node, since) in self.unneeded_since.clone() {
             let known = self.node_removals.iter().any(|leaving| leaving.node == node);
@@ -405,7 +411,7 @@ impl ClusterAutoscaler {
         }
     }
 
-    fn advance_node_removals(&mut self, turn: &mut Turn<'_, '_>) {
+    fn advance_node_removals(&mut self, turn: &mut ActorTurn<'_, '_>) {
         let now = turn.now();
         for mut leaving in std::mem::take(&mut self.node_removals) {
             let label = turn.seen.instance(leaving.node).label.clone();
@@ -447,7 +453,7 @@ impl ClusterAutoscaler {
     }
 
     /// Whether so many nodes are not Ready that the autoscaler stops acting.
-    fn is_cluster_unhealthy(cluster_view: &Reported<'_>) -> bool {
+    fn is_cluster_unhealthy(cluster_view: &ReportedState<'_>) -> bool {
         let nodes =
             cluster_view.instances().filter_map(|(node, machine)| cluster_view.node(node).filter(|_| machine.running));
         let (mut all, mut unready) = (0, 0);
@@ -458,7 +464,7 @@ impl ClusterAutoscaler {
         unready > MAX_UNREADY_NODE_COUNT_AND_PERCENT.0 && unready * 100 > all * MAX_UNREADY_NODE_COUNT_AND_PERCENT.1
     }
 
-    fn scan(&mut self, turn: &mut Turn<'_, '_>) {
+    fn scan(&mut self, turn: &mut ActorTurn<'_, '_>) {
         self.prune_ready_or_overdue_nodes(turn);
         if Self::is_cluster_unhealthy(turn.seen) {
             return;
@@ -475,9 +481,9 @@ impl ClusterAutoscaler {
         }
     }
 
-    fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
+    fn register_wakeups(&self, turn: &mut ActorTurn<'_, '_>) {
         let (now, ticks) = (turn.now(), self.scan_schedule());
-        turn.poll(ticks, Sight::Anything);
+        turn.poll(ticks, WatchedState::Anything);
         for leaving in &self.node_removals {
             match leaving.delete_at {
                 Some(at) => turn.until(at),
@@ -503,7 +509,7 @@ impl ClusterAutoscaler {
 }
 
 impl RequestedNode {
-    fn launched_instance(&self, cluster_view: &Reported<'_>) -> Option<NodeId> {
+    fn launched_instance(&self, cluster_view: &ReportedState<'_>) -> Option<NodeId> {
         let takes = |node: &NodeId| {
             let machine = cluster_view.instance(*node);
             machine.running && machine.pool == Some(self.pool) && machine.slot == self.slot
@@ -514,7 +520,7 @@ impl RequestedNode {
 
 /// Returns the least-waste score of placing `pods` on `new_node_count` new nodes: the unused fractions of CPU and
 /// memory, summed, in parts per million. Source: expander/waste/waste.go.
-fn least_waste_score(pool: PoolId, new_node_count: usize, pods: &[AppId], cluster_view: &Reported<'_>) -> u64 {
+fn least_waste_score(pool: PoolId, new_node_count: usize, pods: &[AppId], cluster_view: &ReportedState<'_>) -> u64 {
     const PARTS_PER_MILLION: u64 = 1_000_000;
     let share = |offered: u32, asked: fn(&AppSpec) -> u32| {
         let asked: u64 = pods.iter().map(|app| u64::from(asked(&cluster_view.spec.apps[*app]))).sum();
@@ -525,14 +531,14 @@ fn least_waste_score(pool: PoolId, new_node_count: usize, pods: &[AppId], cluste
     share(asked.cpu, |app| app.cpu) + share(asked.memory, |app| app.memory)
 }
 
-fn zone_of_pool_slot(pool: PoolId, slot: u32, cluster_view: &Reported<'_>) -> ZoneId {
+fn zone_of_pool_slot(pool: PoolId, slot: u32, cluster_view: &ReportedState<'_>) -> ZoneId {
     cluster_view.store().layout().zone_at_position(cluster_view.spec, Some(pool), slot)
 }
 
 impl Actor for ClusterAutoscaler {
-    fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
+    fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
         let mut numbers = self.command_ids;
-        let mut turn = Turn::new(seen, answers, orders, &mut numbers);
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
         self.advance_node_removals(&mut turn);
         if seen.api.is_ok() && self.scan_schedule().ticks_at(seen.now) {
             self.scan(&mut turn);

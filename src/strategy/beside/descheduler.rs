@@ -1,22 +1,22 @@
 //! The descheduler: evicts pods so that the scheduler rebalances them across nodes.
 
-use super::entry::BesideEntry;
+use super::entry::BackgroundActorEntry;
 use super::scheduling_snapshot::SchedulingSnapshot;
 use crate::base::{Collect, DynSort, Name, Span, Time};
 use crate::config::constructors::setting;
-use crate::config::{Entry, Kind, Setting, Values};
-use crate::strategy::actor::{Actor, Orders, Poll, Wait};
-use crate::strategy::turn::{OrderNumbers, Turn};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::actor::{Actor, Orders, Poll, Wakeups};
+use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::{AppId, NodeId, PodId, ZoneId};
-use crate::world::messages::command::{Answer, Command};
-use crate::world::messages::reported::{Reported, Sight};
+use crate::world::messages::command::{Command, CommandResponse};
+use crate::world::messages::reported::{ReportedState, WatchedState};
 use crate::world::purpose::Purpose;
-use crate::world::spec::{Keeper, Spread};
+use crate::world::spec::{PodController, Spread};
 
-pub(super) static DESCHEDULER: BesideEntry =
-    BesideEntry { entry: &DESCHEDULER_CATALOG_ENTRY, build: |values| Box::new(Descheduler::new(values)) };
+pub(super) static DESCHEDULER: BackgroundActorEntry =
+    BackgroundActorEntry { entry: &DESCHEDULER_CATALOG_ENTRY, build: |values| Box::new(Descheduler::new(values)) };
 
-static DESCHEDULER_CATALOG_ENTRY: Entry = Entry {
+static DESCHEDULER_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "descheduler",
     about: "Kubernetes descheduler: periodically evicts pods to rebalance them across nodes.",
     details: "In each cycle, the descheduler evicts surplus pods of a workload that share a node (RemoveDuplicates), \
@@ -31,33 +31,33 @@ static DESCHEDULER_CATALOG_ENTRY: Entry = Entry {
 
 const DESCHEDULER_README_SOURCE: &str = "kubernetes-sigs/descheduler README.md";
 const DESCHEDULER_MANIFEST_SOURCE: &str = "kubernetes-sigs/descheduler kubernetes/deployment/deployment.yaml";
-const PERCENT_SETTING_KIND: Kind = Kind::Count { min: 0, max: 100 };
+const PERCENT_SETTING_KIND: SettingKind = SettingKind::Count { min: 0, max: 100 };
 
 static DESCHEDULER_SETTINGS: [Setting; 6] = [
     setting(
         "interval",
-        Kind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) },
+        SettingKind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) },
         "\"5m\"",
         "Time between descheduling cycles (--descheduling-interval).",
         DESCHEDULER_MANIFEST_SOURCE,
     ),
     setting(
         "remove_duplicates",
-        Kind::Bool,
+        SettingKind::Bool,
         "true",
         "Whether the RemoveDuplicates plugin is enabled.",
         DESCHEDULER_README_SOURCE,
     ),
     setting(
         "low_node_utilization",
-        Kind::Bool,
+        SettingKind::Bool,
         "true",
         "Whether the LowNodeUtilization plugin is enabled.",
         DESCHEDULER_README_SOURCE,
     ),
     setting(
         "topology_spread",
-        Kind::Bool,
+        SettingKind::Bool,
         "true",
         "Whether the RemovePodsViolatingTopologySpreadConstraint plugin is enabled.",
         DESCHEDULER_README_SOURCE,
@@ -94,11 +94,11 @@ struct Descheduler {
     topology_spread: bool,
     underutilized_percent: u32,
     overutilized_percent: u32,
-    command_ids: OrderNumbers,
+    command_ids: CommandIds,
 }
 
 impl Descheduler {
-    fn new(values: &Values) -> Descheduler {
+    fn new(values: &SettingValues) -> Descheduler {
         Descheduler {
             interval: values.span("interval"),
             remove_duplicates: values.flag("remove_duplicates"),
@@ -106,17 +106,17 @@ impl Descheduler {
             topology_spread: values.flag("topology_spread"),
             underutilized_percent: values.count("underused_below") as u32,
             overutilized_percent: values.count("overused_above") as u32,
-            command_ids: OrderNumbers::default(),
+            command_ids: CommandIds::default(),
         }
     }
 
-    fn cycle_schedule(&self, cluster_view: &Reported<'_>) -> Poll {
+    fn cycle_schedule(&self, cluster_view: &ReportedState<'_>) -> Poll {
         let phase = cluster_view.draw(Purpose::Operator, Name::new("descheduler"), 0).span_below(self.interval);
         Poll { phase: Time::ZERO + phase, period: self.interval }
     }
 
     /// Runs one descheduling cycle and returns the pods to evict, in order.
-    fn select_pods_to_evict(&self, cluster_view: &Reported<'_>) -> Vec<PodId> {
+    fn select_pods_to_evict(&self, cluster_view: &ReportedState<'_>) -> Vec<PodId> {
         let mut victims = Vec::new();
         if self.remove_duplicates {
             cluster_view.spec.apps.ids().for_each(|app| select_duplicate_pods(app, cluster_view, &mut victims));
@@ -132,7 +132,7 @@ impl Descheduler {
 
     /// The LowNodeUtilization plugin: selects pods from overutilized nodes, fullest first, until each is below the
     /// target or the underutilized nodes would reach it. Source: plugins/nodeutilization.
-    fn select_from_overutilized_nodes(&self, cluster_view: &Reported<'_>, victims: &mut Vec<PodId>) {
+    fn select_from_overutilized_nodes(&self, cluster_view: &ReportedState<'_>, victims: &mut Vec<PodId>) {
         let snapshot = SchedulingSnapshot::capture(cluster_view);
         let shares = |node: NodeId| {
             let room = snapshot.nodes.iter().find(|room| room.node == Some(node));
@@ -178,7 +178,7 @@ impl Descheduler {
 }
 
 /// Returns the share of a node's CPU, memory and pod capacity that `pod` requests, in thousandths.
-fn requested_node_share_permille(pod: PodId, node: NodeId, cluster_view: &Reported<'_>) -> [i64; 3] {
+fn requested_node_share_permille(pod: PodId, node: NodeId, cluster_view: &ReportedState<'_>) -> [i64; 3] {
     let app = &cluster_view.spec.apps[cluster_view.store().pods().app(pod)];
     let Some(pool) = cluster_view.instance(node).pool else { return [0; 3] };
     let pool = &cluster_view.spec.pools[pool];
@@ -187,7 +187,7 @@ fn requested_node_share_permille(pod: PodId, node: NodeId, cluster_view: &Report
 }
 
 /// Returns the live pods on `node` that the descheduler may evict, excluding those already in `already_selected`.
-fn evictable_pods(node: NodeId, already_selected: &[PodId], cluster_view: &Reported<'_>) -> Vec<PodId> {
+fn evictable_pods(node: NodeId, already_selected: &[PodId], cluster_view: &ReportedState<'_>) -> Vec<PodId> {
     let may = |pod: &PodId| {
         let object = cluster_view.pod(*pod).filter(|object| object.is_live());
         object.is_some_and(|object| descheduler_may_evict(object.app, cluster_view)) && !already_selected.contains(pod)
@@ -197,7 +197,7 @@ fn evictable_pods(node: NodeId, already_selected: &[PodId], cluster_view: &Repor
 
 /// The RemoveDuplicates plugin: selects a workload's pods that exceed an even share on any one node. Source:
 /// plugins/removeduplicates.
-fn select_duplicate_pods(app: AppId, cluster_view: &Reported<'_>, victims: &mut Vec<PodId>) {
+fn select_duplicate_pods(app: AppId, cluster_view: &ReportedState<'_>, victims: &mut Vec<PodId>) {
     if !descheduler_may_evict(app, cluster_view) || cluster_view.store().pods_of(app).len() < 2 {
         return;
     }
@@ -229,7 +229,7 @@ fn select_duplicate_pods(app: AppId, cluster_view: &Reported<'_>, victims: &mut 
 
 /// The RemovePodsViolatingTopologySpreadConstraint plugin: selects pods to move from the largest topology domain to the
 /// smallest until maxSkew is met. Source: plugins/removepodsviolatingtopologyspreadconstraint.
-fn select_spread_violations(app: AppId, cluster_view: &Reported<'_>, victims: &mut Vec<PodId>) {
+fn select_spread_violations(app: AppId, cluster_view: &ReportedState<'_>, victims: &mut Vec<PodId>) {
     let (skew, by_zone) = match cluster_view.spec.apps[app].spread {
         Spread::Zones(skew) => (skew as usize, true),
         Spread::Hosts(skew) => (skew as usize, false),
@@ -271,27 +271,27 @@ fn select_spread_violations(app: AppId, cluster_view: &Reported<'_>, victims: &m
 
 /// Whether the default evictor may evict a workload's pods. It skips critical pods, DaemonSet pods, pods with local
 /// storage and pods without an owner. Source: pkg/framework/plugins/defaultevictor.
-fn descheduler_may_evict(app: AppId, cluster_view: &Reported<'_>) -> bool {
+fn descheduler_may_evict(app: AppId, cluster_view: &ReportedState<'_>) -> bool {
     let asked = &cluster_view.spec.apps[app];
-    !asked.critical && !asked.is_daemon() && !asked.local_data && asked.keeper != Keeper::Nobody
+    !asked.critical && !asked.is_daemon() && !asked.local_data && asked.keeper != PodController::Nobody
 }
 
 /// A topology domain: a zone, or one node in that zone.
 type TopologyDomain = (ZoneId, Option<NodeId>);
 
-fn workload_may_run_on(app: AppId, node: NodeId, cluster_view: &Reported<'_>) -> bool {
+fn workload_may_run_on(app: AppId, node: NodeId, cluster_view: &ReportedState<'_>) -> bool {
     cluster_view.store().node_allows_workload(cluster_view.spec, app, node, cluster_view.instance(node).pool)
 }
 
-fn pods_of_workload(app: AppId, pods: &[PodId], cluster_view: &Reported<'_>) -> Vec<PodId> {
+fn pods_of_workload(app: AppId, pods: &[PodId], cluster_view: &ReportedState<'_>) -> Vec<PodId> {
     pods.iter().copied().filter(|pod| cluster_view.store().pods().app(*pod) == app).collect_vec()
 }
 
 impl Actor for Descheduler {
-    fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
+    fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
         let ticks = self.cycle_schedule(seen);
         let mut numbers = self.command_ids;
-        let mut turn = Turn::new(seen, answers, orders, &mut numbers);
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
         if seen.api.is_ok() && ticks.ticks_at(seen.now) {
             let victims = self.select_pods_to_evict(seen);
             if !victims.is_empty() {
@@ -302,7 +302,7 @@ impl Actor for Descheduler {
             }
         }
         // Blocked evictions are not retried, so run the next descheduling cycle only after a cluster change.
-        turn.poll(ticks, Sight::Anything);
+        turn.poll(ticks, WatchedState::Anything);
         if seen.now == Time::ZERO {
             turn.until(ticks.after(seen.now));
         }

@@ -1,13 +1,16 @@
 //! The catalog entry that defines a background controller, such as an autoscaler.
 
-use crate::config::{Entry, Values};
+use crate::config::{CatalogEntry, SettingValues};
 use crate::strategy::actor::Actor;
+
+// The names of earlier releases.
+pub use self::BackgroundActorEntry as BesideEntry;
 
 /// A background actor, such as an autoscaler, that a scenario can select by name.
 #[derive(Debug)]
-pub struct BesideEntry {
+pub struct BackgroundActorEntry {
     /// The background controller's name, description and settings.
-    pub entry: &'static Entry,
+    pub entry: &'static CatalogEntry,
     /// Builds the background controller from the values of its settings.
-    pub build: fn(&Values) -> Box<dyn Actor>,
+    pub build: fn(&SettingValues) -> Box<dyn Actor>,
 }

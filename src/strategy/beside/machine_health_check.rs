@@ -1,17 +1,17 @@
 //! Cluster API's MachineHealthCheck: replaces Machines whose nodes are not Ready or never joined the cluster.
 
-use super::entry::BesideEntry;
+use super::entry::BackgroundActorEntry;
 use super::node_repair::NodeRepairController;
 use crate::base::Span;
 use crate::config::constructors::setting;
-use crate::config::{Entry, Kind, Setting};
+use crate::config::{CatalogEntry, Setting, SettingKind};
 
-pub(super) static MACHINE_HEALTH_CHECK: BesideEntry = BesideEntry {
+pub(super) static MACHINE_HEALTH_CHECK: BackgroundActorEntry = BackgroundActorEntry {
     entry: &MACHINE_HEALTH_CHECK_CATALOG_ENTRY,
     build: |values| Box::new(NodeRepairController::capi_machine_health_check(values)),
 };
 
-static MACHINE_HEALTH_CHECK_CATALOG_ENTRY: Entry = Entry {
+static MACHINE_HEALTH_CHECK_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "machine-health-check",
     about: "Cluster API MachineHealthCheck: replaces a Machine whose node is NotReady for 5 minutes or never joins.",
     details: "A MachineHealthCheck first drains an unhealthy node, with no time limit unless `node_drain_timeout` is \
@@ -24,7 +24,7 @@ static MACHINE_HEALTH_CHECK_CATALOG_ENTRY: Entry = Entry {
 };
 
 const CLUSTER_API_BOOK_SOURCE: &str = "The Cluster API Book, Configure a MachineHealthCheck";
-const DURATION_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+const DURATION_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 
 static MACHINE_HEALTH_CHECK_SETTINGS: [Setting; 5] = [
     setting(
@@ -44,7 +44,7 @@ static MACHINE_HEALTH_CHECK_SETTINGS: [Setting; 5] = [
     ),
     setting(
         "max_unhealthy",
-        Kind::Ratio,
+        SettingKind::Ratio,
         "1.0",
         "Remediation stops while more than this fraction of a node group is unhealthy (maxUnhealthy).",
         CLUSTER_API_BOOK_SOURCE,
@@ -58,7 +58,7 @@ static MACHINE_HEALTH_CHECK_SETTINGS: [Setting; 5] = [
     ),
     setting(
         "masters",
-        Kind::Bool,
+        SettingKind::Bool,
         "false",
         "Whether control-plane nodes are also remediated.",
         CLUSTER_API_BOOK_SOURCE,

@@ -14,4 +14,4 @@ mod spot;
 mod tests;
 
 pub use catalog::{CATALOG, UnknownActor, find};
-pub use entry::BesideEntry;
+pub use entry::{BackgroundActorEntry, BackgroundActorEntry as BesideEntry};

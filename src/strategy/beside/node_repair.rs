@@ -1,26 +1,26 @@
 //! Node auto-repair in managed Kubernetes services: reboots, reimages or replaces a node that has been NotReady for too
 //! long.
 
-use super::entry::BesideEntry;
+use super::entry::BackgroundActorEntry;
 use crate::base::{Collect, Ratio, Span, Time};
 use crate::config::constructors::setting;
-use crate::config::{Entry, Kind, Setting, Values};
-use crate::strategy::actor::{Actor, Orders, Poll, Wait};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::actor::{Actor, Orders, Poll, Wakeups};
 use crate::strategy::drain::{Drain, DrainSettings};
-use crate::strategy::turn::{OrderNumbers, Turn};
+use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::{MasterId, NodeId, PoolId};
-use crate::world::messages::command::{Answer, Command};
-use crate::world::messages::disturbance::MasterProcess;
-use crate::world::messages::reported::{Reported, Sight};
+use crate::world::messages::command::{Command, CommandResponse};
+use crate::world::messages::disturbance::ControlPlaneProcess;
+use crate::world::messages::reported::{ReportedState, WatchedState};
 use crate::world::store::NodeReady;
 
 /// The `gke-auto-repair` actor: drains and replaces an unhealthy node.
-pub(super) static GKE_AUTO_REPAIR_ACTOR: BesideEntry = BesideEntry {
+pub(super) static GKE_AUTO_REPAIR_ACTOR: BackgroundActorEntry = BackgroundActorEntry {
     entry: &GKE_AUTO_REPAIR_CATALOG_ENTRY,
     build: |values| Box::new(NodeRepairController::new(values, &[RepairAction::Drain, RepairAction::Replace])),
 };
 /// The `aks-auto-repair` actor: reboots, then reimages, then replaces an unhealthy node.
-pub(super) static AKS_AUTO_REPAIR_ACTOR: BesideEntry = BesideEntry {
+pub(super) static AKS_AUTO_REPAIR_ACTOR: BackgroundActorEntry = BackgroundActorEntry {
     entry: &AKS_AUTO_REPAIR_CATALOG_ENTRY,
     build: |values| {
         let repair =
@@ -29,12 +29,12 @@ pub(super) static AKS_AUTO_REPAIR_ACTOR: BesideEntry = BesideEntry {
     },
 };
 /// The `eks-auto-repair` actor: drains and replaces an unhealthy node.
-pub(super) static EKS_AUTO_REPAIR_ACTOR: BesideEntry = BesideEntry {
+pub(super) static EKS_AUTO_REPAIR_ACTOR: BackgroundActorEntry = BackgroundActorEntry {
     entry: &EKS_AUTO_REPAIR_CATALOG_ENTRY,
     build: |values| Box::new(NodeRepairController::new(values, &[RepairAction::Drain, RepairAction::Replace])),
 };
 
-static GKE_AUTO_REPAIR_CATALOG_ENTRY: Entry = Entry {
+static GKE_AUTO_REPAIR_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "gke-auto-repair",
     about: "GKE node auto-repair: drains (for up to an hour) and recreates a node that is NotReady for 10 minutes.",
     details: "GKE node auto-repair checks only the Ready condition of nodes, including those whose kubelet has stopped \
@@ -47,7 +47,7 @@ static GKE_AUTO_REPAIR_CATALOG_ENTRY: Entry = Entry {
         "Jetstack, \"How a simple admission webhook lead to a cluster outage\" (2019)",
     ],
 };
-static AKS_AUTO_REPAIR_CATALOG_ENTRY: Entry = Entry {
+static AKS_AUTO_REPAIR_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "aks-auto-repair",
     about: "AKS node auto-repair: reboots, then reimages, then replaces a node that is NotReady for 10 minutes.",
     details: "AKS node auto-repair does not drain the node, because pods on a NotReady node receive no traffic. After \
@@ -57,7 +57,7 @@ static AKS_AUTO_REPAIR_CATALOG_ENTRY: Entry = Entry {
     settings: &AKS_AUTO_REPAIR_SETTINGS,
     sources: &[AKS_AUTO_REPAIR_DOC_SOURCE],
 };
-static EKS_AUTO_REPAIR_CATALOG_ENTRY: Entry = Entry {
+static EKS_AUTO_REPAIR_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "eks-auto-repair",
     about: "EKS node auto-repair: drains (for up to 15 minutes) and replaces a node that is NotReady for 30 minutes.",
     details: "EKS node auto-repair stops in a node group with more than five nodes while the fraction of unhealthy \
@@ -69,7 +69,7 @@ static EKS_AUTO_REPAIR_CATALOG_ENTRY: Entry = Entry {
 const GKE_AUTO_REPAIR_DOC_SOURCE: &str = "GKE, Auto-repair nodes";
 const AKS_AUTO_REPAIR_DOC_SOURCE: &str = "AKS, Automatically repair Azure Kubernetes Service (AKS) nodes";
 const EKS_AUTO_REPAIR_DOC_SOURCE: &str = "EKS user guide, Detect node health issues and enable automatic node repair";
-const DURATION_KIND: Kind = Kind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) };
+const DURATION_KIND: SettingKind = SettingKind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) };
 const UNHEALTHY_AFTER_SETTING_HELP: &str =
     "How long a node must be NotReady or stop reporting its status before it is repaired.";
 const DRAIN_TIME_LIMIT_SETTING_HELP: &str =
@@ -78,7 +78,7 @@ const MAX_UNHEALTHY_NODES_HELP: &str = "Repairs stop while more than this fracti
 const REPAIR_CONCURRENCY_SETTING_HELP: &str = "Maximum number of nodes repaired at the same time.";
 const REPAIR_ACTION_DELAY_SETTING_HELP: &str =
     "How long to wait for a repair action to take effect before trying the next one.";
-const COUNT_SETTING_KIND: Kind = Kind::Count { min: 1, max: 100_000 };
+const COUNT_SETTING_KIND: SettingKind = SettingKind::Count { min: 1, max: 100_000 };
 /// Maximum number of times that AKS runs its repair sequence on a node that stays unhealthy. Source: AKS documentation,
 /// node-auto-repair.
 const AKS_MAX_REPAIR_ROUNDS: usize = 3;
@@ -100,7 +100,7 @@ static GKE_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
     ),
     setting(
         "max_unhealthy",
-        Kind::Ratio,
+        SettingKind::Ratio,
         "1.0",
         MAX_UNHEALTHY_NODES_HELP,
         "GKE, Auto-repair nodes: no limit on the fraction of unhealthy nodes is documented",
@@ -129,7 +129,7 @@ static AKS_AUTO_REPAIR_SETTINGS: [Setting; 4] = [
     ),
     setting(
         "max_unhealthy",
-        Kind::Ratio,
+        SettingKind::Ratio,
         "1.0",
         MAX_UNHEALTHY_NODES_HELP,
         "AKS documents no fraction of unhealthy nodes at which auto-repair stops",
@@ -161,7 +161,7 @@ static EKS_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
         REPAIR_ACTION_DELAY_SETTING_HELP,
         "rollproof's estimate of the wait between node repair actions: the time to launch and boot an instance",
     ),
-    setting("max_unhealthy", Kind::Ratio, "0.2", MAX_UNHEALTHY_NODES_HELP, EKS_AUTO_REPAIR_DOC_SOURCE),
+    setting("max_unhealthy", SettingKind::Ratio, "0.2", MAX_UNHEALTHY_NODES_HELP, EKS_AUTO_REPAIR_DOC_SOURCE),
     Setting {
         unit: "nodes",
         ..setting(
@@ -208,7 +208,7 @@ pub(super) struct NodeRepairController {
     small_group_max_nodes: usize,
     max_concurrent_repairs: usize,
     repairs_control_plane: bool,
-    command_ids: OrderNumbers,
+    command_ids: CommandIds,
     repairs: Vec<NodeUnderRepair>,
     /// Maximum number of times that the repair sequence runs for a node and its replacements if none becomes Ready.
     max_repair_rounds: usize,
@@ -219,7 +219,7 @@ pub(super) struct NodeRepairController {
 }
 
 impl NodeRepairController {
-    fn new(values: &Values, actions: &'static [RepairAction]) -> NodeRepairController {
+    fn new(values: &SettingValues, actions: &'static [RepairAction]) -> NodeRepairController {
         let limit = actions.contains(&RepairAction::Drain).then(|| values.span("drain_limit"));
         NodeRepairController {
             actions,
@@ -231,7 +231,7 @@ impl NodeRepairController {
             small_group_max_nodes: SMALL_NODE_GROUP_MAX_NODES,
             max_concurrent_repairs: values.count("at_once") as usize,
             repairs_control_plane: false,
-            command_ids: OrderNumbers::default(),
+            command_ids: CommandIds::default(),
             repairs: Vec::new(),
             max_repair_rounds: usize::MAX,
             slots_awaiting_replacement: Vec::new(),
@@ -241,7 +241,7 @@ impl NodeRepairController {
 
     /// Creates a Cluster API MachineHealthCheck, which also repairs instances that never register and, optionally,
     /// control-plane nodes.
-    pub(super) fn capi_machine_health_check(values: &Values) -> NodeRepairController {
+    pub(super) fn capi_machine_health_check(values: &SettingValues) -> NodeRepairController {
         let timeout = Some(values.span("node_drain_timeout")).filter(|timeout| !timeout.is_zero());
         NodeRepairController {
             actions: &[RepairAction::Drain, RepairAction::Replace],
@@ -253,7 +253,7 @@ impl NodeRepairController {
             small_group_max_nodes: 0,
             max_concurrent_repairs: usize::MAX,
             repairs_control_plane: values.flag("masters"),
-            command_ids: OrderNumbers::default(),
+            command_ids: CommandIds::default(),
             repairs: Vec::new(),
             max_repair_rounds: usize::MAX,
             slots_awaiting_replacement: Vec::new(),
@@ -266,7 +266,7 @@ impl NodeRepairController {
     }
 
     /// Returns when an unhealthy instance becomes due for repair, or `None` if it is not considered unhealthy.
-    fn repair_due_at(&self, node: NodeId, cluster_view: &Reported<'_>) -> Option<Time> {
+    fn repair_due_at(&self, node: NodeId, cluster_view: &ReportedState<'_>) -> Option<Time> {
         match cluster_view.node(node) {
             Some(object) if object.ready == NodeReady::True => None,
             Some(object) => Some(object.ready_since + self.unhealthy_after),
@@ -278,7 +278,7 @@ impl NodeRepairController {
         }
     }
 
-    fn auto_repairable_nodes<'s>(&self, cluster_view: &'s Reported<'_>) -> impl Iterator<Item = NodeId> + use<'s> {
+    fn auto_repairable_nodes<'s>(&self, cluster_view: &'s ReportedState<'_>) -> impl Iterator<Item = NodeId> + use<'s> {
         let masters = self.repairs_control_plane;
         let watches = move |machine: &crate::world::messages::reported::Instance| {
             machine.running && !machine.detached && (masters || machine.pool.is_some())
@@ -286,7 +286,7 @@ impl NodeRepairController {
         cluster_view.instances().filter(move |(_, machine)| watches(machine)).map(|(node, _)| node)
     }
 
-    fn track_unregistered_instances(&mut self, cluster_view: &Reported<'_>) {
+    fn track_unregistered_instances(&mut self, cluster_view: &ReportedState<'_>) {
         if self.node_startup_timeout.is_none() {
             return;
         }
@@ -302,7 +302,7 @@ impl NodeRepairController {
     }
 
     /// Whether so many nodes in this node's group are unhealthy that repairs are suspended.
-    fn too_many_unhealthy_to_repair(&self, node: NodeId, cluster_view: &Reported<'_>) -> bool {
+    fn too_many_unhealthy_to_repair(&self, node: NodeId, cluster_view: &ReportedState<'_>) -> bool {
         let pool = cluster_view.instance(node).pool;
         let group = self
             .auto_repairable_nodes(cluster_view)
@@ -316,14 +316,15 @@ impl NodeRepairController {
     /// Whether a control-plane node may be replaced: no other one is under repair, and a majority of the remaining etcd
     /// members are healthy. Source: cluster-api `controlplane/kubeadm`, `canSafelyRemoveEtcdMember`,
     /// `checkRetryLimits`.
-    fn can_replace_control_plane_node(&self, master: MasterId, cluster_view: &Reported<'_>) -> bool {
+    fn can_replace_control_plane_node(&self, master: MasterId, cluster_view: &ReportedState<'_>) -> bool {
         let others = || cluster_view.members.members().filter(|member| *member != master);
-        let healthy = others().filter(|member| cluster_view.static_pod(*member, MasterProcess::Etcd).ready).count();
+        let healthy =
+            others().filter(|member| cluster_view.static_pod(*member, ControlPlaneProcess::Etcd).ready).count();
         let alone = !self.repairs.iter().any(|repair| cluster_view.instance(repair.node).master.is_some());
         alone && healthy > others().count() / 2
     }
 
-    fn start_due_repairs(&mut self, turn: &mut Turn<'_, '_>) {
+    fn start_due_repairs(&mut self, turn: &mut ActorTurn<'_, '_>) {
         let (now, seen) = (turn.now(), turn.seen);
         let watched = self.auto_repairable_nodes(seen).collect_vec();
         for node in watched {
@@ -351,7 +352,7 @@ impl NodeRepairController {
         }
     }
 
-    fn advance_repairs(&mut self, turn: &mut Turn<'_, '_>) {
+    fn advance_repairs(&mut self, turn: &mut ActorTurn<'_, '_>) {
         for mut repair in std::mem::take(&mut self.repairs) {
             if self.advance_repair(&mut repair, turn) {
                 self.repairs.push(repair);
@@ -360,7 +361,7 @@ impl NodeRepairController {
     }
 
     /// Advances a node's repair. Returns whether the node is still under repair.
-    fn advance_repair(&mut self, repair: &mut NodeUnderRepair, turn: &mut Turn<'_, '_>) -> bool {
+    fn advance_repair(&mut self, repair: &mut NodeUnderRepair, turn: &mut ActorTurn<'_, '_>) -> bool {
         let (now, node) = (turn.now(), repair.node);
         loop {
             if !turn.seen.instance(node).running {
@@ -408,9 +409,9 @@ impl NodeRepairController {
         }
     }
 
-    fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
+    fn register_wakeups(&self, turn: &mut ActorTurn<'_, '_>) {
         let (now, seen) = (turn.now(), turn.seen);
-        turn.poll(Self::poll_schedule(), Sight::Machines);
+        turn.poll(Self::poll_schedule(), WatchedState::Machines);
         let mut next = Time::NEVER;
         for repair in &self.repairs {
             match &repair.drain {
@@ -433,15 +434,15 @@ impl NodeRepairController {
 }
 
 /// Returns an instance's node pool and its position in that pool, which its replacement inherits.
-fn pool_and_slot(node: NodeId, cluster_view: &Reported<'_>) -> (Option<PoolId>, u32) {
+fn pool_and_slot(node: NodeId, cluster_view: &ReportedState<'_>) -> (Option<PoolId>, u32) {
     let machine = cluster_view.instance(node);
     (machine.pool, machine.slot)
 }
 
 impl Actor for NodeRepairController {
-    fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
+    fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
         let mut numbers = self.command_ids;
-        let mut turn = Turn::new(seen, answers, orders, &mut numbers);
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
         if seen.api.is_ok() {
             self.track_unregistered_instances(seen);
             self.advance_repairs(&mut turn);

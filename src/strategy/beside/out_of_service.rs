@@ -1,23 +1,23 @@
 //! Applies the out-of-service taint to a dead node, so that its pods and volumes can move without waiting for it.
 
-use super::entry::BesideEntry;
+use super::entry::BackgroundActorEntry;
 use crate::base::{Span, Time};
 use crate::config::constructors::setting;
-use crate::config::{Entry, Kind, Setting, Values};
-use crate::strategy::actor::{Actor, Orders, Poll, Wait};
-use crate::strategy::turn::{OrderNumbers, Turn};
-use crate::world::messages::command::{Answer, Command};
-use crate::world::messages::reported::{Reported, Sight};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::actor::{Actor, Orders, Poll, Wakeups};
+use crate::strategy::turn::{ActorTurn, CommandIds};
+use crate::world::messages::command::{Command, CommandResponse};
+use crate::world::messages::reported::{ReportedState, WatchedState};
 use crate::world::store::{NodeObject, NodeReady};
 
 /// The background controller that applies the out-of-service taint to dead nodes, described in
 /// [`OUT_OF_SERVICE_TAINT_CATALOG_ENTRY`].
-pub(super) static OUT_OF_SERVICE_ACTOR: BesideEntry = BesideEntry {
+pub(super) static OUT_OF_SERVICE_ACTOR: BackgroundActorEntry = BackgroundActorEntry {
     entry: &OUT_OF_SERVICE_TAINT_CATALOG_ENTRY,
     build: |values| Box::new(OutOfServiceTainter::new(values)),
 };
 
-static OUT_OF_SERVICE_TAINT_CATALOG_ENTRY: Entry = Entry {
+static OUT_OF_SERVICE_TAINT_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "out-of-service",
     about: "Applies the out-of-service taint to a node that is down, so its pods and volumes can move elsewhere.",
     details: "From Kubernetes 1.26, pods on a node with the out-of-service taint are force-deleted and its volumes are \
@@ -30,7 +30,7 @@ static OUT_OF_SERVICE_TAINT_CATALOG_ENTRY: Entry = Entry {
 };
 
 const NON_GRACEFUL_SHUTDOWN_DOC_SOURCE: &str = "Kubernetes documentation, Non-graceful node shutdown handling";
-const DURATION_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+const DURATION_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 /// Polling interval for node health. Estimate.
 const NODE_HEALTH_POLL_INTERVAL: Span = Span::secs(10);
 
@@ -45,12 +45,12 @@ static OUT_OF_SERVICE_TAINT_SETTINGS: [Setting; 1] = [setting(
 #[derive(Clone, Debug)]
 struct OutOfServiceTainter {
     unhealthy_after: Span,
-    command_ids: OrderNumbers,
+    command_ids: CommandIds,
 }
 
 impl OutOfServiceTainter {
-    fn new(values: &Values) -> OutOfServiceTainter {
-        OutOfServiceTainter { unhealthy_after: values.span("unhealthy_after"), command_ids: OrderNumbers::default() }
+    fn new(values: &SettingValues) -> OutOfServiceTainter {
+        OutOfServiceTainter { unhealthy_after: values.span("unhealthy_after"), command_ids: CommandIds::default() }
     }
 
     /// Returns when the node is due to be tainted, or `None` if it is Ready or already tainted.
@@ -60,9 +60,9 @@ impl OutOfServiceTainter {
 }
 
 impl Actor for OutOfServiceTainter {
-    fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
+    fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
         let mut numbers = self.command_ids;
-        let mut turn = Turn::new(seen, answers, orders, &mut numbers);
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
         let mut next = Time::NEVER;
         if seen.api.is_ok() {
             for (node, machine) in seen.instances() {
@@ -80,7 +80,7 @@ impl Actor for OutOfServiceTainter {
                 }
             }
         }
-        turn.poll(Poll { phase: Time::ZERO, period: NODE_HEALTH_POLL_INTERVAL }, Sight::Machines);
+        turn.poll(Poll { phase: Time::ZERO, period: NODE_HEALTH_POLL_INTERVAL }, WatchedState::Machines);
         if next != Time::NEVER {
             turn.until(next);
         }

@@ -3,7 +3,7 @@
 
 use crate::base::Collect;
 use crate::world::ids::{AppId, NodeId, PodId, PoolId, ZoneId};
-use crate::world::messages::reported::Reported;
+use crate::world::messages::reported::ReportedState;
 use crate::world::spec::{ClusterView, NodeCapacity, NodeLocation, PodCount, SchedulingRuleFilter, Spec};
 use crate::world::store::NodeReady;
 
@@ -41,7 +41,7 @@ impl NodeFreeCapacity {
         node: Option<NodeId>,
         pool: Option<PoolId>,
         zone: ZoneId,
-        cluster_view: &Reported<'_>,
+        cluster_view: &ReportedState<'_>,
     ) -> NodeFreeCapacity {
         let capacity =
             cluster_view.store().layout().node_capacity(cluster_view.spec, NodeLocation { node, pool, zone });
@@ -123,7 +123,7 @@ impl ClusterView for &SchedulingSnapshot {
 }
 
 impl SchedulingSnapshot {
-    pub(super) fn capture(cluster_view: &Reported<'_>) -> SchedulingSnapshot {
+    pub(super) fn capture(cluster_view: &ReportedState<'_>) -> SchedulingSnapshot {
         let mut rooms = Vec::new();
         for (node, machine) in cluster_view.instances() {
             let Some(object) = cluster_view.node(node) else { continue };
@@ -139,7 +139,7 @@ impl SchedulingSnapshot {
     }
 
     /// Adds an empty upcoming node in the given pool and zone.
-    pub(super) fn add_upcoming_node(&mut self, pool: PoolId, zone: ZoneId, cluster_view: &Reported<'_>) {
+    pub(super) fn add_upcoming_node(&mut self, pool: PoolId, zone: ZoneId, cluster_view: &ReportedState<'_>) {
         self.nodes.push(NodeFreeCapacity::for_empty_node(None, Some(pool), zone, cluster_view));
     }
 
@@ -149,13 +149,13 @@ impl SchedulingSnapshot {
     }
 
     /// Places a pod of `app` on the first node where it fits. Returns false if there is none.
-    pub(super) fn try_place_pod(&mut self, app: AppId, cluster_view: &Reported<'_>) -> bool {
+    pub(super) fn try_place_pod(&mut self, app: AppId, cluster_view: &ReportedState<'_>) -> bool {
         let Some(at) = self.find_fitting_node(app, None, cluster_view) else { return false };
         self.nodes[at].add_pod(app, true, cluster_view.spec);
         true
     }
 
-    pub(super) fn fits_on_another_node(&self, app: AppId, node: NodeId, cluster_view: &Reported<'_>) -> bool {
+    pub(super) fn fits_on_another_node(&self, app: AppId, node: NodeId, cluster_view: &ReportedState<'_>) -> bool {
         self.find_fitting_node(app, Some(node), cluster_view).is_some()
     }
 
@@ -163,7 +163,7 @@ impl SchedulingSnapshot {
         &self,
         app: AppId,
         excluded_node: Option<NodeId>,
-        cluster_view: &Reported<'_>,
+        cluster_view: &ReportedState<'_>,
     ) -> Option<usize> {
         let (spec, layout) = (cluster_view.spec, cluster_view.store().layout());
         let (asked, rules) = (&spec.apps[app], layout.pod_rules(spec, app));
@@ -183,7 +183,7 @@ impl SchedulingSnapshot {
 
     /// Whether all of `pods` fit on nodes other than `node`. If so, moves them in the snapshot and marks `node`
     /// unschedulable.
-    pub(super) fn try_move_pods_off(&mut self, node: NodeId, pods: &[AppId], cluster_view: &Reported<'_>) -> bool {
+    pub(super) fn try_move_pods_off(&mut self, node: NodeId, pods: &[AppId], cluster_view: &ReportedState<'_>) -> bool {
         let mut tried = self.clone();
         let Some(room) = tried.nodes.iter_mut().find(|room| room.node == Some(node)) else { return false };
         (room.schedulable, room.pods_per_workload) = (false, Vec::new());
@@ -196,7 +196,7 @@ impl SchedulingSnapshot {
 }
 
 /// Returns the workload of each pod that must be rescheduled if `node` is removed. DaemonSet pods are excluded.
-pub(super) fn apps_of_pods_to_reschedule(node: NodeId, cluster_view: &Reported<'_>) -> Vec<AppId> {
+pub(super) fn apps_of_pods_to_reschedule(node: NodeId, cluster_view: &ReportedState<'_>) -> Vec<AppId> {
     let live = |pod: &PodId| cluster_view.pod(*pod).filter(|object| object.is_live()).map(|object| object.app);
     cluster_view
         .pods_on(node)

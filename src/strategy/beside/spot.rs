@@ -1,27 +1,27 @@
 //! Spot instance interruptions: the cloud provider gives notice and then terminates the instance, whether or not it was
 //! drained.
 
-use super::entry::BesideEntry;
+use super::entry::BackgroundActorEntry;
 use crate::base::{Collect, Name, Span, Time};
 use crate::config::constructors::setting;
-use crate::config::{Entry, Kind, Setting, Values};
-use crate::strategy::actor::{Actor, Orders, Wait};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::actor::{Actor, Orders, Wakeups};
 use crate::strategy::drain::{Drain, DrainSettings};
-use crate::strategy::turn::{OrderNumbers, Turn};
+use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::NodeId;
-use crate::world::messages::command::{Answer, Command};
-use crate::world::messages::reported::Reported;
+use crate::world::messages::command::{Command, CommandResponse};
+use crate::world::messages::reported::ReportedState;
 use crate::world::purpose::Purpose;
 
 /// The `ec2-spot` actor: Amazon EC2 Spot interruptions.
-pub(super) static EC2_SPOT_ACTOR: BesideEntry =
-    BesideEntry { entry: &EC2_SPOT_CATALOG_ENTRY, build: |values| Box::new(SpotInterruptions::new(values)) };
+pub(super) static EC2_SPOT_ACTOR: BackgroundActorEntry =
+    BackgroundActorEntry { entry: &EC2_SPOT_CATALOG_ENTRY, build: |values| Box::new(SpotInterruptions::new(values)) };
 /// The `gce-spot` actor: Compute Engine Spot VM preemptions.
-pub(super) static GCE_SPOT_ACTOR: BesideEntry =
-    BesideEntry { entry: &GCE_SPOT_CATALOG_ENTRY, build: |values| Box::new(SpotInterruptions::new(values)) };
+pub(super) static GCE_SPOT_ACTOR: BackgroundActorEntry =
+    BackgroundActorEntry { entry: &GCE_SPOT_CATALOG_ENTRY, build: |values| Box::new(SpotInterruptions::new(values)) };
 /// The `azure-spot` actor: Azure Spot VM evictions.
-pub(super) static AZURE_SPOT_ACTOR: BesideEntry =
-    BesideEntry { entry: &AZURE_SPOT_CATALOG_ENTRY, build: |values| Box::new(SpotInterruptions::new(values)) };
+pub(super) static AZURE_SPOT_ACTOR: BackgroundActorEntry =
+    BackgroundActorEntry { entry: &AZURE_SPOT_CATALOG_ENTRY, build: |values| Box::new(SpotInterruptions::new(values)) };
 
 const SPOT_INTERRUPTION_DESCRIPTION: &str = "Spot interruptions hit one random worker node at a time from the node \
                        pools being upgraded. The first interruption notice comes at the time set in `first`, and later \
@@ -29,7 +29,7 @@ const SPOT_INTERRUPTION_DESCRIPTION: &str = "Spot interruptions hit one random w
                        drains the node, respecting PodDisruptionBudgets. When the notice period ends, the instance is \
                        terminated even if pods remain, and its node group launches a replacement.";
 
-static EC2_SPOT_CATALOG_ENTRY: Entry = Entry {
+static EC2_SPOT_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "ec2-spot",
     about: "EC2 Spot interruptions: the node is drained during a two-minute notice, then terminated.",
     details: SPOT_INTERRUPTION_DESCRIPTION,
@@ -39,14 +39,14 @@ static EC2_SPOT_CATALOG_ENTRY: Entry = Entry {
         "aws/aws-node-termination-handler README; EKS managed node groups and Karpenter do the same",
     ],
 };
-static GCE_SPOT_CATALOG_ENTRY: Entry = Entry {
+static GCE_SPOT_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "gce-spot",
     about: "Compute Engine Spot VM preemption: 30 s notice, of which pods get 15 s to shut down.",
     details: SPOT_INTERRUPTION_DESCRIPTION,
     settings: &GCE_SPOT_SETTINGS,
     sources: &["GKE documentation, Spot VMs: graceful node shutdown, 15 s for non-critical pods"],
 };
-static AZURE_SPOT_CATALOG_ENTRY: Entry = Entry {
+static AZURE_SPOT_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "azure-spot",
     about: "Azure Spot VM eviction: 30 s notice, during which AKS does not drain the node by itself.",
     details: SPOT_INTERRUPTION_DESCRIPTION,
@@ -67,8 +67,8 @@ const fn spot_interruption_settings(
     notice_default_and_source: (&'static str, &'static str),
     handled_default: &'static str,
 ) -> [Setting; 4] {
-    const DURATION_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
-    const INTERVAL_SETTING_KIND: Kind = Kind::Duration { min: Span::mins(1), max: Span::mins(24 * 60) };
+    const DURATION_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+    const INTERVAL_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::mins(1), max: Span::mins(24 * 60) };
     const SPOT_INTERRUPTION_TIMING_SOURCE: &str = "rollproof's choice: spot interruptions are timed to occur during an \
                         upgrade, because real ones are unpredictable";
     [
@@ -95,7 +95,7 @@ const fn spot_interruption_settings(
         ),
         setting(
             "handled",
-            Kind::Bool,
+            SettingKind::Bool,
             handled_default,
             "Whether a termination handler drains the node during the notice period.",
             notice_default_and_source.1,
@@ -119,11 +119,11 @@ struct SpotInterruptions {
     /// Number of Spot interruption notices so far, so that each gets a new random number to pick its node.
     notice_count: u64,
     interrupted_nodes: Vec<InterruptedNode>,
-    command_ids: OrderNumbers,
+    command_ids: CommandIds,
 }
 
 impl SpotInterruptions {
-    fn new(values: &Values) -> SpotInterruptions {
+    fn new(values: &SettingValues) -> SpotInterruptions {
         SpotInterruptions {
             next_notice_at: Time::ZERO + values.span("first"),
             interval: values.span("every"),
@@ -131,12 +131,12 @@ impl SpotInterruptions {
             has_termination_handler: values.flag("handled"),
             notice_count: 0,
             interrupted_nodes: Vec::new(),
-            command_ids: OrderNumbers::default(),
+            command_ids: CommandIds::default(),
         }
     }
 
     /// Sends an interruption notice to a random worker and schedules the next notice.
-    fn send_interruption_notice(&mut self, turn: &mut Turn<'_, '_>) {
+    fn send_interruption_notice(&mut self, turn: &mut ActorTurn<'_, '_>) {
         let (now, seen) = (turn.now(), turn.seen);
         let upgraded = |node: &NodeId| seen.instance(*node).pool.is_some_and(|pool| seen.spec.pools[pool].upgrade);
         let runs = |node: &NodeId| {
@@ -161,7 +161,7 @@ impl SpotInterruptions {
     }
 
     /// Advances the drains, and terminates each instance whose notice period has ended.
-    fn advance_spot_node_terminations(&mut self, turn: &mut Turn<'_, '_>) {
+    fn advance_spot_node_terminations(&mut self, turn: &mut ActorTurn<'_, '_>) {
         let now = turn.now();
         for mut taken in std::mem::take(&mut self.interrupted_nodes) {
             if now >= taken.terminate_at {
@@ -177,9 +177,9 @@ impl SpotInterruptions {
 }
 
 impl Actor for SpotInterruptions {
-    fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
+    fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
         let mut numbers = self.command_ids;
-        let mut turn = Turn::new(seen, answers, orders, &mut numbers);
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
         if turn.now() >= self.next_notice_at {
             self.send_interruption_notice(&mut turn);
         }

@@ -4,9 +4,9 @@
 //! (`IsEvictable`, `IsDoNotDisruptActive`); GKE documentation, "Extend the run time of Autopilot Pods".
 
 use crate::base::{Span, Time};
-use crate::strategy::actor::NotYet;
+use crate::strategy::actor::WaitReason;
 use crate::world::ids::{NodeId, PodId};
-use crate::world::messages::reported::Reported;
+use crate::world::messages::reported::ReportedState;
 use crate::world::spec::DoNotDisrupt;
 
 /// How long GKE Autopilot keeps a pod with `safe-to-evict: "false"`. Source: GKE documentation, "Extend the run time of
@@ -56,7 +56,7 @@ impl HonoredAnnotations {
     pub(crate) fn protection_blocking_node(
         self,
         node: NodeId,
-        cluster_view: &Reported<'_>,
+        cluster_view: &ReportedState<'_>,
     ) -> Option<DisruptionProtection> {
         let mut pods = cluster_view.pods_on(node).iter();
         match self {
@@ -72,7 +72,7 @@ impl HonoredAnnotations {
     pub(crate) fn protection_blocking_eviction(
         self,
         pod: PodId,
-        cluster_view: &Reported<'_>,
+        cluster_view: &ReportedState<'_>,
     ) -> Option<DisruptionProtection> {
         match self {
             HonoredAnnotations::Nothing | HonoredAnnotations::GkeAutopilot => None,
@@ -85,9 +85,9 @@ impl HonoredAnnotations {
 
 impl DisruptionProtection {
     /// Describes the protective annotation as the reason why the upgrade tool is waiting, for reports.
-    pub(crate) fn wait_reason(self, cluster_view: &Reported<'_>) -> NotYet {
+    pub(crate) fn wait_reason(self, cluster_view: &ReportedState<'_>) -> WaitReason {
         let label = |pod: PodId| cluster_view.store().pod_label(pod, cluster_view.spec);
-        NotYet::Annotation(match self.subject {
+        WaitReason::Annotation(match self.subject {
             DisruptionProtectedObject::Node(node) => format!(
                 "Karpenter does not replace node {}, which has the annotation karpenter.sh/do-not-disrupt",
                 cluster_view.instance(node).label
@@ -107,14 +107,14 @@ impl DisruptionProtection {
     }
 }
 
-fn node_do_not_disrupt_protection(node: NodeId, cluster_view: &Reported<'_>) -> Option<DisruptionProtection> {
+fn node_do_not_disrupt_protection(node: NodeId, cluster_view: &ReportedState<'_>) -> Option<DisruptionProtection> {
     let listed = cluster_view.store().layout().initial_node_by_id(cluster_view.instance(node).pool, node)?;
     listed
         .do_not_disrupt
         .then_some(DisruptionProtection { until: Time::NEVER, subject: DisruptionProtectedObject::Node(node) })
 }
 
-fn pod_do_not_disrupt_protection(pod: PodId, cluster_view: &Reported<'_>) -> Option<DisruptionProtection> {
+fn pod_do_not_disrupt_protection(pod: PodId, cluster_view: &ReportedState<'_>) -> Option<DisruptionProtection> {
     let lasts =
         match cluster_view.store().layout().workload_layout(cluster_view.store().pods().app(pod)).do_not_disrupt? {
             DoNotDisrupt::Always => None,
@@ -126,7 +126,7 @@ fn pod_do_not_disrupt_protection(pod: PodId, cluster_view: &Reported<'_>) -> Opt
     })
 }
 
-fn extended_duration_protection(pod: PodId, cluster_view: &Reported<'_>) -> Option<DisruptionProtection> {
+fn extended_duration_protection(pod: PodId, cluster_view: &ReportedState<'_>) -> Option<DisruptionProtection> {
     let is_annotated =
         cluster_view.store().layout().workload_layout(cluster_view.store().pods().app(pod)).safe_to_evict
             == Some(false);
@@ -139,7 +139,7 @@ fn extended_duration_protection(pod: PodId, cluster_view: &Reported<'_>) -> Opti
 
 /// Returns when a pod's disruption protection expires: `duration` after its creation, or never without a duration.
 /// Returns `None` if the protection has expired or the pod is terminating.
-fn pod_protected_until(pod: PodId, duration: Option<Span>, cluster_view: &Reported<'_>) -> Option<Time> {
+fn pod_protected_until(pod: PodId, duration: Option<Span>, cluster_view: &ReportedState<'_>) -> Option<Time> {
     let object = cluster_view.pod(pod).filter(|object| object.is_live() && object.deleting.is_none())?;
     Some(duration.map_or(Time::NEVER, |span| object.created + span)).filter(|until| cluster_view.now < *until)
 }

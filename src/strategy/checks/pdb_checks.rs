@@ -1,10 +1,10 @@
 //! PodDisruptionBudget (PDB) checks that some tools run before they disrupt a node.
 
 use crate::base::{Id, IntOrPercent};
-use crate::strategy::actor::NotYet;
+use crate::strategy::actor::WaitReason;
 use crate::world::ids::{NodeId, PodId};
-use crate::world::messages::reported::Reported;
-use crate::world::spec::{BudgetRule, Spec, UnhealthyEviction};
+use crate::world::messages::reported::ReportedState;
+use crate::world::spec::{PdbRule, Spec, UnhealthyEviction};
 use crate::world::store::ApiError;
 
 /// Returns the first pod on `node` whose eviction a PDB would block now, based on `status.disruptionsAllowed`. As in
@@ -12,18 +12,18 @@ use crate::world::store::ApiError;
 /// DaemonSet pods and finished or terminating pods are skipped.
 ///
 /// Sources: karpenter `pkg/utils/pdb/pdb.go`, `isEvictable`; autoscaler `simulator/drainability/rules/pdb/rule.go`.
-pub(crate) fn first_pdb_blocked_eviction(node: NodeId, cluster_view: &Reported<'_>) -> Option<NotYet> {
+pub(crate) fn first_pdb_blocked_eviction(node: NodeId, cluster_view: &ReportedState<'_>) -> Option<WaitReason> {
     cluster_view.pods_on(node).iter().find_map(|pod| pdb_eviction_block_reason(*pod, cluster_view))
 }
 
-fn pdb_eviction_block_reason(pod: PodId, cluster_view: &Reported<'_>) -> Option<NotYet> {
+fn pdb_eviction_block_reason(pod: PodId, cluster_view: &ReportedState<'_>) -> Option<WaitReason> {
     let object = cluster_view.pod(pod).filter(|object| object.is_live() && object.deleting.is_none())?;
     if cluster_view.is_of_daemon_set(pod) {
         return None;
     }
     if let Err(error) = cluster_view.store().check_operator_pdb(pod) {
         let overlaps = error == ApiError::SeveralBudgets;
-        return Some(if overlaps { NotYet::SeveralBudgets { pod } } else { NotYet::BudgetSpent { pod } });
+        return Some(if overlaps { WaitReason::SeveralBudgets { pod } } else { WaitReason::BudgetSpent { pod } });
     }
     match *cluster_view.store().budgets_of(object.app) {
         [] => None,
@@ -31,16 +31,16 @@ fn pdb_eviction_block_reason(pod: PodId, cluster_view: &Reported<'_>) -> Option<
             let goes =
                 !object.ready && cluster_view.spec.budgets[budget.index()].unhealthy == UnhealthyEviction::AlwaysAllow;
             let spent = cluster_view.store().budgets().now(budget).allowed == 0;
-            (spent && !goes).then_some(NotYet::BudgetSpent { pod })
+            (spent && !goes).then_some(WaitReason::BudgetSpent { pod })
         }
-        [_, _, ..] => Some(NotYet::SeveralBudgets { pod }),
+        [_, _, ..] => Some(WaitReason::SeveralBudgets { pod }),
     }
 }
 
 /// Returns an error message for the first PDB that can never allow an eviction because its `maxUnavailable` is zero.
 pub(crate) fn unsatisfiable_pdb_error(spec: &Spec) -> Option<String> {
     let nothing =
-        |rule: BudgetRule| matches!(rule, BudgetRule::MaxUnavailable(IntOrPercent::Int(0) | IntOrPercent::Percent(0)));
+        |rule: PdbRule| matches!(rule, PdbRule::MaxUnavailable(IntOrPercent::Int(0) | IntOrPercent::Percent(0)));
     let budget = spec.budgets.iter().find(|budget| nothing(budget.rule))?;
     Some(format!("PodDisruptionBudget {} has maxUnavailable = 0", budget.name))
 }

@@ -3,7 +3,7 @@
 //! The range of a single duration or count is part of its `Setting`.
 
 use crate::base::{Collect, IntOrPercent, Span};
-use crate::config::{Place, Problem, Severity, Values, code};
+use crate::config::{Diagnostic, InputLocation, SettingValues, Severity, code};
 
 /// The most nodes that EKS updates at once. Source: EKS API reference, NodegroupUpdateConfig.
 const EKS_MAX_UNAVAILABLE_NODES: u32 = 100;
@@ -29,14 +29,14 @@ impl ToolSettingProblem {
     }
 
     /// Converts the problem to a diagnostic that points at the setting's location in the scenario file.
-    pub(crate) fn into_diagnostic(self, values: &Values) -> Problem {
-        let place = values.given(self.key).unwrap_or(Place::Nowhere);
-        Problem { severity: self.severity, ..Problem::error(code::VALUE, self.message, place) }.help(self.help)
+    pub(crate) fn into_diagnostic(self, values: &SettingValues) -> Diagnostic {
+        let place = values.given(self.key).unwrap_or(InputLocation::Nowhere);
+        Diagnostic { severity: self.severity, ..Diagnostic::error(code::VALUE, self.message, place) }.help(self.help)
     }
 }
 
 /// Checks a built-in strategy's settings. `largest_pool_size` is the size of the largest node pool that they apply to.
-pub(crate) fn check_upgrade_settings(values: &Values, largest_pool_size: u32) -> Vec<ToolSettingProblem> {
+pub(crate) fn check_upgrade_settings(values: &SettingValues, largest_pool_size: u32) -> Vec<ToolSettingProblem> {
     let found = match values.entry().name {
         "eks-managed" | "eks-managed-minimal" => vec![check_eks_max_unavailable(values, largest_pool_size)],
         // Source: terraform-provider-google documentation, google_container_node_pool, upgrade_settings.
@@ -83,14 +83,14 @@ pub(crate) fn check_upgrade_settings(values: &Values, largest_pool_size: u32) ->
     found.into_iter().flatten().collect_vec()
 }
 
-fn check_node_count_is_nonzero(values: &Values, key: &'static str) -> Option<ToolSettingProblem> {
+fn check_node_count_is_nonzero(values: &SettingValues, key: &'static str) -> Option<ToolSettingProblem> {
     let message = || format!("`{key}` cannot be 0 with strategy `{}`", values.entry().name);
     is_zero(values.int_or_percent(key))
         .then(|| ToolSettingProblem::error(key, message(), "set it to at least 1 or \"1%\""))
 }
 
 /// Reports a problem if the surge and the number of unavailable nodes are both zero, so that no node could be upgraded.
-fn check_surge_or_unavailable_nonzero(values: &Values, tool: &str) -> Option<ToolSettingProblem> {
+fn check_surge_or_unavailable_nonzero(values: &SettingValues, tool: &str) -> Option<ToolSettingProblem> {
     let is_stuck = is_zero(values.int_or_percent("max_surge")) && is_zero(values.int_or_percent("max_unavailable"));
     let message = format!("{tool} does not allow both `max_surge` and `max_unavailable` to be 0");
     is_stuck.then(|| ToolSettingProblem::error("max_surge", message, "set one of them to at least 1"))
@@ -102,7 +102,7 @@ fn zero_unavailable_to_warning(problem: ToolSettingProblem) -> ToolSettingProble
     ToolSettingProblem { severity: Severity::Warning, message, ..problem }
 }
 
-fn check_eks_max_unavailable(values: &Values, pool_size: u32) -> Option<ToolSettingProblem> {
+fn check_eks_max_unavailable(values: &SettingValues, pool_size: u32) -> Option<ToolSettingProblem> {
     const MAX_UNAVAILABLE_SETTING_KEY: &str = "max_unavailable";
     let amount = values.int_or_percent(MAX_UNAVAILABLE_SETTING_KEY);
     let count = amount.of_rounding_up(pool_size);
@@ -126,7 +126,7 @@ fn check_eks_max_unavailable(values: &Values, pool_size: u32) -> Option<ToolSett
 }
 
 /// Source: AKS documentation, upgrade-aks-node-pools-rolling and upgrade-options.
-fn check_aks_settings(values: &Values) -> Vec<Option<ToolSettingProblem>> {
+fn check_aks_settings(values: &SettingValues) -> Vec<Option<ToolSettingProblem>> {
     let is_set = |key: &str| !is_zero(values.int_or_percent(key));
     let fallback = (is_set("max_surge") && is_set("max_unavailable")).then(|| {
         let message = "`max_unavailable` has no effect: AKS's fallback from surge nodes to it is not simulated";
@@ -149,7 +149,7 @@ fn check_aks_settings(values: &Values) -> Vec<Option<ToolSettingProblem>> {
 
 /// Warns about a maintenance window that is too short. This is not an error, because the simulation still shows how
 /// many hours the upgrade needs.
-fn check_maintenance_window_length(values: &Values, key: &'static str) -> Option<ToolSettingProblem> {
+fn check_maintenance_window_length(values: &SettingValues, key: &'static str) -> Option<ToolSettingProblem> {
     let lasts = values.span(key);
     let message = format!(
         "the provider expects a maintenance window of at least {MIN_MAINTENANCE_WINDOW}, but `{key}` is {lasts}"
@@ -158,7 +158,7 @@ fn check_maintenance_window_length(values: &Values, key: &'static str) -> Option
     (!lasts.is_zero() && lasts < MIN_MAINTENANCE_WINDOW).then(|| ToolSettingProblem::warning(key, message, help))
 }
 
-fn check_scheduled_budget_duration(values: &Values) -> Option<ToolSettingProblem> {
+fn check_scheduled_budget_duration(values: &SettingValues) -> Option<ToolSettingProblem> {
     let by_time = (!values.span("schedule").is_zero()).then_some("schedule");
     let by_amount = (!is_zero(values.int_or_percent("scheduled_budget"))).then_some("scheduled_budget");
     let key = by_time.or(by_amount).filter(|_| values.span("duration").is_zero())?;

@@ -4,7 +4,7 @@
 //! PodDisruptionBudgets.
 
 use crate::world::ids::{MasterId, NodeId, PodId, PoolId};
-use crate::world::messages::reported::{Instance, Reported};
+use crate::world::messages::reported::{Instance, ReportedState};
 use crate::world::store::{NodeReady, Phase};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,7 +19,7 @@ impl InstanceGroupKey {
         instance.master.map(InstanceGroupKey::ControlPlane).or(instance.pool.map(InstanceGroupKey::Pool))
     }
     /// Returns the group's current desired capacity (kops `TargetSize`).
-    fn target_size(self, cluster_view: &Reported<'_>) -> u32 {
+    fn target_size(self, cluster_view: &ReportedState<'_>) -> u32 {
         match self {
             InstanceGroupKey::ControlPlane(_) => 1,
             InstanceGroupKey::Pool(pool) => cluster_view.size(pool),
@@ -64,7 +64,7 @@ pub(crate) enum KopsValidationFailure {
 }
 
 impl KopsValidationFailure {
-    pub(crate) fn message(self, cluster_view: &Reported<'_>) -> String {
+    pub(crate) fn message(self, cluster_view: &ReportedState<'_>) -> String {
         let label = |node| &cluster_view.instance(node).label;
         match self {
             KopsValidationFailure::ApiUnreachable => "the API server is not responding".to_owned(),
@@ -95,7 +95,7 @@ impl KopsValidationFailure {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct KopsValidationCache {
     cached_result: Option<(u64, Option<KopsValidationFailure>)>,
-    /// The change counter of the cloud instances (`Reported::fleet`) when the result was cached.
+    /// The change counter of the cloud instances (`ReportedState::fleet`) when the result was cached.
     instance_change_count: Option<u64>,
 }
 
@@ -104,7 +104,7 @@ impl KopsValidationCache {
     /// check.
     pub(crate) fn recheck_or_find_failure(
         &mut self,
-        cluster_view: &Reported<'_>,
+        cluster_view: &ReportedState<'_>,
         scope: ValidatedInstanceGroups,
     ) -> Option<KopsValidationFailure> {
         let last = self
@@ -130,7 +130,7 @@ impl KopsValidationCache {
     /// Returns the first kOps validation failure, like [`first_validation_failure`], but caches the instance checks.
     pub(crate) fn first_failure_memoized(
         &mut self,
-        cluster_view: &Reported<'_>,
+        cluster_view: &ReportedState<'_>,
         scope: ValidatedInstanceGroups,
     ) -> Option<KopsValidationFailure> {
         if cluster_view.api.is_err() || cluster_view.flattered {
@@ -151,7 +151,7 @@ impl KopsValidationCache {
 
 /// Returns the first kOps cluster validation failure in `scope`, or `None` if the cluster is valid.
 pub(crate) fn first_validation_failure(
-    cluster_view: &Reported<'_>,
+    cluster_view: &ReportedState<'_>,
     scope: ValidatedInstanceGroups,
 ) -> Option<KopsValidationFailure> {
     if cluster_view.api.is_err() {
@@ -164,7 +164,7 @@ pub(crate) fn first_validation_failure(
 }
 
 fn first_instance_group_failure(
-    cluster_view: &Reported<'_>,
+    cluster_view: &ReportedState<'_>,
     scope: ValidatedInstanceGroups,
 ) -> Option<KopsValidationFailure> {
     let masters = cluster_view.instance_index.running_instances(None).collect::<Vec<_>>();
@@ -189,7 +189,7 @@ fn first_instance_group_failure(
     found.or_else(|| cluster_view.spec.pools.ids().filter(|pool| scope.includes_pool(*pool)).find_map(of_pool))
 }
 
-fn node_validation_failure(cluster_view: &Reported<'_>, node: NodeId) -> Option<KopsValidationFailure> {
+fn node_validation_failure(cluster_view: &ReportedState<'_>, node: NodeId) -> Option<KopsValidationFailure> {
     match cluster_view.node(node) {
         None => Some(KopsValidationFailure::NotJoined(node)),
         Some(object) if object.ready != NodeReady::True => Some(KopsValidationFailure::NotReady(node)),
@@ -197,7 +197,7 @@ fn node_validation_failure(cluster_view: &Reported<'_>, node: NodeId) -> Option<
     }
 }
 
-fn critical_pod_failure(cluster_view: &Reported<'_>) -> Option<KopsValidationFailure> {
+fn critical_pod_failure(cluster_view: &ReportedState<'_>) -> Option<KopsValidationFailure> {
     let failed = |pod: &PodId| !cluster_view.pod(*pod).is_none_or(is_critical_pod_healthy);
     cluster_view.critical_pods().find(failed).map(KopsValidationFailure::CriticalPodNotReady)
 }
@@ -205,7 +205,7 @@ fn critical_pod_failure(cluster_view: &Reported<'_>) -> Option<KopsValidationFai
 /// Validates an instance group with `running_count` instances. Its nodes are checked only if no instance is missing,
 /// which skips most checks during a large rolling update.
 fn instance_group_failure(
-    cluster_view: &Reported<'_>,
+    cluster_view: &ReportedState<'_>,
     group: InstanceGroupKey,
     running_count: u32,
     mut members: impl Iterator<Item = NodeId>,

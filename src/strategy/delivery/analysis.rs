@@ -5,15 +5,21 @@
 //! window. Requests that never reached a pod are not counted.
 
 use crate::base::{Name, Span, Time};
-use crate::config::quantity::LONGEST;
-use crate::config::{Kind, Setting, Values};
-use crate::strategy::turn::Turn;
+use crate::config::quantity::MAX_DURATION;
+use crate::config::{Setting, SettingKind, SettingValues};
+use crate::strategy::turn::ActorTurn;
 use crate::world::ids::{AppId, SetId};
 use crate::world::purpose::Purpose;
 
+// The names of earlier releases.
+pub use self::{
+    AnalysisConfig as Series, AnalysisStatus as Verdict, AnalysisThresholds as Bounds, MeasurementResult as Finding,
+    RunningAnalysis as Running,
+};
+
 /// The error rate and latency thresholds that each measurement of a rollout analysis must meet.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Bounds {
+pub struct AnalysisThresholds {
     /// Maximum error rate of the new version's pods, as a fraction of their requests.
     pub errors: f64,
     /// Maximum p99 latency of the new version's pods. Zero disables the check.
@@ -24,7 +30,7 @@ pub struct Bounds {
 
 /// The result of one metric measurement in a rollout analysis.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Finding {
+pub enum MeasurementResult {
     /// The measurement met the rollout analysis's error rate and latency thresholds.
     Passed,
     /// The measurement exceeded the rollout analysis's error rate or latency threshold.
@@ -37,7 +43,7 @@ pub enum Finding {
 pub const WINDOW: Setting = Setting {
     key: "window",
     about: "Time range that each metric query of a rollout analysis covers.",
-    kind: Kind::Duration { min: Span::secs(1), max: LONGEST },
+    kind: SettingKind::Duration { min: Span::secs(1), max: MAX_DURATION },
     default: "\"1m\"",
     unit: "",
     source: "flagger docs/gitbook/usage/metrics.md: interval 1m; the example in argo-rollouts \
@@ -48,7 +54,7 @@ pub const WINDOW: Setting = Setting {
 pub const MAX_ERRORS: Setting = Setting {
     key: "max_errors",
     about: "Highest error rate that passes a measurement, as a fraction of the requests to the new version.",
-    kind: Kind::Ratio,
+    kind: SettingKind::Ratio,
     default: "0.05",
     unit: "",
     source: "argo-rollouts docs/features/analysis.md: successCondition result[0] >= 0.95",
@@ -58,16 +64,16 @@ pub const MAX_ERRORS: Setting = Setting {
 pub const MAX_P99: Setting = Setting {
     key: "max_p99",
     about: "Highest p99 latency of the new version that passes a measurement; 0s disables the latency check.",
-    kind: Kind::Duration { min: Span::ZERO, max: LONGEST },
+    kind: SettingKind::Duration { min: Span::ZERO, max: MAX_DURATION },
     default: "\"0s\"",
     unit: "",
     source: "argo-rollouts: only explicitly configured metrics are checked",
 };
 
-impl Bounds {
+impl AnalysisThresholds {
     /// Reads a rollout analysis's thresholds from the `max_errors`, `max_p99` and `window` settings.
-    pub fn of(values: &Values) -> Bounds {
-        Bounds {
+    pub fn of(values: &SettingValues) -> AnalysisThresholds {
+        AnalysisThresholds {
             errors: values.ratio("max_errors").as_f64(),
             p99: values.span("max_p99"),
             window: values.span("window"),
@@ -76,25 +82,36 @@ impl Bounds {
 
     /// Measures the error rate and latency of ReplicaSet `set` against these thresholds. `name` and `ordinal` (the
     /// measurement's number within the rollout) select the random sample.
-    pub fn measure(&self, app: AppId, name: Name, set: SetId, ordinal: u64, turn: &Turn<'_, '_>) -> Finding {
-        let Some(served) = turn.seen.served_by(app, set) else { return Finding::NoData };
+    pub fn measure(
+        &self,
+        app: AppId,
+        name: Name,
+        set: SetId,
+        ordinal: u64,
+        turn: &ActorTurn<'_, '_>,
+    ) -> MeasurementResult {
+        let Some(served) = turn.seen.served_by(app, set) else { return MeasurementResult::NoData };
         let mut draw = turn.seen.draw(Purpose::Analysis, name, ordinal);
         let requests = draw.poisson(served.rate * self.window.as_secs_f64());
         let errors = draw.binomial(requests, served.errors);
         if requests == 0 {
-            return Finding::NoData;
+            return MeasurementResult::NoData;
         }
         let slow = !self.p99.is_zero() && served.p99 > self.p99;
-        if slow || errors as f64 > self.errors * requests as f64 { Finding::Failed } else { Finding::Passed }
+        if slow || errors as f64 > self.errors * requests as f64 {
+            MeasurementResult::Failed
+        } else {
+            MeasurementResult::Passed
+        }
     }
 }
 
 /// The configuration of an analysis, which is a series of measurements. Source: argo-rollouts `analysis/analysis.go`,
 /// `assessMetricStatus`.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Series {
+pub struct AnalysisConfig {
     /// The error rate and latency thresholds that each measurement must meet.
-    pub bounds: Bounds,
+    pub bounds: AnalysisThresholds,
     /// Number of metric measurements in a rollout analysis. Only one is taken if `interval` is zero.
     pub count: u32,
     /// Interval between two metric measurements of a rollout analysis.
@@ -110,7 +127,7 @@ pub struct Series {
 /// # Errors
 /// Fails if `interval` is positive but below one second. Source: argo-rollouts `utils/analysis/helpers.go`,
 /// `ValidateMetric`: more than one measurement needs an interval.
-pub fn series_check(values: &Values) -> Result<(), String> {
+pub fn series_check(values: &SettingValues) -> Result<(), String> {
     let interval = values.span("interval");
     if !interval.is_zero() && interval < MIN_ROLLOUT_ANALYSIS_INTERVAL {
         return Err("`interval` must be at least 1s, or 0s for a single measurement".to_owned());
@@ -126,7 +143,7 @@ const METRIC_QUERY_RETRY_DELAY: Span = Span::secs(10);
 
 /// A rollout's metric analysis in progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Running {
+pub struct RunningAnalysis {
     next_measurement_at: Time,
     measurement_count: u32,
     failed_measurements: u32,
@@ -135,7 +152,7 @@ pub struct Running {
 
 /// The status of a rollout's metric analysis.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum AnalysisStatus {
     /// The metric analysis is still running; its next measurement is due at this time.
     Open(Time),
     /// The rollout's metric analysis succeeded.
@@ -144,49 +161,54 @@ pub enum Verdict {
     Failed,
 }
 
-impl Running {
+impl RunningAnalysis {
     /// Starts a rollout's metric analysis, whose first measurement is due at `now`.
-    pub fn new(now: Time) -> Running {
-        Running { next_measurement_at: now, measurement_count: 0, failed_measurements: 0, consecutive_errors: 0 }
+    pub fn new(now: Time) -> RunningAnalysis {
+        RunningAnalysis {
+            next_measurement_at: now,
+            measurement_count: 0,
+            failed_measurements: 0,
+            consecutive_errors: 0,
+        }
     }
 
     /// Takes a measurement if one is due and returns the analysis status. An `endless` (background) analysis can fail,
     /// but never finishes successfully.
     pub fn look(
         &mut self,
-        series: &Series,
+        series: &AnalysisConfig,
         endless: bool,
         (app, name, set): (AppId, Name, SetId),
         ordinal: &mut u64,
-        turn: &Turn<'_, '_>,
-    ) -> Verdict {
+        turn: &ActorTurn<'_, '_>,
+    ) -> AnalysisStatus {
         if turn.now() < self.next_measurement_at {
-            return Verdict::Open(self.next_measurement_at);
+            return AnalysisStatus::Open(self.next_measurement_at);
         }
         *ordinal += 1;
         match series.bounds.measure(app, name, set, *ordinal, turn) {
-            Finding::NoData => {
+            MeasurementResult::NoData => {
                 self.consecutive_errors += 1;
                 self.next_measurement_at = turn.now() + METRIC_QUERY_RETRY_DELAY;
                 return if self.consecutive_errors > series.error_limit {
-                    Verdict::Failed
+                    AnalysisStatus::Failed
                 } else {
-                    Verdict::Open(self.next_measurement_at)
+                    AnalysisStatus::Open(self.next_measurement_at)
                 };
             }
-            Finding::Failed => self.failed_measurements += 1,
-            Finding::Passed => {}
+            MeasurementResult::Failed => self.failed_measurements += 1,
+            MeasurementResult::Passed => {}
         }
         self.consecutive_errors = 0;
         self.measurement_count += 1;
         self.next_measurement_at = turn.now() + series.interval;
         let single = series.interval.is_zero() && !endless;
         if self.failed_measurements > series.failure_limit {
-            Verdict::Failed
+            AnalysisStatus::Failed
         } else if !endless && (single || self.measurement_count >= series.count) {
-            Verdict::Passed
+            AnalysisStatus::Passed
         } else {
-            Verdict::Open(self.next_measurement_at)
+            AnalysisStatus::Open(self.next_measurement_at)
         }
     }
 }

@@ -3,25 +3,25 @@
 //!
 //! Source: argo-rollouts `rollout/bluegreen.go`, docs/features/bluegreen.md.
 
-use super::analysis::{MAX_ERRORS, MAX_P99, Running, Series, Verdict, WINDOW, series_check};
+use super::analysis::{AnalysisConfig, AnalysisStatus, MAX_ERRORS, MAX_P99, RunningAnalysis, WINDOW, series_check};
 use super::argo_settings::{
     ABORT_SCALE_DOWN_DELAY_SETTING, ANALYSIS_ERROR_LIMIT_SETTING, ANALYSIS_FAILURE_LIMIT_SETTING,
     ANALYSIS_INTERVAL_SETTING, ANALYSIS_MEASUREMENTS_SETTING, ARGO_SCALE_DOWN_DELAY_SETTING,
     PROGRESS_DEADLINE_ABORT_SETTING, PROGRESS_DEADLINE_SETTING, read_metric_analysis_config,
 };
-use super::counts::{Count, count};
-use super::hand::Hand;
-use super::{Asked, DeliveryEntry};
+use super::counts::{ReplicaSetCounts, count};
+use super::hand::SerialWrites;
+use super::{DeliveryEntry, RolloutRequest};
 use crate::base::{Name, Span, Time};
-use crate::config::quantity::LONGEST;
-use crate::config::{Entry, Kind, Setting, Values};
-use crate::strategy::actor::{Actor, NotYet, Orders, Wait};
-use crate::strategy::turn::{OrderNumbers, Turn};
+use crate::config::quantity::MAX_DURATION;
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::actor::{Actor, Orders, WaitReason, Wakeups};
+use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::SetId;
-use crate::world::messages::command::{Answer, Command};
+use crate::world::messages::command::{Command, CommandResponse};
 use crate::world::messages::fact::RolloutStage;
-use crate::world::messages::reported::Reported;
-use crate::world::store::Delivery;
+use crate::world::messages::reported::ReportedState;
+use crate::world::store::DeliveryChange;
 
 /// The `argo-blue-green` rollout tool.
 pub static ARGO_BLUE_GREEN: DeliveryEntry = DeliveryEntry {
@@ -33,7 +33,7 @@ pub static ARGO_BLUE_GREEN: DeliveryEntry = DeliveryEntry {
 
 const ARGO_BLUE_GREEN_DOC_SOURCE: &str = "argo-rollouts docs/features/bluegreen.md";
 
-static ARGO_BLUE_GREEN_CATALOG_ENTRY: Entry = Entry {
+static ARGO_BLUE_GREEN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "argo-blue-green",
     about: "Argo Rollouts blue-green: runs a full-scale preview, switches the active Service, keeps the old pods for \
             30 s.",
@@ -52,7 +52,7 @@ pub(super) const AUTO_PROMOTION_SETTING: Setting = Setting {
     key: "auto_promotion",
     about: "Whether the new version is promoted automatically (autoPromotionEnabled). If false, the rollout waits \
             indefinitely for manual promotion.",
-    kind: Kind::Bool,
+    kind: SettingKind::Bool,
     default: "true",
     unit: "",
     source: ARGO_BLUE_GREEN_DOC_SOURCE,
@@ -60,7 +60,7 @@ pub(super) const AUTO_PROMOTION_SETTING: Setting = Setting {
 pub(super) const AUTO_PROMOTION_DELAY_SETTING: Setting = Setting {
     key: "auto_promotion_after",
     about: "How long the new version must be available before traffic is switched to it (autoPromotionSeconds).",
-    kind: Kind::Duration { min: Span::ZERO, max: LONGEST },
+    kind: SettingKind::Duration { min: Span::ZERO, max: MAX_DURATION },
     default: "\"0s\"",
     unit: "",
     source: ARGO_BLUE_GREEN_DOC_SOURCE,
@@ -69,7 +69,7 @@ pub(super) const POST_PROMOTION_ANALYSIS_SETTING: Setting = Setting {
     key: "post_analysis",
     about: "Whether to analyze the new version after the switch, and switch back if the analysis fails \
             (postPromotionAnalysis).",
-    kind: Kind::Bool,
+    kind: SettingKind::Bool,
     default: "false",
     unit: "",
     source: ARGO_BLUE_GREEN_DOC_SOURCE,
@@ -97,7 +97,7 @@ struct BlueGreenSettings {
     auto_promotion: bool,
     auto_promotion_delay: Span,
     post_promotion_analysis: bool,
-    analysis: Series,
+    analysis: AnalysisConfig,
     scale_down_delay: Span,
     abort_scale_down_delay: Span,
     progress_deadline: Span,
@@ -123,22 +123,22 @@ enum RolloutState {
 /// The blue-green rollout controller that implements both `argo-blue-green` and `service-switch`.
 #[derive(Clone, Debug)]
 pub(super) struct BlueGreenController {
-    request: Asked,
+    request: RolloutRequest,
     name: Name,
     settings: BlueGreenSettings,
-    command_ids: OrderNumbers,
-    write_queue: Hand,
+    command_ids: CommandIds,
+    write_queue: SerialWrites,
     state: RolloutState,
     blue: SetId,
     green: SetId,
-    analysis: Option<Running>,
+    analysis: Option<RunningAnalysis>,
     analysis_passed: bool,
     measurement_count: u64,
     reported_deadline_exceeded: bool,
 }
 
 impl BlueGreenController {
-    pub(super) fn new(request: &Asked, values: &Values) -> BlueGreenController {
+    pub(super) fn new(request: &RolloutRequest, values: &SettingValues) -> BlueGreenController {
         let is = BlueGreenSettings {
             auto_promotion: values.flag("auto_promotion"),
             auto_promotion_delay: values.span("auto_promotion_after"),
@@ -153,8 +153,8 @@ impl BlueGreenController {
             request: request.clone(),
             name: Name::new("rollout").with(Name::new(&request.name)),
             settings: is,
-            command_ids: OrderNumbers::default(),
-            write_queue: Hand::default(),
+            command_ids: CommandIds::default(),
+            write_queue: SerialWrites::default(),
             state: RolloutState::Idle,
             blue: SetId(0),
             green: SetId(0),
@@ -165,22 +165,22 @@ impl BlueGreenController {
         }
     }
 
-    fn send_command(&mut self, delivery: Delivery) {
+    fn send_command(&mut self, delivery: DeliveryChange) {
         self.write_queue.write(Command::Deliver(self.request.app, delivery));
     }
-    fn green_replica_counts(&self, turn: &Turn<'_, '_>) -> Count {
+    fn green_replica_counts(&self, turn: &ActorTurn<'_, '_>) -> ReplicaSetCounts {
         count(self.request.app, self.green, Span::ZERO, turn.seen).0
     }
 
     /// Runs one reconcile step of the blue-green rollout. Returns whether another should follow immediately.
-    fn reconcile(&mut self, turn: &mut Turn<'_, '_>) -> bool {
+    fn reconcile(&mut self, turn: &mut ActorTurn<'_, '_>) -> bool {
         match self.state {
             RolloutState::Idle => self.begin_rollout_if_due(turn),
             RolloutState::Creating => {
                 let Some(set) = turn.seen.store().set_beside(self.request.app) else { return false };
                 self.green = set;
                 let replicas = turn.seen.store().deployments().now(self.request.app).replicas;
-                self.send_command(Delivery::Scale { set, replicas });
+                self.send_command(DeliveryChange::Scale { set, replicas });
                 self.state = RolloutState::ScalingUp(0, turn.now());
                 true
             }
@@ -194,7 +194,7 @@ impl BlueGreenController {
                     return false;
                 }
                 if !self.settings.abort_scale_down_delay.is_zero() {
-                    self.send_command(Delivery::Scale { set: self.green, replicas: 0 });
+                    self.send_command(DeliveryChange::Scale { set: self.green, replicas: 0 });
                 }
                 self.write_queue.end(Err(format!("the rollout of {} was aborted", self.request.name)));
                 self.state = RolloutState::Done;
@@ -204,7 +204,7 @@ impl BlueGreenController {
         }
     }
 
-    fn begin_rollout_if_due(&mut self, turn: &mut Turn<'_, '_>) -> bool {
+    fn begin_rollout_if_due(&mut self, turn: &mut ActorTurn<'_, '_>) -> bool {
         if turn.now() < self.request.at {
             turn.until(self.request.at);
             return false;
@@ -213,14 +213,14 @@ impl BlueGreenController {
         self.blue = deployment.sets[0];
         let template = deployment.template + 1;
         // Pin the active Service to the old ReplicaSet before any new pods exist.
-        self.send_command(Delivery::Select(Some(self.blue)));
-        self.send_command(Delivery::Create { template });
+        self.send_command(DeliveryChange::Select(Some(self.blue)));
+        self.send_command(DeliveryChange::Create { template });
         turn.orders.rollouts.push((self.request.app, RolloutStage::Began, 0));
         self.state = RolloutState::Creating;
         true
     }
 
-    fn await_green_available(&mut self, last_available: u32, since: Time, turn: &mut Turn<'_, '_>) -> bool {
+    fn await_green_available(&mut self, last_available: u32, since: Time, turn: &mut ActorTurn<'_, '_>) -> bool {
         let green = self.green_replica_counts(turn);
         // A newly available pod resets the progress deadline. Source: argo-rollouts `utils/conditions/conditions.go`,
         // `RolloutProgressing`.
@@ -242,10 +242,10 @@ impl BlueGreenController {
         false
     }
 
-    fn await_promotion(&mut self, since: Time, turn: &mut Turn<'_, '_>) -> bool {
+    fn await_promotion(&mut self, since: Time, turn: &mut ActorTurn<'_, '_>) -> bool {
         if !self.settings.auto_promotion {
             let app = &self.request.name;
-            turn.blocked(NotYet::Gate(format!("the rollout of {app} is waiting for manual promotion")));
+            turn.blocked(WaitReason::Gate(format!("the rollout of {app} is waiting for manual promotion")));
             return false;
         }
         if turn.now() < since + self.settings.auto_promotion_delay {
@@ -255,43 +255,45 @@ impl BlueGreenController {
         if self.green_replica_counts(turn).available < self.green_replica_counts(turn).spec {
             return false;
         }
-        self.send_command(Delivery::Select(Some(self.green)));
+        self.send_command(DeliveryChange::Select(Some(self.green)));
         turn.orders.rollouts.push((self.request.app, RolloutStage::Weighted, 100));
         self.state = RolloutState::ServiceSwitched(turn.now());
         true
     }
 
-    fn reconcile_after_traffic_switch(&mut self, switched_at: Time, turn: &mut Turn<'_, '_>) -> bool {
+    fn reconcile_after_traffic_switch(&mut self, switched_at: Time, turn: &mut ActorTurn<'_, '_>) -> bool {
         if self.settings.post_promotion_analysis && !self.analysis_passed {
-            let mut running =
-                self.analysis.take().unwrap_or_else(|| Running::new(turn.now() + self.settings.analysis.bounds.window));
+            let mut running = self
+                .analysis
+                .take()
+                .unwrap_or_else(|| RunningAnalysis::new(turn.now() + self.settings.analysis.bounds.window));
             let of = (self.request.app, self.name, self.green);
             let verdict = running.look(&self.settings.analysis, false, of, &mut self.measurement_count, turn);
             self.analysis = Some(running);
             match verdict {
-                Verdict::Open(next) => {
+                AnalysisStatus::Open(next) => {
                     turn.until(next);
                     return false;
                 }
-                Verdict::Failed => {
-                    self.send_command(Delivery::Select(Some(self.blue)));
+                AnalysisStatus::Failed => {
+                    self.send_command(DeliveryChange::Select(Some(self.blue)));
                     return self.abort_rollout("its post-promotion analysis failed", turn);
                 }
-                Verdict::Passed => self.analysis_passed = true,
+                AnalysisStatus::Passed => self.analysis_passed = true,
             }
         }
         if turn.now() < switched_at + self.settings.scale_down_delay {
             turn.until(switched_at + self.settings.scale_down_delay);
             return false;
         }
-        self.send_command(Delivery::Scale { set: self.blue, replicas: 0 });
+        self.send_command(DeliveryChange::Scale { set: self.blue, replicas: 0 });
         turn.orders.rollouts.push((self.request.app, RolloutStage::Completed, 100));
         self.write_queue.end(Ok(()));
         self.state = RolloutState::Done;
         true
     }
 
-    fn abort_rollout(&mut self, reason: &str, turn: &mut Turn<'_, '_>) -> bool {
+    fn abort_rollout(&mut self, reason: &str, turn: &mut ActorTurn<'_, '_>) -> bool {
         turn.remark(format!("the rollout of {} was aborted: {reason}", self.request.name));
         turn.orders.rollouts.push((self.request.app, RolloutStage::Aborted, 0));
         self.state = RolloutState::Aborted(turn.now());
@@ -300,13 +302,13 @@ impl BlueGreenController {
 }
 
 impl Actor for BlueGreenController {
-    fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
+    fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
         let mut numbers = self.command_ids;
-        let mut turn = Turn::new(seen, answers, orders, &mut numbers);
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
         while self.write_queue.is_free(&mut turn) {
             if !self.reconcile(&mut turn) {
                 if !matches!(self.state, RolloutState::Idle | RolloutState::Done) {
-                    Hand::watch(&mut turn);
+                    SerialWrites::watch(&mut turn);
                 }
                 break;
             }

@@ -1,20 +1,20 @@
 //! Argo Rollouts canary: weight, pause, analysis and scale steps. Traffic is split by a router or by pod counts.
 
-use super::analysis::{Running, Series, Verdict, series_check};
+use super::analysis::{AnalysisConfig, AnalysisStatus, RunningAnalysis, series_check};
 use super::argo_settings::{ARGO_CANARY_CATALOG_ENTRY, read_metric_analysis_config};
-use super::counts::{Count, count, split, toward};
-use super::hand::Hand;
-use super::steps::{Step, steps};
-use super::{Asked, DeliveryEntry};
+use super::counts::{ReplicaSetCounts, count, next_scaling_step, split};
+use super::hand::SerialWrites;
+use super::steps::{CanaryStep, steps};
+use super::{DeliveryEntry, RolloutRequest};
 use crate::base::{IntOrPercent, Name, Span, Time};
-use crate::config::Values;
-use crate::strategy::actor::{Actor, NotYet, Orders, Wait};
-use crate::strategy::turn::{OrderNumbers, Turn};
+use crate::config::SettingValues;
+use crate::strategy::actor::{Actor, Orders, WaitReason, Wakeups};
+use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::SetId;
-use crate::world::messages::command::{Answer, Command};
+use crate::world::messages::command::{Command, CommandResponse};
 use crate::world::messages::fact::RolloutStage;
-use crate::world::messages::reported::Reported;
-use crate::world::store::Delivery;
+use crate::world::messages::reported::ReportedState;
+use crate::world::store::DeliveryChange;
 
 /// The `argo-canary` rollout tool.
 pub static ARGO_CANARY: DeliveryEntry = DeliveryEntry {
@@ -24,7 +24,7 @@ pub static ARGO_CANARY: DeliveryEntry = DeliveryEntry {
     owns_sets: true,
 };
 
-fn validate_canary_settings(values: &Values) -> Result<(), String> {
+fn validate_canary_settings(values: &SettingValues) -> Result<(), String> {
     steps(values.text("steps"))?;
     if values.flag("background") && values.span("interval").is_zero() {
         return Err(
@@ -37,13 +37,13 @@ fn validate_canary_settings(values: &Values) -> Result<(), String> {
 
 #[derive(Clone, Debug)]
 struct CanarySettings {
-    steps: Vec<Step>,
+    steps: Vec<CanaryStep>,
     has_traffic_router: bool,
     max_surge: IntOrPercent,
     max_unavailable: IntOrPercent,
     dynamic_stable_scale: bool,
     has_background_analysis: bool,
-    analysis: Series,
+    analysis: AnalysisConfig,
     scale_down_delay: Span,
     abort_delay: Span,
     progress_deadline: Span,
@@ -67,11 +67,11 @@ enum CanaryState {
 
 #[derive(Clone, Debug)]
 struct CanaryController {
-    request: Asked,
+    request: RolloutRequest,
     name: Name,
     settings: CanarySettings,
-    command_ids: OrderNumbers,
-    write_queue: Hand,
+    command_ids: CommandIds,
+    write_queue: SerialWrites,
     state: CanaryState,
     stable: SetId,
     canary: SetId,
@@ -79,8 +79,8 @@ struct CanaryController {
     desired_and_applied_weight: (u32, u32),
     /// Canary replica count from a `scale` step, which overrides the count derived from the weight.
     canary_replica_override: Option<u32>,
-    step_analysis: Option<Running>,
-    background_analysis: Option<Running>,
+    step_analysis: Option<RunningAnalysis>,
+    background_analysis: Option<RunningAnalysis>,
     measurement_count: u64,
     /// The rollout's last observed progress, from which the progress deadline is measured.
     progress: LastRolloutProgress,
@@ -103,7 +103,7 @@ enum ReconcileResult {
 }
 
 impl CanaryController {
-    fn new(request: &Asked, values: &Values) -> CanaryController {
+    fn new(request: &RolloutRequest, values: &SettingValues) -> CanaryController {
         let is = CanarySettings {
             steps: steps(values.text("steps")).unwrap_or_default(),
             has_traffic_router: values.choice("router") == "mesh",
@@ -122,8 +122,8 @@ impl CanaryController {
             request: request.clone(),
             name: Name::new("rollout").with(Name::new(&request.name)),
             settings: is,
-            command_ids: OrderNumbers::default(),
-            write_queue: Hand::default(),
+            command_ids: CommandIds::default(),
+            write_queue: SerialWrites::default(),
             state: CanaryState::Idle,
             stable: SetId(0),
             canary: SetId(0),
@@ -137,13 +137,13 @@ impl CanaryController {
         }
     }
 
-    fn send_command(&mut self, delivery: Delivery) {
+    fn send_command(&mut self, delivery: DeliveryChange) {
         self.write_queue.write(Command::Deliver(self.request.app, delivery));
     }
-    fn deployment_replica_count(&self, turn: &Turn<'_, '_>) -> u32 {
+    fn deployment_replica_count(&self, turn: &ActorTurn<'_, '_>) -> u32 {
         turn.seen.store().deployments().now(self.request.app).replicas
     }
-    fn canary_and_stable_counts(&self, turn: &mut Turn<'_, '_>) -> (Count, Count) {
+    fn canary_and_stable_counts(&self, turn: &mut ActorTurn<'_, '_>) -> (ReplicaSetCounts, ReplicaSetCounts) {
         let (canary, at) = count(self.request.app, self.canary, self.settings.min_ready, turn.seen);
         let (stable, then) = count(self.request.app, self.stable, self.settings.min_ready, turn.seen);
         turn.until(at.min(then));
@@ -177,7 +177,7 @@ impl CanaryController {
 
     /// Scales the canary and stable ReplicaSets one step towards `target_counts`. Returns true once both match and the
     /// canary's pods are available.
-    fn scale_replica_sets_towards(&mut self, target_counts: (u32, u32), turn: &mut Turn<'_, '_>) -> bool {
+    fn scale_replica_sets_towards(&mut self, target_counts: (u32, u32), turn: &mut ActorTurn<'_, '_>) -> bool {
         let replicas = self.deployment_replica_count(turn);
         let (canary, stable) = self.canary_and_stable_counts(turn);
         if canary.available > self.progress.available_canary_pods || stable.spec < self.progress.stable_pods {
@@ -190,15 +190,15 @@ impl CanaryController {
             true => (target_counts.0 + replicas, replicas),
             false => self.max_surge_and_unavailable(replicas),
         };
-        if let Some((of_canary, to)) = toward((canary, stable), target_counts, replicas, limits) {
+        if let Some((of_canary, to)) = next_scaling_step((canary, stable), target_counts, replicas, limits) {
             let set = if of_canary { self.canary } else { self.stable };
-            self.send_command(Delivery::Scale { set, replicas: to });
+            self.send_command(DeliveryChange::Scale { set, replicas: to });
             return false;
         }
         (canary.spec, stable.spec) == target_counts && canary.available >= target_counts.0
     }
 
-    fn reconcile(&mut self, turn: &mut Turn<'_, '_>) -> ReconcileResult {
+    fn reconcile(&mut self, turn: &mut ActorTurn<'_, '_>) -> ReconcileResult {
         match self.state {
             CanaryState::Idle if turn.now() < self.request.at => {
                 turn.until(self.request.at);
@@ -207,7 +207,7 @@ impl CanaryController {
             CanaryState::Idle => {
                 let deployment = turn.seen.store().deployments().now(self.request.app);
                 self.stable = deployment.sets[0];
-                self.send_command(Delivery::Create { template: deployment.template + 1 });
+                self.send_command(DeliveryChange::Create { template: deployment.template + 1 });
                 turn.orders.rollouts.push((self.request.app, RolloutStage::Began, 0));
                 self.state = CanaryState::Creating;
                 ReconcileResult::RequeueNow
@@ -216,7 +216,7 @@ impl CanaryController {
                 let Some(set) = turn.seen.store().set_beside(self.request.app) else { return ReconcileResult::Wait };
                 self.canary = set;
                 if self.settings.has_traffic_router {
-                    self.send_command(Delivery::Weigh { set, percent: 0 });
+                    self.send_command(DeliveryChange::Weigh { set, percent: 0 });
                 }
                 self.progress = LastRolloutProgress { at: turn.now(), ..self.progress };
                 self.state = CanaryState::RunningStep(0, turn.now());
@@ -237,7 +237,7 @@ impl CanaryController {
         }
     }
 
-    fn reconcile_canary_step(&mut self, step: usize, since: Time, turn: &mut Turn<'_, '_>) -> ReconcileResult {
+    fn reconcile_canary_step(&mut self, step: usize, since: Time, turn: &mut ActorTurn<'_, '_>) -> ReconcileResult {
         if let Some(next) = self.run_background_analysis(turn) {
             return next;
         }
@@ -246,9 +246,9 @@ impl CanaryController {
             return ReconcileResult::RequeueNow;
         };
         match asked {
-            Step::Weight(percent) => self.desired_and_applied_weight.0 = percent,
-            Step::Scale(pods) if self.settings.has_traffic_router => self.canary_replica_override = Some(pods),
-            Step::Scale(_) | Step::Pause(_) | Step::Analysis => {}
+            CanaryStep::Weight(percent) => self.desired_and_applied_weight.0 = percent,
+            CanaryStep::Scale(pods) if self.settings.has_traffic_router => self.canary_replica_override = Some(pods),
+            CanaryStep::Scale(_) | CanaryStep::Pause(_) | CanaryStep::Analysis => {}
         }
         let wanted = self.desired_canary_and_stable_counts(self.deployment_replica_count(turn));
         if !self.scale_replica_sets_towards(wanted, turn) {
@@ -258,28 +258,28 @@ impl CanaryController {
             return self.set_canary_weight(self.desired_and_applied_weight.0, turn);
         }
         match asked {
-            Step::Weight(_) | Step::Scale(_) => {}
-            Step::Pause(None) => {
+            CanaryStep::Weight(_) | CanaryStep::Scale(_) => {}
+            CanaryStep::Pause(None) => {
                 let app = &self.request.name;
-                turn.blocked(NotYet::Gate(format!("the rollout of {app} is paused, waiting for manual promotion")));
+                turn.blocked(WaitReason::Gate(format!("the rollout of {app} is paused, waiting for manual promotion")));
                 return ReconcileResult::Wait;
             }
-            Step::Pause(Some(span)) if turn.now() < since + span => {
+            CanaryStep::Pause(Some(span)) if turn.now() < since + span => {
                 turn.until(since + span);
                 return ReconcileResult::Wait;
             }
-            Step::Pause(Some(_)) => {}
-            Step::Analysis => {
-                let mut running = self.step_analysis.take().unwrap_or_else(|| Running::new(turn.now()));
+            CanaryStep::Pause(Some(_)) => {}
+            CanaryStep::Analysis => {
+                let mut running = self.step_analysis.take().unwrap_or_else(|| RunningAnalysis::new(turn.now()));
                 let of = (self.request.app, self.name, self.canary);
                 match running.look(&self.settings.analysis, false, of, &mut self.measurement_count, turn) {
-                    Verdict::Open(at) => {
+                    AnalysisStatus::Open(at) => {
                         self.step_analysis = Some(running);
                         turn.until(at);
                         return ReconcileResult::Wait;
                     }
-                    Verdict::Failed => return self.abort_rollout("its analysis failed", turn),
-                    Verdict::Passed => {}
+                    AnalysisStatus::Failed => return self.abort_rollout("its analysis failed", turn),
+                    AnalysisStatus::Passed => {}
                 }
             }
         }
@@ -288,34 +288,34 @@ impl CanaryController {
         ReconcileResult::RequeueNow
     }
 
-    fn set_canary_weight(&mut self, percent: u32, turn: &mut Turn<'_, '_>) -> ReconcileResult {
+    fn set_canary_weight(&mut self, percent: u32, turn: &mut ActorTurn<'_, '_>) -> ReconcileResult {
         self.desired_and_applied_weight = (percent, percent);
         turn.orders.rollouts.push((self.request.app, RolloutStage::Weighted, percent));
         if self.settings.has_traffic_router {
-            self.send_command(Delivery::Weigh { set: self.canary, percent });
+            self.send_command(DeliveryChange::Weigh { set: self.canary, percent });
         }
         ReconcileResult::RequeueNow
     }
 
     /// Runs the background analysis, if enabled. Returns `Some` if it aborted the rollout.
-    fn run_background_analysis(&mut self, turn: &mut Turn<'_, '_>) -> Option<ReconcileResult> {
+    fn run_background_analysis(&mut self, turn: &mut ActorTurn<'_, '_>) -> Option<ReconcileResult> {
         if !self.settings.has_background_analysis || self.desired_and_applied_weight.1 == 0 {
             return None;
         }
-        let mut running = self.background_analysis.take().unwrap_or_else(|| Running::new(turn.now()));
+        let mut running = self.background_analysis.take().unwrap_or_else(|| RunningAnalysis::new(turn.now()));
         let of = (self.request.app, self.name, self.canary);
         let verdict = running.look(&self.settings.analysis, true, of, &mut self.measurement_count, turn);
         self.background_analysis = Some(running);
         match verdict {
-            Verdict::Open(at) => turn.until(at),
-            Verdict::Failed => return Some(self.abort_rollout("its background analysis failed", turn)),
-            Verdict::Passed => {}
+            AnalysisStatus::Open(at) => turn.until(at),
+            AnalysisStatus::Failed => return Some(self.abort_rollout("its background analysis failed", turn)),
+            AnalysisStatus::Passed => {}
         }
         None
     }
 
     /// Waits for pods to become available, and handles the expiry of the progress deadline.
-    fn wait_for_pods(&mut self, turn: &mut Turn<'_, '_>) -> ReconcileResult {
+    fn wait_for_pods(&mut self, turn: &mut ActorTurn<'_, '_>) -> ReconcileResult {
         let due = self.progress.at + self.settings.progress_deadline;
         if turn.now() < due {
             turn.until(due);
@@ -328,7 +328,7 @@ impl CanaryController {
         ReconcileResult::Wait
     }
 
-    fn promote_canary(&mut self, turn: &mut Turn<'_, '_>) -> ReconcileResult {
+    fn promote_canary(&mut self, turn: &mut ActorTurn<'_, '_>) -> ReconcileResult {
         if let Some(next) = self.run_background_analysis(turn) {
             return next;
         }
@@ -352,7 +352,7 @@ impl CanaryController {
         self.scale_and_finish_rollout((replicas, 0), Ok(()), turn)
     }
 
-    fn abort_rollout(&mut self, reason: &str, turn: &mut Turn<'_, '_>) -> ReconcileResult {
+    fn abort_rollout(&mut self, reason: &str, turn: &mut ActorTurn<'_, '_>) -> ReconcileResult {
         turn.remark(format!("the rollout of {} was aborted: {reason}", self.request.name));
         turn.orders.rollouts.push((self.request.app, RolloutStage::Aborted, 0));
         self.canary_replica_override = None;
@@ -361,14 +361,14 @@ impl CanaryController {
         } else {
             self.desired_and_applied_weight = (0, 0);
             if self.settings.has_traffic_router {
-                self.send_command(Delivery::Weigh { set: self.canary, percent: 0 });
+                self.send_command(DeliveryChange::Weigh { set: self.canary, percent: 0 });
             }
         }
         self.state = CanaryState::Aborted(turn.now());
         ReconcileResult::RequeueNow
     }
 
-    fn reconcile_aborted_rollout(&mut self, aborted_at: Time, turn: &mut Turn<'_, '_>) -> ReconcileResult {
+    fn reconcile_aborted_rollout(&mut self, aborted_at: Time, turn: &mut ActorTurn<'_, '_>) -> ReconcileResult {
         if self.needs_gradual_traffic_abort() {
             return self.shift_traffic_back_to_stable(turn);
         }
@@ -397,7 +397,7 @@ impl CanaryController {
     /// After an abort, shifts traffic back as stable pods become available, and scales the canary down with its weight.
     /// Source: argo-rollouts `rollout/trafficrouting.go`, `reconcileTrafficRouting`;
     /// docs/features/scaledown-aborted-rs.md.
-    fn shift_traffic_back_to_stable(&mut self, turn: &mut Turn<'_, '_>) -> ReconcileResult {
+    fn shift_traffic_back_to_stable(&mut self, turn: &mut ActorTurn<'_, '_>) -> ReconcileResult {
         let replicas = self.deployment_replica_count(turn).max(1);
         let available = self.canary_and_stable_counts(turn).1.available.min(replicas);
         let missing = 100 - u64::from(available) * 100 / u64::from(replicas);
@@ -422,7 +422,7 @@ impl CanaryController {
         &mut self,
         final_counts: (u32, u32),
         result: Result<(), String>,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut ActorTurn<'_, '_>,
     ) -> ReconcileResult {
         if !self.scale_replica_sets_towards(final_counts, turn) {
             return ReconcileResult::Wait;
@@ -437,15 +437,15 @@ impl CanaryController {
 }
 
 impl Actor for CanaryController {
-    fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
+    fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
         let mut numbers = self.command_ids;
-        let mut turn = Turn::new(seen, answers, orders, &mut numbers);
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
         while self.write_queue.is_free(&mut turn) {
             match self.reconcile(&mut turn) {
                 ReconcileResult::RequeueNow => {}
                 ReconcileResult::Wait if self.write_queue.is_free(&mut turn) => {
                     if !matches!(self.state, CanaryState::Idle | CanaryState::Done) {
-                        Hand::watch(&mut turn);
+                        SerialWrites::watch(&mut turn);
                     }
                     break;
                 }

@@ -1,15 +1,15 @@
 //! Description and settings of `argo-canary`. The blue-green strategies share the analysis and deadline settings.
 
-use super::analysis::{Bounds, MAX_ERRORS, MAX_P99, Series, WINDOW};
+use super::analysis::{AnalysisConfig, AnalysisThresholds, MAX_ERRORS, MAX_P99, WINDOW};
 use crate::config::constructors::{bool_setting, duration_setting};
-use crate::config::{Entry, Kind, Setting, Values};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 
 const ARGO_ROLLOUT_SPEC_DOC_SOURCE: &str = "argo-rollouts docs/features/specification.md";
 /// Citation for the maxSurge and maxUnavailable defaults. Argo's specification gives 1 for both, but its code uses 25%.
 const ARGO_DEFAULTS_SOURCE: &str = "argo-rollouts utils/defaults/defaults.go: DefaultMaxSurge, DefaultMaxUnavailable";
 const ARGO_ANALYSIS_DOC_SOURCE: &str = "argo-rollouts docs/features/analysis.md";
 
-pub(super) static ARGO_CANARY_CATALOG_ENTRY: Entry = Entry {
+pub(super) static ARGO_CANARY_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "argo-canary",
     about: "Argo Rollouts canary: shifts traffic in steps, with pauses and analyses; a failed analysis aborts the \
             rollout.",
@@ -38,7 +38,7 @@ pub(super) const ANALYSIS_INTERVAL_SETTING: Setting = duration_setting(
 pub(super) const ANALYSIS_MEASUREMENTS_SETTING: Setting = Setting {
     key: "count",
     about: "Number of measurements in each analysis, if `interval` is not 0s.",
-    kind: Kind::Count { min: 1, max: 100_000 },
+    kind: SettingKind::Count { min: 1, max: 100_000 },
     default: "5",
     unit: "measurements",
     source: "argo-rollouts docs/features/analysis.md: the examples use count 5; the field has no default",
@@ -46,7 +46,7 @@ pub(super) const ANALYSIS_MEASUREMENTS_SETTING: Setting = Setting {
 pub(super) const ANALYSIS_FAILURE_LIMIT_SETTING: Setting = Setting {
     key: "failure_limit",
     about: "The analysis fails when more than this many measurements have failed (failureLimit).",
-    kind: Kind::Count { min: 0, max: 100_000 },
+    kind: SettingKind::Count { min: 0, max: 100_000 },
     default: "0",
     unit: "measurements",
     source: ARGO_ANALYSIS_DOC_SOURCE,
@@ -55,7 +55,7 @@ pub(super) const ANALYSIS_ERROR_LIMIT_SETTING: Setting = Setting {
     key: "error_limit",
     about: "The analysis fails when more than this many consecutive measurements return no data \
             (consecutiveErrorLimit).",
-    kind: Kind::Count { min: 0, max: 100_000 },
+    kind: SettingKind::Count { min: 0, max: 100_000 },
     default: "4",
     unit: "measurements",
     source: ARGO_ANALYSIS_DOC_SOURCE,
@@ -90,7 +90,7 @@ static ARGO_CANARY_SETTINGS: [Setting; 18] = [
         key: "steps",
         about: "Comma-separated canary steps: `weight N` (percent of traffic), `pause 1m`, `pause` (until promoted \
                 manually), `analysis`, `scale N` (canary replicas).",
-        kind: Kind::Text,
+        kind: SettingKind::Text,
         default: "\"weight 20, analysis, weight 40, pause 10s, weight 60, pause 10s, weight 80, pause 10s\"",
         unit: "",
         source: "argo-rollouts docs/getting-started.md, with an analysis in place of its first pause",
@@ -99,7 +99,7 @@ static ARGO_CANARY_SETTINGS: [Setting; 18] = [
         key: "router",
         about: "How traffic is split: `none` approximates weights with pod counts; `mesh` uses a traffic router for \
                 all clients.",
-        kind: Kind::Choice(&["none", "mesh"]),
+        kind: SettingKind::Choice(&["none", "mesh"]),
         default: "\"none\"",
         unit: "",
         source: "argo-rollouts docs/features/traffic-management/index.md",
@@ -108,7 +108,7 @@ static ARGO_CANARY_SETTINGS: [Setting; 18] = [
         key: "max_surge",
         about: "Maximum number of pods above the desired replica count (maxSurge). Percentages round up. Ignored with \
                 a traffic router.",
-        kind: Kind::IntOrPercent,
+        kind: SettingKind::IntOrPercent,
         default: "\"25%\"",
         unit: "",
         source: ARGO_DEFAULTS_SOURCE,
@@ -117,7 +117,7 @@ static ARGO_CANARY_SETTINGS: [Setting; 18] = [
         key: "max_unavailable",
         about: "Maximum number of unavailable pods during the rollout (maxUnavailable). Percentages round down. \
                 Ignored with a traffic router.",
-        kind: Kind::IntOrPercent,
+        kind: SettingKind::IntOrPercent,
         default: "\"25%\"",
         unit: "",
         source: ARGO_DEFAULTS_SOURCE,
@@ -154,9 +154,9 @@ static ARGO_CANARY_SETTINGS: [Setting; 18] = [
     ),
 ];
 
-pub(super) fn read_metric_analysis_config(values: &Values) -> Series {
-    Series {
-        bounds: Bounds::of(values),
+pub(super) fn read_metric_analysis_config(values: &SettingValues) -> AnalysisConfig {
+    AnalysisConfig {
+        bounds: AnalysisThresholds::of(values),
         count: values.count("count") as u32,
         interval: values.span("interval"),
         failure_limit: values.count("failure_limit") as u32,

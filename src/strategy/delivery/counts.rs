@@ -2,11 +2,14 @@
 
 use crate::base::{Span, Time};
 use crate::world::ids::{AppId, SetId};
-use crate::world::messages::reported::Reported;
+use crate::world::messages::reported::ReportedState;
+
+// The names of earlier releases.
+pub use self::{ReplicaSetCounts as Count, next_scaling_step as toward};
 
 /// A ReplicaSet's desired and available replica counts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Count {
+pub struct ReplicaSetCounts {
     /// The desired count, `spec.replicas`.
     pub spec: u32,
     /// Number of pods that have been Ready for `minReadySeconds`.
@@ -15,7 +18,7 @@ pub struct Count {
 
 /// Returns a ReplicaSet's counts, and the next time at which one of its Ready pods reaches `min_ready` (`Time::NEVER`
 /// if none is waiting).
-pub fn count(app: AppId, set: SetId, min_ready: Span, seen: &Reported<'_>) -> (Count, Time) {
+pub fn count(app: AppId, set: SetId, min_ready: Span, seen: &ReportedState<'_>) -> (ReplicaSetCounts, Time) {
     let store = seen.store();
     let mut next = Time::NEVER;
     let mut available = 0;
@@ -28,20 +31,20 @@ pub fn count(app: AppId, set: SetId, min_ready: Span, seen: &Reported<'_>) -> (C
             at => next = next.min(at),
         }
     }
-    (Count { spec: store.sets().now(set).replicas, available }, next)
+    (ReplicaSetCounts { spec: store.sets().now(set).replicas, available }, next)
 }
 
 /// Returns the next scaling operation towards the `wanted` canary and stable counts, within the surge and
 /// unavailability limits. The result is whether to scale the canary (else the stable ReplicaSet) and its new count.
 /// Source: argo-rollouts `utils/replicaset/canary.go`, `CalculateReplicaCountsForBasicCanary`.
-pub fn toward(
-    (canary, stable): (Count, Count),
+pub fn next_scaling_step(
+    (canary, stable): (ReplicaSetCounts, ReplicaSetCounts),
     wanted: (u32, u32),
     replicas: u32,
     (surge, unavailable): (u32, u32),
 ) -> Option<(bool, u32)> {
     // Pods that are already being scaled down do not count as available (`GetReplicasForScaleDown`).
-    let capped = |of: Count| Count { available: of.available.min(of.spec), ..of };
+    let capped = |of: ReplicaSetCounts| ReplicaSetCounts { available: of.available.min(of.spec), ..of };
     let (canary, stable) = (capped(canary), capped(stable));
     let room = (replicas + surge).saturating_sub(canary.spec + stable.spec);
     if canary.spec < wanted.0 && room > 0 {
@@ -51,7 +54,7 @@ pub fn toward(
         return Some((false, (stable.spec + room).min(wanted.1)));
     }
     let spare = (canary.available + stable.available).saturating_sub(replicas.saturating_sub(unavailable));
-    let fewer = |of: Count, wanted: u32| {
+    let fewer = |of: ReplicaSetCounts, wanted: u32| {
         let unhealthy = of.spec.saturating_sub(of.available);
         let gone = (unhealthy + spare).min(of.spec.saturating_sub(wanted));
         (gone > 0).then(|| of.spec - gone)
@@ -99,8 +102,8 @@ mod tests {
         assert_eq!(split(1, 40, false), (0, 1));
     }
 
-    fn desired_and_available(spec: u32, available: u32) -> Count {
-        Count { spec, available }
+    fn desired_and_available(spec: u32, available: u32) -> ReplicaSetCounts {
+        ReplicaSetCounts { spec, available }
     }
 
     /// Scales a canary rollout until it reaches `target_counts`, with pods available at once. Returns the final canary
@@ -112,7 +115,9 @@ mod tests {
     ) -> ((u32, u32), u32, u32) {
         let (mut canary, mut stable) = (desired_and_available(0, 0), desired_and_available(replicas, replicas));
         let (mut fewest, mut most) = (replicas, replicas);
-        while let Some((of_canary, to)) = toward((canary, stable), target_counts, replicas, surge_and_unavailable) {
+        while let Some((of_canary, to)) =
+            next_scaling_step((canary, stable), target_counts, replicas, surge_and_unavailable)
+        {
             let of = if of_canary { &mut canary } else { &mut stable };
             // Assume the worst case: removed pods disappear before new ones become available.
             of.available = of.available.min(to);
@@ -136,12 +141,12 @@ mod tests {
     #[test]
     fn pods_already_being_scaled_down_are_not_counted_again() {
         let (canary, stable) = (desired_and_available(5, 2), desired_and_available(6, 8));
-        assert_eq!(toward((canary, stable), (10, 0), 10, (1, 2)), None);
+        assert_eq!(next_scaling_step((canary, stable), (10, 0), 10, (1, 2)), None);
     }
 
     #[test]
     fn a_canary_that_never_becomes_available_respects_max_unavailable() {
         let (canary, stable) = (desired_and_available(2, 0), desired_and_available(8, 8));
-        assert_eq!(toward((canary, stable), (5, 5), 10, (0, 2)), None);
+        assert_eq!(next_scaling_step((canary, stable), (5, 5), 10, (0, 2)), None);
     }
 }

@@ -2,21 +2,21 @@
 //!
 //! Source: flagger `pkg/controller/scheduler.go`, `advanceCanary`, `runCanary`, `runPromotionTrafficShift`, `rollback`.
 
-use super::analysis::{Bounds, Finding, MAX_ERRORS, MAX_P99, WINDOW};
+use super::analysis::{AnalysisThresholds, MAX_ERRORS, MAX_P99, MeasurementResult, WINDOW};
 use super::counts::count;
-use super::hand::Hand;
-use super::{Asked, DeliveryEntry};
+use super::hand::SerialWrites;
+use super::{DeliveryEntry, RolloutRequest};
 use crate::base::{Name, Span, Time};
-use crate::config::quantity::LONGEST;
-use crate::config::{Entry, Kind, Setting, Values};
-use crate::strategy::actor::{Actor, Orders, Poll, Wait};
-use crate::strategy::turn::{OrderNumbers, Turn};
+use crate::config::quantity::MAX_DURATION;
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::actor::{Actor, Orders, Poll, Wakeups};
+use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::SetId;
-use crate::world::messages::command::{Answer, Command};
+use crate::world::messages::command::{Command, CommandResponse};
 use crate::world::messages::fact::RolloutStage;
-use crate::world::messages::reported::Reported;
+use crate::world::messages::reported::ReportedState;
 use crate::world::purpose::Purpose;
-use crate::world::store::Delivery;
+use crate::world::store::DeliveryChange;
 
 /// The `flagger` rollout tool.
 pub static FLAGGER: DeliveryEntry = DeliveryEntry {
@@ -32,7 +32,7 @@ pub static FLAGGER: DeliveryEntry = DeliveryEntry {
 const FLAGGER_USAGE_DOC_SOURCE: &str = "flagger docs/gitbook/usage/how-it-works.md";
 const FLAGGER_METRICS_DOC_SOURCE: &str = "flagger docs/gitbook/usage/metrics.md";
 
-static FLAGGER_CATALOG_ENTRY: Entry = Entry {
+static FLAGGER_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "flagger",
     about: "Flagger canary: checks metrics and raises the canary's traffic weight at each interval; rolls back on \
             failed checks.",
@@ -55,14 +55,14 @@ const fn count_setting(
     default: &'static str,
     about: &'static str,
 ) -> Setting {
-    Setting { key, about, kind: Kind::Count { min: 1, max }, default, unit, source: FLAGGER_USAGE_DOC_SOURCE }
+    Setting { key, about, kind: SettingKind::Count { min: 1, max }, default, unit, source: FLAGGER_USAGE_DOC_SOURCE }
 }
 
 static FLAGGER_SETTINGS: [Setting; 9] = [
     Setting {
         key: "interval",
         about: "Time between canary checks (analysis.interval).",
-        kind: Kind::Duration { min: Span::secs(1), max: LONGEST },
+        kind: SettingKind::Duration { min: Span::secs(1), max: MAX_DURATION },
         default: "\"60s\"",
         unit: "",
         source: FLAGGER_USAGE_DOC_SOURCE,
@@ -92,7 +92,7 @@ static FLAGGER_SETTINGS: [Setting; 9] = [
         key: "step_weight_promotion",
         about: "Traffic weight moved back to the primary at each interval during promotion \
                 (analysis.stepWeightPromotion); 100 moves all traffic at once.",
-        kind: Kind::Count { min: 1, max: 100 },
+        kind: SettingKind::Count { min: 1, max: 100 },
         default: "100",
         unit: "percent",
         source: FLAGGER_USAGE_DOC_SOURCE,
@@ -100,7 +100,7 @@ static FLAGGER_SETTINGS: [Setting; 9] = [
     Setting {
         key: "progress_deadline",
         about: "The canary is rolled back if its pods are not Ready for this long (progressDeadlineSeconds).",
-        kind: Kind::Duration { min: Span::secs(1), max: LONGEST },
+        kind: SettingKind::Duration { min: Span::secs(1), max: MAX_DURATION },
         default: "\"10m\"",
         unit: "",
         source: FLAGGER_USAGE_DOC_SOURCE,
@@ -126,7 +126,7 @@ struct FlaggerSettings {
     max_weight: u32,
     step_weight_promotion: u32,
     progress_deadline: Span,
-    metric_thresholds: Bounds,
+    metric_thresholds: AnalysisThresholds,
 }
 
 /// The state of a rollout, modeled on `status.phase` of Flagger's Canary resource.
@@ -146,11 +146,11 @@ enum CanaryPhase {
 
 #[derive(Clone, Debug)]
 struct Flagger {
-    request: Asked,
+    request: RolloutRequest,
     name: Name,
     settings: FlaggerSettings,
-    command_ids: OrderNumbers,
-    write_queue: Hand,
+    command_ids: CommandIds,
+    write_queue: SerialWrites,
     phase: CanaryPhase,
     canary: SetId,
     weight: u32,
@@ -161,7 +161,7 @@ struct Flagger {
 }
 
 impl Flagger {
-    fn new(request: &Asked, values: &Values) -> Flagger {
+    fn new(request: &RolloutRequest, values: &SettingValues) -> Flagger {
         let is = FlaggerSettings {
             interval: values.span("interval"),
             failed_check_threshold: values.count("threshold") as u32,
@@ -169,14 +169,14 @@ impl Flagger {
             max_weight: values.count("max_weight") as u32,
             step_weight_promotion: values.count("step_weight_promotion") as u32,
             progress_deadline: values.span("progress_deadline"),
-            metric_thresholds: Bounds::of(values),
+            metric_thresholds: AnalysisThresholds::of(values),
         };
         Flagger {
             request: request.clone(),
             name: Name::new("rollout").with(Name::new(&request.name)),
             settings: is,
-            command_ids: OrderNumbers::default(),
-            write_queue: Hand::default(),
+            command_ids: CommandIds::default(),
+            write_queue: SerialWrites::default(),
             phase: CanaryPhase::Initialized,
             canary: SetId(0),
             weight: 0,
@@ -187,29 +187,29 @@ impl Flagger {
         }
     }
 
-    fn send_command(&mut self, delivery: Delivery) {
+    fn send_command(&mut self, delivery: DeliveryChange) {
         self.write_queue.write(Command::Deliver(self.request.app, delivery));
     }
 
     /// Returns Flagger's check schedule, whose random offset stands for the controller's start time.
-    fn analysis_poll_schedule(&self, turn: &Turn<'_, '_>) -> Poll {
+    fn analysis_poll_schedule(&self, turn: &ActorTurn<'_, '_>) -> Poll {
         let mut draw = turn.seen.draw(Purpose::Analysis, self.name, 0);
         Poll { phase: Time::ZERO + draw.span_below(self.settings.interval), period: self.settings.interval }
     }
 
-    fn set_canary_weight(&mut self, percent: u32, turn: &mut Turn<'_, '_>) {
+    fn set_canary_weight(&mut self, percent: u32, turn: &mut ActorTurn<'_, '_>) {
         self.weight = percent;
         turn.orders.rollouts.push((self.request.app, RolloutStage::Weighted, percent));
-        self.send_command(Delivery::Weigh { set: self.canary, percent });
+        self.send_command(DeliveryChange::Weigh { set: self.canary, percent });
     }
 
     /// Runs one interval's reconciliation, like Flagger's `advanceCanary`.
-    fn reconcile(&mut self, turn: &mut Turn<'_, '_>) {
+    fn reconcile(&mut self, turn: &mut ActorTurn<'_, '_>) {
         match self.phase {
             CanaryPhase::Initialized if turn.now() >= self.request.at => {
                 // Give the canary the next pod template revision. The primary moves to that revision on promotion.
                 let template = turn.seen.store().deployments().now(self.request.app).template + 1;
-                self.send_command(Delivery::Create { template });
+                self.send_command(DeliveryChange::Create { template });
                 turn.orders.rollouts.push((self.request.app, RolloutStage::Began, 0));
                 self.phase = CanaryPhase::Creating;
             }
@@ -217,7 +217,7 @@ impl Flagger {
             CanaryPhase::Progressing => self.advance_canary(turn),
             CanaryPhase::Promoting => self.advance_promotion(turn),
             CanaryPhase::Finalising(sound) => {
-                self.send_command(Delivery::Scale { set: self.canary, replicas: 0 });
+                self.send_command(DeliveryChange::Scale { set: self.canary, replicas: 0 });
                 self.write_queue.end(match sound {
                     true => Ok(()),
                     false => Err(format!("Flagger rolled back {}", self.request.name)),
@@ -231,17 +231,17 @@ impl Flagger {
     }
 
     /// Once the canary ReplicaSet exists, scales it to full size with a traffic weight of 0.
-    fn scale_up_canary(&mut self, turn: &mut Turn<'_, '_>) {
+    fn scale_up_canary(&mut self, turn: &mut ActorTurn<'_, '_>) {
         let Some(set) = turn.seen.store().set_beside(self.request.app) else { return };
         self.canary = set;
         let replicas = turn.seen.store().deployments().now(self.request.app).replicas;
-        self.send_command(Delivery::Weigh { set, percent: 0 });
-        self.send_command(Delivery::Scale { set, replicas });
+        self.send_command(DeliveryChange::Weigh { set, percent: 0 });
+        self.send_command(DeliveryChange::Scale { set, replicas });
         self.unready_since = Some(turn.now());
         self.phase = CanaryPhase::Progressing;
     }
 
-    fn advance_canary(&mut self, turn: &mut Turn<'_, '_>) {
+    fn advance_canary(&mut self, turn: &mut ActorTurn<'_, '_>) {
         // Like Flagger's `IsPrimaryReady`, make no progress while the primary has unavailable pods.
         if !self.is_primary_available(turn) {
             return;
@@ -272,7 +272,7 @@ impl Flagger {
         self.phase = CanaryPhase::Promoting;
     }
 
-    fn canary_metrics_pass(&mut self, turn: &Turn<'_, '_>) -> bool {
+    fn canary_metrics_pass(&mut self, turn: &ActorTurn<'_, '_>) -> bool {
         self.measurement_count += 1;
         let finding = self.settings.metric_thresholds.measure(
             self.request.app,
@@ -281,10 +281,10 @@ impl Flagger {
             self.measurement_count,
             turn,
         );
-        finding == Finding::Passed
+        finding == MeasurementResult::Passed
     }
 
-    fn advance_promotion(&mut self, turn: &mut Turn<'_, '_>) {
+    fn advance_promotion(&mut self, turn: &mut ActorTurn<'_, '_>) {
         if !self.is_primary_rolled_out(turn) {
             return;
         }
@@ -295,14 +295,14 @@ impl Flagger {
         }
     }
 
-    fn is_primary_available(&self, turn: &Turn<'_, '_>) -> bool {
+    fn is_primary_available(&self, turn: &ActorTurn<'_, '_>) -> bool {
         let deployment = turn.seen.store().deployments().now(self.request.app);
         let own = deployment.sets.iter().filter(|set| **set != self.canary);
         let available = own.map(|set| count(self.request.app, *set, Span::ZERO, turn.seen).0.available);
         available.sum::<u32>() >= deployment.replicas
     }
 
-    fn is_primary_rolled_out(&self, turn: &Turn<'_, '_>) -> bool {
+    fn is_primary_rolled_out(&self, turn: &ActorTurn<'_, '_>) -> bool {
         let store = turn.seen.store();
         let deployment = store.deployments().now(self.request.app);
         deployment.sets.iter().all(|set| {
@@ -313,11 +313,11 @@ impl Flagger {
     }
 
     /// Routes all traffic to the primary and scales the canary to 0, like Flagger's `rollback`.
-    fn roll_back(&mut self, reason: &str, turn: &mut Turn<'_, '_>) {
+    fn roll_back(&mut self, reason: &str, turn: &mut ActorTurn<'_, '_>) {
         turn.remark(format!("Flagger is rolling back {}: {reason}", self.request.name));
         turn.orders.rollouts.push((self.request.app, RolloutStage::Aborted, 0));
         self.weight = 0;
-        self.send_command(Delivery::Weigh { set: self.canary, percent: 0 });
+        self.send_command(DeliveryChange::Weigh { set: self.canary, percent: 0 });
         self.phase = CanaryPhase::Finalising(false);
         // Scale the canary to 0 now rather than at the next interval.
         self.reconcile(turn);
@@ -325,9 +325,9 @@ impl Flagger {
 }
 
 impl Actor for Flagger {
-    fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
+    fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
         let mut numbers = self.command_ids;
-        let mut turn = Turn::new(seen, answers, orders, &mut numbers);
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
         let ticks = self.analysis_poll_schedule(&turn);
         if self.write_queue.is_free(&mut turn) {
             if self.phase == CanaryPhase::Creating {

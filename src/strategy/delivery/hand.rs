@@ -4,10 +4,13 @@ use std::collections::VecDeque;
 
 use crate::base::{Span, Time};
 use crate::strategy::actor::Poll;
-use crate::strategy::turn::Turn;
+use crate::strategy::turn::ActorTurn;
 use crate::world::messages::command::Command;
-use crate::world::messages::reported::Sight;
+use crate::world::messages::reported::WatchedState;
 use crate::world::store::ApiError;
+
+// The names of earlier releases.
+pub use self::SerialWrites as Hand;
 
 /// Delay before a failed write is retried. Estimate: client-go's workqueue requeues a failed reconcile with a backoff
 /// of milliseconds to minutes, and API server outages last seconds.
@@ -17,7 +20,7 @@ const ROLLOUT_CONTROLLER_WATCH_DELAY: Span = Span::millis(100);
 
 /// A queue of API writes that are sent one at a time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Hand {
+pub struct SerialWrites {
     queued_writes: VecDeque<Command>,
     in_flight_command_id: Option<u32>,
     retry_at: Time,
@@ -26,7 +29,7 @@ pub struct Hand {
     rollout_result: Option<Result<(), String>>,
 }
 
-impl Hand {
+impl SerialWrites {
     /// Queues an API write, to be sent after the earlier ones.
     pub fn write(&mut self, command: Command) {
         self.queued_writes.push_back(command);
@@ -38,7 +41,7 @@ impl Hand {
     }
 
     /// Handles the response to the current API write and sends the next one. Returns true if none is left.
-    pub fn is_free(&mut self, turn: &mut Turn<'_, '_>) -> bool {
+    pub fn is_free(&mut self, turn: &mut ActorTurn<'_, '_>) -> bool {
         if let Some(order) = self.in_flight_command_id {
             let Some(answer) = turn.answer(order) else { return false };
             self.in_flight_command_id = None;
@@ -64,7 +67,9 @@ impl Hand {
     }
 
     /// Wakes the rollout controller shortly after any change in the cluster, like a Kubernetes watch.
-    pub fn watch(turn: &mut Turn<'_, '_>) {
-        turn.wait.polls.push((Poll { phase: turn.now(), period: ROLLOUT_CONTROLLER_WATCH_DELAY }, Sight::Anything));
+    pub fn watch(turn: &mut ActorTurn<'_, '_>) {
+        turn.wait
+            .polls
+            .push((Poll { phase: turn.now(), period: ROLLOUT_CONTROLLER_WATCH_DELAY }, WatchedState::Anything));
     }
 }

@@ -17,25 +17,28 @@ pub mod steps;
 
 use super::actor::Actor;
 use crate::base::Time;
-use crate::config::{Entry, Values, nearest};
+use crate::config::{CatalogEntry, SettingValues, nearest};
 use crate::world::ids::AppId;
+
+// The names of earlier releases.
+pub use self::RolloutRequest as Asked;
 
 /// A progressive delivery tool that a scenario can select in `[[rollout]]`.
 #[derive(Debug)]
 pub struct DeliveryEntry {
     /// The progressive delivery tool's name, description and settings.
-    pub entry: &'static Entry,
+    pub entry: &'static CatalogEntry,
     /// Validates the settings beyond their individual types and ranges.
-    pub check: fn(&Values) -> Result<(), String>,
+    pub check: fn(&SettingValues) -> Result<(), String>,
     /// Builds the tool's controller for one rollout from the values of its settings.
-    pub build: fn(&Asked, &Values) -> Box<dyn Actor>,
+    pub build: fn(&RolloutRequest, &SettingValues) -> Box<dyn Actor>,
     /// Whether the tool manages the workload's ReplicaSets itself, in place of a Deployment.
     pub owns_sets: bool,
 }
 
 /// A request to roll out a new version of a workload at a given time.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Asked {
+pub struct RolloutRequest {
     /// The workload to update.
     pub app: AppId,
     /// The workload's name, used in messages and as the key of random samples.
@@ -48,11 +51,11 @@ pub struct Asked {
 #[derive(Clone, Debug)]
 pub struct Rollout {
     /// The workload to update and the rollout's start time.
-    pub asked: Asked,
+    pub asked: RolloutRequest,
     /// The tool that performs the rollout.
     pub entry: &'static DeliveryEntry,
     /// The settings of the progressive delivery tool that performs the rollout.
-    pub values: Values,
+    pub values: SettingValues,
 }
 
 impl Rollout {
@@ -84,7 +87,7 @@ mod tests {
         for tool in CATALOG {
             assert_eq!(tool.entry.mistakes(), Vec::<String>::new());
             assert_eq!((tool.check)(&tool.entry.defaults()), Ok(()));
-            let asked = Asked { app: AppId(0), name: "web".to_owned(), at: Time::ZERO };
+            let asked = RolloutRequest { app: AppId(0), name: "web".to_owned(), at: Time::ZERO };
             let actor = (tool.build)(&asked, &tool.entry.defaults());
             assert_eq!(format!("{actor:?}"), format!("{:?}", actor.boxed_clone()));
         }

@@ -10,7 +10,7 @@ use super::argo_settings::{
     ANALYSIS_INTERVAL_SETTING, ANALYSIS_MEASUREMENTS_SETTING, ARGO_SCALE_DOWN_DELAY_SETTING,
     PROGRESS_DEADLINE_ABORT_SETTING, PROGRESS_DEADLINE_SETTING,
 };
-use crate::config::{Entry, Setting};
+use crate::config::{CatalogEntry, Setting};
 
 /// The `service-switch` rollout tool.
 pub static SERVICE_SWITCH: DeliveryEntry = DeliveryEntry {
@@ -24,7 +24,7 @@ pub static SERVICE_SWITCH: DeliveryEntry = DeliveryEntry {
 const EXAMPLE_RUNBOOK_DEFAULTS_SOURCE: &str =
     "rollproof's choice: an example for a manual blue-green switch; set it to match your runbook";
 
-static SERVICE_SWITCH_CATALOG_ENTRY: Entry = Entry {
+static SERVICE_SWITCH_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "service-switch",
     about: "Manual blue-green: starts a new Deployment next to the old one, then switches the Service's selector.",
     details: "A manual blue-green switch of a Service works like `argo-blue-green`, but with the waits of a manual \

@@ -3,9 +3,12 @@
 use crate::base::{Collect, Span};
 use crate::config::quantity;
 
+// The names of earlier releases.
+pub use self::CanaryStep as Step;
+
 /// One step of an Argo Rollouts canary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum CanaryStep {
     /// `setWeight`: the canary's share of traffic, in percent.
     Weight(u32),
     /// `pause`: waits for the duration, or until manual promotion if there is none.
@@ -21,11 +24,11 @@ pub enum Step {
 ///
 /// # Errors
 /// Returns a message that describes the first invalid step.
-pub fn steps(text: &str) -> Result<Vec<Step>, String> {
+pub fn steps(text: &str) -> Result<Vec<CanaryStep>, String> {
     text.split(',').map(str::trim).filter(|step| !step.is_empty()).map(parse_canary_step).collect()
 }
 
-fn parse_canary_step(text: &str) -> Result<Step, String> {
+fn parse_canary_step(text: &str) -> Result<CanaryStep, String> {
     let words = text.split_whitespace().collect_vec();
     let unknown = || {
         format!(
@@ -34,18 +37,18 @@ fn parse_canary_step(text: &str) -> Result<Step, String> {
     };
     match words.as_slice() {
         ["weight", percent] => match percent.trim_end_matches('%').parse() {
-            Ok(percent @ 0..=100) => Ok(Step::Weight(percent)),
+            Ok(percent @ 0..=100) => Ok(CanaryStep::Weight(percent)),
             Ok(_) | Err(_) => {
                 Err(format!("invalid canary step `{text}`: the weight must be a percentage from 0 to 100"))
             }
         },
-        ["pause"] => Ok(Step::Pause(None)),
+        ["pause"] => Ok(CanaryStep::Pause(None)),
         ["pause", span] => match quantity::span(span) {
-            Ok(span) => Ok(Step::Pause(Some(span))),
+            Ok(span) => Ok(CanaryStep::Pause(Some(span))),
             Err(_) => Err(format!("invalid canary step `{text}`: the pause must be a duration such as `90s`")),
         },
-        ["analysis"] => Ok(Step::Analysis),
-        ["scale", pods] => pods.parse().map(Step::Scale).map_err(|_| unknown()),
+        ["analysis"] => Ok(CanaryStep::Analysis),
+        ["scale", pods] => pods.parse().map(CanaryStep::Scale).map_err(|_| unknown()),
         _ => Err(unknown()),
     }
 }
@@ -57,8 +60,11 @@ mod tests {
     #[test]
     fn canary_steps_parse_in_order_and_invalid_ones_are_reported() {
         let read = steps("weight 20, pause 1m, analysis, scale 3, pause").expect("they are sound");
-        let minute = Step::Pause(Some(Span::mins(1)));
-        assert_eq!(read, [Step::Weight(20), minute, Step::Analysis, Step::Scale(3), Step::Pause(None)]);
+        let minute = CanaryStep::Pause(Some(Span::mins(1)));
+        assert_eq!(
+            read,
+            [CanaryStep::Weight(20), minute, CanaryStep::Analysis, CanaryStep::Scale(3), CanaryStep::Pause(None)]
+        );
         assert!(steps("weight 120").is_err_and(|why| why.contains("0 to 100")));
         assert!(steps("paus 1m").is_err_and(|why| why.contains("invalid canary step `paus 1m`: use")));
     }

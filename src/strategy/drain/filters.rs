@@ -8,8 +8,8 @@
 use super::{DrainError, DrainSettings};
 use crate::base::DynSort;
 use crate::world::ids::{NodeId, PodId};
-use crate::world::messages::reported::Reported;
-use crate::world::spec::Keeper;
+use crate::world::messages::reported::ReportedState;
+use crate::world::spec::PodController;
 use crate::world::store::Phase;
 
 /// Returns the pods to evict from `node`.
@@ -19,7 +19,7 @@ use crate::world::store::Phase;
 pub(super) fn pods_to_evict(
     node: NodeId,
     settings: &DrainSettings,
-    cluster_view: &Reported<'_>,
+    cluster_view: &ReportedState<'_>,
 ) -> Result<Vec<PodId>, Vec<DrainError>> {
     let on_node = cluster_view.pods_on(node);
     let mut refused =
@@ -32,7 +32,11 @@ pub(super) fn pods_to_evict(
     }
 }
 
-fn drain_filter_rejection(pod: PodId, settings: &DrainSettings, cluster_view: &Reported<'_>) -> Option<DrainError> {
+fn drain_filter_rejection(
+    pod: PodId,
+    settings: &DrainSettings,
+    cluster_view: &ReportedState<'_>,
+) -> Option<DrainError> {
     if cluster_view.is_of_daemon_set(pod) {
         return (!settings.ignore_daemonsets).then_some(DrainError::DaemonSet(pod));
     }
@@ -42,7 +46,7 @@ fn drain_filter_rejection(pod: PodId, settings: &DrainSettings, cluster_view: &R
         None
     } else if asked.local_data && !settings.delete_emptydir_data {
         Some(DrainError::LocalData(pod))
-    } else if asked.keeper == Keeper::Nobody && !settings.force {
+    } else if asked.keeper == PodController::Nobody && !settings.force {
         Some(DrainError::Unmanaged(pod))
     } else {
         None

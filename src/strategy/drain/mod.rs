@@ -18,18 +18,24 @@ mod task;
 #[cfg(test)]
 mod tests;
 
-pub use settings::{Attempts, Bypass, DrainSettings, EVICT_RETRY, GONE_POLL, SkipWait};
+pub use settings::{
+    DELETION_POLL, DELETION_POLL as GONE_POLL, DrainAttempts, DrainAttempts as Attempts, DrainSettings, EVICT_RETRY,
+    PdbBypass, PdbBypass as Bypass, SkipWait,
+};
 
-use super::actor::{NotYet, Part, Poll};
+use super::actor::{Poll, SubtaskWakeups, WaitReason};
 use super::checks::annotations::HonoredAnnotations;
-use super::turn::Turn;
+use super::turn::ActorTurn;
 use super::wait::WakeupSet;
 use crate::base::Time;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::command::Command;
-use crate::world::messages::reported::Reported;
+use crate::world::messages::reported::ReportedState;
 use crate::world::store::{ApiError, Revision};
 use task::{CachedEvictionPollTimes, EvictionState, EvictionTask, evict_or_delete_pod};
+
+// The names of earlier releases.
+pub use self::DrainResult as Drained;
 
 /// Why a drain failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,7 +85,7 @@ impl DrainError {
     }
 
     /// Formats the error as kubectl does.
-    pub fn described(&self, seen: &Reported<'_>) -> String {
+    pub fn described(&self, seen: &ReportedState<'_>) -> String {
         let name = |pod: &PodId| seen.store().pod_label(*pod, seen.spec);
         match self {
             DrainError::Cordon(error) => format!("error cordoning node: {}", error.name()),
@@ -105,7 +111,7 @@ impl DrainError {
 
 /// The result of a finished drain.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Drained {
+pub struct DrainResult {
     /// Number of pods that the drain tried to remove.
     pub pods: usize,
     /// Number of eviction retries after HTTP 429 that the real tool would have made.
@@ -114,7 +120,7 @@ pub struct Drained {
     pub errors: Vec<DrainError>,
 }
 
-impl Drained {
+impl DrainResult {
     /// Summarizes the drain for the timeline. `label` is the node's name.
     pub fn told(&self, label: &str) -> String {
         let (pods, retries) = (self.pods, self.retries429);
@@ -122,12 +128,12 @@ impl Drained {
     }
 
     /// Returns the error message if the drain failed. `label` is the node's name.
-    pub fn failure(&self, label: &str, seen: &Reported<'_>) -> Option<String> {
+    pub fn failure(&self, label: &str, seen: &ReportedState<'_>) -> Option<String> {
         (!self.errors.is_empty()).then(|| format!("failed to drain node {label}: {}", self.error_message(seen)))
     }
 
     /// Joins the errors into one message. Pods that a filter rejected for the same reason are listed together.
-    pub(super) fn error_message(&self, cluster_view: &Reported<'_>) -> String {
+    pub(super) fn error_message(&self, cluster_view: &ReportedState<'_>) -> String {
         let mut text = String::new();
         let mut last = None;
         for error in &self.errors {
@@ -159,7 +165,7 @@ pub struct Drain {
 /// many nodes at once recheck only the nodes where something changed.
 #[derive(Clone, Debug)]
 struct CachedWakeupConditions {
-    wakeups: Part,
+    wakeups: SubtaskWakeups,
     /// Time at which the drain rechecks its pods even if nothing changed.
     recheck_at: Time,
     /// Inclusive range of the IDs of commands that still await a response.
@@ -227,7 +233,7 @@ impl Drain {
 
     /// Advances the drain as far as possible. Returns the result once every pod's task has finished.
     #[inline]
-    pub fn step(&mut self, turn: &mut Turn<'_, '_>) -> Option<Drained> {
+    pub fn step(&mut self, turn: &mut ActorTurn<'_, '_>) -> Option<DrainResult> {
         let Some(rest) = self.cached_wakeups.as_ref().filter(|rest| self.is_wakeup_cache_valid(rest, turn)) else {
             return self.advance_drain(turn);
         };
@@ -238,7 +244,7 @@ impl Drain {
     /// Fast path for a blocked eviction: handles the response and returns true if the cached wake-up conditions remain
     /// valid. A PDB rejects a node's pods one after another. The first rejection sets the retry time for all of them,
     /// and the last response refreshes the list of blocked pods.
-    fn try_blocked_eviction_fast_path(&mut self, turn: &mut Turn<'_, '_>) -> bool {
+    fn try_blocked_eviction_fast_path(&mut self, turn: &mut ActorTurn<'_, '_>) -> bool {
         let (DrainState::RemovingPods { deadline, tasks, .. }, Some(rest)) = (&mut self.stage, &self.cached_wakeups)
         else {
             return false;
@@ -261,7 +267,7 @@ impl Drain {
         is_awaited
     }
 
-    fn advance_drain(&mut self, turn: &mut Turn<'_, '_>) -> Option<Drained> {
+    fn advance_drain(&mut self, turn: &mut ActorTurn<'_, '_>) -> Option<DrainResult> {
         self.advance_cordon(turn);
         self.list_pods_to_evict(turn);
         let moved = self
@@ -270,7 +276,7 @@ impl Drain {
             .is_some_and(|rest| rest.pod_count_and_last_pod != self.bound_pod_count_and_last_pod(turn.seen));
         let drained = match &mut self.stage {
             DrainState::Cordoning(_) | DrainState::ListingPods => None,
-            DrainState::Failed(errors) => Some(Drained { pods: 0, retries429: 0, errors: std::mem::take(errors) }),
+            DrainState::Failed(errors) => Some(DrainResult { pods: 0, retries429: 0, errors: std::mem::take(errors) }),
             DrainState::RemovingPods { deadline, slow_drain_alert_at: alert, earliest_finish: least, tasks } => {
                 if turn.now() >= *alert {
                     *alert = Time::NEVER;
@@ -299,7 +305,7 @@ impl Drain {
     }
 
     /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
-    pub fn arm(&self, turn: &mut Turn<'_, '_>) {
+    pub fn arm(&self, turn: &mut ActorTurn<'_, '_>) {
         if let Some(rest) = &self.cached_wakeups {
             turn.part(&rest.wakeups);
             if turn.seen.store().revision() != rest.seen_revision {
@@ -311,7 +317,7 @@ impl Drain {
     /// Whether none of the drain's cached wake-up conditions can have fired, apart from command responses. If so, the
     /// pods need no recheck.
     #[inline]
-    fn is_wakeup_cache_valid(&self, cache: &CachedWakeupConditions, turn: &Turn<'_, '_>) -> bool {
+    fn is_wakeup_cache_valid(&self, cache: &CachedWakeupConditions, turn: &ActorTurn<'_, '_>) -> bool {
         let now = turn.now();
         now < cache.recheck_at
             && turn.seen.api.is_ok()
@@ -319,7 +325,7 @@ impl Drain {
             && !cache.retry_schedules.iter().any(|poll| poll.ticks_at(now))
     }
 
-    fn build_wakeup_cache(&self, cluster_view: &Reported<'_>) -> Option<CachedWakeupConditions> {
+    fn build_wakeup_cache(&self, cluster_view: &ReportedState<'_>) -> Option<CachedWakeupConditions> {
         let DrainState::RemovingPods { deadline, slow_drain_alert_at: alert, earliest_finish: least, tasks } =
             &self.stage
         else {
@@ -329,7 +335,7 @@ impl Drain {
         held.wake_no_later_than(*alert);
         if cluster_view.now < *least && drain_result_if_finished(tasks).is_some() {
             held.wake_no_later_than(*least);
-            held.add_wait_reason(NotYet::Pause);
+            held.add_wait_reason(WaitReason::Pause);
         }
         for task in tasks {
             task.register_wakeups(self.node, &self.settings, *deadline, cluster_view, &mut held);
@@ -364,12 +370,12 @@ impl Drain {
         })
     }
 
-    fn bound_pod_count_and_last_pod(&self, cluster_view: &Reported<'_>) -> (usize, Option<PodId>) {
+    fn bound_pod_count_and_last_pod(&self, cluster_view: &ReportedState<'_>) -> (usize, Option<PodId>) {
         let pods = cluster_view.pods_on(self.node);
         (pods.len(), pods.last().copied())
     }
 
-    fn advance_cordon(&mut self, turn: &mut Turn<'_, '_>) {
+    fn advance_cordon(&mut self, turn: &mut ActorTurn<'_, '_>) {
         let DrainState::Cordoning(order) = &mut self.stage else { return };
         let Some(given) = *order else {
             *order = Some(turn.give(Command::Cordon(self.node)));
@@ -382,7 +388,7 @@ impl Drain {
         }
     }
 
-    fn list_pods_to_evict(&mut self, turn: &mut Turn<'_, '_>) {
+    fn list_pods_to_evict(&mut self, turn: &mut ActorTurn<'_, '_>) {
         let DrainState::ListingPods = self.stage else { return };
         if let Err(error) = turn.seen.api {
             self.stage = DrainState::Failed(vec![DrainError::List(error)]);
@@ -402,11 +408,11 @@ impl Drain {
             first += turn.command_time(self.settings.command_time);
             let app = &turn.seen.spec.apps[turn.seen.store().pods().app(*pod)];
             let bypass = match self.settings.bypass {
-                Some(Bypass::After(span)) => first + span,
-                Some(Bypass::GraceBeforeDeadline) if deadline < Time::NEVER => {
+                Some(PdbBypass::After(span)) => first + span,
+                Some(PdbBypass::GraceBeforeDeadline) if deadline < Time::NEVER => {
                     deadline - self.settings.grace.unwrap_or(app.grace)
                 }
-                Some(Bypass::GraceBeforeDeadline) | None => Time::NEVER,
+                Some(PdbBypass::GraceBeforeDeadline) | None => Time::NEVER,
             };
             let state = match self.honored_annotations.protection_blocking_eviction(*pod, turn.seen) {
                 Some(protection) => EvictionState::ProtectedByAnnotation(protection),
@@ -447,7 +453,11 @@ fn mark_tasks_of_gone_pods(tasks: &mut [EvictionTask], remaining_pods: &[PodId])
 }
 
 /// Evicts the critical pods once all other pods are gone. If any other task failed, the critical pods are left alone.
-fn evict_critical_pods_after_others(tasks: &mut [EvictionTask], settings: &DrainSettings, turn: &mut Turn<'_, '_>) {
+fn evict_critical_pods_after_others(
+    tasks: &mut [EvictionTask],
+    settings: &DrainSettings,
+    turn: &mut ActorTurn<'_, '_>,
+) {
     let held = |task: &EvictionTask| matches!(task.state, EvictionState::AwaitingNonCriticalPods);
     let others = tasks.iter().filter(|task| !held(task));
     if !settings.critical_last
@@ -467,12 +477,12 @@ fn evict_critical_pods_after_others(tasks: &mut [EvictionTask], settings: &Drain
     }
 }
 
-fn drain_result_if_finished(tasks: &[EvictionTask]) -> Option<Drained> {
+fn drain_result_if_finished(tasks: &[EvictionTask]) -> Option<DrainResult> {
     let mut errors = Vec::new();
     for task in tasks {
         let EvictionState::Finished(error) = task.state else { return None };
         errors.extend(error);
     }
     let retries429 = tasks.iter().map(|task| task.retries).sum();
-    Some(Drained { pods: tasks.len(), retries429, errors })
+    Some(DrainResult { pods: tasks.len(), retries429, errors })
 }

@@ -7,7 +7,7 @@ use crate::engine::Dist;
 pub const EVICT_RETRY: Span = Span::secs(5);
 /// Polling interval while waiting for an evicted pod to disappear. Source: kubectl `pkg/drain/drain.go`,
 /// `waitForDelete`.
-pub const GONE_POLL: Span = Span::secs(1);
+pub const DELETION_POLL: Span = Span::secs(1);
 
 /// Settings that describe how an upgrade tool drains a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,9 +42,9 @@ pub struct DrainSettings {
     /// Polling interval while waiting for an evicted pod to disappear. Must be positive.
     pub look: Span,
     /// Splits the drain into attempts separated by pauses. `None` means one continuous attempt.
-    pub attempts: Option<Attempts>,
+    pub attempts: Option<DrainAttempts>,
     /// When to delete a pod whose eviction a PodDisruptionBudget keeps blocking. `None` means never.
-    pub bypass: Option<Bypass>,
+    pub bypass: Option<PdbBypass>,
     /// Evicts pods with a critical priority class only after all other pods are gone.
     pub critical_last: bool,
     /// When to stop waiting for a terminating pod. `None` means waiting until each Pod object is gone.
@@ -55,7 +55,7 @@ pub struct DrainSettings {
 
 /// When a drain deletes a pod whose eviction a PodDisruptionBudget keeps blocking.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Bypass {
+pub enum PdbBypass {
     /// Deletes a pod whose eviction is still blocked this long after the first eviction attempt.
     After(Span),
     /// Deletes the pod one termination grace period before the drain's deadline, so that it is gone in time.
@@ -74,7 +74,7 @@ pub struct SkipWait {
 /// An endless schedule of drain attempts separated by pauses. An attempt has the same outcome as the previous one
 /// unless the cluster has changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Attempts {
+pub struct DrainAttempts {
     /// Duration of one drain attempt.
     pub length: Span,
     /// Pause between drain attempts until `slow_after` has passed.
@@ -85,7 +85,7 @@ pub struct Attempts {
     pub slow_pause: Span,
 }
 
-impl Attempts {
+impl DrainAttempts {
     /// Returns the earliest time at or after `at` within a drain attempt. The first attempt started at `first`.
     pub fn open_from(self, first: Time, at: Time) -> Time {
         let (quick, slow) = (self.length + self.pause, self.length + self.slow_pause);
@@ -117,7 +117,7 @@ impl DrainSettings {
             force: true,
             delete_emptydir_data: true,
             past_budgets: false,
-            look: GONE_POLL,
+            look: DELETION_POLL,
             attempts: None,
             bypass: None,
             critical_last: false,

@@ -3,13 +3,13 @@
 use super::DrainError;
 use super::settings::DrainSettings;
 use crate::base::{Span, Time};
-use crate::strategy::actor::{NotYet, Poll};
+use crate::strategy::actor::{Poll, WaitReason};
 use crate::strategy::checks::annotations::DisruptionProtection;
-use crate::strategy::turn::Turn;
+use crate::strategy::turn::ActorTurn;
 use crate::strategy::wait::WakeupSet;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::command::Command;
-use crate::world::messages::reported::{Reported, Sight};
+use crate::world::messages::reported::{ReportedState, WatchedState};
 use crate::world::store::{ApiError, NodeReady, Revision};
 
 #[derive(Clone, Debug)]
@@ -81,7 +81,7 @@ impl EvictionTask {
     }
 
     #[inline]
-    pub(super) fn has_work_due(&self, turn: &Turn<'_, '_>) -> bool {
+    pub(super) fn has_work_due(&self, turn: &ActorTurn<'_, '_>) -> bool {
         match self.state {
             EvictionState::AwaitingNonCriticalPods | EvictionState::Finished(_) => false,
             EvictionState::ProtectedByAnnotation(protection) => {
@@ -99,7 +99,7 @@ impl EvictionTask {
         node: NodeId,
         settings: &DrainSettings,
         deadline: Time,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut ActorTurn<'_, '_>,
     ) {
         self.advance_eviction(node, settings, deadline, turn);
         let poll = match self.state {
@@ -115,7 +115,13 @@ impl EvictionTask {
             CachedEvictionPollTimes { next_poll: poll.from(turn.now()), deadline_poll: poll.from(deadline) };
     }
 
-    fn advance_eviction(&mut self, node: NodeId, settings: &DrainSettings, deadline: Time, turn: &mut Turn<'_, '_>) {
+    fn advance_eviction(
+        &mut self,
+        node: NodeId,
+        settings: &DrainSettings,
+        deadline: Time,
+        turn: &mut ActorTurn<'_, '_>,
+    ) {
         let now = turn.now();
         if let EvictionState::RequestInFlight { command_id: order, sent_at: asked, seen_revision: known } = self.state
             && let Some(result) = turn.answer(order)
@@ -197,7 +203,12 @@ impl EvictionTask {
     }
 
     /// Returns the time from which the drain stops waiting for the pod, even if its object still exists.
-    fn stop_waiting_for_pod_at(&self, node: NodeId, settings: &DrainSettings, cluster_view: &Reported<'_>) -> Time {
+    fn stop_waiting_for_pod_at(
+        &self,
+        node: NodeId,
+        settings: &DrainSettings,
+        cluster_view: &ReportedState<'_>,
+    ) -> Time {
         let Some(skip) = settings.skip_wait else { return Time::NEVER };
         let silent = cluster_view.node(node).is_some_and(|object| object.ready == NodeReady::Unknown);
         let deleting = cluster_view.pod(self.pod).and_then(|object| object.deleting);
@@ -208,7 +219,7 @@ impl EvictionTask {
     }
 
     /// Returns the task's final state if polling the terminating pod now would end the task.
-    fn final_state_if_polled_now(&self, cluster_view: &Reported<'_>) -> Option<EvictionState> {
+    fn final_state_if_polled_now(&self, cluster_view: &ReportedState<'_>) -> Option<EvictionState> {
         match cluster_view.api {
             Err(error) => Some(EvictionState::Finished(Some(DrainError::Poll(self.pod, error)))),
             Ok(()) => self.is_pod_gone.then_some(EvictionState::Finished(None)),
@@ -224,39 +235,42 @@ impl EvictionTask {
         node: NodeId,
         settings: &DrainSettings,
         deadline: Time,
-        cluster_view: &Reported<'_>,
+        cluster_view: &ReportedState<'_>,
         wakeups: &mut WakeupSet,
     ) {
         let (poll, has_changed) = match self.state {
             EvictionState::StartingCommand { send_at: at } => return wakeups.wake_no_later_than(at),
             EvictionState::ProtectedByAnnotation(protection) => {
                 wakeups.add_wait_reason(protection.wait_reason(cluster_view));
-                wakeups.wake_on_change(deletion_poll_schedule(self.first_attempt_at, settings), Sight::End(self.pod));
+                wakeups.wake_on_change(
+                    deletion_poll_schedule(self.first_attempt_at, settings),
+                    WatchedState::End(self.pod),
+                );
                 return wakeups.wake_no_later_than(protection.until.min(self.bypass_pdb_at));
             }
             EvictionState::Finished(Some(DrainError::Evict(pod, ApiError::SeveralBudgets))) => {
-                return wakeups.add_wait_reason(NotYet::SeveralBudgets { pod });
+                return wakeups.add_wait_reason(WaitReason::SeveralBudgets { pod });
             }
             EvictionState::AwaitingNonCriticalPods
             | EvictionState::RequestInFlight { .. }
             | EvictionState::Finished(_) => return,
             EvictionState::BlockedByPdb { seen_revision: known, .. } => {
-                wakeups.add_wait_reason(NotYet::BudgetSpent { pod: self.pod });
+                wakeups.add_wait_reason(WaitReason::BudgetSpent { pod: self.pod });
                 wakeups.wake_no_later_than(self.bypass_pdb_at);
-                wakeups.wake_on_change(self.retry_schedule(settings), Sight::Anything);
+                wakeups.wake_on_change(self.retry_schedule(settings), WatchedState::Anything);
                 (self.retry_schedule(settings), eviction_response_may_differ(cluster_view, known))
             }
             EvictionState::Terminating { since } => {
                 let poll = deletion_poll_schedule(since, settings);
-                wakeups.add_wait_reason(NotYet::Terminating { pod: self.pod });
-                wakeups.wake_on_change(poll, Sight::End(self.pod));
+                wakeups.add_wait_reason(WaitReason::Terminating { pod: self.pod });
+                wakeups.wake_on_change(poll, WatchedState::End(self.pod));
                 if let Some(skip) = settings.skip_wait {
                     wakeups.wake_no_later_than(
                         poll.from(self.stop_waiting_for_pod_at(node, settings, cluster_view))
                             .max(poll.after(cluster_view.now)),
                     );
                     if skip.unreachable {
-                        wakeups.wake_on_change(poll, Sight::Machines);
+                        wakeups.wake_on_change(poll, WatchedState::Machines);
                     }
                 }
                 (poll, self.final_state_if_polled_now(cluster_view).is_some())
@@ -280,7 +294,7 @@ pub(super) fn evict_or_delete_pod(
     pod: PodId,
     bypass_pdbs: bool,
     settings: &DrainSettings,
-    turn: &mut Turn<'_, '_>,
+    turn: &mut ActorTurn<'_, '_>,
 ) -> EvictionState {
     let forced = settings.forced_grace.filter(|_| bypass_pdbs);
     let own = turn.seen.spec.apps[turn.seen.store().pods().app(pod)].grace;
@@ -299,6 +313,6 @@ fn deletion_poll_schedule(since: Time, settings: &DrainSettings) -> Poll {
 }
 
 /// Whether retrying a rejected eviction could get another response: the API is failing or an object has changed.
-fn eviction_response_may_differ(cluster_view: &Reported<'_>, rejected_at_revision: Revision) -> bool {
+fn eviction_response_may_differ(cluster_view: &ReportedState<'_>, rejected_at_revision: Revision) -> bool {
     cluster_view.api.is_err() || cluster_view.store().revision() != rejected_at_revision
 }

@@ -2,20 +2,20 @@
 
 use super::*;
 use crate::base::Span;
-use crate::strategy::actor::{Actor, NotYet, Orders, Wait};
+use crate::strategy::actor::{Actor, Orders, WaitReason, Wakeups};
 use crate::strategy::tests::harness::{Harness, cluster_spec, time_at_secs};
-use crate::strategy::turn::OrderNumbers;
-use crate::world::messages::command::Answer;
+use crate::strategy::turn::CommandIds;
+use crate::world::messages::command::CommandResponse;
 
 #[derive(Clone, Debug)]
 struct SingleNodeDrainActor {
     drain: Drain,
-    command_ids: OrderNumbers,
+    command_ids: CommandIds,
 }
 
 impl Actor for SingleNodeDrainActor {
-    fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
-        let mut turn = Turn::new(seen, answers, orders, &mut self.command_ids);
+    fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut self.command_ids);
         if let Some(drained) = self.drain.step(&mut turn) {
             turn.remark(format!("{} pods, {} retries", drained.pods, drained.retries429));
             let errors: Vec<String> = drained.errors.iter().map(|error| error.described(seen)).collect();
@@ -32,7 +32,7 @@ impl Actor for SingleNodeDrainActor {
 fn drain_harness_for(spec: crate::world::spec::Spec, timeout: Option<Span>) -> Harness {
     let settings = DrainSettings { timeout, ..DrainSettings::new() };
     let drain = Drain::cordon_first(NodeId(1), settings);
-    Harness::new(spec, Box::new(SingleNodeDrainActor { drain, command_ids: OrderNumbers::default() }))
+    Harness::new(spec, Box::new(SingleNodeDrainActor { drain, command_ids: CommandIds::default() }))
 }
 
 /// Creates a cluster with one control-plane node and one worker, `workers-1`, that runs `pods` pods.
@@ -50,7 +50,7 @@ fn drain_end_time(harness: &Harness) -> Time {
 
 #[test]
 fn drain_attempts_have_a_fixed_length_and_later_pauses_are_longer() {
-    let attempts = Attempts {
+    let attempts = DrainAttempts {
         length: Span::secs(90),
         pause: Span::secs(60),
         slow_after: Span::secs(600),
@@ -99,7 +99,7 @@ fn a_blocked_drain_is_not_woken_while_nothing_changes() {
     let before = stage.actor_calls;
     stage.run_until(time_at_secs(100_000));
     assert_eq!(stage.actor_calls, before);
-    assert_eq!(stage.wait_reasons(), [NotYet::BudgetSpent { pod: PodId(0) }]);
+    assert_eq!(stage.wait_reasons(), [WaitReason::BudgetSpent { pod: PodId(0) }]);
 }
 
 #[test]
@@ -126,7 +126,7 @@ fn a_pod_with_two_pdbs_fails_to_evict_while_other_evictions_continue() {
     let change = crate::world::store::Change::PodStatus { pod: pending, phase, ready: false };
     stage.apply_store_change(&change).expect("the pod exists");
     stage.run_until(time_at_secs(5));
-    let expected = [NotYet::SeveralBudgets { pod: PodId(0) }, NotYet::Terminating { pod: pending }];
+    let expected = [WaitReason::SeveralBudgets { pod: PodId(0) }, WaitReason::Terminating { pod: pending }];
     assert_eq!(stage.wait_reasons(), expected);
     stage.run_until(time_at_secs(100));
     let (at, result) = stage.outcome.clone().expect("it has ended");

@@ -2,13 +2,16 @@
 
 use crate::base::{Collect, Id, Time};
 use crate::world::ids::{MasterId, NodeId, PoolId};
-use crate::world::messages::fact::{StepPhase, Unit};
-use crate::world::messages::reported::{Instance, RefusedLaunch, Reported};
+use crate::world::messages::fact::{StepPhase, UpgradeUnit};
+use crate::world::messages::reported::{Instance, RefusedLaunch, ReportedState};
 use crate::world::store::NodeReady;
+
+// The names of earlier releases.
+pub use self::{BootProgress as Standing, InstanceRef as Machine, NodeSlot as Place, UpgradeGroup as Group};
 
 /// A set of nodes that one stage of an upgrade plan upgrades together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Group {
+pub enum UpgradeGroup {
     /// The control-plane nodes.
     Masters,
     /// One worker node pool.
@@ -19,54 +22,54 @@ pub enum Group {
     Everything,
 }
 
-impl Group {
+impl UpgradeGroup {
     /// Whether an instance belongs to this group, even if it is detached.
-    pub fn has(self, machine: &Instance, seen: &Reported<'_>) -> bool {
+    pub fn has(self, machine: &Instance, seen: &ReportedState<'_>) -> bool {
         match self {
-            Group::Masters => machine.master.is_some(),
-            Group::Workers(pool) => machine.pool == Some(pool),
-            Group::AllWorkers => machine.pool.is_some_and(|pool| seen.spec.pools[pool].upgrade),
-            Group::Everything => machine.pool.is_none_or(|pool| seen.spec.pools[pool].upgrade),
+            UpgradeGroup::Masters => machine.master.is_some(),
+            UpgradeGroup::Workers(pool) => machine.pool == Some(pool),
+            UpgradeGroup::AllWorkers => machine.pool.is_some_and(|pool| seen.spec.pools[pool].upgrade),
+            UpgradeGroup::Everything => machine.pool.is_none_or(|pool| seen.spec.pools[pool].upgrade),
         }
     }
     /// Returns the group's running instances.
     pub fn machines<'a, 's>(
         self,
-        seen: &'s Reported<'a>,
+        seen: &'s ReportedState<'a>,
     ) -> impl Iterator<Item = (NodeId, &'a Instance)> + use<'a, 's> {
         seen.instances().filter(move |(_, machine)| machine.running && self.has(machine, seen))
     }
     /// Returns the identifier of this group in trace events.
-    pub fn unit(self) -> Unit {
+    pub fn unit(self) -> UpgradeUnit {
         match self {
-            Group::Masters => Unit::Masters,
-            Group::Workers(pool) => Unit::Pool(pool),
-            Group::AllWorkers | Group::Everything => Unit::Cluster,
+            UpgradeGroup::Masters => UpgradeUnit::Masters,
+            UpgradeGroup::Workers(pool) => UpgradeUnit::Pool(pool),
+            UpgradeGroup::AllWorkers | UpgradeGroup::Everything => UpgradeUnit::Cluster,
         }
     }
     /// Returns the group's name for messages.
-    pub fn name(self, seen: &Reported<'_>) -> String {
+    pub fn name(self, seen: &ReportedState<'_>) -> String {
         match self {
-            Group::Masters => "masters".to_owned(),
-            Group::Workers(pool) => seen.spec.pools[pool].name.clone(),
-            Group::AllWorkers => "workers".to_owned(),
-            Group::Everything => "cluster".to_owned(),
+            UpgradeGroup::Masters => "masters".to_owned(),
+            UpgradeGroup::Workers(pool) => seen.spec.pools[pool].name.clone(),
+            UpgradeGroup::AllWorkers => "workers".to_owned(),
+            UpgradeGroup::Everything => "cluster".to_owned(),
         }
     }
     /// Returns the number of zones that the group spans; at least one.
-    pub fn zones(self, seen: &Reported<'_>) -> u32 {
+    pub fn zones(self, seen: &ReportedState<'_>) -> u32 {
         match self {
-            Group::Masters => seen.store().layout().launch_zones(seen.spec, None).len() as u32,
-            Group::Workers(pool) => seen.store().layout().launch_zones(seen.spec, Some(pool)).len() as u32,
-            Group::AllWorkers | Group::Everything => 1,
+            UpgradeGroup::Masters => seen.store().layout().launch_zones(seen.spec, None).len() as u32,
+            UpgradeGroup::Workers(pool) => seen.store().layout().launch_zones(seen.spec, Some(pool)).len() as u32,
+            UpgradeGroup::AllWorkers | UpgradeGroup::Everything => 1,
         }
     }
     /// Returns the owners of the group's instance templates: node pools, or `None` for the control plane.
-    pub fn templates(self, seen: &Reported<'_>) -> Vec<Option<PoolId>> {
+    pub fn templates(self, seen: &ReportedState<'_>) -> Vec<Option<PoolId>> {
         match self {
-            Group::Masters | Group::Everything => vec![None],
-            Group::Workers(pool) => vec![Some(pool)],
-            Group::AllWorkers => {
+            UpgradeGroup::Masters | UpgradeGroup::Everything => vec![None],
+            UpgradeGroup::Workers(pool) => vec![Some(pool)],
+            UpgradeGroup::AllWorkers => {
                 seen.spec.pools.ids().filter(|pool| seen.spec.pools[*pool].upgrade).map(Some).collect_vec()
             }
         }
@@ -76,16 +79,16 @@ impl Group {
 /// A numbered position (slot) in a node group. A replacement instance takes over the slot of the instance that it
 /// replaces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Place {
+pub struct NodeSlot {
     pool: Option<PoolId>,
     control_plane_id: Option<MasterId>,
     slot: u32,
 }
 
-impl Place {
+impl NodeSlot {
     /// Returns the position in its node group that `machine` occupies.
-    pub fn of(machine: &Instance) -> Place {
-        Place { pool: machine.pool, control_plane_id: machine.master, slot: machine.slot }
+    pub fn of(machine: &Instance) -> NodeSlot {
+        NodeSlot { pool: machine.pool, control_plane_id: machine.master, slot: machine.slot }
     }
     /// Whether this is position number `slot` in `pool` (`None` for the control plane).
     pub fn is(self, pool: Option<PoolId>, slot: u32) -> bool {
@@ -93,8 +96,8 @@ impl Place {
     }
     /// Returns the position of an additional control-plane node. It matches any control-plane instance launched at
     /// position number `slot`.
-    pub fn of_new_master(slot: u32) -> Place {
-        Place { pool: None, control_plane_id: None, slot }
+    pub fn of_new_master(slot: u32) -> NodeSlot {
+        NodeSlot { pool: None, control_plane_id: None, slot }
     }
     /// Returns the number of this position within its node group.
     pub fn slot(self) -> u32 {
@@ -105,26 +108,26 @@ impl Place {
         same && (self.control_plane_id.is_none() || instance.master == self.control_plane_id)
     }
     /// Returns position number `slot` in a worker node pool.
-    pub fn in_pool(pool: PoolId, slot: u32) -> Place {
-        Place { pool: Some(pool), control_plane_id: None, slot }
+    pub fn in_pool(pool: PoolId, slot: u32) -> NodeSlot {
+        NodeSlot { pool: Some(pool), control_plane_id: None, slot }
     }
 }
 
 /// A reference to an instance that exists, is restarting, or is yet to be launched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Machine {
+pub enum InstanceRef {
     /// An existing instance that has not been restarted.
     Here(NodeId),
     /// An instance that was rebooted, or whose kubelet was restarted, at the given time.
     Restarted(NodeId, Time),
     /// A future instance: the newest one that occupies this position in its node group and has at least the given node
     /// index.
-    Coming(Place, usize),
+    Coming(NodeSlot, usize),
 }
 
 /// An instance's progress from launch to Ready.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Standing {
+pub enum BootProgress {
     /// The instance has not been launched yet.
     Awaited,
     /// Launched or restarting; its kubelet has not registered yet.
@@ -135,24 +138,24 @@ pub enum Standing {
     Ready,
 }
 
-impl Standing {
+impl BootProgress {
     /// Returns the upgrade phase that is reported for this state.
     pub fn phase(self) -> StepPhase {
         match self {
-            Standing::Awaited => StepPhase::Transition,
-            Standing::Booting => StepPhase::Booting,
-            Standing::Joining => StepPhase::Joining,
-            Standing::Ready => StepPhase::Gate,
+            BootProgress::Awaited => StepPhase::Transition,
+            BootProgress::Booting => StepPhase::Booting,
+            BootProgress::Joining => StepPhase::Joining,
+            BootProgress::Ready => StepPhase::Gate,
         }
     }
 }
 
-impl Machine {
+impl InstanceRef {
     /// Returns the instance's ID, or `None` if it has not been launched yet.
-    pub fn node(self, seen: &Reported<'_>) -> Option<NodeId> {
+    pub fn node(self, seen: &ReportedState<'_>) -> Option<NodeId> {
         match self {
-            Machine::Here(node) | Machine::Restarted(node, _) => Some(node),
-            Machine::Coming(place, from) => {
+            InstanceRef::Here(node) | InstanceRef::Restarted(node, _) => Some(node),
+            InstanceRef::Coming(place, from) => {
                 let takes = |node: &NodeId| {
                     let machine = seen.instance(*node);
                     machine.running && place.is_slot_occupied_by(machine)
@@ -163,29 +166,29 @@ impl Machine {
     }
 
     /// Returns the position in its node group that a future instance will occupy, or `None` for an existing instance.
-    pub fn place(self) -> Option<Place> {
-        if let Machine::Coming(place, _) = self { Some(place) } else { None }
+    pub fn place(self) -> Option<NodeSlot> {
+        if let InstanceRef::Coming(place, _) = self { Some(place) } else { None }
     }
 
     /// Returns the cloud provider's refusal to launch this instance, unless a later launch has succeeded.
-    pub fn refused<'a>(self, seen: &'a Reported<'_>) -> Option<&'a RefusedLaunch> {
-        let Machine::Coming(place, _) = self else { return None };
+    pub fn refused<'a>(self, seen: &'a ReportedState<'_>) -> Option<&'a RefusedLaunch> {
+        let InstanceRef::Coming(place, _) = self else { return None };
         seen.refused().iter().find(|refused| place.is(refused.pool, refused.slot))
     }
 
     /// Returns the instance's progress from launch to Ready.
-    pub fn standing(self, seen: &Reported<'_>) -> Standing {
-        let Some(node) = self.node(seen) else { return Standing::Awaited };
+    pub fn standing(self, seen: &ReportedState<'_>) -> BootProgress {
+        let Some(node) = self.node(seen) else { return BootProgress::Awaited };
         let since = match self {
-            Machine::Here(_) | Machine::Coming(..) => Time::ZERO,
-            Machine::Restarted(_, since) => since,
+            InstanceRef::Here(_) | InstanceRef::Coming(..) => Time::ZERO,
+            InstanceRef::Restarted(_, since) => since,
         };
         match seen.node(node) {
             Some(object) if object.registered >= since => match object.ready {
-                NodeReady::True => Standing::Ready,
-                NodeReady::False | NodeReady::Unknown => Standing::Joining,
+                NodeReady::True => BootProgress::Ready,
+                NodeReady::False | NodeReady::Unknown => BootProgress::Joining,
             },
-            Some(_) | None => Standing::Booting,
+            Some(_) | None => BootProgress::Booting,
         }
     }
 }
@@ -194,7 +197,7 @@ impl Machine {
 /// yet.
 pub(super) fn instances_awaiting_replacement<'a>(
     pool: Option<PoolId>,
-    cluster_view: &'a Reported<'_>,
+    cluster_view: &'a ReportedState<'_>,
 ) -> impl Iterator<Item = NodeId> + 'a {
     let later = move |node: NodeId, slot: u32| {
         cluster_view

@@ -1,11 +1,11 @@
 //! Sends a batch of node commands at once and collects their responses.
 
 use crate::base::{Collect, Span};
-use crate::strategy::actor::{NotYet, Poll};
-use crate::strategy::turn::Turn;
+use crate::strategy::actor::{Poll, WaitReason};
+use crate::strategy::turn::ActorTurn;
 use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
-use crate::world::messages::reported::Sight;
+use crate::world::messages::reported::WatchedState;
 use crate::world::store::ApiError;
 
 /// Delay before a failed node command, such as a cordon, is retried, if the upgrade tool retries.
@@ -23,7 +23,7 @@ pub(super) struct CommandBatch {
 }
 
 impl CommandBatch {
-    pub(super) fn new(commands: Vec<Command>, turn: &Turn<'_, '_>) -> CommandBatch {
+    pub(super) fn new(commands: Vec<Command>, turn: &ActorTurn<'_, '_>) -> CommandBatch {
         CommandBatch {
             unsent: commands,
             in_flight: Vec::new(),
@@ -35,7 +35,7 @@ impl CommandBatch {
     pub(super) fn for_nodes(
         nodes: &[NodeId],
         make_command: impl Fn(NodeId) -> Command,
-        turn: &Turn<'_, '_>,
+        turn: &ActorTurn<'_, '_>,
     ) -> CommandBatch {
         CommandBatch::new(nodes.iter().map(|node| make_command(*node)).collect_vec(), turn)
     }
@@ -45,7 +45,7 @@ impl CommandBatch {
     pub(super) fn advance_to_result(
         &mut self,
         retry_failures: bool,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut ActorTurn<'_, '_>,
     ) -> Option<Result<(), ApiError>> {
         for (order, command) in std::mem::take(&mut self.in_flight) {
             match turn.answer(order) {
@@ -78,10 +78,10 @@ impl CommandBatch {
     }
 
     /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
-    pub(super) fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
+    pub(super) fn register_wakeups(&self, turn: &mut ActorTurn<'_, '_>) {
         if !self.unsent.is_empty() {
-            turn.blocked(NotYet::ApiSilent);
-            turn.poll(self.retry_schedule(), Sight::Anything);
+            turn.blocked(WaitReason::ApiSilent);
+            turn.poll(self.retry_schedule(), WatchedState::Anything);
             if turn.seen.api.is_ok() {
                 turn.until(self.retry_schedule().after(turn.now()));
             }

@@ -1,13 +1,13 @@
 //! The conditions that a health check (`Gate`) evaluates, and the messages for unmet ones.
 
-use super::arrival::{Group, Machine, Standing, instances_awaiting_replacement};
+use super::arrival::{BootProgress, InstanceRef, UpgradeGroup, instances_awaiting_replacement};
 use crate::base::{Collect, Id};
 use crate::strategy::checks::pdb_checks::unsatisfiable_pdb_error;
 use crate::strategy::checks::validation::{ValidatedInstanceGroups, first_validation_failure};
 use crate::world::ids::{MasterId, NodeId};
-use crate::world::messages::disturbance::MasterProcess;
+use crate::world::messages::disturbance::ControlPlaneProcess;
 use crate::world::messages::membership::Membership;
-use crate::world::messages::reported::{Reported, Sight};
+use crate::world::messages::reported::{ReportedState, WatchedState};
 use crate::world::store::NodeReady;
 
 /// One condition of a health check.
@@ -84,37 +84,37 @@ impl Condition {
     }
 
     /// Returns the kind of cluster change that can alter this condition's result.
-    pub(super) const fn relevant_change_kind(self) -> Sight {
+    pub(super) const fn relevant_change_kind(self) -> WatchedState {
         match self {
             Condition::NodeReady
             | Condition::ExtrasReady
             | Condition::ExtrasInEachZone
             | Condition::GroupReady
-            | Condition::Api => Sight::Machines,
+            | Condition::Api => WatchedState::Machines,
             Condition::StaticPods | Condition::Etcd | Condition::EtcdSpare | Condition::MemberRemovable => {
-                Sight::ControlPlane
+                WatchedState::ControlPlane
             }
             Condition::ControlPlane
             | Condition::OtherMasters
             | Condition::Apps
             | Condition::Validation
-            | Condition::BudgetsPermit => Sight::Anything,
+            | Condition::BudgetsPermit => WatchedState::Anything,
         }
     }
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct HealthCheckScope<'a> {
-    pub(super) group: Group,
+    pub(super) group: UpgradeGroup,
     /// The instance being upgraded, or `None` for a check of the whole group.
-    pub(super) instance: Option<Machine>,
-    pub(super) surge_nodes: &'a [Machine],
+    pub(super) instance: Option<InstanceRef>,
+    pub(super) surge_nodes: &'a [InstanceRef],
 }
 
 pub(super) fn unmet_condition_reason(
     condition: Condition,
     scope: HealthCheckScope<'_>,
-    cluster_view: &Reported<'_>,
+    cluster_view: &ReportedState<'_>,
 ) -> Option<String> {
     if cluster_view.api.is_err() {
         return Some("the API server is not responding".to_owned());
@@ -137,7 +137,7 @@ pub(super) fn unmet_condition_reason(
         Condition::Etcd | Condition::EtcdSpare => cluster_view
             .members
             .members()
-            .find(|master| !cluster_view.static_pod(*master, MasterProcess::Etcd).ready)
+            .find(|master| !cluster_view.static_pod(*master, ControlPlaneProcess::Etcd).ready)
             .map(|master| format!("the etcd member on control-plane node {} is not serving", master.0 + 1)),
         Condition::MemberRemovable => {
             let node = scope.instance.and_then(|machine| machine.node(cluster_view))?;
@@ -155,22 +155,22 @@ pub(super) fn unmet_condition_reason(
     }
 }
 
-fn instance_not_ready_reason(machine: Machine, cluster_view: &Reported<'_>) -> Option<String> {
+fn instance_not_ready_reason(machine: InstanceRef, cluster_view: &ReportedState<'_>) -> Option<String> {
     let standing = machine.standing(cluster_view);
     let Some(node) = machine.node(cluster_view) else { return instance_not_launched_reason(machine, cluster_view) };
     let label = &cluster_view.instance(node).label;
     match standing {
-        Standing::Ready => None,
-        Standing::Awaited => instance_not_launched_reason(machine, cluster_view),
-        Standing::Booting => Some(format!("instance {label} has not joined the cluster")),
-        Standing::Joining => Some(format!("node {label} is not ready")),
+        BootProgress::Ready => None,
+        BootProgress::Awaited => instance_not_launched_reason(machine, cluster_view),
+        BootProgress::Booting => Some(format!("instance {label} has not joined the cluster")),
+        BootProgress::Joining => Some(format!("node {label} is not ready")),
     }
 }
 
 /// Describes an instance that has not been launched yet, including the cloud provider's reason if it refused the
 /// launch.
-pub(super) fn instance_not_launched_reason(machine: Machine, cluster_view: &Reported<'_>) -> Option<String> {
-    let Machine::Coming(..) = machine else { return None };
+pub(super) fn instance_not_launched_reason(machine: InstanceRef, cluster_view: &ReportedState<'_>) -> Option<String> {
+    let InstanceRef::Coming(..) = machine else { return None };
     Some(match machine.refused(cluster_view) {
         Some(refused) => {
             let why = cluster_view
@@ -183,7 +183,7 @@ pub(super) fn instance_not_launched_reason(machine: Machine, cluster_view: &Repo
     })
 }
 
-fn node_unready_reason(node: NodeId, cluster_view: &Reported<'_>) -> Option<String> {
+fn node_unready_reason(node: NodeId, cluster_view: &ReportedState<'_>) -> Option<String> {
     let label = &cluster_view.instance(node).label;
     match cluster_view.node(node) {
         None => Some(format!("instance {label} has not joined the cluster")),
@@ -192,15 +192,16 @@ fn node_unready_reason(node: NodeId, cluster_view: &Reported<'_>) -> Option<Stri
     }
 }
 
-fn static_pod_unready_reason(master: MasterId, with_etcd: bool, cluster_view: &Reported<'_>) -> Option<String> {
-    let looked_at = MasterProcess::ALL.into_iter().filter(|process| with_etcd || *process != MasterProcess::Etcd);
+fn static_pod_unready_reason(master: MasterId, with_etcd: bool, cluster_view: &ReportedState<'_>) -> Option<String> {
+    let looked_at =
+        ControlPlaneProcess::ALL.into_iter().filter(|process| with_etcd || *process != ControlPlaneProcess::Etcd);
     let mut failing = looked_at.filter(|process| !cluster_view.static_pod(master, *process).ready);
     failing.next().map(|process| format!("{} on control-plane node {} is not ready", process.name(), master.0 + 1))
 }
 
 /// Returns the first problem with the control-plane nodes, ignoring `ignored_node`, which is about to be removed.
-fn control_plane_unhealthy_reason(ignored_node: Option<NodeId>, cluster_view: &Reported<'_>) -> Option<String> {
-    let machines = || Group::Masters.machines(cluster_view).filter(|(node, _)| Some(*node) != ignored_node);
+fn control_plane_unhealthy_reason(ignored_node: Option<NodeId>, cluster_view: &ReportedState<'_>) -> Option<String> {
+    let machines = || UpgradeGroup::Masters.machines(cluster_view).filter(|(node, _)| Some(*node) != ignored_node);
     if let Some(why) = machines().find_map(|(node, _)| node_unready_reason(node, cluster_view)) {
         return Some(why);
     }
@@ -215,14 +216,14 @@ fn control_plane_unhealthy_reason(ignored_node: Option<NodeId>, cluster_view: &R
 
 /// Returns why removing this node's etcd member is unsafe, if it is. Source: cluster-api controlplane/kubeadm,
 /// `targetEtcdClusterHealthy` and `targetKubernetesControlPlaneComponentsHealthy`.
-fn etcd_removal_unsafe_reason(master: MasterId, cluster_view: &Reported<'_>) -> Option<String> {
+fn etcd_removal_unsafe_reason(master: MasterId, cluster_view: &ReportedState<'_>) -> Option<String> {
     let standing = |member: MasterId| cluster_view.members.standing(member);
     if let Some(learner) = cluster_view.members.members().find(|member| standing(*member) == Some(Membership::Learner))
     {
         return Some(format!("the etcd member on control-plane node {} is still a learner", learner.0 + 1));
     }
     let others = || cluster_view.members.members().filter(|member| *member != master);
-    let healthy = others().filter(|member| cluster_view.static_pod(*member, MasterProcess::Etcd).ready).count();
+    let healthy = others().filter(|member| cluster_view.static_pod(*member, ControlPlaneProcess::Etcd).ready).count();
     let quorum = others().count() / 2 + 1;
     if healthy < quorum {
         return Some(format!(
@@ -233,11 +234,11 @@ fn etcd_removal_unsafe_reason(master: MasterId, cluster_view: &Reported<'_>) -> 
     (!others().any(complete)).then(|| "no other control-plane node has all of its static pods ready".to_owned())
 }
 
-fn node_group_unready_reason(group: Group, cluster_view: &Reported<'_>) -> Option<String> {
+fn node_group_unready_reason(group: UpgradeGroup, cluster_view: &ReportedState<'_>) -> Option<String> {
     let next = match group {
-        Group::Workers(pool) => instances_awaiting_replacement(Some(pool), cluster_view).next(),
-        Group::Masters => instances_awaiting_replacement(None, cluster_view).next(),
-        Group::AllWorkers | Group::Everything => None,
+        UpgradeGroup::Workers(pool) => instances_awaiting_replacement(Some(pool), cluster_view).next(),
+        UpgradeGroup::Masters => instances_awaiting_replacement(None, cluster_view).next(),
+        UpgradeGroup::AllWorkers | UpgradeGroup::Everything => None,
     };
     let launched = |node: NodeId| {
         format!("the replacement for node {} has not been launched yet", cluster_view.instance(node).label)
@@ -246,7 +247,7 @@ fn node_group_unready_reason(group: Group, cluster_view: &Reported<'_>) -> Optio
         .or_else(|| group.machines(cluster_view).find_map(|(node, _)| node_unready_reason(node, cluster_view)))
 }
 
-fn zone_without_ready_new_node(scope: HealthCheckScope<'_>, cluster_view: &Reported<'_>) -> Option<String> {
+fn zone_without_ready_new_node(scope: HealthCheckScope<'_>, cluster_view: &ReportedState<'_>) -> Option<String> {
     // Any instance in the group at the target version counts as new, even if this tool did not launch it.
     let new =
         scope.group.machines(cluster_view).filter(|(_, machine)| machine.version == cluster_view.target(machine.pool));
@@ -265,7 +266,7 @@ fn zone_without_ready_new_node(scope: HealthCheckScope<'_>, cluster_view: &Repor
     scope.surge_nodes.iter().find_map(|machine| instance_not_ready_reason(*machine, cluster_view))
 }
 
-fn workload_unready_reason(cluster_view: &Reported<'_>) -> Option<String> {
+fn workload_unready_reason(cluster_view: &ReportedState<'_>) -> Option<String> {
     cluster_view.spec.apps.entries().find_map(|(app, asked)| {
         let pods = cluster_view.store().pods_of(app).iter().filter_map(|pod| cluster_view.pod(*pod));
         let ready = pods.filter(|pod| pod.is_healthy()).count();
@@ -275,9 +276,9 @@ fn workload_unready_reason(cluster_view: &Reported<'_>) -> Option<String> {
 }
 
 pub(super) fn count_unready_nodes(
-    group: Group,
+    group: UpgradeGroup,
     is_ignored: impl Fn(NodeId) -> bool,
-    cluster_view: &Reported<'_>,
+    cluster_view: &ReportedState<'_>,
 ) -> usize {
     group
         .machines(cluster_view)
@@ -288,10 +289,10 @@ pub(super) fn count_unready_nodes(
 /// Returns the lowest position in the node group that is in the same zone as position `reference_slot`, and is neither
 /// occupied by a running instance nor in `claimed_slots`.
 pub(super) fn free_slot_in_same_zone(
-    group: Group,
+    group: UpgradeGroup,
     reference_slot: u32,
     claimed_slots: &[u32],
-    cluster_view: &Reported<'_>,
+    cluster_view: &ReportedState<'_>,
 ) -> u32 {
     let zones = group.zones(cluster_view);
     let taken = group.machines(cluster_view).map(|(_, machine)| machine.slot).collect_vec();
@@ -301,6 +302,6 @@ pub(super) fn free_slot_in_same_zone(
 }
 
 /// Returns the number of instances launched so far, including terminated ones.
-pub(super) fn launched_instance_count(cluster_view: &Reported<'_>) -> usize {
+pub(super) fn launched_instance_count(cluster_view: &ReportedState<'_>) -> usize {
     NodeId::from_index(cluster_view.machines()).index()
 }

@@ -3,8 +3,8 @@
 use super::plan::{Drain, OnDeadline};
 use crate::base::Span;
 use crate::strategy::checks::annotations::HonoredAnnotations;
-use crate::strategy::drain::{self, DrainError, DrainSettings, Drained};
-use crate::strategy::turn::Turn;
+use crate::strategy::drain::{self, DrainError, DrainResult, DrainSettings};
+use crate::strategy::turn::ActorTurn;
 use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
 use crate::world::store::ApiError;
@@ -54,7 +54,7 @@ impl DrainInProgress {
         &mut self,
         node: NodeId,
         drain_config: Drain,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut ActorTurn<'_, '_>,
     ) -> Option<Result<(), DrainFailure>> {
         if let Some((order, failure)) = &self.uncordon_after_failure {
             let _ = turn.answer(*order)?;
@@ -97,21 +97,21 @@ impl DrainInProgress {
     }
 
     /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
-    pub(super) fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
+    pub(super) fn register_wakeups(&self, turn: &mut ActorTurn<'_, '_>) {
         if self.uncordon_after_failure.is_none() {
             self.drain.arm(turn);
         }
     }
 }
 
-fn classify_drain_failure(text: String, drained: &Drained) -> DrainFailure {
+fn classify_drain_failure(text: String, drained: &DrainResult) -> DrainFailure {
     let settled = |error: &DrainError| {
         error.is_filter_rejection() || matches!(error, DrainError::Evict(_, ApiError::SeveralBudgets))
     };
     DrainFailure { message: text, retry_is_futile: drained.errors.iter().all(settled) }
 }
 
-fn failed_only_by_timeout(drained: &Drained) -> bool {
+fn failed_only_by_timeout(drained: &DrainResult) -> bool {
     let late = |error: &DrainError| matches!(error, DrainError::Refused(_) | DrainError::Terminating(_));
     !drained.errors.is_empty() && drained.errors.iter().all(late)
 }

@@ -7,7 +7,7 @@ mod rollback;
 
 use std::collections::VecDeque;
 
-use super::arrival::{Group, Machine};
+use super::arrival::{InstanceRef, UpgradeGroup};
 use super::command_batch::CommandBatch;
 use super::condition::HealthCheckScope;
 use super::draining::ExtraDrainOptions;
@@ -17,8 +17,8 @@ use super::plan::*;
 use super::rollback_steps;
 use super::select::{NodesToUpgrade, select_nodes_to_upgrade, surplus_instance_count};
 use crate::base::{Collect, Time};
-use crate::strategy::actor::NotYet;
-use crate::strategy::turn::Turn;
+use crate::strategy::actor::WaitReason;
+use crate::strategy::turn::ActorTurn;
 use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
 use crate::world::messages::fact::StepPhase;
@@ -32,7 +32,7 @@ pub(super) struct GroupUpgradeAbortReason {
 
 #[derive(Clone, Debug)]
 pub(super) struct GroupUpgrade {
-    group: Group,
+    group: UpgradeGroup,
     drain_options: ExtraDrainOptions,
     selected: Vec<NodeId>,
     initial_size: usize,
@@ -46,7 +46,7 @@ pub(super) struct GroupUpgrade {
     start_time: Option<Time>,
     /// When the upgrade plan's first stage began.
     waiting_since: Time,
-    surge_nodes: Vec<Machine>,
+    surge_nodes: Vec<InstanceRef>,
     /// Whether the cloud provider lacked capacity for the full surge, so that nodes are upgraded one at a time with a
     /// single surge node.
     lacks_surge_capacity: bool,
@@ -115,23 +115,23 @@ impl GroupUpgrade {
     /// Creates a group's upgrade, or returns `None` if there is nothing to do. `plan_start` is when the plan first
     /// started. `leftover_surge_nodes` holds the surge nodes of an interrupted run; the group takes its own out of it.
     pub(super) fn new(
-        group: Group,
+        group: UpgradeGroup,
         stage: &Stage,
         plan_start: Time,
         leftover_surge_nodes: &mut Vec<NodeId>,
-        turn: &Turn<'_, '_>,
+        turn: &ActorTurn<'_, '_>,
     ) -> Option<GroupUpgrade> {
         let seen = turn.seen;
         let NodesToUpgrade { nodes, partly_upgraded: half_way, group_size: size } =
             select_nodes_to_upgrade(group, stage, plan_start, turn);
         // Only a single node pool or the control plane can have surge nodes.
-        let launches = matches!(group, Group::Masters | Group::Workers(_));
+        let launches = matches!(group, UpgradeGroup::Masters | UpgradeGroup::Workers(_));
         let (own, others): (Vec<NodeId>, Vec<NodeId>) =
             leftover_surge_nodes.iter().partition(|node| launches && group.has(seen.instance(**node), seen));
         *leftover_surge_nodes = others;
         let surplus = if own.is_empty() { 0 } else { surplus_instance_count(group, seen) };
         // A crashed upgrade tool may have upgraded every node but not yet removed the surge nodes.
-        let shrinks = |last: &Finish| matches!(last, Finish::RemoveExtras(_) | Finish::ShrinkGroup(_));
+        let shrinks = |last: &FinalStep| matches!(last, FinalStep::RemoveExtras(_) | FinalStep::ShrinkGroup(_));
         let unfinished = !own.is_empty() && stage.finish.iter().any(shrinks);
         (!nodes.is_empty() || unfinished).then(|| GroupUpgrade {
             group,
@@ -164,7 +164,7 @@ impl GroupUpgrade {
         GroupUpgrade { drain_options: options, ..self }
     }
 
-    pub(super) fn group(&self) -> Group {
+    pub(super) fn group(&self) -> UpgradeGroup {
         self.group
     }
 
@@ -174,7 +174,7 @@ impl GroupUpgrade {
 
     /// Advances the group's upgrade as far as possible. `window_open` is whether the maintenance window lets a node
     /// upgrade start.
-    pub(super) fn advance_upgrade(&mut self, stage: &Stage, window_open: bool, turn: &mut Turn<'_, '_>) {
+    pub(super) fn advance_upgrade(&mut self, stage: &Stage, window_open: bool, turn: &mut ActorTurn<'_, '_>) {
         self.advance_node_upgrades(stage, turn);
         while let Some(next) = self.next_state(stage, window_open, turn) {
             self.state = next;
@@ -182,7 +182,7 @@ impl GroupUpgrade {
         }
     }
 
-    fn advance_node_upgrades(&mut self, stage: &Stage, turn: &mut Turn<'_, '_>) {
+    fn advance_node_upgrades(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) {
         let (back, on_error) = match self.state {
             GroupState::RollbackRemoveNewNodes => (
                 rollback_steps::new_node_removal_steps(self.group, stage),
@@ -230,7 +230,7 @@ impl GroupUpgrade {
         }
     }
 
-    fn next_state(&mut self, stage: &Stage, window_open: bool, turn: &mut Turn<'_, '_>) -> Option<GroupState> {
+    fn next_state(&mut self, stage: &Stage, window_open: bool, turn: &mut ActorTurn<'_, '_>) -> Option<GroupState> {
         if self.operator_cancel_time(stage).is_some_and(|at| turn.now() >= at) {
             return Some(self.cancel_and_roll_back("the operator canceled the upgrade", turn));
         }
@@ -245,12 +245,12 @@ impl GroupUpgrade {
                 self.await_surge_nodes(run, stage, turn)
             }
             GroupState::MarkingOldNodes(sweep) => {
-                let result = sweep.advance_to_result(matches!(stage.on_error.api, Action::Retry(_)), turn)?;
+                let result = sweep.advance_to_result(matches!(stage.on_error.api, ErrorAction::Retry(_)), turn)?;
                 turn.end(self.group.unit(), StepPhase::Premarked);
                 let why = result.err().map(|error| {
                     format!("failed to taint or cordon the old nodes before replacing them: {}", error.name())
                 });
-                let failed = why.map(|why| self.fail_group(Class::Api, why, stage, turn));
+                let failed = why.map(|why| self.fail_group(ErrorClass::Api, why, stage, turn));
                 Some(failed.unwrap_or_else(|| self.state_after_taint_or_cordon(stage, turn)))
             }
             GroupState::Rolling => self.upgrade_nodes(stage, window_open, turn),
@@ -302,7 +302,7 @@ impl GroupUpgrade {
         &mut self,
         mut run: RunningHealthCheck,
         stage: &Stage,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut ActorTurn<'_, '_>,
     ) -> Option<GroupState> {
         let gate = stage.before.as_ref()?;
         let result = run.evaluate_if_due(gate, self.health_check_scope(), turn);
@@ -318,9 +318,9 @@ impl GroupUpgrade {
         step_index: usize,
         mut run: RunningHealthCheck,
         stage: &Stage,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut ActorTurn<'_, '_>,
     ) -> Option<GroupState> {
-        let Some(Finish::Gate(gate)) = stage.finish.get(step_index) else {
+        let Some(FinalStep::Gate(gate)) = stage.finish.get(step_index) else {
             return Some(GroupState::StartFinishStep(step_index + 1));
         };
         let result = run.evaluate_if_due(gate, self.health_check_scope(), turn);
@@ -339,19 +339,19 @@ impl GroupUpgrade {
     fn state_after_health_check(
         &mut self,
         result: Result<(), String>,
-        class: Class,
+        class: ErrorClass,
         stage: &Stage,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut ActorTurn<'_, '_>,
     ) -> Option<GroupState> {
         let why = result.err()?;
-        if let Action::Ignore = stage.on_error.of(class) {
+        if let ErrorAction::Ignore = stage.on_error.of(class) {
             turn.remark(format!("ignoring error: {why}"));
             return None;
         }
         Some(self.fail_group(class, why, stage, turn))
     }
 
-    fn begin_group_upgrade(&mut self, stage: &Stage, turn: &mut Turn<'_, '_>) -> GroupState {
+    fn begin_group_upgrade(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> GroupState {
         if stage.template {
             for pool in self.group.templates(turn.seen) {
                 turn.give(Command::SetTemplate { pool, version: turn.seen.target(pool) });
@@ -359,9 +359,9 @@ impl GroupUpgrade {
         }
         // Keep the new nodes out of zone rebalancing: a blue-green upgrade puts them in a second node group, and
         // Karpenter launches them without a node group.
-        if let Group::Workers(pool) = self.group
+        if let UpgradeGroup::Workers(pool) = self.group
             && turn.seen.spec.pools[pool].group.rebalance
-            && (stage.finish.contains(&Finish::RetireOld) || self.drain_options.honored_annotations.is_karpenter())
+            && (stage.finish.contains(&FinalStep::RetireOld) || self.drain_options.honored_annotations.is_karpenter())
         {
             turn.give(Command::SeparateGroup(pool));
         }
@@ -371,7 +371,7 @@ impl GroupUpgrade {
         }
     }
 
-    fn upgrade_nodes(&mut self, stage: &Stage, window_open: bool, turn: &mut Turn<'_, '_>) -> Option<GroupState> {
+    fn upgrade_nodes(&mut self, stage: &Stage, window_open: bool, turn: &mut ActorTurn<'_, '_>) -> Option<GroupState> {
         let before = self.running.len();
         if let Some(left) = self.collect_finished_node_upgrades(stage, turn) {
             return Some(left);
@@ -380,7 +380,7 @@ impl GroupUpgrade {
         if self.pending.is_empty() {
             return self.running.is_empty().then_some(GroupState::StartFinishStep(0));
         }
-        if let Pace::Batches { soak, .. } = stage.pace
+        if let Concurrency::Batches { soak, .. } = stage.pace
             && over > 0
             && self.running.is_empty()
             && !soak.is_zero()
@@ -403,7 +403,7 @@ impl GroupUpgrade {
 
     /// Removes finished node upgrades from `running` and handles their failures. Returns the next state if a failure
     /// ends the group's upgrade.
-    fn collect_finished_node_upgrades(&mut self, stage: &Stage, turn: &mut Turn<'_, '_>) -> Option<GroupState> {
+    fn collect_finished_node_upgrades(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> Option<GroupState> {
         let mut failed: Vec<(NodeId, NodeUpgradeFailure)> = Vec::new();
         for unit in &self.running {
             if let Some(Err(failure)) = unit.result() {
@@ -413,34 +413,36 @@ impl GroupUpgrade {
         self.running.retain(|unit| unit.result().is_none());
         for (node, failure) in failed {
             match stage.on_error.of(failure.error_class) {
-                Action::Quarantine(most) if self.quarantined_nodes < most.of(self.initial_size).max(1) => {
+                ErrorAction::Quarantine(most) if self.quarantined_nodes < most.of(self.initial_size).max(1) => {
                     self.quarantined_nodes += 1;
                     turn.remark(format!(
                         "skipping (quarantining) the failed node and continuing the upgrade: {}",
                         failure.message
                     ));
                 }
-                Action::PutBack => {
+                ErrorAction::PutBack => {
                     turn.remark(format!("uncordoning the node to retry it later: {}", failure.message));
                     turn.give(Command::Uncordon(node));
                     self.pending.push_back(node);
                 }
-                Action::StopRun
-                | Action::StopGroup
-                | Action::Quarantine(_)
-                | Action::Retry(_)
-                | Action::Hold
-                | Action::Ignore
-                | Action::RollBack => return Some(self.fail_group(failure.error_class, failure.message, stage, turn)),
+                ErrorAction::StopRun
+                | ErrorAction::StopGroup
+                | ErrorAction::Quarantine(_)
+                | ErrorAction::Retry(_)
+                | ErrorAction::Hold
+                | ErrorAction::Ignore
+                | ErrorAction::RollBack => {
+                    return Some(self.fail_group(failure.error_class, failure.message, stage, turn));
+                }
             }
         }
         None
     }
 
-    fn run_post_upgrade_step(&mut self, step_index: usize, stage: &Stage, turn: &mut Turn<'_, '_>) -> GroupState {
+    fn run_post_upgrade_step(&mut self, step_index: usize, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> GroupState {
         match stage.finish.get(step_index) {
             None => GroupState::Finished(Ok(())),
-            Some(Finish::Soak { span, rollback_after }) => {
+            Some(FinalStep::Soak { span, rollback_after }) => {
                 turn.begin(self.group.unit(), StepPhase::Soak);
                 let (until, rolls_back) = match rollback_after {
                     Some(after) if after < span => (turn.now() + *after, true),
@@ -449,25 +451,25 @@ impl GroupUpgrade {
                 GroupState::FinishSoak { step_index, until, rolls_back }
             }
             // Delay the first health check poll by one interval, so that it sees the effect of the commands just sent.
-            Some(Finish::Gate(gate)) => {
+            Some(FinalStep::Gate(gate)) => {
                 GroupState::PostUpgradeCheck(step_index, RunningHealthCheck::begin(gate, turn.now() + gate.every))
             }
-            Some(Finish::RemoveExtras(_)) => {
+            Some(FinalStep::RemoveExtras(_)) => {
                 let nodes = self.surge_nodes.iter().filter_map(|machine| machine.node(turn.seen)).collect_vec();
                 // Keep one surge node for each node that was skipped (quarantined) after its upgrade failed.
                 let stay = self.quarantined_nodes.min(nodes.len());
                 self.pending = nodes[..nodes.len() - stay].iter().copied().collect();
                 GroupState::RemovingSurgeNodes(step_index)
             }
-            Some(Finish::ShrinkGroup(_)) => {
+            Some(FinalStep::ShrinkGroup(_)) => {
                 let launched = self.surge_nodes.iter().filter(|machine| machine.node(turn.seen).is_some()).count();
                 let count = launched.saturating_sub(self.quarantined_nodes);
-                if let Group::Workers(pool) = self.group {
+                if let UpgradeGroup::Workers(pool) = self.group {
                     self.pending = turn.seen.scale_in(pool, count).into();
                 }
                 GroupState::RemovingSurgeNodes(step_index)
             }
-            Some(Finish::RetireOld) => {
+            Some(FinalStep::RetireOld) => {
                 self.old_nodes_deleted = true;
                 for node in &self.selected {
                     turn.give(Command::Retire(*node));
@@ -477,7 +479,12 @@ impl GroupUpgrade {
         }
     }
 
-    fn remove_surge_nodes(&mut self, step_index: usize, stage: &Stage, turn: &mut Turn<'_, '_>) -> Option<GroupState> {
+    fn remove_surge_nodes(
+        &mut self,
+        step_index: usize,
+        stage: &Stage,
+        turn: &mut ActorTurn<'_, '_>,
+    ) -> Option<GroupState> {
         if let Some(left) = self.collect_finished_node_upgrades(stage, turn) {
             return Some(left);
         }
@@ -494,20 +501,29 @@ impl GroupUpgrade {
     }
 
     /// Reports an error that ends the group's upgrade and returns the next state: rollback or abort.
-    fn fail_group(&mut self, class: Class, text: String, stage: &Stage, turn: &mut Turn<'_, '_>) -> GroupState {
+    fn fail_group(
+        &mut self,
+        class: ErrorClass,
+        text: String,
+        stage: &Stage,
+        turn: &mut ActorTurn<'_, '_>,
+    ) -> GroupState {
         let text = format!("node group {}: {text}", self.group.name(turn.seen));
         turn.remark(text.clone());
         match stage.on_error.of(class) {
-            Action::RollBack if !self.old_nodes_deleted => self.start_rollback(&text, turn),
+            ErrorAction::RollBack if !self.old_nodes_deleted => self.start_rollback(&text, turn),
             action => {
                 self.pending.clear();
-                GroupState::Abort(GroupUpgradeAbortReason { message: text, stops_plan: action != Action::StopGroup })
+                GroupState::Abort(GroupUpgradeAbortReason {
+                    message: text,
+                    stops_plan: action != ErrorAction::StopGroup,
+                })
             }
         }
     }
 
     /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
-    pub(super) fn register_wakeups(&mut self, stage: &Stage, window_open: bool, turn: &mut Turn<'_, '_>) {
+    pub(super) fn register_wakeups(&mut self, stage: &Stage, window_open: bool, turn: &mut ActorTurn<'_, '_>) {
         if let Some(at) = self.operator_cancel_time(stage) {
             turn.until(at);
         }
@@ -549,10 +565,10 @@ impl GroupUpgrade {
             GroupState::Rolling if window_open => self.register_pending_node_wakeups(stage, turn),
             GroupState::BatchSoak(until) | GroupState::FinishSoak { until, .. } => {
                 turn.until(*until);
-                turn.blocked(NotYet::Pause);
+                turn.blocked(WaitReason::Pause);
             }
             GroupState::PostUpgradeCheck(at, run) => {
-                if let Some(Finish::Gate(gate)) = stage.finish.get(*at) {
+                if let Some(FinalStep::Gate(gate)) = stage.finish.get(*at) {
                     run.register_wakeups(gate, self.health_check_scope(), turn);
                 }
             }
@@ -571,8 +587,8 @@ impl GroupUpgrade {
 fn node_steps_for_state<'s>(state: &GroupState, stage: &'s Stage, rollback_steps: &'s [Step]) -> &'s [Step] {
     match state {
         GroupState::RemovingSurgeNodes(at) => match stage.finish.get(*at) {
-            Some(Finish::RemoveExtras(steps) | Finish::ShrinkGroup(steps)) => steps,
-            Some(Finish::Soak { .. } | Finish::Gate(_) | Finish::RetireOld) | None => &[],
+            Some(FinalStep::RemoveExtras(steps) | FinalStep::ShrinkGroup(steps)) => steps,
+            Some(FinalStep::Soak { .. } | FinalStep::Gate(_) | FinalStep::RetireOld) | None => &[],
         },
         GroupState::RollbackRemoveNewNodes => rollback_steps,
         GroupState::Begin

@@ -4,8 +4,8 @@
 use super::condition::{HealthCheckScope, unmet_condition_reason};
 use super::plan::Gate;
 use crate::base::Time;
-use crate::strategy::actor::{NotYet, Poll};
-use crate::strategy::turn::Turn;
+use crate::strategy::actor::{Poll, WaitReason};
+use crate::strategy::turn::ActorTurn;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RunningHealthCheck {
@@ -33,7 +33,7 @@ impl RunningHealthCheck {
         &mut self,
         check: &Gate,
         scope: HealthCheckScope<'_>,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut ActorTurn<'_, '_>,
     ) -> Option<Result<(), String>> {
         let now = turn.now();
         let due = match self.next_poll {
@@ -60,12 +60,12 @@ impl RunningHealthCheck {
     }
 
     /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
-    pub(super) fn register_wakeups(&self, check: &Gate, scope: HealthCheckScope<'_>, turn: &mut Turn<'_, '_>) {
+    pub(super) fn register_wakeups(&self, check: &Gate, scope: HealthCheckScope<'_>, turn: &mut ActorTurn<'_, '_>) {
         let now = turn.now();
         match self.next_poll {
             NextHealthPoll::At(at) => {
                 turn.until(at);
-                turn.blocked(NotYet::Pause);
+                turn.blocked(WaitReason::Pause);
             }
             NextHealthPoll::RetryAfterFailureAt(since) => {
                 let tick = health_poll_schedule(check, since);
@@ -74,7 +74,7 @@ impl RunningHealthCheck {
                 }
                 turn.until(tick.from(self.deadline).max(tick.after(now)));
                 match first_unmet_condition(check, scope, turn) {
-                    Some(why) => turn.blocked(NotYet::Gate(why)),
+                    Some(why) => turn.blocked(WaitReason::Gate(why)),
                     // The conditions became true between two polls, so wake up for the next poll to recheck them.
                     None => turn.until(tick.after(now)),
                 }
@@ -87,6 +87,6 @@ fn health_poll_schedule(check: &Gate, since: Time) -> Poll {
     Poll { phase: since, period: check.every }
 }
 
-fn first_unmet_condition(check: &Gate, scope: HealthCheckScope<'_>, turn: &Turn<'_, '_>) -> Option<String> {
+fn first_unmet_condition(check: &Gate, scope: HealthCheckScope<'_>, turn: &ActorTurn<'_, '_>) -> Option<String> {
     check.conditions.iter().find_map(|condition| unmet_condition_reason(*condition, scope, turn.seen))
 }

@@ -34,9 +34,9 @@ mod surge;
 mod tests;
 pub mod toml;
 
-pub use arrival::Group;
+pub use arrival::{UpgradeGroup, UpgradeGroup as Group};
 pub use condition::Condition;
 pub use plan::*;
-pub use run::Run;
+pub use run::{PlanExecutor, PlanExecutor as Run};
 pub use settings::*;
 pub(super) use single_node::{SingleNodeStepRunner, restart_node_processes};

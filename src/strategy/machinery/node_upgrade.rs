@@ -2,11 +2,11 @@
 
 mod wakeups;
 
-use super::arrival::{Group, Machine, Place, Standing};
+use super::arrival::{BootProgress, InstanceRef, NodeSlot, UpgradeGroup};
 use super::condition::{HealthCheckScope, free_slot_in_same_zone, launched_instance_count};
 use super::draining::DrainInProgress;
 use super::health_check::RunningHealthCheck;
-use super::plan::{Action, Class, Drain, Gate, OnError, Stage, Step, Transition};
+use super::plan::{Drain, ErrorAction, ErrorClass, Gate, OnError, Stage, Step, Transition};
 use super::select::has_left_etcd;
 use super::single_node::restart_node_processes;
 use super::static_pods::StaticPodUpgrade;
@@ -14,24 +14,24 @@ use crate::base::{Collect, Name, Span, Time};
 use crate::strategy::actor::Poll;
 use crate::strategy::checks::annotations::HonoredAnnotations;
 use crate::strategy::drain::DrainSettings;
-use crate::strategy::turn::Turn;
+use crate::strategy::turn::ActorTurn;
 use crate::world::ids::{MasterId, NodeId};
 use crate::world::messages::command::{Command, NodeProcess};
-use crate::world::messages::disturbance::MasterProcess;
-use crate::world::messages::fact::{StepPhase, Unit};
+use crate::world::messages::disturbance::ControlPlaneProcess;
+use crate::world::messages::fact::{StepPhase, UpgradeUnit};
 use crate::world::messages::membership::Membership;
 use crate::world::purpose::Purpose;
 use crate::world::store::ApiError;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct NodeUpgradeFailure {
-    pub(super) error_class: Class,
+    pub(super) error_class: ErrorClass,
     pub(super) message: String,
 }
 
 /// State shared by the concurrent node upgrades of one group.
 pub(super) struct GroupUpgradeContext<'a> {
-    pub(super) group: Group,
+    pub(super) group: UpgradeGroup,
     pub(super) stage: &'a Stage,
     pub(super) honored_annotations: HonoredAnnotations,
     /// When the group's first drain started, if one timeout covers all of its drains.
@@ -39,7 +39,7 @@ pub(super) struct GroupUpgradeContext<'a> {
     pub(super) on_error: &'a OnError,
     /// Positions in the node group for which instances have already been requested.
     pub(super) claimed_slots: &'a mut Vec<u32>,
-    pub(super) surge_nodes: &'a [Machine],
+    pub(super) surge_nodes: &'a [InstanceRef],
     /// Number of node upgrades that have a surge replacement.
     pub(super) surge_replacement_count: usize,
     /// Size of the node group when its upgrade started.
@@ -56,8 +56,8 @@ pub(super) struct GroupUpgradeContext<'a> {
 pub(super) struct NodeUpgrade {
     node: NodeId,
     /// The instance that the steps currently apply to: the original or its replacement.
-    instance: Machine,
-    replacement: Option<Machine>,
+    instance: InstanceRef,
+    replacement: Option<InstanceRef>,
     /// Whether this node has passed the step that lets only one control-plane node be down ([`Step::QuorumGuard`]).
     holds_quorum_guard: bool,
     /// Whether the instance is known to be deleted, either by this upgrade or by an external deletion that was already
@@ -80,7 +80,7 @@ enum NodeStepState {
     WaitingUntil(Time),
     /// Waiting for another control-plane node to finish its upgrade, so that etcd keeps its quorum.
     WaitingAtQuorumGuard,
-    /// The step failed with this message, and the node is left as it is indefinitely (`Action::Hold`).
+    /// The step failed with this message, and the node is left as it is indefinitely (`ErrorAction::Hold`).
     HeldAfterFailure(String),
     /// The step failed at `failed_at` and is retried every `interval`. If `awaits_cluster_change` is set, a retry
     /// waits for a cluster change.
@@ -98,7 +98,7 @@ impl NodeUpgrade {
     }
     /// Starts a node's upgrade at step `step_index`, to resume an interrupted run.
     pub(super) fn resume_at_step(node: NodeId, step_index: usize, started_at: Time) -> NodeUpgrade {
-        let machine = Machine::Here(node);
+        let machine = InstanceRef::Here(node);
         let (successor, alone, gone, doing, phase, result) = (None, false, false, NodeStepState::Begin, None, None);
         NodeUpgrade {
             node,
@@ -127,7 +127,7 @@ impl NodeUpgrade {
         self.node
     }
     /// Returns the original node and its replacement, if one has been launched. May contain duplicates.
-    pub(super) fn original_and_replacement_nodes(&self, turn: &Turn<'_, '_>) -> impl Iterator<Item = NodeId> {
+    pub(super) fn original_and_replacement_nodes(&self, turn: &ActorTurn<'_, '_>) -> impl Iterator<Item = NodeId> {
         let own = [Some(self.instance), self.replacement].into_iter().flatten();
         let own = own.filter_map(|machine| machine.node(turn.seen)).collect_vec();
         std::iter::once(self.node).chain(own)
@@ -143,7 +143,7 @@ impl NodeUpgrade {
         &mut self,
         steps: &[Step],
         ctx: &mut GroupUpgradeContext<'_>,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut ActorTurn<'_, '_>,
     ) {
         while self.result.is_none() {
             if ctx.lockstep_step_index.is_some_and(|at| self.current_step > at) {
@@ -171,14 +171,14 @@ impl NodeUpgrade {
         &mut self,
         step: &Step,
         ctx: &mut GroupUpgradeContext<'_>,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut ActorTurn<'_, '_>,
     ) -> Option<Result<(), (NodeUpgradeFailure, bool)>> {
         let now = turn.now();
         if let NodeStepState::Begin = self.step_state {
             if self.current_step == 0 && self.remaining_node_upgrade_time(ctx, now) == Some(Span::ZERO) {
                 let text =
                     format!("node {} timed out waiting for its upgrade to start", turn.seen.instance(self.node).label);
-                return Some(Err((NodeUpgradeFailure { error_class: Class::Gate, message: text }, false)));
+                return Some(Err((NodeUpgradeFailure { error_class: ErrorClass::Gate, message: text }, false)));
             }
             self.step_state = match self.begin_step(step, ctx, turn) {
                 Some(doing) => doing,
@@ -193,7 +193,7 @@ impl NodeUpgrade {
                 Ok(()) | Err(ApiError::NotFound) => Some(Ok(())),
                 Err(error) => {
                     let text = format!("request for node {} failed: {}", turn.seen.instance(node).label, error.name());
-                    let class = if let Step::RemoveMember = step { Class::Quorum } else { Class::Api };
+                    let class = if let Step::RemoveMember = step { ErrorClass::Quorum } else { ErrorClass::Api };
                     Some(Err((NodeUpgradeFailure { error_class: class, message: text }, false)))
                 }
             },
@@ -201,13 +201,15 @@ impl NodeUpgrade {
                 let Step::Drain(plan) = step else { return Some(Ok(())) };
                 let result = run.advance_to_result(node, *plan, turn)?;
                 Some(result.map_err(|why| {
-                    (NodeUpgradeFailure { error_class: Class::Drain, message: why.message }, why.retry_is_futile)
+                    (NodeUpgradeFailure { error_class: ErrorClass::Drain, message: why.message }, why.retry_is_futile)
                 }))
             }
             NodeStepState::UpgradingStaticPods(run) => {
                 let Step::Swap(plan) = step else { return Some(Ok(())) };
                 let result = run.advance_to_result(plan, turn)?;
-                Some(result.map_err(|text| (NodeUpgradeFailure { error_class: Class::Swap, message: text }, false)))
+                Some(
+                    result.map_err(|text| (NodeUpgradeFailure { error_class: ErrorClass::Swap, message: text }, false)),
+                )
             }
             NodeStepState::HealthCheck(run) => {
                 let mut run = *run;
@@ -242,7 +244,7 @@ impl NodeUpgrade {
         &mut self,
         step: &Step,
         ctx: &mut GroupUpgradeContext<'_>,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut ActorTurn<'_, '_>,
     ) -> Option<NodeStepState> {
         let now = turn.now();
         let current = self.instance.node(turn.seen).unwrap_or(self.node);
@@ -309,7 +311,7 @@ impl NodeUpgrade {
     }
 
     /// Removes a node's etcd member or, if it is the leader, first asks for the leadership to be moved.
-    fn remove_etcd_member(&mut self, node: NodeId, turn: &mut Turn<'_, '_>) -> Option<NodeStepState> {
+    fn remove_etcd_member(&mut self, node: NodeId, turn: &mut ActorTurn<'_, '_>) -> Option<NodeStepState> {
         let master = turn.seen.instance(node).master?;
         turn.seen.members.standing(master)?;
         self.enter_phase(Some(StepPhase::Detaching), turn);
@@ -340,22 +342,22 @@ impl NodeUpgrade {
     }
 
     /// Samples a duration between `min` and `max`, independently for each node and step.
-    fn sample_step_delay(&self, min: Span, max: Span, turn: &Turn<'_, '_>) -> Span {
+    fn sample_step_delay(&self, min: Span, max: Span, turn: &ActorTurn<'_, '_>) -> Span {
         let name = Name::new("delay").with(Name::new(&turn.seen.instance(self.node).label));
         let mut draw = turn.seen.draw(Purpose::Operator, name, self.current_step as u64);
         min + draw.span_below(max.saturating_sub(min))
     }
 
-    fn send_in_phase(&mut self, phase: StepPhase, command: Command, turn: &mut Turn<'_, '_>) -> NodeStepState {
+    fn send_in_phase(&mut self, phase: StepPhase, command: Command, turn: &mut ActorTurn<'_, '_>) -> NodeStepState {
         self.enter_phase(Some(phase), turn);
         NodeStepState::AwaitingResponse(turn.give(command))
     }
 
     /// Launches this node's replacement, or reuses a leftover surge node. Does nothing if the node already has a
     /// replacement.
-    fn launch_replacement(&mut self, ctx: &mut GroupUpgradeContext<'_>, turn: &mut Turn<'_, '_>) {
+    fn launch_replacement(&mut self, ctx: &mut GroupUpgradeContext<'_>, turn: &mut ActorTurn<'_, '_>) {
         if let (None, Some(node)) = (self.replacement, ctx.leftover_surge_nodes.pop()) {
-            self.replacement = Some(Machine::Here(node));
+            self.replacement = Some(InstanceRef::Here(node));
         }
         if self.replacement.is_some() {
             return;
@@ -367,18 +369,18 @@ impl NodeUpgrade {
             turn.seen,
         );
         let (place, order) = match ctx.group {
-            Group::Workers(pool) => {
+            UpgradeGroup::Workers(pool) => {
                 ctx.claimed_slots.push(slot);
-                (Place::in_pool(pool, slot), Command::Grow { pool, slot })
+                (NodeSlot::in_pool(pool, slot), Command::Grow { pool, slot })
             }
-            Group::Masters => (Place::of_new_master(slot), Command::GrowMasters { slot }),
-            Group::AllWorkers | Group::Everything => return,
+            UpgradeGroup::Masters => (NodeSlot::of_new_master(slot), Command::GrowMasters { slot }),
+            UpgradeGroup::AllWorkers | UpgradeGroup::Everything => return,
         };
-        self.replacement = Some(Machine::Coming(place, launched_instance_count(turn.seen)));
+        self.replacement = Some(InstanceRef::Coming(place, launched_instance_count(turn.seen)));
         turn.give(order);
     }
 
-    fn deregister_from_load_balancer(&mut self, node: NodeId, turn: &mut Turn<'_, '_>) {
+    fn deregister_from_load_balancer(&mut self, node: NodeId, turn: &mut ActorTurn<'_, '_>) {
         match turn.seen.instance(node).master {
             None => {
                 turn.give(Command::DeregisterNode(node));
@@ -396,16 +398,16 @@ impl NodeUpgrade {
         transition: Transition,
         node: NodeId,
         ctx: &mut GroupUpgradeContext<'_>,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut ActorTurn<'_, '_>,
     ) {
         if transition == Transition::Replace && self.replacement.is_none() && has_left_etcd(node, turn.seen) {
             // The upgrade tool launched the replacement before it was interrupted, so reuse that surge node.
-            self.replacement = ctx.leftover_surge_nodes.pop().map(Machine::Here);
+            self.replacement = ctx.leftover_surge_nodes.pop().map(InstanceRef::Here);
         }
         let (now, seen) = (turn.now(), turn.seen);
         let machine = seen.instance(node);
         let version = seen.target(machine.pool);
-        let coming = Machine::Coming(Place::of(machine), launched_instance_count(seen));
+        let coming = InstanceRef::Coming(NodeSlot::of(machine), launched_instance_count(seen));
         self.enter_phase(Some(StepPhase::Transition), turn);
         match transition {
             Transition::Terminate => {
@@ -428,21 +430,21 @@ impl NodeUpgrade {
             }
             Transition::Reimage => {
                 turn.give(Command::Reimage(node));
-                self.instance = Machine::Restarted(node, now);
+                self.instance = InstanceRef::Restarted(node, now);
             }
             Transition::Upgrade => {
                 turn.give(Command::Install { node, version });
                 turn.give(Command::Reboot(node));
-                self.instance = Machine::Restarted(node, now);
+                self.instance = InstanceRef::Restarted(node, now);
             }
             Transition::Reboot => {
                 turn.give(Command::Reboot(node));
-                self.instance = Machine::Restarted(node, now);
+                self.instance = InstanceRef::Restarted(node, now);
             }
             Transition::Kubelet if machine.version != version => {
                 turn.give(Command::Install { node, version });
                 restart_node_processes(node, &[NodeProcess::Kubelet, NodeProcess::Proxy], turn);
-                self.instance = Machine::Restarted(node, now);
+                self.instance = InstanceRef::Restarted(node, now);
             }
             Transition::Kubelet => {}
         }
@@ -455,12 +457,12 @@ impl NodeUpgrade {
 
     /// Reports the node's upgrade phase during a health check. If the check waits for the node to be Ready, the phase
     /// follows the instance's boot progress.
-    fn report_health_check_phase(&mut self, step: &Step, check: &Gate, turn: &mut Turn<'_, '_>) {
+    fn report_health_check_phase(&mut self, step: &Step, check: &Gate, turn: &mut ActorTurn<'_, '_>) {
         if matches!(step, Step::Surge { .. }) {
             return;
         }
         let waits = check.conditions.contains(&super::condition::Condition::NodeReady);
-        let standing = if waits { self.instance.standing(turn.seen) } else { Standing::Ready };
+        let standing = if waits { self.instance.standing(turn.seen) } else { BootProgress::Ready };
         self.enter_phase(Some(standing.phase()), turn);
     }
 
@@ -469,15 +471,15 @@ impl NodeUpgrade {
         failure: NodeUpgradeFailure,
         retry_is_futile: bool,
         ctx: &GroupUpgradeContext<'_>,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut ActorTurn<'_, '_>,
     ) {
         match ctx.on_error.of(failure.error_class) {
-            Action::Retry(every) => {
-                if failure.error_class != Class::Api {
+            ErrorAction::Retry(every) => {
+                if failure.error_class != ErrorClass::Api {
                     // The retry restarts the time limit of the node's upgrade.
                     self.start_time = turn.now() + every;
                 }
-                let late = self.replacement.filter(|_| failure.error_class == Class::Provision);
+                let late = self.replacement.filter(|_| failure.error_class == ErrorClass::Provision);
                 if let Some(successor) = late {
                     self.replacement = None;
                     successor.node(turn.seen).into_iter().for_each(|node| {
@@ -492,35 +494,35 @@ impl NodeUpgrade {
                     reason: failure.message,
                 };
             }
-            Action::Hold => {
+            ErrorAction::Hold => {
                 turn.remark(failure.message.clone());
                 self.enter_phase(None, turn);
                 self.step_state = NodeStepState::HeldAfterFailure(failure.message);
             }
-            Action::Ignore => {
+            ErrorAction::Ignore => {
                 turn.remark(format!("ignoring error: {}", failure.message));
                 (self.current_step, self.step_state) = (self.current_step + 1, NodeStepState::Begin);
             }
-            Action::RollBack => {
+            ErrorAction::RollBack => {
                 self.abandon_upgrade(ctx.group, turn);
                 self.finish(Err(failure), turn);
             }
-            Action::StopRun | Action::StopGroup | Action::Quarantine(_) | Action::PutBack => {
+            ErrorAction::StopRun | ErrorAction::StopGroup | ErrorAction::Quarantine(_) | ErrorAction::PutBack => {
                 self.finish(Err(failure), turn);
             }
         }
     }
 
-    fn finish(&mut self, result: Result<(), NodeUpgradeFailure>, turn: &mut Turn<'_, '_>) {
+    fn finish(&mut self, result: Result<(), NodeUpgradeFailure>, turn: &mut ActorTurn<'_, '_>) {
         self.enter_phase(None, turn);
         self.result = Some(result);
     }
 
     /// Abandons the node's upgrade in its current state. A control-plane replacement is removed again, or its pending
     /// launch is canceled.
-    pub(super) fn abandon_upgrade(&mut self, group: Group, turn: &mut Turn<'_, '_>) {
+    pub(super) fn abandon_upgrade(&mut self, group: UpgradeGroup, turn: &mut ActorTurn<'_, '_>) {
         self.enter_phase(None, turn);
-        let Some(successor) = self.replacement.filter(|_| group == Group::Masters) else { return };
+        let Some(successor) = self.replacement.filter(|_| group == UpgradeGroup::Masters) else { return };
         let Some(node) = successor.node(turn.seen) else {
             if let Some(place) = successor.place() {
                 turn.give(Command::ForgoMaster { slot: place.slot() });
@@ -540,15 +542,15 @@ impl NodeUpgrade {
     }
 
     /// Whether something else has deleted the instance and this has not been reported yet.
-    fn is_instance_lost(&self, turn: &Turn<'_, '_>) -> bool {
+    fn is_instance_lost(&self, turn: &ActorTurn<'_, '_>) -> bool {
         let own = match self.instance {
-            Machine::Here(node) | Machine::Restarted(node, _) => Some(node),
-            Machine::Coming(..) => None,
+            InstanceRef::Here(node) | InstanceRef::Restarted(node, _) => Some(node),
+            InstanceRef::Coming(..) => None,
         };
         !self.is_instance_deleted && own.is_some_and(|node| !turn.seen.instance(node).running)
     }
 
-    fn on_instance_lost(&mut self, ctx: &GroupUpgradeContext<'_>, turn: &mut Turn<'_, '_>) {
+    fn on_instance_lost(&mut self, ctx: &GroupUpgradeContext<'_>, turn: &mut ActorTurn<'_, '_>) {
         self.is_instance_deleted = true;
         let text = format!(
             "instance {} was deleted by something other than the upgrade tool",
@@ -558,14 +560,14 @@ impl NodeUpgrade {
             turn.remark(text);
             self.finish(Ok(()), turn);
         } else {
-            let failure = NodeUpgradeFailure { error_class: Class::Provision, message: text };
+            let failure = NodeUpgradeFailure { error_class: ErrorClass::Provision, message: text };
             self.handle_step_failure(failure, true, ctx, turn);
         }
     }
 
-    fn enter_phase(&mut self, phase: Option<StepPhase>, turn: &mut Turn<'_, '_>) {
+    fn enter_phase(&mut self, phase: Option<StepPhase>, turn: &mut ActorTurn<'_, '_>) {
         if self.phase != phase {
-            turn.change_phase(Unit::Node(self.node), &mut self.phase, phase);
+            turn.change_phase(UpgradeUnit::Node(self.node), &mut self.phase, phase);
         }
     }
 }
@@ -576,13 +578,13 @@ const ETCD_LEADER_TRANSFER_POLL_INTERVAL: Span = Span::secs(1);
 
 /// Picks the next etcd leader: the newest control-plane node at the target version (the old version during a rollback)
 /// whose member is a healthy voter. Source: cluster-api controlplane/kubeadm, `selectMemberForEtcdLeadership`.
-fn pick_next_etcd_leader(current_leader: MasterId, turn: &Turn<'_, '_>) -> Option<MasterId> {
+fn pick_next_etcd_leader(current_leader: MasterId, turn: &ActorTurn<'_, '_>) -> Option<MasterId> {
     let seen = turn.seen;
     let fit = |master: &MasterId| {
         let votes = seen.members.standing(*master) == Some(Membership::Voter);
-        *master != current_leader && votes && seen.static_pod(*master, MasterProcess::Etcd).ready
+        *master != current_leader && votes && seen.static_pod(*master, ControlPlaneProcess::Etcd).ready
     };
-    let masters = || Group::Masters.machines(seen).map(|(_, machine)| machine);
+    let masters = || UpgradeGroup::Masters.machines(seen).map(|(_, machine)| machine);
     let goes_back =
         masters().any(|machine| machine.master == Some(current_leader) && machine.version == seen.goal.plane);
     let version = if goes_back { seen.goal.before } else { seen.goal.plane };

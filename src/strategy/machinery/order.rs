@@ -1,22 +1,22 @@
 //! The order in which nodes are upgraded, and the polling schedules of per-node agents.
 
-use super::plan::{Order, Pace, Stage};
+use super::plan::{Concurrency, Order, Stage};
 use crate::base::{DynSort, Name, Time};
 use crate::strategy::actor::Poll;
-use crate::strategy::turn::Turn;
+use crate::strategy::turn::ActorTurn;
 use crate::world::ids::NodeId;
-use crate::world::messages::reported::Reported;
+use crate::world::messages::reported::ReportedState;
 use crate::world::purpose::Purpose;
 
 /// Returns the polling schedule of the agent on `node`, which has a random offset. `None` unless the stage uses
-/// `Pace::Lock`.
-pub(super) fn reboot_lock_poll_schedule(node: NodeId, stage: &Stage, turn: &Turn<'_, '_>) -> Option<Poll> {
-    let Pace::Lock { period, .. } = stage.pace else { return None };
+/// `Concurrency::Lock`.
+pub(super) fn reboot_lock_poll_schedule(node: NodeId, stage: &Stage, turn: &ActorTurn<'_, '_>) -> Option<Poll> {
+    let Concurrency::Lock { period, .. } = stage.pace else { return None };
     let name = Name::new("agent").with(Name::new(&turn.seen.instance(node).label));
     Some(Poll { phase: Time::ZERO + turn.seen.draw(Purpose::Operator, name, 0).span_below(period), period })
 }
 
-pub(super) fn sort_for_upgrade(nodes: &mut [NodeId], order: Order, cluster_view: &Reported<'_>) {
+pub(super) fn sort_for_upgrade(nodes: &mut [NodeId], order: Order, cluster_view: &ReportedState<'_>) {
     let label = |node: &NodeId| Name::new(&cluster_view.instance(*node).label);
     match order {
         Order::List | Order::EmptyFirst => {}

@@ -3,18 +3,26 @@
 use super::condition::Condition;
 use super::plan::*;
 use crate::base::{IntOrPercent, Span};
-use crate::config::Values;
-use crate::strategy::drain::{Attempts, DrainSettings};
-use crate::strategy::shell::typed_drain;
-use crate::world::messages::disturbance::MasterProcess;
+use crate::config::SettingValues;
+use crate::strategy::drain::{DrainAttempts, DrainSettings};
+use crate::strategy::shell::kubectl_drain_settings;
+use crate::world::messages::disturbance::ControlPlaneProcess;
 use crate::world::messages::fact::StepPhase;
+
+// The names of earlier releases.
+pub use self::{
+    FORCED_DELETION_WAIT as FORCED, MIN_EVICT_RETRY as NO_DELAY, NON_ETCD_STATIC_PODS as SERVERS,
+    SCRIPT_POLL as SCRIPT_LOOKS, WATCH_POLL as WATCHES, launch_then_remove_steps as master_behind_its_successor,
+    replacement_steps as replaced, single_binary_swap as swap_as_one, surge_plus_unavailable as surge_and,
+    untimed_drain as evicts,
+};
 
 /// client-go's default QPS and burst. Source: client-go `rest/config.go`.
 pub const CLIENT_GO_RATE: (u32, u32) = (5, 10);
 /// Polling interval that approximates a controller's watch. Estimate: it sees a change within a second.
-pub const WATCHES: Span = Span::secs(1);
+pub const WATCH_POLL: Span = Span::secs(1);
 /// Polling interval of an operator or a script that runs `kubectl get`. Estimate.
-pub const SCRIPT_LOOKS: Span = Span::secs(10);
+pub const SCRIPT_POLL: Span = Span::secs(10);
 
 impl Plan {
     /// Creates a plan that starts at `start`, has no maintenance window and uses client-go's default rate limit.
@@ -32,25 +40,25 @@ impl Stage {
             rollout: None,
             groups,
             together: false,
-            select: Select::Outdated,
+            select: NodeSelection::Outdated,
             template: true,
             delay: Span::ZERO,
             before: None,
             surge: None,
-            scarce: Scarce::Waits,
+            scarce: OnSurgeShortage::Waits,
             premark: Premark::None,
             marks_first: false,
             order: Order::List,
-            pace: Pace::Window { most: Amount::count(1), brake: false },
-            admits: Admits::Any,
+            pace: Concurrency::Window { most: Amount::count(1), brake: false },
+            admits: NodeAdmission::Any,
             steps,
             in_step: false,
             limit: None,
             skips_gone: false,
             any_time: false,
             finish: Vec::new(),
-            rollback: Rollback { after: None, drain: evicts() },
-            on_error: OnError::all(Action::StopRun),
+            rollback: Rollback { after: None, drain: untimed_drain() },
+            on_error: OnError::all(ErrorAction::StopRun),
         }
     }
     /// Creates an upgrade plan's stage that only restarts the workload `app` and waits for its rollout to finish.
@@ -60,23 +68,23 @@ impl Stage {
     }
     /// Sets the maximum number of nodes to upgrade concurrently.
     pub fn at_once(self, most: Amount) -> Stage {
-        Stage { pace: Pace::Window { most, brake: false }, ..self }
+        Stage { pace: Concurrency::Window { most, brake: false }, ..self }
     }
 }
 
 /// Interval between eviction retries when the drain library's retry delay is zero. Its API client allows 5 requests per
 /// second.
-pub const NO_DELAY: Span = Span::millis(200);
+pub const MIN_EVICT_RETRY: Span = Span::millis(200);
 
 /// Returns drain attempts of duration `length` for a controller whose backoff doubles from 5 ms to 1000 s with each
 /// failure. Estimate: pauses of one second at first, and the maximum after half an hour. Source: client-go
 /// `util/workqueue`, DefaultTypedControllerRateLimiter, which controller-runtime also uses.
-pub const fn controllers_attempts(length: Span) -> Attempts {
-    Attempts { length, pause: Span::secs(1), slow_after: Span::mins(30), slow_pause: Span::secs(1000) }
+pub const fn controllers_attempts(length: Span) -> DrainAttempts {
+    DrainAttempts { length, pause: Span::secs(1), slow_after: Span::mins(30), slow_pause: Span::secs(1000) }
 }
 
 /// Returns a kubectl-style drain without a timeout.
-pub const fn evicts() -> Drain {
+pub const fn untimed_drain() -> Drain {
     Drain { how: DrainSettings::new(), on_deadline: OnDeadline::Fail }
 }
 
@@ -87,21 +95,21 @@ pub fn drain_within(timeout: Span) -> Step {
 }
 
 /// Returns a `kubectl drain` step that uses the `drain_timeout` setting and the flags configured in `values`.
-pub(in crate::strategy) fn kubectl_drain_step(values: &Values) -> Step {
+pub(in crate::strategy) fn kubectl_drain_step(values: &SettingValues) -> Step {
     let timeout = Some(values.span("drain_timeout")).filter(|timeout| !timeout.is_zero());
-    let how = DrainSettings { timeout, ..typed_drain(values).unwrap_or_default() };
+    let how = DrainSettings { timeout, ..kubectl_drain_settings(values).unwrap_or_default() };
     Step::Drain(Drain { how, on_deadline: OnDeadline::Fail })
 }
 
-/// Returns a drain step that deletes the remaining pods after `timeout`, then waits at most `FORCED` for them to
+/// Returns a drain step that deletes the remaining pods after `timeout`, then waits at most `FORCED_DELETION_WAIT` for them to
 /// terminate.
 pub fn drain_then_force(timeout: Span) -> Step {
     let how = DrainSettings { timeout: Some(timeout), ..DrainSettings::new() };
-    Step::Drain(Drain { how, on_deadline: OnDeadline::Force(FORCED) })
+    Step::Drain(Drain { how, on_deadline: OnDeadline::Force(FORCED_DELETION_WAIT) })
 }
 
 /// How long to wait for force-deleted pods. Estimate: longer than a typical termination grace period.
-pub const FORCED: Span = Span::mins(1);
+pub const FORCED_DELETION_WAIT: Span = Span::mins(1);
 
 /// Returns a health check that waits for the upgraded node to be Ready, polling at interval `every`.
 pub fn node_ready(every: Span) -> Gate {
@@ -109,12 +117,12 @@ pub fn node_ready(every: Span) -> Gate {
 }
 
 /// Returns an upgrade of control-plane components that run as a single binary and therefore restart together.
-pub fn swap_as_one() -> Swap {
-    Swap {
-        processes: MasterProcess::ALL.to_vec(),
+pub fn single_binary_swap() -> StaticPodSwap {
+    StaticPodSwap {
+        processes: ControlPlaneProcess::ALL.to_vec(),
         together: true,
         one_process: true,
-        every: WATCHES,
+        every: WATCH_POLL,
         deadline: None,
         rollback: false,
     }
@@ -136,10 +144,10 @@ pub fn managed_control_plane() -> Stage {
 /// Returns the stage for a managed control plane that launches each new replica before removing the old one. A replica
 /// that is not healthy within `deadline` is removed, and those already replaced are rolled back the same way.
 pub fn reverting_control_plane(deadline: Span) -> Stage {
-    let steps = master_behind_its_successor(Some(deadline));
+    let steps = launch_then_remove_steps(Some(deadline));
     let on_error = OnError {
-        gate: Action::RollBack,
-        provision: Action::RollBack,
+        gate: ErrorAction::RollBack,
+        provision: ErrorAction::RollBack,
         ..OnError::retries(MANAGED_CONTROL_PLANE_POLL_INTERVAL)
     };
     Stage { order: Order::Random, on_error, ..Stage::of("control plane", Groups::Masters, steps) }
@@ -147,7 +155,7 @@ pub fn reverting_control_plane(deadline: Span) -> Stage {
 
 /// Returns the steps that launch a new control-plane node, wait until it serves, and then remove the old one from the
 /// load balancer and etcd and terminate it.
-pub fn master_behind_its_successor(deadline: Option<Span>) -> Vec<Step> {
+pub fn launch_then_remove_steps(deadline: Option<Span>) -> Vec<Step> {
     let serves = Gate::of(vec![Condition::NodeReady, Condition::ControlPlane], MANAGED_CONTROL_PLANE_POLL_INTERVAL);
     vec![
         Step::Surge { most: Amount::count(1), until: Gate { deadline, ..serves } },
@@ -173,13 +181,13 @@ pub fn surge_first(surge: IntOrPercent, ready: Gate) -> Step {
 
 /// Returns a concurrency of `surge` (rounded up) plus `unavailable` (rounded down) nodes, like a Deployment's
 /// `maxSurge` and `maxUnavailable`.
-pub fn surge_and(surge: IntOrPercent, unavailable: IntOrPercent) -> Pace {
-    Pace::Surge { surge: Amount::up(surge), unavailable: Amount::down(unavailable) }
+pub fn surge_plus_unavailable(surge: IntOrPercent, unavailable: IntOrPercent) -> Concurrency {
+    Concurrency::Surge { surge: Amount::up(surge), unavailable: Amount::down(unavailable) }
 }
 
 /// The control-plane static pods other than etcd, in the order that kubeadm upgrades them.
-pub const SERVERS: [MasterProcess; 3] =
-    [MasterProcess::ApiServer, MasterProcess::ControllerManager, MasterProcess::Scheduler];
+pub const NON_ETCD_STATIC_PODS: [ControlPlaneProcess; 3] =
+    [ControlPlaneProcess::ApiServer, ControlPlaneProcess::ControllerManager, ControlPlaneProcess::Scheduler];
 
 /// Returns a blue-green stage: launches `green` new nodes (a count or a percentage of the group), and cordons all old
 /// nodes once `ready` passes.
@@ -192,7 +200,7 @@ pub fn blue_green(name: &str, green: IntOrPercent, ready: Gate, steps: Vec<Step>
 /// minutes and terminated; the next starts when the replacement and its static pods are Ready.
 pub fn replaced_masters(most: Amount) -> Stage {
     let drain = drain_within(CONTROL_PLANE_DRAIN_TIMEOUT);
-    Stage::of("masters", Groups::Masters, replaced(drain, POST_DRAIN_DELAY)).at_once(most)
+    Stage::of("masters", Groups::Masters, replacement_steps(drain, POST_DRAIN_DELAY)).at_once(most)
 }
 
 /// Drain timeout for a control-plane node, as in kOps (`cmd/kops/rolling-update_cluster.go`, DrainTimeout).
@@ -202,12 +210,12 @@ const POST_DRAIN_DELAY: Span = Span::secs(5);
 
 /// Returns the steps that cordon, drain and terminate a node, then wait for its replacement to be Ready. `settle` is
 /// the delay after the drain.
-pub fn replaced(drain: Step, settle: Span) -> Vec<Step> {
+pub fn replacement_steps(drain: Step, settle: Span) -> Vec<Step> {
     vec![
         Step::Cordon,
         drain,
         Step::Wait(StepPhase::Detaching, settle),
         Step::Transition(Transition::Terminate),
-        Step::Gate(Gate::of(vec![Condition::NodeReady, Condition::StaticPods], SCRIPT_LOOKS)),
+        Step::Gate(Gate::of(vec![Condition::NodeReady, Condition::StaticPods], SCRIPT_POLL)),
     ]
 }

@@ -10,8 +10,14 @@ use super::condition::Condition;
 use crate::base::{IntOrPercent, Span, Version};
 pub use crate::strategy::actor::Window;
 use crate::strategy::drain::DrainSettings;
-use crate::world::messages::disturbance::MasterProcess;
+use crate::world::messages::disturbance::ControlPlaneProcess;
 use crate::world::messages::fact::StepPhase;
+
+// The names of earlier releases.
+pub use self::{
+    Concurrency as Pace, ErrorAction as Action, ErrorClass as Class, FinalStep as Finish, NodeAdmission as Admits,
+    NodeSelection as Select, NodeTimeLimit as Limit, OnSurgeShortage as Scarce, StaticPodSwap as Swap,
+};
 
 /// A complete description of what an upgrade tool does.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,7 +44,7 @@ pub struct Stage {
     /// Whether the node groups of this upgrade stage are upgraded in parallel rather than sequentially.
     pub together: bool,
     /// Which nodes of each node group this stage of the upgrade plan upgrades.
-    pub select: Select,
+    pub select: NodeSelection,
     /// Whether a group's instance template is set to the target version when the group's upgrade starts.
     pub template: bool,
     /// Delay before the first node group in this stage of the upgrade plan starts.
@@ -48,7 +54,7 @@ pub struct Stage {
     /// Surge nodes to launch before the group's first node is upgraded.
     pub surge: Option<Surge>,
     /// What to do if the cloud provider lacks capacity for all surge nodes.
-    pub scarce: Scarce,
+    pub scarce: OnSurgeShortage,
     /// How to taint or cordon all selected nodes before the first one is upgraded.
     pub premark: Premark,
     /// Whether the old nodes are tainted or cordoned (`premark`) before the surge nodes are launched, not after.
@@ -56,24 +62,24 @@ pub struct Stage {
     /// The order in which this stage of the upgrade plan upgrades a node group's nodes.
     pub order: Order,
     /// How many nodes of a node group are upgraded concurrently in this stage of the upgrade plan.
-    pub pace: Pace,
+    pub pace: Concurrency,
     /// Which pending nodes may start their upgrade: any, or only those whose pods can all be evicted.
-    pub admits: Admits,
+    pub admits: NodeAdmission,
     /// The upgrade steps, such as cordon and drain, that are applied to each node in order.
     pub steps: Vec<Step>,
     /// Whether concurrent node upgrades run in lockstep: none starts the next step until all have finished the current
     /// one.
     pub in_step: bool,
     /// Time limit for one node's whole upgrade.
-    pub limit: Option<Limit>,
-    /// Whether a node counts as done if something else deletes its instance. If false, that is a `Class::Provision`
+    pub limit: Option<NodeTimeLimit>,
+    /// Whether a node counts as done if something else deletes its instance. If false, that is a `ErrorClass::Provision`
     /// error.
     pub skips_gone: bool,
     /// Whether this upgrade stage may run outside the maintenance window. Set for a stage that was requested together
     /// with the previous stage and was only queued behind it.
     pub any_time: bool,
     /// Steps to run after all of a group's nodes are upgraded.
-    pub finish: Vec<Finish>,
+    pub finish: Vec<FinalStep>,
     /// How a node group rolls back to its old nodes in this stage of the upgrade plan.
     pub rollback: Rollback,
     /// What the upgrade tool does after each class of error, such as a failed drain.
@@ -82,10 +88,10 @@ pub struct Stage {
 
 /// What to do if the cloud provider lacks capacity for all surge nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Scarce {
+pub enum OnSurgeShortage {
     /// Keeps waiting until the cloud provider has capacity for the surge nodes.
     Waits,
-    /// Fails immediately with a `Class::Provision` error if there is no capacity for the surge nodes.
+    /// Fails immediately with a `ErrorClass::Provision` error if there is no capacity for the surge nodes.
     Fails,
     /// If the cloud provider lacks capacity for all surge nodes, fails if any node to upgrade is older than this
     /// version. Otherwise upgrades one node at a time with a single surge node, if one could be launched.
@@ -94,7 +100,7 @@ pub enum Scarce {
 
 /// Which pending nodes may start their upgrade: any, or only those whose pods can all be evicted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Admits {
+pub enum NodeAdmission {
     /// Every node that awaits its upgrade may start it.
     Any,
     /// Only nodes whose pods can all be evicted under their PodDisruptionBudgets, checked at this interval.
@@ -103,7 +109,7 @@ pub enum Admits {
 
 /// Time limit for one node's whole upgrade, like a Job's `activeDeadlineSeconds`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Limit {
+pub struct NodeTimeLimit {
     /// The longest time that one node's upgrade may take.
     pub span: Span,
     /// Whether the time limit for a node group's first nodes counts from the start of the upgrade plan, and so includes
@@ -158,7 +164,7 @@ impl Groups {
 
 /// Which nodes of a group to upgrade.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Select {
+pub enum NodeSelection {
     /// Nodes that are not at the target version, and nodes that an interrupted run left cordoned.
     Outdated,
     /// Nodes at an older minor version.
@@ -259,7 +265,7 @@ pub enum Order {
 
 /// How many nodes are upgraded concurrently.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Pace {
+pub enum Concurrency {
     /// A sliding window: up to `most` nodes at a time, and the next starts as soon as one finishes.
     Window {
         /// Maximum number of concurrent node upgrades. Zero is treated as one.
@@ -347,7 +353,7 @@ pub enum Step {
     /// Waits for a random duration between the two bounds, reported as the given phase.
     Delay(StepPhase, Span, Span),
     /// Replaces the static pod manifests on a control-plane node.
-    Swap(Swap),
+    Swap(StaticPodSwap),
     /// Replaces, upgrades or restarts the instance.
     Transition(Transition),
     /// Waits for a health check to pass.
@@ -366,22 +372,22 @@ pub struct Drain {
 /// What to do if a drain times out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OnDeadline {
-    /// Fails the timed-out drain with a `Class::Drain` error.
+    /// Fails the timed-out drain with a `ErrorClass::Drain` error.
     Fail,
     /// Deletes the remaining pods, bypassing PodDisruptionBudgets, and continues after waiting at most this long for
     /// them.
     Force(Span),
     /// Continues the node's upgrade as if the timed-out drain had succeeded.
     GoOn,
-    /// Uncordons the node and fails with a `Class::Drain` error. Applies to any drain failure, not only a timeout.
+    /// Uncordons the node and fails with a `ErrorClass::Drain` error. Applies to any drain failure, not only a timeout.
     Uncordon,
 }
 
 /// An upgrade of control-plane static pods by replacing their manifests.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Swap {
+pub struct StaticPodSwap {
     /// The control-plane components to upgrade, in order. Those already at the target version are skipped.
-    pub processes: Vec<MasterProcess>,
+    pub processes: Vec<ControlPlaneProcess>,
     /// Whether all static pod manifests are replaced at once rather than one at a time.
     pub together: bool,
     /// Whether the control-plane components run in one process, so that upgrading any of them restarts all.
@@ -430,27 +436,27 @@ pub struct Gate {
     /// The health check fails at the first unsuccessful poll after this timeout. `None` means waiting indefinitely.
     pub deadline: Option<Span>,
     /// The error class reported if the check times out.
-    pub class: Class,
+    pub class: ErrorClass,
 }
 
 impl Gate {
     /// Creates a health check that polls at interval `every`, passes on the first success and has no timeout.
     pub fn of(conditions: Vec<Condition>, every: Span) -> Gate {
-        Gate { conditions, every, times: 1, again: Span::ZERO, deadline: None, class: Class::Gate }
+        Gate { conditions, every, times: 1, again: Span::ZERO, deadline: None, class: ErrorClass::Gate }
     }
     /// Sets the health check's timeout. Zero means no timeout.
     pub fn within(self, deadline: Span) -> Gate {
         Gate { deadline: Some(deadline).filter(|deadline| !deadline.is_zero()), ..self }
     }
-    /// Makes a failure of this health check count as a provisioning error (`Class::Provision`).
+    /// Makes a failure of this health check count as a provisioning error (`ErrorClass::Provision`).
     pub fn provisions(self) -> Gate {
-        Gate { class: Class::Provision, ..self }
+        Gate { class: ErrorClass::Provision, ..self }
     }
 }
 
 /// A step that runs after all of a group's nodes are upgraded.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Finish {
+pub enum FinalStep {
     /// A soak period in which the operator observes the new nodes.
     Soak {
         /// Length of the soak period.
@@ -469,9 +475,9 @@ pub enum Finish {
     RetireOld,
 }
 
-/// The class of an upgrade error, which selects the `Action` to take.
+/// The class of an upgrade error, which selects the `ErrorAction` to take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Class {
+pub enum ErrorClass {
     /// A drain failed.
     Drain,
     /// A new instance did not come up, or an instance was deleted unexpectedly.
@@ -488,7 +494,7 @@ pub enum Class {
 
 /// What the upgrade tool does after an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Action {
+pub enum ErrorAction {
     /// Lets node upgrades in progress finish, then fails the plan without undoing anything.
     StopRun,
     /// Lets node upgrades in progress finish and abandons this group. The remaining groups are still upgraded before
@@ -512,42 +518,42 @@ pub enum Action {
 /// What the upgrade tool does after each class of error, such as a failed drain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OnError {
-    /// What the upgrade tool does after a failed drain ([`Class::Drain`]).
-    pub drain: Action,
-    /// What the upgrade tool does if an instance does not come up or is deleted unexpectedly ([`Class::Provision`]).
-    pub provision: Action,
-    /// What the upgrade tool does if a health check times out ([`Class::Gate`]).
-    pub gate: Action,
-    /// What the upgrade tool does if an upgraded static pod does not become Ready ([`Class::Swap`]).
-    pub swap: Action,
-    /// What the upgrade tool does after a failed API request ([`Class::Api`]).
-    pub api: Action,
-    /// What the upgrade tool does if it cannot remove an etcd member ([`Class::Quorum`]).
-    pub quorum: Action,
+    /// What the upgrade tool does after a failed drain ([`ErrorClass::Drain`]).
+    pub drain: ErrorAction,
+    /// What the upgrade tool does if an instance does not come up or is deleted unexpectedly ([`ErrorClass::Provision`]).
+    pub provision: ErrorAction,
+    /// What the upgrade tool does if a health check times out ([`ErrorClass::Gate`]).
+    pub gate: ErrorAction,
+    /// What the upgrade tool does if an upgraded static pod does not become Ready ([`ErrorClass::Swap`]).
+    pub swap: ErrorAction,
+    /// What the upgrade tool does after a failed API request ([`ErrorClass::Api`]).
+    pub api: ErrorAction,
+    /// What the upgrade tool does if it cannot remove an etcd member ([`ErrorClass::Quorum`]).
+    pub quorum: ErrorAction,
 }
 
 impl OnError {
     /// Uses `action` for every class of error.
-    pub const fn all(action: Action) -> OnError {
+    pub const fn all(action: ErrorAction) -> OnError {
         OnError { drain: action, provision: action, gate: action, swap: action, api: action, quorum: action }
     }
     /// Retries every error indefinitely at interval `every`, like a reconciling controller.
     pub const fn retries(every: Span) -> OnError {
-        OnError::all(Action::Retry(every))
+        OnError::all(ErrorAction::Retry(every))
     }
     /// Whether any class of error triggers a rollback.
     pub fn rolls_back(&self) -> bool {
-        [self.drain, self.provision, self.gate, self.swap, self.api, self.quorum].contains(&Action::RollBack)
+        [self.drain, self.provision, self.gate, self.swap, self.api, self.quorum].contains(&ErrorAction::RollBack)
     }
     /// Returns the action for errors of `class`.
-    pub const fn of(&self, class: Class) -> Action {
+    pub const fn of(&self, class: ErrorClass) -> ErrorAction {
         match class {
-            Class::Drain => self.drain,
-            Class::Provision => self.provision,
-            Class::Gate => self.gate,
-            Class::Swap => self.swap,
-            Class::Api => self.api,
-            Class::Quorum => self.quorum,
+            ErrorClass::Drain => self.drain,
+            ErrorClass::Provision => self.provision,
+            ErrorClass::Gate => self.gate,
+            ErrorClass::Swap => self.swap,
+            ErrorClass::Api => self.api,
+            ErrorClass::Quorum => self.quorum,
         }
     }
 }

@@ -1,12 +1,12 @@
 //! Rollback of a node group, either to old nodes that still exist or to the old instance template.
 
-use super::arrival::Group;
+use super::arrival::UpgradeGroup;
 use super::condition::Condition;
-use super::parts::{SCRIPT_LOOKS, WATCHES, master_behind_its_successor};
-use super::plan::{Action, Gate, OnError, Stage, Step, Transition};
+use super::parts::{SCRIPT_POLL, WATCH_POLL, launch_then_remove_steps};
+use super::plan::{ErrorAction, Gate, OnError, Stage, Step, Transition};
 use super::select::just_terminated_instances;
 use crate::base::{Collect, Span};
-use crate::strategy::turn::Turn;
+use crate::strategy::turn::ActorTurn;
 use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
 use crate::world::messages::fact::StepPhase;
@@ -16,10 +16,12 @@ use crate::world::messages::fact::StepPhase;
 const API_LB_DEREGISTRATION_DELAY: Span = Span::secs(30);
 
 /// Returns the error policy during a rollback: errors are ignored for workers and retried for control-plane nodes.
-pub(super) fn rollback_error_policy(group: Group) -> OnError {
+pub(super) fn rollback_error_policy(group: UpgradeGroup) -> OnError {
     match group {
-        Group::Masters => OnError::retries(WATCHES),
-        Group::Workers(_) | Group::AllWorkers | Group::Everything => OnError::all(Action::Ignore),
+        UpgradeGroup::Masters => OnError::retries(WATCH_POLL),
+        UpgradeGroup::Workers(_) | UpgradeGroup::AllWorkers | UpgradeGroup::Everything => {
+            OnError::all(ErrorAction::Ignore)
+        }
     }
 }
 
@@ -27,7 +29,7 @@ pub(super) fn rollback_error_policy(group: Group) -> OnError {
 pub(super) fn commands_to_restore_old_nodes(
     old_nodes: &[NodeId],
     new_nodes: &[NodeId],
-    turn: &Turn<'_, '_>,
+    turn: &ActorTurn<'_, '_>,
 ) -> Vec<Command> {
     let running = |node: &&NodeId| turn.seen.instance(**node).running;
     let both = |node: &NodeId| [Command::Uncordon(*node), Command::IncludeInBalancers(*node)];
@@ -37,30 +39,31 @@ pub(super) fn commands_to_restore_old_nodes(
 
 /// Reverts the control-plane template to the old version and returns the already upgraded nodes, which must be replaced
 /// again.
-pub(super) fn revert_control_plane_template(turn: &mut Turn<'_, '_>) -> Vec<NodeId> {
+pub(super) fn revert_control_plane_template(turn: &mut ActorTurn<'_, '_>) -> Vec<NodeId> {
     let (goal, leaving) = (turn.seen.goal, just_terminated_instances(turn));
     turn.give(Command::SetTemplate { pool: None, version: goal.before });
     let stays = |node: NodeId| leaving.binary_search(&node).is_err();
-    let new =
-        Group::Masters.machines(turn.seen).filter(|(node, machine)| machine.version == goal.plane && stays(*node));
+    let new = UpgradeGroup::Masters
+        .machines(turn.seen)
+        .filter(|(node, machine)| machine.version == goal.plane && stays(*node));
     new.map(|(node, _)| node).collect_vec()
 }
 
 /// Returns the steps that remove a new node during a rollback. A control-plane node is replaced the same way as during
 /// the upgrade, and never while another one is missing.
-pub(super) fn new_node_removal_steps(group: Group, stage: &Stage) -> Vec<Step> {
+pub(super) fn new_node_removal_steps(group: UpgradeGroup, stage: &Stage) -> Vec<Step> {
     let surges = stage.steps.iter().any(|step| matches!(step, Step::Surge { .. }));
     match group {
-        Group::Workers(_) | Group::AllWorkers | Group::Everything => {
+        UpgradeGroup::Workers(_) | UpgradeGroup::AllWorkers | UpgradeGroup::Everything => {
             vec![Step::Drain(stage.rollback.drain), Step::Transition(Transition::Retire)]
         }
-        Group::Masters if surges => master_behind_its_successor(None),
-        Group::Masters => vec![
-            Step::Gate(Gate::of(vec![Condition::OtherMasters], SCRIPT_LOOKS)),
+        UpgradeGroup::Masters if surges => launch_then_remove_steps(None),
+        UpgradeGroup::Masters => vec![
+            Step::Gate(Gate::of(vec![Condition::OtherMasters], SCRIPT_POLL)),
             Step::Deregister,
             Step::Wait(StepPhase::Detaching, API_LB_DEREGISTRATION_DELAY),
             Step::Transition(Transition::Terminate),
-            Step::Gate(Gate::of(vec![Condition::NodeReady, Condition::StaticPods], SCRIPT_LOOKS)),
+            Step::Gate(Gate::of(vec![Condition::NodeReady, Condition::StaticPods], SCRIPT_POLL)),
         ],
     }
 }

@@ -4,15 +4,15 @@
 //! second. A Deployment that exceeds its progress deadline fails immediately. With the OnDelete update strategy there
 //! is nothing to wait for.
 
-use super::parts::WATCHES;
+use super::parts::WATCH_POLL;
 use super::plan::Rollout;
 use crate::base::{Span, Time};
-use crate::strategy::actor::{NotYet, Poll};
-use crate::strategy::turn::Turn;
+use crate::strategy::actor::{Poll, WaitReason};
+use crate::strategy::turn::ActorTurn;
 use crate::world::ids::AppId;
 use crate::world::messages::command::Command;
-use crate::world::messages::reported::{Reported, Sight};
-use crate::world::spec::{Keeper, RolloutKind};
+use crate::world::messages::reported::{ReportedState, WatchedState};
+use crate::world::spec::{PodController, RolloutKind};
 
 /// Delay before a failed restart request is retried, as if the operator reran the command. Estimate.
 const ROLLOUT_RESTART_RETRY_DELAY: Span = Span::secs(5);
@@ -33,18 +33,18 @@ enum RolloutState {
 
 impl RolloutInProgress {
     /// Prepares the rollout. Fails if the workload does not exist or has no controller that can roll it out.
-    pub(super) fn new(rollout: &Rollout, cluster_view: &Reported<'_>) -> Result<RolloutInProgress, String> {
+    pub(super) fn new(rollout: &Rollout, cluster_view: &ReportedState<'_>) -> Result<RolloutInProgress, String> {
         let found = cluster_view.spec.apps.entries().find(|(_, app)| app.name == rollout.app);
         let (app, known) =
             found.ok_or_else(|| format!("cannot roll out `{}`: the scenario has no such workload", rollout.app))?;
-        if known.keeper != Keeper::Controller {
+        if known.keeper != PodController::Controller {
             return Err(format!("cannot roll out `{}`: its pods have no controller or belong to a Job", rollout.app));
         }
         Ok(RolloutInProgress { app, deadline: rollout.deadline, state: RolloutState::SendRestartAt(cluster_view.now) })
     }
 
     /// Advances the rollout as far as possible. Returns the result once it has finished.
-    pub(super) fn advance_to_result(&mut self, turn: &mut Turn<'_, '_>) -> Option<Result<(), String>> {
+    pub(super) fn advance_to_result(&mut self, turn: &mut ActorTurn<'_, '_>) -> Option<Result<(), String>> {
         let now = turn.now();
         match self.state {
             RolloutState::SendRestartAt(at) if now < at => None,
@@ -77,16 +77,16 @@ impl RolloutInProgress {
     }
 
     /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
-    pub(super) fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
+    pub(super) fn register_wakeups(&self, turn: &mut ActorTurn<'_, '_>) {
         match self.state {
             RolloutState::SendRestartAt(at) => turn.until(at),
             RolloutState::AwaitingResponse(_) => {}
             RolloutState::AwaitingCompletion { since } => {
-                let poll = Poll { phase: since, period: WATCHES };
-                turn.poll(poll, Sight::Anything);
+                let poll = Poll { phase: since, period: WATCH_POLL };
+                turn.poll(poll, WatchedState::Anything);
                 turn.until(self.deadline.map_or(Time::NEVER, |deadline| poll.from(since + deadline)));
                 if let Some(RolloutStatus::InProgress(why)) = rollout_status(self.app, turn.seen) {
-                    turn.blocked(NotYet::Gate(why.describe(&turn.seen.spec.apps[self.app].name)));
+                    turn.blocked(WaitReason::Gate(why.describe(&turn.seen.spec.apps[self.app].name)));
                 }
             }
         }
@@ -135,7 +135,7 @@ pub(in crate::strategy) struct RolloutCounts {
 }
 
 impl RolloutCounts {
-    pub(in crate::strategy) fn count_pods_of(app: AppId, cluster_view: &Reported<'_>) -> RolloutCounts {
+    pub(in crate::strategy) fn count_pods_of(app: AppId, cluster_view: &ReportedState<'_>) -> RolloutCounts {
         let (store, next_available) = (cluster_view.store(), Time::NEVER);
         let mut counts = RolloutCounts {
             updated: 0,
@@ -163,7 +163,7 @@ impl RolloutCounts {
 }
 
 /// Returns the rollout's progress, or `None` while the API server is not responding.
-pub(in crate::strategy) fn rollout_status(app: AppId, cluster_view: &Reported<'_>) -> Option<RolloutStatus> {
+pub(in crate::strategy) fn rollout_status(app: AppId, cluster_view: &ReportedState<'_>) -> Option<RolloutStatus> {
     cluster_view.api.ok()?;
     let (workload, object) = (&cluster_view.spec.apps[app], cluster_view.store().deployments().now(app));
     if workload.rollout.kind == RolloutKind::OnDelete {

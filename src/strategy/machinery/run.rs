@@ -3,32 +3,32 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::arrival::Group;
+use super::arrival::UpgradeGroup;
 use super::draining::ExtraDrainOptions;
 use super::group::GroupUpgrade;
 use super::plan::{Groups, Plan, Stage};
 use super::rollout::RolloutInProgress;
 use super::select::leftover_surge_nodes;
 use crate::base::{Collect, DynSort, Time};
-use crate::strategy::actor::{Actor, NotYet, Orders, Wait, Window};
+use crate::strategy::actor::{Actor, Orders, WaitReason, Wakeups, Window};
 use crate::strategy::checks::annotations::HonoredAnnotations;
-use crate::strategy::start::waits_for;
-use crate::strategy::turn::{OrderNumbers, Turn};
+use crate::strategy::start::waits_for_start;
+use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::{NodeId, PoolId};
-use crate::world::messages::command::Answer;
-use crate::world::messages::reported::Reported;
+use crate::world::messages::command::CommandResponse;
+use crate::world::messages::reported::ReportedState;
 
 /// An upgrade tool that executes a `Plan`: an upgrade procedure described as stages of per-node steps.
 #[derive(Clone, Debug)]
-pub struct Run {
+pub struct PlanExecutor {
     config: Arc<PlanRunConfig>,
-    command_ids: OrderNumbers,
+    command_ids: CommandIds,
     /// Index of the upgrade plan's current stage.
     stage: usize,
     /// When the first node group in the upgrade plan's current stage may start.
     first_group_start_at: Time,
     /// The node groups in the upgrade plan's current stage that have not started yet, in order.
-    pending_groups: Vec<Group>,
+    pending_groups: Vec<UpgradeGroup>,
     running_groups: Vec<GroupUpgrade>,
     /// Surge nodes that an interrupted run of this upgrade launched and that no node group has reused yet.
     leftover_surge_nodes: Vec<NodeId>,
@@ -55,8 +55,12 @@ struct PlanRunConfig {
 impl PlanRunConfig {
     /// Returns the upgrade stage and drain options for a node group, after per-pool overrides. `stage` must be a
     /// reference to one of this plan's own stages, because it is compared by address.
-    fn stage_and_drain_rules_for<'p>(&'p self, stage: &'p Stage, group: Group) -> (&'p Stage, ExtraDrainOptions) {
-        let Group::Workers(pool) = group else { return (stage, ExtraDrainOptions::DEFAULT) };
+    fn stage_and_drain_rules_for<'p>(
+        &'p self,
+        stage: &'p Stage,
+        group: UpgradeGroup,
+    ) -> (&'p Stage, ExtraDrainOptions) {
+        let UpgradeGroup::Workers(pool) = group else { return (stage, ExtraDrainOptions::DEFAULT) };
         let is_last = self.plan.stages.last().is_some_and(|last| std::ptr::eq(last, stage));
         self.pool_overrides
             .get(&pool)
@@ -72,10 +76,10 @@ enum PlanState {
     Finished,
 }
 
-impl Actor for Run {
-    fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
+impl Actor for PlanExecutor {
+    fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
         let mut numbers = self.command_ids;
-        let mut turn = Turn::new(seen, answers, orders, &mut numbers);
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
         self.advance_plan(&mut turn);
         let wait = turn.wait;
         self.command_ids = numbers;
@@ -95,16 +99,16 @@ impl Actor for Run {
     }
 }
 
-impl Run {
+impl PlanExecutor {
     /// Creates a run of `plan` that has not started yet.
-    pub fn new(plan: Plan) -> Run {
-        Run {
+    pub fn new(plan: Plan) -> PlanExecutor {
+        PlanExecutor {
             config: Arc::new(PlanRunConfig {
                 plan,
                 drain_options: ExtraDrainOptions::DEFAULT,
                 pool_overrides: BTreeMap::new(),
             }),
-            command_ids: OrderNumbers::default(),
+            command_ids: CommandIds::default(),
             stage: 0,
             first_group_start_at: Time::ZERO,
             pending_groups: Vec::new(),
@@ -119,30 +123,30 @@ impl Run {
 
     /// Makes the upgrade respect these annotations on worker nodes and their pods, such as Karpenter's `do-not-disrupt`
     /// or GKE Autopilot's `safe-to-evict`.
-    pub(in crate::strategy) fn honoring_annotations(mut self, annotations: HonoredAnnotations) -> Run {
+    pub(in crate::strategy) fn honoring_annotations(mut self, annotations: HonoredAnnotations) -> PlanExecutor {
         Arc::make_mut(&mut self.config).drain_options.honored_annotations = annotations;
         self
     }
 
     /// Makes the drain timeout apply to all nodes of a node group together, rather than to each node.
-    pub(in crate::strategy) fn with_node_group_drain_timeout(mut self) -> Run {
+    pub(in crate::strategy) fn with_node_group_drain_timeout(mut self) -> PlanExecutor {
         Arc::make_mut(&mut self.config).drain_options.has_group_wide_timeout = true;
         self
     }
 
     /// Overrides how `pool` is upgraded: it uses the last upgrade stage and the drain options of `pool_run`'s plan.
-    pub(in crate::strategy) fn with_pool_override(mut self, pool: PoolId, pool_run: &Run) -> Run {
+    pub(in crate::strategy) fn with_pool_override(mut self, pool: PoolId, pool_run: &PlanExecutor) -> PlanExecutor {
         let own =
             pool_run.config.plan.stages.last().map(|stage| (pool, (stage.clone(), pool_run.config.drain_options)));
         Arc::make_mut(&mut self.config).pool_overrides.extend(own);
         self
     }
 
-    fn advance_plan(&mut self, turn: &mut Turn<'_, '_>) {
+    fn advance_plan(&mut self, turn: &mut ActorTurn<'_, '_>) {
         let config = Arc::clone(&self.config);
         let plan = &config.plan;
         if self.state == PlanState::NotStarted {
-            if waits_for(plan.start, turn) {
+            if waits_for_start(plan.start, turn) {
                 return;
             }
             self.state = PlanState::RunningStages;
@@ -161,7 +165,7 @@ impl Run {
         {
             if turn.now() < self.first_group_start_at {
                 turn.until(self.first_group_start_at);
-                turn.blocked(NotYet::Pause);
+                turn.blocked(WaitReason::Pause);
             }
             if let Some(rollout) = &self.rollout {
                 rollout.register_wakeups(turn);
@@ -172,14 +176,19 @@ impl Run {
             }
             if let Some(opens) = closed_until.filter(|_| !stage.any_time) {
                 turn.until(opens);
-                turn.blocked(NotYet::WindowClosed { opens });
+                turn.blocked(WaitReason::WindowClosed { opens });
             }
         }
     }
 
     /// Advances the upgrade plan's current stage. Returns true if a node group's upgrade or a new stage started, in
     /// which case calling again may make more progress.
-    fn advance_current_stage(&mut self, config: &PlanRunConfig, window_open: bool, turn: &mut Turn<'_, '_>) -> bool {
+    fn advance_current_stage(
+        &mut self,
+        config: &PlanRunConfig,
+        window_open: bool,
+        turn: &mut ActorTurn<'_, '_>,
+    ) -> bool {
         let plan = &config.plan;
         let Some(stage) = plan.stages.get(self.stage) else {
             let failed = (!self.errors.is_empty()).then(|| self.errors.join("; "));
@@ -241,7 +250,7 @@ impl Run {
 
     /// Fails the upgrade once no node group is rolling back, and returns whether any still is. If `rolled_back` is
     /// true, one group has rolled back, so the other groups first start a rollback where they still can.
-    fn fail_once_rollbacks_finish(&mut self, rolled_back: bool, turn: &mut Turn<'_, '_>) -> bool {
+    fn fail_once_rollbacks_finish(&mut self, rolled_back: bool, turn: &mut ActorTurn<'_, '_>) -> bool {
         self.pending_groups.clear();
         if rolled_back {
             self.running_groups.iter_mut().for_each(|group| group.join_rollback_of_other_groups(turn));
@@ -256,12 +265,12 @@ impl Run {
     /// Returns the index in `pending_groups` of the first node group whose upgrade may start now. Node groups are
     /// upgraded one at a time, unless their upgrade stage sets `together`.
     fn next_startable_group_index(&self, config: &PlanRunConfig, stage: &Stage) -> Option<usize> {
-        let takes_turns = |group: Group| !config.stage_and_drain_rules_for(stage, group).0.together;
+        let takes_turns = |group: UpgradeGroup| !config.stage_and_drain_rules_for(stage, group).0.together;
         let is_busy = self.running_groups.iter().any(|running| takes_turns(running.group()));
         self.pending_groups.iter().position(|group| !is_busy || !takes_turns(*group))
     }
 
-    fn begin_stage(&mut self, plan: &Plan, turn: &Turn<'_, '_>) -> Result<(), String> {
+    fn begin_stage(&mut self, plan: &Plan, turn: &ActorTurn<'_, '_>) -> Result<(), String> {
         self.pending_groups = match plan.stages.get(self.stage) {
             Some(stage) => {
                 self.first_group_start_at = turn.now() + stage.delay;
@@ -274,7 +283,7 @@ impl Run {
         Ok(())
     }
 
-    fn finish(&mut self, result: Result<(), String>, turn: &mut Turn<'_, '_>) {
+    fn finish(&mut self, result: Result<(), String>, turn: &mut ActorTurn<'_, '_>) {
         self.state = PlanState::Finished;
         self.running_groups.clear();
         self.pending_groups.clear();
@@ -304,25 +313,25 @@ impl Window {
 }
 
 /// Returns an upgrade stage's node groups in upgrade order. Fails if the stage names an unknown node pool.
-fn groups_of_stage(stage: &Stage, cluster_view: &Reported<'_>) -> Result<Vec<Group>, String> {
+fn groups_of_stage(stage: &Stage, cluster_view: &ReportedState<'_>) -> Result<Vec<UpgradeGroup>, String> {
     let mut pools = cluster_view.spec.pools.ids().filter(|pool| cluster_view.spec.pools[*pool].upgrade).collect_vec();
     pools.dyn_sort_by(|one, other| cluster_view.spec.pools[*one].name.cmp(&cluster_view.spec.pools[*other].name));
-    let workers = pools.iter().map(|pool| Group::Workers(*pool));
+    let workers = pools.iter().map(|pool| UpgradeGroup::Workers(*pool));
     Ok(match &stage.groups {
         Groups::Masters if cluster_view.workers_only => Vec::new(),
-        Groups::Everything if cluster_view.workers_only => vec![Group::AllWorkers],
+        Groups::Everything if cluster_view.workers_only => vec![UpgradeGroup::AllWorkers],
         Groups::All if cluster_view.workers_only => workers.collect_vec(),
-        Groups::Masters => vec![Group::Masters],
-        Groups::Everything => vec![Group::Everything],
+        Groups::Masters => vec![UpgradeGroup::Masters],
+        Groups::Everything => vec![UpgradeGroup::Everything],
         Groups::Workers => workers.collect_vec(),
-        Groups::WorkersAsOne => vec![Group::AllWorkers],
-        Groups::All => std::iter::once(Group::Masters).chain(workers).collect_vec(),
+        Groups::WorkersAsOne => vec![UpgradeGroup::AllWorkers],
+        Groups::All => std::iter::once(UpgradeGroup::Masters).chain(workers).collect_vec(),
         Groups::Named(names) => {
             let named = |name: &String| {
                 let found = cluster_view.spec.pools.ids().find(|pool| cluster_view.spec.pools[*pool].name == *name);
-                found.map(Group::Workers).ok_or_else(|| format!("unknown node pool `{name}`"))
+                found.map(UpgradeGroup::Workers).ok_or_else(|| format!("unknown node pool `{name}`"))
             };
-            names.iter().map(named).collect::<Result<Vec<Group>, String>>()?
+            names.iter().map(named).collect::<Result<Vec<UpgradeGroup>, String>>()?
         }
     })
 }

@@ -1,14 +1,14 @@
 //! Selects the nodes to upgrade and detects what an interrupted run of the same plan left behind. Upgrade tools keep no
 //! state between runs, so this is inferred from the cluster: an old version, a cordoned node or a surplus instance.
 
-use super::arrival::{Group, instances_awaiting_replacement};
+use super::arrival::{UpgradeGroup, instances_awaiting_replacement};
 use super::order::sort_for_upgrade;
-use super::plan::{Select, Stage, Step};
+use super::plan::{NodeSelection, Stage, Step};
 use crate::base::{Collect, Time};
-use crate::strategy::turn::Turn;
+use crate::strategy::turn::ActorTurn;
 use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
-use crate::world::messages::reported::{Instance, Reported};
+use crate::world::messages::reported::{Instance, ReportedState};
 
 /// The nodes to upgrade, in order. `partly_upgraded` holds the nodes that an interrupted upgrade left half done (still
 /// cordoned, or removed from etcd), each with the index of the upgrade step to resume at.
@@ -21,19 +21,19 @@ pub(super) struct NodesToUpgrade {
 
 /// Selects the nodes of `group` to upgrade. `plan_start` is when the plan's first run started.
 pub(super) fn select_nodes_to_upgrade(
-    group: Group,
+    group: UpgradeGroup,
     stage: &Stage,
     plan_start: Time,
-    turn: &Turn<'_, '_>,
+    turn: &ActorTurn<'_, '_>,
 ) -> NodesToUpgrade {
     let (seen, leaving) = (turn.seen, just_terminated_instances(turn));
     let machines = group.machines(seen).filter(|(node, _)| leaving.binary_search(node).is_err()).collect_vec();
     let done = |node: NodeId, machine: &Instance| match stage.select {
         // When all nodes are selected, a node counts as done if its Node object was registered after the plan started.
-        Select::All => seen.node(node).is_some_and(|object| object.registered > plan_start),
-        Select::Outdated | Select::First(_) => machine.version == seen.target(machine.pool),
-        Select::OlderMinor => is_at_target_minor_version(machine, seen),
-        Select::OlderPatch => {
+        NodeSelection::All => seen.node(node).is_some_and(|object| object.registered > plan_start),
+        NodeSelection::Outdated | NodeSelection::First(_) => machine.version == seen.target(machine.pool),
+        NodeSelection::OlderMinor => is_at_target_minor_version(machine, seen),
+        NodeSelection::OlderPatch => {
             machine.version == seen.target(machine.pool) || !is_at_target_minor_version(machine, seen)
         }
     };
@@ -43,7 +43,7 @@ pub(super) fn select_nodes_to_upgrade(
         (done.into_iter().map(|(node, _)| node).collect_vec(), left.into_iter().map(|(node, _)| node).collect_vec())
     };
     sort_for_upgrade(&mut nodes, stage.order, seen);
-    if let Select::First(amount) = stage.select {
+    if let NodeSelection::First(amount) = stage.select {
         nodes.truncate(amount.of(machines.len()).max(1));
     }
     let next = post_install_step_index(&stage.steps);
@@ -60,7 +60,7 @@ pub(super) fn select_nodes_to_upgrade(
 }
 
 /// Returns the instances that the tool has just terminated but that are still reported as running, sorted by ID.
-pub(super) fn just_terminated_instances(turn: &Turn<'_, '_>) -> Vec<NodeId> {
+pub(super) fn just_terminated_instances(turn: &ActorTurn<'_, '_>) -> Vec<NodeId> {
     let away = |command: &Command| {
         if let Command::Retire(node) | Command::Terminate(node) = command { Some(*node) } else { None }
     };
@@ -70,11 +70,11 @@ pub(super) fn just_terminated_instances(turn: &Turn<'_, '_>) -> Vec<NodeId> {
 }
 
 /// Whether `node` is a control-plane node that has no etcd member.
-pub(super) fn has_left_etcd(node: NodeId, cluster_view: &Reported<'_>) -> bool {
+pub(super) fn has_left_etcd(node: NodeId, cluster_view: &ReportedState<'_>) -> bool {
     cluster_view.instance(node).master.is_some_and(|master| cluster_view.members.standing(master).is_none())
 }
 
-fn is_at_target_minor_version(instance: &Instance, cluster_view: &Reported<'_>) -> bool {
+fn is_at_target_minor_version(instance: &Instance, cluster_view: &ReportedState<'_>) -> bool {
     let target = cluster_view.target(instance.pool);
     (instance.version.major, instance.version.minor) == (target.major, target.minor)
 }
@@ -87,11 +87,11 @@ fn post_install_step_index(steps: &[Step]) -> Option<usize> {
 }
 
 /// Returns by how many instances a group exceeds its size, counting replacements that are yet to be launched.
-pub(super) fn surplus_instance_count(group: Group, cluster_view: &Reported<'_>) -> usize {
+pub(super) fn surplus_instance_count(group: UpgradeGroup, cluster_view: &ReportedState<'_>) -> usize {
     let (pool, size) = match group {
-        Group::Workers(pool) => (Some(pool), cluster_view.spec.pools[pool].count),
-        Group::Masters => (None, cluster_view.spec.control_plane.replicas),
-        Group::AllWorkers | Group::Everything => return 0,
+        UpgradeGroup::Workers(pool) => (Some(pool), cluster_view.spec.pools[pool].count),
+        UpgradeGroup::Masters => (None, cluster_view.spec.control_plane.replicas),
+        UpgradeGroup::AllWorkers | UpgradeGroup::Everything => return 0,
     };
     (group.machines(cluster_view).count() + instances_awaiting_replacement(pool, cluster_view).count())
         .saturating_sub(size as usize)
@@ -99,14 +99,14 @@ pub(super) fn surplus_instance_count(group: Group, cluster_view: &Reported<'_>) 
 
 /// Returns the unused surge nodes of an interrupted upgrade. If a node group has N instances too many, these are its
 /// newest N instances at the target version, at most.
-pub(super) fn leftover_surge_nodes(turn: &Turn<'_, '_>) -> Vec<NodeId> {
+pub(super) fn leftover_surge_nodes(turn: &ActorTurn<'_, '_>) -> Vec<NodeId> {
     let seen = turn.seen;
-    let of_group = |group: Group| {
+    let of_group = |group: UpgradeGroup| {
         let surplus = surplus_instance_count(group, seen);
         let new = group.machines(seen).filter(|(_, machine)| machine.version == seen.target(machine.pool));
         let mut new = new.map(|(node, _)| node).collect_vec();
         new.split_off(new.len().saturating_sub(surplus))
     };
-    let pools = seen.spec.pools.ids().filter(|pool| seen.spec.pools[*pool].upgrade).map(Group::Workers);
-    std::iter::once(Group::Masters).chain(pools).flat_map(of_group).collect_vec()
+    let pools = seen.spec.pools.ids().filter(|pool| seen.spec.pools[*pool].upgrade).map(UpgradeGroup::Workers);
+    std::iter::once(UpgradeGroup::Masters).chain(pools).flat_map(of_group).collect_vec()
 }

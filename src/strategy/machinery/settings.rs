@@ -2,14 +2,14 @@
 
 use crate::base::Span;
 pub use crate::config::constructors::setting;
-use crate::config::{Kind, Setting, Values};
+use crate::config::{Setting, SettingKind, SettingValues};
 use crate::strategy::actor::Window;
 pub use crate::strategy::checks::setting_checks::is_zero;
 
 /// Setting type for a timeout or delay: zero to one week.
-pub const SPAN: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(7 * 24 * 60) };
+pub const SPAN: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(7 * 24 * 60) };
 /// Setting type for a polling interval: 100 ms to one week.
-pub const PERIOD: Kind = Kind::Duration { min: Span::millis(100), max: Span::mins(7 * 24 * 60) };
+pub const PERIOD: SettingKind = SettingKind::Duration { min: Span::millis(100), max: Span::mins(7 * 24 * 60) };
 
 /// Defines an integer setting with an inclusive range and a unit label.
 pub const fn count(
@@ -20,29 +20,29 @@ pub const fn count(
     about: &'static str,
     source: &'static str,
 ) -> Setting {
-    Setting { key, about, kind: Kind::Count { min, max }, default, unit, source }
+    Setting { key, about, kind: SettingKind::Count { min, max }, default, unit, source }
 }
 
 /// Defines the setting for the start of a tool's daily maintenance window.
 pub const fn window_opens(key: &'static str, source: &'static str) -> Setting {
     let about = "Start of the daily maintenance window, as time after midnight. The simulation starts at midnight.";
-    setting(key, Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) }, "\"0s\"", about, source)
+    setting(key, SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) }, "\"0s\"", about, source)
 }
 
 /// Defines the setting for the length of a tool's daily maintenance window.
 pub const fn window_lasts(key: &'static str, source: &'static str) -> Setting {
     let about = "Length of the daily maintenance window; 0s means no window, so the upgrade can run at any time.";
-    setting(key, Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) }, "\"0s\"", about, source)
+    setting(key, SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) }, "\"0s\"", about, source)
 }
 
 /// Reads a daily maintenance window from the settings named `opens` and `lasts`; `None` if its length is zero.
 /// `finishes` is whether a node group that has started continues after the window closes.
-pub fn daily_window(values: &Values, opens: &str, lasts: &str, finishes: bool) -> Option<Window> {
+pub fn daily_window(values: &SettingValues, opens: &str, lasts: &str, finishes: bool) -> Option<Window> {
     let lasts = unless_zero(values, lasts)?;
     Some(Window { opens: values.span(opens), lasts, every: Span::mins(24 * 60), finishes })
 }
 
 /// Reads the duration setting `key`, returning `None` if it is zero.
-pub fn unless_zero(values: &Values, key: &str) -> Option<Span> {
+pub fn unless_zero(values: &SettingValues, key: &str) -> Option<Span> {
     Some(values.span(key)).filter(|span| !span.is_zero())
 }

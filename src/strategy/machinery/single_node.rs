@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use super::arrival::Group;
+use super::arrival::UpgradeGroup;
 use super::node_upgrade::{GroupUpgradeContext, NodeUpgrade};
 use super::plan::{Groups, Stage, Step};
 use crate::base::Time;
 use crate::strategy::checks::annotations::HonoredAnnotations;
-use crate::strategy::turn::Turn;
+use crate::strategy::turn::ActorTurn;
 use crate::world::ids::NodeId;
 use crate::world::messages::command::{Command, NodeProcess};
 
@@ -27,10 +27,17 @@ impl SingleNodeStepRunner {
     }
 
     /// Advances the node's upgrade steps. Returns their result, or registers the wake-up conditions and returns `None`.
-    pub(in crate::strategy) fn advance_to_result(&mut self, turn: &mut Turn<'_, '_>) -> Option<Result<(), String>> {
+    pub(in crate::strategy) fn advance_to_result(
+        &mut self,
+        turn: &mut ActorTurn<'_, '_>,
+    ) -> Option<Result<(), String>> {
         let stage = &*self.stage;
         let mut context = GroupUpgradeContext {
-            group: turn.seen.instance(self.upgrade.original_node()).pool.map_or(Group::Masters, Group::Workers),
+            group: turn
+                .seen
+                .instance(self.upgrade.original_node())
+                .pool
+                .map_or(UpgradeGroup::Masters, UpgradeGroup::Workers),
             stage,
             honored_annotations: HonoredAnnotations::Nothing,
             shared_timeout_since: None,
@@ -50,7 +57,11 @@ impl SingleNodeStepRunner {
 }
 
 /// Restarts processes of a node at the installed version. Containers keep running.
-pub(in crate::strategy) fn restart_node_processes(node: NodeId, processes: &[NodeProcess], turn: &mut Turn<'_, '_>) {
+pub(in crate::strategy) fn restart_node_processes(
+    node: NodeId,
+    processes: &[NodeProcess],
+    turn: &mut ActorTurn<'_, '_>,
+) {
     for &process in processes {
         turn.give(Command::StopNodeProcess { node, process });
         turn.give(Command::StartNodeProcess { node, process });

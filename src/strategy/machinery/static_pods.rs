@@ -3,23 +3,23 @@
 //!
 //! Source: kubeadm `cmd/kubeadm/app/phases/upgrade/staticpods.go`, `upgradeComponent`, `rollbackOldManifests`.
 
-use super::plan::Swap;
+use super::plan::StaticPodSwap;
 use crate::base::{Collect, Span, Time, Version};
-use crate::strategy::actor::{NotYet, Poll};
-use crate::strategy::turn::Turn;
+use crate::strategy::actor::{Poll, WaitReason};
+use crate::strategy::turn::ActorTurn;
 use crate::world::ids::MasterId;
 use crate::world::messages::command::Command;
-use crate::world::messages::disturbance::MasterProcess;
-use crate::world::messages::reported::Sight;
+use crate::world::messages::disturbance::ControlPlaneProcess;
+use crate::world::messages::reported::WatchedState;
 
-impl Swap {
+impl StaticPodSwap {
     /// Returns a static pod step that upgrades nothing and instead sends SIGTERM to the node's API server, which the
     /// kubelet restarts once it has exited. Source: Kubernetes documentation, "Upgrading kubeadm clusters",
     /// "Considerations when upgrading etcd".
     ///
     /// Callers can match [`Step`](super::plan::Step) exhaustively, so this cannot be a variant of its own.
-    pub(in crate::strategy) const fn api_server_restart() -> Swap {
-        Swap {
+    pub(in crate::strategy) const fn api_server_restart() -> StaticPodSwap {
+        StaticPodSwap {
             processes: Vec::new(),
             together: false,
             one_process: true,
@@ -34,18 +34,22 @@ impl Swap {
 pub(super) struct StaticPodUpgrade {
     control_plane_id: MasterId,
     /// Control-plane components whose static pods are not upgraded yet, in reverse upgrade order.
-    pending_components: Vec<MasterProcess>,
+    pending_components: Vec<ControlPlaneProcess>,
     /// Components whose manifests have been replaced, each with its previous version.
-    replaced_components: Vec<(MasterProcess, Version)>,
+    replaced_components: Vec<(ControlPlaneProcess, Version)>,
     manifest_written_at: Time,
 }
 
 impl StaticPodUpgrade {
     /// Starts upgrading the components that are not at the target version.
-    pub(super) fn begin(upgrade_config: &Swap, master: MasterId, turn: &Turn<'_, '_>) -> StaticPodUpgrade {
+    pub(super) fn begin(
+        upgrade_config: &StaticPodSwap,
+        master: MasterId,
+        turn: &ActorTurn<'_, '_>,
+    ) -> StaticPodUpgrade {
         let any = upgrade_config.one_process
             && upgrade_config.processes.iter().any(|process| needs_static_pod_update(master, *process, turn));
-        let old = |process: &MasterProcess| any || needs_static_pod_update(master, *process, turn);
+        let old = |process: &ControlPlaneProcess| any || needs_static_pod_update(master, *process, turn);
         let ahead = upgrade_config.processes.iter().rev().copied().filter(old).collect_vec();
         StaticPodUpgrade {
             control_plane_id: master,
@@ -58,11 +62,11 @@ impl StaticPodUpgrade {
     /// Advances the static pod upgrade as far as possible. Returns the result once it has finished.
     pub(super) fn advance_to_result(
         &mut self,
-        upgrade_config: &Swap,
-        turn: &mut Turn<'_, '_>,
+        upgrade_config: &StaticPodSwap,
+        turn: &mut ActorTurn<'_, '_>,
     ) -> Option<Result<(), String>> {
-        if *upgrade_config == Swap::api_server_restart() {
-            let (master, process) = (self.control_plane_id, MasterProcess::ApiServer);
+        if *upgrade_config == StaticPodSwap::api_server_restart() {
+            let (master, process) = (self.control_plane_id, ControlPlaneProcess::ApiServer);
             let version = turn.seen.static_pod(master, process).version;
             turn.give(Command::SwapStaticPod { master, process, version });
             return Some(Ok(()));
@@ -92,12 +96,12 @@ impl StaticPodUpgrade {
         }
     }
 
-    fn poll_schedule(&self, upgrade_config: &Swap) -> Poll {
+    fn poll_schedule(&self, upgrade_config: &StaticPodSwap) -> Poll {
         Poll { phase: self.manifest_written_at, period: upgrade_config.every }
     }
 
     /// Returns the first replaced static pod that the API server does not report as Ready at the new version.
-    fn first_unready_static_pod(&self, turn: &Turn<'_, '_>) -> Option<MasterProcess> {
+    fn first_unready_static_pod(&self, turn: &ActorTurn<'_, '_>) -> Option<ControlPlaneProcess> {
         let mut swapped = self.replaced_components.iter().map(|(process, _)| *process);
         let first = self.replaced_components.first().map(|(process, _)| *process);
         if turn.seen.api.is_err() {
@@ -111,13 +115,13 @@ impl StaticPodUpgrade {
 
     fn handle_readiness_timeout(
         &mut self,
-        process: MasterProcess,
-        upgrade_config: &Swap,
-        turn: &mut Turn<'_, '_>,
+        process: ControlPlaneProcess,
+        upgrade_config: &StaticPodSwap,
+        turn: &mut ActorTurn<'_, '_>,
     ) -> String {
         if upgrade_config.rollback {
             for (swapped, version) in std::mem::take(&mut self.replaced_components) {
-                if swapped != MasterProcess::Etcd || process == MasterProcess::Etcd {
+                if swapped != ControlPlaneProcess::Etcd || process == ControlPlaneProcess::Etcd {
                     turn.give(Command::SwapStaticPod { master: self.control_plane_id, process: swapped, version });
                 }
             }
@@ -129,16 +133,16 @@ impl StaticPodUpgrade {
         )
     }
 
-    pub(super) fn register_wakeups(&self, upgrade_config: &Swap, turn: &mut Turn<'_, '_>) {
+    pub(super) fn register_wakeups(&self, upgrade_config: &StaticPodSwap, turn: &mut ActorTurn<'_, '_>) {
         let (now, tick) = (turn.now(), self.poll_schedule(upgrade_config));
-        turn.poll(tick, Sight::ControlPlane);
+        turn.poll(tick, WatchedState::ControlPlane);
         if let Some(deadline) = upgrade_config.deadline {
             turn.until(tick.from(self.manifest_written_at + deadline).max(tick.after(now)));
         }
         match self.first_unready_static_pod(turn) {
             Some(process) => {
                 let name = process.name();
-                turn.blocked(NotYet::Gate(format!(
+                turn.blocked(WaitReason::Gate(format!(
                     "{name} on control-plane node {} is not ready",
                     self.control_plane_id.0 + 1
                 )));
@@ -149,9 +153,9 @@ impl StaticPodUpgrade {
 }
 
 /// Whether a static pod needs upgrading. etcd does not if both Kubernetes versions ship the same etcd version.
-fn needs_static_pod_update(master: MasterId, process: MasterProcess, turn: &Turn<'_, '_>) -> bool {
+fn needs_static_pod_update(master: MasterId, process: ControlPlaneProcess, turn: &ActorTurn<'_, '_>) -> bool {
     let (plane, target) = (&turn.seen.spec.control_plane, turn.seen.goal.plane);
     let version = turn.seen.static_pod(master, process).version;
-    let same_etcd = process == MasterProcess::Etcd && plane.etcd_of(version) == plane.etcd_of(target);
+    let same_etcd = process == ControlPlaneProcess::Etcd && plane.etcd_of(version) == plane.etcd_of(target);
     !same_etcd && version != target
 }

@@ -1,9 +1,9 @@
 //! Surge nodes, which are launched before a group's first node is upgraded.
 
-use super::arrival::{Group, Machine, Place};
+use super::arrival::{InstanceRef, NodeSlot, UpgradeGroup};
 use super::condition::{free_slot_in_same_zone, launched_instance_count};
 use super::plan::SurgeBy;
-use crate::strategy::turn::Turn;
+use crate::strategy::turn::ActorTurn;
 use crate::world::messages::command::Command;
 
 /// Returns the number of surge nodes for a group of `group_size` nodes, of which `outdated_count` are to be replaced.
@@ -17,18 +17,18 @@ pub(super) fn surge_node_count(surge_rule: SurgeBy, group_size: usize, outdated_
 
 /// Launches `count` surge nodes, round-robin across zones. Does nothing unless `group` is a single node pool.
 pub(super) fn launch_surge_nodes(
-    group: Group,
+    group: UpgradeGroup,
     count: usize,
     claimed_slots: &mut Vec<u32>,
-    turn: &mut Turn<'_, '_>,
-) -> Vec<Machine> {
-    let Group::Workers(pool) = group else { return Vec::new() };
+    turn: &mut ActorTurn<'_, '_>,
+) -> Vec<InstanceRef> {
+    let UpgradeGroup::Workers(pool) = group else { return Vec::new() };
     let zones = group.zones(turn.seen);
     let mut machines = Vec::new();
     for (_, zone) in (0..count).zip((0..zones).cycle()) {
         let slot = free_slot_in_same_zone(group, zone, claimed_slots, turn.seen);
         claimed_slots.push(slot);
-        machines.push(Machine::Coming(Place::in_pool(pool, slot), launched_instance_count(turn.seen)));
+        machines.push(InstanceRef::Coming(NodeSlot::in_pool(pool, slot), launched_instance_count(turn.seen)));
         turn.give(Command::Grow { pool, slot });
     }
     machines

@@ -107,7 +107,7 @@ fn node_upgrades_start_only_within_the_daily_maintenance_window() {
         )],
     );
     plan.window = Some(window);
-    let mut stage = Harness::new(cluster_spec(1, 2), Box::new(super::Run::new(plan)));
+    let mut stage = Harness::new(cluster_spec(1, 2), Box::new(super::PlanExecutor::new(plan)));
     stage.run_until(time_at_hour(100));
     assert_eq!(stage.logged_at("order reboot workers-1"), Some(Time::ZERO + opens), "{}", stage.transcript());
     assert_eq!(stage.logged_at("order reboot workers-2"), Some(time_at_hour(25)), "{}", stage.transcript());

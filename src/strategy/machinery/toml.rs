@@ -1,13 +1,13 @@
 //! Parses a user-defined upgrade plan from TOML. Invalid input is reported as an error at its location in the file.
 
 use super::condition::Condition;
-use super::parts::{CLIENT_GO_RATE, FORCED, SCRIPT_LOOKS, WATCHES, evicts};
+use super::parts::{CLIENT_GO_RATE, FORCED_DELETION_WAIT, SCRIPT_POLL, WATCH_POLL, untimed_drain};
 use super::plan::*;
 use super::settings::unless_zero;
 use crate::base::{Collect, IntOrPercent, Span};
-use crate::config::{Item, Problem, Reader, Values, code};
-use crate::strategy::drain::{Attempts, Bypass, DrainSettings, SkipWait};
-use crate::world::messages::disturbance::MasterProcess;
+use crate::config::{Diagnostic, Item, Reader, SettingValues, code};
+use crate::strategy::drain::{DrainAttempts, DrainSettings, PdbBypass, SkipWait};
+use crate::world::messages::disturbance::ControlPlaneProcess;
 use crate::world::messages::fact::StepPhase;
 
 /// Upper limit on counts in a custom upgrade plan, such as surge nodes per zone or consecutive health check successes.
@@ -17,7 +17,7 @@ const PLAN_ERROR_RETRY_DELAY: Span = Span::secs(10);
 
 /// Builds a custom upgrade plan from the `[[strategy.stage]]` tables and the strategy's settings. `pools` lists the
 /// names of the scenario's node pools.
-pub fn plan(values: &Values, stages: &Item<'_>, pools: &[&str]) -> Plan {
+pub fn plan(values: &SettingValues, stages: &Item<'_>, pools: &[&str]) -> Plan {
     if stages.is_given() && stages.items().is_empty() {
         stages.error(code::VALUE, "the upgrade plan needs at least one `[[strategy.stage]]`");
     }
@@ -109,25 +109,25 @@ const WORKERS_ONLY_UPGRADE_STEP_ERROR: &str = "only worker node groups can be su
                              its etcd member";
 
 /// Whether a step that runs at the end of a node group's upgrade requires surge nodes.
-fn needs_surge_nodes(finish_step: &Finish) -> bool {
+fn needs_surge_nodes(finish_step: &FinalStep) -> bool {
     match finish_step {
-        Finish::RemoveExtras(_) | Finish::ShrinkGroup(_) | Finish::RetireOld => true,
-        Finish::Soak { rollback_after, .. } => rollback_after.is_some(),
-        Finish::Gate(_) => false,
+        FinalStep::RemoveExtras(_) | FinalStep::ShrinkGroup(_) | FinalStep::RetireOld => true,
+        FinalStep::Soak { rollback_after, .. } => rollback_after.is_some(),
+        FinalStep::Gate(_) => false,
     }
 }
 
 /// Parses an upgrade stage's number of surge nodes: a count, a percentage, or `{ per_zone = 2, least = 1 }`.
 fn parse_surge_setting(item: &Item<'_>) -> Option<Surge> {
     if !item.is_table() {
-        let until = Gate::of(vec![Condition::ExtrasReady], WATCHES).provisions();
+        let until = Gate::of(vec![Condition::ExtrasReady], WATCH_POLL).provisions();
         return item.int_or_percent().map(|by| Surge { by: SurgeBy::Amount(Amount::up(by)), until });
     }
     let mut reader = item.table()?;
     let each = reader.required("per_zone").u32(0..=MAX_COUNT_IN_UPGRADE_PLAN);
     let least = reader.optional("least").int_or_percent().unwrap_or(IntOrPercent::Int(0));
     reader.finish();
-    let until = Gate::of(vec![Condition::ExtrasInEachZone], WATCHES).provisions();
+    let until = Gate::of(vec![Condition::ExtrasInEachZone], WATCH_POLL).provisions();
     each.map(|each| Surge { by: SurgeBy::PerZone { each, least: Amount::up(least) }, until })
 }
 
@@ -178,19 +178,19 @@ fn parse_target_node_groups(item: &Item<'_>, pool_names: &[&str]) -> Groups {
     item.choice(&known).unwrap_or(Groups::Workers)
 }
 
-fn parse_node_selection(reader: &mut Reader<'_>) -> Select {
-    let first = reader.optional("first").int_or_percent().map(|first| Select::First(Amount::up(first)));
+fn parse_node_selection(reader: &mut Reader<'_>) -> NodeSelection {
+    let first = reader.optional("first").int_or_percent().map(|first| NodeSelection::First(Amount::up(first)));
     let item = reader.optional("select");
-    let chosen = item.choice(&[("outdated", Select::Outdated), ("all", Select::All)]);
-    if first.is_some() && chosen == Some(Select::All) {
+    let chosen = item.choice(&[("outdated", NodeSelection::Outdated), ("all", NodeSelection::All)]);
+    if first.is_some() && chosen == Some(NodeSelection::All) {
         let text = "`select = \"all\"` is ignored: `first` selects only nodes that are not yet at the target version";
-        let warning = Problem::warning(code::VALUE, text, item.place());
+        let warning = Diagnostic::warning(code::VALUE, text, item.place());
         reader.problems().report(warning.help("remove `first` to select all nodes, or remove `select`"));
     }
-    first.or(chosen).unwrap_or(Select::Outdated)
+    first.or(chosen).unwrap_or(NodeSelection::Outdated)
 }
 
-fn parse_concurrency(reader: &mut Reader<'_>) -> Pace {
+fn parse_concurrency(reader: &mut Reader<'_>) -> Concurrency {
     let brake = reader.optional("brake").bool().unwrap_or(false);
     let window = reader.optional("at_once").int_or_percent();
     let batch = reader.optional("batch").int_or_percent();
@@ -205,16 +205,16 @@ fn parse_concurrency(reader: &mut Reader<'_>) -> Pace {
         place.error(code::VALUE, "a stage can set only one of `batch`, `lock_period` and `budget`");
     }
     if let Some(most) = budget.int_or_percent() {
-        return Pace::Budget { most: Amount::up(most), during: None };
+        return Concurrency::Budget { most: Amount::up(most), during: None };
     }
     let most = Amount::up(window.unwrap_or(IntOrPercent::Int(1)));
     match (batch, lock) {
-        (Some(size), _) => Pace::Batches { size: Amount::up(size), soak },
+        (Some(size), _) => Concurrency::Batches { size: Amount::up(size), soak },
         (None, Some(period)) => {
             let capacity = if let IntOrPercent::Int(count) = most.of { count } else { 1 };
-            Pace::Lock { capacity, period, ttl }
+            Concurrency::Lock { capacity, period, ttl }
         }
-        (None, None) => Pace::Window { most, brake },
+        (None, None) => Concurrency::Window { most, brake },
     }
 }
 
@@ -232,8 +232,8 @@ fn parse_upgrade_step(item: &Item<'_>) -> Option<Step> {
             ("deregister", Step::Deregister),
             ("move-leader", Step::MoveLeader),
             ("quorum-guard", Step::QuorumGuard),
-            ("drain", Step::Drain(evicts())),
-            ("restart-api-server", Step::Swap(Swap::api_server_restart())),
+            ("drain", Step::Drain(untimed_drain())),
+            ("restart-api-server", Step::Swap(StaticPodSwap::api_server_restart())),
             ("remove-member", Step::RemoveMember),
             ("etcd-snapshot", Step::Snapshot),
             ("etcd-restore", Step::Restore),
@@ -253,7 +253,7 @@ fn parse_upgrade_step(item: &Item<'_>) -> Option<Step> {
         Some(("wait", span)) => span.span().map(|span| Step::Wait(StepPhase::Soak, span)),
         Some(("swap", processes)) => Some(Step::Swap(parse_static_pod_upgrade(&processes, &mut reader))),
         Some(("surge", most)) => most.int_or_percent().map(|most| {
-            let until = Gate::of(vec![Condition::NodeReady], WATCHES).provisions();
+            let until = Gate::of(vec![Condition::NodeReady], WATCH_POLL).provisions();
             let deadline = reader.optional("deadline").span().unwrap_or(Span::ZERO);
             Step::Surge { most: Amount::up(most), until: until.within(deadline) }
         }),
@@ -275,7 +275,7 @@ fn parse_drain(item: &Item<'_>) -> Option<Drain> {
     let period = Span::millis(100)..=Span::mins(60);
     how.retry = reader.optional("retry").span_within(period.clone()).unwrap_or(how.retry);
     how.look = reader.optional("look").span_within(period.clone()).unwrap_or(how.look);
-    how.bypass = reader.optional("delete_after").span().map(Bypass::After);
+    how.bypass = reader.optional("delete_after").span().map(PdbBypass::After);
     how.critical_last = reader.optional("critical_last").bool().unwrap_or(false);
     let skip = reader.optional("skip_wait").span().filter(|after| !after.is_zero());
     how.skip_wait = skip.map(|after| SkipWait { after, unreachable: false });
@@ -284,10 +284,10 @@ fn parse_drain(item: &Item<'_>) -> Option<Drain> {
         let mut span = |key, default| reader.optional(key).span_within(period.clone()).unwrap_or(default);
         let (length, pause) = (span("length", Span::secs(90)), span("pause", Span::mins(1)));
         let (slow_after, slow_pause) = (span("slow_after", Span::mins(10)), span("slow_pause", Span::mins(5)));
-        how.attempts = Some(Attempts { length, pause, slow_after, slow_pause });
+        how.attempts = Some(DrainAttempts { length, pause, slow_after, slow_pause });
         reader.finish();
     }
-    let force = OnDeadline::Force(FORCED);
+    let force = OnDeadline::Force(FORCED_DELETION_WAIT);
     let deadlines =
         [("fail", OnDeadline::Fail), ("force", force), ("go-on", OnDeadline::GoOn), ("uncordon", OnDeadline::Uncordon)];
     let on_deadline = reader.optional("on_deadline").choice(&deadlines).unwrap_or(OnDeadline::Fail);
@@ -295,13 +295,13 @@ fn parse_drain(item: &Item<'_>) -> Option<Drain> {
     Some(Drain { how, on_deadline })
 }
 
-fn parse_static_pod_upgrade(processes: &Item<'_>, reader: &mut Reader<'_>) -> Swap {
-    let known = MasterProcess::ALL.map(|process| (process.name(), process));
-    Swap {
+fn parse_static_pod_upgrade(processes: &Item<'_>, reader: &mut Reader<'_>) -> StaticPodSwap {
+    let known = ControlPlaneProcess::ALL.map(|process| (process.name(), process));
+    StaticPodSwap {
         processes: parse_list(processes, |name| name.choice(&known)),
         together: reader.optional("together").bool().unwrap_or(false),
         one_process: false,
-        every: WATCHES,
+        every: WATCH_POLL,
         deadline: reader.optional("deadline").span().filter(|deadline| !deadline.is_zero()),
         rollback: reader.optional("rollback").bool().unwrap_or(false),
     }
@@ -317,20 +317,21 @@ fn parse_health_check(mut reader: Reader<'_>, item: &Item<'_>) -> Gate {
     let period = Span::millis(100)..=Span::mins(24 * 60);
     let gate = Gate {
         conditions,
-        every: reader.optional("every").span_within(period).unwrap_or(SCRIPT_LOOKS),
+        every: reader.optional("every").span_within(period).unwrap_or(SCRIPT_POLL),
         times: reader.optional("times").u32(1..=MAX_COUNT_IN_UPGRADE_PLAN).unwrap_or(1),
-        again: reader.optional("again").span().unwrap_or(SCRIPT_LOOKS),
+        again: reader.optional("again").span().unwrap_or(SCRIPT_POLL),
         deadline: reader.optional("deadline").span().filter(|deadline| !deadline.is_zero()),
-        class: Class::Gate,
+        class: ErrorClass::Gate,
     };
     reader.finish();
     gate
 }
 
-fn parse_group_finishing_step(item: &Item<'_>) -> Option<Finish> {
+fn parse_group_finishing_step(item: &Item<'_>) -> Option<FinalStep> {
     if item.is_string() {
-        let leaves = vec![Step::Cordon, Step::Drain(evicts()), Step::Transition(Transition::Retire)];
-        return item.choice(&[("remove-extras", Finish::RemoveExtras(leaves)), ("retire-old", Finish::RetireOld)]);
+        let leaves = vec![Step::Cordon, Step::Drain(untimed_drain()), Step::Transition(Transition::Retire)];
+        return item
+            .choice(&[("remove-extras", FinalStep::RemoveExtras(leaves)), ("retire-old", FinalStep::RetireOld)]);
     }
     let mut reader = item.table()?;
     match reader.one_of(&["soak", "gate"]) {
@@ -338,9 +339,9 @@ fn parse_group_finishing_step(item: &Item<'_>) -> Option<Finish> {
             let span = span.span();
             let rollback_after = reader.optional("rollback_after").span();
             reader.finish();
-            span.map(|span| Finish::Soak { span, rollback_after })
+            span.map(|span| FinalStep::Soak { span, rollback_after })
         }
-        Some((_, _)) => Some(Finish::Gate(parse_health_check(reader, item))),
+        Some((_, _)) => Some(FinalStep::Gate(parse_health_check(reader, item))),
         None => {
             reader.finish();
             None
@@ -350,19 +351,19 @@ fn parse_group_finishing_step(item: &Item<'_>) -> Option<Finish> {
 
 fn parse_error_policy(mut reader: Reader<'_>) -> OnError {
     let actions = [
-        ("stop-run", Action::StopRun),
-        ("stop-group", Action::StopGroup),
-        ("quarantine", Action::Quarantine(Amount::count(u32::MAX))),
-        ("retry", Action::Retry(PLAN_ERROR_RETRY_DELAY)),
-        ("put-back", Action::PutBack),
-        ("hold", Action::Hold),
-        ("ignore", Action::Ignore),
-        ("roll-back", Action::RollBack),
+        ("stop-run", ErrorAction::StopRun),
+        ("stop-group", ErrorAction::StopGroup),
+        ("quarantine", ErrorAction::Quarantine(Amount::count(u32::MAX))),
+        ("retry", ErrorAction::Retry(PLAN_ERROR_RETRY_DELAY)),
+        ("put-back", ErrorAction::PutBack),
+        ("hold", ErrorAction::Hold),
+        ("ignore", ErrorAction::Ignore),
+        ("roll-back", ErrorAction::RollBack),
     ];
     let mut read = |class| {
         let item = reader.optional(class);
         let action = if item.is_table() { parse_error_action(&item) } else { item.choice(&actions) };
-        action.unwrap_or(Action::StopRun)
+        action.unwrap_or(ErrorAction::StopRun)
     };
     let on_error = OnError {
         drain: read("drain"),
@@ -377,11 +378,11 @@ fn parse_error_policy(mut reader: Reader<'_>) -> OnError {
 }
 
 /// Parses an upgrade plan's reaction to an error, in table form: `{ quarantine = 2 }` or `{ retry = "30s" }`.
-fn parse_error_action(item: &Item<'_>) -> Option<Action> {
+fn parse_error_action(item: &Item<'_>) -> Option<ErrorAction> {
     let mut reader = item.table()?;
     let action = match reader.one_of(&["quarantine", "retry"]) {
-        Some(("quarantine", most)) => most.int_or_percent().map(|most| Action::Quarantine(Amount::up(most))),
-        Some((_, every)) => every.span_within(Span::millis(100)..=Span::mins(24 * 60)).map(Action::Retry),
+        Some(("quarantine", most)) => most.int_or_percent().map(|most| ErrorAction::Quarantine(Amount::up(most))),
+        Some((_, every)) => every.span_within(Span::millis(100)..=Span::mins(24 * 60)).map(ErrorAction::Retry),
         None => None,
     };
     reader.finish();

@@ -2,37 +2,37 @@
 //! PodDisruptionBudgets.
 
 use crate::base::Span;
-use crate::config::{Entry, Kind, Setting, Values};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::strategy::drain::DrainSettings;
-use crate::strategy::entry::{StrategyEntry, Target};
-use crate::strategy::machinery::parts::{SCRIPT_LOOKS, drain_within, node_ready, replaced, replaced_masters};
+use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
+use crate::strategy::machinery::parts::{SCRIPT_POLL, drain_within, node_ready, replaced_masters, replacement_steps};
 use crate::strategy::machinery::*;
-use crate::strategy::shell::{DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING, typed_drain};
+use crate::strategy::shell::{DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING, kubectl_drain_settings};
 use crate::strategy::start::START;
-use crate::world::messages::disturbance::MasterProcess;
+use crate::world::messages::disturbance::ControlPlaneProcess;
 
 /// The `in-place-no-drain` strategy: upgrades every node in place without draining it.
 pub static IN_PLACE_NO_DRAIN: StrategyEntry = unsafe_strategy_entry(&IN_PLACE_NO_DRAIN_CATALOG_ENTRY, |values| {
-    Box::new(Run::new(in_place_no_drain_plan(values)))
+    Box::new(PlanExecutor::new(in_place_no_drain_plan(values)))
 });
 /// The `big-bang` strategy: terminates all nodes of a group at once.
 pub static BIG_BANG: StrategyEntry = unsafe_strategy_entry(&ALL_NODES_AT_ONCE_CATALOG_ENTRY, |values| {
-    Box::new(Run::new(all_nodes_at_once_plan(values)))
+    Box::new(PlanExecutor::new(all_nodes_at_once_plan(values)))
 });
 /// The `masters-parallel` strategy: replaces several control-plane nodes at a time.
 pub static MASTERS_PARALLEL: StrategyEntry = unsafe_strategy_entry(&PARALLEL_CONTROL_PLANE_CATALOG_ENTRY, |values| {
-    Box::new(Run::new(parallel_control_plane_plan(values)))
+    Box::new(PlanExecutor::new(parallel_control_plane_plan(values)))
 });
 /// The `delete-drain` strategy: drains nodes by deleting pods instead of evicting them.
 pub static DELETE_DRAIN: StrategyEntry = unsafe_strategy_entry(&DRAIN_BY_DELETION_CATALOG_ENTRY, |values| {
-    Box::new(Run::new(drain_by_pod_deletion_plan(values)))
+    Box::new(PlanExecutor::new(drain_by_pod_deletion_plan(values)))
 });
 
 const fn unsafe_strategy_entry(
-    entry: &'static Entry,
-    build: fn(&Values) -> Box<dyn crate::strategy::Actor>,
+    entry: &'static CatalogEntry,
+    build: fn(&SettingValues) -> Box<dyn crate::strategy::Actor>,
 ) -> StrategyEntry {
-    StrategyEntry { entry, build, target: Target::Needed, hides_etcd: false }
+    StrategyEntry { entry, build, target: TargetVersionUse::Needed, hides_etcd: false }
 }
 
 const UNSAFE_DEFAULTS_SOURCE: &str =
@@ -40,7 +40,7 @@ const UNSAFE_DEFAULTS_SOURCE: &str =
 const SKEW_POLICY_SOURCE: &str =
     "Kubernetes documentation, \"Version Skew Policy\": drain a node before a minor version upgrade of its kubelet";
 
-static IN_PLACE_NO_DRAIN_CATALOG_ENTRY: Entry = Entry {
+static IN_PLACE_NO_DRAIN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "in-place-no-drain",
     about: "Unsafe example: upgrades every node in place without cordoning or draining it.",
     details: "The in-place-no-drain strategy upgrades the control-plane nodes, then the workers, without draining \
@@ -57,7 +57,7 @@ static IN_PLACE_NO_DRAIN_SETTINGS: [Setting; 3] = [
     START,
     setting(
         "how",
-        Kind::Choice(&["reboot", "kubelet"]),
+        SettingKind::Choice(&["reboot", "kubelet"]),
         "\"reboot\"",
         "How each node is upgraded: by rebooting it, or by restarting only the kubelet and static pods.",
         UNSAFE_DEFAULTS_SOURCE,
@@ -65,7 +65,7 @@ static IN_PLACE_NO_DRAIN_SETTINGS: [Setting; 3] = [
     count("at_once", (1, 5000), "1", "nodes", "Number of worker nodes upgraded at a time.", UNSAFE_DEFAULTS_SOURCE),
 ];
 
-static ALL_NODES_AT_ONCE_CATALOG_ENTRY: Entry = Entry {
+static ALL_NODES_AT_ONCE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "big-bang",
     about: "Unsafe example: terminates all nodes of a node group at once and lets the group launch replacements.",
     details: "The big-bang strategy terminates all control-plane nodes together, then all nodes of each worker group \
@@ -79,14 +79,14 @@ static ALL_NODES_AT_ONCE_SETTINGS: [Setting; 2] = [
     START,
     setting(
         "include_control_plane",
-        Kind::Bool,
+        SettingKind::Bool,
         "true",
         "Whether the control-plane nodes are replaced too. If false, only workers are replaced.",
         UNSAFE_DEFAULTS_SOURCE,
     ),
 ];
 
-static PARALLEL_CONTROL_PLANE_CATALOG_ENTRY: Entry = Entry {
+static PARALLEL_CONTROL_PLANE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "masters-parallel",
     about: "Unsafe example: replaces several control-plane nodes at a time, then workers one at a time.",
     details: "The masters-parallel strategy replaces several control-plane nodes at once. Each node is cordoned, \
@@ -108,7 +108,7 @@ static PARALLEL_CONTROL_PLANE_SETTINGS: [Setting; 2] = [
     ),
 ];
 
-static DRAIN_BY_DELETION_CATALOG_ENTRY: Entry = Entry {
+static DRAIN_BY_DELETION_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "delete-drain",
     about: "Unsafe example: drains nodes by deleting pods instead of evicting them, which bypasses \
             PodDisruptionBudgets.",
@@ -131,12 +131,12 @@ static DRAIN_BY_DELETION_SETTINGS: [Setting; 4] = [
     ),
 ];
 
-fn in_place_no_drain_plan(values: &Values) -> Plan {
-    let ready = Gate::of(vec![Condition::NodeReady, Condition::StaticPods], SCRIPT_LOOKS);
+fn in_place_no_drain_plan(values: &SettingValues) -> Plan {
+    let ready = Gate::of(vec![Condition::NodeReady, Condition::StaticPods], SCRIPT_POLL);
     let (masters, workers) = match values.choice("how") {
         "kubelet" => {
-            let processes = MasterProcess::ALL.to_vec();
-            let swap = Swap {
+            let processes = ControlPlaneProcess::ALL.to_vec();
+            let swap = StaticPodSwap {
                 processes,
                 together: true,
                 one_process: false,
@@ -162,26 +162,26 @@ fn in_place_no_drain_plan(values: &Values) -> Plan {
     )
 }
 
-fn all_nodes_at_once_plan(values: &Values) -> Plan {
+fn all_nodes_at_once_plan(values: &SettingValues) -> Plan {
     let everything = Amount::count(u32::MAX);
-    let steps = vec![Step::Transition(Transition::Terminate), Step::Gate(node_ready(SCRIPT_LOOKS))];
+    let steps = vec![Step::Transition(Transition::Terminate), Step::Gate(node_ready(SCRIPT_POLL))];
     let workers = Stage::of("workers", Groups::Workers, steps.clone()).at_once(everything);
     let masters = Stage::of("masters", Groups::Masters, steps).at_once(everything);
     let stages = if values.flag("include_control_plane") { vec![masters, workers] } else { vec![workers] };
     Plan::of(values.span("start"), stages)
 }
 
-fn parallel_control_plane_plan(values: &Values) -> Plan {
+fn parallel_control_plane_plan(values: &SettingValues) -> Plan {
     let at_once = Amount::count(u32::try_from(values.count("masters_at_once")).unwrap_or(u32::MAX));
-    let workers = replaced(drain_within(Span::mins(15)), Span::secs(5));
+    let workers = replacement_steps(drain_within(Span::mins(15)), Span::secs(5));
     let workers = Stage::of("workers", Groups::Workers, workers);
     Plan::of(values.span("start"), vec![replaced_masters(at_once), workers])
 }
 
-fn drain_by_pod_deletion_plan(values: &Values) -> Plan {
-    let how = DrainSettings { past_budgets: true, ..typed_drain(values).unwrap_or_default() };
+fn drain_by_pod_deletion_plan(values: &SettingValues) -> Plan {
+    let how = DrainSettings { past_budgets: true, ..kubectl_drain_settings(values).unwrap_or_default() };
     let drain = Step::Drain(Drain { how, on_deadline: OnDeadline::Fail });
-    let replace = replaced(drain, values.span("post_drain_delay"));
+    let replace = replacement_steps(drain, values.span("post_drain_delay"));
     let masters = Stage::of("masters", Groups::Masters, replace.clone());
     Plan::of(values.span("start"), vec![masters, Stage::of("workers", Groups::Workers, replace)])
 }

@@ -4,35 +4,35 @@
 //! one at a time. The first failure ends the command, and the remaining nodes stay cordoned.
 
 use crate::base::{Collect, Span};
-use crate::config::{Entry, Kind, Setting, Values};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::engine::Dist;
-use crate::strategy::actor::{Actor, NotYet, Orders, Wait};
-use crate::strategy::drain::{Drain, DrainSettings, Drained, GONE_POLL};
-use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::actor::{Actor, Orders, WaitReason, Wakeups};
+use crate::strategy::drain::{DELETION_POLL, Drain, DrainResult, DrainSettings};
+use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::shell::{
     COMMAND_STARTUP_TIME_SETTING, CommandStartupDelay, DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING,
-    DRAIN_METHOD_SETTING, EVICTION_RETRY_OVERHEAD_SETTING, delay_if_drain_is_scripted, typed_drain,
+    DRAIN_METHOD_SETTING, EVICTION_RETRY_OVERHEAD_SETTING, delay_if_drain_is_scripted, kubectl_drain_settings,
 };
-use crate::strategy::start::{START, waits_for};
-use crate::strategy::turn::{OrderNumbers, Turn};
+use crate::strategy::start::{START, waits_for_start};
+use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::NodeId;
-use crate::world::messages::command::{Answer, Command};
-use crate::world::messages::fact::{StepPhase, Unit};
-use crate::world::messages::reported::Reported;
+use crate::world::messages::command::{Command, CommandResponse};
+use crate::world::messages::fact::{StepPhase, UpgradeUnit};
+use crate::world::messages::reported::ReportedState;
 use crate::world::store::ApiError;
 
 /// The `kubectl-drain` strategy.
 pub static KUBECTL_DRAIN: StrategyEntry = StrategyEntry {
     entry: &KUBECTL_DRAIN_CATALOG_ENTRY,
     build: |values| Box::new(KubectlDrainActor::from_settings(values)),
-    target: Target::Ignored,
+    target: TargetVersionUse::Ignored,
     hides_etcd: false,
 };
 
 /// Keyword in the `kubectl-drain` strategy's `nodes` setting that selects the worker with the most pods.
 const BUSIEST_NODE_KEYWORD: &str = "busiest";
 
-static KUBECTL_DRAIN_CATALOG_ENTRY: Entry = Entry {
+static KUBECTL_DRAIN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "kubectl-drain",
     about: "kubectl drain: cordons the selected nodes and evicts their pods. Upgrades nothing.",
     details: "The kubectl-drain strategy cordons all nodes listed in `nodes`, then drains them one at a time. All \
@@ -48,7 +48,7 @@ static KUBECTL_DRAIN_CATALOG_ENTRY: Entry = Entry {
             key: "nodes",
             about: "Comma-separated names of the nodes to drain, such as `workers-1`. `busiest` selects the worker \
                     with the most pods when the command starts; ties are broken by name.",
-            kind: Kind::Text,
+            kind: SettingKind::Text,
             default: "\"busiest\"",
             unit: "",
             source: "rollproof's choice: the node with the most pods is drained by default, because draining an empty \
@@ -57,7 +57,7 @@ static KUBECTL_DRAIN_CATALOG_ENTRY: Entry = Entry {
         Setting {
             key: "drain_timeout",
             about: "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
-            kind: Kind::Duration { min: Span::ZERO, max: Span::mins(7 * 24 * 60) },
+            kind: SettingKind::Duration { min: Span::ZERO, max: Span::mins(7 * 24 * 60) },
             default: "\"0s\"",
             unit: "",
             source: "kubectl pkg/cmd/drain/drain.go, --timeout",
@@ -66,7 +66,7 @@ static KUBECTL_DRAIN_CATALOG_ENTRY: Entry = Entry {
             key: "ignore_daemonsets",
             about: "Whether the drain ignores DaemonSet pods (--ignore-daemonsets). If false, a node with DaemonSet \
                     pods is cordoned but not drained.",
-            kind: Kind::Bool,
+            kind: SettingKind::Bool,
             default: "false",
             unit: "",
             source: "kubectl pkg/cmd/drain/drain.go, --ignore-daemonsets",
@@ -84,7 +84,7 @@ struct KubectlDrainActor {
     /// The node names from the `nodes` setting.
     nodes: Vec<String>,
     drain_settings: DrainSettings,
-    command_ids: OrderNumbers,
+    command_ids: CommandIds,
     state: DrainCommandState,
 }
 
@@ -107,11 +107,11 @@ enum DrainCommandState {
 }
 
 impl Actor for KubectlDrainActor {
-    fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
+    fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
         let mut numbers = self.command_ids;
-        let mut turn = Turn::new(seen, answers, orders, &mut numbers);
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
         if let DrainCommandState::Starting(launch) = &mut self.state
-            && !waits_for(self.start_delay, &mut turn)
+            && !waits_for_start(self.start_delay, &mut turn)
             && launch.has_elapsed(self.command_startup_delay, &mut turn)
         {
             self.resolve_nodes_and_start(&mut turn);
@@ -129,7 +129,7 @@ impl Actor for KubectlDrainActor {
 }
 
 impl KubectlDrainActor {
-    fn from_settings(values: &Values) -> KubectlDrainActor {
+    fn from_settings(values: &SettingValues) -> KubectlDrainActor {
         let labels = values.text("nodes").split(',').map(str::trim).filter(|label| !label.is_empty());
         let timeout = Some(values.span("drain_timeout")).filter(|timeout| !timeout.is_zero());
         let ignore_daemonsets = values.flag("ignore_daemonsets");
@@ -145,15 +145,15 @@ impl KubectlDrainActor {
                 ignore_daemonsets,
                 command_time: each,
                 retry_time,
-                look: GONE_POLL + each.median(),
-                ..typed_drain(values).unwrap_or_default()
+                look: DELETION_POLL + each.median(),
+                ..kubectl_drain_settings(values).unwrap_or_default()
             },
-            command_ids: OrderNumbers::default(),
+            command_ids: CommandIds::default(),
             state: DrainCommandState::Starting(CommandStartupDelay::default()),
         }
     }
 
-    fn resolve_nodes_and_start(&mut self, turn: &mut Turn<'_, '_>) {
+    fn resolve_nodes_and_start(&mut self, turn: &mut ActorTurn<'_, '_>) {
         if turn.seen.api.is_err() {
             return self.finish(Err("kubectl drain failed: the API server is unreachable".to_owned()), turn);
         }
@@ -168,10 +168,10 @@ impl KubectlDrainActor {
         self.cordon_next_node(Vec::new(), nodes, turn);
     }
 
-    fn cordon_next_node(&mut self, mut cordoned: Vec<NodeId>, remaining: Vec<NodeId>, turn: &mut Turn<'_, '_>) {
+    fn cordon_next_node(&mut self, mut cordoned: Vec<NodeId>, remaining: Vec<NodeId>, turn: &mut ActorTurn<'_, '_>) {
         match remaining.first() {
             Some(node) => {
-                turn.begin(Unit::Node(*node), StepPhase::Cordoned);
+                turn.begin(UpgradeUnit::Node(*node), StepPhase::Cordoned);
                 let order = turn.give(Command::Cordon(*node));
                 self.state = DrainCommandState::Cordoning { command_id: order, cordoned, remaining };
             }
@@ -183,11 +183,11 @@ impl KubectlDrainActor {
     }
 
     /// Starts draining the last of `nodes`, or ends the `kubectl drain` command if none is left.
-    fn drain_next_node(&mut self, nodes: Vec<NodeId>, turn: &mut Turn<'_, '_>) {
+    fn drain_next_node(&mut self, nodes: Vec<NodeId>, turn: &mut ActorTurn<'_, '_>) {
         match nodes.last() {
             Some(node) => {
-                turn.end(Unit::Node(*node), StepPhase::Cordoned);
-                turn.begin(Unit::Node(*node), StepPhase::Draining);
+                turn.end(UpgradeUnit::Node(*node), StepPhase::Cordoned);
+                turn.begin(UpgradeUnit::Node(*node), StepPhase::Draining);
                 self.state =
                     DrainCommandState::Draining { drain: Drain::of_cordoned(*node, self.drain_settings), nodes };
             }
@@ -196,7 +196,7 @@ impl KubectlDrainActor {
     }
 
     /// Advances the `kubectl drain` command by one state. Returns whether it made progress.
-    fn advance_one_step(&mut self, turn: &mut Turn<'_, '_>) -> bool {
+    fn advance_one_step(&mut self, turn: &mut ActorTurn<'_, '_>) -> bool {
         match &mut self.state {
             DrainCommandState::Starting(_) | DrainCommandState::Finished => false,
             DrainCommandState::Cordoning { command_id: order, cordoned, remaining: left } => {
@@ -221,13 +221,19 @@ impl KubectlDrainActor {
         }
     }
 
-    fn on_cordon_failed(&mut self, node: NodeId, error: ApiError, turn: &mut Turn<'_, '_>) {
+    fn on_cordon_failed(&mut self, node: NodeId, error: ApiError, turn: &mut ActorTurn<'_, '_>) {
         let label = &turn.seen.instance(node).label;
         self.finish(Err(format!("unable to cordon node \"{label}\": {error:?}")), turn);
     }
 
-    fn on_drained(&mut self, node: NodeId, drained: &Drained, remaining: Vec<NodeId>, turn: &mut Turn<'_, '_>) {
-        turn.end(Unit::Node(node), StepPhase::Draining);
+    fn on_drained(
+        &mut self,
+        node: NodeId,
+        drained: &DrainResult,
+        remaining: Vec<NodeId>,
+        turn: &mut ActorTurn<'_, '_>,
+    ) {
+        turn.end(UpgradeUnit::Node(node), StepPhase::Draining);
         let label = turn.seen.instance(node).label.clone();
         turn.remark(drained.told(&label));
         match drained.failure(&label, turn.seen) {
@@ -236,15 +242,15 @@ impl KubectlDrainActor {
         }
     }
 
-    fn finish(&mut self, result: Result<(), String>, turn: &mut Turn<'_, '_>) {
+    fn finish(&mut self, result: Result<(), String>, turn: &mut ActorTurn<'_, '_>) {
         self.state = DrainCommandState::Finished;
         turn.orders.ended = Some(result);
     }
 
-    fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
+    fn register_wakeups(&self, turn: &mut ActorTurn<'_, '_>) {
         match &self.state {
             DrainCommandState::Draining { drain, .. } => drain.arm(turn),
-            DrainCommandState::Cordoning { .. } if turn.seen.api.is_err() => turn.blocked(NotYet::ApiSilent),
+            DrainCommandState::Cordoning { .. } if turn.seen.api.is_err() => turn.blocked(WaitReason::ApiSilent),
             DrainCommandState::Starting(launch) => {
                 launch.register_wakeup(turn);
             }
@@ -254,7 +260,7 @@ impl KubectlDrainActor {
 }
 
 /// Resolves a node name, or `busiest`, to a running, registered node.
-fn resolve_node_name(label: &str, cluster_view: &Reported<'_>) -> Option<NodeId> {
+fn resolve_node_name(label: &str, cluster_view: &ReportedState<'_>) -> Option<NodeId> {
     let mut here =
         cluster_view.instances().filter(|(node, machine)| machine.running && cluster_view.node(*node).is_some());
     if label != BUSIEST_NODE_KEYWORD {

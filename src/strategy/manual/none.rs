@@ -1,22 +1,22 @@
 //! No upgrade: observes the cluster until the simulated time limit. Only faults and workload rollouts change it.
 
 use crate::base::Time;
-use crate::config::{Entry, Setting};
-use crate::strategy::actor::{Actor, NotYet, Orders, Wait};
-use crate::strategy::entry::{StrategyEntry, Target};
+use crate::config::{CatalogEntry, Setting};
+use crate::strategy::actor::{Actor, Orders, WaitReason, Wakeups};
+use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::start::START;
-use crate::world::messages::command::Answer;
-use crate::world::messages::reported::Reported;
+use crate::world::messages::command::CommandResponse;
+use crate::world::messages::reported::ReportedState;
 
 /// The `none` strategy: runs the simulation without upgrading anything.
 pub static NONE: StrategyEntry = StrategyEntry {
     entry: &NO_UPGRADE_CATALOG_ENTRY,
     build: |_| Box::new(IdleActor),
-    target: Target::Ignored,
+    target: TargetVersionUse::Ignored,
     hides_etcd: false,
 };
 
-static NO_UPGRADE_CATALOG_ENTRY: Entry = Entry {
+static NO_UPGRADE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "none",
     about: "No upgrade: only observes the cluster until the simulated time limit.",
     details: "Use the `none` strategy to test faults or a workload's own rollout without an upgrade. The run lasts \
@@ -34,16 +34,16 @@ static NO_UPGRADE_CATALOG_ENTRY: Entry = Entry {
 struct IdleActor;
 
 impl Actor for IdleActor {
-    fn act(&mut self, seen: &Reported<'_>, _: &[Answer], orders: &mut Orders) -> Wait {
+    fn act(&mut self, seen: &ReportedState<'_>, _: &[CommandResponse], orders: &mut Orders) -> Wakeups {
         // The simulation runs on for `spec.tail` after a strategy ends. This idle strategy therefore ends that long
         // before the simulated time limit.
         let end = Time::ZERO + seen.spec.horizon.saturating_sub(seen.spec.tail);
         if seen.now >= end {
             orders.ended = Some(Ok(()));
-            return Wait::for_answers();
+            return Wakeups::for_answers();
         }
-        orders.blocked.push(NotYet::Pause);
-        Wait::until(end)
+        orders.blocked.push(WaitReason::Pause);
+        Wakeups::until(end)
     }
 
     fn boxed_clone(&self) -> Box<dyn Actor> {

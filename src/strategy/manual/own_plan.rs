@@ -1,19 +1,19 @@
 //! The `plan` strategy: a user-defined upgrade plan, built from the same steps as the built-in strategies.
 
-use crate::config::{Entry, Kind, Setting};
-use crate::strategy::entry::{StrategyEntry, Target};
-use crate::strategy::machinery::{PERIOD, Plan, Run, SPAN, setting};
+use crate::config::{CatalogEntry, Setting, SettingKind};
+use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
+use crate::strategy::machinery::{PERIOD, Plan, PlanExecutor, SPAN, setting};
 use crate::strategy::start::START;
 
 /// The `plan` strategy, whose stages are defined in the scenario's `[[strategy.stage]]` tables.
 pub static PLAN: StrategyEntry = StrategyEntry {
     entry: &CUSTOM_PLAN_CATALOG_ENTRY,
-    build: |values| Box::new(Run::new(Plan::of(values.span("start"), Vec::new()))),
-    target: Target::Welcome,
+    build: |values| Box::new(PlanExecutor::new(Plan::of(values.span("start"), Vec::new()))),
+    target: TargetVersionUse::Welcome,
     hides_etcd: false,
 };
 
-static CUSTOM_PLAN_CATALOG_ENTRY: Entry = Entry {
+static CUSTOM_PLAN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "plan",
     about: "Custom upgrade plan: define your own stages, each with its node groups, order, concurrency and the steps \
             to run on each node.",
@@ -144,7 +144,7 @@ static CUSTOM_PLAN_SETTINGS: [Setting; 5] = [
     ),
     setting(
         "window_finishes",
-        Kind::Bool,
+        SettingKind::Bool,
         "false",
         "Whether a node group that is being upgraded is finished after the maintenance window closes. If false, its \
          remaining nodes wait for the next window.",

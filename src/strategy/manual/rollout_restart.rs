@@ -1,10 +1,10 @@
 //! Runs `kubectl rollout restart` on one workload at a given time, independently of the upgrade strategy.
 
 use crate::base::Time;
-use crate::strategy::actor::{Actor, NotYet, Orders, Wait};
+use crate::strategy::actor::{Actor, Orders, WaitReason, Wakeups};
 use crate::world::ids::AppId;
-use crate::world::messages::command::{Answer, Command};
-use crate::world::messages::reported::Reported;
+use crate::world::messages::command::{Command, CommandResponse};
+use crate::world::messages::reported::ReportedState;
 
 /// Restarts a workload once. A failed request is retried after 5 s, as an operator would.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,26 +25,26 @@ impl RolloutRestart {
 }
 
 impl Actor for RolloutRestart {
-    fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
+    fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
         for answer in answers {
             match answer.result {
                 Ok(()) => {
                     orders.ended = Some(Ok(()));
-                    return Wait::for_answers();
+                    return Wakeups::for_answers();
                 }
                 Err(_) => (self.send_at, self.is_request_sent) = (seen.now + ROLLOUT_RESTART_RETRY_DELAY, false),
             }
         }
         if self.is_request_sent {
-            return Wait::for_answers();
+            return Wakeups::for_answers();
         }
         if seen.now < self.send_at {
-            orders.blocked.push(NotYet::Pause);
-            return Wait::until(self.send_at);
+            orders.blocked.push(WaitReason::Pause);
+            return Wakeups::until(self.send_at);
         }
         self.is_request_sent = true;
         orders.give(0, Command::RestartRollout(self.app));
-        Wait::for_answers()
+        Wakeups::for_answers()
     }
 
     fn boxed_clone(&self) -> Box<dyn Actor> {

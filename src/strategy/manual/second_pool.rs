@@ -1,10 +1,10 @@
 //! Manual worker upgrades, either blue-green or canary, after the control-plane nodes have been replaced one at a time.
 
 use crate::base::IntOrPercent;
-use crate::config::{Entry, Kind, Setting, Values};
-use crate::strategy::entry::{StrategyEntry, Target};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{
-    SCRIPT_LOOKS, blue_green, kubectl_drain_step, node_ready, replaced_masters, surge_first,
+    SCRIPT_POLL, blue_green, kubectl_drain_step, node_ready, replaced_masters, surge_first,
 };
 use crate::strategy::machinery::*;
 use crate::strategy::shell::{DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING};
@@ -13,20 +13,20 @@ use crate::strategy::start::START;
 /// The `blue-green-manual` strategy: moves pods to a complete second node pool.
 pub static BLUE_GREEN_MANUAL: StrategyEntry = StrategyEntry {
     entry: &MANUAL_BLUE_GREEN_CATALOG_ENTRY,
-    build: |values| Box::new(Run::new(manual_blue_green_plan(values))),
-    target: Target::Needed,
+    build: |values| Box::new(PlanExecutor::new(manual_blue_green_plan(values))),
+    target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
 
 /// The `canary-pool` strategy: replaces a few nodes and waits for a soak period before replacing the rest.
 pub static CANARY_POOL: StrategyEntry = StrategyEntry {
     entry: &CANARY_POOL_CATALOG_ENTRY,
-    build: |values| Box::new(Run::new(canary_second_pool_plan(values))),
-    target: Target::Needed,
+    build: |values| Box::new(PlanExecutor::new(canary_second_pool_plan(values))),
+    target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
 
-static MANUAL_BLUE_GREEN_CATALOG_ENTRY: Entry = Entry {
+static MANUAL_BLUE_GREEN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "blue-green-manual",
     about: "Manual blue-green upgrade: creates a second node pool, cordons all old nodes, drains them one at a time, \
             and deletes them after a soak.",
@@ -42,7 +42,7 @@ static MANUAL_BLUE_GREEN_CATALOG_ENTRY: Entry = Entry {
     sources: &["Kubernetes documentation, \"Safely Drain a Node\""],
 };
 
-static CANARY_POOL_CATALOG_ENTRY: Entry = Entry {
+static CANARY_POOL_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "canary-pool",
     about: "Canary upgrade: replaces a few nodes of each pool and waits for a soak, then replaces the rest, adding \
             each new node first.",
@@ -105,7 +105,7 @@ static CANARY_POOL_SETTINGS: [Setting; 8] = [
     START,
     setting(
         "canary",
-        Kind::IntOrPercent,
+        SettingKind::IntOrPercent,
         "1",
         "Number of nodes in each node pool that are replaced first, as the canary. Percentages round up.",
         MANUAL_STEP_DEFAULTS_SOURCE,
@@ -127,7 +127,7 @@ static CANARY_POOL_SETTINGS: [Setting; 8] = [
     ),
     setting(
         "max_surge",
-        Kind::IntOrPercent,
+        SettingKind::IntOrPercent,
         "1",
         "Maximum number of extra nodes in a node pool while the non-canary nodes are replaced.",
         MANUAL_STEP_DEFAULTS_SOURCE,
@@ -143,41 +143,49 @@ static CANARY_POOL_SETTINGS: [Setting; 8] = [
     DELETE_EMPTYDIR_DATA_SETTING,
 ];
 
-fn workloads_ready_check(values: &Values) -> Finish {
-    Finish::Gate(Gate::of(vec![Condition::Apps], SCRIPT_LOOKS).within(values.span("apps_timeout")))
+fn workloads_ready_check(values: &SettingValues) -> FinalStep {
+    FinalStep::Gate(Gate::of(vec![Condition::Apps], SCRIPT_POLL).within(values.span("apps_timeout")))
 }
 
-fn manual_blue_green_plan(values: &Values) -> Plan {
-    let ready = Gate::of(vec![Condition::ExtrasReady], SCRIPT_LOOKS).provisions();
+fn manual_blue_green_plan(values: &SettingValues) -> Plan {
+    let ready = Gate::of(vec![Condition::ExtrasReady], SCRIPT_POLL).provisions();
     let drain = kubectl_drain_step(values);
-    let soak = Finish::Soak { span: values.span("soak"), rollback_after: unless_zero(values, "rollback_after") };
+    let soak = FinalStep::Soak { span: values.span("soak"), rollback_after: unless_zero(values, "rollback_after") };
     let pools = Stage {
-        finish: vec![workloads_ready_check(values), soak, Finish::RetireOld],
-        rollback: Rollback { after: unless_zero(values, "cancel_after"), drain: parts::evicts() },
-        on_error: OnError { gate: Action::RollBack, drain: Action::RollBack, ..OnError::all(Action::StopRun) },
+        finish: vec![workloads_ready_check(values), soak, FinalStep::RetireOld],
+        rollback: Rollback { after: unless_zero(values, "cancel_after"), drain: parts::untimed_drain() },
+        on_error: OnError {
+            gate: ErrorAction::RollBack,
+            drain: ErrorAction::RollBack,
+            ..OnError::all(ErrorAction::StopRun)
+        },
         ..blue_green("pools", IntOrPercent::Percent(100), ready, vec![drain])
     };
     Plan::of(values.span("start"), vec![replaced_masters(Amount::count(1)), pools])
 }
 
-fn canary_second_pool_plan(values: &Values) -> Plan {
+fn canary_second_pool_plan(values: &SettingValues) -> Plan {
     let first = values.int_or_percent("canary");
-    let ready = Gate::of(vec![Condition::ExtrasReady], SCRIPT_LOOKS).provisions();
+    let ready = Gate::of(vec![Condition::ExtrasReady], SCRIPT_POLL).provisions();
     let drain = kubectl_drain_step(values);
-    let soak = Finish::Soak { span: values.span("soak"), rollback_after: None };
+    let soak = FinalStep::Soak { span: values.span("soak"), rollback_after: None };
     let canary = Stage {
-        select: Select::First(Amount::up(first)),
-        finish: vec![workloads_ready_check(values), soak, workloads_ready_check(values), Finish::RetireOld],
-        on_error: OnError { gate: Action::RollBack, drain: Action::RollBack, ..OnError::all(Action::StopRun) },
+        select: NodeSelection::First(Amount::up(first)),
+        finish: vec![workloads_ready_check(values), soak, workloads_ready_check(values), FinalStep::RetireOld],
+        on_error: OnError {
+            gate: ErrorAction::RollBack,
+            drain: ErrorAction::RollBack,
+            ..OnError::all(ErrorAction::StopRun)
+        },
         ..blue_green("canary", first, ready, vec![drain.clone()])
     };
     let surge = values.int_or_percent("max_surge");
     let steps = vec![
-        surge_first(surge, node_ready(SCRIPT_LOOKS).provisions()),
+        surge_first(surge, node_ready(SCRIPT_POLL).provisions()),
         Step::Cordon,
         drain,
         Step::Transition(Transition::Replace),
-        Step::Gate(node_ready(SCRIPT_LOOKS)),
+        Step::Gate(node_ready(SCRIPT_POLL)),
     ];
     let rest = Stage::of("rest", Groups::Workers, steps).at_once(Amount::up(surge));
     Plan::of(values.span("start"), vec![replaced_masters(Amount::count(1)), canary, rest])

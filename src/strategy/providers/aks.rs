@@ -1,10 +1,10 @@
 //! Azure Kubernetes Service node pool upgrades: rolling (with buffer nodes) and blue-green.
 
 use crate::base::{Collect, IntOrPercent, Span, Version};
-use crate::config::{Entry, Kind, Setting, Values};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::strategy::drain::DrainSettings;
-use crate::strategy::entry::{StrategyEntry, Target};
-use crate::strategy::machinery::parts::{WATCHES, blue_green, drain_within, managed_control_plane, node_ready};
+use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
+use crate::strategy::machinery::parts::{WATCH_POLL, blue_green, drain_within, managed_control_plane, node_ready};
 use crate::strategy::machinery::*;
 use crate::strategy::start::START;
 use crate::world::messages::fact::StepPhase;
@@ -12,20 +12,20 @@ use crate::world::messages::fact::StepPhase;
 /// The `aks-rolling` strategy: AKS's default node pool upgrade.
 pub static AKS_ROLLING: StrategyEntry = StrategyEntry {
     entry: &AKS_ROLLING_CATALOG_ENTRY,
-    build: |values| Box::new(Run::new(aks_rolling_upgrade_plan(values))),
-    target: Target::Needed,
+    build: |values| Box::new(PlanExecutor::new(aks_rolling_upgrade_plan(values))),
+    target: TargetVersionUse::Needed,
     hides_etcd: true,
 };
 
 /// The `aks-blue-green` strategy, a preview feature of AKS.
 pub static AKS_BLUE_GREEN: StrategyEntry = StrategyEntry {
     entry: &AKS_BLUE_GREEN_CATALOG_ENTRY,
-    build: |values| Box::new(Run::new(aks_blue_green_plan(values))),
-    target: Target::Needed,
+    build: |values| Box::new(PlanExecutor::new(aks_blue_green_plan(values))),
+    target: TargetVersionUse::Needed,
     hides_etcd: true,
 };
 
-static AKS_ROLLING_CATALOG_ENTRY: Entry = Entry {
+static AKS_ROLLING_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "aks-rolling",
     about: "AKS rolling upgrade: adds buffer (surge) nodes, then drains and reimages the old nodes in place.",
     details: "AKS rejects a rolling upgrade if any PodDisruptionBudget (PDB) has maxUnavailable = 0, unless \
@@ -42,7 +42,7 @@ static AKS_ROLLING_CATALOG_ENTRY: Entry = Entry {
     sources: AKS_ROLLING_UPGRADE_SOURCES,
 };
 
-static AKS_BLUE_GREEN_CATALOG_ENTRY: Entry = Entry {
+static AKS_BLUE_GREEN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "aks-blue-green",
     about: "AKS blue-green upgrade: doubles each node pool and drains the old nodes in batches. You can roll back \
             until the final soak ends.",
@@ -78,7 +78,7 @@ pub(in crate::strategy) const AKS_SHARED_ROLLING_SETTINGS: [Setting; 9] = [
     START,
     setting(
         "max_surge",
-        Kind::IntOrPercent,
+        SettingKind::IntOrPercent,
         "1",
         "Number of buffer nodes added to a node pool, and of nodes drained at a time (--max-surge). Use 0 only \
          together with `max_unavailable`. Newer AKS API versions show \"10%\".",
@@ -86,7 +86,7 @@ pub(in crate::strategy) const AKS_SHARED_ROLLING_SETTINGS: [Setting; 9] = [
     ),
     setting(
         "max_unavailable",
-        Kind::IntOrPercent,
+        SettingKind::IntOrPercent,
         "0",
         "Number of nodes drained and reimaged at a time when `max_surge` is 0 (--max-unavailable). Percentages round \
          up.",
@@ -94,21 +94,21 @@ pub(in crate::strategy) const AKS_SHARED_ROLLING_SETTINGS: [Setting; 9] = [
     ),
     setting(
         "drain_timeout",
-        Kind::Duration { min: Span::mins(5), max: Span::mins(24 * 60) },
+        SettingKind::Duration { min: Span::mins(5), max: Span::mins(24 * 60) },
         "\"30m\"",
         "Maximum time to drain one node (--drain-timeout).",
         AKS_ROLLING_UPGRADE_DOC_SOURCE,
     ),
     setting(
         "node_soak_duration",
-        Kind::Duration { min: Span::ZERO, max: Span::mins(30) },
+        SettingKind::Duration { min: Span::ZERO, max: Span::mins(30) },
         "\"0s\"",
         "Time to wait after draining a node before reimaging it (--node-soak-duration).",
         AKS_ROLLING_UPGRADE_DOC_SOURCE,
     ),
     setting(
         "undrainable_node_behavior",
-        Kind::Choice(&["Schedule", "Cordon"]),
+        SettingKind::Choice(&["Schedule", "Cordon"]),
         "\"Schedule\"",
         "Action when a node cannot be drained (--undrainable-node-behavior): Schedule stops the upgrade; Cordon \
          leaves the node cordoned and continues.",
@@ -116,7 +116,7 @@ pub(in crate::strategy) const AKS_SHARED_ROLLING_SETTINGS: [Setting; 9] = [
     ),
     setting(
         "max_blocked_nodes",
-        Kind::IntOrPercent,
+        SettingKind::IntOrPercent,
         "0",
         "Maximum number of undrainable nodes that may be left cordoned when `undrainable_node_behavior` is Cordon \
          (--max-blocked-nodes). 0 uses the value of `max_surge`.",
@@ -124,7 +124,7 @@ pub(in crate::strategy) const AKS_SHARED_ROLLING_SETTINGS: [Setting; 9] = [
     ),
     setting(
         "force_upgrade",
-        Kind::Bool,
+        SettingKind::Bool,
         "false",
         "Whether force upgrade is enabled, so that drains bypass PodDisruptionBudgets.",
         "AKS documentation, upgrade-options",
@@ -142,28 +142,28 @@ static AKS_BLUE_GREEN_SETTINGS: [Setting; 7] = [
     START,
     setting(
         "drain_batch_size",
-        Kind::IntOrPercent,
+        SettingKind::IntOrPercent,
         "\"10%\"",
         "Number of old (blue) nodes drained in each batch (--drain-batch-size). Percentages round up.",
         AKS_BLUE_GREEN_DOC_SOURCE,
     ),
     setting(
         "drain_timeout",
-        Kind::Duration { min: Span::mins(1), max: Span::mins(1440) },
+        SettingKind::Duration { min: Span::mins(1), max: Span::mins(1440) },
         "\"30m\"",
         "Maximum time to drain one node before the upgrade fails.",
         AKS_BLUE_GREEN_DOC_SOURCE,
     ),
     setting(
         "batch_soak_duration",
-        Kind::Duration { min: Span::ZERO, max: Span::mins(1440) },
+        SettingKind::Duration { min: Span::ZERO, max: Span::mins(1440) },
         "\"15m\"",
         "Time to wait after draining each batch of nodes (--batch-soak-duration).",
         AKS_BLUE_GREEN_DOC_SOURCE,
     ),
     setting(
         "final_soak_duration",
-        Kind::Duration { min: Span::ZERO, max: Span::mins(10_080) },
+        SettingKind::Duration { min: Span::ZERO, max: Span::mins(10_080) },
         "\"1h\"",
         "Time to wait after the last batch before deleting the old (blue) nodes (--final-soak-duration).",
         AKS_BLUE_GREEN_DOC_SOURCE,
@@ -187,11 +187,11 @@ static AKS_BLUE_GREEN_SETTINGS: [Setting; 7] = [
 ];
 
 /// Builds the plan for an AKS rolling upgrade. Its last stage upgrades the node pools.
-pub(in crate::strategy) fn aks_rolling_upgrade_plan(values: &Values) -> Plan {
+pub(in crate::strategy) fn aks_rolling_upgrade_plan(values: &SettingValues) -> Plan {
     let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
     let buffers = !is_zero(surge);
     let most = if buffers { Amount::up(surge) } else { Amount::up(unavailable) };
-    let ready = node_ready(WATCHES);
+    let ready = node_ready(WATCH_POLL);
     let timeout = Some(values.span("drain_timeout"));
     let how = DrainSettings { timeout, past_budgets: values.flag("force_upgrade"), ..DrainSettings::new() };
     let drain = Step::Drain(Drain { how, on_deadline: OnDeadline::Fail });
@@ -203,21 +203,25 @@ pub(in crate::strategy) fn aks_rolling_upgrade_plan(values: &Values) -> Plan {
         Step::Gate(ready),
         Step::Uncordon,
     ];
-    let until = Gate::of(vec![Condition::ExtrasReady], WATCHES).within(values.span("node_timeout")).provisions();
+    let until = Gate::of(vec![Condition::ExtrasReady], WATCH_POLL).within(values.span("node_timeout")).provisions();
     let blocked = values.int_or_percent("max_blocked_nodes");
     let blocked = match values.choice("undrainable_node_behavior") {
-        "Cordon" if is_zero(blocked) => Action::Quarantine(most),
-        "Cordon" => Action::Quarantine(Amount::up(blocked)),
-        _ => Action::StopRun,
+        "Cordon" if is_zero(blocked) => ErrorAction::Quarantine(most),
+        "Cordon" => ErrorAction::Quarantine(Amount::up(blocked)),
+        _ => ErrorAction::StopRun,
     };
     let leaves = vec![Step::Cordon, drain, Step::Transition(Transition::Retire)];
     let pools = Stage {
         surge: buffers.then_some(Surge { by: SurgeBy::UpTo(most), until }),
-        scarce: Scarce::OneFrom(AKS_SURGE_FALLBACK_MIN_VERSION),
+        scarce: OnSurgeShortage::OneFrom(AKS_SURGE_FALLBACK_MIN_VERSION),
         together: true,
         skips_gone: true,
-        finish: if buffers { vec![Finish::RemoveExtras(leaves)] } else { Vec::new() },
-        on_error: OnError { drain: blocked, api: Action::Retry(Span::secs(10)), ..OnError::all(Action::StopRun) },
+        finish: if buffers { vec![FinalStep::RemoveExtras(leaves)] } else { Vec::new() },
+        on_error: OnError {
+            drain: blocked,
+            api: ErrorAction::Retry(Span::secs(10)),
+            ..OnError::all(ErrorAction::StopRun)
+        },
         ..Stage::of("node pools", Groups::Workers, steps)
     };
     let checks_pdbs = !values.flag("force_upgrade");
@@ -227,9 +231,9 @@ pub(in crate::strategy) fn aks_rolling_upgrade_plan(values: &Values) -> Plan {
 /// Returns the stages of an AKS upgrade: the PodDisruptionBudget check (if `checks_pdbs`), the control plane, then
 /// `node_pool_stage`.
 fn aks_upgrade_stages(checks_pdbs: bool, node_pool_stage: Stage) -> Vec<Stage> {
-    let check = Gate::of(vec![Condition::BudgetsPermit], WATCHES);
+    let check = Gate::of(vec![Condition::BudgetsPermit], WATCH_POLL);
     let validation = Stage {
-        select: Select::All,
+        select: NodeSelection::All,
         template: false,
         before: Some(Gate { deadline: Some(Span::ZERO), ..check }),
         ..Stage::of("validation", Groups::Masters, Vec::new())
@@ -238,22 +242,22 @@ fn aks_upgrade_stages(checks_pdbs: bool, node_pool_stage: Stage) -> Vec<Stage> {
     asked.into_iter().chain([managed_control_plane(), node_pool_stage]).collect_vec()
 }
 
-pub(in crate::strategy) fn aks_blue_green_plan(values: &Values) -> Plan {
-    let soak = Finish::Soak {
+pub(in crate::strategy) fn aks_blue_green_plan(values: &SettingValues) -> Plan {
+    let soak = FinalStep::Soak {
         span: values.span("final_soak_duration"),
         rollback_after: unless_zero(values, "rollback_after"),
     };
-    let ready = Gate::of(vec![Condition::ExtrasReady], WATCHES).provisions();
+    let ready = Gate::of(vec![Condition::ExtrasReady], WATCH_POLL).provisions();
     let drain = vec![drain_within(values.span("drain_timeout"))];
     let pools = Stage {
-        pace: Pace::Batches {
+        pace: Concurrency::Batches {
             size: Amount::up(values.int_or_percent("drain_batch_size")),
             soak: values.span("batch_soak_duration"),
         },
-        finish: vec![soak, Finish::RetireOld],
-        rollback: Rollback { after: unless_zero(values, "cancel_after"), drain: parts::evicts() },
-        on_error: OnError { api: Action::Retry(Span::secs(10)), ..OnError::all(Action::StopRun) },
-        scarce: Scarce::Fails,
+        finish: vec![soak, FinalStep::RetireOld],
+        rollback: Rollback { after: unless_zero(values, "cancel_after"), drain: parts::untimed_drain() },
+        on_error: OnError { api: ErrorAction::Retry(Span::secs(10)), ..OnError::all(ErrorAction::StopRun) },
+        scarce: OnSurgeShortage::Fails,
         marks_first: true,
         together: true,
         skips_gone: true,

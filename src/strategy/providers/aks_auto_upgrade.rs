@@ -2,19 +2,19 @@
 
 use super::aks::{AKS_SHARED_ROLLING_SETTINGS, aks_rolling_upgrade_plan};
 use crate::base::{Collect, Span};
-use crate::config::{Entry, Kind, Setting, Values};
-use crate::strategy::entry::{StrategyEntry, Target};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::*;
 
 /// The `aks-auto-upgrade` strategy.
 pub static AKS_AUTO_UPGRADE: StrategyEntry = StrategyEntry {
     entry: &AKS_AUTO_UPGRADE_CATALOG_ENTRY,
-    build: |values| Box::new(Run::new(aks_auto_upgrade_plan(values))),
-    target: Target::Needed,
+    build: |values| Box::new(PlanExecutor::new(aks_auto_upgrade_plan(values))),
+    target: TargetVersionUse::Needed,
     hides_etcd: true,
 };
 
-static AKS_AUTO_UPGRADE_CATALOG_ENTRY: Entry = Entry {
+static AKS_AUTO_UPGRADE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "aks-auto-upgrade",
     about: "AKS auto-upgrade channels: like aks-rolling, but upgrades one node pool at a time and starts in the \
             maintenance window.",
@@ -38,12 +38,12 @@ static AKS_AUTO_UPGRADE_SETTINGS: [Setting; 12] = aks_auto_upgrade_settings();
 
 const fn aks_auto_upgrade_settings() -> [Setting; 12] {
     let [start, surge, unavailable, drain, soak, undrainable, blocked, force, node] = AKS_SHARED_ROLLING_SETTINGS;
-    const TIME_OF_DAY_SETTING_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+    const TIME_OF_DAY_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
     [
         start,
         setting(
             "channel",
-            Kind::Choice(&["patch", "stable", "rapid", "node-image"]),
+            SettingKind::Choice(&["patch", "stable", "rapid", "node-image"]),
             "\"stable\"",
             "AKS auto-upgrade channel: patch, stable and rapid upgrade the whole cluster; node-image updates only \
              the node images.",
@@ -74,13 +74,13 @@ const fn aks_auto_upgrade_settings() -> [Setting; 12] {
     ]
 }
 
-pub(in crate::strategy) fn aks_auto_upgrade_plan(values: &Values) -> Plan {
+pub(in crate::strategy) fn aks_auto_upgrade_plan(values: &SettingValues) -> Plan {
     let mut plan = aks_rolling_upgrade_plan(values);
     let one_by_one = |stage: Stage| Stage { together: false, ..stage };
     plan.stages = match values.choice("channel") {
         "node-image" => {
             let pools = plan.stages.pop().into_iter();
-            pools.map(|pools| Stage { select: Select::All, ..one_by_one(pools) }).collect_vec()
+            pools.map(|pools| Stage { select: NodeSelection::All, ..one_by_one(pools) }).collect_vec()
         }
         _ => plan.stages.into_iter().map(one_by_one).collect_vec(),
     };

@@ -5,8 +5,8 @@ use super::karpenter_drift::{
     KarpenterDriftSettings, NODE_DISRUPTION_BUDGET_SETTING, NODE_REPLACEMENT_TIMEOUT_SETTING, drift_replacement_stage,
 };
 use crate::base::Span;
-use crate::config::{Entry, Setting, Values};
-use crate::strategy::entry::{StrategyEntry, Target};
+use crate::config::{CatalogEntry, Setting, SettingValues};
+use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::reverting_control_plane;
 use crate::strategy::machinery::*;
 use crate::strategy::start::START;
@@ -15,11 +15,11 @@ use crate::strategy::start::START;
 pub static EKS_AUTO: StrategyEntry = StrategyEntry {
     entry: &EKS_AUTO_MODE_CATALOG_ENTRY,
     build: |values| Box::new(eks_auto_mode_upgrade_tool(values)),
-    target: Target::Needed,
+    target: TargetVersionUse::Needed,
     hides_etcd: true,
 };
 
-static EKS_AUTO_MODE_CATALOG_ENTRY: Entry = Entry {
+static EKS_AUTO_MODE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "eks-auto",
     about: "EKS Auto Mode: replaces drifted nodes after the control-plane upgrade. PodDisruptionBudgets can delay a \
             node's removal by at most 24 hours by default.",
@@ -54,13 +54,14 @@ static EKS_AUTO_MODE_SETTINGS: [Setting; 5] = [
     CONTROL_PLANE_TIMEOUT_SETTING,
 ];
 
-pub(in crate::strategy) fn eks_auto_mode_upgrade_tool(values: &Values) -> Run {
+pub(in crate::strategy) fn eks_auto_mode_upgrade_tool(values: &SettingValues) -> PlanExecutor {
     let drift = KarpenterDriftSettings {
-        concurrency: Pace::Budget { most: Amount::up(values.int_or_percent("budget")), during: None },
+        concurrency: Concurrency::Budget { most: Amount::up(values.int_or_percent("budget")), during: None },
         termination_grace_period: unless_zero(values, "termination_grace_period"),
         replacement_timeout: values.span("command_timeout"),
     };
     let masters = reverting_control_plane(values.span("control_plane_timeout").max(Span::secs(1)));
     let pools = Stage { delay: EKS_NODE_UPDATE_START_DELAY, ..drift_replacement_stage(&drift) };
-    Run::new(Plan::of(values.span("start"), vec![masters, pools])).honoring_annotations(drift.honored_annotations())
+    PlanExecutor::new(Plan::of(values.span("start"), vec![masters, pools]))
+        .honoring_annotations(drift.honored_annotations())
 }

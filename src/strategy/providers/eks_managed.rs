@@ -1,10 +1,10 @@
 //! Amazon EKS managed node group updates, which either add nodes first or terminate nodes first.
 
 use crate::base::Span;
-use crate::config::{Entry, Kind, Setting, Values};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::strategy::drain::DrainSettings;
-use crate::strategy::entry::{StrategyEntry, Target};
-use crate::strategy::machinery::parts::{FORCED, WATCHES, node_ready, reverting_control_plane};
+use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
+use crate::strategy::machinery::parts::{FORCED_DELETION_WAIT, WATCH_POLL, node_ready, reverting_control_plane};
 use crate::strategy::machinery::*;
 use crate::strategy::start::START;
 use crate::world::messages::fact::StepPhase;
@@ -12,16 +12,16 @@ use crate::world::messages::fact::StepPhase;
 /// The `eks-managed` strategy: managed node groups with `updateStrategy: DEFAULT`.
 pub static EKS_MANAGED: StrategyEntry = StrategyEntry {
     entry: &EKS_MANAGED_CATALOG_ENTRY,
-    build: |values| Box::new(Run::new(eks_managed_upgrade_plan(values, true))),
-    target: Target::Needed,
+    build: |values| Box::new(PlanExecutor::new(eks_managed_upgrade_plan(values, true))),
+    target: TargetVersionUse::Needed,
     hides_etcd: true,
 };
 
 /// The `eks-managed-minimal` strategy: managed node groups with `updateStrategy: MINIMAL`.
 pub static EKS_MANAGED_MINIMAL: StrategyEntry = StrategyEntry {
     entry: &EKS_MANAGED_MINIMAL_CATALOG_ENTRY,
-    build: |values| Box::new(Run::new(eks_managed_upgrade_plan(values, false))),
-    target: Target::Needed,
+    build: |values| Box::new(PlanExecutor::new(eks_managed_upgrade_plan(values, false))),
+    target: TargetVersionUse::Needed,
     hides_etcd: true,
 };
 
@@ -29,7 +29,7 @@ pub static EKS_MANAGED_MINIMAL: StrategyEntry = StrategyEntry {
 /// separately. Estimate.
 pub(in crate::strategy) const EKS_NODE_UPDATE_START_DELAY: Span = Span::mins(1);
 
-static EKS_MANAGED_CATALOG_ENTRY: Entry = Entry {
+static EKS_MANAGED_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "eks-managed",
     about: "EKS managed node groups: adds nodes, cordons all old nodes at once, then drains them. The update fails if \
             a drain exceeds 15 minutes.",
@@ -55,7 +55,7 @@ static EKS_MANAGED_CATALOG_ENTRY: Entry = Entry {
     sources: EKS_MANAGED_UPDATE_SOURCES,
 };
 
-static EKS_MANAGED_MINIMAL_CATALOG_ENTRY: Entry = Entry {
+static EKS_MANAGED_MINIMAL_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "eks-managed-minimal",
     about: "EKS managed node groups with updateStrategy MINIMAL: terminates old nodes before launching replacements, \
             and adds no extra nodes.",
@@ -97,7 +97,7 @@ static EKS_MANAGED_SETTINGS: [Setting; 9] = [
     START,
     setting(
         "max_unavailable",
-        Kind::IntOrPercent,
+        SettingKind::IntOrPercent,
         "1",
         "Number of nodes in a node group drained at a time (maxUnavailable or maxUnavailablePercentage). EKS allows \
          from 1 to 100.",
@@ -105,7 +105,7 @@ static EKS_MANAGED_SETTINGS: [Setting; 9] = [
     ),
     setting(
         "force",
-        Kind::Bool,
+        SettingKind::Bool,
         "false",
         "Whether EKS deletes pods that a PodDisruptionBudget prevents it from evicting, instead of failing the \
          update (--force).",
@@ -128,7 +128,7 @@ static EKS_MANAGED_SETTINGS: [Setting; 9] = [
     ),
     setting(
         "exclude_from_load_balancers",
-        Kind::Choice(&["after-drain", "with-cordon"]),
+        SettingKind::Choice(&["after-drain", "with-cordon"]),
         "\"after-drain\"",
         "When an old node gets the label that excludes it from load balancers: after its own drain, as observed, or \
          when it is cordoned, as the user guide says. Not configurable in EKS.",
@@ -152,11 +152,11 @@ static EKS_MANAGED_SETTINGS: [Setting; 9] = [
     ),
 ];
 
-pub(in crate::strategy) fn eks_managed_upgrade_plan(values: &Values, adds_surge_nodes: bool) -> Plan {
+pub(in crate::strategy) fn eks_managed_upgrade_plan(values: &SettingValues, adds_surge_nodes: bool) -> Plan {
     let most = Amount::up(values.int_or_percent("max_unavailable"));
     let limit = values.span("eviction_limit");
     let how = DrainSettings { timeout: Some(limit), ..DrainSettings::new() };
-    let on_deadline = if values.flag("force") { OnDeadline::Force(FORCED) } else { OnDeadline::Fail };
+    let on_deadline = if values.flag("force") { OnDeadline::Force(FORCED_DELETION_WAIT) } else { OnDeadline::Fail };
     let drain = Step::Drain(Drain { how, on_deadline });
     let settle = Step::Wait(StepPhase::Detaching, values.span("post_drain_wait"));
     let excludes_early = values.choice("exclude_from_load_balancers") == "with-cordon";
@@ -177,7 +177,7 @@ pub(in crate::strategy) fn eks_managed_upgrade_plan(values: &Values, adds_surge_
     if adds_surge_nodes {
         group.surge = Some(Surge {
             by: SurgeBy::PerZone { each: 2, least: most },
-            until: Gate::of(vec![Condition::ExtrasInEachZone], WATCHES)
+            until: Gate::of(vec![Condition::ExtrasInEachZone], WATCH_POLL)
                 .within(values.span("node_timeout"))
                 .provisions(),
         });
@@ -191,16 +191,16 @@ pub(in crate::strategy) fn eks_managed_upgrade_plan(values: &Values, adds_surge_
             Step::Transition(Transition::Retire),
         ];
         group.finish = vec![
-            Finish::Gate(Gate::of(vec![Condition::GroupReady], WATCHES).within(values.span("node_timeout"))),
-            Finish::ShrinkGroup(scale_in),
+            FinalStep::Gate(Gate::of(vec![Condition::GroupReady], WATCH_POLL).within(values.span("node_timeout"))),
+            FinalStep::ShrinkGroup(scale_in),
         ];
     } else {
-        group.finish = vec![Finish::Gate(node_group_ready_check(values))];
+        group.finish = vec![FinalStep::Gate(node_group_ready_check(values))];
     }
-    group.on_error.api = Action::Retry(Span::secs(10));
+    group.on_error.api = ErrorAction::Retry(Span::secs(10));
     Plan::of(values.span("start"), vec![reverting_control_plane(values.span("control_plane_timeout")), group])
 }
 
-fn node_group_ready_check(values: &Values) -> Gate {
-    Gate { conditions: vec![Condition::GroupReady], ..node_ready(WATCHES).within(values.span("node_timeout")) }
+fn node_group_ready_check(values: &SettingValues) -> Gate {
+    Gate { conditions: vec![Condition::GroupReady], ..node_ready(WATCH_POLL).within(values.span("node_timeout")) }
 }

@@ -2,10 +2,10 @@
 
 use super::eks_managed::CONTROL_PLANE_TIMEOUT_SETTING;
 use crate::base::{IntOrPercent, Span};
-use crate::config::{Entry, Kind, Setting, Values};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::strategy::drain::DrainSettings;
-use crate::strategy::entry::{StrategyEntry, Target};
-use crate::strategy::machinery::parts::{SCRIPT_LOOKS, blue_green, reverting_control_plane};
+use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
+use crate::strategy::machinery::parts::{SCRIPT_POLL, blue_green, reverting_control_plane};
 use crate::strategy::machinery::*;
 use crate::strategy::start::START;
 
@@ -13,11 +13,11 @@ use crate::strategy::start::START;
 pub static EKSCTL: StrategyEntry = StrategyEntry {
     entry: &EKSCTL_CATALOG_ENTRY,
     build: |values| Box::new(eksctl_upgrade_tool(values)),
-    target: Target::Needed,
+    target: TargetVersionUse::Needed,
     hides_etcd: true,
 };
 
-static EKSCTL_CATALOG_ENTRY: Entry = Entry {
+static EKSCTL_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "eksctl",
     about: "eksctl with unmanaged node groups: creates a new group, then cordons, drains and deletes the old one.",
     details: "`eksctl upgrade cluster` upgrades the managed control plane, as in eks-managed. Then, for each node \
@@ -56,18 +56,18 @@ static EKSCTL_SETTINGS: [Setting; 6] = [
     ),
     setting(
         "disable_eviction",
-        Kind::Bool,
+        SettingKind::Bool,
         "false",
         "Whether pods are deleted instead of evicted, which bypasses PodDisruptionBudgets (--disable-eviction).",
         EKSCTL_FLAGS_SOURCE,
     ),
 ];
 
-pub(in crate::strategy) fn eksctl_upgrade_tool(values: &Values) -> Run {
-    Run::new(eksctl_upgrade_plan(values)).with_node_group_drain_timeout()
+pub(in crate::strategy) fn eksctl_upgrade_tool(values: &SettingValues) -> PlanExecutor {
+    PlanExecutor::new(eksctl_upgrade_plan(values)).with_node_group_drain_timeout()
 }
 
-fn eksctl_upgrade_plan(values: &Values) -> Plan {
+fn eksctl_upgrade_plan(values: &SettingValues) -> Plan {
     let how = DrainSettings {
         retry: EVICTION_RETRY_INTERVAL,
         timeout: Some(values.span("drain_timeout")),
@@ -76,11 +76,11 @@ fn eksctl_upgrade_plan(values: &Values) -> Plan {
         ..DrainSettings::new()
     };
     let drain = Step::Drain(Drain { how, on_deadline: OnDeadline::Fail });
-    let ready = Gate::of(vec![Condition::ExtrasReady], SCRIPT_LOOKS).provisions();
+    let ready = Gate::of(vec![Condition::ExtrasReady], SCRIPT_POLL).provisions();
     let groups = Stage {
         // Skip nodes that no longer exist, because eksctl lists the nodes again after each round of drains.
         skips_gone: true,
-        finish: vec![Finish::RetireOld],
+        finish: vec![FinalStep::RetireOld],
         ..blue_green("node groups", IntOrPercent::Percent(100), ready, vec![drain])
     };
     let parallel = Amount::count(u32::try_from(values.count("parallel")).unwrap_or(u32::MAX));

@@ -1,18 +1,20 @@
 //! Gardener: machine-controller-manager's rolling update of worker pools.
 
 use crate::base::Span;
-use crate::config::{Entry, Kind, Setting, Values};
-use crate::strategy::drain::{Bypass, DrainSettings};
-use crate::strategy::entry::{StrategyEntry, Target};
-use crate::strategy::machinery::parts::{WATCHES, managed_control_plane, node_ready, surge_and, surge_first};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::drain::{DrainSettings, PdbBypass};
+use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
+use crate::strategy::machinery::parts::{
+    WATCH_POLL, managed_control_plane, node_ready, surge_first, surge_plus_unavailable,
+};
 use crate::strategy::machinery::*;
 use crate::strategy::start::START;
 
 /// The `gardener-mcm` strategy.
 pub static GARDENER_MCM: StrategyEntry = StrategyEntry {
     entry: &GARDENER_MCM_CATALOG_ENTRY,
-    build: |values| Box::new(Run::new(gardener_upgrade_plan(values))),
-    target: Target::Needed,
+    build: |values| Box::new(PlanExecutor::new(gardener_upgrade_plan(values))),
+    target: TargetVersionUse::Needed,
     hides_etcd: true,
 };
 
@@ -28,7 +30,7 @@ const MCM_RECONCILE_RETRY_DELAY: Span = Span::secs(5);
 /// gardener/gardener pkg/apis/config/resourcemanager/v1alpha1/defaults.go, NodeAgentReconciliationDelay: MaxDelay.
 const MAX_NODE_AGENT_RECONCILE_DELAY: Span = Span::mins(5);
 
-static GARDENER_MCM_CATALOG_ENTRY: Entry = Entry {
+static GARDENER_MCM_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "gardener-mcm",
     about: "Gardener: rolls all worker pools in parallel, adding new nodes first. Pods that are not evicted within two \
             hours are force-deleted.",
@@ -59,14 +61,14 @@ static GARDENER_MCM_SETTINGS: [Setting; 6] = [
     START,
     setting(
         "max_surge",
-        Kind::IntOrPercent,
+        SettingKind::IntOrPercent,
         "1",
         "Maximum number of extra Machines in a worker pool during the rollout (maxSurge).",
         GARDENER_WORKER_API_DOC_SOURCE,
     ),
     setting(
         "max_unavailable",
-        Kind::IntOrPercent,
+        SettingKind::IntOrPercent,
         "0",
         "Maximum number of Machines in a worker pool that may be unavailable during the rollout (maxUnavailable).",
         GARDENER_WORKER_API_DOC_SOURCE,
@@ -96,13 +98,13 @@ static GARDENER_MCM_SETTINGS: [Setting; 6] = [
     ),
 ];
 
-pub(in crate::strategy) fn gardener_upgrade_plan(values: &Values) -> Plan {
+pub(in crate::strategy) fn gardener_upgrade_plan(values: &SettingValues) -> Plan {
     let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
-    let ready = node_ready(WATCHES).within(values.span("machine_creation_timeout")).provisions();
+    let ready = node_ready(WATCH_POLL).within(values.span("machine_creation_timeout")).provisions();
     let how = DrainSettings {
         retry: EVICTION_RETRY_INTERVAL,
         timeout: Some(values.span("machine_drain_timeout")),
-        bypass: Some(Bypass::After(EVICTION_RETRY_INTERVAL * values.count("max_evict_retries"))),
+        bypass: Some(PdbBypass::After(EVICTION_RETRY_INTERVAL * values.count("max_evict_retries"))),
         // machine-controller-manager's `deletePod` sets gracePeriodSeconds = 0.
         forced_grace: Some(Span::ZERO),
         ..DrainSettings::new()
@@ -112,22 +114,22 @@ pub(in crate::strategy) fn gardener_upgrade_plan(values: &Values) -> Plan {
         Step::Cordon,
         Step::Drain(Drain { how, on_deadline: OnDeadline::Force(MCM_FORCED_DRAIN_TIMEOUT) }),
         Step::Transition(Transition::Replace),
-        Step::Gate(node_ready(WATCHES)),
+        Step::Gate(node_ready(WATCH_POLL)),
     ];
     let pools = Stage {
-        select: Select::OlderMinor,
+        select: NodeSelection::OlderMinor,
         together: true,
         skips_gone: true,
         premark: Premark::SoftTaint,
-        pace: surge_and(surge, unavailable),
+        pace: surge_plus_unavailable(surge, unavailable),
         on_error: OnError::retries(MCM_RECONCILE_RETRY_DELAY),
         ..Stage::of("worker pools", Groups::Workers, steps)
     };
-    let agents = vec![Step::Transition(Transition::Kubelet), Step::Gate(node_ready(WATCHES))];
+    let agents = vec![Step::Transition(Transition::Kubelet), Step::Gate(node_ready(WATCH_POLL))];
     let patches = Stage {
-        select: Select::OlderPatch,
+        select: NodeSelection::OlderPatch,
         skips_gone: true,
-        pace: Pace::Lock { capacity: u32::MAX, period: MAX_NODE_AGENT_RECONCILE_DELAY, ttl: None },
+        pace: Concurrency::Lock { capacity: u32::MAX, period: MAX_NODE_AGENT_RECONCILE_DELAY, ttl: None },
         on_error: OnError::retries(MCM_RECONCILE_RETRY_DELAY),
         ..Stage::of("kubelets", Groups::WorkersAsOne, agents)
     };

@@ -4,11 +4,13 @@ use super::gke_surge::{
     DRAIN_TIME_LIMIT_SETTING, GKE_LB_EXCLUSION_LABEL_SOURCE, GKE_MAINTENANCE_WINDOW_DOC_SOURCE, gke_error_policy,
 };
 use crate::base::{IntOrPercent, Span};
-use crate::config::{Entry, Kind, Setting, Values};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::strategy::checks::annotations::HonoredAnnotations;
 use crate::strategy::drain::DrainSettings;
-use crate::strategy::entry::{StrategyEntry, Target};
-use crate::strategy::machinery::parts::{FORCED, WATCHES, managed_control_plane, node_ready, surge_and, surge_first};
+use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
+use crate::strategy::machinery::parts::{
+    FORCED_DELETION_WAIT, WATCH_POLL, managed_control_plane, node_ready, surge_first, surge_plus_unavailable,
+};
 use crate::strategy::machinery::*;
 use crate::strategy::start::START;
 
@@ -16,11 +18,11 @@ use crate::strategy::start::START;
 pub static GKE_AUTOPILOT: StrategyEntry = StrategyEntry {
     entry: &GKE_AUTOPILOT_CATALOG_ENTRY,
     build: |values| Box::new(gke_autopilot_upgrade_tool(values)),
-    target: Target::Needed,
+    target: TargetVersionUse::Needed,
     hides_etcd: true,
 };
 
-static GKE_AUTOPILOT_CATALOG_ENTRY: Entry = Entry {
+static GKE_AUTOPILOT_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "gke-autopilot",
     about: "GKE Autopilot: surge-upgrades up to 20 nodes of a group at a time. Respects PodDisruptionBudgets for one \
             hour and grace periods for ten minutes.",
@@ -52,7 +54,7 @@ static GKE_AUTOPILOT_SETTINGS: [Setting; 6] = [
     ),
     setting(
         "spot",
-        Kind::Bool,
+        SettingKind::Bool,
         "false",
         "Whether the nodes are Spot VMs, which caps each pod's termination grace period at 25 s.",
         AUTOPILOT_UPGRADES_DOC_SOURCE,
@@ -62,9 +64,9 @@ static GKE_AUTOPILOT_SETTINGS: [Setting; 6] = [
     window_lasts("maintenance_window_duration", GKE_MAINTENANCE_WINDOW_DOC_SOURCE),
 ];
 
-pub(in crate::strategy) fn gke_autopilot_upgrade_tool(values: &Values) -> Run {
+pub(in crate::strategy) fn gke_autopilot_upgrade_tool(values: &SettingValues) -> PlanExecutor {
     let at_once = IntOrPercent::Int(u32::try_from(values.count("nodes_at_once")).unwrap_or(u32::MAX));
-    let ready = node_ready(WATCHES).provisions();
+    let ready = node_ready(WATCH_POLL).provisions();
     let how = DrainSettings {
         timeout: Some(values.span("drain_limit")),
         grace_max: Some(if values.flag("spot") { MAX_SPOT_POD_GRACE_PERIOD } else { AUTOPILOT_MAX_GRACE_PERIOD }),
@@ -74,18 +76,18 @@ pub(in crate::strategy) fn gke_autopilot_upgrade_tool(values: &Values) -> Run {
         surge_first(at_once, ready.clone()),
         Step::Cordon,
         Step::Exclude,
-        Step::Drain(Drain { how, on_deadline: OnDeadline::Force(FORCED) }),
+        Step::Drain(Drain { how, on_deadline: OnDeadline::Force(FORCED_DELETION_WAIT) }),
         Step::Transition(Transition::Replace),
         Step::Gate(ready),
     ];
     let workers = Stage {
         order: Order::Random,
-        pace: surge_and(at_once, IntOrPercent::Int(0)),
+        pace: surge_plus_unavailable(at_once, IntOrPercent::Int(0)),
         skips_gone: true,
         on_error: gke_error_policy(),
         ..Stage::of("node groups", Groups::Workers, steps)
     };
     let window = daily_window(values, "maintenance_window_start", "maintenance_window_duration", false);
     let plan = Plan { window, ..Plan::of(values.span("start"), vec![managed_control_plane(), workers]) };
-    Run::new(plan).honoring_annotations(HonoredAnnotations::GkeAutopilot)
+    PlanExecutor::new(plan).honoring_annotations(HonoredAnnotations::GkeAutopilot)
 }

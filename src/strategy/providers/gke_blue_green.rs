@@ -4,22 +4,22 @@ use super::gke_surge::{
     DRAIN_TIME_LIMIT_SETTING, GKE_LB_EXCLUSION_LABEL_SOURCE, GKE_MAINTENANCE_WINDOW_DOC_SOURCE, gke_error_policy,
 };
 use crate::base::IntOrPercent;
-use crate::config::{Entry, Kind, Setting, Values};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::strategy::drain::DrainSettings;
-use crate::strategy::entry::{StrategyEntry, Target};
-use crate::strategy::machinery::parts::{WATCHES, blue_green, drain_then_force, managed_control_plane};
+use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
+use crate::strategy::machinery::parts::{WATCH_POLL, blue_green, drain_then_force, managed_control_plane};
 use crate::strategy::machinery::*;
 use crate::strategy::start::START;
 
 /// The `gke-blue-green` strategy.
 pub static GKE_BLUE_GREEN: StrategyEntry = StrategyEntry {
     entry: &GKE_BLUE_GREEN_CATALOG_ENTRY,
-    build: |values| Box::new(Run::new(gke_blue_green_plan(values))),
-    target: Target::Needed,
+    build: |values| Box::new(PlanExecutor::new(gke_blue_green_plan(values))),
+    target: TargetVersionUse::Needed,
     hides_etcd: true,
 };
 
-static GKE_BLUE_GREEN_CATALOG_ENTRY: Entry = Entry {
+static GKE_BLUE_GREEN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "gke-blue-green",
     about: "GKE blue-green upgrade: doubles each node pool, drains the old nodes in batches, and keeps them for an \
             hour so that you can roll back.",
@@ -46,7 +46,7 @@ static GKE_BLUE_GREEN_SETTINGS: [Setting; 11] = [
     START,
     setting(
         "batch",
-        Kind::IntOrPercent,
+        SettingKind::IntOrPercent,
         "1",
         "Number of old (blue) nodes drained in each batch (batchNodeCount or batchPercentage). 0 skips draining.",
         GKE_BLUE_GREEN_API_DOC_SOURCE,
@@ -92,7 +92,7 @@ static GKE_BLUE_GREEN_SETTINGS: [Setting; 11] = [
     ),
     setting(
         "respect_pdb",
-        Kind::Bool,
+        SettingKind::Bool,
         "false",
         "Whether a rollback respects PodDisruptionBudgets while draining the new (green) nodes (--respect-pdb).",
         "gcloud container node-pools rollback",
@@ -101,10 +101,10 @@ static GKE_BLUE_GREEN_SETTINGS: [Setting; 11] = [
     window_lasts("maintenance_window_duration", GKE_MAINTENANCE_WINDOW_DOC_SOURCE),
 ];
 
-pub(in crate::strategy) fn gke_blue_green_plan(values: &Values) -> Plan {
-    let ready = Gate::of(vec![Condition::ExtrasReady], WATCHES).within(values.span("node_timeout")).provisions();
+pub(in crate::strategy) fn gke_blue_green_plan(values: &SettingValues) -> Plan {
+    let ready = Gate::of(vec![Condition::ExtrasReady], WATCH_POLL).within(values.span("node_timeout")).provisions();
     let soak = values.span("node_pool_soak_duration");
-    let finish = Finish::Soak { span: soak, rollback_after: unless_zero(values, "rollback_after") };
+    let finish = FinalStep::Soak { span: soak, rollback_after: unless_zero(values, "rollback_after") };
     let batch = values.int_or_percent("batch");
     let drain = drain_then_force(values.span("drain_limit"));
     // A batch size of 0 skips the drain: the blue nodes keep their pods during the soak and are deleted with them.
@@ -115,14 +115,14 @@ pub(in crate::strategy) fn gke_blue_green_plan(values: &Values) -> Plan {
     };
     let back = match drain {
         Step::Drain(drain) if values.flag("respect_pdb") => drain,
-        _ => Drain { how: DrainSettings { past_budgets: true, ..DrainSettings::new() }, ..parts::evicts() },
+        _ => Drain { how: DrainSettings { past_budgets: true, ..DrainSettings::new() }, ..parts::untimed_drain() },
     };
     let pools = Stage {
         skips_gone: true,
-        pace: Pace::Batches { size, soak: values.span("batch_soak_duration") },
+        pace: Concurrency::Batches { size, soak: values.span("batch_soak_duration") },
         rollback: Rollback { after: unless_zero(values, "cancel_after"), drain: back },
         order: Order::Random,
-        finish: vec![finish, Finish::RetireOld],
+        finish: vec![finish, FinalStep::RetireOld],
         on_error: gke_error_policy(),
         ..blue_green("node pools", IntOrPercent::Percent(100), ready, steps)
     };

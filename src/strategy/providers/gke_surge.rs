@@ -1,10 +1,10 @@
 //! Google Kubernetes Engine: surge upgrades of node pools.
 
 use crate::base::Span;
-use crate::config::{Entry, Kind, Setting, Values};
-use crate::strategy::entry::{StrategyEntry, Target};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{
-    WATCHES, drain_then_force, managed_control_plane, node_ready, surge_and, surge_first,
+    WATCH_POLL, drain_then_force, managed_control_plane, node_ready, surge_first, surge_plus_unavailable,
 };
 use crate::strategy::machinery::*;
 use crate::strategy::start::START;
@@ -12,12 +12,12 @@ use crate::strategy::start::START;
 /// The `gke-surge` strategy.
 pub static GKE_SURGE: StrategyEntry = StrategyEntry {
     entry: &GKE_SURGE_CATALOG_ENTRY,
-    build: |values| Box::new(Run::new(gke_surge_upgrade_plan(values))),
-    target: Target::Needed,
+    build: |values| Box::new(PlanExecutor::new(gke_surge_upgrade_plan(values))),
+    target: TargetVersionUse::Needed,
     hides_etcd: true,
 };
 
-static GKE_SURGE_CATALOG_ENTRY: Entry = Entry {
+static GKE_SURGE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "gke-surge",
     about: "GKE surge upgrade (GKE's default): adds new nodes, then drains old ones. Respects PodDisruptionBudgets for \
             at most one hour per node.",
@@ -64,14 +64,14 @@ static GKE_SURGE_SETTINGS: [Setting; 7] = [
     START,
     setting(
         "max_surge",
-        Kind::IntOrPercent,
+        SettingKind::IntOrPercent,
         "1",
         "Maximum number of extra nodes in a node pool during the upgrade (maxSurge).",
         GKE_UPGRADE_SETTINGS_DOC_SOURCE,
     ),
     setting(
         "max_unavailable",
-        Kind::IntOrPercent,
+        SettingKind::IntOrPercent,
         "0",
         "Maximum number of nodes in a node pool that may be removed before their replacements are Ready \
          (maxUnavailable).",
@@ -91,13 +91,13 @@ static GKE_SURGE_SETTINGS: [Setting; 7] = [
 
 /// Returns GKE's error policy: retry failed drains and API requests, and stop on any other error.
 pub(in crate::strategy) fn gke_error_policy() -> OnError {
-    let again = Action::Retry(GKE_ERROR_RETRY_DELAY);
-    OnError { api: again, drain: again, ..OnError::all(Action::StopRun) }
+    let again = ErrorAction::Retry(GKE_ERROR_RETRY_DELAY);
+    OnError { api: again, drain: again, ..OnError::all(ErrorAction::StopRun) }
 }
 
-pub(in crate::strategy) fn gke_surge_upgrade_plan(values: &Values) -> Plan {
+pub(in crate::strategy) fn gke_surge_upgrade_plan(values: &SettingValues) -> Plan {
     let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
-    let ready = node_ready(WATCHES).within(values.span("node_timeout")).provisions();
+    let ready = node_ready(WATCH_POLL).within(values.span("node_timeout")).provisions();
     let steps = vec![
         surge_first(surge, ready.clone()),
         Step::Cordon,
@@ -109,7 +109,7 @@ pub(in crate::strategy) fn gke_surge_upgrade_plan(values: &Values) -> Plan {
     let workers = Stage {
         skips_gone: true,
         order: Order::Random,
-        pace: surge_and(surge, unavailable),
+        pace: surge_plus_unavailable(surge, unavailable),
         on_error: gke_error_policy(),
         ..Stage::of("node pools", Groups::Workers, steps)
     };

@@ -1,11 +1,11 @@
 //! Karpenter: nodes that have drifted from their NodePool are replaced within its disruption budget.
 
 use crate::base::Span;
-use crate::config::{Entry, Kind, Setting, Values};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::strategy::checks::annotations::HonoredAnnotations;
-use crate::strategy::drain::{Bypass, DrainSettings};
-use crate::strategy::entry::{StrategyEntry, Target};
-use crate::strategy::machinery::parts::{WATCHES, managed_control_plane, node_ready};
+use crate::strategy::drain::{DrainSettings, PdbBypass};
+use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
+use crate::strategy::machinery::parts::{WATCH_POLL, managed_control_plane, node_ready};
 use crate::strategy::machinery::*;
 use crate::strategy::start::START;
 
@@ -13,7 +13,7 @@ use crate::strategy::start::START;
 pub static KARPENTER_DRIFT: StrategyEntry = StrategyEntry {
     entry: &KARPENTER_DRIFT_CATALOG_ENTRY,
     build: |values| Box::new(karpenter_drift_tool(values)),
-    target: Target::Needed,
+    target: TargetVersionUse::Needed,
     hides_etcd: true,
 };
 
@@ -26,7 +26,7 @@ const MIN_NODE_DRAIN_TIME: Span = Span::secs(5);
 /// pollingPeriod.
 pub(in crate::strategy) const NODE_DRIFT_POLL_INTERVAL: Span = Span::secs(10);
 
-static KARPENTER_DRIFT_CATALOG_ENTRY: Entry = Entry {
+static KARPENTER_DRIFT_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "karpenter-drift",
     about: "Karpenter drift: replaces drifted nodes within the NodePool's disruption budget, launching each \
             replacement first. Retries indefinitely.",
@@ -55,7 +55,7 @@ const NODE_DISRUPTION_BUDGET_SOURCE: &str = "karpenter pkg/apis/v1/nodepool.go, 
 
 pub(in crate::strategy) const NODE_DISRUPTION_BUDGET_SETTING: Setting = setting(
     "budget",
-    Kind::IntOrPercent,
+    SettingKind::IntOrPercent,
     "\"10%\"",
     "NodePool disruption budget: the maximum number of nodes disrupted at a time (disruption.budgets.nodes). \
      Percentages round up. 0 blocks all node replacements.",
@@ -75,21 +75,21 @@ static KARPENTER_DRIFT_SETTINGS: [Setting; 7] = [
     NODE_DISRUPTION_BUDGET_SETTING,
     setting(
         "scheduled_budget",
-        Kind::IntOrPercent,
+        SettingKind::IntOrPercent,
         "0",
         "Maximum number of nodes disrupted at a time during the daily period set by `schedule` and `duration`.",
         NODE_DISRUPTION_BUDGET_SOURCE,
     ),
     setting(
         "schedule",
-        Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) },
+        SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) },
         "\"0s\"",
         "Time of day (UTC) at which `scheduled_budget` becomes active. The simulation starts at midnight.",
         NODE_DISRUPTION_BUDGET_SOURCE,
     ),
     setting(
         "duration",
-        Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) },
+        SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) },
         "\"0s\"",
         "How long `scheduled_budget` stays active each day. The smallest active disruption budget applies. 0s \
          disables the scheduled budget.",
@@ -108,7 +108,7 @@ static KARPENTER_DRIFT_SETTINGS: [Setting; 7] = [
 
 pub(in crate::strategy) struct KarpenterDriftSettings {
     /// How many nodes of a NodePool may be disrupted at a time.
-    pub(in crate::strategy) concurrency: Pace,
+    pub(in crate::strategy) concurrency: Concurrency,
     /// The NodePool's `terminationGracePeriod`, if set.
     pub(in crate::strategy) termination_grace_period: Option<Span>,
     /// Timeout for a replacement node to initialize.
@@ -131,18 +131,18 @@ pub(in crate::strategy) fn termination_drain_step(grace_period: Option<Span>) ->
     let how = DrainSettings {
         retry: EVICTION_RETRY_INTERVAL,
         timeout: grace_period,
-        look: WATCHES,
-        bypass: grace_period.map(|_| Bypass::GraceBeforeDeadline),
+        look: WATCH_POLL,
+        bypass: grace_period.map(|_| PdbBypass::GraceBeforeDeadline),
         critical_last: true,
         least: MIN_NODE_DRAIN_TIME,
         ..DrainSettings::new()
     };
-    Step::Drain(Drain { how, on_deadline: OnDeadline::Force(parts::FORCED) })
+    Step::Drain(Drain { how, on_deadline: OnDeadline::Force(parts::FORCED_DELETION_WAIT) })
 }
 
 /// Returns the stage that replaces drifted nodes in all NodePools in parallel, each within its own disruption budget.
 pub(in crate::strategy) fn drift_replacement_stage(drift: &KarpenterDriftSettings) -> Stage {
-    let ready = node_ready(WATCHES).within(drift.replacement_timeout).provisions();
+    let ready = node_ready(WATCH_POLL).within(drift.replacement_timeout).provisions();
     let steps = vec![
         Step::Cordon,
         Step::Surge { most: Amount::count(u32::MAX), until: ready },
@@ -150,31 +150,31 @@ pub(in crate::strategy) fn drift_replacement_stage(drift: &KarpenterDriftSetting
         Step::Deregister,
         termination_drain_step(drift.termination_grace_period),
         Step::Transition(Transition::Replace),
-        Step::Gate(node_ready(WATCHES)),
+        Step::Gate(node_ready(WATCH_POLL)),
     ];
     Stage {
         together: true,
         skips_gone: true,
         admits: if drift.termination_grace_period.is_some() {
-            Admits::Any
+            NodeAdmission::Any
         } else {
-            Admits::Evictable(NODE_DRIFT_POLL_INTERVAL)
+            NodeAdmission::Evictable(NODE_DRIFT_POLL_INTERVAL)
         },
         order: Order::EmptyFirst,
         pace: drift.concurrency,
-        on_error: OnError { provision: Action::PutBack, ..OnError::retries(NODE_DRIFT_POLL_INTERVAL) },
+        on_error: OnError { provision: ErrorAction::PutBack, ..OnError::retries(NODE_DRIFT_POLL_INTERVAL) },
         ..Stage::of("node pools", Groups::Workers, steps)
     }
 }
 
-pub(in crate::strategy) fn karpenter_drift_tool(values: &Values) -> Run {
+pub(in crate::strategy) fn karpenter_drift_tool(values: &SettingValues) -> PlanExecutor {
     let scheduled = Amount::up(values.int_or_percent("scheduled_budget"));
     let during = daily_window(values, "schedule", "duration", false).map(|window| (window, scheduled));
     let drift = KarpenterDriftSettings {
-        concurrency: Pace::Budget { most: Amount::up(values.int_or_percent("budget")), during },
+        concurrency: Concurrency::Budget { most: Amount::up(values.int_or_percent("budget")), during },
         termination_grace_period: unless_zero(values, "termination_grace_period"),
         replacement_timeout: values.span("command_timeout"),
     };
     let stages = vec![managed_control_plane(), drift_replacement_stage(&drift)];
-    Run::new(Plan::of(values.span("start"), stages)).honoring_annotations(drift.honored_annotations())
+    PlanExecutor::new(Plan::of(values.span("start"), stages)).honoring_annotations(drift.honored_annotations())
 }

@@ -1,10 +1,10 @@
 //! Karpenter expiration: deletes nodes that have reached their maximum age, ignoring NodePool disruption budgets.
 
 use super::karpenter_drift::{NODE_DRIFT_POLL_INTERVAL, termination_drain_step};
-use crate::config::{Entry, Kind, Setting, Values};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::strategy::checks::annotations::HonoredAnnotations;
-use crate::strategy::entry::{StrategyEntry, Target};
-use crate::strategy::machinery::parts::{WATCHES, managed_control_plane, node_ready};
+use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
+use crate::strategy::machinery::parts::{WATCH_POLL, managed_control_plane, node_ready};
 use crate::strategy::machinery::*;
 use crate::strategy::start::START;
 
@@ -12,11 +12,11 @@ use crate::strategy::start::START;
 pub static KARPENTER_EXPIRATION: StrategyEntry = StrategyEntry {
     entry: &KARPENTER_EXPIRATION_CATALOG_ENTRY,
     build: |values| Box::new(karpenter_expiration_tool(values)),
-    target: Target::Needed,
+    target: TargetVersionUse::Needed,
     hides_etcd: true,
 };
 
-static KARPENTER_EXPIRATION_CATALOG_ENTRY: Entry = Entry {
+static KARPENTER_EXPIRATION_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "karpenter-expiration",
     about: "Karpenter expiration: deletes nodes older than expireAfter (720 h), ignoring NodePool disruption budgets. \
             Nodes of the same age expire together.",
@@ -36,7 +36,7 @@ static KARPENTER_EXPIRATION_SETTINGS: [Setting; 3] = [
     START,
     setting(
         "of_one_age",
-        Kind::IntOrPercent,
+        SettingKind::IntOrPercent,
         "\"100%\"",
         "Number of nodes in a NodePool that were launched together and therefore expire together.",
         "karpenter pkg/controllers/nodeclaim/expiration/controller.go: expiration depends only on the creation time",
@@ -51,8 +51,8 @@ static KARPENTER_EXPIRATION_SETTINGS: [Setting; 3] = [
     ),
 ];
 
-pub(in crate::strategy) fn karpenter_expiration_tool(values: &Values) -> Run {
-    let launched = Gate::of(Vec::new(), WATCHES);
+pub(in crate::strategy) fn karpenter_expiration_tool(values: &SettingValues) -> PlanExecutor {
+    let launched = Gate::of(Vec::new(), WATCH_POLL);
     let steps = vec![
         Step::Cordon,
         Step::Surge { most: Amount::count(u32::MAX), until: launched },
@@ -60,7 +60,7 @@ pub(in crate::strategy) fn karpenter_expiration_tool(values: &Values) -> Run {
         Step::Deregister,
         termination_drain_step(unless_zero(values, "termination_grace_period")),
         Step::Transition(Transition::Replace),
-        Step::Gate(node_ready(WATCHES)),
+        Step::Gate(node_ready(WATCH_POLL)),
     ];
     let pools = Stage {
         together: true,
@@ -69,6 +69,6 @@ pub(in crate::strategy) fn karpenter_expiration_tool(values: &Values) -> Run {
         ..Stage::of("node pools", Groups::Workers, steps)
     };
     let pools = pools.at_once(Amount::up(values.int_or_percent("of_one_age")));
-    Run::new(Plan::of(values.span("start"), vec![managed_control_plane(), pools]))
+    PlanExecutor::new(Plan::of(values.span("start"), vec![managed_control_plane(), pools]))
         .honoring_annotations(HonoredAnnotations::KarpenterExpiration)
 }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use crate::base::{Id, Version};
 use crate::world::ids::{MasterId, NodeId};
-use crate::world::messages::disturbance::MasterProcess;
-use crate::world::messages::reported::Reported;
+use crate::world::messages::disturbance::ControlPlaneProcess;
+use crate::world::messages::reported::ReportedState;
 
 /// The namespace of a command without `-n`, and of a workload that was not imported.
 pub(super) const DEFAULT_NAMESPACE: &str = "default";
@@ -27,11 +27,11 @@ pub(super) struct NodeNameIndex {
 
 impl NodeNameIndex {
     /// Whether instances were launched since this index of node names was last updated.
-    pub(super) fn is_stale(&self, cluster_view: &Reported<'_>) -> bool {
+    pub(super) fn is_stale(&self, cluster_view: &ReportedState<'_>) -> bool {
         self.indexed_count < cluster_view.machines()
     }
 
-    pub(super) fn update(&mut self, cluster_view: &Reported<'_>) {
+    pub(super) fn update(&mut self, cluster_view: &ReportedState<'_>) {
         for node in (self.indexed_count..cluster_view.machines())
             .map(NodeId::from_index)
             .filter(|node| is_listed_by_kubectl(*node, cluster_view))
@@ -48,33 +48,35 @@ impl NodeNameIndex {
 }
 
 /// Whether kubectl lists this node. It omits a managed control plane and pools that only host simulated clients.
-pub(super) fn is_listed_by_kubectl(node: NodeId, cluster_view: &Reported<'_>) -> bool {
+pub(super) fn is_listed_by_kubectl(node: NodeId, cluster_view: &ReportedState<'_>) -> bool {
     match cluster_view.instance(node).pool {
         Some(pool) => cluster_view.store().layout().is_visible_to_scheduler(cluster_view.spec, Some(pool)),
         None => !cluster_view.spec.control_plane.managed,
     }
 }
 
-pub(super) fn node_name<'r>(node: NodeId, cluster_view: &Reported<'r>) -> &'r str {
+pub(super) fn node_name<'r>(node: NodeId, cluster_view: &ReportedState<'r>) -> &'r str {
     let instance = cluster_view.instance(node);
     cluster_view.store().layout().initial_node_by_id(instance.pool, node).map_or(&instance.label, |listed| &listed.name)
 }
 
-pub(super) fn kubectl_visible_nodes<'s>(cluster_view: &'s Reported<'_>) -> impl Iterator<Item = NodeId> + 's {
+pub(super) fn kubectl_visible_nodes<'s>(cluster_view: &'s ReportedState<'_>) -> impl Iterator<Item = NodeId> + 's {
     (0..cluster_view.machines())
         .map(NodeId::from_index)
         .filter(|node| cluster_view.node(*node).is_some() && is_listed_by_kubectl(*node, cluster_view))
 }
 
 /// The running control-plane instances.
-pub(super) fn control_plane_nodes<'s>(cluster_view: &'s Reported<'_>) -> impl Iterator<Item = (NodeId, MasterId)> + 's {
+pub(super) fn control_plane_nodes<'s>(
+    cluster_view: &'s ReportedState<'_>,
+) -> impl Iterator<Item = (NodeId, MasterId)> + 's {
     let running =
         cluster_view.instance_index.running_instances(None).filter(|node| cluster_view.instance(*node).running);
     running.filter_map(|node| Some((node, cluster_view.instance(node).master?)))
 }
 
-pub(super) fn oldest_api_server_version(cluster_view: &Reported<'_>) -> Version {
+pub(super) fn oldest_api_server_version(cluster_view: &ReportedState<'_>) -> Version {
     let versions = control_plane_nodes(cluster_view)
-        .map(|(_, master)| cluster_view.static_pod(master, MasterProcess::ApiServer).version);
+        .map(|(_, master)| cluster_view.static_pod(master, ControlPlaneProcess::ApiServer).version);
     versions.min().unwrap_or(cluster_view.spec.control_plane.from)
 }

@@ -9,13 +9,13 @@ use super::syntax::Runbook;
 use super::tools::{KopsState, NodePackages, SavedEtcdSnapshot};
 use crate::base::{Collect, Id, IntOrPercent, Span, Time};
 use crate::engine::Dist;
-use crate::strategy::actor::{NotYet, Poll};
+use crate::strategy::actor::{Poll, WaitReason};
 use crate::strategy::drain::DrainSettings;
-use crate::strategy::turn::Turn;
+use crate::strategy::turn::ActorTurn;
 use crate::world::ids::{AppId, NodeId, PodId};
-use crate::world::messages::fact::{StepPhase, Unit};
-use crate::world::messages::reported::Sight;
-use crate::world::spec::Keeper;
+use crate::world::messages::fact::{StepPhase, UpgradeUnit};
+use crate::world::messages::reported::WatchedState;
+use crate::world::spec::PodController;
 use crate::world::store::ApiError;
 
 /// The most output that is kept of one runbook command, in bytes: about a thousand lines.
@@ -55,7 +55,7 @@ pub(super) struct CommandSideEffects {
     pub(super) snapshots: Vec<SavedEtcdSnapshot>,
     pub(super) kops: Option<KopsState>,
     /// The upgrade phase that the current command has reported.
-    pub(super) phase: Option<(Unit, StepPhase)>,
+    pub(super) phase: Option<(UpgradeUnit, StepPhase)>,
 }
 
 /// A command's non-zero exit.
@@ -151,7 +151,7 @@ pub(super) fn continue_command(task: impl RunningCommand + 'static) -> CommandSt
 
 /// The inputs and outputs of one call to a running runbook command.
 pub(super) struct CommandContext<'c, 'a, 'r> {
-    pub(super) actor_context: &'c mut Turn<'a, 'r>,
+    pub(super) actor_context: &'c mut ActorTurn<'a, 'r>,
     pub(super) config: &'c RunbookConfig,
     pub(super) state: &'c mut CommandSideEffects,
     /// The command's index in the runbook's log.
@@ -183,7 +183,7 @@ impl CommandContext<'_, '_, '_> {
     }
 
     /// Reports the upgrade phase that the command is in, until it ends or reports another.
-    pub(super) fn enter_phase(&mut self, unit: Unit, phase: StepPhase) {
+    pub(super) fn enter_phase(&mut self, unit: UpgradeUnit, phase: StepPhase) {
         if self.state.phase != Some((unit, phase)) {
             self.leave_phase();
             self.state.phase = Some((unit, phase));
@@ -202,17 +202,17 @@ impl CommandContext<'_, '_, '_> {
         let has_reached = self.actor_context.now() >= at;
         if !has_reached {
             self.actor_context.until(at);
-            self.actor_context.blocked(NotYet::Pause);
+            self.actor_context.blocked(WaitReason::Pause);
         }
         has_reached
     }
 
     /// Keeps a runbook command waiting for a cluster change and reports `reason`. Returns false after the timeout.
-    pub(super) fn keep_waiting(&mut self, poll_schedule: PollSchedule, reason: NotYet) -> bool {
+    pub(super) fn keep_waiting(&mut self, poll_schedule: PollSchedule, reason: WaitReason) -> bool {
         let waits = self.actor_context.now() < poll_schedule.deadline;
         if waits {
-            self.enter_phase(Unit::Cluster, StepPhase::Gate);
-            self.actor_context.poll(poll_schedule.poll, Sight::Anything);
+            self.enter_phase(UpgradeUnit::Cluster, StepPhase::Gate);
+            self.actor_context.poll(poll_schedule.poll, WatchedState::Anything);
             self.actor_context.until(poll_schedule.deadline);
             self.actor_context.blocked(reason);
         }
@@ -244,7 +244,7 @@ impl<'c, 'a, 'r> CommandContext<'c, 'a, 'r> {
         let (seen, app) = (self.actor_context.seen, self.workload_of(pod));
         let workload = &seen.spec.apps[app];
         let label = seen.store().pod_label(pod, seen.spec);
-        let is_single = workload.keeper == Keeper::Nobody && workload.replicas == 1;
+        let is_single = workload.keeper == PodController::Nobody && workload.replicas == 1;
         self.workload_name(app) + if is_single { "" } else { &label[workload.name.len()..] }
     }
 

@@ -17,12 +17,12 @@ pub use run::RunbookRun;
 pub(crate) use syntax::MAX_RUNBOOK_BYTES;
 pub(crate) use syntax::{FaultCommand, Runbook, RunbookStep, statement_ranges};
 
-use super::entry::{StrategyEntry, Target};
+use super::entry::{StrategyEntry, TargetVersionUse};
 use super::machinery::setting;
 use super::self_hosted::kubeadm::{IMAGE_PULL_TIME_SETTING, PACKAGE_INSTALL_TIME_SETTING};
 use super::shell::COMMAND_STARTUP_TIME_SETTING;
 use super::start::START;
-use crate::config::{Entry, Kind, Setting};
+use crate::config::{CatalogEntry, Setting, SettingKind};
 
 /// The setting that holds the runbook's text.
 pub(crate) const RUNBOOK_COMMANDS_SETTING_KEY: &str = "commands";
@@ -42,11 +42,11 @@ pub(crate) static RUNBOOK_STRATEGY: StrategyEntry = StrategyEntry {
             Vec::new(),
         ))
     },
-    target: Target::Welcome,
+    target: TargetVersionUse::Welcome,
     hides_etcd: false,
 };
 
-static RUNBOOK_CATALOG_ENTRY: Entry = Entry {
+static RUNBOOK_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "runbook",
     about: "Your own kubectl, kubeadm and kops commands, from a file (--runbook). They are simulated, never executed.",
     details: "A runbook has one command per line. A command that fails stops the upgrade, unless it is followed by \
@@ -69,14 +69,14 @@ static RUNBOOK_SETTINGS: [Setting; 9] = [
     START,
     setting(
         RUNBOOK_COMMANDS_SETTING_KEY,
-        Kind::Text,
+        SettingKind::Text,
         "\"\"",
         "The text of the runbook. Required; --runbook sets it.",
         "rollproof's choice: a runbook has no default commands",
     ),
     setting(
         RUNBOOK_FILE_SETTING_KEY,
-        Kind::Text,
+        SettingKind::Text,
         "\"strategy.commands\"",
         "The file name that reports give for the runbook's lines. The file is not read.",
         "rollproof's choice: a runbook without a file is named after the setting that holds it",
@@ -86,7 +86,7 @@ static RUNBOOK_SETTINGS: [Setting; 9] = [
     PACKAGE_INSTALL_TIME_SETTING,
     setting(
         KOPS_RELEASE_KEY,
-        Kind::Choice(&["auto", "kops", "kops-1.30", "kops-1.15", "kops-2018"]),
+        SettingKind::Choice(&["auto", "kops", "kops-1.30", "kops-1.15", "kops-2018"]),
         "\"auto\"",
         "The kOps release that runs the `kops` commands, by the name of its strategy. `auto` is the release for the \
          target Kubernetes version.",
@@ -94,14 +94,14 @@ static RUNBOOK_SETTINGS: [Setting; 9] = [
     ),
     setting(
         KOPS_SPEC_SETTING_KEYS[0],
-        Kind::IntOrPercent,
+        SettingKind::IntOrPercent,
         "1",
         "rollingUpdate.maxSurge in the kOps cluster spec.",
         KOPS_ROLLING_SPEC_SOURCE,
     ),
     setting(
         KOPS_SPEC_SETTING_KEYS[1],
-        Kind::IntOrPercent,
+        SettingKind::IntOrPercent,
         "0",
         "rollingUpdate.maxUnavailable in the kOps cluster spec.",
         KOPS_ROLLING_SPEC_SOURCE,

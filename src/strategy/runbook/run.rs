@@ -9,23 +9,23 @@ use super::context::{
 use super::syntax::{Runbook, RunbookStep};
 use super::{KOPS_RELEASE_KEY, KOPS_SPEC_SETTING_KEYS, RUNBOOK_FILE_SETTING_KEY, WorkloadName, tools};
 use crate::base::Time;
-use crate::config::Values;
-use crate::strategy::actor::{Actor, Orders, Wait};
-use crate::strategy::machinery::parts::{CLIENT_GO_RATE, SERVERS};
+use crate::config::SettingValues;
+use crate::strategy::actor::{Actor, Orders, Wakeups};
+use crate::strategy::machinery::parts::{CLIENT_GO_RATE, NON_ETCD_STATIC_PODS};
 use crate::strategy::self_hosted::kops::KopsRelease;
 use crate::strategy::self_hosted::kubeadm::{IMAGE_PULL_TIME_SETTING, PACKAGE_INSTALL_TIME_SETTING};
 use crate::strategy::shell::{COMMAND_STARTUP_TIME_SETTING, CommandStartupDelay};
-use crate::strategy::start::{START, waits_for};
-use crate::strategy::turn::{OrderNumbers, Turn};
+use crate::strategy::start::{START, waits_for_start};
+use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::NodeId;
-use crate::world::messages::command::Answer;
-use crate::world::messages::reported::Reported;
+use crate::world::messages::command::CommandResponse;
+use crate::world::messages::reported::ReportedState;
 
 /// A simulated operator who executes a runbook (a shell script of upgrade commands), one command at a time.
 #[derive(Clone, Debug)]
 pub struct RunbookRun {
     config: Arc<RunbookConfig>,
-    command_ids: OrderNumbers,
+    command_ids: CommandIds,
     step: usize,
     step_progress: StepProgress,
     state: CommandSideEffects,
@@ -61,10 +61,10 @@ pub(crate) struct RunbookFailure {
 }
 
 impl Actor for RunbookRun {
-    fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
+    fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
         let mut numbers = self.command_ids;
-        let mut turn = Turn::new(seen, answers, orders, &mut numbers);
-        if !waits_for(self.config.start_delay, &mut turn) {
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
+        if !waits_for_start(self.config.start_delay, &mut turn) {
             turn.orders.ended = self.advance(&mut turn);
         }
         let wait = turn.wait;
@@ -94,7 +94,7 @@ impl Actor for RunbookRun {
 impl RunbookRun {
     /// Prepares a run of `runbook` with the settings in `values`. `workloads` holds each workload's Kubernetes name; if
     /// it is empty, the scenario's workload names are used.
-    pub(crate) fn new(values: &Values, runbook: Arc<Runbook>, workloads: Vec<WorkloadName>) -> RunbookRun {
+    pub(crate) fn new(values: &SettingValues, runbook: Arc<Runbook>, workloads: Vec<WorkloadName>) -> RunbookRun {
         let [kops_max_surge, kops_max_unavailable] =
             KOPS_SPEC_SETTING_KEYS.map(|key| values.given(key).map(|_| values.int_or_percent(key)));
         let config = RunbookConfig {
@@ -111,7 +111,7 @@ impl RunbookRun {
         };
         RunbookRun {
             config: Arc::new(config),
-            command_ids: OrderNumbers::default(),
+            command_ids: CommandIds::default(),
             step: 0,
             step_progress: StepProgress::NotStarted,
             state: CommandSideEffects::default(),
@@ -148,7 +148,7 @@ impl RunbookRun {
     }
 
     /// Runs commands until one has to wait. Returns the upgrade's result once the runbook has ended.
-    fn advance(&mut self, turn: &mut Turn<'_, '_>) -> Option<Result<(), String>> {
+    fn advance(&mut self, turn: &mut ActorTurn<'_, '_>) -> Option<Result<(), String>> {
         let config = Arc::clone(&self.config);
         if let Some(error) = config.runbook.errors.first() {
             return Some(Err(format!("{}:{}: {}", config.file, error.line, error.message)));
@@ -187,7 +187,7 @@ impl RunbookRun {
         &mut self,
         step: &RunbookStep,
         config: &RunbookConfig,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut ActorTurn<'_, '_>,
     ) -> Option<CommandExitResult> {
         if let StepProgress::NotStarted = self.step_progress {
             self.log.push(CommandLogEntry {
@@ -222,7 +222,7 @@ impl RunbookRun {
     }
 
     /// After a runbook's last command, finds the first unfinished or unsupported change that it left in the cluster.
-    fn find_unfinished_work(&self, cluster_view: &Reported<'_>) -> Option<RunbookFailure> {
+    fn find_unfinished_work(&self, cluster_view: &ReportedState<'_>) -> Option<RunbookFailure> {
         let stop = |command: usize, what: String, fix: String| RunbookFailure {
             command_index: command,
             failure: CommandError::new(what).with_fix(fix),
@@ -297,12 +297,14 @@ impl StepProgress {
 }
 
 /// Returns the node and component names of the first self-hosted control-plane component below the target version.
-fn outdated_control_plane_component<'r>(cluster_view: &Reported<'r>) -> Option<(&'r str, &'static str)> {
+fn outdated_control_plane_component<'r>(cluster_view: &ReportedState<'r>) -> Option<(&'r str, &'static str)> {
     let plane = &cluster_view.spec.control_plane;
     let mut components = Vec::new();
     for (node, master) in control_plane_nodes(cluster_view).filter(|_| !plane.managed) {
-        components
-            .extend(SERVERS.map(|process| (node, process.name(), cluster_view.static_pod(master, process).version)));
+        components.extend(
+            NON_ETCD_STATIC_PODS
+                .map(|process| (node, process.name(), cluster_view.static_pod(master, process).version)),
+        );
         components.push((node, "the kubelet", cluster_view.instance(node).version));
     }
     let outdated = components.into_iter().find(|(_, _, version)| *version < plane.to);

@@ -1,18 +1,21 @@
 //! Cluster API upgrades: the KubeadmControlPlane first, then the MachineDeployments.
 
 use crate::base::Span;
-use crate::config::{Entry, Kind, Setting, Values};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::strategy::drain::{DrainSettings, SkipWait};
-use crate::strategy::entry::{StrategyEntry, Target};
-use crate::strategy::machinery::parts::{WATCHES, node_ready, surge_and, surge_first};
+use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
+use crate::strategy::machinery::parts::{WATCH_POLL, node_ready, surge_first, surge_plus_unavailable};
 use crate::strategy::machinery::*;
 use crate::strategy::start::START;
+
+// The names of earlier releases.
+pub use self::webhook_error as refused;
 
 /// The `cluster-api` strategy.
 pub static CLUSTER_API: StrategyEntry = StrategyEntry {
     entry: &CLUSTER_API_CATALOG_ENTRY,
-    build: |values| Box::new(Run::new(cluster_api_upgrade_plan(values))),
-    target: Target::Needed,
+    build: |values| Box::new(PlanExecutor::new(cluster_api_upgrade_plan(values))),
+    target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
 
@@ -32,7 +35,7 @@ const CAPI_RECONCILE_RETRY_DELAY: Span = Span::secs(10);
 /// deleteRequeueAfter.
 const ETCD_MEMBER_REMOVAL_RETRY_INTERVAL: Span = Span::secs(30);
 
-static CLUSTER_API_CATALOG_ENTRY: Entry = Entry {
+static CLUSTER_API_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "cluster-api",
     about: "Cluster API: replaces control-plane nodes one at a time after preflight checks, then rolls each \
             MachineDeployment. Waits indefinitely by default.",
@@ -74,14 +77,14 @@ static CLUSTER_API_SETTINGS: [Setting; 6] = [
     ),
     setting(
         "max_surge",
-        Kind::IntOrPercent,
+        SettingKind::IntOrPercent,
         "1",
         "Maximum number of extra Machines in a MachineDeployment during the rollout (maxSurge). Percentages round up.",
         MACHINE_DEPLOYMENT_ROLLOUT_SOURCE,
     ),
     setting(
         "max_unavailable",
-        Kind::IntOrPercent,
+        SettingKind::IntOrPercent,
         "0",
         "Maximum number of Machines in a MachineDeployment that may be unavailable during the rollout \
          (maxUnavailable). Percentages round down.",
@@ -104,7 +107,7 @@ static CLUSTER_API_SETTINGS: [Setting; 6] = [
     ),
 ];
 
-pub(in crate::strategy) fn cluster_api_upgrade_plan(values: &Values) -> Plan {
+pub(in crate::strategy) fn cluster_api_upgrade_plan(values: &SettingValues) -> Plan {
     let timeout = unless_zero(values, "node_drain_timeout");
     let skip_wait = Some(SkipWait { after: UNREACHABLE_NODE_POD_WAIT, unreachable: true });
     let how = DrainSettings {
@@ -121,7 +124,7 @@ pub(in crate::strategy) fn cluster_api_upgrade_plan(values: &Values) -> Plan {
     let min_ready = values.span("min_ready_seconds");
     // Approximate minReadySeconds with two successful checks that are `min_ready` apart.
     let times = if min_ready.is_zero() { 1 } else { 2 };
-    let ready = Gate { times, again: min_ready, ..node_ready(WATCHES) };
+    let ready = Gate { times, again: min_ready, ..node_ready(WATCH_POLL) };
     let workers = vec![
         surge_first(surge, ready.clone()),
         Step::Cordon,
@@ -130,14 +133,14 @@ pub(in crate::strategy) fn cluster_api_upgrade_plan(values: &Values) -> Plan {
         Step::Gate(ready),
     ];
     let on_error = OnError {
-        quorum: Action::Retry(ETCD_MEMBER_REMOVAL_RETRY_INTERVAL),
+        quorum: ErrorAction::Retry(ETCD_MEMBER_REMOVAL_RETRY_INTERVAL),
         ..OnError::retries(CAPI_RECONCILE_RETRY_DELAY)
     };
     let masters = Stage { on_error, ..Stage::of("control plane", Groups::Masters, masters) };
     let workers = Stage {
         skips_gone: true,
         before: Some(preflight),
-        pace: surge_and(surge, unavailable),
+        pace: surge_plus_unavailable(surge, unavailable),
         on_error: OnError::retries(CAPI_RECONCILE_RETRY_DELAY),
         ..Stage::of("machine deployments", Groups::Workers, workers)
     };
@@ -147,7 +150,7 @@ pub(in crate::strategy) fn cluster_api_upgrade_plan(values: &Values) -> Plan {
 /// Returns the steps that replace one control-plane node. The new node joins before the old one leaves, or afterwards
 /// if `max_surge` is 0.
 fn control_plane_replace_steps(max_surge: u64, preflight: &Gate, drain: &Step) -> Vec<Step> {
-    let joins = Step::Surge { most: Amount::count(1), until: node_ready(WATCHES) };
+    let joins = Step::Surge { most: Amount::count(1), until: node_ready(WATCH_POLL) };
     let others = Gate::of(vec![Condition::OtherMasters], CAPI_PREFLIGHT_CHECK_INTERVAL);
     let leaves = vec![
         Step::MoveLeader,
@@ -168,7 +171,7 @@ fn control_plane_replace_steps(max_surge: u64, preflight: &Gate, drain: &Step) -
 
 /// Returns an error message if Cluster API's webhook would reject these settings for a cluster with `masters`
 /// control-plane nodes.
-pub fn refused(values: &Values, masters: u32) -> Option<String> {
+pub fn webhook_error(values: &SettingValues, masters: u32) -> Option<String> {
     let scales_in = values.count("control_plane_max_surge") == 0;
     (scales_in && masters < MIN_CONTROL_PLANE_NODES_WITHOUT_SURGE).then(|| {
         format!(

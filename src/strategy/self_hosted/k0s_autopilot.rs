@@ -1,10 +1,12 @@
 //! k0s autopilot: updates the k0s binary on the controllers, then on the workers.
 
 use crate::base::Span;
-use crate::config::{Entry, Setting, Values};
+use crate::config::{CatalogEntry, Setting, SettingValues};
 use crate::strategy::drain::DrainSettings;
-use crate::strategy::entry::{StrategyEntry, Target};
-use crate::strategy::machinery::parts::{NO_DELAY, WATCHES, controllers_attempts, node_ready, swap_as_one};
+use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
+use crate::strategy::machinery::parts::{
+    MIN_EVICT_RETRY, WATCH_POLL, controllers_attempts, node_ready, single_binary_swap,
+};
 use crate::strategy::machinery::*;
 use crate::strategy::start::START;
 use crate::world::messages::fact::StepPhase;
@@ -12,15 +14,15 @@ use crate::world::messages::fact::StepPhase;
 /// The `k0s-autopilot` strategy.
 pub static K0S_AUTOPILOT: StrategyEntry = StrategyEntry {
     entry: &K0S_AUTOPILOT_CATALOG_ENTRY,
-    build: |values| Box::new(Run::new(k0s_upgrade_plan(values))),
-    target: Target::Needed,
+    build: |values| Box::new(PlanExecutor::new(k0s_upgrade_plan(values))),
+    target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
 
 /// Timeout of one attempt to drain a worker. Source: k0s `pkg/autopilot/controller/signal/k0s/cordon.go`, Timeout.
 const K0S_DRAIN_ATTEMPT_TIMEOUT: Span = Span::secs(120);
 
-static K0S_AUTOPILOT_CATALOG_ENTRY: Entry = Entry {
+static K0S_AUTOPILOT_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "k0s-autopilot",
     about: "k0s autopilot: updates controllers one at a time, then drains and updates workers. Drains are retried \
             indefinitely in two-minute attempts.",
@@ -59,19 +61,19 @@ static K0S_AUTOPILOT_SETTINGS: [Setting; 3] = [
     ),
 ];
 
-fn k0s_upgrade_plan(values: &Values) -> Plan {
+fn k0s_upgrade_plan(values: &SettingValues) -> Plan {
     let fetch = Step::Wait(StepPhase::Premarked, values.span("download"));
-    let all_ready = Gate::of(vec![Condition::ControlPlane], WATCHES);
-    let back = Step::Gate(node_ready(WATCHES));
+    let all_ready = Gate::of(vec![Condition::ControlPlane], WATCH_POLL);
+    let back = Step::Gate(node_ready(WATCH_POLL));
     let controller = vec![
         Step::Gate(all_ready),
         fetch.clone(),
-        Step::Swap(swap_as_one()),
+        Step::Swap(single_binary_swap()),
         Step::Transition(Transition::Kubelet),
         back.clone(),
     ];
     let how = DrainSettings {
-        retry: NO_DELAY,
+        retry: MIN_EVICT_RETRY,
         attempts: Some(controllers_attempts(K0S_DRAIN_ATTEMPT_TIMEOUT)),
         ..DrainSettings::new()
     };
@@ -83,7 +85,7 @@ fn k0s_upgrade_plan(values: &Values) -> Plan {
         back,
         Step::Uncordon,
     ];
-    let on_error = OnError::retries(WATCHES);
+    let on_error = OnError::retries(WATCH_POLL);
     let stage = |name, groups, steps| Stage {
         template: false,
         order: Order::Random,

@@ -1,20 +1,20 @@
 //! A node-by-node kubeadm upgrade, run by an operator who follows the Kubernetes documentation.
 
 use crate::base::Span;
-use crate::config::{Entry, Kind, Setting, Values};
-use crate::strategy::entry::{StrategyEntry, Target};
-use crate::strategy::machinery::parts::{SCRIPT_LOOKS, kubectl_drain_step, node_ready};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
+use crate::strategy::machinery::parts::{SCRIPT_POLL, kubectl_drain_step, node_ready};
 use crate::strategy::machinery::*;
 use crate::strategy::shell::{DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING};
 use crate::strategy::start::START;
-use crate::world::messages::disturbance::MasterProcess;
+use crate::world::messages::disturbance::ControlPlaneProcess;
 use crate::world::messages::fact::StepPhase;
 
 /// The `kubeadm` strategy.
 pub static KUBEADM: StrategyEntry = StrategyEntry {
     entry: &KUBEADM_STRATEGY_INFO,
-    build: |values| Box::new(Run::new(kubeadm_upgrade_plan(values))),
-    target: Target::Needed,
+    build: |values| Box::new(PlanExecutor::new(kubeadm_upgrade_plan(values))),
+    target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
 
@@ -26,7 +26,7 @@ pub(in crate::strategy) const STATIC_POD_READY_TIMEOUT: Span = Span::mins(5);
 /// `app/phases/upgrade/staticpods.go`.
 const ETCD_CHECK_INTERVAL_AND_TIMEOUT: (Span, Span) = (Span::secs(15), Span::secs(135));
 
-static KUBEADM_STRATEGY_INFO: Entry = Entry {
+static KUBEADM_STRATEGY_INFO: CatalogEntry = CatalogEntry {
     name: "kubeadm",
     about: "kubeadm upgrade: upgrades control-plane nodes and then workers in place, one at a time, draining each node \
             before its kubelet upgrade.",
@@ -76,7 +76,7 @@ static KUBEADM_SETTINGS: [Setting; 11] = [
     ),
     setting(
         "etcd_upgrade",
-        Kind::Bool,
+        SettingKind::Bool,
         "true",
         "Whether kubeadm also upgrades etcd (--etcd-upgrade). etcd is not restarted if its version does not change.",
         "kubernetes cmd/kubeadm/app/cmd/upgrade/apply.go",
@@ -136,17 +136,17 @@ pub(in crate::strategy) fn control_plane_steps(
     ];
     if upgrades_etcd {
         if let Some(wait) = stop_api_server {
-            steps.extend([Step::Swap(Swap::api_server_restart()), Step::Wait(StepPhase::Detaching, wait)]);
+            steps.extend([Step::Swap(StaticPodSwap::api_server_restart()), Step::Wait(StepPhase::Detaching, wait)]);
         }
         let etcd = Gate::of(vec![Condition::Etcd], ETCD_CHECK_INTERVAL_AND_TIMEOUT.0)
             .within(ETCD_CHECK_INTERVAL_AND_TIMEOUT.1);
-        steps.extend([static_pod_step_with_deadline(MasterProcess::Etcd, deadline), Step::Gate(etcd)]);
+        steps.extend([static_pod_step_with_deadline(ControlPlaneProcess::Etcd, deadline), Step::Gate(etcd)]);
     }
-    steps.extend(parts::SERVERS.map(|process| static_pod_step_with_deadline(process, deadline)));
+    steps.extend(parts::NON_ETCD_STATIC_PODS.map(|process| static_pod_step_with_deadline(process, deadline)));
     steps
 }
 
-pub(in crate::strategy) fn kubeadm_upgrade_plan(values: &Values) -> Plan {
+pub(in crate::strategy) fn kubeadm_upgrade_plan(values: &SettingValues) -> Plan {
     let deadline = unless_zero(values, "upgrade_manifests");
     let (pull_images, stop) =
         (values.span(IMAGE_PULL_TIME_SETTING.key), unless_zero(values, "stop_api_server_before_etcd"));
@@ -166,11 +166,13 @@ pub(in crate::strategy) fn kubeadm_upgrade_plan(values: &Values) -> Plan {
 /// Returns the steps that upgrade a control-plane node's static pods one at a time, as `kubeadm upgrade` does by
 /// default.
 pub(in crate::strategy) fn static_pod_upgrade_steps() -> Vec<Step> {
-    MasterProcess::ALL.map(|process| static_pod_step_with_deadline(process, Some(STATIC_POD_READY_TIMEOUT))).to_vec()
+    ControlPlaneProcess::ALL
+        .map(|process| static_pod_step_with_deadline(process, Some(STATIC_POD_READY_TIMEOUT)))
+        .to_vec()
 }
 
-fn static_pod_step_with_deadline(process: MasterProcess, deadline: Option<Span>) -> Step {
-    Step::Swap(Swap {
+fn static_pod_step_with_deadline(process: ControlPlaneProcess, deadline: Option<Span>) -> Step {
+    Step::Swap(StaticPodSwap {
         processes: vec![process],
         together: false,
         one_process: false,
@@ -181,13 +183,13 @@ fn static_pod_step_with_deadline(process: MasterProcess, deadline: Option<Span>)
 }
 
 /// Returns the steps common to all nodes: cordon, drain, upgrade the kubelet, wait for Ready and uncordon.
-fn kubelet_upgrade_steps(values: &Values) -> Vec<Step> {
+fn kubelet_upgrade_steps(values: &SettingValues) -> Vec<Step> {
     vec![
         Step::Cordon,
         kubectl_drain_step(values),
         Step::Wait(StepPhase::Transition, values.span("install")),
         Step::Transition(Transition::Kubelet),
-        Step::Gate(node_ready(SCRIPT_LOOKS).within(values.span("kubelet_health_check"))),
+        Step::Gate(node_ready(SCRIPT_POLL).within(values.span("kubelet_health_check"))),
         Step::Uncordon,
     ]
 }

@@ -3,10 +3,12 @@
 
 use super::kubeadm::static_pod_upgrade_steps;
 use crate::base::Span;
-use crate::config::{Entry, Kind, Setting, Values};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::strategy::drain::DrainSettings;
-use crate::strategy::entry::{StrategyEntry, Target};
-use crate::strategy::machinery::parts::{SCRIPT_LOOKS, WATCHES, evicts, node_ready, surge_and, surge_first};
+use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
+use crate::strategy::machinery::parts::{
+    SCRIPT_POLL, WATCH_POLL, node_ready, surge_first, surge_plus_unavailable, untimed_drain,
+};
 use crate::strategy::machinery::*;
 use crate::strategy::start::START;
 use crate::world::messages::fact::StepPhase;
@@ -14,12 +16,12 @@ use crate::world::messages::fact::StepPhase;
 /// The `kubeone` strategy.
 pub static KUBEONE: StrategyEntry = StrategyEntry {
     entry: &KUBEONE_STRATEGY_INFO,
-    build: |values| Box::new(Run::new(kubeone_upgrade_plan(values))),
-    target: Target::Needed,
+    build: |values| Box::new(PlanExecutor::new(kubeone_upgrade_plan(values))),
+    target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
 
-static KUBEONE_STRATEGY_INFO: Entry = Entry {
+static KUBEONE_STRATEGY_INFO: CatalogEntry = CatalogEntry {
     name: "kubeone",
     about: "KubeOne: drains and upgrades control-plane nodes with kubeadm, 30 s apart, then rolls the \
             MachineDeployments. Worker drains are abandoned after two hours.",
@@ -56,14 +58,14 @@ static KUBEONE_SETTINGS: [Setting; 5] = [
     ),
     setting(
         "max_surge",
-        Kind::IntOrPercent,
+        SettingKind::IntOrPercent,
         "1",
         "Maximum number of extra Machines in a MachineDeployment during the rollout (maxSurge). Percentages round up.",
         MACHINE_DEPLOYMENT_STRATEGY_SOURCE,
     ),
     setting(
         "max_unavailable",
-        Kind::IntOrPercent,
+        SettingKind::IntOrPercent,
         "0",
         "Maximum number of Machines in a MachineDeployment that may be unavailable during the rollout \
          (maxUnavailable).",
@@ -78,31 +80,31 @@ static KUBEONE_SETTINGS: [Setting; 5] = [
     ),
 ];
 
-pub(in crate::strategy) fn kubeone_upgrade_plan(values: &Values) -> Plan {
+pub(in crate::strategy) fn kubeone_upgrade_plan(values: &SettingValues) -> Plan {
     let mut master =
-        vec![Step::Cordon, Step::Drain(evicts()), Step::Wait(StepPhase::Premarked, values.span("install"))];
+        vec![Step::Cordon, Step::Drain(untimed_drain()), Step::Wait(StepPhase::Premarked, values.span("install"))];
     master.extend(static_pod_upgrade_steps());
     master.extend([Step::Uncordon, Step::Wait(StepPhase::Soak, PAUSE_AFTER_CONTROL_PLANE_NODE)]);
     let kubelet = vec![
         Step::Wait(StepPhase::Premarked, values.span("install")),
         Step::Transition(Transition::Kubelet),
-        Step::Gate(node_ready(SCRIPT_LOOKS)),
+        Step::Gate(node_ready(SCRIPT_POLL)),
         Step::Wait(StepPhase::Soak, PAUSE_AFTER_CONTROL_PLANE_NODE),
     ];
     let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
     let how = DrainSettings { timeout: Some(values.span("skip_eviction_after")), ..DrainSettings::new() };
     let worker = vec![
-        surge_first(surge, node_ready(WATCHES)),
+        surge_first(surge, node_ready(WATCH_POLL)),
         Step::Cordon,
         Step::Drain(Drain { how, on_deadline: OnDeadline::GoOn }),
         Step::Transition(Transition::Replace),
-        Step::Gate(node_ready(WATCHES)),
+        Step::Gate(node_ready(WATCH_POLL)),
     ];
     let workers = Stage {
         together: true,
         skips_gone: true,
-        pace: surge_and(surge, unavailable),
-        on_error: OnError::retries(SCRIPT_LOOKS),
+        pace: surge_plus_unavailable(surge, unavailable),
+        on_error: OnError::retries(SCRIPT_POLL),
         ..Stage::of("machine deployments", Groups::Workers, worker)
     };
     let masters = Stage { template: false, ..Stage::of("control plane", Groups::Masters, master) };

@@ -1,20 +1,20 @@
 //! Kubespray's Ansible playbook `upgrade_cluster.yml`.
 
 use crate::base::{IntOrPercent, Span};
-use crate::config::{Entry, Kind, Setting, Values};
-use crate::strategy::drain::{Attempts, DrainSettings};
-use crate::strategy::entry::{StrategyEntry, Target};
-use crate::strategy::machinery::parts::{FORCED, SCRIPT_LOOKS, SERVERS, node_ready};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::drain::{DrainAttempts, DrainSettings};
+use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
+use crate::strategy::machinery::parts::{FORCED_DELETION_WAIT, NON_ETCD_STATIC_PODS, SCRIPT_POLL, node_ready};
 use crate::strategy::machinery::*;
 use crate::strategy::start::START;
-use crate::world::messages::disturbance::MasterProcess;
+use crate::world::messages::disturbance::ControlPlaneProcess;
 use crate::world::messages::fact::StepPhase;
 
 /// The `kubespray` strategy.
 pub static KUBESPRAY: StrategyEntry = StrategyEntry {
     entry: &KUBESPRAY_STRATEGY_INFO,
-    build: |values| Box::new(Run::new(kubespray_upgrade_plan(values))),
-    target: Target::Needed,
+    build: |values| Box::new(PlanExecutor::new(kubespray_upgrade_plan(values))),
+    target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
 
@@ -23,7 +23,7 @@ const STATIC_POD_POLL_INTERVAL: Span = Span::millis(500);
 /// Timeout for an upgraded static pod to become Ready. Source: kubeadm API v1beta4, Timeouts, upgradeManifests.
 const STATIC_POD_READY_TIMEOUT: Span = Span::mins(5);
 
-static KUBESPRAY_STRATEGY_INFO: Entry = Entry {
+static KUBESPRAY_STRATEGY_INFO: CatalogEntry = CatalogEntry {
     name: "kubespray",
     about: "Kubespray upgrade playbook: drains and upgrades control-plane nodes one at a time, then workers in \
             batches, all in place.",
@@ -53,7 +53,7 @@ static KUBESPRAY_SETTINGS: [Setting; 13] = [
     START,
     setting(
         "serial",
-        Kind::IntOrPercent,
+        SettingKind::IntOrPercent,
         "\"20%\"",
         "Number of worker nodes in each batch, counted across all node pools (Ansible serial). Percentages round \
          down, to a minimum of 1. 0 upgrades all workers at once.",
@@ -61,7 +61,7 @@ static KUBESPRAY_SETTINGS: [Setting; 13] = [
     ),
     setting(
         "drain_nodes",
-        Kind::Bool,
+        SettingKind::Bool,
         "true",
         "Whether nodes are drained before they are upgraded. If false, they are only cordoned.",
         PRE_UPGRADE_VARS_SOURCE,
@@ -97,21 +97,21 @@ static KUBESPRAY_SETTINGS: [Setting; 13] = [
     ),
     setting(
         "drain_fallback_enabled",
-        Kind::Bool,
+        SettingKind::Bool,
         "false",
         "Whether pods that remain after the last drain attempt are deleted, bypassing PodDisruptionBudgets.",
         PRE_UPGRADE_VARS_SOURCE,
     ),
     setting(
         "upgrade_node_uncordon_after_drain_failure",
-        Kind::Bool,
+        SettingKind::Bool,
         "true",
         "Whether a node is uncordoned after its last drain attempt fails.",
         PRE_UPGRADE_VARS_SOURCE,
     ),
     setting(
         "upgrade_node_fail_if_drain_fails",
-        Kind::Bool,
+        SettingKind::Bool,
         "true",
         "Whether the playbook stops when a node cannot be drained. If false, the node is upgraded with its pods \
          still running.",
@@ -142,9 +142,9 @@ static KUBESPRAY_SETTINGS: [Setting; 13] = [
     ),
 ];
 
-fn kubespray_upgrade_plan(values: &Values) -> Plan {
+fn kubespray_upgrade_plan(values: &SettingValues) -> Plan {
     let mut master = node_upgrade_steps(values);
-    master.extend(SERVERS.map(static_pod_upgrade_step));
+    master.extend(NON_ETCD_STATIC_PODS.map(static_pod_upgrade_step));
     master.push(Step::Uncordon);
     let mut worker = node_upgrade_steps(values);
     worker.push(Step::Uncordon);
@@ -152,11 +152,11 @@ fn kubespray_upgrade_plan(values: &Values) -> Plan {
     // _get_serialized_batches.
     let serial = values.int_or_percent("serial");
     let serial = if serial == IntOrPercent::Int(0) { IntOrPercent::Percent(100) } else { serial };
-    let batch = Pace::Batches { size: Amount::down(serial), soak: Span::ZERO };
+    let batch = Concurrency::Batches { size: Amount::down(serial), soak: Span::ZERO };
     let delay = values.span("between_plays");
-    let mut on_error = OnError::all(Action::StopRun);
+    let mut on_error = OnError::all(ErrorAction::StopRun);
     if !values.flag("upgrade_node_fail_if_drain_fails") {
-        on_error.drain = Action::Ignore;
+        on_error.drain = ErrorAction::Ignore;
     }
     let workers = Stage::of("workers", Groups::WorkersAsOne, worker);
     let workers = Stage { template: false, pace: batch, in_step: true, delay, on_error, ..workers };
@@ -165,7 +165,7 @@ fn kubespray_upgrade_plan(values: &Values) -> Plan {
 }
 
 /// Returns the steps common to all nodes: cordon, drain (if enabled), upgrade the kubelet and wait for Ready.
-fn node_upgrade_steps(values: &Values) -> Vec<Step> {
+fn node_upgrade_steps(values: &SettingValues) -> Vec<Step> {
     let mut steps = vec![Step::Wait(StepPhase::Premarked, values.span("upgrade_node_pause")), Step::Cordon];
     if values.flag("drain_nodes") {
         steps.push(Step::Drain(drain_config(values)));
@@ -173,16 +173,16 @@ fn node_upgrade_steps(values: &Values) -> Vec<Step> {
     steps.extend([
         Step::Wait(StepPhase::Transition, values.span("install")),
         Step::Transition(Transition::Kubelet),
-        Step::Gate(node_ready(SCRIPT_LOOKS)),
+        Step::Gate(node_ready(SCRIPT_POLL)),
     ]);
     steps
 }
 
-fn drain_config(values: &Values) -> Drain {
+fn drain_config(values: &SettingValues) -> Drain {
     let (length, pause) = (values.span("drain_timeout"), values.span("drain_retry_delay"));
     let retries = values.count("drain_retries");
     let all = length * (retries + 1) + pause * retries;
-    let attempts = Attempts { length, pause, slow_after: all, slow_pause: pause };
+    let attempts = DrainAttempts { length, pause, slow_after: all, slow_pause: pause };
     let how = DrainSettings {
         timeout: Some(all),
         grace: Some(values.span("drain_grace_period")),
@@ -191,15 +191,15 @@ fn drain_config(values: &Values) -> Drain {
         ..DrainSettings::new()
     };
     let on_deadline = match values.flag("drain_fallback_enabled") {
-        true => OnDeadline::Force(FORCED),
+        true => OnDeadline::Force(FORCED_DELETION_WAIT),
         false if values.flag("upgrade_node_uncordon_after_drain_failure") => OnDeadline::Uncordon,
         false => OnDeadline::Fail,
     };
     Drain { how, on_deadline }
 }
 
-fn static_pod_upgrade_step(process: MasterProcess) -> Step {
-    Step::Swap(Swap {
+fn static_pod_upgrade_step(process: ControlPlaneProcess) -> Step {
+    Step::Swap(StaticPodSwap {
         processes: vec![process],
         together: false,
         one_process: false,

@@ -1,10 +1,10 @@
 //! kured: an agent on each node reboots the node once it holds a cluster-wide lock.
 
 use crate::base::Span;
-use crate::config::{Entry, Kind, Setting, Values};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::strategy::drain::{DrainSettings, SkipWait};
-use crate::strategy::entry::{StrategyEntry, Target};
-use crate::strategy::machinery::parts::{NO_DELAY, WATCHES, node_ready};
+use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
+use crate::strategy::machinery::parts::{MIN_EVICT_RETRY, WATCH_POLL, node_ready};
 use crate::strategy::machinery::*;
 use crate::strategy::start::START;
 use crate::world::messages::fact::StepPhase;
@@ -12,8 +12,8 @@ use crate::world::messages::fact::StepPhase;
 /// The `kured` strategy.
 pub static KURED: StrategyEntry = StrategyEntry {
     entry: &KURED_STRATEGY_INFO,
-    build: |values| Box::new(Run::new(kured_reboot_plan(values))),
-    target: Target::Ignored,
+    build: |values| Box::new(PlanExecutor::new(kured_reboot_plan(values))),
+    target: TargetVersionUse::Ignored,
     hides_etcd: false,
 };
 
@@ -21,7 +21,7 @@ pub static KURED: StrategyEntry = StrategyEntry {
 /// `cmd/kured/main.go`, `rebootAsRequired`: delaytick of a minute.
 const REBOOT_LOCK_CHECK_DELAY_RANGE: (Span, Span) = (Span::secs(30), Span::secs(90));
 
-static KURED_STRATEGY_INFO: Entry = Entry {
+static KURED_STRATEGY_INFO: CatalogEntry = CatalogEntry {
     name: "kured",
     about: "kured: drains and reboots nodes one at a time, coordinated by a cluster-wide lock. Does not change the \
             Kubernetes version.",
@@ -39,7 +39,7 @@ static KURED_STRATEGY_INFO: Entry = Entry {
 };
 
 /// Setting type for a time of day.
-const TIME_OF_DAY_SETTING_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+const TIME_OF_DAY_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 const KURED_CLI_FLAGS_SOURCE: &str = "kured cmd/kured/main.go";
 
 static KURED_SETTINGS: [Setting; 13] = [
@@ -120,7 +120,7 @@ static KURED_SETTINGS: [Setting; 13] = [
     ),
     setting(
         "prefer_no_schedule_taint",
-        Kind::Bool,
+        SettingKind::Bool,
         "false",
         "Whether nodes that are waiting for the reboot lock get a PreferNoSchedule taint until they have rebooted \
          (--prefer-no-schedule-taint).",
@@ -128,18 +128,18 @@ static KURED_SETTINGS: [Setting; 13] = [
     ),
     setting(
         "force_reboot",
-        Kind::Bool,
+        SettingKind::Bool,
         "false",
         "Whether a node is rebooted even if its drain fails (--force-reboot).",
         KURED_CLI_FLAGS_SOURCE,
     ),
 ];
 
-fn kured_reboot_plan(values: &Values) -> Plan {
+fn kured_reboot_plan(values: &SettingValues) -> Plan {
     let timeout = unless_zero(values, "drain_timeout");
     let skip_wait = unless_zero(values, "skip_wait_for_delete_timeout");
     let skip_wait = skip_wait.map(|after| SkipWait { after, unreachable: false });
-    let how = DrainSettings { retry: NO_DELAY, timeout, skip_wait, ..DrainSettings::new() };
+    let how = DrainSettings { retry: MIN_EVICT_RETRY, timeout, skip_wait, ..DrainSettings::new() };
     let mut steps = vec![
         Step::Wait(StepPhase::Premarked, values.span("drain_delay")),
         Step::Cordon,
@@ -147,7 +147,7 @@ fn kured_reboot_plan(values: &Values) -> Plan {
         Step::Wait(StepPhase::Detaching, values.span("reboot_delay")),
         Step::Transition(Transition::Reboot),
         // After the reboot, kured restarts on the node and finds that it still holds the reboot lock.
-        Step::Gate(node_ready(WATCHES)),
+        Step::Gate(node_ready(WATCH_POLL)),
         Step::Delay(StepPhase::Gate, REBOOT_LOCK_CHECK_DELAY_RANGE.0, REBOOT_LOCK_CHECK_DELAY_RANGE.1),
         Step::Uncordon,
         Step::Wait(StepPhase::Soak, values.span("lock_release_delay")),
@@ -156,27 +156,27 @@ fn kured_reboot_plan(values: &Values) -> Plan {
     if taints {
         steps.push(Step::Untaint);
     }
-    let drain = if values.flag("force_reboot") { Action::Ignore } else { Action::PutBack };
+    let drain = if values.flag("force_reboot") { ErrorAction::Ignore } else { ErrorAction::PutBack };
     let capacity = u32::try_from(values.count("concurrency")).unwrap_or(u32::MAX);
     let nodes = Stage {
         together: true,
-        select: Select::All,
+        select: NodeSelection::All,
         template: false,
         premark: if taints { Premark::SoftTaint } else { Premark::None },
-        pace: Pace::Lock { capacity, period: values.span("period"), ttl: unless_zero(values, "lock_ttl") },
+        pace: Concurrency::Lock { capacity, period: values.span("period"), ttl: unless_zero(values, "lock_ttl") },
         on_error: OnError {
             drain,
-            api: Action::Retry(Span::secs(5)),
+            api: ErrorAction::Retry(Span::secs(5)),
             // kured's cluster-wide reboot lock is never released if the node that holds it is deleted.
-            provision: Action::Hold,
-            ..OnError::all(Action::StopRun)
+            provision: ErrorAction::Hold,
+            ..OnError::all(ErrorAction::StopRun)
         },
         ..Stage::of("nodes", Groups::Everything, steps)
     };
     Plan { window: Some(reboot_window(values)), ..Plan::of(values.span("start"), vec![nodes]) }
 }
 
-fn reboot_window(values: &Values) -> Window {
+fn reboot_window(values: &SettingValues) -> Window {
     let (day, opens, closes) = (Span::mins(24 * 60), values.span("start_time"), values.span("end_time"));
     let lasts = if closes > opens { closes - opens } else { day - opens + closes };
     Window { opens, lasts, every: day, finishes: false }

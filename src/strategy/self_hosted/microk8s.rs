@@ -1,8 +1,8 @@
 //! MicroK8s: refreshes the snap on each node, which restarts all Kubernetes components on that node.
 
-use crate::config::{Entry, Setting, Values};
-use crate::strategy::entry::{StrategyEntry, Target};
-use crate::strategy::machinery::parts::{SCRIPT_LOOKS, kubectl_drain_step, node_ready, swap_as_one};
+use crate::config::{CatalogEntry, Setting, SettingValues};
+use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
+use crate::strategy::machinery::parts::{SCRIPT_POLL, kubectl_drain_step, node_ready, single_binary_swap};
 use crate::strategy::machinery::*;
 use crate::strategy::shell::{DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING};
 use crate::strategy::start::START;
@@ -11,12 +11,12 @@ use crate::world::messages::fact::StepPhase;
 /// The `microk8s` strategy.
 pub static MICROK8S: StrategyEntry = StrategyEntry {
     entry: &MICROK8S_STRATEGY_INFO,
-    build: |values| Box::new(Run::new(microk8s_upgrade_plan(values))),
-    target: Target::Needed,
+    build: |values| Box::new(PlanExecutor::new(microk8s_upgrade_plan(values))),
+    target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
 
-static MICROK8S_STRATEGY_INFO: Entry = Entry {
+static MICROK8S_STRATEGY_INFO: CatalogEntry = CatalogEntry {
     name: "microk8s",
     about: "MicroK8s manual upgrade: drains each node, refreshes its snap and uncordons it, control-plane nodes first.",
     details: "MicroK8s is upgraded by a snap refresh, which stops a node's datastore, API server, controllers and \
@@ -50,18 +50,22 @@ static MICROK8S_SETTINGS: [Setting; 5] = [
     ),
 ];
 
-fn microk8s_upgrade_plan(values: &Values) -> Plan {
+fn microk8s_upgrade_plan(values: &SettingValues) -> Plan {
     let begins =
         || vec![Step::Cordon, kubectl_drain_step(values), Step::Wait(StepPhase::Premarked, values.span("refresh"))];
     let ends = || {
-        let ready = Step::Gate(node_ready(SCRIPT_LOOKS));
+        let ready = Step::Gate(node_ready(SCRIPT_POLL));
         vec![Step::Transition(Transition::Kubelet), ready, Step::Uncordon]
     };
     let stage = |name, groups, steps| Stage { template: false, ..Stage::of(name, groups, steps) };
     Plan::of(
         values.span("start"),
         vec![
-            stage("control plane nodes", Groups::Masters, [begins(), vec![Step::Swap(swap_as_one())], ends()].concat()),
+            stage(
+                "control plane nodes",
+                Groups::Masters,
+                [begins(), vec![Step::Swap(single_binary_swap())], ends()].concat(),
+            ),
             stage("workers", Groups::WorkersAsOne, [begins(), ends()].concat()),
         ],
     )

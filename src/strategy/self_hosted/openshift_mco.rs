@@ -2,31 +2,35 @@
 //! MachineConfigPools.
 
 use crate::base::Span;
-use crate::config::{Entry, Kind, Setting, Values};
-use crate::strategy::drain::{Attempts, DrainSettings};
-use crate::strategy::entry::{StrategyEntry, Target};
-use crate::strategy::machinery::parts::WATCHES;
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::drain::{DrainAttempts, DrainSettings};
+use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
+use crate::strategy::machinery::parts::WATCH_POLL;
 use crate::strategy::machinery::*;
 use crate::strategy::start::START;
-use crate::world::messages::disturbance::MasterProcess;
+use crate::world::messages::disturbance::ControlPlaneProcess;
 
 /// The `openshift-mco` strategy.
 pub static OPENSHIFT_MCO: StrategyEntry = StrategyEntry {
     entry: &OPENSHIFT_MCO_STRATEGY_INFO,
-    build: |values| Box::new(Run::new(openshift_upgrade_plan(values))),
-    target: Target::Needed,
+    build: |values| Box::new(PlanExecutor::new(openshift_upgrade_plan(values))),
+    target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
 
 /// The drain controller's retry schedule. Source: machine-config-operator pkg/controller/drain/drain_controller.go.
-const MCO_DRAIN_RETRY_SCHEDULE: Attempts =
-    Attempts { length: Span::secs(90), pause: Span::mins(1), slow_after: Span::mins(10), slow_pause: Span::mins(5) };
+const MCO_DRAIN_RETRY_SCHEDULE: DrainAttempts = DrainAttempts {
+    length: Span::secs(90),
+    pause: Span::mins(1),
+    slow_after: Span::mins(10),
+    slow_pause: Span::mins(5),
+};
 
 /// Time from the start of a drain until an alert fires. Source: machine-config-operator
 /// pkg/controller/drain/drain_controller.go, drainTimeoutDuration.
 const SLOW_DRAIN_ALERT_DELAY: Span = Span::mins(60);
 
-static OPENSHIFT_MCO_STRATEGY_INFO: Entry = Entry {
+static OPENSHIFT_MCO_STRATEGY_INFO: CatalogEntry = CatalogEntry {
     name: "openshift-mco",
     about: "OpenShift: updates the control-plane static pods, then drains and reboots the nodes of each \
             MachineConfigPool. Drains are retried indefinitely.",
@@ -49,7 +53,7 @@ static OPENSHIFT_MCO_SETTINGS: [Setting; 4] = [
     START,
     setting(
         "max_unavailable",
-        Kind::IntOrPercent,
+        SettingKind::IntOrPercent,
         "1",
         "Maximum number of nodes in a MachineConfigPool that may be unavailable at a time (maxUnavailable). \
          Percentages round down, to a minimum of 1.",
@@ -57,7 +61,7 @@ static OPENSHIFT_MCO_SETTINGS: [Setting; 4] = [
     ),
     setting(
         "paused",
-        Kind::Bool,
+        SettingKind::Bool,
         "false",
         "Whether the worker MachineConfigPools are paused (spec.paused). If true, only control-plane nodes are \
          upgraded.",
@@ -65,7 +69,7 @@ static OPENSHIFT_MCO_SETTINGS: [Setting; 4] = [
     ),
     setting(
         "reboot",
-        Kind::Bool,
+        SettingKind::Bool,
         "true",
         "Whether the new configuration requires a node reboot. If false, only the kubelet restarts (node disruption \
          policy).",
@@ -75,17 +79,17 @@ static OPENSHIFT_MCO_SETTINGS: [Setting; 4] = [
 
 const MACHINE_CONFIG_DOCS_SOURCE: &str = "openshift/machine-config-operator docs/MachineConfigController.md";
 
-pub(in crate::strategy) fn openshift_upgrade_plan(values: &Values) -> Plan {
-    let rolled = |process: MasterProcess| {
-        let swap = Swap {
+pub(in crate::strategy) fn openshift_upgrade_plan(values: &SettingValues) -> Plan {
+    let rolled = |process: ControlPlaneProcess| {
+        let swap = StaticPodSwap {
             processes: vec![process],
             together: false,
             one_process: false,
-            every: WATCHES,
+            every: WATCH_POLL,
             deadline: None,
             rollback: false,
         };
-        let whole = Gate::of(vec![Condition::ControlPlane], WATCHES);
+        let whole = Gate::of(vec![Condition::ControlPlane], WATCH_POLL);
         let steps = vec![Step::Gate(whole.clone()), Step::Swap(swap), Step::Gate(whole)];
         Stage { template: false, ..Stage::of(process.name(), Groups::Masters, steps) }
     };
@@ -101,7 +105,7 @@ pub(in crate::strategy) fn openshift_upgrade_plan(values: &Values) -> Plan {
         Step::QuorumGuard,
         Step::Drain(Drain { how, on_deadline: OnDeadline::Fail }),
         Step::Transition(restart),
-        Step::Gate(Gate::of(vec![Condition::NodeReady, Condition::StaticPods], WATCHES)),
+        Step::Gate(Gate::of(vec![Condition::NodeReady, Condition::StaticPods], WATCH_POLL)),
         Step::Uncordon,
         Step::Untaint,
     ];
@@ -111,11 +115,11 @@ pub(in crate::strategy) fn openshift_upgrade_plan(values: &Values) -> Plan {
         together: true,
         template: false,
         order: Order::Zones,
-        pace: Pace::Window { most: Amount::down(values.int_or_percent("max_unavailable")), brake: true },
+        pace: Concurrency::Window { most: Amount::down(values.int_or_percent("max_unavailable")), brake: true },
         on_error: OnError::retries(Span::mins(1)),
         ..Stage::of("machine config pools", pools, steps)
     };
-    let mut stages: Vec<Stage> = MasterProcess::ALL.map(rolled).into();
+    let mut stages: Vec<Stage> = ControlPlaneProcess::ALL.map(rolled).into();
     stages.push(pools);
     Plan::of(values.span("start"), stages)
 }

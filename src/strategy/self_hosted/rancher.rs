@@ -1,10 +1,10 @@
 //! Rancher's provisioning of RKE2 and K3s clusters, whose planner upgrades nodes in place.
 
 use crate::base::{IntOrPercent, Span};
-use crate::config::{Entry, Kind, Setting, Values};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::strategy::drain::DrainSettings;
-use crate::strategy::entry::{StrategyEntry, Target};
-use crate::strategy::machinery::parts::{NO_DELAY, WATCHES, controllers_attempts, swap_as_one};
+use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
+use crate::strategy::machinery::parts::{MIN_EVICT_RETRY, WATCH_POLL, controllers_attempts, single_binary_swap};
 use crate::strategy::machinery::*;
 use crate::strategy::start::START;
 use crate::world::messages::fact::StepPhase;
@@ -12,12 +12,12 @@ use crate::world::messages::fact::StepPhase;
 /// The `rancher` strategy.
 pub static RANCHER: StrategyEntry = StrategyEntry {
     entry: &RANCHER_STRATEGY_INFO,
-    build: |values| Box::new(Run::new(rancher_upgrade_plan(values))),
-    target: Target::Needed,
+    build: |values| Box::new(PlanExecutor::new(rancher_upgrade_plan(values))),
+    target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
 
-static RANCHER_STRATEGY_INFO: Entry = Entry {
+static RANCHER_STRATEGY_INFO: CatalogEntry = CatalogEntry {
     name: "rancher",
     about: "Rancher provisioning (RKE2, K3s): upgrades control-plane nodes one at a time, then workers, all in place. \
             Does not drain by default.",
@@ -45,14 +45,14 @@ static RANCHER_SETTINGS: [Setting; 9] = [
     START,
     setting(
         "distribution",
-        Kind::Choice(&["rke2", "k3s"]),
+        SettingKind::Choice(&["rke2", "k3s"]),
         "\"rke2\"",
         "Kubernetes distribution that the nodes run.",
         RANCHER_UPGRADE_STRATEGY_SOURCE,
     ),
     setting(
         "worker_concurrency",
-        Kind::IntOrPercent,
+        SettingKind::IntOrPercent,
         "1",
         "Number of worker nodes upgraded at a time (workerConcurrency). Percentages round up. 0 upgrades all workers \
          at once.",
@@ -60,7 +60,7 @@ static RANCHER_SETTINGS: [Setting; 9] = [
     ),
     setting(
         "drain",
-        Kind::Bool,
+        SettingKind::Bool,
         "false",
         "Whether nodes are cordoned and drained before they are upgraded (drainOptions.enabled).",
         RANCHER_UPGRADE_STRATEGY_SOURCE,
@@ -74,7 +74,7 @@ static RANCHER_SETTINGS: [Setting; 9] = [
     ),
     setting(
         "own_grace",
-        Kind::Bool,
+        SettingKind::Bool,
         "true",
         "Whether drained pods get their own termination grace period (gracePeriod: -1). If false, the grace period \
          is 0, as when the Cluster object omits the field: the drain does not wait for preStop hooks, and up to \
@@ -83,7 +83,7 @@ static RANCHER_SETTINGS: [Setting; 9] = [
     ),
     setting(
         "force",
-        Kind::Bool,
+        SettingKind::Bool,
         "false",
         "Whether the drain may remove pods that have no controller (drainOptions.force). If false, a node with such \
          pods cannot be drained.",
@@ -91,7 +91,7 @@ static RANCHER_SETTINGS: [Setting; 9] = [
     ),
     setting(
         "delete_emptydir_data",
-        Kind::Bool,
+        SettingKind::Bool,
         "true",
         "Whether the drain may evict pods that use emptyDir volumes (drainOptions.deleteEmptyDirData).",
         RANCHER_UI_DRAIN_OPTIONS_SOURCE,
@@ -105,32 +105,33 @@ static RANCHER_SETTINGS: [Setting; 9] = [
     ),
 ];
 
-fn rancher_upgrade_plan(values: &Values) -> Plan {
-    let back = Gate::of(vec![Condition::NodeReady, Condition::StaticPods], WATCHES);
+fn rancher_upgrade_plan(values: &SettingValues) -> Plan {
+    let back = Gate::of(vec![Condition::NodeReady, Condition::StaticPods], WATCH_POLL);
     let (mut before, mut after) = (Vec::new(), vec![Step::Transition(Transition::Kubelet), Step::Gate(back)]);
     if values.flag("drain") {
         before.extend([Step::Cordon, Step::Drain(rancher_drain_config(values))]);
         after.push(Step::Uncordon);
     }
     before.push(Step::Wait(StepPhase::Transition, values.span("install")));
-    let swap = Step::Swap(Swap { one_process: values.choice("distribution") == "k3s", ..swap_as_one() });
+    let swap =
+        Step::Swap(StaticPodSwap { one_process: values.choice("distribution") == "k3s", ..single_binary_swap() });
     let master = [before.clone(), vec![swap], after.clone()].concat();
     let worker = [before, after].concat();
     let concurrency = values.int_or_percent("worker_concurrency");
     let most = if is_zero(concurrency) { IntOrPercent::Percent(100) } else { concurrency };
     let stage = |name, groups, steps| {
         let stage = Stage::of(name, groups, steps);
-        Stage { template: false, skips_gone: true, on_error: OnError::retries(WATCHES), ..stage }
+        Stage { template: false, skips_gone: true, on_error: OnError::retries(WATCH_POLL), ..stage }
     };
     let workers = stage("workers", Groups::WorkersAsOne, worker);
-    let workers = Stage { pace: Pace::Window { most: Amount::up(most), brake: true }, ..workers };
+    let workers = Stage { pace: Concurrency::Window { most: Amount::up(most), brake: true }, ..workers };
     Plan::of(values.span("start"), vec![stage("control plane", Groups::Masters, master), workers])
 }
 
-fn rancher_drain_config(values: &Values) -> Drain {
+fn rancher_drain_config(values: &SettingValues) -> Drain {
     let timeout = unless_zero(values, "drain_timeout").unwrap_or(Span::mins(10));
     let how = DrainSettings {
-        retry: NO_DELAY,
+        retry: MIN_EVICT_RETRY,
         attempts: Some(controllers_attempts(timeout)),
         grace: (!values.flag("own_grace")).then_some(Span::ZERO),
         force: values.flag("force"),

@@ -2,10 +2,10 @@
 //! node.
 
 use crate::base::Span;
-use crate::config::{Entry, Kind, Setting, Values};
-use crate::strategy::drain::{Attempts, DrainSettings, SkipWait};
-use crate::strategy::entry::{StrategyEntry, Target};
-use crate::strategy::machinery::parts::{WATCHES, node_ready, swap_as_one};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::drain::{DrainAttempts, DrainSettings, SkipWait};
+use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
+use crate::strategy::machinery::parts::{WATCH_POLL, node_ready, single_binary_swap};
 use crate::strategy::machinery::*;
 use crate::strategy::start::START;
 use crate::world::messages::fact::StepPhase;
@@ -13,17 +13,17 @@ use crate::world::messages::fact::StepPhase;
 /// The `system-upgrade-controller` strategy.
 pub static SYSTEM_UPGRADE_CONTROLLER: StrategyEntry = StrategyEntry {
     entry: &UPGRADE_CONTROLLER_STRATEGY_INFO,
-    build: |values| Box::new(Run::new(k3s_upgrade_plan(values))),
-    target: Target::Needed,
+    build: |values| Box::new(PlanExecutor::new(k3s_upgrade_plan(values))),
+    target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
 
 /// Retry schedule of a Job's failed pods, whose backoff doubles from 10 s to 6 min. Estimate: 10 s at first, and 6 min
 /// once 5 min have passed. Source: kubernetes pkg/controller/job/job_controller.go, DefaultJobPodFailureBackOff.
-const K8S_JOB_POD_RETRY_SCHEDULE: Attempts =
-    Attempts { length: Span::ZERO, pause: Span::secs(10), slow_after: Span::mins(5), slow_pause: Span::mins(6) };
+const K8S_JOB_POD_RETRY_SCHEDULE: DrainAttempts =
+    DrainAttempts { length: Span::ZERO, pause: Span::secs(10), slow_after: Span::mins(5), slow_pause: Span::mins(6) };
 
-static UPGRADE_CONTROLLER_STRATEGY_INFO: Entry = Entry {
+static UPGRADE_CONTROLLER_STRATEGY_INFO: CatalogEntry = CatalogEntry {
     name: "system-upgrade-controller",
     about: "Rancher system-upgrade-controller: runs Jobs that upgrade K3s servers and then agents in place. Containers \
             keep running during the restart.",
@@ -71,7 +71,7 @@ static UPGRADE_CONTROLLER_SETTINGS: [Setting; 13] = [
     ),
     setting(
         "drain",
-        Kind::Bool,
+        SettingKind::Bool,
         "true",
         "Whether K3s agent nodes are drained before they are upgraded. If false, they are only cordoned.",
         K3S_EXAMPLE_PLAN_SOURCE,
@@ -85,7 +85,7 @@ static UPGRADE_CONTROLLER_SETTINGS: [Setting; 13] = [
     ),
     setting(
         "drain_disable_eviction",
-        Kind::Bool,
+        SettingKind::Bool,
         "false",
         "Whether the drain deletes pods instead of evicting them, which bypasses PodDisruptionBudgets \
          (drain.disableEviction).",
@@ -118,7 +118,7 @@ static UPGRADE_CONTROLLER_SETTINGS: [Setting; 13] = [
     ),
     setting(
         "on_failure",
-        Kind::Choice(&["slot_blocked", "retry_after_ttl"]),
+        SettingKind::Choice(&["slot_blocked", "retry_after_ttl"]),
         "\"slot_blocked\"",
         "Action when a node's upgrade Job fails: `slot_blocked` keeps the node's concurrency slot occupied \
          indefinitely; `retry_after_ttl` retries the node after `ttl_after_finished`.",
@@ -133,11 +133,11 @@ static UPGRADE_CONTROLLER_SETTINGS: [Setting; 13] = [
     ),
 ];
 
-fn k3s_upgrade_plan(values: &Values) -> Plan {
+fn k3s_upgrade_plan(values: &SettingValues) -> Plan {
     let deadline = unless_zero(values, "job_active_deadline");
-    let swap = Swap { deadline, ..swap_as_one() };
+    let swap = StaticPodSwap { deadline, ..single_binary_swap() };
     let install = Step::Wait(StepPhase::Transition, values.span("install"));
-    let back = Gate { deadline, ..node_ready(WATCHES) };
+    let back = Gate { deadline, ..node_ready(WATCH_POLL) };
     let in_place = [install, Step::Transition(Transition::Kubelet), Step::Gate(back), Step::Uncordon];
     let mut server = vec![Step::Cordon, Step::Swap(swap)];
     server.extend(in_place.clone());
@@ -145,7 +145,7 @@ fn k3s_upgrade_plan(values: &Values) -> Plan {
     if values.flag("drain") {
         // A failed drain fails the Job's pod, and the next pod resumes the drain, until the Job's deadline.
         let attempts =
-            unless_zero(values, "drain_timeout").map(|length| Attempts { length, ..K8S_JOB_POD_RETRY_SCHEDULE });
+            unless_zero(values, "drain_timeout").map(|length| DrainAttempts { length, ..K8S_JOB_POD_RETRY_SCHEDULE });
         let skip_wait = unless_zero(values, "skip_wait_for_delete_timeout");
         let how = DrainSettings {
             timeout: deadline,
@@ -158,13 +158,13 @@ fn k3s_upgrade_plan(values: &Values) -> Plan {
     }
     agent.extend(in_place);
     let failed = match values.choice("on_failure") {
-        "retry_after_ttl" => Action::Retry(values.span("ttl_after_finished").max(Span::secs(1))),
-        _ => Action::Hold,
+        "retry_after_ttl" => ErrorAction::Retry(values.span("ttl_after_finished").max(Span::secs(1))),
+        _ => ErrorAction::Hold,
     };
     let stage = |name, groups, steps, most: &str| {
         let most = Amount::count(u32::try_from(values.count(most)).unwrap_or(u32::MAX));
-        let on_error = OnError { api: Action::Retry(Span::secs(5)), ..OnError::all(failed) };
-        let limit = deadline.map(|span| Limit { span, waited: true });
+        let on_error = OnError { api: ErrorAction::Retry(Span::secs(5)), ..OnError::all(failed) };
+        let limit = deadline.map(|span| NodeTimeLimit { span, waited: true });
         let stage = Stage { template: false, order: Order::Hash, on_error, ..Stage::of(name, groups, steps) };
         Stage { limit, skips_gone: true, ..stage.at_once(most) }
     };

@@ -2,10 +2,10 @@
 //! a reboot.
 
 use crate::base::Span;
-use crate::config::{Entry, Kind, Setting, Values};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::strategy::drain::DrainSettings;
-use crate::strategy::entry::{StrategyEntry, Target};
-use crate::strategy::machinery::parts::{SERVERS, WATCHES, node_ready};
+use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
+use crate::strategy::machinery::parts::{NON_ETCD_STATIC_PODS, WATCH_POLL, node_ready};
 use crate::strategy::machinery::*;
 use crate::strategy::start::START;
 use crate::world::messages::fact::StepPhase;
@@ -13,28 +13,28 @@ use crate::world::messages::fact::StepPhase;
 /// The `talos-k8s` strategy: `talosctl upgrade-k8s`.
 pub static TALOS_K8S: StrategyEntry = StrategyEntry {
     entry: &TALOS_K8S_STRATEGY_INFO,
-    build: |values| Box::new(Run::new(talos_k8s_upgrade_plan(values))),
-    target: Target::Needed,
+    build: |values| Box::new(PlanExecutor::new(talos_k8s_upgrade_plan(values))),
+    target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
 
 /// The `talos-os` strategy: `talosctl upgrade`.
 pub static TALOS_OS: StrategyEntry = StrategyEntry {
     entry: &TALOS_OS_STRATEGY_INFO,
-    build: |values| Box::new(Run::new(talos_os_upgrade_plan(values))),
-    target: Target::Ignored,
+    build: |values| Box::new(PlanExecutor::new(talos_os_upgrade_plan(values))),
+    target: TargetVersionUse::Ignored,
     hides_etcd: false,
 };
 
 /// The `talos-os-1.12` strategy: `talosctl upgrade` in Talos 1.12 and earlier.
 pub static TALOS_OS_1_12: StrategyEntry = StrategyEntry {
     entry: &TALOS_OS_1_12_STRATEGY_INFO,
-    build: |values| Box::new(Run::new(talos_os_upgrade_plan(values))),
-    target: Target::Ignored,
+    build: |values| Box::new(PlanExecutor::new(talos_os_upgrade_plan(values))),
+    target: TargetVersionUse::Ignored,
     hides_etcd: false,
 };
 
-static TALOS_K8S_STRATEGY_INFO: Entry = Entry {
+static TALOS_K8S_STRATEGY_INFO: CatalogEntry = CatalogEntry {
     name: "talos-k8s",
     about: "talosctl upgrade-k8s: upgrades each control-plane component on all nodes in turn, then every kubelet. Does \
             not drain nodes.",
@@ -58,7 +58,7 @@ static TALOS_K8S_SETTINGS: [Setting; 5] = [
     START,
     setting(
         "upgrade_kubelet",
-        Kind::Bool,
+        SettingKind::Bool,
         "true",
         "Whether kubelets are upgraded after the control-plane components (--upgrade-kubelet).",
         TALOSCTL_UPGRADE_K8S_SOURCE,
@@ -86,7 +86,7 @@ static TALOS_K8S_SETTINGS: [Setting; 5] = [
     ),
 ];
 
-static TALOS_OS_STRATEGY_INFO: Entry = Entry {
+static TALOS_OS_STRATEGY_INFO: CatalogEntry = CatalogEntry {
     name: "talos-os",
     about: "talosctl upgrade: installs a new Talos image, then drains and reboots each node in turn. Does not change \
             the Kubernetes version.",
@@ -99,7 +99,7 @@ static TALOS_OS_STRATEGY_INFO: Entry = Entry {
     sources: TALOS_OS_UPGRADE_SOURCES,
 };
 
-static TALOS_OS_1_12_STRATEGY_INFO: Entry = Entry {
+static TALOS_OS_1_12_STRATEGY_INFO: CatalogEntry = CatalogEntry {
     name: "talos-os-1.12",
     about: "talosctl upgrade up to Talos 1.12: requires healthy etcd, then each node drains itself and reboots even if \
             the drain fails.",
@@ -129,7 +129,7 @@ const fn talos_os_upgrade_settings(legacy_default: &'static str) -> [Setting; 6]
         START,
         setting(
             "drain",
-            Kind::Bool,
+            SettingKind::Bool,
             "true",
             "Whether each node is drained before it reboots (--drain).",
             TALOSCTL_UPGRADE_SOURCE,
@@ -143,7 +143,7 @@ const fn talos_os_upgrade_settings(legacy_default: &'static str) -> [Setting; 6]
         ),
         setting(
             "legacy",
-            Kind::Bool,
+            SettingKind::Bool,
             legacy_default,
             "Whether to use the upgrade procedure of Talos 1.12 and earlier (--legacy): every etcd member must be \
              healthy, and a node reboots even if its drain fails.",
@@ -167,22 +167,22 @@ const fn talos_os_upgrade_settings(legacy_default: &'static str) -> [Setting; 6]
     ]
 }
 
-fn talos_k8s_upgrade_plan(values: &Values) -> Plan {
+fn talos_k8s_upgrade_plan(values: &SettingValues) -> Plan {
     let deadline = unless_zero(values, "static_pod_wait");
-    let mut stages: Vec<Stage> = SERVERS
+    let mut stages: Vec<Stage> = NON_ETCD_STATIC_PODS
         .map(|process| {
-            let swap = Swap {
+            let swap = StaticPodSwap {
                 processes: vec![process],
                 together: false,
                 one_process: false,
-                every: WATCHES,
+                every: WATCH_POLL,
                 deadline,
                 rollback: false,
             };
             Stage { template: false, ..Stage::of(process.name(), Groups::Masters, vec![Step::Swap(swap)]) }
         })
         .into();
-    stages[0].steps.insert(0, Step::Gate(Gate::of(vec![Condition::ControlPlane], WATCHES)));
+    stages[0].steps.insert(0, Step::Gate(Gate::of(vec![Condition::ControlPlane], WATCH_POLL)));
     stages[0].delay = values.span("pre_pull");
     if values.flag("upgrade_kubelet") {
         let shown = node_ready(Span::secs(10)).within(values.span("kubelet_wait"));
@@ -193,7 +193,7 @@ fn talos_k8s_upgrade_plan(values: &Values) -> Plan {
     Plan::of(values.span("start"), stages)
 }
 
-fn talos_os_upgrade_plan(values: &Values) -> Plan {
+fn talos_os_upgrade_plan(values: &SettingValues) -> Plan {
     let legacy = values.flag("legacy");
     let timeout = unless_zero(values, "drain_timeout");
     let grace = legacy.then_some(Span::secs(60));
@@ -203,16 +203,16 @@ fn talos_os_upgrade_plan(values: &Values) -> Plan {
     if values.flag("drain") {
         node.extend([Step::Cordon, Step::Drain(Drain { how, on_deadline })]);
     }
-    let back = Gate::of(vec![Condition::NodeReady, Condition::StaticPods], WATCHES);
+    let back = Gate::of(vec![Condition::NodeReady, Condition::StaticPods], WATCH_POLL);
     node.extend([Step::Transition(Transition::Reboot), Step::Gate(back), Step::Uncordon]);
-    let whole = Gate { deadline: Some(Span::ZERO), ..Gate::of(vec![Condition::EtcdSpare], WATCHES) };
+    let whole = Gate { deadline: Some(Span::ZERO), ..Gate::of(vec![Condition::EtcdSpare], WATCH_POLL) };
     let mut master = if legacy { vec![Step::Gate(whole)] } else { Vec::new() };
     master.extend(node.clone());
     let most = Amount::count(u32::try_from(values.count("nodes_at_once")).unwrap_or(u32::MAX));
-    let drain = if legacy { Action::Ignore } else { Action::StopRun };
+    let drain = if legacy { ErrorAction::Ignore } else { ErrorAction::StopRun };
     let stage = |name, groups, steps| {
-        let on_error = OnError { drain, ..OnError::all(Action::StopRun) };
-        Stage { template: false, select: Select::All, on_error, ..Stage::of(name, groups, steps) }.at_once(most)
+        let on_error = OnError { drain, ..OnError::all(ErrorAction::StopRun) };
+        Stage { template: false, select: NodeSelection::All, on_error, ..Stage::of(name, groups, steps) }.at_once(most)
     };
     let stages = vec![stage("masters", Groups::Masters, master), stage("workers", Groups::Workers, node)];
     Plan::of(values.span("start"), stages)

@@ -1,14 +1,14 @@
 //! Test harness for strategies: an API store, instances that obey commands after fixed delays, and a driver that honors
-//! [`Wait`]. There are no controllers; tests simulate their effects.
+//! [`Wakeups`]. There are no controllers; tests simulate their effects.
 
 use crate::base::{Id, IdVec, IntOrPercent, Span, Time, Version};
 use crate::engine::Draws;
-use crate::strategy::actor::{Actor, NotYet, Orders, Wait};
+use crate::strategy::actor::{Actor, Orders, WaitReason, Wakeups};
 use crate::world::ids::{BudgetId, MasterId, NodeId, PodId, PoolId, SetId, ZoneId};
-use crate::world::messages::command::{Answer, Command, NodeProcess};
-use crate::world::messages::disturbance::MasterProcess;
-use crate::world::messages::fact::Unit;
-use crate::world::messages::reported::{Goal, Instance, MemberList, Reported, StaticPod};
+use crate::world::messages::command::{Command, CommandResponse, NodeProcess};
+use crate::world::messages::disturbance::ControlPlaneProcess;
+use crate::world::messages::fact::UpgradeUnit;
+use crate::world::messages::reported::{Instance, MemberList, ReportedState, StaticPod, TargetVersions};
 use crate::world::purpose::Purpose;
 use crate::world::spec::Spec;
 use crate::world::store::{ApiError, Change, NodeObject, NodeReady, Phase, Store};
@@ -54,14 +54,14 @@ pub(crate) struct Harness {
     pub(crate) actor: Box<dyn Actor>,
     /// Number of times the tool has been restarted. Responses to earlier processes are dropped.
     tool_restart_count: u32,
-    pub(crate) wake_conditions: Wait,
+    pub(crate) wake_conditions: Wakeups,
     pub(crate) actor_calls: u64,
     pub(crate) log: Vec<(Time, String)>,
     pub(crate) outcome: Option<(Time, Result<(), String>)>,
     pub(crate) actor_output: Orders,
     cluster_changed: bool,
     template_version: Version,
-    command_results: Vec<Answer>,
+    command_results: Vec<CommandResponse>,
     events: Vec<(Time, u64, ScheduledAction)>,
     event_sequence: u64,
 }
@@ -101,7 +101,7 @@ impl Harness {
             broken_boot: false,
             actor,
             tool_restart_count: 0,
-            wake_conditions: Wait::until(Time::ZERO),
+            wake_conditions: Wakeups::until(Time::ZERO),
             actor_calls: 0,
             log: Vec::new(),
             outcome: None,
@@ -227,8 +227,8 @@ impl Harness {
     }
 
     /// Returns the individual reasons for waiting that the tool under test gave in its last call.
-    pub(crate) fn wait_reasons(&self) -> Vec<NotYet> {
-        self.actor_output.blocked.iter().flat_map(NotYet::each).cloned().collect()
+    pub(crate) fn wait_reasons(&self) -> Vec<WaitReason> {
+        self.actor_output.blocked.iter().flat_map(WaitReason::each).cloned().collect()
     }
 
     fn next_poll_time(&self) -> Option<Time> {
@@ -251,11 +251,11 @@ impl Harness {
         let answers = std::mem::take(&mut self.command_results);
         let mut census = InstanceIndex::default();
         self.instances.iter().for_each(|it| census.add(it.pool, it.slot, it.running && !it.detached));
-        let seen = Reported {
+        let seen = ReportedState {
             now: self.now,
             api: self.api_availability,
             spec: &self.spec,
-            goal: Goal::of(&self.spec.control_plane),
+            goal: TargetVersions::of(&self.spec.control_plane),
             flattered: false,
             members: self.etcd_members,
             mark: None,
@@ -314,7 +314,7 @@ impl Harness {
             Command::DeregisterNode(_) | Command::Connect(_) | Command::InjectFault(_) => return,
             Command::Snapshot | Command::Restore => {
                 self.schedule_action(self.now + API_LATENCY, move |stage| {
-                    stage.command_results.push(Answer { order: number, result: Ok(()) })
+                    stage.command_results.push(CommandResponse { order: number, result: Ok(()) })
                 });
                 return;
             }
@@ -410,15 +410,15 @@ impl Harness {
 
     fn remove_etcd_member(&mut self, command_id: u32, replica: MasterId) {
         let voters = self.etcd_members.voters & !(1 << replica.0);
-        let ready = |member: u32| self.static_pods[member as usize][MasterProcess::Etcd as usize].ready;
+        let ready = |member: u32| self.static_pods[member as usize][ControlPlaneProcess::Etcd as usize].ready;
         let healthy = (0..u64::BITS).filter(|member| voters & (1 << member) != 0 && ready(*member)).count() as u32;
         let result = if healthy > voters.count_ones() / 2 { Ok(()) } else { Err(ApiError::Members) };
         if result.is_ok() {
             self.etcd_members.voters = voters;
-            self.static_pods[replica.index()][MasterProcess::Etcd as usize].ready = false;
+            self.static_pods[replica.index()][ControlPlaneProcess::Etcd as usize].ready = false;
             self.cluster_changed = true;
         }
-        self.command_results.push(Answer { order: command_id, result });
+        self.command_results.push(CommandResponse { order: command_id, result });
     }
 
     fn reboot(&mut self, node: NodeId) {
@@ -434,7 +434,7 @@ impl Harness {
     /// Simulates the tool crashing now and restarting as `actor` at time `at`.
     pub(crate) fn restart_tool(&mut self, actor: Box<dyn Actor>, at: Time) {
         self.tool_restart_count += 1;
-        (self.actor, self.wake_conditions) = (actor, Wait::until(at));
+        (self.actor, self.wake_conditions) = (actor, Wakeups::until(at));
         self.command_results.clear();
     }
 
@@ -447,7 +447,7 @@ impl Harness {
             });
         }
         if tool_process_id == self.tool_restart_count {
-            self.command_results.push(Answer { order: command_id, result });
+            self.command_results.push(CommandResponse { order: command_id, result });
         }
     }
 
@@ -499,12 +499,12 @@ impl Harness {
     fn append_log_line(&mut self, text: String) {
         self.log.push((self.now, text));
     }
-    fn timeline_unit_name(&self, unit: Unit) -> String {
+    fn timeline_unit_name(&self, unit: UpgradeUnit) -> String {
         match unit {
-            Unit::Node(node) => self.instances[node].label.clone(),
-            Unit::Pool(pool) => self.spec.pools[pool].name.clone(),
-            Unit::Masters => "masters".to_owned(),
-            Unit::Cluster => "cluster".to_owned(),
+            UpgradeUnit::Node(node) => self.instances[node].label.clone(),
+            UpgradeUnit::Pool(pool) => self.spec.pools[pool].name.clone(),
+            UpgradeUnit::Masters => "masters".to_owned(),
+            UpgradeUnit::Cluster => "cluster".to_owned(),
         }
     }
     fn describe_command(&self, command: Command) -> String {
@@ -572,7 +572,7 @@ impl Harness {
     pub(crate) fn with_two_pdbs(mut spec: Spec) -> Spec {
         let mut second = spec.budgets[0].clone();
         second.name = "web-too".to_owned();
-        second.rule = crate::world::spec::BudgetRule::MinAvailable(IntOrPercent::Int(1));
+        second.rule = crate::world::spec::PdbRule::MinAvailable(IntOrPercent::Int(1));
         spec.budgets.push(second);
         spec
     }

@@ -1,9 +1,12 @@
 //! Host requirements of Kubernetes versions. If one is unmet, the kubelet cannot start and the upgrade stops at the
 //! first node.
 
+// The names of earlier releases.
+pub use self::{HOST_REQUIREMENTS as OF_HOSTS, HostRequirement as Need};
+
 /// A host requirement that a kubelet version introduces, or a feature that it drops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Need {
+pub struct HostRequirement {
     /// The Kubernetes 1.x minor version that introduces the requirement.
     pub minor: u16,
     /// What fails on a node whose host does not meet the requirement.
@@ -12,13 +15,13 @@ pub struct Need {
     pub help: &'static str,
 }
 
-const fn host_requirement(minor: u16, description: &'static str, help: &'static str) -> Need {
-    Need { minor, what: description, help }
+const fn host_requirement(minor: u16, description: &'static str, help: &'static str) -> HostRequirement {
+    HostRequirement { minor, what: description, help }
 }
 
 /// The host requirements up to Kubernetes 1.36, sorted by minor version. Sources: the releases' changelogs;
 /// `pkg/kubelet/apis/config/v1beta1/defaults.go` (failCgroupV1), `cmd/kubelet/app/options`.
-pub static OF_HOSTS: [Need; 4] = [
+pub static HOST_REQUIREMENTS: [HostRequirement; 4] = [
     host_requirement(
         24,
         "the kubelet no longer supports Docker Engine (dockershim) and fails to start with dockershim flags such as \
@@ -39,8 +42,8 @@ pub static OF_HOSTS: [Need; 4] = [
     host_requirement(36, "containerd 1.x is no longer supported", "upgrade nodes to containerd 2.0 or later"),
 ];
 
-/// The host requirements from Kubernetes 1.37 on. Kept apart from [`OF_HOSTS`], whose array length is public API.
-static HOST_REQUIREMENTS_SINCE_1_37: &[Need] = &[host_requirement(
+/// The host requirements from Kubernetes 1.37 on. Kept apart from [`HOST_REQUIREMENTS`], whose array length is public API.
+static HOST_REQUIREMENTS_SINCE_1_37: &[HostRequirement] = &[host_requirement(
     37,
     "the kubelet fails to start with cAdvisor flags such as --containerd or --machine-id-file, and pods with \
          different SELinux labels can no longer share a volume on one node (SELinuxMount)",
@@ -49,8 +52,8 @@ static HOST_REQUIREMENTS_SINCE_1_37: &[Need] = &[host_requirement(
 )];
 
 /// All known host requirements, sorted by minor version.
-pub(crate) fn host_requirements() -> impl Iterator<Item = &'static Need> {
-    OF_HOSTS.iter().chain(HOST_REQUIREMENTS_SINCE_1_37)
+pub(crate) fn host_requirements() -> impl Iterator<Item = &'static HostRequirement> {
+    HOST_REQUIREMENTS.iter().chain(HOST_REQUIREMENTS_SINCE_1_37)
 }
 
 #[cfg(test)]

@@ -22,23 +22,26 @@ use crate::world::components::static_pods::StaticPods;
 use crate::world::ids::{ClientId, MasterId, NodeId, PoolId, ZoneId};
 use crate::world::messages::effects::{Ctx, Effects};
 use crate::world::messages::fact::Fact;
-use crate::world::messages::reported::{Changes, Instance};
+use crate::world::messages::reported::{Instance, VisibleChanges};
 use crate::world::purpose::Purpose;
-use crate::world::spec::{AppSpec, ClusterLayout, Place, ServiceKind, Spec};
+use crate::world::spec::{AppSpec, ClientPlacement, ClusterLayout, ServiceKind, Spec};
 use crate::world::store::{Change, Component, NodeObject, NodeReady, Phase, Revision, Store};
 use crate::world::tables::network::Network;
-use crate::world::tables::pulse::{LEASE_RENEW, Pulses};
-use crate::world::tables::rules::Rules;
+use crate::world::tables::pulse::{Heartbeats, LEASE_RENEW};
+use crate::world::tables::rules::ProxyRules;
 use crate::world::tables::runtimes::Runtimes;
 use crate::world::tables::serving::ServingTable;
-use crate::world::tables::targets::Targets;
+use crate::world::tables::targets::LbTargets;
 use crate::world::tables::watch::{ClientKind, Watches};
 use crate::world::traffic::Traffic;
+
+// The names of earlier releases.
+pub use self::UnschedulableAtStart as NeverHealthy;
 
 /// Error: some pods cannot be scheduled even before the upgrade starts.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("only {placed} of the {replicas} pods of workload {app} can be scheduled: {why}")]
-pub struct NeverHealthy {
+pub struct UnschedulableAtStart {
     /// Name of the workload with unschedulable pods.
     pub app: String,
     /// Number of the workload's pods that could be scheduled.
@@ -49,11 +52,11 @@ pub struct NeverHealthy {
     pub why: String,
 }
 
-/// The error reason ([`NeverHealthy`]) for initial pods that need the same ReadWriteOnce volume on different nodes.
+/// The error reason ([`UnschedulableAtStart`]) for initial pods that need the same ReadWriteOnce volume on different nodes.
 pub(super) const RWO_VOLUME_CONFLICT_MESSAGE: &str =
     "the pods share one ReadWriteOnce volume, which is attached to another node";
 
-impl NeverHealthy {
+impl UnschedulableAtStart {
     /// Suggests a fix for pods that cannot be scheduled before the upgrade. `message` is this error's text, because
     /// callers may have kept only the text.
     pub fn fix_for(message: &str) -> &'static str {
@@ -73,12 +76,16 @@ impl World {
     ///
     /// # Errors
     /// Fails if a pod cannot be scheduled, because a cluster that starts unhealthy proves nothing about the upgrade.
-    pub fn begin(spec: Arc<Spec>, seed: u64) -> Result<World, NeverHealthy> {
+    pub fn begin(spec: Arc<Spec>, seed: u64) -> Result<World, UnschedulableAtStart> {
         World::with_layout(spec, Arc::default(), seed)
     }
 
     /// Creates a cluster in steady state at time zero, with the nodes and pods that `layout` describes.
-    pub(crate) fn with_layout(spec: Arc<Spec>, layout: Arc<ClusterLayout>, seed: u64) -> Result<World, NeverHealthy> {
+    pub(crate) fn with_layout(
+        spec: Arc<Spec>,
+        layout: Arc<ClusterLayout>,
+        seed: u64,
+    ) -> Result<World, UnschedulableAtStart> {
         let mut world = World::new_without_nodes(spec, layout, seed);
         world.add_control_plane_nodes();
         world.add_node_pools();
@@ -99,7 +106,7 @@ impl World {
         let draws = Draws::new(seed, Purpose::COUNT);
         let store = Store::with_layout(&spec, layout);
         let (watches, net, serving) = (Watches::default(), Network::default(), ServingTable::default());
-        let (pulses, rules, targets) = (Pulses::default(), Rules::default(), Targets::new(spec.apps.len()));
+        let (pulses, rules, targets) = (Heartbeats::default(), ProxyRules::default(), LbTargets::new(spec.apps.len()));
         let (runtimes, mut out) = (Runtimes::default(), Effects::default());
         let mut ctx = Ctx {
             now: Time::ZERO,
@@ -134,7 +141,7 @@ impl World {
             kubelet_clients: CopyOnWrite::default(),
             client_kinds: CopyOnWrite::default(),
             validation_always_passes: false,
-            changes: Changes::default(),
+            changes: VisibleChanges::default(),
             node_change_count: 0,
             spec,
             random_source: draws,
@@ -271,9 +278,9 @@ impl World {
             || self.spec.groups.iter().any(|group| {
                 let hosts = |app| self.store.layout().node_group_allows_workload(&self.spec, app, pool);
                 let here = match group.place {
-                    Place::Pool(place) => pool == Some(place),
-                    Place::App(app) => hosts(app),
-                    Place::Outside => false,
+                    ClientPlacement::Pool(place) => pool == Some(place),
+                    ClientPlacement::App(app) => hosts(app),
+                    ClientPlacement::Outside => false,
                 };
                 here || group.via.is_some_and(hosts)
             })

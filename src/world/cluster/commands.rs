@@ -6,11 +6,11 @@ use crate::world::cluster::{World, ctx};
 use crate::world::components::api::Route;
 use crate::world::ids::{ActorId, ClientId, MasterId, NodeId};
 use crate::world::messages::command::{Command, NodeProcess};
-use crate::world::messages::disturbance::{MasterProcess, Signal};
-use crate::world::messages::effects::{Outcome, Reply, ReplyTo, Request};
+use crate::world::messages::disturbance::{ControlPlaneProcess, Signal};
+use crate::world::messages::effects::{ApiResult, ReplyPolicy, ReplyTo, Request};
 use crate::world::messages::event::Event;
 use crate::world::messages::membership::MemberChange;
-use crate::world::messages::reported::{Goal, Reported, StaticPod};
+use crate::world::messages::reported::{ReportedState, StaticPod, TargetVersions};
 use crate::world::store::{ApiError, Change, Component};
 use crate::world::tables::watch::ClientKind;
 
@@ -19,7 +19,7 @@ enum CommandOutcome {
     /// The command is an API write, and the API will respond.
     Write(Change),
     /// The command succeeded or failed immediately.
-    Finished(Outcome),
+    Finished(ApiResult),
     /// The command is in progress. The code that completes it sends the response.
     InProgress,
 }
@@ -45,10 +45,10 @@ impl World {
                 |process, ready, runs| StaticPod { version: self.static_pods.started(master, process), ready, runs };
             let (manager, scheduler) = (self.controllers.is_running(master), self.schedulers.is_running(master));
             pods.push([
-                pod(MasterProcess::Etcd, serves(master), self.etcd.is_running(master)),
-                pod(MasterProcess::ApiServer, self.api.is_ready(master), self.api.is_running(master)),
-                pod(MasterProcess::ControllerManager, manager, manager),
-                pod(MasterProcess::Scheduler, scheduler, scheduler),
+                pod(ControlPlaneProcess::Etcd, serves(master), self.etcd.is_running(master)),
+                pod(ControlPlaneProcess::ApiServer, self.api.is_ready(master), self.api.is_running(master)),
+                pod(ControlPlaneProcess::ControllerManager, manager, manager),
+                pod(ControlPlaneProcess::Scheduler, scheduler, scheduler),
             ]);
         }
         self.api.probe(client, &mut ctx!(self))
@@ -61,12 +61,12 @@ impl World {
 
     /// Builds the view of the cluster that an upgrade tool or autoscaler sees. `api` and `static_pods` are the results
     /// of calling `reported`.
-    pub fn view<'a>(&'a self, api: Result<(), ApiError>, static_pods: &'a [[StaticPod; 4]]) -> Reported<'a> {
-        Reported {
+    pub fn view<'a>(&'a self, api: Result<(), ApiError>, static_pods: &'a [[StaticPod; 4]]) -> ReportedState<'a> {
+        ReportedState {
             now: self.now,
             api,
             spec: &self.spec,
-            goal: Goal::of(&self.spec.control_plane),
+            goal: TargetVersions::of(&self.spec.control_plane),
             members: self.etcd.member_list(),
             flattered: self.validation_always_passes,
             mark: (!self.changes.are_of_machines()).then_some(self.node_change_count),
@@ -91,7 +91,7 @@ impl World {
         let to = ReplyTo::Actor { actor, order };
         match self.dispatch_command(command, to) {
             CommandOutcome::Write(change) => {
-                self.effects.requests.push(Request { client, change, reply: Reply::Always(to) })
+                self.effects.requests.push(Request { client, change, reply: ReplyPolicy::Always(to) })
             }
             CommandOutcome::Finished(result) => {
                 self.effects.queue.push(self.now, Event::Answer { to, result });
@@ -174,12 +174,12 @@ impl World {
     }
 
     /// Starts a static pod from its replaced manifest, with new API connections.
-    pub(super) fn start_static_pod(&mut self, replica: MasterId, process: MasterProcess) {
-        if let MasterProcess::ControllerManager | MasterProcess::Scheduler = process {
+    pub(super) fn start_static_pod(&mut self, replica: MasterId, process: ControlPlaneProcess) {
+        if let ControlPlaneProcess::ControllerManager | ControlPlaneProcess::Scheduler = process {
             let machine = self.cloud.instances()[self.control_plane[replica].node].version;
             let version = self.static_pods.starts(replica, process, machine);
             let [manager, scheduler] = self.control_plane[replica].leader_election_clients;
-            let client = if process == MasterProcess::Scheduler { scheduler } else { manager };
+            let client = if process == ControlPlaneProcess::Scheduler { scheduler } else { manager };
             self.api.client_stops(client, &mut ctx!(self));
             self.api.client_starts(client, version, &mut ctx!(self));
         }
@@ -187,23 +187,23 @@ impl World {
         self.changes.all();
     }
 
-    pub(super) fn is_process_running(&self, replica: MasterId, process: MasterProcess) -> bool {
+    pub(super) fn is_process_running(&self, replica: MasterId, process: ControlPlaneProcess) -> bool {
         match process {
-            MasterProcess::Etcd => self.etcd.is_running(replica),
-            MasterProcess::ApiServer => self.api.is_running(replica),
-            MasterProcess::ControllerManager => self.controllers.is_running(replica),
-            MasterProcess::Scheduler => self.schedulers.is_running(replica),
+            ControlPlaneProcess::Etcd => self.etcd.is_running(replica),
+            ControlPlaneProcess::ApiServer => self.api.is_running(replica),
+            ControlPlaneProcess::ControllerManager => self.controllers.is_running(replica),
+            ControlPlaneProcess::Scheduler => self.schedulers.is_running(replica),
         }
     }
 
-    pub(super) fn stop_replica_process(&mut self, replica: MasterId, process: MasterProcess, signal: Signal) {
+    pub(super) fn stop_replica_process(&mut self, replica: MasterId, process: ControlPlaneProcess, signal: Signal) {
         match process {
-            MasterProcess::Etcd => self.etcd.signal(replica, signal, &mut ctx!(self)),
-            MasterProcess::ApiServer => self.api.signal(replica, signal, &mut ctx!(self)),
-            MasterProcess::ControllerManager => {
+            ControlPlaneProcess::Etcd => self.etcd.signal(replica, signal, &mut ctx!(self)),
+            ControlPlaneProcess::ApiServer => self.api.signal(replica, signal, &mut ctx!(self)),
+            ControlPlaneProcess::ControllerManager => {
                 self.stop_leader_elected_component(replica, Component::ControllerManager, signal)
             }
-            MasterProcess::Scheduler => self.stop_leader_elected_component(replica, Component::Scheduler, signal),
+            ControlPlaneProcess::Scheduler => self.stop_leader_elected_component(replica, Component::Scheduler, signal),
         }
     }
 
@@ -217,11 +217,11 @@ impl World {
         self.api.process_is(client, false, &mut ctx!(self));
     }
 
-    pub(super) fn start_replica_process(&mut self, replica: MasterId, process: MasterProcess) {
+    pub(super) fn start_replica_process(&mut self, replica: MasterId, process: ControlPlaneProcess) {
         let node = self.control_plane[replica].node;
         let in_the_way = match process {
-            MasterProcess::ApiServer => self.api.holds_port(replica),
-            MasterProcess::Etcd | MasterProcess::ControllerManager | MasterProcess::Scheduler => {
+            ControlPlaneProcess::ApiServer => self.api.holds_port(replica),
+            ControlPlaneProcess::Etcd | ControlPlaneProcess::ControllerManager | ControlPlaneProcess::Scheduler => {
                 self.is_process_running(replica, process)
             }
         };
@@ -230,15 +230,17 @@ impl World {
         }
         let version = self.static_pods.starts(replica, process, self.cloud.instances()[node].version);
         match process {
-            MasterProcess::Etcd => {
+            ControlPlaneProcess::Etcd => {
                 let version = self.etcd_version(version);
                 self.etcd.start(replica, version, &mut ctx!(self));
             }
-            MasterProcess::ApiServer => self.api.start(replica, node, version, &mut ctx!(self)),
-            MasterProcess::ControllerManager => {
+            ControlPlaneProcess::ApiServer => self.api.start(replica, node, version, &mut ctx!(self)),
+            ControlPlaneProcess::ControllerManager => {
                 self.start_leader_elected_component(replica, Component::ControllerManager, version)
             }
-            MasterProcess::Scheduler => self.start_leader_elected_component(replica, Component::Scheduler, version),
+            ControlPlaneProcess::Scheduler => {
+                self.start_leader_elected_component(replica, Component::Scheduler, version)
+            }
         }
     }
 

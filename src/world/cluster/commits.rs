@@ -3,14 +3,14 @@
 use crate::world::behaviour::Behaviour;
 use crate::world::cluster::{World, ctx};
 use crate::world::ids::{PodId, RequestId};
-use crate::world::messages::effects::Outcome;
+use crate::world::messages::effects::ApiResult;
 use crate::world::messages::fact::Fact;
-use crate::world::store::{Change, NodeReady, Revision, Touched};
+use crate::world::store::{Change, ModifiedObject, NodeReady, Revision};
 use crate::world::tables::watch::ClientKind;
 
 impl World {
     /// Handles etcd's result for a request: applies a committed write to the store, or passes the result to its sender.
-    pub(super) fn on_etcd_result(&mut self, request: RequestId, result: Outcome) {
+    pub(super) fn on_etcd_result(&mut self, request: RequestId, result: ApiResult) {
         if self.probes.owns(request) {
             return self.on_synthetic_probe_etcd_result(request, result);
         }
@@ -50,7 +50,7 @@ impl World {
     }
 
     /// Applies a change to the store now, and publishes it to watchers and observers.
-    pub(super) fn commit_to_store(&mut self, change: &Change) -> Outcome {
+    pub(super) fn commit_to_store(&mut self, change: &Change) -> ApiResult {
         if let Change::Renew { node } = change {
             self.node_heartbeats.renewed(*node, self.now);
             return Ok(());
@@ -103,12 +103,12 @@ impl World {
         let (mut nodes, mut endpoints) = (false, None);
         for touched in self.store.objects_in_last_write() {
             match touched {
-                Touched::Node(node) => {
+                ModifiedObject::Node(node) => {
                     nodes = true;
                     self.balancers.recheck_l2_announcements(node, &mut ctx!(self));
                     (self.changes.any, self.changes.machines) = (true, true);
                 }
-                Touched::Pod(pod) => {
+                ModifiedObject::Pod(pod) => {
                     self.changes.any = true;
                     let object = self.store.pods().now(pod);
                     if object.gone {
@@ -119,10 +119,10 @@ impl World {
                         endpoints = Some(object.app);
                     }
                 }
-                Touched::Budget(_) => self.changes.any = true,
-                Touched::Endpoint(pod) => endpoints = Some(self.store.pods().app(pod)),
-                Touched::Deployment(app) => self.changes.any |= self.store.deployments().now(app).stalls,
-                Touched::Set(_) | Touched::Lease(_) | Touched::Volume(_) => {}
+                ModifiedObject::Budget(_) => self.changes.any = true,
+                ModifiedObject::Endpoint(pod) => endpoints = Some(self.store.pods().app(pod)),
+                ModifiedObject::Deployment(app) => self.changes.any |= self.store.deployments().now(app).stalls,
+                ModifiedObject::Set(_) | ModifiedObject::Lease(_) | ModifiedObject::Volume(_) => {}
             }
         }
         if nodes {
@@ -145,7 +145,7 @@ impl World {
         match change {
             Change::CreatePod { .. } | Change::CreatePodAt { .. } => {
                 for touched in store.objects_in_last_write() {
-                    if let Touched::Pod(pod) = touched {
+                    if let ModifiedObject::Pod(pod) = touched {
                         facts.push(Fact::PodCreated { pod });
                     }
                 }

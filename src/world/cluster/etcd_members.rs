@@ -3,7 +3,7 @@
 use crate::base::Id;
 use crate::world::cluster::{ControlPlaneReplica, World, ctx};
 use crate::world::ids::{MasterId, NodeId, RequestId, ZoneId};
-use crate::world::messages::effects::{Outcome, ReplyTo};
+use crate::world::messages::effects::{ApiResult, ReplyTo};
 use crate::world::messages::event::Event;
 use crate::world::messages::membership::{MemberChange, MemberRefusal};
 use crate::world::store::ApiError;
@@ -76,7 +76,7 @@ impl World {
         }
     }
 
-    pub(super) fn on_etcd_member_change_result(&mut self, request: RequestId, result: Outcome) {
+    pub(super) fn on_etcd_member_change_result(&mut self, request: RequestId, result: ApiResult) {
         self.changes.all();
         let waiting = &mut self.etcd_member_changes.waiting;
         let Some(place) = waiting.iter().position(|(id, _)| *id == request) else { return };

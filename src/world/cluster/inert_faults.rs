@@ -6,7 +6,7 @@ use crate::base::Name;
 use crate::world::cluster::World;
 use crate::world::components::cloud::CloudDisturbance;
 use crate::world::components::etcd::EtcdDisturbance;
-use crate::world::components::kubelet::{Doomed, KubeletDisturbance};
+use crate::world::components::kubelet::{CrashTarget, KubeletDisturbance};
 use crate::world::messages::disturbance::Disturbance;
 use crate::world::store::{Component, LeaseObject, Revision};
 
@@ -52,8 +52,8 @@ impl World {
             | Disturbance::Cloud(CloudDisturbance::MendFlap(node) | CloudDisturbance::MendBoot(node))
             | Disturbance::MendFlap(node)
             | Disturbance::MendBoot(node) => !self.cloud.instances()[node].running && !self.net.host(node).powered,
-            Disturbance::Kubelet(KubeletDisturbance::ContainersLive(Doomed::Pod(pod)))
-            | Disturbance::ContainersLive(Doomed::Pod(pod)) => self.store.pods().now(pod).gone,
+            Disturbance::Kubelet(KubeletDisturbance::ContainersLive(CrashTarget::Pod(pod)))
+            | Disturbance::ContainersLive(CrashTarget::Pod(pod)) => self.store.pods().now(pod).gone,
             // Assume that the target of any other kind of fault still exists. That can lengthen a run but never changes
             // its result.
             _ => false,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::base::Id;
-use crate::world::cluster::begin::{NeverHealthy, RWO_VOLUME_CONFLICT_MESSAGE};
+use crate::world::cluster::begin::{RWO_VOLUME_CONFLICT_MESSAGE, UnschedulableAtStart};
 use crate::world::cluster::{World, ctx};
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::spec::{InitialPod, PodHealth, WorkloadKind};
@@ -11,7 +11,7 @@ use crate::world::store::{Change, Endpoint, Phase};
 
 impl World {
     /// Binds the pods that the scenario lists to their nodes, and lets the scheduler place all others.
-    pub(super) fn place_initial_pods(&mut self) -> Result<(), NeverHealthy> {
+    pub(super) fn place_initial_pods(&mut self) -> Result<(), UnschedulableAtStart> {
         let unbound = self.create_scenario_pods();
         self.schedulers.prepare(&mut ctx!(self));
         // Place DaemonSet pods first, because in a real cluster they start as soon as their node joins.
@@ -46,7 +46,12 @@ impl World {
                 let app = self.store.pods().app(pod);
                 let pods = self.store.pods_of(app);
                 let placed = pods.iter().filter(|pod| self.store.pods().now(**pod).node.is_some()).count() as u32;
-                Err(NeverHealthy { app: self.spec.apps[app].name.clone(), placed, replicas: pods.len() as u32, why })
+                Err(UnschedulableAtStart {
+                    app: self.spec.apps[app].name.clone(),
+                    placed,
+                    replicas: pods.len() as u32,
+                    why,
+                })
             }
             Some(_) | None => Ok(()),
         }

@@ -5,7 +5,7 @@ use crate::world::cluster::{World, ctx};
 use crate::world::components::cloud::CloudNotice;
 use crate::world::components::kubelet::KubeletFlaw;
 use crate::world::ids::{NodeId, PoolId, ZoneId};
-use crate::world::messages::disturbance::{Flaw, MasterProcess, Signal};
+use crate::world::messages::disturbance::{ControlPlaneProcess, InstanceDefect, Signal};
 use crate::world::store::{Component, Revision};
 
 impl World {
@@ -121,7 +121,7 @@ impl World {
         self.on_host_changed(node);
         if let Some(master) = self.control_plane_replica_on(node) {
             let [etcd, server, manager, scheduler] =
-                MasterProcess::ALL.map(|process| self.static_pods.starts(master, process, version));
+                ControlPlaneProcess::ALL.map(|process| self.static_pods.starts(master, process, version));
             match self.etcd.standing(master) {
                 Some(_) => {
                     let etcd = self.etcd_version(etcd);
@@ -138,9 +138,9 @@ impl World {
             self.schedulers.start(master, scheduler, &mut ctx!(self));
         }
         match self.cloud.flaw(node) {
-            Some(Flaw::NeverRegisters) => self.kubelets.set_flaw(node, Some(KubeletFlaw::NeverRegisters)),
-            Some(Flaw::NeverReady) => self.kubelets.set_flaw(node, Some(KubeletFlaw::NeverReady)),
-            Some(Flaw::NeverBoots) | None => {}
+            Some(InstanceDefect::NeverRegisters) => self.kubelets.set_flaw(node, Some(KubeletFlaw::NeverRegisters)),
+            Some(InstanceDefect::NeverReady) => self.kubelets.set_flaw(node, Some(KubeletFlaw::NeverReady)),
+            Some(InstanceDefect::NeverBoots) | None => {}
         }
         self.api.client_starts(self.kubelet_clients[node], version, &mut ctx!(self));
         self.kubelets.machine_up(node, version, &mut ctx!(self));

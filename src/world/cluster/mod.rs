@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 use crate::base::{CopyOnWrite, IdVec, Time};
 use crate::engine::Draws;
-use crate::engine::queue::Popped;
+use crate::engine::queue::PoppedEvent;
 use crate::world::cluster::etcd_members::PendingEtcdMemberChanges;
 use crate::world::cluster::restore::EtcdBackups;
 use crate::world::components::api::{Api, ApiEvent};
@@ -35,19 +35,22 @@ use crate::world::components::routers::Routers;
 use crate::world::components::scheduler::{SchedulerEvent, Schedulers, Unschedulable};
 use crate::world::components::static_pods::StaticPods;
 use crate::world::ids::{ActorId, AppId, ClientId, FaultId, MasterId, NodeId, PodId};
-use crate::world::messages::effects::{Ctx, Effects, Outcome, ReplyTo};
+use crate::world::messages::effects::{ApiResult, Ctx, Effects, ReplyTo};
 use crate::world::messages::event::Event;
-use crate::world::messages::reported::Changes;
+use crate::world::messages::reported::VisibleChanges;
 use crate::world::spec::Spec;
 use crate::world::store::{Component, Revision, Store};
 use crate::world::tables::network::Network;
-use crate::world::tables::pulse::Pulses;
-use crate::world::tables::rules::Rules;
+use crate::world::tables::pulse::Heartbeats;
+use crate::world::tables::rules::ProxyRules;
 use crate::world::tables::runtimes::Runtimes;
 use crate::world::tables::serving::ServingTable;
-use crate::world::tables::targets::Targets;
+use crate::world::tables::targets::LbTargets;
 use crate::world::tables::watch::{ClientKind, Watches};
 use crate::world::traffic::Traffic;
+
+// The names of earlier releases.
+pub use self::ExternalEvent as Outside;
 
 /// The current instance and API clients of one control-plane replica.
 #[derive(Clone, Debug)]
@@ -68,10 +71,10 @@ pub struct World {
     watches: Watches,
     pub(super) net: Network,
     serving: ServingTable,
-    node_heartbeats: Pulses,
-    proxy_rules: Rules,
+    node_heartbeats: Heartbeats,
+    proxy_rules: ProxyRules,
     container_runtimes: Runtimes,
-    balancer_targets: Targets,
+    balancer_targets: LbTargets,
     effects: Effects,
     etcd: Etcd,
     pub(super) api: Api,
@@ -96,14 +99,14 @@ pub struct World {
     /// Whether an injected fault makes cluster validation pass regardless of the cluster's health.
     validation_always_passes: bool,
     /// Changes that upgrade tools and autoscalers can see, accumulated since the last `take_changes`.
-    changes: Changes,
+    changes: VisibleChanges,
     /// Counts changes to instances, Node objects and static pods.
     node_change_count: u64,
 }
 
 /// An event that the simulated cluster (`World`) returns to its caller to handle, such as an upgrade tool's timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outside {
+pub enum ExternalEvent {
     /// The timer of an upgrade tool, rollout or autoscaler fired.
     Alarm {
         /// The upgrade tool, rollout or autoscaler to wake.
@@ -118,7 +121,7 @@ pub enum Outside {
         /// The command's sequence number.
         order: u32,
         /// The result of the command.
-        result: Outcome,
+        result: ApiResult,
     },
     /// A fault is due to be injected.
     Strike(FaultId),
@@ -150,7 +153,7 @@ use ctx;
 
 impl World {
     /// Processes one simulation event, or returns it if the caller must handle it (such as an upgrade tool's timer).
-    pub fn step(&mut self, popped: Popped<Event>) -> Option<Outside> {
+    pub fn step(&mut self, popped: PoppedEvent<Event>) -> Option<ExternalEvent> {
         debug_assert!(self.now <= popped.at, "simulated time moved backwards: the next event is in the past");
         self.now = popped.at;
         match popped.event {
@@ -172,15 +175,15 @@ impl World {
             }
             Event::Traffic(event) => self.traffic.step(event, &mut ctx!(self)),
             Event::Actor { actor: OPERATOR_TIMER_ACTOR_ID, alarm } => self.on_app_operator_timer(alarm as usize),
-            Event::Actor { actor, alarm } => return Some(Outside::Alarm { actor, alarm }),
+            Event::Actor { actor, alarm } => return Some(ExternalEvent::Alarm { actor, alarm }),
             Event::Answer { to, result } => {
                 if let ReplyTo::Actor { actor, order } = to {
-                    return Some(Outside::Answer { actor, order, result });
+                    return Some(ExternalEvent::Answer { actor, order, result });
                 }
                 self.deliver_response(to, result);
             }
-            Event::Fault(fault) => return Some(Outside::Strike(fault)),
-            Event::Repair(fault) => return Some(Outside::Repair(fault)),
+            Event::Fault(fault) => return Some(ExternalEvent::Strike(fault)),
+            Event::Repair(fault) => return Some(ExternalEvent::Repair(fault)),
             Event::StaticPod(event) => {
                 let runs = self.is_process_running(event.master, event.process);
                 self.static_pods.step(event, runs, &mut ctx!(self));
@@ -221,7 +224,7 @@ impl World {
         }
     }
 
-    fn deliver_response(&mut self, to: ReplyTo, result: Outcome) {
+    fn deliver_response(&mut self, to: ReplyTo, result: ApiResult) {
         let mut ctx = ctx!(self);
         match to {
             ReplyTo::Kubelet { node, token } => {
@@ -375,7 +378,7 @@ impl World {
         self.changes.any || self.changes.are_of_machines()
     }
     /// Returns and clears the cluster changes since the last call. Covers only what upgrade tools and autoscalers see.
-    pub fn take_changes(&mut self) -> Changes {
+    pub fn take_changes(&mut self) -> VisibleChanges {
         self.node_change_count += u64::from(self.changes.are_of_machines());
         std::mem::take(&mut self.changes)
     }

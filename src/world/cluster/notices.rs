@@ -9,7 +9,7 @@ use crate::world::components::kubelet::KubeletNotice;
 use crate::world::components::static_pods::StaticPodNotice;
 use crate::world::ids::{ClientId, MasterId, NodeId, PodId};
 use crate::world::messages::command::NodeProcess;
-use crate::world::messages::disturbance::{MasterProcess, Signal};
+use crate::world::messages::disturbance::{ControlPlaneProcess, Signal};
 use crate::world::messages::effects::Notice;
 use crate::world::messages::fact::Fact;
 use crate::world::purpose::Purpose;
@@ -46,7 +46,9 @@ impl World {
             Notice::Joining(JoinNotice::Reconfigure(change, master)) => {
                 self.submit_etcd_member_change(change, EtcdMemberChangeRequester::Join(master));
             }
-            Notice::Joining(JoinNotice::StartMember(master)) => self.start_replica_process(master, MasterProcess::Etcd),
+            Notice::Joining(JoinNotice::StartMember(master)) => {
+                self.start_replica_process(master, ControlPlaneProcess::Etcd)
+            }
         }
     }
 
@@ -62,7 +64,7 @@ impl World {
             KubeletNotice::Emptied(node) => self.cloud.stops(node, &mut ctx!(self)),
             KubeletNotice::RestartsStaticPods(node) => {
                 let Some(master) = self.control_plane_replica_on(node) else { return };
-                for process in MasterProcess::ALL {
+                for process in ControlPlaneProcess::ALL {
                     self.static_pods.restart(master, process, &mut ctx!(self));
                 }
             }
@@ -256,7 +258,7 @@ impl World {
         }
         if component == Component::ControllerManager {
             let leader =
-                is_leader.then(|| (self.static_pods.started(replica, MasterProcess::ControllerManager), client));
+                is_leader.then(|| (self.static_pods.started(replica, ControlPlaneProcess::ControllerManager), client));
             self.balancers.controller_is(leader, &mut ctx!(self));
         }
     }

@@ -5,7 +5,7 @@ use crate::world::components::api::ApiEvent;
 use crate::world::components::operators::{Operators, initial_leader_pod};
 use crate::world::ids::{AppId, PodId, RequestId, WebhookId};
 use crate::world::messages::fact::Fact;
-use crate::world::store::{Change, Endpoint, ReplicatedAppStatus, Touched};
+use crate::world::store::{Change, Endpoint, ModifiedObject, ReplicatedAppStatus};
 
 impl World {
     /// Labels the initial leader pod of each replicated application, and removes the endpoints of its other roles.
@@ -55,8 +55,8 @@ impl World {
         let mut concerned = Vec::new();
         for touched in self.store.objects_in_last_write() {
             match touched {
-                Touched::Node(_) => concerned.extend(0..layout.applications.len()),
-                Touched::Pod(pod) => {
+                ModifiedObject::Node(_) => concerned.extend(0..layout.applications.len()),
+                ModifiedObject::Pod(pod) => {
                     let app = self.store.pods().app(pod);
                     let is_used = |index: &usize| {
                         layout.applications[*index].node_storage.as_ref().is_some_and(|it| it.used_by.contains(&app))
@@ -64,12 +64,12 @@ impl World {
                     concerned.extend(layout.application_index.get(&app));
                     concerned.extend((0..layout.applications.len()).filter(is_used));
                 }
-                Touched::Endpoint(_)
-                | Touched::Budget(_)
-                | Touched::Set(_)
-                | Touched::Deployment(_)
-                | Touched::Lease(_)
-                | Touched::Volume(_) => {}
+                ModifiedObject::Endpoint(_)
+                | ModifiedObject::Budget(_)
+                | ModifiedObject::Set(_)
+                | ModifiedObject::Deployment(_)
+                | ModifiedObject::Lease(_)
+                | ModifiedObject::Volume(_) => {}
             }
         }
         concerned.into_iter().for_each(|index| self.reconcile_replicated_app(index));

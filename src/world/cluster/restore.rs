@@ -18,8 +18,8 @@ use crate::base::{Id, Span, Time};
 use crate::world::cluster::{World, ctx};
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::command::NodeProcess;
-use crate::world::messages::disturbance::{MasterProcess, Signal};
-use crate::world::messages::effects::{Outcome, ReplyTo};
+use crate::world::messages::disturbance::{ControlPlaneProcess, Signal};
+use crate::world::messages::effects::{ApiResult, ReplyTo};
 use crate::world::messages::event::Event;
 use crate::world::messages::fact::Fact;
 use crate::world::store::{ApiError, Change, NodeReady, Store};
@@ -43,7 +43,7 @@ pub(super) struct EtcdBackups {
 
 impl World {
     /// Takes an etcd snapshot. Fails if no member can serve requests.
-    pub(super) fn take_etcd_snapshot(&mut self) -> Outcome {
+    pub(super) fn take_etcd_snapshot(&mut self) -> ApiResult {
         if !self.control_plane.ids().any(|master| self.etcd.serves(master)) {
             return Err(ApiError::Unavailable);
         }
@@ -57,7 +57,7 @@ impl World {
     }
 
     /// Starts restoring etcd from the latest snapshot. `reply_to` is notified when the restore completes.
-    pub(super) fn start_etcd_restore(&mut self, reply_to: Option<ReplyTo>) -> Outcome {
+    pub(super) fn start_etcd_restore(&mut self, reply_to: Option<ReplyTo>) -> ApiResult {
         if self.backups.newest.is_none() {
             return Err(ApiError::NotFound);
         }
@@ -81,7 +81,7 @@ impl World {
         let vanished = self.restore_store_from_snapshot(&saved.store, saved.at);
         self.backups.newest = Some(saved);
         for master in self.control_plane.ids() {
-            for process in [MasterProcess::Etcd, MasterProcess::ApiServer] {
+            for process in [ControlPlaneProcess::Etcd, ControlPlaneProcess::ApiServer] {
                 self.start_replica_process(master, process);
             }
         }

@@ -2,9 +2,9 @@
 
 use crate::base::Span;
 use crate::world::cluster::{World, ctx};
-use crate::world::components::probe::{Flight, ProbeEvent, Probes};
+use crate::world::components::probe::{ProbeEvent, ProbeRequest, Probes};
 use crate::world::ids::{MasterId, RequestId};
-use crate::world::messages::effects::Outcome;
+use crate::world::messages::effects::ApiResult;
 use crate::world::messages::event::Event;
 use crate::world::spec::ProbeKind;
 use crate::world::store::ApiError;
@@ -27,7 +27,7 @@ impl World {
         }
     }
 
-    fn synthetic_probe_kind(&self, probe_request: &Flight) -> ProbeKind {
+    fn synthetic_probe_kind(&self, probe_request: &ProbeRequest) -> ProbeKind {
         self.spec.probes[probe_request.probe].kind
     }
 
@@ -76,7 +76,7 @@ impl World {
     }
 
     /// Handles etcd's result for a synthetic probe's test request.
-    pub(super) fn on_synthetic_probe_etcd_result(&mut self, request: RequestId, result: Outcome) {
+    pub(super) fn on_synthetic_probe_etcd_result(&mut self, request: RequestId, result: ApiResult) {
         let Some(flight) = self.probes.flight(request) else { return };
         if !flight.server.is_some_and(|server| self.is_server_reachable(server)) {
             return;
@@ -91,7 +91,7 @@ impl World {
         }
     }
 
-    fn finish_synthetic_probe(&mut self, request: RequestId, result: Outcome, response_delay: Span) {
+    fn finish_synthetic_probe(&mut self, request: RequestId, result: ApiResult, response_delay: Span) {
         let Some(flight) = self.probes.ends(request, result, response_delay, &mut ctx!(self)) else { return };
         if let Some(server) = flight.server.filter(|_| flight.taken) {
             self.api.lets_probe_go(server, &mut ctx!(self));
@@ -113,9 +113,9 @@ impl World {
         self.reset_synthetic_probe_requests(server, |flight| flight.target.is_none());
     }
 
-    fn reset_synthetic_probe_requests(&mut self, server: MasterId, should_reset: impl Fn(&Flight) -> bool) {
+    fn reset_synthetic_probe_requests(&mut self, server: MasterId, should_reset: impl Fn(&ProbeRequest) -> bool) {
         let spec = &self.spec;
-        let at = |flight: &Flight| {
+        let at = |flight: &ProbeRequest| {
             flight.server == Some(server)
                 && spec.probes[flight.probe].kind == ProbeKind::ApiWrite
                 && should_reset(flight)

@@ -10,11 +10,14 @@ use std::collections::BTreeMap;
 
 use crate::base::{IdVec, Name, Span, Time};
 use crate::world::ids::{MasterId, ProbeId, RequestId};
-use crate::world::messages::effects::{Ctx, Outcome};
+use crate::world::messages::effects::{ApiResult, Ctx};
 use crate::world::messages::event::Event;
 use crate::world::messages::fact::Fact;
 use crate::world::purpose::Purpose;
 use crate::world::store::ApiError;
+
+// The names of earlier releases.
+pub use self::ProbeRequest as Flight;
 
 /// First request id for synthetic probes. Regular API clients count up from zero.
 const FIRST_API_PROBE_REQUEST_ID: u32 = 1 << 31;
@@ -39,7 +42,7 @@ pub enum ProbeEvent {
 
 /// An in-flight request of a synthetic probe (a scenario-defined client of etcd or the API server).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Flight {
+pub struct ProbeRequest {
     /// The probe that sent the request.
     pub probe: ProbeId,
     /// The control-plane node that the request was sent to, or `None` for the API load balancer.
@@ -71,7 +74,7 @@ struct ProbeClient {
 pub struct Probes {
     clients: IdVec<ProbeId, ProbeClient>,
     /// In-flight requests keyed by id, and therefore in sending order.
-    in_flight_requests: BTreeMap<u32, Flight>,
+    in_flight_requests: BTreeMap<u32, ProbeRequest>,
     next_request_id: u32,
 }
 
@@ -100,7 +103,7 @@ impl Probes {
     }
 
     /// Looks up an in-flight request. Returns `None` if it has finished.
-    pub fn flight(&self, request: RequestId) -> Option<Flight> {
+    pub fn flight(&self, request: RequestId) -> Option<ProbeRequest> {
         self.in_flight_requests.get(&request.0).copied()
     }
 
@@ -113,7 +116,7 @@ impl Probes {
     }
 
     /// Returns the synthetic probes' in-flight requests for which `wanted` is true, oldest first.
-    pub fn matching(&self, wanted: impl Fn(&Flight) -> bool) -> Vec<RequestId> {
+    pub fn matching(&self, wanted: impl Fn(&ProbeRequest) -> bool) -> Vec<RequestId> {
         self.in_flight_requests.iter().filter(|(_, flight)| wanted(flight)).map(|(id, _)| RequestId(*id)).collect()
     }
 
@@ -124,7 +127,7 @@ impl Probes {
     }
 
     /// Samples a synthetic probe request's one-way network delay. `leg` is 0 for the request and 1 for the response.
-    pub fn wire(flight: &Flight, leg: u64, ctx: &Ctx<'_>) -> Span {
+    pub fn wire(flight: &ProbeRequest, leg: u64, ctx: &Ctx<'_>) -> Span {
         let (name, ordinal) = flight.key;
         ctx.spec.timings.network.sample(&mut ctx.draw(Purpose::Network, name.part(leg), ordinal))
     }
@@ -159,7 +162,8 @@ impl Probes {
         client.in_flight += 1;
         let id = FIRST_API_PROBE_REQUEST_ID | self.next_request_id;
         self.next_request_id = (self.next_request_id + 1) & !FIRST_API_PROBE_REQUEST_ID;
-        self.in_flight_requests.insert(id, Flight { probe, target, server: None, sent: ctx.now, taken: false, key });
+        self.in_flight_requests
+            .insert(id, ProbeRequest { probe, target, server: None, sent: ctx.now, taken: false, key });
         RequestId(id)
     }
 
@@ -176,7 +180,7 @@ impl Probes {
     /// Returns a synthetic probe's timed-out requests, and schedules the timeout of its oldest remaining request.
     pub fn overdue(&mut self, probe: ProbeId, ctx: &mut Ctx<'_>) -> Vec<RequestId> {
         let limit = ctx.spec.probes[probe].timeout;
-        let due = |flight: &Flight| flight.probe == probe && flight.sent + limit <= ctx.now;
+        let due = |flight: &ProbeRequest| flight.probe == probe && flight.sent + limit <= ctx.now;
         let overdue = self.matching(due);
         self.clients[probe].timeout_scheduled = false;
         let rest = self.in_flight_requests.values().find(|flight| flight.probe == probe && !due(flight));
@@ -189,9 +193,15 @@ impl Probes {
 
     /// Records the result of a synthetic probe's request. `back` is the network delay of the response. Returns the
     /// request, or `None` if it had already finished.
-    pub fn ends(&mut self, request: RequestId, result: Outcome, back: Span, ctx: &mut Ctx<'_>) -> Option<Flight> {
+    pub fn ends(
+        &mut self,
+        request: RequestId,
+        result: ApiResult,
+        back: Span,
+        ctx: &mut Ctx<'_>,
+    ) -> Option<ProbeRequest> {
         let flight = self.in_flight_requests.remove(&request.0)?;
-        let Flight { probe, target, sent, .. } = flight;
+        let ProbeRequest { probe, target, sent, .. } = flight;
         let spec = &ctx.spec.probes[probe];
         let (name, ordinal) = flight.key;
         let noted = spec.reaction.sample(&mut ctx.draw(Purpose::ProbeOverhead, name.part(1), ordinal));
@@ -214,13 +224,13 @@ impl Probes {
 mod tests {
     use super::*;
     use crate::engine::Dist;
-    use crate::world::spec::{PlaneProbeSpec, ProbeKind, ProbeTarget};
+    use crate::world::spec::{ControlPlaneProbeSpec, ProbeKind, ProbeTarget};
     use crate::world::testkit::{FakeCluster, small_spec};
 
     const TEST_PROBE_ID: ProbeId = ProbeId(0);
 
-    fn cluster_with_probe(customize_probe: impl FnOnce(&mut PlaneProbeSpec)) -> FakeCluster {
-        let mut probe = PlaneProbeSpec {
+    fn cluster_with_probe(customize_probe: impl FnOnce(&mut ControlPlaneProbeSpec)) -> FakeCluster {
+        let mut probe = ControlPlaneProbeSpec {
             name: "puts".to_owned(),
             kind: ProbeKind::EtcdPut,
             target: ProbeTarget::Master(MasterId(1)),

@@ -5,7 +5,7 @@
 
 use crate::base::{IdVec, Name, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
-use crate::world::bucket::Bucket;
+use crate::world::bucket::TokenBucket;
 use crate::world::ids::{ClientId, NodeId};
 use crate::world::messages::effects::{Ctx, Notice};
 use crate::world::messages::event::Event;
@@ -51,7 +51,7 @@ struct KubeProxy {
     sync_pending: bool,
     generation: u32,
     sync_count: u32,
-    rate_limiter: Bucket,
+    rate_limiter: TokenBucket,
     /// Minimum time from the end of one kube-proxy rule sync to the start of the next.
     min_sync_pause: Span,
     next_sync_allowed_at: Time,
@@ -73,7 +73,7 @@ impl Proxies {
             sync_pending: false,
             generation: 0,
             sync_count: 0,
-            rate_limiter: Bucket::new(0, 0),
+            rate_limiter: TokenBucket::new(0, 0),
             min_sync_pause: Span::ZERO,
             next_sync_allowed_at: Time::ZERO,
         };
@@ -197,16 +197,16 @@ impl Proxies {
 /// Returns a version's sync rate limiter and its minimum pause after a sync. Source: kube-proxy
 /// `BoundedFrequencyRunner` (`minSyncPeriod`, burst); from 1.34 `pkg/proxy/runner`, which measures the interval from
 /// the end of a sync.
-fn proxy_sync_rate_limit(version: Version, ctx: &Ctx<'_>) -> (Bucket, Span) {
+fn proxy_sync_rate_limit(version: Version, ctx: &Ctx<'_>) -> (TokenBucket, Span) {
     // An eBPF proxy updates the entries of one Service at a time, so it needs no rate limit.
     if ctx.store.layout().network.has_ebpf_proxy {
-        return (Bucket::new(0, 0), Span::ZERO);
+        return (TokenBucket::new(0, 0), Span::ZERO);
     }
     let behaviour = Behaviour::of(version);
     let gap = ctx.spec.timings.proxy_min_sync.unwrap_or(behaviour.proxy_min_sync);
     match behaviour.proxy_burst {
-        1 => (Bucket::new(0, 0), gap),
-        burst => (Bucket::every(gap, burst), Span::ZERO),
+        1 => (TokenBucket::new(0, 0), gap),
+        burst => (TokenBucket::every(gap, burst), Span::ZERO),
     }
 }
 

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use crate::base::Name;
-use crate::world::bucket::Bucket;
+use crate::world::bucket::TokenBucket;
 use crate::world::ids::{AppId, ClientId, PodId};
 use crate::world::messages::effects::{Ctx, Notice};
 use crate::world::messages::event::Event;
@@ -43,7 +43,7 @@ struct IngressController {
     sync_pending: bool,
     generation: u32,
     sync_count: u32,
-    rate_limiter: Bucket,
+    rate_limiter: TokenBucket,
     /// The EndpointSlice revision that the controller's routes reflect. 0 before the first sync.
     applied_revision: Revision,
     /// The EndpointSlice revision that the route sync in progress will apply.
@@ -72,7 +72,7 @@ impl Routers {
             sync_pending: false,
             generation: 0,
             sync_count: 0,
-            rate_limiter: Bucket::new(0, 0),
+            rate_limiter: TokenBucket::new(0, 0),
             applied_revision: Revision(0),
             pending_revision: Revision(0),
         };
@@ -166,6 +166,6 @@ impl Routers {
     }
 }
 
-fn ingress_sync_rate_limiter(app: AppId, ctx: &Ctx<'_>) -> Bucket {
-    ctx.spec.apps[app].router.as_ref().map_or(Bucket::new(0, 0), |spec| Bucket::every(spec.sync_gap, 1))
+fn ingress_sync_rate_limiter(app: AppId, ctx: &Ctx<'_>) -> TokenBucket {
+    ctx.spec.apps[app].router.as_ref().map_or(TokenBucket::new(0, 0), |spec| TokenBucket::every(spec.sync_gap, 1))
 }

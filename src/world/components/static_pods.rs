@@ -8,10 +8,13 @@
 
 use crate::base::{IdVec, Name, Span, Version};
 use crate::world::ids::MasterId;
-use crate::world::messages::disturbance::MasterProcess;
+use crate::world::messages::disturbance::ControlPlaneProcess;
 use crate::world::messages::effects::{Ctx, Notice};
 use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
+
+// The names of earlier releases.
+pub use self::ManifestSwapStep as SwapTurn;
 
 /// Period of the PLEG's relist. Source: `pkg/kubelet/kubelet.go` plegRelistPeriod.
 const PLEG_RELIST_PERIOD: Span = Span::secs(1);
@@ -22,11 +25,11 @@ const STATIC_POD_GRACE_PERIOD: Span = Span::secs(30);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StaticPodNotice {
     /// The old static pod gets SIGTERM.
-    Stops(MasterId, MasterProcess),
+    Stops(MasterId, ControlPlaneProcess),
     /// The static pod did not stop within its grace period and gets SIGKILL.
-    Killed(MasterId, MasterProcess),
+    Killed(MasterId, ControlPlaneProcess),
     /// The static pod starts from the manifest on the node's disk.
-    Starts(MasterId, MasterProcess),
+    Starts(MasterId, ControlPlaneProcess),
 }
 
 /// A scheduled step in replacing a static pod. It is ignored if a newer replacement of the same pod has started.
@@ -35,16 +38,16 @@ pub struct StaticPodEvent {
     /// The control-plane node that runs the static pod.
     pub master: MasterId,
     /// The static pod being replaced.
-    pub process: MasterProcess,
+    pub process: ControlPlaneProcess,
     /// The kubelet's next step in replacing the static pod.
-    pub turn: SwapTurn,
+    pub turn: ManifestSwapStep,
     /// Sequence number of the static pod replacement, used to detect stale events.
     pub swap: u32,
 }
 
 /// The kubelet's steps in replacing a static pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SwapTurn {
+pub enum ManifestSwapStep {
     /// The kubelet acts on the new manifest and sends the old pod SIGTERM.
     Stops,
     /// The n-th PLEG relist since SIGTERM checks whether the old static pod has exited.
@@ -81,13 +84,13 @@ impl StaticPods {
     }
 
     /// Returns the version at which this control-plane static pod was last started.
-    pub fn started(&self, master: MasterId, process: MasterProcess) -> Version {
+    pub fn started(&self, master: MasterId, process: ControlPlaneProcess) -> Version {
         self.manifests[master][process as usize].started_version
     }
 
     /// Records the start of a static pod's process and returns its version. The version comes from the updated manifest
     /// or, without one, is `machine`: the version preinstalled on the instance.
-    pub fn starts(&mut self, master: MasterId, process: MasterProcess, machine: Version) -> Version {
+    pub fn starts(&mut self, master: MasterId, process: ControlPlaneProcess, machine: Version) -> Version {
         let manifest = &mut self.manifests[master][process as usize];
         manifest.started_version = manifest.manifest_version.unwrap_or(machine);
         manifest.started_version
@@ -115,17 +118,17 @@ impl StaticPods {
     }
 
     /// Makes the kubelet restart a static pod from its current manifest.
-    pub fn restart(&mut self, master: MasterId, process: MasterProcess, ctx: &mut Ctx<'_>) {
+    pub fn restart(&mut self, master: MasterId, process: ControlPlaneProcess, ctx: &mut Ctx<'_>) {
         let manifest = self.manifests[master][process as usize];
         self.swap(master, process, manifest.manifest_version.unwrap_or(manifest.started_version), ctx);
     }
 
     /// Replaces a static pod's manifest and schedules the kubelet's reaction.
-    pub fn swap(&mut self, master: MasterId, process: MasterProcess, version: Version, ctx: &mut Ctx<'_>) {
+    pub fn swap(&mut self, master: MasterId, process: ControlPlaneProcess, version: Version, ctx: &mut Ctx<'_>) {
         let manifest = &mut self.manifests[master][process as usize];
         manifest.manifest_version = Some(version);
         manifest.replacement_count += 1;
-        let event = StaticPodEvent { master, process, turn: SwapTurn::Stops, swap: manifest.replacement_count };
+        let event = StaticPodEvent { master, process, turn: ManifestSwapStep::Stops, swap: manifest.replacement_count };
         let hears = ctx.spec.timings.pod_worker;
         let after =
             hears.sample(&mut ctx.draw(Purpose::PodWorker, random_stream_name(master, process), u64::from(event.swap)));
@@ -139,28 +142,31 @@ impl StaticPods {
             return;
         }
         match turn {
-            SwapTurn::Stops => {
+            ManifestSwapStep::Stops => {
                 ctx.notify(Notice::StaticPod(StaticPodNotice::Stops(master, process)));
-                ctx.after(PLEG_RELIST_PERIOD, Event::StaticPod(StaticPodEvent { turn: SwapTurn::Looks(1), ..event }));
+                ctx.after(
+                    PLEG_RELIST_PERIOD,
+                    Event::StaticPod(StaticPodEvent { turn: ManifestSwapStep::Looks(1), ..event }),
+                );
             }
-            SwapTurn::Looks(relists) if runs => {
+            ManifestSwapStep::Looks(relists) if runs => {
                 if PLEG_RELIST_PERIOD * u64::from(relists) >= STATIC_POD_GRACE_PERIOD {
                     ctx.notify(Notice::StaticPod(StaticPodNotice::Killed(master, process)));
                 }
-                let turn = SwapTurn::Looks(relists.saturating_add(1));
+                let turn = ManifestSwapStep::Looks(relists.saturating_add(1));
                 ctx.after(PLEG_RELIST_PERIOD, Event::StaticPod(StaticPodEvent { turn, ..event }));
             }
-            SwapTurn::Looks(_) => {
+            ManifestSwapStep::Looks(_) => {
                 let mut draw = ctx.draw(Purpose::ContainerStart, random_stream_name(master, process), u64::from(swap));
                 let (sandbox, start) = (ctx.spec.timings.sandbox, ctx.spec.timings.container_start);
                 let after = sandbox.sample(&mut draw) + start.sample(&mut draw);
-                ctx.after(after, Event::StaticPod(StaticPodEvent { turn: SwapTurn::Starts, ..event }));
+                ctx.after(after, Event::StaticPod(StaticPodEvent { turn: ManifestSwapStep::Starts, ..event }));
             }
-            SwapTurn::Starts => ctx.notify(Notice::StaticPod(StaticPodNotice::Starts(master, process))),
+            ManifestSwapStep::Starts => ctx.notify(Notice::StaticPod(StaticPodNotice::Starts(master, process))),
         }
     }
 }
 
-fn random_stream_name(replica: MasterId, process: MasterProcess) -> Name {
+fn random_stream_name(replica: MasterId, process: ControlPlaneProcess) -> Name {
     Name::new("static-pod").part(u64::from(replica.0)).part(process as u64)
 }

@@ -18,7 +18,7 @@ use crate::world::components::controllers::ControllersEvent;
 use crate::world::components::scheduler::SchedulerEvent;
 use crate::world::ids::{ClientId, MasterId};
 use crate::world::messages::disturbance::Signal;
-use crate::world::messages::effects::{Ctx, Notice, Outcome, Reply, ReplyTo};
+use crate::world::messages::effects::{ApiResult, Ctx, Notice, ReplyPolicy, ReplyTo};
 use crate::world::messages::event::Event;
 use crate::world::messages::fact::Fact;
 use crate::world::purpose::Purpose;
@@ -200,7 +200,7 @@ impl Election {
         if signal == Signal::Term && releases && self.record.renewing_leader == Some(replica) {
             let change =
                 Change::Lease { component: self.component, holder: None, known: self.record.acquired_revision };
-            ctx.write(self.clients[replica.index()], change, Reply::Never);
+            ctx.write(self.clients[replica.index()], change, ReplyPolicy::Never);
             self.record.releasing = true;
         }
         self.stop_process(replica, ctx)
@@ -247,7 +247,7 @@ impl Election {
     pub(crate) fn on_acquire_response(
         &mut self,
         replica: MasterId,
-        result: Outcome,
+        result: ApiResult,
         ctx: &mut Ctx<'_>,
     ) -> Option<LeadershipChange> {
         let candidate = &mut self.candidates[replica];
@@ -279,7 +279,7 @@ impl Election {
             let holder = Some((replica, candidate.incarnation));
             let change = Change::Lease { component: self.component, holder, known: since };
             let to = lease_reply_to(self.component, replica, candidate.incarnation);
-            ctx.write(self.clients[replica.index()], change, Reply::Always(to));
+            ctx.write(self.clients[replica.index()], change, ReplyPolicy::Always(to));
         } else {
             self.schedule_lease_poll(replica, later, ctx);
         }

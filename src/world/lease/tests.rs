@@ -58,7 +58,7 @@ impl Harness {
         let mut turn = None;
         for request in std::mem::take(&mut self.fake.effects.requests) {
             let result = self.fake.store.apply(&request.change, self.fake.now).map(|_| ());
-            if let Reply::Always(ReplyTo::Controllers { master, .. } | ReplyTo::Scheduler { master, .. }) =
+            if let ReplyPolicy::Always(ReplyTo::Controllers { master, .. } | ReplyTo::Scheduler { master, .. }) =
                 request.reply
             {
                 turn = self.election.on_acquire_response(master, result, &mut self.fake.ctx()).or(turn);

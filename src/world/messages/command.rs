@@ -2,8 +2,11 @@
 
 use crate::base::{Span, Version};
 use crate::world::ids::{AppId, FaultId, MasterId, NodeId, PodId, PoolId};
-use crate::world::messages::disturbance::{MasterProcess, Signal};
-use crate::world::store::{ApiError, Delivery};
+use crate::world::messages::disturbance::{ControlPlaneProcess, Signal};
+use crate::world::store::{ApiError, DeliveryChange};
+
+// The names of earlier releases.
+pub use self::CommandResponse as Answer;
 
 /// A node-level process that can be stopped and started in place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,7 +54,7 @@ pub enum Command {
     /// API: `kubectl rollout restart`.
     RestartRollout(AppId),
     /// API: applies a progressive delivery controller's change to a workload.
-    Deliver(AppId, Delivery),
+    Deliver(AppId, DeliveryChange),
     /// Cloud: deregisters a control-plane node from the API load balancer.
     DeregisterServer(MasterId),
     /// Cloud: deregisters a node from the workloads' external load balancers.
@@ -74,7 +77,7 @@ pub enum Command {
         /// The control-plane node that runs the process.
         master: MasterId,
         /// The process to stop.
-        process: MasterProcess,
+        process: ControlPlaneProcess,
         /// The signal to send.
         signal: Signal,
     },
@@ -83,7 +86,7 @@ pub enum Command {
         /// The control-plane node on which the process starts.
         master: MasterId,
         /// The process to start.
-        process: MasterProcess,
+        process: ControlPlaneProcess,
     },
     /// Shell: stops a node-level process. Containers keep running.
     StopNodeProcess {
@@ -114,7 +117,7 @@ pub enum Command {
         /// The control-plane node that runs the static pod.
         master: MasterId,
         /// The process whose manifest is replaced.
-        process: MasterProcess,
+        process: ControlPlaneProcess,
         /// Kubernetes version of the new manifest. For etcd, it selects the etcd version bundled with that release.
         version: Version,
     },
@@ -184,7 +187,7 @@ pub enum Command {
 
 /// The result of a command, delivered to the tool or controller that issued it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Answer {
+pub struct CommandResponse {
     /// The sequence number that the issuing tool or controller gave the command.
     pub order: u32,
     /// Success, or the reason for the failure.

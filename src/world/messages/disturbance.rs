@@ -9,8 +9,13 @@ use crate::world::components::kubelet::KubeletDisturbance;
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId, ZoneId};
 use crate::world::traffic::TrafficDisturbance;
 
-pub use crate::world::components::cloud::{Flaw, Trouble};
-pub use crate::world::components::kubelet::{Doomed, Registry};
+pub use crate::world::components::cloud::{
+    InstanceDefect, InstanceDefect as Flaw, LaunchProblem, LaunchProblem as Trouble,
+};
+pub use crate::world::components::kubelet::{CrashTarget, CrashTarget as Doomed, Registry};
+
+// The names of earlier releases.
+pub use self::ControlPlaneProcess as MasterProcess;
 
 /// A termination signal sent to a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,7 +28,7 @@ pub enum Signal {
 
 /// A control-plane process. Variants are in the order in which kubeadm upgrades them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MasterProcess {
+pub enum ControlPlaneProcess {
     /// The etcd member.
     Etcd,
     /// The API server.
@@ -34,18 +39,22 @@ pub enum MasterProcess {
     Scheduler,
 }
 
-impl MasterProcess {
+impl ControlPlaneProcess {
     /// All control-plane processes, in kubeadm's upgrade order.
-    pub const ALL: [MasterProcess; 4] =
-        [MasterProcess::Etcd, MasterProcess::ApiServer, MasterProcess::ControllerManager, MasterProcess::Scheduler];
+    pub const ALL: [ControlPlaneProcess; 4] = [
+        ControlPlaneProcess::Etcd,
+        ControlPlaneProcess::ApiServer,
+        ControlPlaneProcess::ControllerManager,
+        ControlPlaneProcess::Scheduler,
+    ];
 
     /// The name of the process's static pod, as shown in reports.
     pub const fn name(self) -> &'static str {
         match self {
-            MasterProcess::Etcd => "etcd",
-            MasterProcess::ApiServer => "kube-apiserver",
-            MasterProcess::ControllerManager => "kube-controller-manager",
-            MasterProcess::Scheduler => "kube-scheduler",
+            ControlPlaneProcess::Etcd => "etcd",
+            ControlPlaneProcess::ApiServer => "kube-apiserver",
+            ControlPlaneProcess::ControllerManager => "kube-controller-manager",
+            ControlPlaneProcess::Scheduler => "kube-scheduler",
         }
     }
 }
@@ -73,7 +82,7 @@ pub enum Disturbance {
         /// The control-plane node that runs the process.
         master: MasterId,
         /// The process to stop.
-        process: MasterProcess,
+        process: ControlPlaneProcess,
         /// The signal to send.
         signal: Signal,
     },
@@ -82,7 +91,7 @@ pub enum Disturbance {
         /// The control-plane node on which the process starts.
         master: MasterId,
         /// The process to start.
-        process: MasterProcess,
+        process: ControlPlaneProcess,
     },
     /// Cuts a node's power. Everything on it stops responding, and no socket is closed.
     PowerOff(NodeId),
@@ -196,17 +205,17 @@ pub enum Disturbance {
     /// Alias of [`KubeletDisturbance::CrashSandbox`].
     CrashSandbox(PodId),
     /// Alias of [`KubeletDisturbance::ContainersEnd`].
-    ContainersEnd { whom: Doomed, after: Span, at_once: bool },
+    ContainersEnd { whom: CrashTarget, after: Span, at_once: bool },
     /// Alias of [`KubeletDisturbance::ContainersLive`].
-    ContainersLive(Doomed),
+    ContainersLive(CrashTarget),
     /// Alias of [`KubeletDisturbance::RegistryIs`].
     RegistryIs(Registry),
     /// Alias of [`CloudDisturbance::Trouble`].
-    CloudTrouble(Trouble),
+    CloudTrouble(LaunchProblem),
     /// Alias of [`CloudDisturbance::Mends`].
-    CloudMends(Trouble),
+    CloudMends(LaunchProblem),
     /// Alias of [`CloudDisturbance::FlawedImage`].
-    FlawedImage { pool: Option<PoolId>, flaw: Flaw, is: bool },
+    FlawedImage { pool: Option<PoolId>, flaw: InstanceDefect, is: bool },
     /// Alias of [`CloudDisturbance::HangBoot`].
     HangBoot(NodeId),
     /// Alias of [`CloudDisturbance::MendBoot`].

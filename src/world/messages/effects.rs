@@ -13,12 +13,15 @@ use crate::world::purpose::Purpose;
 use crate::world::spec::Spec;
 use crate::world::store::{ApiError, Change, Component, Revision, Store};
 use crate::world::tables::network::Network;
-use crate::world::tables::pulse::Pulses;
-use crate::world::tables::rules::Rules;
+use crate::world::tables::pulse::Heartbeats;
+use crate::world::tables::rules::ProxyRules;
 use crate::world::tables::runtimes::Runtimes;
 use crate::world::tables::serving::{Serving, ServingTable};
-use crate::world::tables::targets::{Target, Targets};
+use crate::world::tables::targets::{LbTarget, LbTargets};
 use crate::world::tables::watch::Watches;
+
+// The names of earlier releases.
+pub use self::{ApiResult as Outcome, ReplyPolicy as Reply};
 
 /// Shared state and output buffers for one simulation step. A component mutates only its own state; every other effect
 /// goes through this context.
@@ -38,13 +41,13 @@ pub struct Ctx<'a> {
     /// How each pod's IP address responds to connections.
     pub serving: &'a ServingTable,
     /// When each node's lease was last renewed.
-    pub pulses: &'a Pulses,
+    pub pulses: &'a Heartbeats,
     /// The EndpointSlice revision that kube-proxy has programmed on each node.
-    pub rules: &'a Rules,
+    pub rules: &'a ProxyRules,
     /// The time until which each node's container runtime is busy.
     pub runtimes: &'a Runtimes,
     /// Where external load balancers send new connections.
-    pub targets: &'a Targets,
+    pub targets: &'a LbTargets,
     /// Output buffers of the step.
     pub out: &'a mut Effects,
 }
@@ -70,12 +73,12 @@ pub struct Request {
     /// The requested write.
     pub change: Change,
     /// Whether to deliver the API write's result, and to which component.
-    pub reply: Reply,
+    pub reply: ReplyPolicy,
 }
 
 /// When the sender of an API request wants to receive its result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reply {
+pub enum ReplyPolicy {
     /// No reply. The sender sees a successful write through its watch, and failures are detected elsewhere.
     Never,
     /// Reply only if the request fails.
@@ -118,7 +121,7 @@ pub enum ReplyTo {
 }
 
 /// The result of an API request.
-pub type Outcome = Result<(), ApiError>;
+pub type ApiResult = Result<(), ApiError>;
 
 /// An immediate notification from one component to others, such as a closed socket, an exited process or changed kernel
 /// rules. It models what real components observe without going through the API.
@@ -138,7 +141,7 @@ pub enum Notice {
     /// The targets of a workload's external load balancer changed.
     TargetsChanged(AppId),
     /// A workload's external load balancer closed its connections to a target.
-    Severed(AppId, Target),
+    Severed(AppId, LbTarget),
     /// A notification from the API servers or their load balancer.
     Api(ApiNotice),
     /// A notification from etcd.
@@ -177,7 +180,7 @@ impl Ctx<'_> {
         self.draws.at(purpose as u16, name, ordinal)
     }
     /// Sends a write to the API, through the client's rate limiter, connection and API server.
-    pub fn write(&mut self, client: ClientId, change: Change, reply: Reply) {
+    pub fn write(&mut self, client: ClientId, change: Change, reply: ReplyPolicy) {
         self.out.requests.push(Request { client, change, reply });
     }
     /// Returns the latest store revision that the client's watch has delivered.

@@ -43,7 +43,7 @@ pub enum Event {
         /// The sender of the request.
         to: crate::world::messages::effects::ReplyTo,
         /// The result of the API request.
-        result: crate::world::messages::effects::Outcome,
+        result: crate::world::messages::effects::ApiResult,
     },
     /// A fault is injected.
     Fault(FaultId),

@@ -7,10 +7,13 @@ use crate::world::messages::membership::Membership;
 use crate::world::store::{ApiError, Component, Endpoint, NodeReady};
 use crate::world::tables::watch::ClientKind;
 
+// The names of earlier releases.
+pub use self::{LaunchFailure as Refusal, LossCause as Loss, UpgradeUnit as Unit};
+
 /// Why a client request was lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
-pub enum Loss {
+pub enum LossCause {
     /// The connection was refused because nothing was listening at the address.
     Refused,
     /// The connection was closed mid-request (reset or EOF).
@@ -31,32 +34,32 @@ pub enum Loss {
     Dns,
 }
 
-impl Loss {
+impl LossCause {
     /// All causes of loss, in declaration order.
-    pub const ALL: [Loss; 9] = [
-        Loss::Refused,
-        Loss::Reset,
-        Loss::BlackHole,
-        Loss::NoEndpoint,
-        Loss::Overload,
-        Loss::StreamDropped,
-        Loss::NoTarget,
-        Loss::ServerError,
-        Loss::Dns,
+    pub const ALL: [LossCause; 9] = [
+        LossCause::Refused,
+        LossCause::Reset,
+        LossCause::BlackHole,
+        LossCause::NoEndpoint,
+        LossCause::Overload,
+        LossCause::StreamDropped,
+        LossCause::NoTarget,
+        LossCause::ServerError,
+        LossCause::Dns,
     ];
 
     /// The name of this cause of request loss, as shown in reports.
     pub const fn name(self) -> &'static str {
         match self {
-            Loss::Refused => "refused",
-            Loss::Reset => "reset",
-            Loss::BlackHole => "black-hole",
-            Loss::NoEndpoint => "no-endpoint",
-            Loss::Overload => "overload",
-            Loss::StreamDropped => "stream-dropped",
-            Loss::NoTarget => "no-target",
-            Loss::ServerError => "server-error",
-            Loss::Dns => "dns",
+            LossCause::Refused => "refused",
+            LossCause::Reset => "reset",
+            LossCause::BlackHole => "black-hole",
+            LossCause::NoEndpoint => "no-endpoint",
+            LossCause::Overload => "overload",
+            LossCause::StreamDropped => "stream-dropped",
+            LossCause::NoTarget => "no-target",
+            LossCause::ServerError => "server-error",
+            LossCause::Dns => "dns",
         }
     }
 
@@ -64,22 +67,22 @@ impl Loss {
     /// losses.
     pub(crate) const fn description(self) -> &'static str {
         match self {
-            Loss::Refused => "pod was not listening on its port",
-            Loss::Reset => "connection closed mid-request",
-            Loss::BlackHole => "timed out, destination was gone",
-            Loss::NoEndpoint => "Service had no ready endpoints",
-            Loss::Overload => "remaining pods were overloaded",
-            Loss::StreamDropped => "long-lived stream was cut",
-            Loss::NoTarget => "no healthy load balancer target",
-            Loss::ServerError => "pod returned a 5xx error",
-            Loss::Dns => "DNS lookup failed",
+            LossCause::Refused => "pod was not listening on its port",
+            LossCause::Reset => "connection closed mid-request",
+            LossCause::BlackHole => "timed out, destination was gone",
+            LossCause::NoEndpoint => "Service had no ready endpoints",
+            LossCause::Overload => "remaining pods were overloaded",
+            LossCause::StreamDropped => "long-lived stream was cut",
+            LossCause::NoTarget => "no healthy load balancer target",
+            LossCause::ServerError => "pod returned a 5xx error",
+            LossCause::Dns => "DNS lookup failed",
         }
     }
 }
 
 /// Why a node group failed to launch an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Refusal {
+pub enum LaunchFailure {
     /// The cloud account's instance quota is exhausted.
     Quota,
     /// The zone has insufficient capacity.
@@ -88,13 +91,13 @@ pub enum Refusal {
     Failed,
 }
 
-impl Refusal {
+impl LaunchFailure {
     /// The description of this launch failure, as shown in reports.
     pub const fn name(self) -> &'static str {
         match self {
-            Refusal::Quota => "the cloud account's instance quota is exhausted",
-            Refusal::Zone => "the zone has insufficient capacity",
-            Refusal::Failed => "the instance failed to start",
+            LaunchFailure::Quota => "the cloud account's instance quota is exhausted",
+            LaunchFailure::Zone => "the zone has insufficient capacity",
+            LaunchFailure::Failed => "the instance failed to start",
         }
     }
 }
@@ -168,7 +171,7 @@ impl StepPhase {
 /// The part of the cluster that an upgrade step applies to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
-pub enum Unit {
+pub enum UpgradeUnit {
     /// One node.
     Node(NodeId),
     /// A whole node pool.
@@ -235,7 +238,7 @@ pub enum Fact {
     /// kube-proxy programmed a workload's EndpointSlice changes into a node's kernel rules.
     RulesProgrammed { node: NodeId, app: AppId },
     /// The cloud refused to launch an instance at position `slot` of a node group. The group will retry.
-    LaunchRefused { pool: Option<PoolId>, slot: u32, why: Refusal },
+    LaunchRefused { pool: Option<PoolId>, slot: u32, why: LaunchFailure },
     /// An instance was launched.
     MachineLaunched { node: NodeId },
     /// An instance began to shut down.
@@ -306,20 +309,20 @@ pub enum Fact {
     /// A control-plane component lost or released its leader-election lease.
     LeaseLost { component: Component, master: MasterId },
     /// An upgrade step entered a phase.
-    StepBegan { actor: ActorId, unit: Unit, phase: StepPhase },
+    StepBegan { actor: ActorId, unit: UpgradeUnit, phase: StepPhase },
     /// An upgrade step finished a phase.
-    StepEnded { actor: ActorId, unit: Unit, phase: StepPhase },
+    StepEnded { actor: ActorId, unit: UpgradeUnit, phase: StepPhase },
     /// An upgrade tool, rollout or other external agent ended, with or without completing its work.
     PlanEnded { actor: ActorId, completed: bool },
     /// Requests were lost. `since` is when the first of them was sent.
-    RequestsLost { group: GroupId, pod: Option<PodId>, loss: Loss, count: u64, since: Time },
+    RequestsLost { group: GroupId, pod: Option<PodId>, loss: LossCause, count: u64, since: Time },
     /// During the last `lasting`, any request from the clients in `group` to `pod` could have been dropped, whether or
     /// not one was actually sent.
-    Exposed { group: GroupId, pod: Option<PodId>, loss: Loss, lasting: Span },
+    Exposed { group: GroupId, pod: Option<PodId>, loss: LossCause, lasting: Span },
     /// A client group (identical clients of one workload) is now at risk of dropping requests.
-    ExposureBegan { group: GroupId, pod: Option<PodId>, loss: Loss },
+    ExposureBegan { group: GroupId, pod: Option<PodId>, loss: LossCause },
     /// A client group's risk of dropping requests, which `ExposureBegan` reported, has ended.
-    ExposureEnded { group: GroupId, pod: Option<PodId>, loss: Loss },
+    ExposureEnded { group: GroupId, pod: Option<PodId>, loss: LossCause },
     /// A fault was injected.
     FaultStruck { fault: FaultId },
     /// A fault was repaired.
@@ -327,7 +330,7 @@ pub enum Fact {
     /// An ingress controller applied a workload's EndpointSlice changes to its routes.
     RouterFollows { pod: PodId, app: AppId },
     /// An admission webhook call failed. The write was admitted anyway if `ignored`, and rejected otherwise.
-    WebhookFailed { webhook: WebhookId, master: MasterId, loss: Loss, ignored: bool },
+    WebhookFailed { webhook: WebhookId, master: MasterId, loss: LossCause, ignored: bool },
     /// A workload's rollout reached `stage`, with `percent` of the traffic going to the new version.
     RolloutIs { app: AppId, stage: RolloutStage, percent: u32 },
     /// A synthetic probe's request finished `took` after it was `sent`. A `target` of `None` means the API load

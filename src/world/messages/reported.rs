@@ -4,14 +4,17 @@
 use crate::base::{Id, Name, Time, Version};
 use crate::engine::{Draw, Draws};
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId, SetId, ZoneId};
-use crate::world::messages::disturbance::MasterProcess;
-use crate::world::messages::fact::Refusal;
+use crate::world::messages::disturbance::ControlPlaneProcess;
+use crate::world::messages::fact::LaunchFailure;
 use crate::world::messages::membership::Membership;
 use crate::world::purpose::Purpose;
-use crate::world::spec::{ControlPlaneSpec, Keeper, Spec};
+use crate::world::spec::{ControlPlaneSpec, PodController, Spec};
 use crate::world::store::{ApiError, NodeObject, PodObject, Store};
 use crate::world::tables::instance_index::InstanceIndex;
-use crate::world::traffic::{Served, Traffic};
+use crate::world::traffic::{PodRequestMetrics, Traffic};
+
+// The names of earlier releases.
+pub use self::{ReportedState as Reported, TargetVersions as Goal, VisibleChanges as Changes, WatchedState as Sight};
 
 /// An instance (VM) as the cloud API reports it.
 #[derive(Clone, Debug, PartialEq)]
@@ -44,7 +47,7 @@ pub struct RefusedLaunch {
     /// The zone in which the launch was requested.
     pub zone: ZoneId,
     /// The reason why the instance launch failed.
-    pub why: Refusal,
+    pub why: LaunchFailure,
 }
 
 /// A control-plane static pod, as its mirror pod reports it. For etcd, this includes the health endpoint.
@@ -93,7 +96,7 @@ impl MemberList {
 
 /// The target versions of an upgrade step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Goal {
+pub struct TargetVersions {
     /// Target version of the control plane.
     pub plane: Version,
     /// Target version of the workers.
@@ -102,16 +105,16 @@ pub struct Goal {
     pub before: Version,
 }
 
-impl Goal {
+impl TargetVersions {
     /// The target versions for upgrading both control plane and workers to the final version in one step.
-    pub fn of(plane: &ControlPlaneSpec) -> Goal {
-        Goal { plane: plane.to, nodes: plane.to, before: plane.from }
+    pub fn of(plane: &ControlPlaneSpec) -> TargetVersions {
+        TargetVersions { plane: plane.to, nodes: plane.to, before: plane.from }
     }
 }
 
 /// The cluster state that a polling tool or controller is waiting to see change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Sight {
+pub enum WatchedState {
     /// The tool or controller is waiting for this Pod object to be removed.
     End(PodId),
     /// The tool or controller is waiting for a change to instances or Node objects.
@@ -124,7 +127,7 @@ pub enum Sight {
 
 /// Which kinds of cluster state have changed, among those that upgrade tools and autoscalers can see.
 #[derive(Clone, Debug, Default)]
-pub struct Changes {
+pub struct VisibleChanges {
     /// Something that the Kubernetes API or the cloud API reports has changed.
     pub any: bool,
     /// Instances or Node objects have changed.
@@ -137,7 +140,7 @@ pub struct Changes {
     pub control_plane: bool,
 }
 
-impl Changes {
+impl VisibleChanges {
     /// Marks every kind of cluster state as possibly changed.
     pub fn all(&mut self) {
         (self.any, self.machines, self.api, self.control_plane) = (true, true, true, true);
@@ -151,20 +154,20 @@ impl Changes {
         self.any || self.control_plane
     }
     /// Whether these changes affect the part of the cluster state (`sight`) that a tool or controller polls.
-    pub fn concern(&self, sight: Sight) -> bool {
+    pub fn concern(&self, sight: WatchedState) -> bool {
         self.api
             || match sight {
-                Sight::End(pod) => self.ended.contains(&pod),
-                Sight::Machines => self.machines,
-                Sight::Anything => self.any,
-                Sight::ControlPlane => self.control_plane,
+                WatchedState::End(pod) => self.ended.contains(&pod),
+                WatchedState::Machines => self.machines,
+                WatchedState::Anything => self.any,
+                WatchedState::ControlPlane => self.control_plane,
             }
     }
 }
 
 /// What the Kubernetes API and the cloud API report at one point in time.
 #[derive(Clone, Copy)]
-pub struct Reported<'a> {
+pub struct ReportedState<'a> {
     /// The current simulated time.
     pub now: Time,
     /// Whether the tool that reads this view can reach the API. On an error, it must not rely on any API data in this
@@ -173,7 +176,7 @@ pub struct Reported<'a> {
     /// The scenario, with defaults filled in and values validated.
     pub spec: &'a Spec,
     /// The target versions of the upgrade.
-    pub goal: Goal,
+    pub goal: TargetVersions,
     /// Whether an injected fault makes the upgrade tool's cluster health check pass regardless of the real health.
     pub flattered: bool,
     /// etcd's members.
@@ -185,7 +188,7 @@ pub struct Reported<'a> {
     pub(crate) store: &'a Store,
     pub(crate) instances: &'a crate::base::IdVec<NodeId, Instance>,
     pub(crate) instance_index: &'a InstanceIndex,
-    /// The static pods of each control-plane node, in the order of [`MasterProcess`].
+    /// The static pods of each control-plane node, in the order of [`ControlPlaneProcess`].
     pub(crate) static_pods: &'a [[StaticPod; 4]],
     pub(crate) refused_launches: &'a [RefusedLaunch],
     /// Each node pool's desired size minus its size in the scenario.
@@ -201,7 +204,7 @@ pub struct Reported<'a> {
     pub(crate) traffic: Option<&'a Traffic>,
 }
 
-impl<'a> Reported<'a> {
+impl<'a> ReportedState<'a> {
     /// The target version for a node pool, or for the control plane if `pool` is `None`.
     pub fn target(&self, pool: Option<PoolId>) -> Version {
         if pool.is_some() { self.goal.nodes } else { self.goal.plane }
@@ -229,7 +232,12 @@ impl<'a> Reported<'a> {
     }
     /// The instances that a node pool would terminate, in order, if it scaled in by `count`.
     pub fn scale_in(&self, pool: PoolId, count: usize) -> Vec<NodeId> {
-        crate::world::scale_in::leavers(self.instances, pool, self.spec.pools[pool].group.scale_in, count)
+        crate::world::scale_in::instances_to_terminate(
+            self.instances,
+            pool,
+            self.spec.pools[pool].group.scale_in,
+            count,
+        )
     }
     /// The instance with this id.
     pub fn instance(&self, node: NodeId) -> &'a Instance {
@@ -252,7 +260,7 @@ impl<'a> Reported<'a> {
     /// The desired number of pods of a workload.
     pub fn pods_wanted(&self, app: AppId) -> u32 {
         let asked = &self.spec.apps[app];
-        if asked.keeper == Keeper::Nobody {
+        if asked.keeper == PodController::Nobody {
             // Bare pods have no controller with a desired replica count, so count their live pods instead.
             let live = |pod: &&PodId| self.store.pods().now(**pod).is_live();
             return self.store.pods_of(app).iter().filter(live).count() as u32;
@@ -296,7 +304,7 @@ impl<'a> Reported<'a> {
         server.ready && manager.ready && scheduler.ready
     }
     /// The state of one static pod on a control-plane node.
-    pub fn static_pod(&self, master: MasterId, process: MasterProcess) -> StaticPod {
+    pub fn static_pod(&self, master: MasterId, process: ControlPlaneProcess) -> StaticPod {
         self.static_pods[master.index()][process as usize]
     }
     /// Returns the random stream for a decision of an upgrade tool or controller, such as the time of its first poll,
@@ -305,7 +313,7 @@ impl<'a> Reported<'a> {
         self.random_source.at(purpose as u16, name, ordinal)
     }
     /// The current request metrics of a ReplicaSet's pods, or `None` if they receive no requests.
-    pub fn served_by(&self, app: AppId, set: SetId) -> Option<Served> {
+    pub fn served_by(&self, app: AppId, set: SetId) -> Option<PodRequestMetrics> {
         self.traffic.and_then(|traffic| traffic.served_by(app, set, self.spec))
     }
     /// The API object store, for reading PodDisruptionBudgets and other objects.

@@ -7,6 +7,9 @@ use crate::engine::Dist;
 use crate::world::behaviour::removed_apis::RemovedApi;
 use crate::world::ids::{AppId, PoolId};
 
+// The names of earlier releases.
+pub use self::{PdbRule as BudgetRule, PdbSpec as BudgetSpec, PodController as Keeper, TemplateDefects as FlawSpec};
+
 /// How a workload's process reacts to SIGTERM.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OnSigterm {
@@ -73,7 +76,7 @@ pub enum UnhealthyEviction {
 
 /// The availability requirement of a PodDisruptionBudget.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum BudgetRule {
+pub enum PdbRule {
     /// `minAvailable`.
     MinAvailable(IntOrPercent),
     /// `maxUnavailable`.
@@ -82,23 +85,23 @@ pub enum BudgetRule {
 
 /// A PodDisruptionBudget.
 #[derive(Clone, Debug, PartialEq)]
-pub struct BudgetSpec {
+pub struct PdbSpec {
     /// The PodDisruptionBudget's unique name.
     pub name: String,
     /// The workloads whose pods the PodDisruptionBudget selects.
     pub apps: Vec<AppId>,
     /// `minAvailable` or `maxUnavailable`.
-    pub rule: BudgetRule,
+    pub rule: PdbRule,
     /// `unhealthyPodEvictionPolicy`.
     pub unhealthy: UnhealthyEviction,
 }
 
-impl BudgetSpec {
+impl PdbSpec {
     /// How many of `replicas` Ready pods may be evicted. Percentages round up.
     pub(crate) fn disruptions_allowed_when_all_ready(&self, replicas: u32) -> u32 {
         match self.rule {
-            BudgetRule::MinAvailable(least) => replicas.saturating_sub(least.of_rounding_up(replicas)),
-            BudgetRule::MaxUnavailable(most) => most.of_rounding_up(replicas),
+            PdbRule::MinAvailable(least) => replicas.saturating_sub(least.of_rounding_up(replicas)),
+            PdbRule::MaxUnavailable(most) => most.of_rounding_up(replicas),
         }
     }
 }
@@ -191,7 +194,7 @@ pub enum WorkloadKind {
 
 /// Which controller, if any, replaces a deleted pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Keeper {
+pub enum PodController {
     /// The workload's Deployment, StatefulSet or DaemonSet controller replaces a deleted pod.
     Controller,
     /// The Job controller replaces the pod after a delay. Job pods never finish during a run, and a replacement starts
@@ -258,7 +261,7 @@ pub struct RouterSpec {
 
 /// Simulated defects of a workload's new pod templates. The initial template has none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FlawSpec {
+pub struct TemplateDefects {
     /// The process never listens on its port, so pods with a readiness probe never become Ready.
     pub never_ready: bool,
     /// The fraction of requests that get a 5xx response.
@@ -267,9 +270,9 @@ pub struct FlawSpec {
     pub slower: u32,
 }
 
-impl FlawSpec {
+impl TemplateDefects {
     /// No defects.
-    pub const NONE: FlawSpec = FlawSpec { never_ready: false, errors: Ratio::ZERO, slower: 1 };
+    pub const NONE: TemplateDefects = TemplateDefects { never_ready: false, errors: Ratio::ZERO, slower: 1 };
 }
 
 /// A workload's HorizontalPodAutoscaler.
@@ -324,7 +327,7 @@ pub struct AppSpec {
     /// The kind of controller that manages the pods.
     pub kind: WorkloadKind,
     /// Which controller replaces deleted pods. Jobs and bare pods use `kind` Deployment and have no rollouts.
-    pub keeper: Keeper,
+    pub keeper: PodController,
     /// `spec.replicas`. For a DaemonSet, the number of nodes that it runs on initially.
     pub replicas: u32,
     /// Whether the priority class is system-cluster-critical. kOps cluster validation checks such pods.
@@ -402,7 +405,7 @@ pub struct AppSpec {
     /// Whether a progressive delivery controller, rather than a Deployment, owns the ReplicaSets.
     pub delivered: bool,
     /// Simulated defects of the workload's new pod templates, such as errors or slow responses.
-    pub flaw: FlawSpec,
+    pub flaw: TemplateDefects,
     /// The workload's HorizontalPodAutoscaler, if any.
     pub hpa: Option<HpaSpec>,
     /// API versions that the process needs at start-up and that some Kubernetes release removes.

@@ -3,6 +3,9 @@
 use crate::base::{Span, Version};
 use crate::engine::Dist;
 
+// The names of earlier releases.
+pub use self::BalancingPolicy as Balance;
+
 /// Maximum number of pods on a control-plane node (kubelet `--max-pods`).
 pub const MASTER_MAX_PODS: u32 = 110;
 
@@ -117,7 +120,7 @@ pub enum OnDown {
 
 /// How a load balancer picks the target for a new connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Balance {
+pub enum BalancingPolicy {
     /// A random healthy target, as with connection hashing or several independent load balancers.
     Random,
     /// The healthy targets in round-robin order.
@@ -134,7 +137,7 @@ pub enum Balance {
 #[derive(Clone, Debug, PartialEq)]
 pub struct ApiBalancerSpec {
     /// How the target for a new connection is picked.
-    pub balance: Balance,
+    pub balance: BalancingPolicy,
     /// The kind of health check that the load balancer runs on the API servers.
     pub check: HealthCheck,
     /// Time between health checks of one target.

@@ -43,11 +43,11 @@ pub struct Spec {
     /// Workloads in the scenario's order.
     pub apps: IdVec<AppId, AppSpec>,
     /// PodDisruptionBudgets, each selecting one or more workloads.
-    pub budgets: Vec<BudgetSpec>,
+    pub budgets: Vec<PdbSpec>,
     /// The client groups (sets of identical clients) of all workloads.
-    pub groups: IdVec<GroupId, GroupSpec>,
+    pub groups: IdVec<GroupId, ClientGroupSpec>,
     /// Synthetic probes of the control plane. Empty by default.
-    pub probes: IdVec<ProbeId, PlaneProbeSpec>,
+    pub probes: IdVec<ProbeId, ControlPlaneProbeSpec>,
     /// Admission webhooks. Empty by default.
     pub webhooks: IdVec<WebhookId, WebhookSpec>,
     /// The cloud account's instance quota, including control-plane nodes. `None` means no limit.
@@ -62,8 +62,8 @@ pub struct Spec {
 
 impl Spec {
     /// How many evictions a PodDisruptionBudget allows when all of its pods are Ready.
-    pub(crate) fn evictions_allowed(&self, pdb: &BudgetSpec) -> u32 {
-        let is_absolute = matches!(pdb.rule, BudgetRule::MinAvailable(IntOrPercent::Int(_)));
+    pub(crate) fn evictions_allowed(&self, pdb: &PdbSpec) -> u32 {
+        let is_absolute = matches!(pdb.rule, PdbRule::MinAvailable(IntOrPercent::Int(_)));
         let replicas = pdb.apps.iter().map(|app| self.apps[*app].replicas).sum();
         if is_absolute || self.pdb_has_expected_pod_count(pdb) {
             pdb.disruptions_allowed_when_all_ready(replicas)
@@ -73,10 +73,10 @@ impl Spec {
     }
     /// Whether the disruption controller can compute a PodDisruptionBudget's expected pod count. It cannot if the PDB
     /// selects only bare pods, or any DaemonSet or Job (which have no scale subresource). Bare pods count as zero.
-    pub(crate) fn pdb_has_expected_pod_count(&self, pdb: &BudgetSpec) -> bool {
+    pub(crate) fn pdb_has_expected_pod_count(&self, pdb: &PdbSpec) -> bool {
         let apps = || pdb.apps.iter().map(|app| &self.apps[*app]);
-        apps().all(|app| !app.is_daemon() && app.keeper != Keeper::Job)
-            && apps().any(|app| app.keeper != Keeper::Nobody)
+        apps().all(|app| !app.is_daemon() && app.keeper != PodController::Job)
+            && apps().any(|app| app.keeper != PodController::Nobody)
     }
     /// Whether a webhook can reject node lease renewals. If so, each renewal is simulated as a separate API write.
     pub fn asks_about_leases(&self) -> bool {

@@ -2,31 +2,36 @@
 //! them, because product profiles (built-in settings) and facts files (user-supplied settings) set the same keys.
 
 use crate::base::Span;
-use crate::config::quantity::LONGEST;
-use crate::config::{Entry, Kind, Setting};
+use crate::config::quantity::MAX_DURATION;
+use crate::config::{CatalogEntry, Setting, SettingKind};
 
 pub(crate) const MAX_DATA_COPIES_OR_VOLUMES: u64 = 1000;
 
-const COPY_COUNT_SETTING_KIND: Kind = Kind::Count { min: 0, max: MAX_DATA_COPIES_OR_VOLUMES };
-const DURATION_KIND: Kind = Kind::Duration { min: Span::ZERO, max: LONGEST };
+const COPY_COUNT_SETTING_KIND: SettingKind = SettingKind::Count { min: 0, max: MAX_DATA_COPIES_OR_VOLUMES };
+const DURATION_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: MAX_DURATION };
 const OFF_BY_DEFAULT_SETTING_SOURCE: &str =
     "rollproof's choice: a mechanism is simulated only if the scenario asks for it";
 const LONGHORN_SETTINGS_SOURCE: &str = "longhorn-manager types/setting.go";
 const DRAIN_CLEANER_SOURCE: &str = "strimzi drain-cleaner ValidatingWebhook.java";
 
-const fn off_by_default_setting(key: &'static str, kind: Kind, default: &'static str, about: &'static str) -> Setting {
+const fn off_by_default_setting(
+    key: &'static str,
+    kind: SettingKind,
+    default: &'static str,
+    about: &'static str,
+) -> Setting {
     Setting { key, about, kind, default, unit: "", source: OFF_BY_DEFAULT_SETTING_SOURCE }
 }
 
 /// The schema of the scenario table `[app.NAME.replication]`, except for the keys that name workloads.
-pub(crate) static REPLICATION_SETTINGS_SCHEMA: Entry = Entry {
+pub(crate) static REPLICATION_SETTINGS_SCHEMA: CatalogEntry = CatalogEntry {
     name: "replication",
     about: "Makes the workload a replicated application: its pods are members that hold copies of the same data.",
     details: "",
     settings: &[
         off_by_default_setting(
             "quorum",
-            Kind::Choice(&["none", "majority"]),
+            SettingKind::Choice(&["none", "majority"]),
             "\"none\"",
             "Whether the application needs a majority of its voting members to serve requests.",
         ),
@@ -50,26 +55,26 @@ pub(crate) static REPLICATION_SETTINGS_SCHEMA: Entry = Entry {
         },
         off_by_default_setting(
             "failure_domain",
-            Kind::Choice(&["pod", "node"]),
+            SettingKind::Choice(&["pod", "node"]),
             "\"pod\"",
             "With `node`, the copies of a piece of data are on different nodes, so the members on one node may stop \
              together.",
         ),
         off_by_default_setting(
             "catch_up",
-            Kind::Dist,
+            SettingKind::Dist,
             "\"0s\"",
             "Time from when a restarted member listens until its data is in sync. The pod may be Ready meanwhile.",
         ),
         off_by_default_setting(
             "leader",
-            Kind::Bool,
+            SettingKind::Bool,
             "false",
             "Whether one member is the leader, without which requests fail.",
         ),
         off_by_default_setting(
             "switchover",
-            Kind::Choice(&["never", "on-stop", "on-cordon"]),
+            SettingKind::Choice(&["never", "on-stop", "on-cordon"]),
             "\"never\"",
             "When the leader hands over to another member: never, on SIGTERM, or when its node is cordoned.",
         ),
@@ -77,7 +82,7 @@ pub(crate) static REPLICATION_SETTINGS_SCHEMA: Entry = Entry {
             source: "rollproof's estimate: a planned handover needs no failure detection",
             ..off_by_default_setting(
                 "switchover_time",
-                Kind::Dist,
+                SettingKind::Dist,
                 "\"1s\"",
                 "Time without a leader during a planned handover.",
             )
@@ -86,20 +91,20 @@ pub(crate) static REPLICATION_SETTINGS_SCHEMA: Entry = Entry {
             source: "rollproof's estimate: a failure detection timeout and an election",
             ..off_by_default_setting(
                 "failover_time",
-                Kind::Dist,
+                SettingKind::Dist,
                 "\"10s\"",
                 "Time without a leader after the leader is lost.",
             )
         },
         off_by_default_setting(
             "service",
-            Kind::Choice(&["all", "leader", "followers"]),
+            SettingKind::Choice(&["all", "leader", "followers"]),
             "\"all\"",
             "The members that the workload's Service selects, by a role label that follows the leader.",
         ),
         off_by_default_setting(
             "leader_node",
-            Kind::Text,
+            SettingKind::Text,
             "\"\"",
             "The listed node that the leader runs on at the start. If empty, the seed chooses the leader.",
         ),
@@ -112,7 +117,7 @@ pub(crate) static REPLICATION_SETTINGS_SCHEMA: Entry = Entry {
         ),
         off_by_default_setting(
             "waits_to_stop",
-            Kind::Bool,
+            SettingKind::Bool,
             "false",
             "Whether a terminating member keeps running until the quorum holds without it, or it is killed.",
         ),
@@ -139,21 +144,21 @@ pub(crate) static REPLICATION_SETTINGS_SCHEMA: Entry = Entry {
 };
 
 /// The schema of the scenario table `[app.NAME.operator]`, except for the key `fields`.
-pub(crate) static OPERATOR_SETTINGS_SCHEMA: Entry = Entry {
+pub(crate) static OPERATOR_SETTINGS_SCHEMA: CatalogEntry = CatalogEntry {
     name: "operator",
     about: "The operator that manages the workload's pods and their PodDisruptionBudgets.",
     details: "",
     settings: &[
         off_by_default_setting(
             "resource",
-            Kind::Text,
+            SettingKind::Text,
             "\"\"",
             "The custom resource that configures the workload, such as \"Cluster shop/db\". If set, advice changes \
              only the keys in `fields`.",
         ),
         off_by_default_setting(
             "pdb",
-            Kind::Choice(&["none", "by-role", "per-node", "until-in-sync"]),
+            SettingKind::Choice(&["none", "by-role", "per-node", "until-in-sync"]),
             "\"none\"",
             "How the operator limits evictions. `by-role` protects the leader and all followers but one. `per-node` \
              protects a DaemonSet's pod until its node is cordoned and its data is safe. `until-in-sync` protects a \
@@ -163,7 +168,7 @@ pub(crate) static OPERATOR_SETTINGS_SCHEMA: Entry = Entry {
             source: LONGHORN_SETTINGS_SOURCE,
             ..off_by_default_setting(
                 "last_copy",
-                Kind::Choice(&["block", "move", "move-all", "allow"]),
+                SettingKind::Choice(&["block", "move", "move-all", "allow"]),
                 "\"block\"",
                 "With `per-node`, what happens if a cordoned node has a volume's last healthy copy: the drain waits, \
                  that copy is moved, all copies on the node are moved, or the drain goes ahead.",
@@ -174,7 +179,7 @@ pub(crate) static OPERATOR_SETTINGS_SCHEMA: Entry = Entry {
 };
 
 /// The schema of the scenario's `evictions` table for an admission webhook, except for the key `of`.
-pub(crate) static EVICTION_WEBHOOK_SCHEMA: Entry = Entry {
+pub(crate) static EVICTION_WEBHOOK_SCHEMA: CatalogEntry = CatalogEntry {
     name: "evictions",
     about: "Makes the webhook act on evictions, so that an operator can move the pods itself.",
     details: "",
@@ -183,7 +188,7 @@ pub(crate) static EVICTION_WEBHOOK_SCHEMA: Entry = Entry {
             source: DRAIN_CLEANER_SOURCE,
             ..off_by_default_setting(
                 "answer",
-                Kind::Choice(&["deny", "retry", "allow"]),
+                SettingKind::Choice(&["deny", "retry", "allow"]),
                 "\"deny\"",
                 "Whether the webhook denies an eviction with status 500, denies it with status 429, which drain tools \
                  retry, or admits it.",
@@ -197,7 +202,7 @@ pub(crate) static EVICTION_WEBHOOK_SCHEMA: Entry = Entry {
         ),
         off_by_default_setting(
             "field",
-            Kind::Text,
+            SettingKind::Text,
             "\"\"",
             "The setting that makes the webhook admit evictions, which advice names.",
         ),

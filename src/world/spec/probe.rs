@@ -4,6 +4,9 @@ use crate::base::Span;
 use crate::engine::Dist;
 use crate::world::ids::MasterId;
 
+// The names of earlier releases.
+pub use self::ControlPlaneProbeSpec as PlaneProbeSpec;
+
 /// The request that a synthetic probe sends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProbeKind {
@@ -26,7 +29,7 @@ pub enum ProbeTarget {
 
 /// A synthetic probe of the control plane. It is open-loop: it sends on schedule without waiting for earlier requests.
 #[derive(Clone, Debug, PartialEq)]
-pub struct PlaneProbeSpec {
+pub struct ControlPlaneProbeSpec {
     /// The synthetic probe's unique name.
     pub name: String,
     /// The kind of request that the synthetic probe sends.
@@ -49,7 +52,7 @@ pub struct PlaneProbeSpec {
     pub until: Option<Span>,
 }
 
-impl PlaneProbeSpec {
+impl ControlPlaneProbeSpec {
     /// The targets of each round of requests, given `masters` control-plane nodes. `None` is the API load balancer.
     pub fn targets(&self, masters: u32) -> Vec<Option<MasterId>> {
         match self.target {

@@ -5,7 +5,7 @@
 
 use super::{ClusterLayout, Spec};
 use crate::world::ids::PoolId;
-use crate::world::messages::fact::Refusal;
+use crate::world::messages::fact::LaunchFailure;
 use crate::world::messages::reported::{Instance, RefusedLaunch};
 
 /// A range of IP addresses from which each node of some node pools takes a fixed number when it is launched.
@@ -46,14 +46,14 @@ impl ClusterLayout {
         })
     }
 
-    /// Describes why an instance launch failed. [`Refusal`] has no variant for a full subnet, so that case is reported
-    /// as [`Refusal::Failed`] and detected here from the running `instances`.
+    /// Describes why an instance launch failed. [`LaunchFailure`] has no variant for a full subnet, so that case is reported
+    /// as [`LaunchFailure::Failed`] and detected here from the running `instances`.
     pub(crate) fn describe_launch_failure<'i, I>(&self, launch: &RefusedLaunch, instances: impl Fn() -> I) -> String
     where
         I: Iterator<Item = &'i Instance>,
     {
         let nodes = |pool| instances().filter(|it| it.running && it.pool == Some(pool)).count() as u64;
-        let full = self.first_full_subnet(launch.pool, nodes).filter(|_| launch.why == Refusal::Failed);
+        let full = self.first_full_subnet(launch.pool, nodes).filter(|_| launch.why == LaunchFailure::Failed);
         full.map_or_else(|| launch.why.name().to_owned(), Subnet::shortage_message)
     }
 

@@ -3,6 +3,9 @@
 use crate::base::{Rate, Ratio, Span, Time};
 use crate::world::ids::{AppId, PoolId};
 
+// The names of earlier releases.
+pub use self::{ClientGroupSpec as GroupSpec, ClientPlacement as Place, RequestModel as Settling};
+
 /// How a client group uses connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Connections {
@@ -25,7 +28,7 @@ pub enum Connections {
 
 /// Where a group of identical clients runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Place {
+pub enum ClientPlacement {
     /// One client on each node of a node pool.
     Pool(PoolId),
     /// One client in each ready pod of a workload.
@@ -63,7 +66,7 @@ pub struct Wave {
 
 /// How the simulator computes the outcomes of requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Settling {
+pub enum RequestModel {
     /// Request outcomes are computed in aggregate, for each interval in which the cluster's state does not change.
     Interval,
     /// Request outcomes are computed individually, for each request.
@@ -72,7 +75,7 @@ pub enum Settling {
 
 /// A client group: identical clients that send requests to one workload.
 #[derive(Clone, Debug, PartialEq)]
-pub struct GroupSpec {
+pub struct ClientGroupSpec {
     /// The client group's name, unique within the workload that it calls.
     pub name: String,
     /// The workload that receives the requests.
@@ -83,7 +86,7 @@ pub struct GroupSpec {
     /// How the clients use connections: a new one per request, keep-alive pools or streams.
     pub connections: Connections,
     /// Where the clients run.
-    pub place: Place,
+    pub place: ClientPlacement,
     /// Initial total request rate of all clients in the group.
     pub rate: Rate,
     /// Scheduled changes of the request rate.
@@ -103,13 +106,13 @@ pub struct GroupSpec {
     /// Whether the client library may repeat a request whose reused connection turns out closed.
     pub idempotent: bool,
     /// Whether request outcomes are computed in aggregate or individually.
-    pub settling: Settling,
+    pub settling: RequestModel,
 }
 
 /// Number of constant-rate steps that approximate one period of a `Wave`.
 const STEPS_PER_RATE_WAVE_PERIOD: u64 = 16;
 
-impl GroupSpec {
+impl ClientGroupSpec {
     /// The next time after `now` at which the request rate changes.
     pub fn next_change(&self, now: Time) -> Option<Time> {
         let step = self.steps.iter().map(|step| Time::ZERO + step.at).filter(|at| *at > now).min();

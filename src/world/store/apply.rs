@@ -1,8 +1,8 @@
 //! Applies API writes to the store: checks preconditions against the current state, then creates one new revision.
 
-use super::change::{ApiError, Change, Delivery};
+use super::change::{ApiError, Change, DeliveryChange};
 use super::objects::*;
-use super::{Revision, Store, Touched};
+use super::{ModifiedObject, Revision, Store};
 use crate::base::vec_growth::push_growing_in_small_steps;
 use crate::base::{Span, Time, Version};
 use crate::world::ids::{AppId, NodeId, PodId, SetId, VolumeId};
@@ -31,7 +31,7 @@ impl Store {
             Change::DetachVolume { volume } => self.set_volume_attachment(*volume, None),
             Change::UnmountVolume { volume } => {
                 self.volumes[*volume].mounted = false;
-                self.record_change(Touched::Volume(*volume));
+                self.record_change(ModifiedObject::Volume(*volume));
                 Ok(())
             }
             Change::RolloutStalls { app, stalls } => {
@@ -59,7 +59,7 @@ impl Store {
             Change::Renew { .. } => Ok(()),
             Change::RegisterNode { node, version } => {
                 self.nodes.change(*node, self.revision, |object| object.register(*version, now));
-                self.record_change(Touched::Node(*node));
+                self.record_change(ModifiedObject::Node(*node));
                 Ok(())
             }
             Change::NodeStatus { node, ready } => self.update_node(*node, |object| object.set_ready(*ready, now)),
@@ -85,7 +85,7 @@ impl Store {
 
     fn update_deployment(&mut self, app: AppId, change: impl FnOnce(&mut DeploymentObject)) -> Result<(), ApiError> {
         self.deployments.change(app, self.revision, change);
-        self.record_change(Touched::Deployment(app));
+        self.record_change(ModifiedObject::Deployment(app));
         Ok(())
     }
 
@@ -106,7 +106,7 @@ impl Store {
         self.pod_ordinals_or_nodes.extend(index.map(|index| (id, index)));
         self.pods_by_app[app].push(id);
         self.inherit_predecessor_health(id, app, index);
-        self.record_change(Touched::Pod(id));
+        self.record_change(ModifiedObject::Pod(id));
         Ok(())
     }
 
@@ -190,13 +190,13 @@ impl Store {
 
     pub(super) fn update_pod(&mut self, pod: PodId, change: impl FnOnce(&mut PodObject)) {
         self.pods.update_pod(pod, self.revision, change);
-        self.record_change(Touched::Pod(pod));
+        self.record_change(ModifiedObject::Pod(pod));
     }
 
     fn set_endpoints(&mut self, pods: &[(PodId, Endpoint)]) -> Result<(), ApiError> {
         for (pod, endpoint) in pods {
             self.pods.set_endpoint(*pod, self.revision, *endpoint);
-            self.record_change(Touched::Endpoint(*pod));
+            self.record_change(ModifiedObject::Endpoint(*pod));
         }
         Ok(())
     }
@@ -207,40 +207,40 @@ impl Store {
         if exists {
             return Err(ApiError::Conflict);
         }
-        let set = self.add_replica_set(SetObject { app, template, replicas: 0 });
+        let set = self.add_replica_set(ReplicaSetObject { app, template, replicas: 0 });
         self.deployments.change(app, self.revision, |deployment| deployment.sets.push(set));
-        self.record_change(Touched::Set(set));
-        self.record_change(Touched::Deployment(app));
+        self.record_change(ModifiedObject::Set(set));
+        self.record_change(ModifiedObject::Deployment(app));
         Ok(())
     }
 
     fn scale_replica_set(&mut self, set: SetId, replicas: u32) -> Result<(), ApiError> {
         self.workload_revisions.change(set, self.revision, |set| set.replicas = replicas);
-        self.record_change(Touched::Set(set));
+        self.record_change(ModifiedObject::Set(set));
         Ok(())
     }
 
     fn apply_progressive_delivery(
         &mut self,
         app: crate::world::ids::AppId,
-        delivery: Delivery,
+        delivery: DeliveryChange,
     ) -> Result<(), ApiError> {
         let at = self.revision;
         match delivery {
-            Delivery::Create { template } => {
-                let set = self.add_replica_set(SetObject { app, template, replicas: 0 });
-                self.record_change(Touched::Set(set));
+            DeliveryChange::Create { template } => {
+                let set = self.add_replica_set(ReplicaSetObject { app, template, replicas: 0 });
+                self.record_change(ModifiedObject::Set(set));
             }
-            Delivery::Scale { set, replicas } => return self.scale_replica_set(set, replicas),
-            Delivery::Select(selected) => {
+            DeliveryChange::Scale { set, replicas } => return self.scale_replica_set(set, replicas),
+            DeliveryChange::Select(selected) => {
                 self.routes.change(app, at, |route| route.selected = selected);
-                self.record_change(Touched::Deployment(app));
+                self.record_change(ModifiedObject::Deployment(app));
             }
-            Delivery::Weigh { set, percent } => {
+            DeliveryChange::Weigh { set, percent } => {
                 self.routes.change(app, at, |route| route.weight = Some((set, percent)));
                 // Mark the endpoints as changed, so that their watchers also pick up the new traffic weights.
                 for pod in self.pods_by_app[app].clone() {
-                    self.record_change(Touched::Endpoint(pod));
+                    self.record_change(ModifiedObject::Endpoint(pod));
                 }
             }
         }
@@ -255,7 +255,7 @@ impl Store {
             return Err(ApiError::Conflict);
         }
         (object.attached, object.mounted) = (node, node.is_some());
-        self.record_change(Touched::Volume(volume));
+        self.record_change(ModifiedObject::Volume(volume));
         Ok(())
     }
 
@@ -270,7 +270,7 @@ impl Store {
         }
         self.leases[component as usize].holder = holder;
         self.lease_revisions[component as usize] = self.revision;
-        self.record_change(Touched::Lease(component));
+        self.record_change(ModifiedObject::Lease(component));
         Ok(())
     }
 
@@ -280,7 +280,7 @@ impl Store {
             return Err(ApiError::NotFound);
         }
         self.nodes.change(node, self.revision, change);
-        self.record_change(Touched::Node(node));
+        self.record_change(ModifiedObject::Node(node));
         Ok(())
     }
 }

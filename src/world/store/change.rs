@@ -106,7 +106,7 @@ pub enum Change {
         /// The PodDisruptionBudget's new `status.expectedPods`.
         expected: u32,
         /// Pods that stay in `disruptedPods`.
-        disrupted: Vec<super::Disrupted>,
+        disrupted: Vec<super::DisruptedPod>,
         /// The store revision of the PDB that the controller read. The write conflicts if the PDB has changed since.
         known: Revision,
     },
@@ -141,7 +141,7 @@ pub enum Change {
         /// The workload that is being rolled out.
         app: AppId,
         /// The change to the workload's ReplicaSets, Service or routes.
-        delivery: Delivery,
+        delivery: DeliveryChange,
     },
     /// Kubelet: creates (or takes over) its Node object.
     RegisterNode {
@@ -218,7 +218,7 @@ pub enum Change {
 /// A change that a progressive delivery controller (Argo Rollouts, Flagger, a script) makes to a workload's
 /// ReplicaSets, Service or routes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Delivery {
+pub enum DeliveryChange {
     /// Creates a ReplicaSet with zero replicas that the Deployment does not own.
     Create {
         /// The pod template revision.

@@ -4,8 +4,8 @@
 //! `unhealthyPodEvictionPolicy` from 1.26).
 
 use super::change::{ApiError, Change};
-use super::objects::{BudgetObject, Disrupted, Phase, PodObject};
-use super::{Store, Touched};
+use super::objects::{DisruptedPod, PdbObject, Phase, PodObject};
+use super::{ModifiedObject, Store};
 use crate::base::{Span, Time};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::PodId;
@@ -76,9 +76,9 @@ impl Store {
         }
         self.pdbs.change(budget, self.revision, |status| {
             status.allowed -= 1;
-            status.disrupted.push(Disrupted { pod, at: now });
+            status.disrupted.push(DisruptedPod { pod, at: now });
         });
-        self.record_change(Touched::Budget(budget));
+        self.record_change(ModifiedObject::Budget(budget));
         self.delete_pod(pod, grace, now)
     }
 
@@ -89,7 +89,7 @@ impl Store {
         if self.pdbs.since(*budget) != *known {
             return Err(ApiError::Conflict);
         }
-        let status = BudgetObject {
+        let status = PdbObject {
             allowed: *allowed,
             healthy: *healthy,
             desired: *desired,
@@ -97,7 +97,7 @@ impl Store {
             disrupted: disrupted.clone(),
         };
         self.pdbs.change(*budget, self.revision, |current| *current = status);
-        self.record_change(Touched::Budget(*budget));
+        self.record_change(ModifiedObject::Budget(*budget));
         Ok(())
     }
 }
@@ -107,17 +107,17 @@ mod tests {
     use super::*;
     use crate::base::{Id, IntOrPercent, Version};
     use crate::world::ids::{AppId, BudgetId, NodeId, SetId};
-    use crate::world::spec::{BudgetRule, BudgetSpec};
+    use crate::world::spec::{PdbRule, PdbSpec};
     use crate::world::store::{NodeObject, Revision};
     use crate::world::testkit::small_spec;
 
     /// Builds a store with one running pod and one PodDisruptionBudget per policy, each allowing `allowed` disruptions.
     fn store_with_pdbs(policies: &[UnhealthyEviction], allowed: u32, ready: bool) -> (Store, PodId) {
         let mut spec = small_spec();
-        let budget = |unhealthy: &UnhealthyEviction| BudgetSpec {
+        let budget = |unhealthy: &UnhealthyEviction| PdbSpec {
             name: "web".to_owned(),
             apps: vec![AppId(0)],
-            rule: BudgetRule::MinAvailable(IntOrPercent::Int(1)),
+            rule: PdbRule::MinAvailable(IntOrPercent::Int(1)),
             unhealthy: *unhealthy,
         };
         spec.budgets = policies.iter().map(budget).collect();

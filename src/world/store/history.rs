@@ -21,7 +21,7 @@ pub(super) const NO_OLDER_OBJECT_VERSION: u32 = u32::MAX;
 /// Current values are stored in a vector, and a change moves the old value into a shared undo log. A read at a recent
 /// revision takes a step or two through that log. A read of the current value is a plain vector access.
 #[derive(Clone, Debug)]
-pub struct Versions<I, T> {
+pub struct VersionedObjects<I, T> {
     current: IdVec<I, CurrentObjectVersion<T>>,
     undo_log: VecDeque<OldObjectVersion<T>>,
     /// Number of entries dropped from the front of `undo_log`.
@@ -46,10 +46,10 @@ struct OldObjectVersion<T> {
 /// bounded watch cache (kube-apiserver `cacher.go`).
 pub(super) const MAX_RETAINED_OLD_VERSIONS: usize = 16_384;
 
-impl<I: Id, T: Clone> Versions<I, T> {
+impl<I: Id, T: Clone> VersionedObjects<I, T> {
     /// Creates an empty collection.
     pub fn new() -> Self {
-        Versions { current: IdVec::new(), undo_log: VecDeque::new(), dropped_undo_entries: 0 }
+        VersionedObjects { current: IdVec::new(), undo_log: VecDeque::new(), dropped_undo_entries: 0 }
     }
     /// Adds an object that exists from revision `at`.
     pub fn create(&mut self, value: T, at: Revision) -> I {
@@ -120,9 +120,9 @@ impl<I: Id, T: Clone> Versions<I, T> {
     }
 }
 
-impl<I: Id, T: Clone> Default for Versions<I, T> {
+impl<I: Id, T: Clone> Default for VersionedObjects<I, T> {
     fn default() -> Self {
-        Versions::new()
+        VersionedObjects::new()
     }
 }
 
@@ -133,7 +133,7 @@ mod tests {
 
     #[test]
     fn a_watcher_reads_the_version_at_its_own_revision() {
-        let mut objects: Versions<SetId, &str> = Versions::new();
+        let mut objects: VersionedObjects<SetId, &str> = VersionedObjects::new();
         let pod = objects.create("created", Revision(2));
         objects.change(pod, Revision(4), |value| *value = "bound");
         objects.change(pod, Revision(7), |value| *value = "ready");

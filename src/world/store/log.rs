@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use super::history::revision_as_u32;
-use super::{Revision, Touched};
+use super::{ModifiedObject, Revision};
 use crate::base::IdVec;
 use crate::base::vec_growth::push_to_bounded_queue;
 use crate::world::ids::{NodeId, PodId};
@@ -32,7 +32,7 @@ pub(super) struct ChangeLog {
 #[derive(Clone, Copy, Debug)]
 struct LogEntry {
     revision: u32,
-    modified_object: Touched,
+    modified_object: ModifiedObject,
     /// The previous change log entry for the same node.
     previous_for_node: LogEntryRef,
 }
@@ -58,9 +58,9 @@ impl ChangeLog {
     }
 
     /// Records that `revision` modified an object. `node` is the node whose kubelet watches that object.
-    pub(super) fn push(&mut self, revision: Revision, modified_object: Touched, node: Option<NodeId>) {
+    pub(super) fn push(&mut self, revision: Revision, modified_object: ModifiedObject, node: Option<NodeId>) {
         let revision = revision_as_u32(revision);
-        if let Touched::Endpoint(pod) = modified_object {
+        if let ModifiedObject::Endpoint(pod) = modified_object {
             if self.endpoint_changes.len() == MAX_CHANGE_LOG_ENTRIES {
                 self.endpoint_changes.pop_front();
             }
@@ -97,7 +97,7 @@ impl ChangeLog {
 
     /// The objects modified after `from`, up to and including `to`.
     #[inline]
-    pub(super) fn changes_between(&self, from: Revision, to: Revision) -> impl Iterator<Item = Touched> + '_ {
+    pub(super) fn changes_between(&self, from: Revision, to: Revision) -> impl Iterator<Item = ModifiedObject> + '_ {
         let (from, to) = (revision_as_u32(from), revision_as_u32(to));
         let later = suffix_where(&self.entries, move |entry| entry.revision > from);
         later.take_while(move |entry| entry.revision <= to).map(|entry| entry.modified_object)
@@ -105,7 +105,12 @@ impl ChangeLog {
 
     /// The changes to one node and its pods after revision `from`, up to and including `to`. Returns `None` only if the
     /// log was compacted after `from`, or if one of those changes was dropped from it.
-    pub(super) fn node_changes_between(&self, node: NodeId, from: Revision, to: Revision) -> Option<Vec<Touched>> {
+    pub(super) fn node_changes_between(
+        &self,
+        node: NodeId,
+        from: Revision,
+        to: Revision,
+    ) -> Option<Vec<ModifiedObject>> {
         if from < self.compacted_revision {
             return None;
         }
@@ -156,7 +161,7 @@ mod tests {
     fn the_change_log_returns_the_entries_of_one_node_oldest_first() {
         let mut log = ChangeLog::new(Revision(1));
         (0..2).for_each(|_| log.add_node());
-        let pods: Vec<Touched> = (0..4).map(|pod| Touched::Pod(PodId(pod))).collect();
+        let pods: Vec<ModifiedObject> = (0..4).map(|pod| ModifiedObject::Pod(PodId(pod))).collect();
         log.push(Revision(2), pods[0], Some(NodeId(0)));
         log.push(Revision(3), pods[1], Some(NodeId(1)));
         log.push(Revision(4), pods[2], Some(NodeId(0)));
@@ -177,9 +182,9 @@ mod tests {
     fn the_change_log_drops_its_oldest_entries_when_full() {
         let mut log = ChangeLog::new(Revision(1));
         (0..2).for_each(|_| log.add_node());
-        log.push(Revision(1), Touched::Node(NodeId(1)), Some(NodeId(1)));
+        log.push(Revision(1), ModifiedObject::Node(NodeId(1)), Some(NodeId(1)));
         for revision in 2..MAX_CHANGE_LOG_ENTRIES as u64 + 12 {
-            log.push(Revision(revision), Touched::Node(NodeId(0)), Some(NodeId(0)));
+            log.push(Revision(revision), ModifiedObject::Node(NodeId(0)), Some(NodeId(0)));
         }
         assert!(!log.can_resume_from(Revision(10)) && log.can_resume_from(Revision(11)));
         let on = |node, from| {

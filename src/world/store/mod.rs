@@ -1,6 +1,6 @@
 //! The API object store: the state committed to etcd, plus recent history for watchers that lag behind.
 //!
-//! Components read it at their own watch cursor ([`Versions::at`]). Only admission of writes (this module's `apply`)
+//! Components read it at their own watch cursor ([`VersionedObjects::at`]). Only admission of writes (this module's `apply`)
 //! reads the latest state.
 
 mod apply;
@@ -14,8 +14,8 @@ mod objects;
 mod operators;
 mod pods;
 
-pub use change::{ApiError, Change, Delivery};
-pub use history::{Revision, Versions};
+pub use change::{ApiError, Change, DeliveryChange, DeliveryChange as Delivery};
+pub use history::{Revision, VersionedObjects, VersionedObjects as Versions};
 pub use local_volumes::LocalVolume;
 pub use objects::*;
 pub(crate) use operators::{PdbDecision, ReplicatedAppStatus};
@@ -29,9 +29,12 @@ use crate::world::ids::{AppId, BudgetId, NodeId, PodId, PoolId, SetId, VolumeId,
 use crate::world::spec::{ClusterLayout, NodeLocation, Spec};
 use log::ChangeLog;
 
+// The names of earlier releases.
+pub use self::ModifiedObject as Touched;
+
 /// The object that a committed write modified. Watchers are notified according to its kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Touched {
+pub enum ModifiedObject {
     /// A pod was created, bound, changed, marked for deletion or removed.
     Pod(PodId),
     /// A pod's entry in its Service's EndpointSlices changed.
@@ -71,12 +74,12 @@ pub struct Store {
     log: ChangeLog,
     pods: Pods,
     /// Node objects, indexed by instance.
-    nodes: CopyOnWrite<Versions<NodeId, NodeObject>>,
-    pdbs: Versions<BudgetId, BudgetObject>,
-    workload_revisions: CopyOnWrite<Versions<SetId, SetObject>>,
-    deployments: CopyOnWrite<Versions<AppId, DeploymentObject>>,
+    nodes: CopyOnWrite<VersionedObjects<NodeId, NodeObject>>,
+    pdbs: VersionedObjects<BudgetId, PdbObject>,
+    workload_revisions: CopyOnWrite<VersionedObjects<SetId, ReplicaSetObject>>,
+    deployments: CopyOnWrite<VersionedObjects<AppId, DeploymentObject>>,
     /// The selector and traffic weights of each workload's Service.
-    routes: CopyOnWrite<Versions<AppId, RouteObject>>,
+    routes: CopyOnWrite<VersionedObjects<AppId, RouteObject>>,
     leases: [LeaseObject; 2],
     lease_revisions: [Revision; 2],
     /// Volumes are not versioned: there are few, and their watchers are notified of each change and read the latest
@@ -116,7 +119,7 @@ impl Store {
             log: ChangeLog::new(Revision(1)),
             pods: Pods::default(),
             nodes: CopyOnWrite::default(),
-            pdbs: Versions::new(),
+            pdbs: VersionedObjects::new(),
             workload_revisions: CopyOnWrite::default(),
             deployments: CopyOnWrite::default(),
             routes: CopyOnWrite::default(),
@@ -140,7 +143,7 @@ impl Store {
         for (app, asked) in spec.apps.entries() {
             let name = Name::new(&asked.name);
             store.pods.add_workload(name, asked.grace);
-            let set = store.add_replica_set(SetObject { app, template: 0, replicas: asked.replicas });
+            let set = store.add_replica_set(ReplicaSetObject { app, template: 0, replicas: asked.replicas });
             let deployment = DeploymentObject { replicas: asked.replicas, template: 0, sets: vec![set], stalls: false };
             store.deployments.create(deployment, Revision(1));
             store.routes.create(RouteObject::default(), Revision(1));
@@ -153,7 +156,7 @@ impl Store {
             store.workload_infos.push(WorkloadInfo { stateful, first_volume: volumes, pdbs: budgets, pods_created: 0 });
         }
         for budget in &spec.budgets {
-            store.pdbs.create(BudgetObject::default(), Revision(1));
+            store.pdbs.create(PdbObject::default(), Revision(1));
             store.pdb_settings.push(PdbSettings { unhealthy_eviction_policy: budget.unhealthy });
         }
         store
@@ -174,23 +177,23 @@ impl Store {
         &self.pods
     }
     /// All Node objects.
-    pub fn nodes(&self) -> &Versions<NodeId, NodeObject> {
+    pub fn nodes(&self) -> &VersionedObjects<NodeId, NodeObject> {
         &self.nodes
     }
     /// The status of all PodDisruptionBudgets.
-    pub fn budgets(&self) -> &Versions<BudgetId, BudgetObject> {
+    pub fn budgets(&self) -> &VersionedObjects<BudgetId, PdbObject> {
         &self.pdbs
     }
     /// All ReplicaSets.
-    pub fn sets(&self) -> &Versions<SetId, SetObject> {
+    pub fn sets(&self) -> &VersionedObjects<SetId, ReplicaSetObject> {
         &self.workload_revisions
     }
     /// All Deployments, StatefulSets and DaemonSets.
-    pub fn deployments(&self) -> &Versions<AppId, DeploymentObject> {
+    pub fn deployments(&self) -> &VersionedObjects<AppId, DeploymentObject> {
         &self.deployments
     }
     /// The selector and traffic weights of each workload's Service.
-    pub fn routes(&self) -> &Versions<AppId, RouteObject> {
+    pub fn routes(&self) -> &VersionedObjects<AppId, RouteObject> {
         &self.routes
     }
     /// The newest ReplicaSet of a workload that its Deployment does not own, such as a canary.
@@ -265,13 +268,13 @@ impl Store {
     /// The objects modified after `from`, up to and including `to`, oldest first. Returns `None` if `from` is too old,
     /// in which case the watcher must relist (410 Gone).
     #[inline]
-    pub fn touched(&self, from: Revision, to: Revision) -> Option<impl Iterator<Item = Touched> + '_> {
+    pub fn touched(&self, from: Revision, to: Revision) -> Option<impl Iterator<Item = ModifiedObject> + '_> {
         self.reaches_back(from).then(|| self.log.changes_between(from, to))
     }
 
     /// The objects that the latest write modified, limited to those that fit in the change log.
     #[inline]
-    pub(crate) fn objects_in_last_write(&self) -> impl Iterator<Item = Touched> + '_ {
+    pub(crate) fn objects_in_last_write(&self) -> impl Iterator<Item = ModifiedObject> + '_ {
         self.log.changes_between(Revision(self.revision.0 - 1), self.revision)
     }
 
@@ -288,7 +291,7 @@ impl Store {
 
     /// The changes to a node and its pods after `from`, up to and including `to`, oldest first. Returns `None` only if
     /// some of those changes were dropped from the log: unrelated writes never make an open watch too old.
-    pub fn touched_on(&self, node: NodeId, from: Revision, to: Revision) -> Option<Vec<Touched>> {
+    pub fn touched_on(&self, node: NodeId, from: Revision, to: Revision) -> Option<Vec<ModifiedObject>> {
         self.log.node_changes_between(node, from, to)
     }
 
@@ -318,21 +321,21 @@ impl Store {
         self.deployments.change(app, at, |object| *object = then);
     }
 
-    fn add_replica_set(&mut self, set: SetObject) -> SetId {
+    fn add_replica_set(&mut self, set: ReplicaSetObject) -> SetId {
         self.pods.add_replica_set(set.app);
         self.workload_revisions.create(set, self.revision)
     }
 
-    fn record_change(&mut self, modified_object: Touched) {
+    fn record_change(&mut self, modified_object: ModifiedObject) {
         let node = match modified_object {
-            Touched::Pod(pod) => self.pods.now(pod).node,
-            Touched::Node(node) => Some(node),
-            Touched::Volume(volume) => self.volumes[volume].attached,
-            Touched::Endpoint(_)
-            | Touched::Budget(_)
-            | Touched::Set(_)
-            | Touched::Deployment(_)
-            | Touched::Lease(_) => None,
+            ModifiedObject::Pod(pod) => self.pods.now(pod).node,
+            ModifiedObject::Node(node) => Some(node),
+            ModifiedObject::Volume(volume) => self.volumes[volume].attached,
+            ModifiedObject::Endpoint(_)
+            | ModifiedObject::Budget(_)
+            | ModifiedObject::Set(_)
+            | ModifiedObject::Deployment(_)
+            | ModifiedObject::Lease(_) => None,
         };
         self.log.push(self.revision, modified_object, node);
     }
@@ -353,6 +356,6 @@ mod tests {
         let (before, pods) = (store.revision(), store.pods().ids().map(|pod| (pod, Endpoint::Ready)).collect());
         store.apply(&Change::Endpoints { app: AppId(0), pods }, Time::ZERO).unwrap();
         assert!(store.touched(before, store.revision()).is_none(), "watchers list anew");
-        assert!(matches!(store.objects_in_last_write().next(), Some(Touched::Endpoint(_))));
+        assert!(matches!(store.objects_in_last_write().next(), Some(ModifiedObject::Endpoint(_))));
     }
 }

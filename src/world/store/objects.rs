@@ -3,6 +3,9 @@
 use crate::base::{Span, Time, Version};
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, SetId, ZoneId};
 
+// The names of earlier releases.
+pub use self::{DisruptedPod as Disrupted, PdbObject as BudgetObject, ReplicaSetObject as SetObject};
+
 /// `status.phase` of a pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
@@ -109,7 +112,7 @@ pub struct NodeObject {
 
 /// An entry of `disruptedPods`: an evicted pod whose deletion the disruption controller has not observed yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Disrupted {
+pub struct DisruptedPod {
     /// The evicted pod.
     pub pod: PodId,
     /// When the eviction was granted.
@@ -118,7 +121,7 @@ pub struct Disrupted {
 
 /// A PodDisruptionBudget's status.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct BudgetObject {
+pub struct PdbObject {
     /// The PodDisruptionBudget's `status.disruptionsAllowed`.
     pub allowed: u32,
     /// The PodDisruptionBudget's `status.currentHealthy`.
@@ -128,7 +131,7 @@ pub struct BudgetObject {
     /// The PodDisruptionBudget's `status.expectedPods`.
     pub expected: u32,
     /// `status.disruptedPods`: evicted pods whose deletion the disruption controller has not observed yet.
-    pub disrupted: Vec<Disrupted>,
+    pub disrupted: Vec<DisruptedPod>,
 }
 
 /// A PersistentVolume, its claim and its VolumeAttachment.
@@ -145,7 +148,7 @@ pub struct VolumeObject {
 /// A Deployment's ReplicaSet, or a StatefulSet's or DaemonSet's ControllerRevision, for which `replicas` is
 /// meaningless.
 #[derive(Clone, Debug, PartialEq)]
-pub struct SetObject {
+pub struct ReplicaSetObject {
     /// The owning workload.
     pub app: AppId,
     /// The pod template revision, starting at 0.

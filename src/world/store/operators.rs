@@ -1,6 +1,6 @@
 //! What operators publish in the API: role labels, and the PodDisruptionBudgets that they manage.
 
-use super::{ApiError, Store, Touched};
+use super::{ApiError, ModifiedObject, Store};
 use crate::world::ids::{AppId, PodId};
 use crate::world::spec::{OperatorPdbPolicy, PodsSelectedByService};
 
@@ -35,7 +35,7 @@ impl Store {
         self.revision.0 += 1;
         if is_relabelled {
             for app in self.layout.operators.applications[application_index].members.clone() {
-                self.record_change(Touched::Deployment(app));
+                self.record_change(ModifiedObject::Deployment(app));
             }
         }
         is_relabelled

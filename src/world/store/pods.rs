@@ -8,14 +8,14 @@ use std::collections::VecDeque;
 use super::history::{MAX_RETAINED_OLD_VERSIONS, NO_OLDER_OBJECT_VERSION, Revision, revision_as_u32};
 use super::objects::{Endpoint, Phase, PodObject};
 use crate::base::vec_growth::push_to_bounded_queue;
-use crate::base::{IdSet, IdVec, Name, Pool, Span, Time};
+use crate::base::{IdSet, IdVec, Name, SlotPool, Span, Time};
 use crate::world::ids::{AppId, NodeId, PodId, SetId};
 
 /// All Pod objects of a run, with recent history.
 #[derive(Clone, Debug, Default)]
 pub struct Pods {
     identities: IdVec<PodId, PodIdentity>,
-    slots: Pool<PodSlot>,
+    slots: SlotPool<PodSlot>,
     /// Undo log of earlier pod states, oldest first.
     undo_log: VecDeque<UndoEntry>,
     /// Number of entries dropped from the front of `undo_log`.
@@ -23,7 +23,7 @@ pub struct Pods {
     app_by_set: IdVec<SetId, AppId>,
     apps: IdVec<AppId, WorkloadInfo>,
     /// Deletion requests, each kept until the storage for its pod's full state is freed.
-    deletion_requests: Pool<DeletionRequest>,
+    deletion_requests: SlotPool<DeletionRequest>,
     /// Pods that are Running, Ready and not terminating.
     healthy_pods: IdSet<PodId>,
 }

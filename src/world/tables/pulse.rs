@@ -3,13 +3,16 @@
 use crate::base::{IdSet, IdVec, Span, Time};
 use crate::world::ids::NodeId;
 
+// The names of earlier releases.
+pub use self::{Heartbeat as Pulse, Heartbeats as Pulses};
+
 /// How often a kubelet renews its node's lease: a quarter of `nodeLeaseDurationSeconds` (40 s).
 /// Source: kubelet `pkg/kubelet/kubelet.go`, `component-helpers/apimachinery/lease`.
 pub const LEASE_RENEW: Span = Span::secs(10);
 
 /// The renewal schedule of one node's lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Pulse {
+pub struct Heartbeat {
     /// The offset of the node's Lease renewals, which happen at `phase + k * LEASE_RENEW`.
     pub phase: Time,
     /// Whether the kubelet is currently renewing the lease.
@@ -21,22 +24,22 @@ pub struct Pulse {
 
 /// The Lease renewal (heartbeat) schedules of all nodes.
 #[derive(Clone, Debug, Default)]
-pub struct Pulses {
-    nodes: IdVec<NodeId, Pulse>,
+pub struct Heartbeats {
+    nodes: IdVec<NodeId, Heartbeat>,
     renewing_nodes: IdSet<NodeId>,
 }
 
-impl Pulses {
+impl Heartbeats {
     /// Adds a node that is not yet renewing its lease, and returns its ID.
     pub fn add(&mut self, phase: Time) -> NodeId {
-        self.nodes.push(Pulse { phase, beating: false, mark: Time::ZERO })
+        self.nodes.push(Heartbeat { phase, beating: false, mark: Time::ZERO })
     }
     /// Starts or stops the node's lease renewals at `now`.
     pub fn set(&mut self, node: NodeId, beating: bool, now: Time) {
         let last = self.last(node, now);
         let pulse = &mut self.nodes[node];
         if pulse.beating != beating {
-            *pulse = Pulse { phase: pulse.phase, beating, mark: if beating { now } else { last } };
+            *pulse = Heartbeat { phase: pulse.phase, beating, mark: if beating { now } else { last } };
             self.renewing_nodes.set_membership(node, beating);
         }
     }

@@ -4,13 +4,16 @@ use crate::base::IdVec;
 use crate::world::ids::NodeId;
 use crate::world::store::Revision;
 
+// The names of earlier releases.
+pub use self::ProxyRules as Rules;
+
 /// The EndpointSlice revision in each node's kube-proxy rules. Nodes that carry no client traffic stay at revision 0.
 #[derive(Clone, Debug, Default)]
-pub struct Rules {
+pub struct ProxyRules {
     revision_by_node: IdVec<NodeId, Revision>,
 }
 
-impl Rules {
+impl ProxyRules {
     /// Adds a node that has no kube-proxy rules yet, and returns its ID.
     pub fn add(&mut self) -> NodeId {
         self.revision_by_node.push(Revision(0))

@@ -5,9 +5,12 @@ use std::ops::Range;
 use crate::base::IdVec;
 use crate::world::ids::{AppId, NodeId, PodId};
 
+// The names of earlier releases.
+pub use self::{LbTarget as Target, LbTargets as Targets};
+
 /// A target of an external load balancer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Target {
+pub enum LbTarget {
     /// A node, whose kube-proxy rules select the pod.
     Node(NodeId),
     /// A pod that receives connections directly.
@@ -22,28 +25,28 @@ pub(crate) struct TargetListChange {
 }
 
 impl TargetListChange {
-    pub(crate) fn added_targets<'t>(&self, targets: &'t [Target]) -> &'t [Target] {
+    pub(crate) fn added_targets<'t>(&self, targets: &'t [LbTarget]) -> &'t [LbTarget] {
         &targets[self.removed.start..][..self.added_count]
     }
 }
 
 /// The active load balancer targets of each workload. Empty for workloads without a load balancer.
 #[derive(Clone, Debug, Default)]
-pub struct Targets {
-    apps: IdVec<AppId, Vec<Target>>,
+pub struct LbTargets {
+    apps: IdVec<AppId, Vec<LbTarget>>,
 }
 
-impl Targets {
+impl LbTargets {
     /// Creates empty load balancer target lists for `apps` workloads.
-    pub fn new(apps: usize) -> Targets {
-        Targets { apps: (0..apps).map(|_| Vec::new()).collect() }
+    pub fn new(apps: usize) -> LbTargets {
+        LbTargets { apps: (0..apps).map(|_| Vec::new()).collect() }
     }
     /// Returns the active targets of the workload's load balancer, which share new connections equally.
-    pub fn of(&self, app: AppId) -> &[Target] {
+    pub fn of(&self, app: AppId) -> &[LbTarget] {
         &self.apps[app]
     }
     /// Returns the workload's load balancer targets for modification. Only the load balancer model should change them.
-    pub fn of_mut(&mut self, app: AppId) -> &mut Vec<Target> {
+    pub fn of_mut(&mut self, app: AppId) -> &mut Vec<LbTarget> {
         &mut self.apps[app]
     }
 }

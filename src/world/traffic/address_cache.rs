@@ -11,7 +11,7 @@ use super::groups::{Client, ClientLocation};
 use crate::base::{Span, Time};
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
-use crate::world::messages::fact::Loss;
+use crate::world::messages::fact::LossCause;
 use crate::world::purpose::Purpose;
 use crate::world::spec::{DnsCacheRefresh, DnsCacheSettings};
 use crate::world::store::Endpoint;
@@ -156,7 +156,8 @@ impl CachedAddresses {
         let is_used = |(_, is_connected): &(&PodId, &bool)| spec.refresh == DnsCacheRefresh::Periodic || **is_connected;
         let count = self.connected_by_pod.iter().filter(is_used).count();
         if count == 0 {
-            let loss = if target.backends.is_name_unresolvable(target.app) { Loss::Dns } else { Loss::NoEndpoint };
+            let loss =
+                if target.backends.is_name_unresolvable(target.app) { LossCause::Dns } else { LossCause::NoEndpoint };
             return ConnectOutcomes::always_failing((None, loss));
         }
         let mut picks = ConnectOutcomes::default();

@@ -9,7 +9,7 @@ use super::target_classes::LbEntryTarget;
 use crate::base::{IdSet, Time};
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
-use crate::world::spec::{Connections, Place};
+use crate::world::spec::{ClientPlacement, Connections};
 
 impl ClientGroup {
     /// Whether a change to the pod can affect these clients: they use DNS, can reach it, or recently sent to it.
@@ -24,7 +24,7 @@ impl ClientGroup {
     pub(super) fn depends_only_on_endpoints(&self, ctx: &Ctx<'_>) -> bool {
         let is_plain =
             self.proxy_tier.is_none() && self.mode == RequestMode::Aggregated && self.endpoint_sets.is_empty();
-        let on_nodes = matches!(ctx.spec.groups[self.id].place, Place::Pool(_));
+        let on_nodes = matches!(ctx.spec.groups[self.id].place, ClientPlacement::Pool(_));
         is_plain
             && on_nodes
             && self.addressing.is_none()
@@ -40,7 +40,7 @@ impl ClientGroup {
         let is_plain =
             self.proxy_tier.is_none() && self.mode == RequestMode::Aggregated && spec.connections == Connections::New;
         is_plain
-            && spec.place == Place::Outside
+            && spec.place == ClientPlacement::Outside
             && self.clients.iter().all(|client| !client.connect_outcomes.retries_hide_failures)
     }
     pub(super) fn can_reach_pod(&self, pod: PodId) -> bool {
@@ -78,11 +78,12 @@ impl ClientGroup {
         ctx: &Ctx<'_>,
     ) -> bool {
         let place = match ctx.spec.groups[self.id].place {
-            Place::Outside => true,
-            Place::Pool(pool) => backends.is_in_pool(node, pool),
-            Place::App(_) => false,
+            ClientPlacement::Outside => true,
+            ClientPlacement::Pool(pool) => backends.is_in_pool(node, pool),
+            ClientPlacement::App(_) => false,
         };
-        let runs_there = matches!(ctx.spec.groups[self.id].place, Place::App(app) if hosted_workloads.contains(app));
+        let runs_there =
+            matches!(ctx.spec.groups[self.id].place, ClientPlacement::App(app) if hosted_workloads.contains(app));
         place
             || self.proxy_tier.is_some()
             || self.mode == RequestMode::Streams

@@ -3,7 +3,7 @@
 use crate::base::{Name, Rate, Span, Time};
 use crate::engine::{Draw, Draws};
 use crate::world::purpose::Purpose;
-use crate::world::spec::{Arrivals, GroupSpec};
+use crate::world::spec::{Arrivals, ClientGroupSpec};
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ArrivalProcess {
@@ -17,13 +17,13 @@ pub(super) struct ArrivalProcess {
 }
 
 impl ArrivalProcess {
-    pub(super) fn new(spec: &GroupSpec, name: Name, draws: &Draws, now: Time) -> ArrivalProcess {
+    pub(super) fn new(spec: &ClientGroupSpec, name: Name, draws: &Draws, now: Time) -> ArrivalProcess {
         let mut clock =
             ArrivalProcess { rate: Rate::ZERO, rate_since: now, first_arrival_offset: Span::ZERO, rate_changes: 0 };
         clock.update_rate(spec, name, draws, now);
         clock
     }
-    pub(super) fn update_rate(&mut self, spec: &GroupSpec, name: Name, draws: &Draws, now: Time) {
+    pub(super) fn update_rate(&mut self, spec: &ClientGroupSpec, name: Name, draws: &Draws, now: Time) {
         self.rate = spec.rate_at(now);
         self.rate_since = now;
         let gap = self.rate.gap();
@@ -87,7 +87,7 @@ mod tests {
     use crate::world::spec::{RateStep, Wave};
     use crate::world::testkit::small_spec;
 
-    fn client_group() -> GroupSpec {
+    fn client_group() -> ClientGroupSpec {
         small_spec().groups.iter().next().expect("the small spec has groups").clone()
     }
 
@@ -108,7 +108,7 @@ mod tests {
     #[test]
     fn a_sinusoidal_request_rate_keeps_its_mean_and_amplitude() {
         let wave = Wave { period: Span::mins(16), amplitude: Ratio::from_ppm(500_000) };
-        let spec = GroupSpec { wave: Some(wave), ..client_group() };
+        let spec = ClientGroupSpec { wave: Some(wave), ..client_group() };
         let rates: Vec<f64> = (0..16).map(|m| spec.rate_at(Time::ZERO + Span::mins(m)).as_f64()).collect();
         assert!((rates.iter().sum::<f64>() / 16.0 - 100.0).abs() < 1e-3);
         assert!(rates[3] > 149.0 && rates[11] < 51.0);
@@ -118,7 +118,7 @@ mod tests {
     #[test]
     fn the_latest_rate_step_determines_the_rate() {
         let steps = vec![RateStep { at: Span::secs(5), rate: Rate::per_sec(7) }];
-        let spec = GroupSpec { steps, ..client_group() };
+        let spec = ClientGroupSpec { steps, ..client_group() };
         assert_eq!(spec.rate_at(Time::ZERO + Span::secs(4)), Rate::per_sec(100));
         assert_eq!(spec.rate_at(Time::ZERO + Span::secs(5)), Rate::per_sec(7));
         assert_eq!(spec.next_change(Time::ZERO), Some(Time::ZERO + Span::secs(5)));

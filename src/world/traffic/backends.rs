@@ -6,7 +6,7 @@ use crate::base::vec_growth::push_growing_in_small_steps;
 use crate::base::{CopyOnWrite, Id, IdSet, IdVec, Name};
 use crate::world::ids::{AppId, NodeId, PodId, PoolId, SetId};
 use crate::world::messages::effects::Ctx;
-use crate::world::spec::{FlawSpec, Place};
+use crate::world::spec::{ClientPlacement, TemplateDefects};
 use crate::world::tables::network::Host;
 use crate::world::tables::serving::Serving;
 
@@ -123,7 +123,7 @@ impl ServingProfile {
     fn for_replica_set(set: SetId, ctx: &Ctx<'_>) -> ServingProfile {
         let object = ctx.store.sets().now(set);
         let app = &ctx.spec.apps[object.app];
-        let flaw = if object.template > 0 { app.flaw } else { FlawSpec::NONE };
+        let flaw = if object.template > 0 { app.flaw } else { TemplateDefects::NONE };
         ServingProfile {
             app: object.app,
             error_fraction: flaw.errors.as_f64(),
@@ -176,7 +176,7 @@ impl Backends {
         let mut backends =
             Backends { accepting_pods: ctx.spec.apps.iter().map(|_| None).collect(), ..Backends::default() };
         for group in ctx.spec.groups.iter() {
-            if let Place::App(app) = group.place {
+            if let ClientPlacement::App(app) = group.place {
                 backends.accepting_pods[app] = Some(Vec::new());
             }
         }

@@ -8,15 +8,16 @@ use super::groups::ClientGroup;
 use super::interruptions::InFlightOutcome;
 use super::time_at_risk::LossRisk;
 use crate::world::messages::effects::Ctx;
-use crate::world::messages::fact::Loss;
-use crate::world::spec::{Connections, Place};
+use crate::world::messages::fact::LossCause;
+use crate::world::spec::{ClientPlacement, Connections};
 
 impl ConnectFailureOdds {
     /// Computes one load balancer target's probabilities of refusal and timeout. `target_fraction` is the fraction of
     /// all connections that it gets, and `loss_fractions` are the fractions of all connections that fail on it.
     pub(super) fn from_losses(loss_fractions: &[(LossRisk, f64)], target_fraction: f64) -> ConnectFailureOdds {
         let part = |silent: bool| {
-            let loss_fractions = loss_fractions.iter().filter(|((_, loss), _)| (*loss == Loss::BlackHole) == silent);
+            let loss_fractions =
+                loss_fractions.iter().filter(|((_, loss), _)| (*loss == LossCause::BlackHole) == silent);
             loss_fractions.map(|(_, part)| part / target_fraction).sum::<f64>().min(1.0)
         };
         ConnectFailureOdds { refused: part(false), timed_out: part(true) }
@@ -111,7 +112,7 @@ impl ConnectOutcomes {
         if self.failures.is_empty() {
             return;
         }
-        let is_silent = |((_, loss), _): &(LossRisk, f64)| *loss == Loss::BlackHole;
+        let is_silent = |((_, loss), _): &(LossRisk, f64)| *loss == LossCause::BlackHole;
         let sum = |silent: bool| {
             self.failures.iter().filter(|bad| is_silent(bad) == silent).map(|(_, part)| part).sum::<f64>()
         };
@@ -136,13 +137,15 @@ impl ClientGroup {
     pub(super) fn outcome_after_balancer_retry(&self, outcome: InFlightOutcome, ctx: &Ctx<'_>) -> InFlightOutcome {
         let spec = &ctx.spec.groups[self.id];
         let balancer = match (spec.place, spec.connections) {
-            (Place::Outside, Connections::New) => ctx.spec.apps[self.app].balancer.as_ref(),
+            (ClientPlacement::Outside, Connections::New) => ctx.spec.apps[self.app].balancer.as_ref(),
             _ => None,
         };
         let Some(balancer) = balancer else { return outcome };
         match outcome {
-            InFlightOutcome::Lost(Loss::Refused) if balancer.next_tries > 0 => InFlightOutcome::Resent,
-            InFlightOutcome::Lost(Loss::BlackHole) if balancer.silences(spec.timeout) > 0 => InFlightOutcome::Resent,
+            InFlightOutcome::Lost(LossCause::Refused) if balancer.next_tries > 0 => InFlightOutcome::Resent,
+            InFlightOutcome::Lost(LossCause::BlackHole) if balancer.silences(spec.timeout) > 0 => {
+                InFlightOutcome::Resent
+            }
             _ => outcome,
         }
     }

@@ -10,9 +10,9 @@ use super::time_at_risk::{LossRisk, loss_risk_sort_key};
 use crate::base::Span;
 use crate::world::ids::{AppId, NodeId, PodId, SetId};
 use crate::world::messages::effects::Ctx;
-use crate::world::messages::fact::Loss;
+use crate::world::messages::fact::LossCause;
 use crate::world::spec::ExternalPolicy;
-use crate::world::tables::targets::Target;
+use crate::world::tables::targets::LbTarget;
 
 /// The route of a connection: the destination pod, and the node whose kube-proxy rules forward it (`None` if direct).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,10 +22,10 @@ pub(super) struct ConnectionPath {
 }
 
 impl ConnectionPath {
-    pub(super) fn goes_through_lb_target(&self, target: Target) -> bool {
+    pub(super) fn goes_through_lb_target(&self, target: LbTarget) -> bool {
         match target {
-            Target::Node(node) => self.via == Some(node),
-            Target::Pod(pod) => self.via.is_none() && self.pod == pod,
+            LbTarget::Node(node) => self.via == Some(node),
+            LbTarget::Pod(pod) => self.via.is_none() && self.pod == pod,
         }
     }
 }
@@ -71,7 +71,7 @@ impl ConnectOutcomes {
         self.successes.clear();
         self.failures.clear();
         if backends.is_name_unresolvable(app) {
-            return self.failures.push(((None, Loss::Dns), 1.0));
+            return self.failures.push(((None, LossCause::Dns), 1.0));
         }
         if let Some(members) = backends.client_failover_pods(app) {
             return self.add_failover_pod_outcomes(node, members, backends);
@@ -93,7 +93,7 @@ impl ConnectOutcomes {
         ctx: &Ctx<'_>,
     ) -> ConnectOutcomes {
         let Some(balancer) = backends.balancer_targets(app).filter(|balancer| !balancer.targets().is_empty()) else {
-            return ConnectOutcomes::always_failing((None, Loss::NoTarget));
+            return ConnectOutcomes::always_failing((None, LossCause::NoTarget));
         };
         let (mut picks, targets) = (ConnectOutcomes::default(), balancer.targets().len() as f64);
         let retries = ctx.spec.apps[app].balancer.as_ref().filter(|spec| spec.next_tries > 0);
@@ -157,7 +157,7 @@ impl ConnectOutcomes {
         let Some(balancer) = backends.balancer_targets(*app) else { return Cow::Borrowed(self) };
         let mut good = self.successes[..classes[0].paths.start].to_vec();
         for target in balancer.targets() {
-            let Target::Node(node) = *target else { continue };
+            let LbTarget::Node(node) = *target else { continue };
             let Some(class) = classes.iter().find(|class| Some(class.id) == balancer.node_forwarding_class(node))
             else {
                 continue;
@@ -187,8 +187,8 @@ impl ConnectOutcomes {
     pub(super) fn add_outcome_for_pod(&mut self, path: ConnectionPath, share: f64, backends: &Backends) {
         match backends.connect_response(path.via, path.pod) {
             ConnectResponse::Accept => self.successes.push((path, share)),
-            ConnectResponse::Refuse => self.failures.push(((Some(path.pod), Loss::Refused), share)),
-            ConnectResponse::DropPackets => self.failures.push(((Some(path.pod), Loss::BlackHole), share)),
+            ConnectResponse::Refuse => self.failures.push(((Some(path.pod), LossCause::Refused), share)),
+            ConnectResponse::DropPackets => self.failures.push(((Some(path.pod), LossCause::BlackHole), share)),
         }
     }
     fn merge_duplicate_failures(&mut self) {
@@ -211,8 +211,8 @@ impl ConnectOutcomes {
     ) -> ConnectOutcomes {
         let misrouted = stale.iter().filter_map(|&(pod, share)| match backends.connect_response(Some(via), pod) {
             ConnectResponse::Accept => None,
-            ConnectResponse::Refuse => Some(((Some(pod), Loss::Refused), share)),
-            ConnectResponse::DropPackets => Some(((Some(pod), Loss::BlackHole), share)),
+            ConnectResponse::Refuse => Some(((Some(pod), LossCause::Refused), share)),
+            ConnectResponse::DropPackets => Some(((Some(pod), LossCause::BlackHole), share)),
         });
         let mut picks = self.clone();
         picks.inject_failures(misrouted);
@@ -220,8 +220,9 @@ impl ConnectOutcomes {
     }
     /// Returns the unresponsive pods, each with its probability of being selected.
     pub(super) fn black_holed_pods(&self) -> Arc<[(PodId, f64)]> {
-        let hole =
-            |((pod, loss), part): &(LossRisk, f64)| pod.filter(|_| *loss == Loss::BlackHole).map(|pod| (pod, *part));
+        let hole = |((pod, loss), part): &(LossRisk, f64)| {
+            pod.filter(|_| *loss == LossCause::BlackHole).map(|pod| (pod, *part))
+        };
         self.failures.iter().filter_map(hole).collect()
     }
     pub(super) fn success_probability(&self) -> f64 {
@@ -258,7 +259,7 @@ impl ConnectOutcomes {
         match (self.successes.last(), self.failures.last()) {
             (Some((path, _)), _) => Ok(*path),
             (None, Some((risk, _))) => Err(*risk),
-            (None, None) => Err((None, Loss::NoEndpoint)),
+            (None, None) => Err((None, LossCause::NoEndpoint)),
         }
     }
     /// Whether a new connection can be routed to the pod, successfully or not.
@@ -277,7 +278,7 @@ pub(super) fn node_forwarding(
     backends: &Backends,
 ) -> LbNodeForwarding {
     if !backends.is_externally_reachable(node) {
-        return LbNodeForwarding::Fails(Loss::BlackHole);
+        return LbNodeForwarding::Fails(LossCause::BlackHole);
     }
     let mut pods = Vec::new();
     match for_each_forwarded_pod(node, app, policy, views, backends, |pod, part| pods.push((pod, part))) {
@@ -295,12 +296,12 @@ fn for_each_forwarded_pod(
     views: &RoutingTables,
     backends: &Backends,
     mut add: impl FnMut(PodId, f64),
-) -> Result<(), Loss> {
+) -> Result<(), LossCause> {
     // Without a kube-proxy rule for the Service, packets to its cluster IP are dropped: a black hole.
     let view = views
         .node_endpoint_view(node, app)
         .filter(|view| view.is_synced() && !view.awaits_nat_commit())
-        .ok_or(Loss::BlackHole)?;
+        .ok_or(LossCause::BlackHole)?;
     let set = |pod| backends.pods.get(pod).map_or(SetId(0), |process| process.set);
     let mut found = false;
     let add = |pod, part| {
@@ -310,7 +311,7 @@ fn for_each_forwarded_pod(
     let without_endpoint = match policy {
         ExternalPolicy::Cluster => {
             view.for_each_endpoint_share(|_| true, set, add);
-            Loss::NoEndpoint
+            LossCause::NoEndpoint
         }
         // With `externalTrafficPolicy: Local` and no local endpoint, kube-proxy drops the packet: `pkg/proxy/iptables`.
         ExternalPolicy::Local => {
@@ -319,7 +320,7 @@ fn for_each_forwarded_pod(
                 set,
                 add,
             );
-            Loss::BlackHole
+            LossCause::BlackHole
         }
     };
     if found { Ok(()) } else { Err(without_endpoint) }

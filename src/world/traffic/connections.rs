@@ -11,7 +11,7 @@ use super::connect_outcomes::{ConnectOutcomes, ConnectionPath};
 use super::time_at_risk::LossRisk;
 use crate::engine::Draw;
 use crate::world::ids::PodId;
-use crate::world::messages::fact::Loss;
+use crate::world::messages::fact::LossCause;
 
 /// One client's connection pool. For streaming clients, each connection is one stream and the pool is always full.
 #[derive(Clone, Debug, Default)]
@@ -257,9 +257,9 @@ impl ConnectionPool {
             let met = match open.health(backends) {
                 ConnectionHealth::Live => return (Ok(open.path), chance),
                 ConnectionHealth::CloseAnnounced => Some(Ok(open.path)),
-                ConnectionHealth::Unresponsive => Some(Err((Some(open.path.pod), Loss::BlackHole))),
+                ConnectionHealth::Unresponsive => Some(Err((Some(open.path.pod), LossCause::BlackHole))),
                 ConnectionHealth::Reset if idempotent => None,
-                ConnectionHealth::Reset => Some(Err((Some(open.path.pod), Loss::Reset))),
+                ConnectionHealth::Reset => Some(Err((Some(open.path.pod), LossCause::Reset))),
             };
             self.open[place].count -= 1;
             self.open.retain(|open| open.count > 0);
@@ -307,12 +307,12 @@ impl ConnectionPool {
         match slot {
             ConnectionHealth::Live | ConnectionHealth::CloseAnnounced => requests - 1,
             ConnectionHealth::Unresponsive => {
-                outcome.lost.push(((pod, Loss::BlackHole), 1, 0.0));
+                outcome.lost.push(((pod, LossCause::BlackHole), 1, 0.0));
                 requests - 1
             }
             ConnectionHealth::Reset if idempotent => requests,
             ConnectionHealth::Reset => {
-                outcome.lost.push(((pod, Loss::Reset), 1, 0.0));
+                outcome.lost.push(((pod, LossCause::Reset), 1, 0.0));
                 requests - 1
             }
         }
@@ -397,9 +397,9 @@ fn add_expected_losses(
     let (lost, made) = match slot {
         None => (None, from_start),
         Some((ConnectionHealth::Live | ConnectionHealth::CloseAnnounced, _)) => (None, after_first),
-        Some((ConnectionHealth::Unresponsive, pod)) => (Some((Some(pod), Loss::BlackHole)), after_first),
+        Some((ConnectionHealth::Unresponsive, pod)) => (Some((Some(pod), LossCause::BlackHole)), after_first),
         Some((ConnectionHealth::Reset, _)) if idempotent => (None, from_start),
-        Some((ConnectionHealth::Reset, pod)) => (Some((Some(pod), Loss::Reset)), after_first),
+        Some((ConnectionHealth::Reset, pod)) => (Some((Some(pod), LossCause::Reset)), after_first),
     };
     attempts.expected_total += count * made;
     if let Some(risk) = lost {

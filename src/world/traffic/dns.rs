@@ -12,8 +12,8 @@ use crate::base::{Span, Time};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, GroupId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
-use crate::world::messages::fact::Loss;
-use crate::world::spec::{DnsQueries, Place, Spec, UDP_CONNTRACK_TIMEOUT};
+use crate::world::messages::fact::LossCause;
+use crate::world::spec::{ClientPlacement, DnsQueries, Spec, UDP_CONNTRACK_TIMEOUT};
 use crate::world::store::Endpoint;
 
 /// Number of source ports from which a UDP socket gets a random one: `ip_local_port_range` 32768 to 60999, Linux.
@@ -83,7 +83,7 @@ impl DnsQueryState {
             false => (queries_per_sec * UDP_CONNTRACK_TIMEOUT.as_secs_f64() / UDP_SOURCE_PORT_COUNT).min(1.0),
         };
         let share = with_entry / rules.endpoint_count() as f64;
-        client.connect_outcomes.inject_failures(stale.iter().map(|pod| ((Some(*pod), Loss::Dns), share)));
+        client.connect_outcomes.inject_failures(stale.iter().map(|pod| ((Some(*pod), LossCause::Dns), share)));
     }
 
     /// The pods that no longer answer but that conntrack entries on the node still point to. kube-proxy keeps the
@@ -119,7 +119,7 @@ impl ClientGroup {
     /// through a frontend that calls a Service by name (not an ingress controller).
     fn resolves_service_names(&self, spec: &Spec) -> bool {
         let clients = &spec.groups[self.id];
-        clients.place != Place::Outside || clients.via.is_some_and(|front| spec.apps[front].router.is_none())
+        clients.place != ClientPlacement::Outside || clients.via.is_some_and(|front| spec.apps[front].router.is_none())
     }
 }
 

@@ -14,7 +14,7 @@ use super::time_at_risk::LossRisk;
 use crate::base::Span;
 use crate::engine::Draw;
 use crate::world::ids::{PodId, SetId};
-use crate::world::messages::fact::Loss;
+use crate::world::messages::fact::LossCause;
 use crate::world::spec::Spec;
 
 /// Adds the pods' server errors to `loss_fractions` and merges duplicates. Values are fractions of the requests that
@@ -26,7 +26,7 @@ fn add_server_errors(
 ) -> Arc<[(LossRisk, f64)]> {
     let of = |share: &RequestShare| {
         let errors = backends.error_response_fraction(share.pod);
-        (errors > 0.0).then_some(((Some(share.pod), Loss::ServerError), share.fraction * errors))
+        (errors > 0.0).then_some(((Some(share.pod), LossCause::ServerError), share.fraction * errors))
     };
     loss_fractions.extend(shares.iter().filter_map(of));
     loss_fractions.sort_by_key(|(risk, _)| *risk);
@@ -42,7 +42,7 @@ fn add_server_errors(
 
 /// Request metrics for a set of pods.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Served {
+pub struct PodRequestMetrics {
     /// Requests per second that the pods receive.
     pub rate: f64,
     /// The fraction of requests answered with an error.
@@ -57,7 +57,7 @@ pub(super) fn replica_set_metrics<'g>(
     set: SetId,
     backends: &Backends,
     spec: &Spec,
-) -> Option<Served> {
+) -> Option<PodRequestMetrics> {
     let (mut rate, mut errors, mut p99) = (0.0, 0.0, Span::ZERO);
     for group in groups.filter(|group| group.mode != RequestMode::Streams) {
         for share in group.current_request_shares().iter().filter(|share| backends.pods[share.pod].set == set) {
@@ -71,7 +71,7 @@ pub(super) fn replica_set_metrics<'g>(
             p99 = p99.max(time.slowed_by(sort.slowdown_factor).quantile(0.99));
         }
     }
-    (rate > 0.0).then(|| Served { rate, errors: errors / rate, p99 })
+    (rate > 0.0).then(|| PodRequestMetrics { rate, errors: errors / rate, p99 })
 }
 
 impl ClientGroup {
@@ -142,7 +142,7 @@ impl ClientGroup {
             None => connected_pod,
             Some(tier) => match tier.connect_outcomes_of(connected_pod) {
                 Some(picks) => picks.sample_outcome(draw.unit())?.pod,
-                None => return Err((Some(connected_pod), Loss::NoEndpoint)),
+                None => return Err((Some(connected_pod), LossCause::NoEndpoint)),
             },
         };
         ClientGroup::sample_server_error(pod, backends, draw).map_or(Ok(pod), Err)
@@ -150,6 +150,6 @@ impl ClientGroup {
 
     fn sample_server_error(pod: PodId, backends: &Backends, draw: &mut Draw) -> Option<LossRisk> {
         let errors = backends.error_response_fraction(pod);
-        (errors > 0.0 && draw.unit() < errors).then_some((Some(pod), Loss::ServerError))
+        (errors > 0.0 && draw.unit() < errors).then_some((Some(pod), LossCause::ServerError))
     }
 }

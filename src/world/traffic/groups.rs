@@ -15,7 +15,7 @@ use super::connections::ConnectionPool;
 use super::conntrack::StaleConntrack;
 use super::even_shares::{EndpointSet, TrafficSplit};
 use super::interval_outcomes::{InFlightRequestBatch, RequestBatch};
-use super::ledger::Ledger;
+use super::ledger::RequestTotals;
 use super::mode::{RequestMode, request_simulation_mode};
 use super::outcome_totals::{ClientOutcomeTotals, ClientRequestOutcomes};
 use super::proxy_tier::ProxyTier;
@@ -30,7 +30,7 @@ use crate::world::ids::{AppId, GroupId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
-use crate::world::spec::{Connections, Place};
+use crate::world::spec::{ClientPlacement, Connections};
 
 #[derive(Clone, Debug)]
 pub(super) struct ClientGroup {
@@ -227,7 +227,7 @@ impl ClientGroup {
         changed_node: Option<NodeId>,
         backends: &Backends,
         views: &mut RoutingTables,
-        ledger: &mut Ledger,
+        ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
         // If the clients shared one request fraction for all pods until now, their per-pod fractions are missing. Then
@@ -385,7 +385,7 @@ impl ClientGroup {
         &mut self,
         backends: &Backends,
         views: &mut RoutingTables,
-        ledger: &mut Ledger,
+        ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
         let mut locations = self.client_locations(backends, views, ctx);
@@ -407,11 +407,11 @@ impl ClientGroup {
         node: NodeId,
         backends: &Backends,
         views: &mut RoutingTables,
-        ledger: &mut Ledger,
+        ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
         match ctx.spec.groups[self.id].place {
-            Place::Pool(pool) => {
+            ClientPlacement::Pool(pool) => {
                 if backends.is_powered_in_pool(node, pool) && self.track_and_check_rules(node, views, ctx) {
                     self.add_client(ClientLocation::Node(node), backends, ctx);
                 } else {
@@ -419,7 +419,7 @@ impl ClientGroup {
                 }
             }
             // Clients in pods or outside the cluster are not added or removed when a node's kube-proxy rules change.
-            Place::App(_) | Place::Outside => {}
+            ClientPlacement::App(_) | ClientPlacement::Outside => {}
         }
     }
     fn add_client(&mut self, location: ClientLocation, backends: &Backends, ctx: &Ctx<'_>) {
@@ -462,12 +462,12 @@ impl ClientGroup {
     }
     fn client_locations(&self, backends: &Backends, views: &mut RoutingTables, ctx: &Ctx<'_>) -> Vec<ClientLocation> {
         match ctx.spec.groups[self.id].place {
-            Place::Pool(pool) => backends
+            ClientPlacement::Pool(pool) => backends
                 .powered_on_nodes(pool)
                 .filter(|node| self.track_and_check_rules(*node, views, ctx))
                 .map(ClientLocation::Node)
                 .collect(),
-            Place::App(app) => {
+            ClientPlacement::App(app) => {
                 let location = |pod: &PodId| backends.pods[*pod].node().map(|node| ClientLocation::Pod(*pod, node));
                 let locations: Vec<ClientLocation> = backends.accepting_pods(app).iter().filter_map(location).collect();
                 for node in locations.iter().filter_map(|location| location.node()) {
@@ -475,11 +475,17 @@ impl ClientGroup {
                 }
                 locations
             }
-            Place::Outside => vec![ClientLocation::Outside],
+            ClientPlacement::Outside => vec![ClientLocation::Outside],
         }
     }
     /// Removes a client. Its in-flight requests are abandoned unless its pod is shutting down gracefully.
-    fn remove_client(&mut self, location: ClientLocation, backends: &Backends, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
+    fn remove_client(
+        &mut self,
+        location: ClientLocation,
+        backends: &Backends,
+        ledger: &mut RequestTotals,
+        ctx: &mut Ctx<'_>,
+    ) {
         let finishes = match location {
             ClientLocation::Pod(pod, node) => {
                 backends.host_state(node).powered
@@ -501,7 +507,7 @@ impl ClientGroup {
     }
 
     /// Reopens missing streams from the clients that can reach a serving pod.
-    fn reopen_streams(&mut self, backends: &Backends, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
+    fn reopen_streams(&mut self, backends: &Backends, ledger: &mut RequestTotals, ctx: &mut Ctx<'_>) {
         let Connections::Stream { count } = ctx.spec.groups[self.id].connections else { return };
         let open = |client: &Client| client.pool.open.iter().map(|open| open.count).sum::<u64>();
         let missing = u64::from(count).saturating_sub(self.clients.iter().map(open).sum());
@@ -530,7 +536,7 @@ impl ClientGroup {
         ledger.in_flight += missing;
     }
 
-    pub(super) fn track_longest_outage(&mut self, ledger: &mut Ledger, now: Time) {
+    pub(super) fn track_longest_outage(&mut self, ledger: &mut RequestTotals, now: Time) {
         if let Some(since) = self.outage_start {
             ledger.longest_outage = ledger.longest_outage.max(now.since(since));
         }

@@ -7,7 +7,7 @@ use super::backends::Backends;
 use super::even_shares::TrafficSplit;
 use super::groups::{ClientGroup, ClientLocation};
 use super::interval_outcomes::{InFlightRequestBatch, RequestBatch};
-use super::ledger::{Latency, Ledger};
+use super::ledger::{Latency, RequestTotals};
 use super::load_balancers::LbTargetRequestFilter;
 use super::mode::RequestMode;
 use super::service_time::{ServiceTime, ServiceTimes};
@@ -16,10 +16,10 @@ use crate::base::{Span, Time};
 use crate::engine::Draw;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::effects::Ctx;
-use crate::world::messages::fact::{Fact, Loss};
+use crate::world::messages::fact::{Fact, LossCause};
 use crate::world::purpose::Purpose;
-use crate::world::spec::{Connections, Place};
-use crate::world::tables::targets::Target;
+use crate::world::spec::{ClientPlacement, Connections};
+use crate::world::tables::targets::LbTarget;
 
 /// What a pod's shutdown step or failure does to its connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,7 +60,7 @@ pub(super) enum InFlightOutcome {
     Unaffected,
     /// The client library transparently resends the request on a new connection.
     Resent,
-    Lost(Loss),
+    Lost(LossCause),
 }
 
 /// Returns what `interruption` does to in-flight requests that have reached `stage`. Closing a connection with a
@@ -80,9 +80,9 @@ pub(super) fn in_flight_outcome(
         (
             Interruption::BlackHole,
             RequestStage::InTransit | RequestStage::Processing | RequestStage::ListenBacklog(_),
-        ) => InFlightOutcome::Lost(Loss::BlackHole),
+        ) => InFlightOutcome::Lost(LossCause::BlackHole),
         (Interruption::ResetConnections, RequestStage::Processing | RequestStage::ListenBacklog(_)) => {
-            InFlightOutcome::Lost(Loss::Reset)
+            InFlightOutcome::Lost(LossCause::Reset)
         }
         (
             Interruption::AnnounceClose,
@@ -90,7 +90,7 @@ pub(super) fn in_flight_outcome(
         ) => InFlightOutcome::Unaffected,
         // Closing a listening socket resets connections that it has not yet accepted: tcp(7), listen(2).
         (Interruption::CloseListener | Interruption::CloseAnnounced, RequestStage::ListenBacklog(_)) if !kept => {
-            InFlightOutcome::Lost(Loss::Reset)
+            InFlightOutcome::Lost(LossCause::Reset)
         }
         (Interruption::CloseListener | Interruption::CloseAnnounced, RequestStage::ListenBacklog(_)) => {
             InFlightOutcome::Unaffected
@@ -101,13 +101,13 @@ pub(super) fn in_flight_outcome(
         (
             Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAnnounced,
             RequestStage::InTransit,
-        ) if !kept => InFlightOutcome::Lost(Loss::Refused),
+        ) if !kept => InFlightOutcome::Lost(LossCause::Refused),
         (Interruption::CloseAnnounced, RequestStage::InTransit) => InFlightOutcome::Unaffected,
         (Interruption::ResetConnections | Interruption::CloseListener, RequestStage::InTransit) if idempotent => {
             InFlightOutcome::Resent
         }
         (Interruption::ResetConnections | Interruption::CloseListener, RequestStage::InTransit) => {
-            InFlightOutcome::Lost(Loss::Reset)
+            InFlightOutcome::Lost(LossCause::Reset)
         }
     }
 }
@@ -120,7 +120,7 @@ impl ClientGroup {
         pod: PodId,
         interruption: Interruption,
         backends: &Backends,
-        ledger: &mut Ledger,
+        ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
         if self.mode == RequestMode::Streams {
@@ -194,14 +194,14 @@ impl ClientGroup {
     /// load balancer closed its connections.
     pub(super) fn interrupt_lb_target_requests(
         &mut self,
-        target: Target,
+        target: LbTarget,
         interruption: Interruption,
         backends: &Backends,
-        ledger: &mut Ledger,
+        ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
         self.interrupt_single_requests_via(target, interruption, ledger, ctx);
-        if matches!(target, Target::Node(_)) && ctx.spec.groups[self.id].place != Place::Outside {
+        if matches!(target, LbTarget::Node(_)) && ctx.spec.groups[self.id].place != ClientPlacement::Outside {
             return;
         }
         let through = LbTargetRequestFilter::new(target, self.app, backends, ctx.now);
@@ -241,7 +241,7 @@ impl ClientGroup {
         &mut self,
         node: NodeId,
         backends: &Backends,
-        ledger: &mut Ledger,
+        ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
         let on_node = self.clients.iter().filter(|client| client.location.node() == Some(node)).count();
@@ -253,7 +253,7 @@ impl ClientGroup {
         for stage in [RequestStage::InTransit, RequestStage::Processing] {
             self.apply_in_flight_outcome(
                 None,
-                InFlightOutcome::Lost(Loss::BlackHole),
+                InFlightOutcome::Lost(LossCause::BlackHole),
                 RequestProgress { stage, network_delay: ClientGroup::network_delay(ctx) },
                 time,
                 &part,
@@ -269,7 +269,7 @@ impl ClientGroup {
         &mut self,
         location: ClientLocation,
         backends: &Backends,
-        ledger: &mut Ledger,
+        ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
         let Some(time) = self.first_serving_pod().map(|pod| self.end_to_end_times(pod, backends, ctx)) else { return };
@@ -287,7 +287,12 @@ impl ClientGroup {
     }
 
     /// At the end of the run, moves the requests that are still in flight from `ok` to `in_flight`.
-    pub(super) fn count_requests_left_in_flight(&mut self, backends: &Backends, ledger: &mut Ledger, ctx: &Ctx<'_>) {
+    pub(super) fn count_requests_left_in_flight(
+        &mut self,
+        backends: &Backends,
+        ledger: &mut RequestTotals,
+        ctx: &Ctx<'_>,
+    ) {
         let listed = self
             .in_flight_intervals
             .iter()
@@ -316,12 +321,12 @@ impl ClientGroup {
     }
 
     /// Records the longest outage and the total time at risk of dropping requests, at the end of the run.
-    pub(super) fn finalize_request_totals(&mut self, ledger: &mut Ledger, ctx: &Ctx<'_>) {
+    pub(super) fn finalize_request_totals(&mut self, ledger: &mut RequestTotals, ctx: &Ctx<'_>) {
         self.track_longest_outage(ledger, ctx.now);
         ledger.exposed = self.time_at_risk.total_duration(ctx.now);
     }
 
-    pub(super) fn compute_latency_percentiles(&self, ledger: &mut Ledger, ctx: &Ctx<'_>) {
+    pub(super) fn compute_latency_percentiles(&self, ledger: &mut RequestTotals, ctx: &Ctx<'_>) {
         let time =
             ServiceTime::new(ctx.spec.apps[self.backend_workload()].latency, true, ctx.spec.groups[self.id].timeout);
         let time = time.with_added_delay(self.proxy_tier_latency(ctx));
@@ -341,7 +346,7 @@ impl ClientGroup {
         position: RequestProgress,
         service_times: ServiceTimes,
         affected_fraction: &dyn Fn(&InFlightRequestBatch) -> f64,
-        ledger: &mut Ledger,
+        ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
         if outcome == InFlightOutcome::Unaffected {
@@ -442,7 +447,13 @@ impl ClientGroup {
         taken
     }
 
-    fn interrupt_streams(&mut self, pod: PodId, interruption: Interruption, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
+    fn interrupt_streams(
+        &mut self,
+        pod: PodId,
+        interruption: Interruption,
+        ledger: &mut RequestTotals,
+        ctx: &mut Ctx<'_>,
+    ) {
         let streams = self.streams_to(pod);
         let lost = match interruption {
             Interruption::CloseListener => return,
@@ -460,7 +471,7 @@ impl ClientGroup {
         pod: Option<PodId>,
         streams: u64,
         lost: u64,
-        ledger: &mut Ledger,
+        ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
         ledger.in_flight -= streams;
@@ -475,10 +486,10 @@ impl ClientGroup {
                 is_resend: false,
                 is_cpu_contended: false,
             };
-            self.retry_or_count_as_lost((pod, Loss::StreamDropped), flow, ledger, ctx);
+            self.retry_or_count_as_lost((pod, LossCause::StreamDropped), flow, ledger, ctx);
             let lasting = ClientGroup::network_delay(ctx).max(Span::nanos(1));
             self.time_at_risk.add_period_at_risk(ctx.now - lasting, ctx.now);
-            ctx.note(Fact::Exposed { group: self.id, pod, loss: Loss::StreamDropped, lasting });
+            ctx.note(Fact::Exposed { group: self.id, pod, loss: LossCause::StreamDropped, lasting });
         }
     }
 }

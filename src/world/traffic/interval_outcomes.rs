@@ -10,7 +10,7 @@ use super::backends::Backends;
 use super::connections::RequestCount;
 use super::even_shares::TrafficSplit;
 use super::groups::{Client, ClientGroup};
-use super::ledger::Ledger;
+use super::ledger::RequestTotals;
 use super::mode::RequestMode;
 use super::request_shares::RequestShare;
 use super::service_time::ServiceTimes;
@@ -20,7 +20,7 @@ use crate::base::{Span, Time};
 use crate::engine::Draw;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::effects::Ctx;
-use crate::world::messages::fact::{Fact, Loss};
+use crate::world::messages::fact::{Fact, LossCause};
 use crate::world::purpose::Purpose;
 use crate::world::spec::Connections;
 
@@ -68,7 +68,7 @@ impl ClientGroup {
         &mut self,
         changed_node: Option<NodeId>,
         backends: &Backends,
-        ledger: &mut Ledger,
+        ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
         let (from, to) = (self.counted_until, ctx.now);
@@ -138,7 +138,7 @@ impl ClientGroup {
         batch: RequestBatch,
         rngs: &mut RequestOutcomeRngs,
         backends: &Backends,
-        ledger: &mut Ledger,
+        ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
         let lost = match ctx.spec.groups[self.id].connections {
@@ -273,7 +273,7 @@ impl ClientGroup {
         &mut self,
         risk: LossRisk,
         batch: RequestBatch,
-        ledger: &mut Ledger,
+        ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
         let (spec, (pod, loss)) = (&ctx.spec.groups[self.id], risk);
@@ -388,25 +388,25 @@ fn expected_losses_by_cause(
     loss_probabilities: &[(LossRisk, f64)],
     expected_requests: f64,
 ) -> Vec<(LossRisk, u64, f64)> {
-    let mut sums = [0.0; Loss::ALL.len()];
+    let mut sums = [0.0; LossCause::ALL.len()];
     for ((_, loss), part) in loss_probabilities {
         sums[*loss as usize] += part;
     }
-    let lost = Loss::ALL.into_iter().zip(sums).filter(|(_, sum)| *sum > 0.0);
+    let lost = LossCause::ALL.into_iter().zip(sums).filter(|(_, sum)| *sum > 0.0);
     lost.map(|(loss, sum)| ((None, loss), 0, expected_requests * sum)).collect()
 }
 
 /// Returns how long after an attempt the client notices that it failed.
-pub(super) fn failure_detection_delay(loss: Loss, timeout: Span) -> Span {
+pub(super) fn failure_detection_delay(loss: LossCause, timeout: Span) -> Span {
     match loss {
-        Loss::BlackHole | Loss::Overload => timeout,
+        LossCause::BlackHole | LossCause::Overload => timeout,
         // DNS failures are immediate: the query gets SERVFAIL, or is refused because the DNS Service has no endpoints.
-        Loss::Dns
-        | Loss::Refused
-        | Loss::Reset
-        | Loss::NoEndpoint
-        | Loss::StreamDropped
-        | Loss::NoTarget
-        | Loss::ServerError => Span::ZERO,
+        LossCause::Dns
+        | LossCause::Refused
+        | LossCause::Reset
+        | LossCause::NoEndpoint
+        | LossCause::StreamDropped
+        | LossCause::NoTarget
+        | LossCause::ServerError => Span::ZERO,
     }
 }

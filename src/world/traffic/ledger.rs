@@ -1,19 +1,19 @@
 //! Request outcome totals for a client group.
 
 use crate::base::Span;
-use crate::world::messages::fact::Loss;
+use crate::world::messages::fact::LossCause;
 
 /// Request totals for a group of identical clients. Invariant: `sent = ok + lost + abandoned + in_flight`.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Ledger {
+pub struct RequestTotals {
     /// Requests sent, excluding retries.
     pub sent: u64,
     /// Requests answered in time. Until the run ends, per-interval counts also include requests that are still in
     /// flight.
     pub ok: u64,
-    /// Lost requests by cause, in the order of [`Loss::ALL`]. A black-holed request counts as lost from when it is
+    /// Lost requests by cause, in the order of [`LossCause::ALL`]. A black-holed request counts as lost from when it is
     /// sent.
-    pub lost: [u64; Loss::ALL.len()],
+    pub lost: [u64; LossCause::ALL.len()],
     /// Requests that the workload processed too slowly for the client's timeout, or whose client was removed.
     pub abandoned: u64,
     /// Requests that are neither answered nor lost yet.
@@ -45,13 +45,13 @@ pub struct Latency {
     pub max: Span,
 }
 
-impl Ledger {
+impl RequestTotals {
     /// Returns the number of lost requests across all causes.
     pub fn lost_in_all(&self) -> u64 {
         self.lost.iter().sum()
     }
     /// Returns the number of requests lost to one cause.
-    pub fn lost_by(&self, loss: Loss) -> u64 {
+    pub fn lost_by(&self, loss: LossCause) -> u64 {
         self.lost[loss as usize]
     }
     /// Whether `sent` equals the sum of answered, lost, abandoned and in-flight requests.

@@ -9,15 +9,15 @@ use super::even_shares::TrafficSplit;
 use super::groups::ClientGroup;
 use super::interruptions::Interruption;
 use super::interval_outcomes::InFlightRequestBatch;
-use super::ledger::Ledger;
+use super::ledger::RequestTotals;
 use super::mode::RequestMode;
 use super::request_shares::RequestShare;
 use super::target_classes::{BalancerTargets, ClassId, ForwardingClassSnapshot, LbEntryTarget, LbForwardingHistory};
 use crate::base::Time;
 use crate::world::ids::{AppId, GroupId, NodeId};
 use crate::world::messages::effects::Ctx;
-use crate::world::spec::{ExternalPolicy, Place, Spec};
-use crate::world::tables::targets::{Target, TargetListChange};
+use crate::world::spec::{ClientPlacement, ExternalPolicy, Spec};
+use crate::world::tables::targets::{LbTarget, TargetListChange};
 
 impl Traffic {
     /// Applies a change to the targets of the workload's external load balancer.
@@ -40,13 +40,13 @@ impl Traffic {
     }
 
     /// Closes all connections through one target of the workload's load balancer.
-    pub fn severed(&mut self, app: AppId, target: Target, ctx: &mut Ctx<'_>) {
+    pub fn severed(&mut self, app: AppId, target: LbTarget, ctx: &mut Ctx<'_>) {
         let groups = self.external_client_groups(app, ctx.spec);
         self.count_requests_until_now(&groups, ctx);
         for id in groups.iter().copied() {
             self.groups[id].cut_lb_target_connections(target, &self.backends, &mut self.ledgers[id], ctx);
         }
-        if let Target::Node(node) = target {
+        if let LbTarget::Node(node) = target {
             self.mark_target_interrupted(app, node, ctx.now);
         }
         self.recompute_connect_outcomes(&groups, ctx);
@@ -70,7 +70,7 @@ impl Traffic {
         let Some(classes) = self.backends.balancer_targets_mut(app) else { return };
         classes.splice_targets(splice, ctx.targets.of(app), ctx.now);
         for target in splice.added_targets(ctx.targets.of(app)) {
-            if let Target::Node(node) = *target {
+            if let LbTarget::Node(node) = *target {
                 self.subscribe_to_proxy_rules(node, app, groups, ctx);
                 self.assign_forwarding_class(node, app, ctx);
             }
@@ -129,8 +129,8 @@ impl Traffic {
     /// Returns the client groups that connect through the workload's load balancer.
     fn external_client_groups(&self, app: AppId, spec: &Spec) -> Vec<GroupId> {
         let outside = |id: &GroupId| match spec.groups[*id].place {
-            Place::Outside => true,
-            Place::Pool(_) | Place::App(_) => false,
+            ClientPlacement::Outside => true,
+            ClientPlacement::Pool(_) | ClientPlacement::App(_) => false,
         };
         self.groups_by_target_app[app]
             .iter()
@@ -144,9 +144,9 @@ impl Traffic {
 impl ClientGroup {
     fn cut_lb_target_connections(
         &mut self,
-        target: Target,
+        target: LbTarget,
         backends: &Backends,
-        ledger: &mut Ledger,
+        ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
         let open = self.clients.iter().flat_map(|client| &client.pool.open);
@@ -164,15 +164,15 @@ impl ClientGroup {
 }
 
 pub(super) struct LbTargetRequestFilter {
-    target: Target,
+    target: LbTarget,
     history: LbForwardingHistory,
 }
 
 impl LbTargetRequestFilter {
-    pub(super) fn new(target: Target, app: AppId, backends: &Backends, now: Time) -> LbTargetRequestFilter {
+    pub(super) fn new(target: LbTarget, app: AppId, backends: &Backends, now: Time) -> LbTargetRequestFilter {
         let history = match (target, backends.balancer_targets(app)) {
-            (Target::Node(node), Some(classes)) => classes.forwarding_history(node, now),
-            (Target::Node(_), None) | (Target::Pod(_), _) => LbForwardingHistory::default(),
+            (LbTarget::Node(node), Some(classes)) => classes.forwarding_history(node, now),
+            (LbTarget::Node(_), None) | (LbTarget::Pod(_), _) => LbForwardingHistory::default(),
         };
         LbTargetRequestFilter { target, history }
     }
@@ -188,11 +188,11 @@ impl LbTargetRequestFilter {
 
     fn share_uses_target(&self, share: &RequestShare, class: Option<ClassId>) -> bool {
         match (self.target, share.via) {
-            (Target::Node(node), LbEntryTarget::Node(other)) => node == other,
-            (Target::Node(_), LbEntryTarget::Class(id)) => class == Some(id),
-            (Target::Pod(pod), LbEntryTarget::Direct) => share.proxy_pod.unwrap_or(share.pod) == pod,
-            (Target::Node(_), LbEntryTarget::Direct)
-            | (Target::Pod(_), LbEntryTarget::Node(_) | LbEntryTarget::Class(_)) => false,
+            (LbTarget::Node(node), LbEntryTarget::Node(other)) => node == other,
+            (LbTarget::Node(_), LbEntryTarget::Class(id)) => class == Some(id),
+            (LbTarget::Pod(pod), LbEntryTarget::Direct) => share.proxy_pod.unwrap_or(share.pod) == pod,
+            (LbTarget::Node(_), LbEntryTarget::Direct)
+            | (LbTarget::Pod(_), LbEntryTarget::Node(_) | LbEntryTarget::Class(_)) => false,
         }
     }
 

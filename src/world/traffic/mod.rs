@@ -54,9 +54,9 @@ mod target_classes;
 mod tests;
 mod time_at_risk;
 
-pub use downstream::Served;
+pub use downstream::{PodRequestMetrics, PodRequestMetrics as Served};
 pub use faults::TrafficDisturbance;
-pub use ledger::{Latency, Ledger};
+pub use ledger::{Latency, RequestTotals, RequestTotals as Ledger};
 
 use std::sync::Arc;
 
@@ -71,7 +71,7 @@ use crate::world::ids::{AppId, GroupId, NodeId, PodId, PoolId, SetId};
 use crate::world::messages::effects::{Ctx, Notice};
 use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
-use crate::world::spec::{Place, Spec};
+use crate::world::spec::{ClientPlacement, Spec};
 use crate::world::store::{Phase, Revision};
 use crate::world::tables::serving::Serving;
 
@@ -184,7 +184,7 @@ pub struct Traffic {
     /// Reusable buffers for the changes of one kube-proxy sync, used by [`Traffic::rules_changed`].
     rule_changes: ProxyRuleChanges,
     groups: IdVec<GroupId, ClientGroup>,
-    ledgers: IdVec<GroupId, Ledger>,
+    ledgers: IdVec<GroupId, RequestTotals>,
     /// For each workload, the client groups that send requests to it or through it.
     groups_by_target_app: Arc<IdVec<AppId, Vec<GroupId>>>,
     /// For each workload, the client groups that run in its pods.
@@ -224,7 +224,7 @@ impl Traffic {
             if let Some(front) = group.via.filter(|front| *front != group.app) {
                 asking[front].push(id);
             }
-            if let Place::App(app) = group.place {
+            if let ClientPlacement::App(app) = group.place {
                 seated[app].push(id);
             }
         }
@@ -235,7 +235,7 @@ impl Traffic {
             groups_by_target_app: Arc::new(asking),
             groups_by_client_app: Arc::new(seated),
             groups: ids.iter().map(|id| ClientGroup::new(*id, ctx)).collect(),
-            ledgers: ids.iter().map(|_| Ledger::default()).collect(),
+            ledgers: ids.iter().map(|_| RequestTotals::default()).collect(),
             queues: PodQueues::new(),
             apps_failing_to_listen: Vec::new(),
             cpu_starved_nodes: Vec::new(),
@@ -259,8 +259,8 @@ impl Traffic {
     pub fn name_node(&mut self, node: NodeId, name: Name, pool: Option<PoolId>, ctx: &mut Ctx<'_>) {
         self.backends.add_new_nodes(ctx);
         let stands = |id: &GroupId| match ctx.spec.groups[*id].place {
-            Place::Pool(place) => Some(place) == pool,
-            Place::App(_) | Place::Outside => false,
+            ClientPlacement::Pool(place) => Some(place) == pool,
+            ClientPlacement::App(_) | ClientPlacement::Outside => false,
         };
         let groups: Vec<GroupId> = self.groups.ids().filter(stands).collect();
         self.count_requests_until_now(&groups, ctx);
@@ -270,7 +270,7 @@ impl Traffic {
 
     /// Returns the request totals of each group of clients, up to the last change that affected it. Latency and the
     /// time at risk of losing requests are filled in by [`Traffic::finish`].
-    pub fn ledgers(&self) -> &IdVec<GroupId, Ledger> {
+    pub fn ledgers(&self) -> &IdVec<GroupId, RequestTotals> {
         &self.ledgers
     }
 
@@ -420,8 +420,8 @@ impl Traffic {
     /// Starts or ends a cluster DNS outage. Clients inside the cluster need DNS for every new connection.
     pub fn set_dns(&mut self, answers: bool, ctx: &mut Ctx<'_>) {
         let inside = |id: &GroupId| match ctx.spec.groups[*id].place {
-            Place::Pool(_) | Place::App(_) => true,
-            Place::Outside => false,
+            ClientPlacement::Pool(_) | ClientPlacement::App(_) => true,
+            ClientPlacement::Outside => false,
         };
         let groups: Vec<GroupId> = self.groups.ids().filter(inside).collect();
         self.count_requests_until_now(&groups, ctx);
@@ -470,7 +470,7 @@ impl Traffic {
     }
     /// Returns the current request rate, error rate and latency of a ReplicaSet's pods, or `None` if they get no
     /// requests.
-    pub fn served_by(&self, app: AppId, set: SetId, spec: &Spec) -> Option<Served> {
+    pub fn served_by(&self, app: AppId, set: SetId, spec: &Spec) -> Option<PodRequestMetrics> {
         let groups = self.groups_by_target_app[app].iter().map(|id| &self.groups[*id]);
         downstream::replica_set_metrics(groups, set, &self.backends, spec)
     }

@@ -2,7 +2,7 @@
 
 use super::service_time::{longest_modeled_duration, service_time_dist};
 use crate::world::ids::AppId;
-use crate::world::spec::{Connections, GroupSpec, Settling, Spec};
+use crate::world::spec::{ClientGroupSpec, Connections, RequestModel, Spec};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RequestMode {
@@ -33,13 +33,13 @@ fn can_reach_concurrency_limit(app: AppId, spec: &Spec) -> bool {
 }
 
 /// Selects how requests are simulated: individually if they affect each other through a pod's queue or a retry budget.
-pub(super) fn request_simulation_mode(spec: &GroupSpec, cluster: &Spec) -> RequestMode {
+pub(super) fn request_simulation_mode(spec: &ClientGroupSpec, cluster: &Spec) -> RequestMode {
     match (spec.connections, spec.settling) {
         (Connections::Stream { .. }, _) => RequestMode::Streams,
-        (Connections::New | Connections::KeptAlive { .. } | Connections::LastUsed, Settling::PerRequest) => {
+        (Connections::New | Connections::KeptAlive { .. } | Connections::LastUsed, RequestModel::PerRequest) => {
             RequestMode::PerRequest
         }
-        (Connections::New | Connections::KeptAlive { .. } | Connections::LastUsed, Settling::Interval) => {
+        (Connections::New | Connections::KeptAlive { .. } | Connections::LastUsed, RequestModel::Interval) => {
             let budget = spec.retries > 0 && spec.retry_budget.is_some();
             if budget || can_reach_concurrency_limit(spec.app, cluster) {
                 RequestMode::PerRequest

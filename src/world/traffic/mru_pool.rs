@@ -18,7 +18,7 @@ use super::connections::{
 };
 use super::time_at_risk::LossRisk;
 use crate::engine::Draw;
-use crate::world::messages::fact::Loss;
+use crate::world::messages::fact::LossCause;
 
 /// Maximum number of missing connections that are opened one at a time. Any further ones are opened in bulk.
 const MAX_CONNECTIONS_OPENED_ONE_BY_ONE: u64 = 256;
@@ -59,9 +59,9 @@ impl ConnectionPool {
             let loss = match open.health(backends) {
                 ConnectionHealth::Live => continue,
                 ConnectionHealth::CloseAnnounced => None,
-                ConnectionHealth::Unresponsive => Some(Loss::BlackHole),
+                ConnectionHealth::Unresponsive => Some(LossCause::BlackHole),
                 ConnectionHealth::Reset if idempotent => None,
-                ConnectionHealth::Reset => Some(Loss::Reset),
+                ConnectionHealth::Reset => Some(LossCause::Reset),
             };
             // The probability that any request uses this unhealthy connection. The first such request closes it.
             let hit = |requests: f64| -libm::expm1(-requests * share);
@@ -116,7 +116,7 @@ impl ConnectionPool {
         assign_failure_causes(&tries, connect_odds, 1.0 - fills, draw, outcome);
         if !alone {
             // `waits`: a black-holed connection attempt loses no request, which instead waits for an idle connection.
-            let waits = |(_, loss): LossRisk| loss == Loss::BlackHole;
+            let waits = |(_, loss): LossRisk| loss == LossCause::BlackHole;
             let tried = outcome.lost.split_off(first);
             outcome.lost.extend(tried.into_iter().filter(|(risk, _, _)| !waits(*risk)));
         }
@@ -217,13 +217,13 @@ impl ConnectionPool {
                     return (CheckoutResult::Acquired(path), 0.0);
                 }
                 ConnectionHealth::Unresponsive => {
-                    return (CheckoutResult::Failed((Some(path.pod), Loss::BlackHole)), 1.0);
+                    return (CheckoutResult::Failed((Some(path.pod), LossCause::BlackHole)), 1.0);
                 }
                 ConnectionHealth::Reset if idempotent => {}
-                ConnectionHealth::Reset => return (CheckoutResult::Failed((Some(path.pod), Loss::Reset)), 1.0),
+                ConnectionHealth::Reset => return (CheckoutResult::Failed((Some(path.pod), LossCause::Reset)), 1.0),
             }
         }
-        let waits = |(_, loss): LossRisk| others_hold_connections && loss == Loss::BlackHole;
+        let waits = |(_, loss): LossRisk| others_hold_connections && loss == LossCause::BlackHole;
         let lost: f64 = connect_odds.failures.iter().filter(|(risk, _)| !waits(*risk)).map(|(_, share)| share).sum();
         match connect_odds.sample_outcome(draw.unit()) {
             Ok(path) => (CheckoutResult::Acquired(path), lost),

@@ -14,7 +14,7 @@ use super::target_classes::LbEntryTarget;
 use super::time_at_risk::{LossRisk, loss_risk_sort_key};
 use crate::base::Time;
 use crate::world::ids::NodeId;
-use crate::world::messages::fact::Loss;
+use crate::world::messages::fact::LossCause;
 
 /// One client's probabilities of request success and loss, which are summed into `ClientOutcomeTotals`.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -55,7 +55,7 @@ impl ClientRequestOutcomes {
         now: Time,
         backends: &Backends,
     ) -> ClientRequestOutcomes {
-        let holes = |((pod, loss), _): &(LossRisk, f64)| pod.is_some() && *loss == Loss::BlackHole;
+        let holes = |((pod, loss), _): &(LossRisk, f64)| pod.is_some() && *loss == LossCause::BlackHole;
         let from_node = client.location.node().is_some();
         let has_stale = !client.stale_conntrack.is_empty();
         let leaves = from_node && client.connect_outcomes.failures.iter().any(holes);
@@ -115,9 +115,9 @@ fn client_loss_risks(
     for open in &client.pool.open {
         match open.health(backends) {
             ConnectionHealth::Live | ConnectionHealth::CloseAnnounced => {}
-            ConnectionHealth::Unresponsive => risks.push((Some(open.path.pod), Loss::BlackHole)),
+            ConnectionHealth::Unresponsive => risks.push((Some(open.path.pod), LossCause::BlackHole)),
             ConnectionHealth::Reset if idempotent => {}
-            ConnectionHealth::Reset => risks.push((Some(open.path.pod), Loss::Reset)),
+            ConnectionHealth::Reset => risks.push((Some(open.path.pod), LossCause::Reset)),
         }
     }
     if streams || risks.is_empty() && client.stale_conntrack.is_empty() {
@@ -126,8 +126,8 @@ fn client_loss_risks(
     for pod in client.stale_conntrack.misroute_targets(now) {
         match backends.connect_response(client.location.node(), pod) {
             ConnectResponse::Accept => {}
-            ConnectResponse::Refuse => risks.push((Some(pod), Loss::Refused)),
-            ConnectResponse::DropPackets => risks.push((Some(pod), Loss::BlackHole)),
+            ConnectResponse::Refuse => risks.push((Some(pod), LossCause::Refused)),
+            ConnectResponse::DropPackets => risks.push((Some(pod), LossCause::BlackHole)),
         }
     }
     // Use the stable sort: it is fast here, because `risks` is a concatenation of already sorted lists.

@@ -13,7 +13,7 @@ use crate::world::messages::fact::Fact;
 use crate::world::purpose::Purpose;
 use crate::world::spec::{Connections, OnSigterm};
 use crate::world::tables::serving::Serving;
-use crate::world::tables::targets::Target;
+use crate::world::tables::targets::LbTarget;
 
 /// Upper bound on how long a draining process waits to announce its shutdown on every connection.
 const MAX_SHUTDOWN_ANNOUNCE_TIME: Span = Span::mins(60);
@@ -339,7 +339,7 @@ impl Traffic {
                     }
                 }
                 group.interrupt_lb_target_requests(
-                    Target::Node(node),
+                    LbTarget::Node(node),
                     Interruption::BlackHole,
                     &self.backends,
                     ledger,

@@ -14,7 +14,7 @@ use super::time_at_risk::LossRisk;
 use crate::base::Span;
 use crate::world::ids::{AppId, PodId};
 use crate::world::messages::effects::Ctx;
-use crate::world::messages::fact::Loss;
+use crate::world::messages::fact::LossCause;
 use crate::world::spec::RouterSpec;
 
 /// The proxying workload (an ingress controller or frontend) that client requests pass through.
@@ -82,7 +82,7 @@ impl ProxyTier {
         ctx: &Ctx<'_>,
     ) -> ConnectOutcomes {
         let nowhere = |loss| ConnectOutcomes::always_failing((Some(proxy_pod), loss));
-        let Some(node) = backends.pods[proxy_pod].node() else { return nowhere(Loss::BlackHole) };
+        let Some(node) = backends.pods[proxy_pod].node() else { return nowhere(LossCause::BlackHole) };
         match &self.router {
             None => {
                 views.track_proxy_rules(node, self.backend_app, group, ctx);
@@ -92,7 +92,7 @@ impl ProxyTier {
                 views.track_ingress_routes(proxy_pod, self.backend_app, group, ctx);
                 match views.ingress_endpoint_view(proxy_pod, self.backend_app).filter(|view| view.is_synced()) {
                     // The ingress controller is listening but has no backends yet, so it returns 503.
-                    None => nowhere(Loss::NoEndpoint),
+                    None => nowhere(LossCause::NoEndpoint),
                     Some(view) => ingress_connect_outcomes(proxy_pod, view, router, self.timeout, backends),
                 }
             }
@@ -143,7 +143,7 @@ impl ProxyTier {
             (
                 Interruption::BlackHole,
                 RequestStage::InTransit | RequestStage::Processing | RequestStage::ListenBacklog(_),
-            ) => InFlightOutcome::Lost(Loss::BlackHole),
+            ) => InFlightOutcome::Lost(LossCause::BlackHole),
             (
                 Interruption::AnnounceClose,
                 RequestStage::InTransit | RequestStage::Processing | RequestStage::ListenBacklog(_),
@@ -158,18 +158,18 @@ impl ProxyTier {
             (
                 Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAnnounced,
                 RequestStage::ListenBacklog(_),
-            ) => InFlightOutcome::Lost(Loss::Reset),
+            ) => InFlightOutcome::Lost(LossCause::Reset),
             (Interruption::CloseListener | Interruption::CloseAnnounced, RequestStage::Processing) => {
                 InFlightOutcome::Unaffected
             }
             (Interruption::ResetConnections, RequestStage::Processing) if tries && idempotent => {
                 InFlightOutcome::Resent
             }
-            (Interruption::ResetConnections, RequestStage::Processing) => InFlightOutcome::Lost(Loss::Reset),
+            (Interruption::ResetConnections, RequestStage::Processing) => InFlightOutcome::Lost(LossCause::Reset),
             (
                 Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAnnounced,
                 RequestStage::InTransit,
-            ) if keeps && !(tries && idempotent) => InFlightOutcome::Lost(Loss::Reset),
+            ) if keeps && !(tries && idempotent) => InFlightOutcome::Lost(LossCause::Reset),
             (
                 Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAnnounced,
                 RequestStage::InTransit,
@@ -177,7 +177,7 @@ impl ProxyTier {
             (
                 Interruption::ResetConnections | Interruption::CloseListener | Interruption::CloseAnnounced,
                 RequestStage::InTransit,
-            ) => InFlightOutcome::Lost(Loss::Refused),
+            ) => InFlightOutcome::Lost(LossCause::Refused),
         }
     }
 }
@@ -195,7 +195,7 @@ fn ingress_connect_outcomes(
     let mut picks = ConnectOutcomes::default();
     let sides = view.weighted_pod_groups(|_| true, |pod| backends.pods[pod].set);
     if sides.is_empty() {
-        picks.failures.push(((Some(ingress_pod), Loss::NoEndpoint), 1.0));
+        picks.failures.push(((Some(ingress_pod), LossCause::NoEndpoint), 1.0));
     }
     let via = backends.pods[ingress_pod].node();
     let max_timeouts = timeout.as_nanos().saturating_sub(1) / router.connect_timeout.as_nanos().max(1);
@@ -214,8 +214,8 @@ fn ingress_connect_outcomes(
         let mut lose = |pods: &[PodId], loss, all| {
             picks.failures.extend(pods.iter().filter(|_| all > 0.0).map(|pod| ((Some(*pod), loss), even(all, pods))));
         };
-        lose(&refusing, Loss::Refused, refused);
-        lose(&silent, Loss::BlackHole, silenced);
+        lose(&refusing, LossCause::Refused, refused);
+        lose(&silent, LossCause::BlackHole, silenced);
     }
     picks
 }

@@ -6,7 +6,7 @@ use super::connect_outcomes::{ConnectOutcomes, ConnectionPath};
 use super::groups::ClientGroup;
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
-use crate::world::spec::Place;
+use crate::world::spec::ClientPlacement;
 use crate::world::tables::app_availability::ReplicaAvailability;
 
 impl Traffic {
@@ -61,6 +61,6 @@ impl ClientGroup {
     /// Whether the clients resend an interrupted request to another pod of the application, so that a pod's exit loses
     /// none.
     pub(super) fn resends_requests_to_another_pod(&self, backends: &Backends, ctx: &Ctx<'_>) -> bool {
-        backends.client_failover_pods(self.app).is_some() && ctx.spec.groups[self.id].place != Place::Outside
+        backends.client_failover_pods(self.app).is_some() && ctx.spec.groups[self.id].place != ClientPlacement::Outside
     }
 }

@@ -10,7 +10,7 @@ use super::connections::CheckoutResult;
 use super::groups::{ClientGroup, ClientLocation};
 use super::interruptions::{InFlightOutcome, Interruption, RequestStage, in_flight_outcome};
 use super::interval_outcomes::failure_detection_delay;
-use super::ledger::Ledger;
+use super::ledger::RequestTotals;
 use super::mode::RequestMode;
 use super::service_time::service_time_dist;
 use super::time_at_risk::LossRisk;
@@ -19,10 +19,10 @@ use crate::engine::{Draw, Timer};
 use crate::world::ids::{GroupId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
-use crate::world::messages::fact::{Fact, Loss};
+use crate::world::messages::fact::{Fact, LossCause};
 use crate::world::purpose::Purpose;
 use crate::world::spec::Connections;
-use crate::world::tables::targets::Target;
+use crate::world::tables::targets::LbTarget;
 
 /// A client group's individually simulated requests that are in flight or waiting for a retry.
 #[derive(Clone, Debug, Default)]
@@ -71,7 +71,7 @@ enum SingleRequestState {
 }
 
 impl SingleRequest {
-    fn goes_through_lb_target(&self, target: Target) -> bool {
+    fn goes_through_lb_target(&self, target: LbTarget) -> bool {
         let (SingleRequestState::Processing(pod) | SingleRequestState::Queued(pod)) = self.state else { return false };
         ConnectionPath { via: self.routing_node, pod: self.proxy_pod.unwrap_or(pod) }.goes_through_lb_target(target)
     }
@@ -197,7 +197,7 @@ impl ClientGroup {
         generation: crate::engine::Generation,
         backends: &Backends,
         queues: &mut PodQueues,
-        ledger: &mut Ledger,
+        ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
         if !self.single_requests.arrival_timer.is_current(generation) {
@@ -223,7 +223,7 @@ impl ClientGroup {
         retries_left: u32,
         backends: &Backends,
         queues: &mut PodQueues,
-        ledger: &mut Ledger,
+        ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
         self.open_initial_connections(backends, ctx);
@@ -245,7 +245,7 @@ impl ClientGroup {
         // An attempt misrouted by a stale conntrack entry adds no new entry: its source port already has one.
         let is_hole = |pod: PodId| client.black_holed_pods.iter().any(|(hole, _)| *hole == pod);
         if let (
-            CheckoutResult::Failed((Some(pod), Loss::BlackHole)) | CheckoutResult::WaitsForIdle((Some(pod), _)),
+            CheckoutResult::Failed((Some(pod), LossCause::BlackHole)) | CheckoutResult::WaitsForIdle((Some(pod), _)),
             Some(_),
         ) = (got, location.node())
             && is_hole(pod)
@@ -297,7 +297,7 @@ impl ClientGroup {
         request: SingleRequest,
         backends: &Backends,
         queues: &mut PodQueues,
-        ledger: &mut Ledger,
+        ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
         let RequestRoute { path, pod } = route;
@@ -377,7 +377,7 @@ impl ClientGroup {
         generation: u32,
         backends: &Backends,
         queues: &mut PodQueues,
-        ledger: &mut Ledger,
+        ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
         let Some(call) = self.single_requests.get(slot_index, generation) else { return };
@@ -405,7 +405,7 @@ impl ClientGroup {
         &mut self,
         slot_index: u32,
         generation: u32,
-        ledger: &mut Ledger,
+        ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
         let Some(call) = self.single_requests.get(slot_index, generation) else { return };
@@ -416,17 +416,17 @@ impl ClientGroup {
                 // losing requests.
                 self.time_at_risk.add_period_at_risk(call.started_at, ctx.now);
                 let (group, lasting) = (self.id, ctx.now.since(call.started_at));
-                ctx.note(Fact::Exposed { group, pod: Some(pod), loss: Loss::Overload, lasting });
+                ctx.note(Fact::Exposed { group, pod: Some(pod), loss: LossCause::Overload, lasting });
                 if call.retries_left == 0 {
                     ledger.expected_lost += 1.0;
                 }
-                self.on_attempt_failed((Some(pod), Loss::Overload), call, ledger, ctx);
+                self.on_attempt_failed((Some(pod), LossCause::Overload), call, ledger, ctx);
             }
             SingleRequestState::Connecting(pod) => {
                 if call.retries_left == 0 {
                     ledger.expected_lost += 1.0;
                 }
-                self.on_attempt_failed((pod, Loss::BlackHole), call, ledger, ctx);
+                self.on_attempt_failed((pod, LossCause::BlackHole), call, ledger, ctx);
             }
             SingleRequestState::Processing(_) | SingleRequestState::Failed => {
                 ledger.in_flight -= 1;
@@ -440,7 +440,7 @@ impl ClientGroup {
         generation: u32,
         backends: &Backends,
         queues: &mut PodQueues,
-        ledger: &mut Ledger,
+        ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
         let Some(call) = self.single_requests.get(slot_index, generation) else { return };
@@ -452,7 +452,13 @@ impl ClientGroup {
     }
 
     /// Handles a failed attempt: schedules a retry if one is allowed, and otherwise counts the request as lost.
-    fn on_attempt_failed(&mut self, risk: LossRisk, request: SingleRequest, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
+    fn on_attempt_failed(
+        &mut self,
+        risk: LossRisk,
+        request: SingleRequest,
+        ledger: &mut RequestTotals,
+        ctx: &mut Ctx<'_>,
+    ) {
         let spec = &ctx.spec.groups[self.id];
         let (pod, loss) = risk;
         if request.retries_left > 0
@@ -460,7 +466,8 @@ impl ClientGroup {
         {
             self.single_requests.retried += 1;
             // No further delay for `Overload`: that request has already waited in the pod's queue until it timed out.
-            let known = if loss == Loss::Overload { Span::ZERO } else { failure_detection_delay(loss, spec.timeout) };
+            let known =
+                if loss == LossCause::Overload { Span::ZERO } else { failure_detection_delay(loss, spec.timeout) };
             let wait = known + spec.retry_backoff;
             let again =
                 SingleRequest { retries_left: request.retries_left - 1, state: SingleRequestState::Failed, ..request };
@@ -482,7 +489,7 @@ impl ClientGroup {
         &mut self,
         pod: PodId,
         interruption: Interruption,
-        ledger: &mut Ledger,
+        ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
         let spec = &ctx.spec.groups[self.id];
@@ -512,9 +519,9 @@ impl ClientGroup {
     /// Applies a load balancer target's failure to the individually simulated requests that went through it.
     pub(super) fn interrupt_single_requests_via(
         &mut self,
-        target: Target,
+        target: LbTarget,
         interruption: Interruption,
-        ledger: &mut Ledger,
+        ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
         let spec = &ctx.spec.groups[self.id];
@@ -534,7 +541,7 @@ impl ClientGroup {
         &mut self,
         pod: Option<PodId>,
         interrupted_requests: Vec<(InFlightOutcome, SingleRequest)>,
-        ledger: &mut Ledger,
+        ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
         for (outcome, call) in interrupted_requests {
@@ -557,7 +564,7 @@ impl ClientGroup {
         }
     }
     /// Fails the in-flight requests of clients on a node that has lost its network link.
-    pub(super) fn fail_single_requests_from(&mut self, node: NodeId, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
+    pub(super) fn fail_single_requests_from(&mut self, node: NodeId, ledger: &mut RequestTotals, ctx: &mut Ctx<'_>) {
         for call in self
             .single_requests
             .take_where(|call| call.location.node() == Some(node) && call.state != SingleRequestState::Failed)
@@ -565,7 +572,7 @@ impl ClientGroup {
             if call.retries_left == 0 {
                 ledger.expected_lost += 1.0;
             }
-            self.on_attempt_failed((None, Loss::BlackHole), call, ledger, ctx);
+            self.on_attempt_failed((None, LossCause::BlackHole), call, ledger, ctx);
         }
     }
     pub(super) fn pop_queued_request(queues: &mut PodQueues, pod: PodId) -> Option<SingleRequestId> {

@@ -8,8 +8,8 @@ use std::ops::Range;
 
 use crate::base::{IdVec, Span, Time};
 use crate::world::ids::{NodeId, PodId};
-use crate::world::messages::fact::Loss;
-use crate::world::tables::targets::{Target, TargetListChange};
+use crate::world::messages::fact::LossCause;
+use crate::world::tables::targets::{LbTarget, TargetListChange};
 
 crate::ids! {
     /// Identifies a class of one load balancer's node targets that forward connections in the same way. The ID of an
@@ -21,7 +21,7 @@ crate::ids! {
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum LbNodeForwarding {
     /// The load balancer's connection fails at the target node, before it reaches any pod.
-    Fails(Loss),
+    Fails(LossCause),
     /// The connection is forwarded to one of these pods, each with its probability.
     ToPods(Vec<(PodId, f64)>),
 }
@@ -71,7 +71,7 @@ struct ForwardingClassChange {
 /// The traffic model's own copy of one load balancer's active targets.
 #[derive(Clone, Debug)]
 pub(super) struct BalancerTargets {
-    targets: Vec<Target>,
+    targets: Vec<LbTarget>,
     classes: IdVec<ClassId, LbForwardingClass>,
     nodes: IdVec<NodeId, NodeTargetState>,
     /// Recent moves of nodes between classes of equivalent load balancer targets, oldest first.
@@ -112,15 +112,15 @@ impl BalancerTargets {
     }
 
     /// All active load balancer targets, in the load balancer's order.
-    pub(super) fn targets(&self) -> &[Target] {
+    pub(super) fn targets(&self) -> &[LbTarget] {
         &self.targets
     }
 
     pub(super) fn pod_targets(&self) -> impl Iterator<Item = PodId> + '_ {
         let nodes: usize = self.classes.iter().map(|class| class.node_count as usize).sum();
-        let pod = |target: &Target| match *target {
-            Target::Pod(pod) => Some(pod),
-            Target::Node(_) => None,
+        let pod = |target: &LbTarget| match *target {
+            LbTarget::Pod(pod) => Some(pod),
+            LbTarget::Node(_) => None,
         };
         self.targets.iter().filter_map(pod).take(self.targets.len() - nodes)
     }
@@ -137,10 +137,10 @@ impl BalancerTargets {
 
     /// Applies the change `splice` to the load balancer's targets, which resulted in the list `targets`. The caller
     /// must then call `classify_node_target` for each added node.
-    pub(super) fn splice_targets(&mut self, splice: &TargetListChange, targets: &[Target], now: Time) {
+    pub(super) fn splice_targets(&mut self, splice: &TargetListChange, targets: &[LbTarget], now: Time) {
         let added = splice.added_targets(targets).iter().copied();
         for target in Vec::from_iter(self.targets.splice(splice.removed.clone(), added)) {
-            if let Target::Node(node) = target {
+            if let LbTarget::Node(node) = target {
                 self.move_to_forwarding_class(node, None, now);
             }
         }
@@ -206,15 +206,19 @@ mod tests {
         let mut classes = BalancerTargets::new(Span::secs(1));
         classes.splice_targets(
             &TargetListChange { removed: 0..0, added_count: 2 },
-            &[Target::Node(node), Target::Node(other)],
+            &[LbTarget::Node(node), LbTarget::Node(other)],
             at_ms(0),
         );
         classes.classify_node_target(node, to_pod(), at_ms(0));
         classes.classify_node_target(other, to_pod(), at_ms(0));
         assert_eq!(classes.lb_forwarding_classes().map(|(_, class)| class.node_count).collect::<Vec<_>>(), [2]);
 
-        classes.classify_node_target(node, LbNodeForwarding::Fails(Loss::NoEndpoint), at_ms(100));
-        classes.splice_targets(&TargetListChange { removed: 0..1, added_count: 0 }, &[Target::Node(other)], at_ms(200));
+        classes.classify_node_target(node, LbNodeForwarding::Fails(LossCause::NoEndpoint), at_ms(100));
+        classes.splice_targets(
+            &TargetListChange { removed: 0..1, added_count: 0 },
+            &[LbTarget::Node(other)],
+            at_ms(200),
+        );
         let history = classes.forwarding_history(node, at_ms(300));
         assert_eq!(
             [99, 100, 200].map(|sent| history.forwarding_class_at(at_ms(sent))),

@@ -2,10 +2,10 @@
 
 use crate::base::{Span, Time};
 use crate::world::ids::{GroupId, PodId};
-use crate::world::messages::fact::{Fact, Loss};
+use crate::world::messages::fact::{Fact, LossCause};
 
 /// A way in which a request can be lost: the pod responsible, if any, and the cause.
-pub(super) type LossRisk = (Option<PodId>, Loss);
+pub(super) type LossRisk = (Option<PodId>, LossCause);
 
 /// Returns a single-word sort key consistent with the tuple's `Ord`. Sorting dominates the cost of a large black hole.
 pub(super) fn loss_risk_sort_key((pod, loss): &LossRisk) -> u64 {
@@ -80,7 +80,7 @@ mod tests {
     #[test]
     fn the_loss_risk_sort_key_is_consistent_with_ord() {
         let pods = [None, Some(PodId(0)), Some(PodId(1)), Some(PodId(u32::MAX))];
-        let all: Vec<LossRisk> = pods.into_iter().flat_map(|pod| Loss::ALL.map(|loss| (pod, loss))).collect();
+        let all: Vec<LossRisk> = pods.into_iter().flat_map(|pod| LossCause::ALL.map(|loss| (pod, loss))).collect();
         for (one, other) in all.iter().flat_map(|one| all.iter().map(move |other| (one, other))) {
             assert_eq!(loss_risk_sort_key(one).cmp(&loss_risk_sort_key(other)), one.cmp(other), "{one:?} {other:?}");
         }
@@ -99,7 +99,7 @@ mod tests {
     fn time_at_risk_lasts_from_the_first_risk_to_the_end_of_the_last() {
         let mut exposure = TimeAtRisk::default();
         let mut facts = Vec::new();
-        let (refused, hole) = ((Some(PodId(1)), Loss::Refused), (Some(PodId(1)), Loss::BlackHole));
+        let (refused, hole) = ((Some(PodId(1)), LossCause::Refused), (Some(PodId(1)), LossCause::BlackHole));
         exposure.set_loss_risks(GroupId(0), vec![refused], at_secs(5), &mut facts);
         exposure.set_loss_risks(GroupId(0), vec![hole], at_secs(7), &mut facts);
         assert_eq!(exposure.total_duration(at_secs(9)), Span::secs(4));

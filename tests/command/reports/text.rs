@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
 use rollproof::report::safe::columns;
-use rollproof::report::text::{Read, Style, render, render_for};
+use rollproof::report::text::{ReportDestination, Style, render, render_for};
 use rollproof::sim::outcome::{Outcome, ProbeFigures, Reason, Remark, Share, Step};
 
 use super::{fixtures, stalled_outcome};
@@ -47,15 +47,15 @@ fn the_verdict_and_the_next_step_fit_the_first_screen() {
 #[test]
 fn layout_adapts_to_terminal_width_and_to_file_output() {
     let style = Style::default();
-    let width = |read: Read| {
+    let width = |read: ReportDestination| {
         let page = render_for(&fixtures::refuted_outcome(), Some(&fixtures::small_trace()), &style, read);
         // Skip the report's final `reproduce` command, which is wrapped at its own fixed width.
         let own = page.lines().take_while(|line| !line.starts_with("reproduce"));
         own.map(columns).max().unwrap_or_default()
     };
-    assert!(width(Read::Window(120)) > 100 && width(Read::Window(120)) <= 120);
-    assert!(width(Read::Window(60)) <= 60);
-    let page = render_for(&fixtures::refuted_outcome(), None, &style, Read::File);
+    assert!(width(ReportDestination::Window(120)) > 100 && width(ReportDestination::Window(120)) <= 120);
+    assert!(width(ReportDestination::Window(60)) <= 60);
+    let page = render_for(&fixtures::refuted_outcome(), None, &style, ReportDestination::File);
     assert!(page.contains("\nreproduce, in this folder: rollproof run "), "{page}");
 }
 

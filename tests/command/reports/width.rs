@@ -1,8 +1,8 @@
 //! Tests that the text reports adapt to the terminal width.
 
-use rollproof::lab::{CATALOG, Progress, State};
-use rollproof::prove::checks::Finding;
-use rollproof::report::look::Look;
+use rollproof::lab::{CATALOG, LabProgress, LabState};
+use rollproof::prove::checks::StaticFinding;
+use rollproof::report::look::TerminalStyle;
 use rollproof::report::{class_text, explain_text, findings_text, lab_text};
 
 use super::fixtures;
@@ -10,16 +10,16 @@ use super::fixtures;
 #[test]
 fn text_reports_fit_and_fill_the_terminal_width() {
     let words = "what is so and why it matters, in more words than fit into one line of a window, however wide it is ";
-    let finding = Finding { rule: "single-replica", message: words.repeat(2), help: words.to_owned() };
-    let student = |number| Progress {
+    let finding = StaticFinding { rule: "single-replica", message: words.repeat(2), help: words.to_owned() };
+    let student = |number| LabProgress {
         student: "ann".to_owned(),
         folder: format!("ann/{number}"),
         lab: Some(number),
-        state: State::Open,
+        state: LabState::Open,
         hints: 1,
     };
     for columns in [60, 80, 120] {
-        let look = Look { color: false, columns };
+        let look = TerminalStyle { color: false, columns };
         let solved: Vec<_> = CATALOG.iter().enumerate().map(|(place, lab)| ((place + 1, *lab), true)).collect();
         let mut pages = vec![
             lab_text::list(look),

@@ -8,7 +8,7 @@
 
 use rollproof::base::{Name, Span, Time};
 use rollproof::engine::{Dist, Draws, Queue};
-use rollproof::world::disturbance::{Disturbance, MasterProcess, Signal};
+use rollproof::world::disturbance::{ControlPlaneProcess, Disturbance, Signal};
 use rollproof::world::fact::Fact;
 use rollproof::world::ids::MasterId;
 
@@ -139,7 +139,7 @@ fn add_downtime_of_one_cluster(running_members: usize, seed: u64, downtime: &mut
     downtime.recorded_until = Time::ZERO;
     let mut course = ClusterHarness::new(ETCD_MEMBER_COUNT as u32, "", |_| (), seed);
     let mut lives = UpDownPeriods::new(seed);
-    let member = |index: usize| (MasterId(index as u32), MasterProcess::Etcd);
+    let member = |index: usize| (MasterId(index as u32), ControlPlaneProcess::Etcd);
     for index in running_members..ETCD_MEMBER_COUNT {
         let (master, process) = member(index);
         course.world.disturb(Disturbance::StopProcess { master, process, signal: Signal::Kill });

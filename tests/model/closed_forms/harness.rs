@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use rollproof::base::{Id, Time};
 use rollproof::scenario;
-use rollproof::world::cluster::{Outside, World};
+use rollproof::world::cluster::{ExternalEvent, World};
 use rollproof::world::event::Event;
 use rollproof::world::fact::Fact;
 use rollproof::world::ids::FaultId;
@@ -67,7 +67,7 @@ impl ClusterHarness {
         let outside = self.world.step(popped);
         let _ = self.world.take_changes();
         Some(match outside {
-            Some(Outside::Strike(number)) => StepResult::Alarm(number.index()),
+            Some(ExternalEvent::Strike(number)) => StepResult::Alarm(number.index()),
             _ => StepResult::Facts(self.take_facts()),
         })
     }

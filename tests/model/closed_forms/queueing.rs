@@ -8,7 +8,7 @@
 
 use rollproof::base::{Name, Rate, Span, Time};
 use rollproof::engine::{Dist, Draws, Queue};
-use rollproof::world::fact::Loss;
+use rollproof::world::fact::LossCause;
 use rollproof::world::ids::{AppId, GroupId};
 
 use super::batches::Batches;
@@ -178,7 +178,7 @@ fn overload_and_timeout_fractions(timeout: Span, seed: u64) -> [Batches; 2] {
         let end = Time::ZERO + batch * (index as u64 + 1);
         while course.next(end).is_some() {}
         let ledger = &course.world.traffic().ledgers()[GroupId(0)];
-        let now = (ledger.sent, ledger.lost_by(Loss::Overload), ledger.abandoned);
+        let now = (ledger.sent, ledger.lost_by(LossCause::Overload), ledger.abandoned);
         assert_eq!(ledger.lost_in_all(), now.1, "nothing is lost otherwise");
         let sent = (now.0 - before.0) as f64;
         shares[0].add(index, (now.1 - before.1) as f64, sent);

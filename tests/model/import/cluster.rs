@@ -168,7 +168,7 @@ fn options_override_the_detected_target_version_and_strategy() {
     assert_eq!(scenario_values_for_keys(&found, "[cluster]", &["version.to"]), ["\"1.34.0\""]);
     assert_eq!(scenario_values_for_keys(&found, "[strategy]", &["name", "hops"]), ["\"gke-surge\"", "\"each-minor\""]);
     assert_eq!(scenario_values_for_keys(&asked("v1.33.2", None), "[strategy]", &["hops"]), [""]);
-    let files = Files::of_text("x.yaml", &deployment_yaml("", "")).expect("it is YAML");
+    let files = InputFiles::of_text("x.yaml", &deployment_yaml("", "")).expect("it is YAML");
     for options in [
         Options { to: Some("new".to_owned()), ..Options::default() },
         Options { strategy: Some("kosp".to_owned()), ..Options::default() },
@@ -184,7 +184,7 @@ fn several_cluster_definitions_are_refused() {
             "---\napiVersion: eksctl.io/v1alpha5\nkind: ClusterConfig\nmetadata: {{name: {name}}}\nnodeGroups: [{{name: {name}}}]\n"
         )
     };
-    let files = Files::of_text("all.yaml", &(one("a") + &one("b"))).expect("valid YAML");
+    let files = InputFiles::of_text("all.yaml", &(one("a") + &one("b"))).expect("valid YAML");
     let error = import(&files, &Options::default()).expect_err("the cluster is ambiguous").to_string();
     assert!(error.starts_with("all.yaml:7: error") && error.contains("the first is at all.yaml:2"), "{error}");
 }

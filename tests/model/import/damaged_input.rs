@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
 use super::*;
-use rollproof::import::{Input, Pattern, code};
+use rollproof::import::{GlobPattern, Input, code};
 
 const WEB_DEPLOYMENT_YAML: &str = "\
 apiVersion: apps/v1
@@ -51,7 +51,7 @@ fn write_files(root: &Path, files: &[(&str, &[u8])]) {
 }
 
 /// Imports a directory. The error text has paths relative to it.
-fn import_path(root: &Path, exclude: &[Pattern]) -> Result<Imported, String> {
+fn import_path(root: &Path, exclude: &[GlobPattern]) -> Result<Imported, String> {
     let mut input = Input::default();
     (input.paths, input.exclude) = (vec![root.to_owned()], exclude.to_vec());
     input

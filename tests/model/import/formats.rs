@@ -10,7 +10,7 @@ fn import_file_bytes(name: &str, bytes: &[u8]) -> Imported {
     let folder = tempfile::tempdir().expect("there is room");
     let path = folder.path().join(name);
     std::fs::write(&path, bytes).expect("there is room");
-    let files = Files::read(&[path], &mut std::io::empty()).unwrap_or_else(|error| panic!("{error}"));
+    let files = InputFiles::read(&[path], &mut std::io::empty()).unwrap_or_else(|error| panic!("{error}"));
     import(&files, &Options::default()).unwrap_or_else(|error| panic!("{error}"))
 }
 
@@ -36,7 +36,7 @@ fn same_objects_in_any_format_and_order_give_the_same_scenario() {
     std::fs::create_dir(folder.path().join("web")).expect("there is room");
     std::fs::write(folder.path().join("b.yaml"), web).expect("there is room");
     std::fs::write(folder.path().join("web/a.yml"), door).expect("there is room");
-    let files = Files::read(&[folder.path().to_owned()], &mut std::io::empty()).expect("they are YAML");
+    let files = InputFiles::read(&[folder.path().to_owned()], &mut std::io::empty()).expect("they are YAML");
     assert_eq!(header_key_value_triples(&import(&files, &Options::default()).expect("they are objects")), want);
 }
 
@@ -45,14 +45,17 @@ fn namespace_and_exclude_filters_drop_workloads() {
     let other =
         deployment_yaml("", "").replace("name: web}", "name: cron, namespace: jobs}").replace("app: web", "app: cron");
     let files = deployment_yaml("", "") + &other;
-    let apps = |wanted: Wanted| import_with_options(&files, &Options { wanted, ..Options::default() }).apps;
-    assert_eq!(apps(Wanted::default()), 2);
-    assert_eq!(apps(Wanted { namespaces: vec!["jobs".to_owned()], ..Wanted::default() }), 1);
-    assert_eq!(apps(Wanted { exclude: vec!["default/*".parse().expect("a pattern")], ..Wanted::default() }), 1);
+    let apps = |wanted: ObjectFilter| import_with_options(&files, &Options { wanted, ..Options::default() }).apps;
+    assert_eq!(apps(ObjectFilter::default()), 2);
+    assert_eq!(apps(ObjectFilter { namespaces: vec!["jobs".to_owned()], ..ObjectFilter::default() }), 1);
+    assert_eq!(
+        apps(ObjectFilter { exclude: vec!["default/*".parse().expect("a pattern")], ..ObjectFilter::default() }),
+        1
+    );
 }
 
 fn import_error_message(name: &str, text: &str) -> String {
-    let files = match Files::of_text(name, text) {
+    let files = match InputFiles::of_text(name, text) {
         Ok(files) => files,
         Err(error) => return error.to_string(),
     };
@@ -67,7 +70,8 @@ fn unrendered_input_is_reported_with_the_command_that_renders_it() {
     assert!(import_error_message("get.txt", "NAME  READY\nweb   3/3\n").contains("-o yaml"));
     let folder = tempfile::tempdir().expect("there is room");
     std::fs::write(folder.path().join("Chart.yaml"), "name: web\n").expect("there is room");
-    let error = Files::read(&[folder.path().to_owned()], &mut std::io::empty()).expect_err("it is a chart").to_string();
+    let error =
+        InputFiles::read(&[folder.path().to_owned()], &mut std::io::empty()).expect_err("it is a chart").to_string();
     assert!(error.contains("helm template"), "{error}");
 }
 
@@ -76,7 +80,8 @@ fn errors_give_the_location_but_never_quote_the_input() {
     let error = import_error_message("web.yaml", "apiVersion: v1\nkind: Secret\nstringData:\n\tpassword: hunter2\n");
     assert!(error.starts_with("web.yaml:4:") && error.contains("E0103") && !error.contains("hunter2"), "{error}");
     assert!(import_error_message("empty.yaml", "# nothing\n---\n").contains("no Kubernetes objects"));
-    let error = Files::read(&["none.yaml".into()], &mut std::io::empty()).expect_err("it is not there").to_string();
+    let error =
+        InputFiles::read(&["none.yaml".into()], &mut std::io::empty()).expect_err("it is not there").to_string();
     assert!(error.contains("none.yaml: error[E0101]"), "{error}");
 }
 
@@ -101,7 +106,7 @@ fn quoted_numbers_and_removed_apis_are_imported_with_a_warning() {
 #[test]
 fn an_endless_stream_without_objects_is_refused_early() {
     let mut endless = std::io::repeat(b'x');
-    let error = Files::read(&["-".into()], &mut endless).expect_err("there is no object").to_string();
+    let error = InputFiles::read(&["-".into()], &mut endless).expect_err("there is no object").to_string();
     assert!(error.contains("first 4 MiB"), "{error}");
 }
 

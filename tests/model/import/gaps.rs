@@ -2,7 +2,7 @@
 //! not reported.
 
 use super::{
-    Files, Imported, Options, Wanted, deployment_yaml, import, import_with_options, import_yaml_text,
+    Imported, InputFiles, ObjectFilter, Options, deployment_yaml, import, import_with_options, import_yaml_text,
     lists_field_as_unsupported, scenario_value, service_yaml, workload_yaml,
 };
 
@@ -189,7 +189,7 @@ fn a_service_or_ingress_that_reaches_no_pod_is_reported_as_not_simulated() {
             && lists_field_as_unsupported(&import_yaml_text(&dump), "Service leader")
     );
 
-    let wanted = Wanted { selector: Some(rollproof::import::Selector::default()), ..Wanted::default() };
+    let wanted = ObjectFilter { selector: Some(rollproof::import::Selector::default()), ..ObjectFilter::default() };
     assert_eq!(gap_ids(&import_with_options(&manifests, &Options { wanted, ..Options::default() })), NO_GAP_IDS);
 }
 
@@ -271,7 +271,7 @@ fn unread_files_are_reported_as_not_simulated() {
     ] {
         std::fs::write(home.path().join(name), text).unwrap();
     }
-    let files = Files::read(&[home.path().to_owned()], &mut std::io::empty()).unwrap();
+    let files = InputFiles::read(&[home.path().to_owned()], &mut std::io::empty()).unwrap();
     let found = import(&files, &Options::default()).unwrap();
     let short = |id: &String| format!("{}:{}", id.split(':').next().unwrap(), id.rsplit(['/', ':']).next().unwrap());
     assert_eq!(

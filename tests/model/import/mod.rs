@@ -15,7 +15,7 @@ mod roles;
 mod scale;
 mod traffic;
 
-use rollproof::import::{Files, Imported, Options, Wanted, import};
+use rollproof::import::{Imported, InputFiles, ObjectFilter, Options, import};
 
 /// Imports a YAML text with the default options, and panics on an error.
 fn import_yaml_text(text: &str) -> Imported {
@@ -23,7 +23,7 @@ fn import_yaml_text(text: &str) -> Imported {
 }
 
 fn import_with_options(text: &str, options: &Options) -> Imported {
-    let files = Files::of_text("all.yaml", text).unwrap_or_else(|error| panic!("{error}\n{text}"));
+    let files = InputFiles::of_text("all.yaml", text).unwrap_or_else(|error| panic!("{error}\n{text}"));
     import(&files, options).unwrap_or_else(|error| panic!("{error}\n{text}"))
 }
 

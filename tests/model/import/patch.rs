@@ -4,10 +4,10 @@ use std::sync::LazyLock;
 use std::sync::atomic::AtomicBool;
 
 use rollproof::Scenario;
-use rollproof::import::{Files, Imported, Options, import};
-use rollproof::prove::advise::{Advice, Came, Needed, Question, advise};
+use rollproof::import::{Imported, InputFiles, Options, import};
+use rollproof::prove::advise::{Advice, AdviseOptions, AdvisedChange, SeedResults, advise};
 use rollproof::prove::patch::Patch;
-use rollproof::prove::{NoJournal, Work};
+use rollproof::prove::{ExecOptions, NoJournal};
 
 use super::{flow_style_manifest, scenario_value};
 
@@ -59,8 +59,9 @@ fn scenario_at_minor_version(minor: u16) -> Scenario {
 /// Advice whose changes the tests replace. Only `advise` can construct the type.
 static BASE_ADVICE: LazyLock<Advice> = LazyLock::new(|| {
     let stop = AtomicBool::new(false);
-    let mut work = Work { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
-    let mut question = Question::default();
+    let mut work =
+        ExecOptions { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
+    let mut question = AdviseOptions::default();
     question.seeds = 1;
     advise(&scenario_at_minor_version(33), &question, &mut work).unwrap()
 });
@@ -71,9 +72,9 @@ fn patch_for_minor_version(minor: u16, manifests: &str, assignments: &[&str]) ->
         let (key, value) = set.split_once('=').expect("a key and a value");
         let path = if key.contains(':') { key.replace(':', ".") } else { format!("app.web.{key}") };
         let (of, value) = (String::new(), value.to_owned());
-        Needed { path, of, value, about: "", cost: "", field: "", without: Came::default() }
+        AdvisedChange { path, of, value, about: "", cost: "", field: "", without: SeedResults::default() }
     };
-    let files = Files::of_text("all.yaml", manifests).unwrap_or_else(|error| panic!("{error}"));
+    let files = InputFiles::of_text("all.yaml", manifests).unwrap_or_else(|error| panic!("{error}"));
     let mut advice = BASE_ADVICE.clone();
     advice.changes = assignments.iter().map(change).collect();
     let patch = Patch::new(&advice, &scenario_at_minor_version(minor), &files, &options)
@@ -160,9 +161,11 @@ spec:
 #[test]
 fn pre_stop_sleep_longer_than_the_grace_period_fails_the_import() {
     let import = |seconds| {
-        let files =
-            Files::of_text("all.yaml", &web_manifests_with_pre_stop(&format!("{{sleep: {{seconds: {seconds}}}}}")))
-                .unwrap();
+        let files = InputFiles::of_text(
+            "all.yaml",
+            &web_manifests_with_pre_stop(&format!("{{sleep: {{seconds: {seconds}}}}}")),
+        )
+        .unwrap();
         import(&files, &Options::default()).map(drop).map_err(|error| error.to_string())
     };
     assert_eq!(import(30), Ok(()));

@@ -1,7 +1,7 @@
 //! Tests of what large clusters need: indexed lookups, the size limit and the controller manager's limits.
 
 use super::{deployment_yaml, import_yaml_text, scenario_value};
-use rollproof::import::{Files, Options, import};
+use rollproof::import::{InputFiles, Options, import};
 use rollproof::scenario::MAX_APPS;
 
 fn imported_controller_rate_limit(input: &str, key: &str) -> Option<String> {
@@ -72,7 +72,7 @@ fn too_many_workloads_are_refused_with_one_message() {
     };
     let items: Vec<String> = (0..=MAX_APPS as usize).map(item).collect();
     let text = format!(r#"{{"apiVersion":"v1","kind":"List","items":[{}]}}"#, items.join(",\n"));
-    let files = Files::of_text("all.json", &text).expect("the JSON is valid");
+    let files = InputFiles::of_text("all.json", &text).expect("the JSON is valid");
     let refused = import(&files, &Options::default()).expect_err("there are too many workloads");
     assert_eq!(refused.messages.len(), 1);
     assert!(refused.to_string().contains("25001 workloads, but the limit is 25000"), "{refused}");

@@ -9,8 +9,8 @@ use rollproof::observe::trace::Trace;
 use rollproof::report::json;
 use rollproof::scenario::{self, Scenario};
 use rollproof::sim::outcome::{Outcome, Requests, Share, UpgradeResult, Verdict};
-use rollproof::sim::{self, Finished, InternalError, Watch};
-use rollproof::strategy::{CATALOG, Target};
+use rollproof::sim::{self, FinishedRun, RunError, RunOptions};
+use rollproof::strategy::{CATALOG, TargetVersionUse};
 use rollproof::world::fact::Fact;
 
 /// An upper bound on the events of these small scenarios in six simulated hours, excluding traffic.
@@ -36,11 +36,11 @@ fn parse_scenario(text: &str) -> Scenario {
 }
 
 /// Runs one seed with a trace. Returns `None` if the cluster never becomes healthy, as when the pods do not fit.
-fn try_run(scenario: &Scenario, seed: u64) -> Option<Finished> {
-    match sim::run(scenario, seed, Watch { trace: true, ..Watch::default() }) {
+fn try_run(scenario: &Scenario, seed: u64) -> Option<FinishedRun> {
+    match sim::run(scenario, seed, RunOptions { trace: true, ..RunOptions::default() }) {
         Ok(finished) => Some(finished),
-        Err(InternalError::NeverHealthy(_)) => None,
-        Err(error @ (InternalError::Broken { .. } | InternalError::Stopped { .. })) => panic!("seed {seed}: {error}"),
+        Err(RunError::NeverHealthy(_)) => None,
+        Err(error @ (RunError::Broken { .. } | RunError::Stopped { .. })) => panic!("seed {seed}: {error}"),
     }
 }
 
@@ -175,14 +175,14 @@ proptest! {
         let scenario = parse_scenario(&plan.toml());
         let ran = try_run(&scenario, seed);
         prop_assume!(ran.is_some());
-        let Some(Finished { outcome, trace: Some(trace) }) = ran else { unreachable!("the history was asked for") };
+        let Some(FinishedRun { outcome, trace: Some(trace) }) = ran else { unreachable!("the history was asked for") };
         assert_consistent(&scenario, &outcome);
         assert_verdict_has_its_reasons(&outcome);
         assert_steps_well_formed(&outcome);
         assert_trace_is_ordered(&outcome, &trace);
         // Check node versions only for strategies that upgrade every node. A custom plan may skip a node group, and
         // some strategies upgrade nothing.
-        let upgrades = CATALOG.iter().any(|tool| tool.entry.name == outcome.strategy && tool.target == Target::Needed);
+        let upgrades = CATALOG.iter().any(|tool| tool.entry.name == outcome.strategy && tool.target == TargetVersionUse::Needed);
         if upgrades && outcome.upgrade.result == UpgradeResult::Completed {
             assert_upgraded(&scenario, &trace);
         }
@@ -233,7 +233,7 @@ proptest! {
     fn idle_cluster_loses_no_requests(plan in any_scenario(), seed in any::<u64>()) {
         let ran = try_run(&parse_scenario(&plan.idle().toml()), seed);
         prop_assume!(ran.is_some());
-        let Some(Finished { outcome, .. }) = ran else { unreachable!("assumed") };
+        let Some(FinishedRun { outcome, .. }) = ran else { unreachable!("assumed") };
         prop_assert_eq!((outcome.requests.lost, outcome.requests.exposed_s), (0, 0.0), "{:?}", outcome.requests);
     }
 
@@ -270,7 +270,7 @@ proptest! {
     fn longer_time_limit_does_not_change_a_run_that_ended_early(plan in any_scenario(), seed in any::<u64>()) {
         let before = try_run(&parse_scenario(&plan.toml()), seed);
         prop_assume!(before.is_some());
-        let Some(Finished { outcome: before, .. }) = before else { unreachable!("assumed") };
+        let Some(FinishedRun { outcome: before, .. }) = before else { unreachable!("assumed") };
         // After the upgrade, the run waits for workloads to recover, possibly until the time limit.
         let ended = before.sim_seconds < plan.horizon_s();
         if ended && before.reasons.iter().all(|reason| reason.law != "limit") {

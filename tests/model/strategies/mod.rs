@@ -16,7 +16,7 @@ use std::collections::BTreeSet;
 use crate::common::{self, assert_conserved, path};
 use rollproof::scenario::{self, Scenario};
 use rollproof::sim::outcome::{Outcome, UpgradeResult, Verdict};
-use rollproof::sim::{self, Finished, Watch};
+use rollproof::sim::{self, FinishedRun, RunOptions};
 use rollproof::strategy::CATALOG;
 
 /// Loads a shipped scenario with its own strategy, with overrides.
@@ -33,8 +33,8 @@ fn load_with_strategy(name: &str, strategy: &str, overrides: &[&str]) -> Scenari
     }
 }
 
-fn simulate(scenario: &Scenario, seed: u64, trace: bool) -> Finished {
-    match sim::run(scenario, seed, Watch { trace, ..Watch::default() }) {
+fn simulate(scenario: &Scenario, seed: u64, trace: bool) -> FinishedRun {
+    match sim::run(scenario, seed, RunOptions { trace, ..RunOptions::default() }) {
         Ok(finished) => finished,
         Err(error) => panic!("{}, seed {seed}: {error}", scenario.strategy.name()),
     }

@@ -8,7 +8,7 @@ use rollproof::scenario::Scenario;
 use rollproof::sim::Outcome;
 use rollproof::sim::outcome::UpgradeResult;
 use rollproof::strategy::CATALOG;
-use rollproof::world::fact::{Fact, StepPhase, Unit};
+use rollproof::world::fact::{Fact, StepPhase, UpgradeUnit};
 use rollproof::world::ids::{MasterId, NodeId};
 
 use super::{load_with_strategy, longest_phase, run, simulate, strategy_names};
@@ -123,19 +123,23 @@ fn is_old_worker(node: NodeId, trace: &Trace) -> bool {
 
 /// The peak number of workers being drained or replaced at once, and the order in which they were processed.
 fn drain_concurrency_and_order(trace: &Trace) -> (usize, String) {
-    let drains = |fact: Fact| matches!(fact, Fact::StepBegan { unit: Unit::Node(node), phase: StepPhase::Draining, .. } if is_old_worker(node, trace));
+    let drains = |fact: Fact| matches!(fact, Fact::StepBegan { unit: UpgradeUnit::Node(node), phase: StepPhase::Draining, .. } if is_old_worker(node, trace));
     let drained = trace.records.iter().any(|record| drains(record.fact));
     let busy = |phase| matches!(phase, StepPhase::Draining | StepPhase::Transition);
     let (mut now, mut most, mut order): (Vec<NodeId>, usize, Vec<NodeId>) = (Vec::new(), 0, Vec::new());
     for record in &trace.records {
         match record.fact {
-            Fact::StepBegan { unit: Unit::Node(node), phase, .. } if is_old_worker(node, trace) && busy(phase) => {
+            Fact::StepBegan { unit: UpgradeUnit::Node(node), phase, .. }
+                if is_old_worker(node, trace) && busy(phase) =>
+            {
                 now.push(node);
                 if !order.contains(&node) && (phase == StepPhase::Draining || !drained) {
                     order.push(node);
                 }
             }
-            Fact::StepEnded { unit: Unit::Node(node), phase, .. } if busy(phase) => now.retain(|other| *other != node),
+            Fact::StepEnded { unit: UpgradeUnit::Node(node), phase, .. } if busy(phase) => {
+                now.retain(|other| *other != node)
+            }
             _ => {}
         }
         most = most.max(now.len());
@@ -170,7 +174,7 @@ fn leader_and_api_columns(trace: &Trace) -> (&'static str, &'static str) {
         match record.fact {
             Fact::MemberLeads { member, .. } => leader = Some(member),
             Fact::ServerInRotation { master: MasterId(node @ 0..3), used } => in_rotation[node as usize] = used,
-            Fact::StepBegan { unit: Unit::Node(NodeId(node @ 0..3)), phase: StepPhase::Transition, .. } => {
+            Fact::StepBegan { unit: UpgradeUnit::Node(NodeId(node @ 0..3)), phase: StepPhase::Transition, .. } => {
                 at_transition[node as usize] = Some(leader);
             }
             Fact::MachineStopping { node: NodeId(node @ 0..3) } | Fact::MemberStopped { member: MasterId(node) }

@@ -1,9 +1,10 @@
 //! An example downstream crate: a team's scenario, with a custom invariant, strategy and fault.
 
 use rollproof::extend::machinery::parts::{drain_within, node_ready, replaced_masters};
-use rollproof::extend::machinery::{Amount, Groups, Plan, Run, Stage, Step, Transition};
+use rollproof::extend::machinery::{Amount, Groups, Plan, PlanExecutor, Stage, Step, Transition};
 use rollproof::extend::{
-    Aim, Disturbance, Entry, FaultEntry, FaultSet, Kind, Lasting, Setting, Span, StrategyEntry, Strike, Target, Victim,
+    CatalogEntry, Disturbance, FaultActions, FaultDuration, FaultEntry, FaultSet, FaultTargetKind, ResolvedTarget,
+    Setting, SettingKind, Span, StrategyEntry, TargetVersionUse,
 };
 use rollproof::{App, Invariant, Pool, Scenario, ScenarioBuilder, Traffic};
 
@@ -26,14 +27,14 @@ pub fn keeps(pods: u32) -> Invariant {
 
 /// A custom strategy that replaces the control-plane nodes one at a time, then `workers_at_once` workers at a time.
 pub static ROLL: StrategyEntry = StrategyEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "shop-roll",
         about: "Masters one after another, then so many workers at a time.",
         details: "",
         settings: &[Setting {
             key: "workers_at_once",
             about: "Workers that are replaced together.",
-            kind: Kind::Count { min: 1, max: 100 },
+            kind: SettingKind::Count { min: 1, max: 100 },
             default: "1",
             unit: "nodes",
             source: "the team's runbook",
@@ -49,15 +50,15 @@ pub static ROLL: StrategyEntry = StrategyEntry {
         ];
         let most = Amount::count(values.count("workers_at_once") as u32);
         let workers = Stage::of("workers", Groups::Workers, steps).at_once(most);
-        Box::new(Run::new(Plan::of(Span::mins(1), vec![replaced_masters(Amount::count(1)), workers])))
+        Box::new(PlanExecutor::new(Plan::of(Span::mins(1), vec![replaced_masters(Amount::count(1)), workers])))
     },
-    target: Target::Needed,
+    target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
 
 /// A custom fault that disconnects a node from the network for 20 s.
 pub static CABLE: FaultEntry = FaultEntry {
-    entry: &Entry {
+    entry: &CatalogEntry {
         name: "pulled-cable",
         about: "A machine's cable is pulled and plugged in again.",
         details: "",
@@ -65,11 +66,11 @@ pub static CABLE: FaultEntry = FaultEntry {
         sources: &["the team's incident 7"],
     },
     set: FaultSet::Independent,
-    aim: Aim::Node,
-    lasting: Some(Lasting { default: Span::secs(20), source: "the team's incident 7" }),
+    aim: FaultTargetKind::Node,
+    lasting: Some(FaultDuration { default: Span::secs(20), source: "the team's incident 7" }),
     strike: |_, victim| match victim {
-        Victim::Node(node) => {
-            Some(Strike { disturbance: Disturbance::CutLink(node), repair: Some(Disturbance::MendLink(node)) })
+        ResolvedTarget::Node(node) => {
+            Some(FaultActions { disturbance: Disturbance::CutLink(node), repair: Some(Disturbance::MendLink(node)) })
         }
         _ => None,
     },

@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 
 use crate::base::Collect;
 use rollproof::api::session::SAVED_RUNBOOK_HEADER;
-use rollproof::api::{Reply, Session, SessionError};
+use rollproof::api::{Session, SessionError, SessionReply};
 use rollproof::prove::review;
 use rollproof::report::figures::{clock, counted};
 use rollproof::report::formats::reproduce;
@@ -16,7 +16,7 @@ use rollproof::report::text::{self, Style};
 use rollproof::report::{json, replay};
 use rollproof::scenario::Scenario;
 use rollproof::sim::runbook::ClusterStatus;
-use rollproof::sim::{Finished, InternalError, Watch};
+use rollproof::sim::{FinishedRun, RunError, RunOptions};
 use rollproof::strategy::runbook::{RUNBOOK_COMMANDS_SETTING_KEY, RUNBOOK_STRATEGY, statement_ranges};
 
 use super::compare::invalid_scenario_failure;
@@ -224,7 +224,7 @@ impl Shell<'_> {
         Ok(ContinueOrLeaveShell::Continue)
     }
 
-    fn simulate_command(&mut self, command: &str) -> Result<Reply, Failure> {
+    fn simulate_command(&mut self, command: &str) -> Result<SessionReply, Failure> {
         self.session
             .enter(command, self.terminal.interrupt().flag())
             .map_err(|error| self.session_error_to_failure(error))
@@ -237,7 +237,7 @@ impl Shell<'_> {
                     refused.records().into_iter().map(|record| format_error(&record.message, record.help.as_deref()));
                 return Failure::Input(errors.collect_vec().join("\n"));
             }
-            SessionError::Run(InternalError::Stopped { .. }) => {
+            SessionError::Run(RunError::Stopped { .. }) => {
                 return Failure::Interrupted("the command was cancelled".to_owned());
             }
             SessionError::Run(error) => return single_run_error_to_failure(error, self.options.seed),
@@ -252,7 +252,7 @@ impl Shell<'_> {
         Failure::Input(format_error(&message, Some(help)))
     }
 
-    fn print_reply(&mut self, reply: &Reply) -> Result<(), Failure> {
+    fn print_reply(&mut self, reply: &SessionReply) -> Result<(), Failure> {
         for command in &reply.commands {
             if reply.commands.len() > 1 {
                 self.print(&format!("+ {}", command.command))?;
@@ -299,9 +299,9 @@ impl Shell<'_> {
     }
 
     /// Simulates the session's runbook to the end, as `rollproof run` does.
-    fn simulate_whole_runbook(&self) -> Result<Finished, Failure> {
+    fn simulate_whole_runbook(&self) -> Result<FinishedRun, Failure> {
         let plan = self.session.scenario(&self.runbook_display_name()).map_err(invalid_scenario_failure)?;
-        let watch = Watch { trace: true, stop: Some(self.terminal.interrupt().flag()), progress: None };
+        let watch = RunOptions { trace: true, stop: Some(self.terminal.interrupt().flag()), progress: None };
         review::run(&plan, self.options.seed, watch)
             .map_err(|error| single_run_error_to_failure(&error, self.options.seed))
     }
@@ -353,7 +353,7 @@ impl Shell<'_> {
 
 fn format_error(message: &str, help: Option<&str>) -> String {
     let lines = [Some(format!("error: {message}")), help.map(|help| format!("  help: {help}"))];
-    let wrapped = lines.into_iter().flatten().flat_map(|line| rollproof::report::safe::broken(&line, 80));
+    let wrapped = lines.into_iter().flatten().flat_map(|line| rollproof::report::safe::wrap_verbatim(&line, 80));
     wrapped.collect_vec().join("\n")
 }
 

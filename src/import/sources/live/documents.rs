@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::base::Collect;
-use crate::import::sources::read::Files;
+use crate::import::sources::read::InputFiles;
 use crate::import::syntax::parse::parse_manifest_file;
 use crate::import::syntax::tree::{Document, YamlNode, YamlRef, YamlValue};
 
@@ -20,7 +20,7 @@ const CAPI_CLUSTER_NAMESPACE_ANNOTATION: &str = "cluster.x-k8s.io/cluster-namesp
 pub(super) struct NotAKubernetesList;
 
 /// Parses each of kubectl's outputs as a JSON `List`, and adds its items to `files`.
-pub(super) fn add_list_items(files: &mut Files, kubectl_outputs: Vec<Vec<u8>>) -> Result<(), NotAKubernetesList> {
+pub(super) fn add_list_items(files: &mut InputFiles, kubectl_outputs: Vec<Vec<u8>>) -> Result<(), NotAKubernetesList> {
     let mut objects = Vec::new();
     for list in kubectl_outputs {
         objects.extend(parse_list_items(list).ok_or(NotAKubernetesList)?);
@@ -109,14 +109,14 @@ mod tests {
 
     use super::*;
 
-    fn files_from_items(items: &[Value]) -> Files {
-        let mut files = Files::default();
+    fn files_from_items(items: &[Value]) -> InputFiles {
+        let mut files = InputFiles::default();
         let list = json!({ "apiVersion": "v1", "items": items, "kind": "List" });
         add_list_items(&mut files, vec![format!("{list:#}").into_bytes()]).unwrap();
         files
     }
 
-    fn document_names(files: &Files) -> Vec<&str> {
+    fn document_names(files: &InputFiles) -> Vec<&str> {
         files.documents.iter().map(|document| files.file_names[document.file_index as usize].as_str()).collect()
     }
 
@@ -131,7 +131,7 @@ mod tests {
     #[test]
     fn empty_or_truncated_kubectl_output_is_rejected() {
         for output in ["", "{}", r#"{"apiVersion": "v1", "items": [{"kind": "Pod"}"#] {
-            assert!(add_list_items(&mut Files::default(), vec![output.into()]).is_err(), "{output}");
+            assert!(add_list_items(&mut InputFiles::default(), vec![output.into()]).is_err(), "{output}");
         }
     }
 

@@ -11,13 +11,13 @@ mod schema;
 
 use std::sync::atomic::AtomicBool;
 
-use super::read::Files;
+use super::read::InputFiles;
 use crate::base::{Collect, Version};
-use crate::import::message::{Message, Unusable};
+use crate::import::message::{Message, UnusableInput};
 use crate::import::syntax::tree::Location;
 use kubectl::{Kubectl, KubectlListResults};
 use resources::ApiResource;
-pub use resources::GATHER;
+pub use resources::EXPORT_COMMAND;
 
 /// The maximum number of custom resources in one `kubectl get`. An estimate that keeps the command line below Windows'
 /// limit of 32,767 characters.
@@ -40,7 +40,7 @@ pub(crate) struct ServerVersion {
     pub(crate) location: Location,
 }
 
-impl Files {
+impl InputFiles {
     /// A ClusterRole and its binding, as YAML, that grant exactly the kinds reported with
     /// [`code::DENIED`](crate::import::code::DENIED). `None` unless RBAC denied such a kind.
     pub fn cluster_role(&self) -> Option<&str> {
@@ -49,7 +49,11 @@ impl Files {
 }
 
 /// Adds the cluster's objects to `files`, with a warning for each kind that could not be listed.
-pub(crate) fn read_live_cluster(context: &str, files: &mut Files, cancel_flag: &AtomicBool) -> Result<(), Message> {
+pub(crate) fn read_live_cluster(
+    context: &str,
+    files: &mut InputFiles,
+    cancel_flag: &AtomicBool,
+) -> Result<(), Message> {
     let (kubectl, version) = Kubectl::connect(context, cancel_flag)?;
     let discovery = kubectl.discover_api_resources()?;
     let (built_in, custom): (Vec<&ApiResource>, Vec<&ApiResource>) =
@@ -82,13 +86,13 @@ pub(crate) fn read_live_cluster(context: &str, files: &mut Files, cancel_flag: &
     Ok(())
 }
 
-/// The arguments of a kubectl command like [`GATHER`] that also exports the custom resources of this context.
+/// The arguments of a kubectl command like [`EXPORT_COMMAND`] that also exports the custom resources of this context.
 ///
 /// # Errors
 /// If kubectl is missing or cannot reach the cluster.
-pub fn gather_command(context: &str, stop: &AtomicBool) -> Result<Vec<String>, Unusable> {
+pub fn gather_command(context: &str, stop: &AtomicBool) -> Result<Vec<String>, UnusableInput> {
     let discovery = Kubectl::connect(context, stop).and_then(|(kubectl, _)| kubectl.discover_api_resources());
-    let discovery = discovery.map_err(|error| Unusable { messages: vec![error] })?;
+    let discovery = discovery.map_err(|error| UnusableInput { messages: vec![error] })?;
     let names = resources::kubectl_get_argument(&discovery.resources_to_list().collect_vec());
     Ok(["kubectl", "--context", context, "get", &names, "-A", "-o", "yaml"].map(str::to_owned).to_vec())
 }

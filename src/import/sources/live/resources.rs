@@ -17,7 +17,7 @@ macro_rules! built_in_resources {
 
 /// The command that exports every built-in kind that an import reads from a live cluster. It cannot name custom
 /// resources, because kubectl fails on a resource that the cluster does not serve.
-pub const GATHER: &str = concat!("kubectl get ", built_in_resources!(), " -A -o yaml");
+pub const EXPORT_COMMAND: &str = concat!("kubectl get ", built_in_resources!(), " -A -o yaml");
 
 /// The groups of kube-apiserver whose names contain a dot. The group of a custom resource always contains a dot.
 /// Source: `kubectl api-resources` on Kubernetes 1.34, and its alpha groups.
@@ -170,7 +170,7 @@ mod tests {
     fn every_built_in_kind_that_the_import_reads_is_listed_once() {
         let all = discovered_built_ins_plus_rows("");
         assert!(all.served.len() > 50 && all.served.iter().all(ApiResource::is_built_in));
-        let gathered: Vec<&str> = GATHER.split(' ').nth(2).unwrap().split(',').collect();
+        let gathered: Vec<&str> = EXPORT_COMMAND.split(' ').nth(2).unwrap().split(',').collect();
         for resource in
             all.served.iter().filter(|resource| !matches!(resource.classify_kind(), Kind::Irrelevant | Kind::Other))
         {

@@ -11,7 +11,7 @@ mod show;
 
 use std::path::Path;
 
-use super::read::Files;
+use super::read::InputFiles;
 use crate::base::Collect;
 use crate::import::message::{Message, code};
 use crate::import::syntax::tree::Document;
@@ -63,7 +63,7 @@ fn is_terraform_show_json(text: &str) -> bool {
     has_json && ["\"root_module\"", "\"format_version\""].iter().all(|key| text.contains(key))
 }
 
-impl Files {
+impl InputFiles {
     /// Reads the most recently registered input file as a Terraform file. Returns false if it describes no cluster.
     pub(crate) fn add_terraform_file(&mut self, name: &str, text: &str) -> bool {
         let shown = match is_terraform_show_json(text).then(|| show::parse_show_json(name, text)) {

@@ -11,21 +11,24 @@ use serde::Serialize;
 pub use self::differences::{DifferenceKind, SettingDifference};
 pub use self::risk::{RiskOptions, VariantRisk};
 use self::row::VariantRuns;
-pub use self::row::{FinalState, Row, Spread};
-use super::drawn::Drawn;
+pub use self::row::{FinalState, MetricSpread, MetricSpread as Spread, VariantResult, VariantResult as Row};
+use super::drawn::RunMetrics;
 use super::ranking::{self, Difference, NoWinner, Tie};
 use crate::base::{Collect, DynSort};
 use crate::prove::assess::risk::FailureRate;
-use crate::prove::explore::alike::Part;
+use crate::prove::explore::alike::Shard;
 use crate::prove::explore::search::ENUMERATED_SEED;
 use crate::prove::review::{AssumptionReview, ProgressAndCancellation};
-use crate::prove::stored::batch::{BatchRunner, Failed, Work, catch_run_failure};
+use crate::prove::stored::batch::{BatchRunner, ExecOptions, SearchFailure, catch_run_failure};
 use crate::scenario::Scenario;
 use crate::scenario::grid::{Cell, Factor, Grid};
 use crate::sim::caveats::Caveats;
 use crate::sim::outcome::{ScenarioId, Verdict};
-use crate::sim::{self, MODEL_VERSION, OutcomeDetailLevel, Watch};
-use crate::strategy::Target;
+use crate::sim::{self, MODEL_VERSION, OutcomeDetailLevel, RunOptions};
+use crate::strategy::TargetVersionUse;
+
+// The names of earlier releases.
+pub use self::{PairedComparison as Pair, run_shard as draw_part};
 
 /// One of the upgrade plans that are compared.
 #[derive(Clone, Debug)]
@@ -72,9 +75,9 @@ pub struct Comparison {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fault_invariants: Option<Vec<&'static str>>,
     /// The variants in the order of the ranking.
-    pub rows: Vec<Row>,
+    pub rows: Vec<VariantResult>,
     /// Comparisons of each other variant with the top-ranked variant, on the same seeds.
-    pub pairs: Vec<Pair>,
+    pub pairs: Vec<PairedComparison>,
     /// The variants that are not significantly worse than the top-ranked variant, in the order of the ranking.
     pub ties: Vec<Tie>,
     /// The defaults that differ between variants, and the settings that a variant ignores.
@@ -107,7 +110,7 @@ impl Comparison {
 
 /// A comparison of two upgrade variants on the same seeds. Differences are the second's metric minus the first's.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Pair {
+pub struct PairedComparison {
     /// The name of the first variant.
     pub first: String,
     /// The name of the second variant.
@@ -135,8 +138,8 @@ pub fn compare(
     base: &Scenario,
     variants: &[Variant],
     (seeds, confidence): (u64, f64),
-    work: &mut Work<'_>,
-) -> Result<Comparison, Failed> {
+    work: &mut ExecOptions<'_>,
+) -> Result<Comparison, SearchFailure> {
     compare_grid(base, variants, &Grid::default(), seeds, confidence, work)
 }
 
@@ -150,8 +153,8 @@ pub fn compare_grid(
     grid: &Grid,
     seeds: u64,
     confidence: f64,
-    work: &mut Work<'_>,
-) -> Result<Comparison, Failed> {
+    work: &mut ExecOptions<'_>,
+) -> Result<Comparison, SearchFailure> {
     compare_risks(base, variants, grid, seeds, confidence, None, work)
 }
 
@@ -166,8 +169,8 @@ pub fn compare_risks(
     seeds: u64,
     confidence: f64,
     risk: Option<&RiskOptions>,
-    work: &mut Work<'_>,
-) -> Result<Comparison, Failed> {
+    work: &mut ExecOptions<'_>,
+) -> Result<Comparison, SearchFailure> {
     let (review, variants) = &review_variant_assumptions(variants, work.stop)?;
     let mut runner = BatchRunner::new(work)?;
     let all_runs = simulate_variants_on_seeds(variants, &Vec::from_iter(1..=seeds), &mut runner)?;
@@ -179,11 +182,11 @@ pub fn compare_risks(
         grid_cell: grid.cells.get(index).unwrap_or(&undescribed),
         runs: Vec::as_slice(runs),
         faults_fired_in_any_variant: &fired,
-        skips_upgrade: any_upgrades && variant.plan.strategy.entry.target == Target::Ignored,
+        skips_upgrade: any_upgrades && variant.plan.strategy.entry.target == TargetVersionUse::Ignored,
     };
     let inputs = variants.iter().zip(&all_runs).enumerate().map(runs_of).collect_vec();
     let stop = runner.stop_flag();
-    let mut rows: Vec<Row> =
+    let mut rows: Vec<VariantResult> =
         runner.map_parallel(&inputs, |runs| runs.summarize(stop)).into_iter().collect::<Result<_, _>>()?;
     if let Some(options) = risk {
         for (row, variant) in rows.iter_mut().zip(variants).filter(|(row, _)| row.passes_on_every_seed()) {
@@ -229,7 +232,8 @@ pub fn compare_risks(
 }
 
 fn changes_kubernetes_version(plan: &Scenario) -> bool {
-    plan.strategy.entry.target != Target::Ignored && plan.spec.control_plane.from != plan.spec.control_plane.to
+    plan.strategy.entry.target != TargetVersionUse::Ignored
+        && plan.spec.control_plane.from != plan.spec.control_plane.to
 }
 
 /// Simulates one shard's seeds of all variants and stores the results, from which [`compare`] can continue. Returns the
@@ -237,7 +241,12 @@ fn changes_kubernetes_version(plan: &Scenario) -> bool {
 ///
 /// # Errors
 /// If a run could not finish.
-pub fn draw_part(variants: &[Variant], seeds: u64, part: Part, work: &mut Work<'_>) -> Result<u64, Failed> {
+pub fn run_shard(
+    variants: &[Variant],
+    seeds: u64,
+    part: Shard,
+    work: &mut ExecOptions<'_>,
+) -> Result<u64, SearchFailure> {
     let own = (1..=seeds).filter(|seed| part.shard_contains_seed(*seed)).collect_vec();
     let (_, variants) = &review_variant_assumptions(variants, work.stop)?;
     let all_runs = simulate_variants_on_seeds(variants, &own, &mut BatchRunner::new(work)?)?;
@@ -249,7 +258,7 @@ pub fn draw_part(variants: &[Variant], seeds: u64, part: Part, work: &mut Work<'
 fn review_variant_assumptions(
     variants: &[Variant],
     stop: &AtomicBool,
-) -> Result<(AssumptionReview, Vec<Variant>), Failed> {
+) -> Result<(AssumptionReview, Vec<Variant>), SearchFailure> {
     // The order in which the variants were given must not affect the result.
     let mut plans = variants.iter().map(|variant| &variant.plan).collect_vec();
     plans.dyn_sort_by_key(|&plan| &plan.hash);
@@ -272,7 +281,7 @@ struct PendingRun {
     seed: u64,
     /// The name under which the run's result is stored, such as `2/17` for seed 17 of the second variant.
     storage_key: String,
-    stored_result: Option<Drawn>,
+    stored_result: Option<RunMetrics>,
 }
 
 /// Each variant's runs on these seeds. Reuses the runs that the journal has, and stores new runs there.
@@ -280,11 +289,11 @@ fn simulate_variants_on_seeds(
     variants: &[Variant],
     seeds: &[u64],
     runner: &mut BatchRunner<'_, '_>,
-) -> Result<Vec<Vec<Drawn>>, Failed> {
+) -> Result<Vec<Vec<RunMetrics>>, SearchFailure> {
     let stop = runner.stop_flag();
     let total = (seeds.len() * variants.len()) as u64;
     let stage = format!("simulating {} variants", variants.len());
-    let mut all_runs: Vec<Vec<Drawn>> = vec![Vec::new(); variants.len()];
+    let mut all_runs: Vec<Vec<RunMetrics>> = vec![Vec::new(); variants.len()];
     for round in seeds.chunks(SEEDS_PER_SAVED_BATCH) {
         runner.report_progress(&stage, all_runs.iter().map(|runs| runs.len() as u64).sum(), total);
         let job = |(variant, seed): (usize, u64)| {
@@ -301,7 +310,7 @@ fn simulate_variants_on_seeds(
         let runs = runner.map_parallel(&jobs, |job| match &job.stored_result {
             Some(run) => Ok(run.clone()),
             None => {
-                let watch = Watch { stop: Some(stop), ..Watch::default() };
+                let watch = RunOptions { stop: Some(stop), ..RunOptions::default() };
                 catch_run_failure(job.seed, Vec::new, || {
                     sim::run_with_detail_level(
                         OutcomeDetailLevel::Totals,
@@ -310,7 +319,7 @@ fn simulate_variants_on_seeds(
                         watch,
                     )
                 })
-                .map(|run| Drawn::of(&run.outcome))
+                .map(|run| RunMetrics::of(&run.outcome))
             }
         });
         for (job, run) in jobs.iter().zip(runs) {

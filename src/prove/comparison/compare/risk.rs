@@ -3,12 +3,12 @@
 use serde::Serialize;
 
 use super::Variant;
-use crate::prove::ask::Ask;
+use crate::prove::ask::ProveOptions;
 use crate::prove::assess::risk::{Chance, FailureRate, Risk};
 use crate::prove::explore::screening::FaultSampleScreening;
 use crate::prove::explore::search::{self, FaultAnalysisDepth};
-use crate::prove::stored::batch::{Failed, NoJournal, Work};
-use crate::prove::{Manner, Proof};
+use crate::prove::stored::batch::{ExecOptions, NoJournal, SearchFailure};
+use crate::prove::{Proof, SearchOptions};
 use crate::sim::outcome::Verdict;
 
 /// The options for ranking variants by their risk under one fault.
@@ -16,7 +16,7 @@ use crate::sim::outcome::Verdict;
 #[non_exhaustive]
 pub struct RiskOptions {
     /// The options of each variant's fault search. Only one fault is injected, whatever `faults` says.
-    pub proof: Ask,
+    pub proof: ProveOptions,
     /// The component failure rate from which the chances of harm are computed.
     pub failure_rate: FailureRate,
 }
@@ -40,16 +40,16 @@ pub struct VariantRisk {
 pub(super) fn measure_single_fault_risk(
     variant: &Variant,
     options: &RiskOptions,
-    outer: &Work<'_>,
-) -> Result<Option<VariantRisk>, Failed> {
-    let Work { jobs, progress, stop, over, .. } = *outer;
+    outer: &ExecOptions<'_>,
+) -> Result<Option<VariantRisk>, SearchFailure> {
+    let ExecOptions { jobs, progress, stop, over, .. } = *outer;
     let progress = |stage: &str, done, of| progress(&format!("{}: {stage}", variant.name), done, of);
-    let mut work = Work { jobs, progress: &progress, stop, over, journal: &mut NoJournal };
-    let ask = Ask { faults: 1, statics: false, faults_per_hour: None, ..options.proof.clone() };
+    let mut work = ExecOptions { jobs, progress: &progress, stop, over, journal: &mut NoJournal };
+    let ask = ProveOptions { faults: 1, statics: false, faults_per_hour: None, ..options.proof.clone() };
     let Proof { mut risks, stages, verdict, .. } = search::search_for_violation(
         &variant.plan,
         &ask,
-        Manner::default(),
+        SearchOptions::default(),
         FaultSampleScreening::Disabled,
         FaultAnalysisDepth::VulnerableWindows,
         &mut work,

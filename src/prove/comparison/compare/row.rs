@@ -7,14 +7,14 @@ use serde::Serialize;
 
 use super::{Variant, VariantRisk};
 use crate::base::{Collect, DynSort, Ratio};
-use crate::prove::comparison::drawn::{Drawn, Ending, to_seconds};
-use crate::prove::comparison::sweep::Sweep;
+use crate::prove::comparison::drawn::{RunEnding, RunMetrics, to_seconds};
+use crate::prove::comparison::sweep::SeedHistograms;
 use crate::prove::explain;
-use crate::prove::stored::batch::{Failed, catch_run_failure};
+use crate::prove::stored::batch::{SearchFailure, catch_run_failure};
 use crate::scenario;
 use crate::scenario::grid::Cell;
 use crate::sim::outcome::NodeCount;
-use crate::sim::{self, Finished, Outcome, Watch};
+use crate::sim::{self, FinishedRun, Outcome, RunOptions};
 use crate::statistics::quantiles;
 
 const P5_QUANTILE: Ratio = Ratio::from_ppm(50_000);
@@ -25,7 +25,7 @@ const MAX_LISTED_UPGRADE_PHASES: usize = 3;
 
 /// The distribution of a metric over seeds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
-pub struct Spread {
+pub struct MetricSpread {
     /// The median of the metric over all seeds.
     pub median: f64,
     /// The 5th percentile of the metric over all seeds.
@@ -37,7 +37,7 @@ pub struct Spread {
 /// The results of one variant.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
-pub struct Row {
+pub struct VariantResult {
     /// The variant's name.
     pub name: String,
     /// A shorter name of the variant, for tables and charts.
@@ -59,7 +59,7 @@ pub struct Row {
     /// The number of seeds on which the upgrade completed.
     pub completed: u64,
     /// The number of seeds by how the upgrade ended.
-    pub endings: BTreeMap<Ending, u64>,
+    pub endings: BTreeMap<RunEnding, u64>,
     /// Whether the strategy leaves the Kubernetes version unchanged although other variants upgrade it.
     pub skips_upgrade: bool,
     /// The number of faults that fired during the upgrade, summed over seeds. A recurring fault counts once per seed.
@@ -67,13 +67,13 @@ pub struct Row {
     /// For each scheduled fault, the number of seeds on which it did not fire during the upgrade, if there are any.
     pub faults_missed: BTreeMap<String, u64>,
     /// Requests lost in a run.
-    pub lost: Spread,
+    pub lost: MetricSpread,
     /// Lost requests of all runs, by cause.
     pub by_cause: BTreeMap<String, u64>,
     /// Time at risk of dropping requests in a run, in seconds.
-    pub exposed_s: Spread,
+    pub exposed_s: MetricSpread,
     /// Duration of the completed upgrades, in seconds. Infinite, and `null` in JSON, if none completed.
-    pub seconds: Spread,
+    pub seconds: MetricSpread,
     /// The number of maintenance windows that the upgrade needs at the 95th percentile. The window is the strategy's,
     /// or else `objective.max_duration`. `None` if there is neither, or if no upgrade completed.
     pub maintenance_windows: Option<u64>,
@@ -101,7 +101,7 @@ pub struct Row {
     /// The state of the cluster after the first seed on which the upgrade did not complete.
     pub final_state: Option<FinalState>,
     /// Histograms of the variant's runs.
-    pub sweep: Sweep,
+    pub sweep: SeedHistograms,
     /// Whether the variant is on the Pareto front: no other variant is at least as good in both time at risk and
     /// duration, and better in one.
     pub front: bool,
@@ -115,7 +115,7 @@ pub struct Row {
     pub(crate) levels: Vec<usize>,
     /// The variant's runs, starting with seed 1.
     #[serde(skip)]
-    pub(crate) runs: Vec<Drawn>,
+    pub(crate) runs: Vec<RunMetrics>,
 }
 
 /// The state in which an incomplete upgrade left the cluster.
@@ -125,7 +125,7 @@ pub struct FinalState {
     /// The seed of the run.
     pub seed: u64,
     /// How the upgrade ended.
-    pub ending: Ending,
+    pub ending: RunEnding,
     /// The time from the start of the upgrade until its last progress, in seconds.
     pub after_s: f64,
     /// The error with which the upgrade failed, or the condition that blocks it.
@@ -138,7 +138,7 @@ pub struct FinalState {
     pub nodes: Vec<NodeCount>,
 }
 
-impl Row {
+impl VariantResult {
     /// The number of seeds on which the variant actually upgraded the cluster.
     pub(crate) const fn seeds_with_completed_upgrade(&self) -> u64 {
         if self.skips_upgrade { 0 } else { self.completed }
@@ -158,29 +158,29 @@ impl Row {
 pub(super) struct VariantRuns<'a> {
     pub(super) variant: &'a Variant,
     pub(super) grid_cell: &'a Cell,
-    pub(super) runs: &'a [Drawn],
+    pub(super) runs: &'a [RunMetrics],
     /// The faults that fired during the upgrade in any run of any variant.
     pub(super) faults_fired_in_any_variant: &'a BTreeSet<&'a str>,
     pub(super) skips_upgrade: bool,
 }
 
 impl VariantRuns<'_> {
-    pub(super) fn is_same_variant_as(&self, row: &Row) -> bool {
+    pub(super) fn is_same_variant_as(&self, row: &VariantResult) -> bool {
         self.variant.name == row.name && self.variant.plan.hash == row.hash
     }
 
     /// Summarises the variant's runs. Simulates up to two seeds again to get details for the report.
-    pub(super) fn summarize(&self, stop: &AtomicBool) -> Result<Row, Failed> {
+    pub(super) fn summarize(&self, stop: &AtomicBool) -> Result<VariantResult, SearchFailure> {
         let (Variant { name, plan }, runs) = (self.variant, self.runs);
         let is_managed = plan.spec.control_plane.managed;
         let mean = |sum: f64| sum / runs.len().max(1) as f64;
-        let count = |keep: fn(&Drawn) -> bool| runs.iter().filter(|run| keep(run)).count() as u64;
+        let count = |keep: fn(&RunMetrics) -> bool| runs.iter().filter(|run| keep(run)).count() as u64;
         let pods: u64 = plan.spec.apps.iter().map(|app| u64::from(app.replicas)).sum();
         let by_cause = sum_by_key(runs.iter().flat_map(|run| &run.causes).map(|(cause, lost)| (cause.clone(), *lost)));
         let no_return = quantiles::of_integers(&sorted(runs.iter().filter_map(|run| run.no_return)), MEDIAN_QUANTILE);
-        let mut sweep = Sweep::default();
+        let mut sweep = SeedHistograms::default();
         runs.iter().for_each(|run| sweep.add(run.point));
-        Ok(Row {
+        Ok(VariantResult {
             name: name.clone(),
             label: if self.grid_cell.label.is_empty() { name.clone() } else { self.grid_cell.label.clone() },
             strategy: plan.strategy.name().to_owned(),
@@ -190,7 +190,7 @@ impl VariantRuns<'_> {
             holds: count(|run| run.holds),
             refuted: count(|run| run.refuted),
             violations: sum_by_key(runs.iter().flat_map(|run| &run.violated).map(|name| (name.clone(), 1))),
-            completed: count(Drawn::is_completed),
+            completed: count(RunMetrics::is_completed),
             endings: sum_by_key(runs.iter().map(|run| (run.ending, 1))),
             skips_upgrade: self.skips_upgrade,
             faults_fired: runs.iter().map(|run| run.fired.len() as u64).sum(),
@@ -204,8 +204,8 @@ impl VariantRuns<'_> {
             moves_per_pod: mean(runs.iter().map(|run| run.moves).sum::<u64>() as f64) / pods.max(1) as f64,
             min_ready: self.least_ready_workload(),
             peak_extra_nodes: runs.iter().map(|run| run.peak_extra_nodes).max().unwrap_or_default(),
-            extra_node_hours: mean(runs.iter().map(Drawn::extra_node_hours).sum()),
-            extra_cost: runs.iter().map(Drawn::extra_cost).sum::<Option<f64>>().map(mean),
+            extra_node_hours: mean(runs.iter().map(RunMetrics::extra_node_hours).sum()),
+            extra_cost: runs.iter().map(RunMetrics::extra_cost).sum::<Option<f64>>().map(mean),
             no_return_s: no_return.map(to_seconds).filter(|_| !is_managed),
             risk: None,
             final_state: self.first_incomplete_run_state(stop)?,
@@ -253,16 +253,16 @@ impl VariantRuns<'_> {
         replicas.into_iter().enumerate().filter_map(share).min_by(|one, other| one.1.total_cmp(&other.1))
     }
 
-    fn first_seed_where(&self, predicate: fn(&Drawn) -> bool) -> Option<u64> {
+    fn first_seed_where(&self, predicate: fn(&RunMetrics) -> bool) -> Option<u64> {
         self.runs.iter().position(predicate).map(|index| index as u64 + 1)
     }
 
-    fn rerun(&self, seed: u64, trace: bool, stop: &AtomicBool) -> Result<Finished, Failed> {
-        let watch = Watch { trace, stop: Some(stop), ..Watch::default() };
+    fn rerun(&self, seed: u64, trace: bool, stop: &AtomicBool) -> Result<FinishedRun, SearchFailure> {
+        let watch = RunOptions { trace, stop: Some(stop), ..RunOptions::default() };
         catch_run_failure(seed, Vec::new, || sim::run(&self.variant.plan, seed, watch))
     }
 
-    fn first_incomplete_run_state(&self, stop: &AtomicBool) -> Result<Option<FinalState>, Failed> {
+    fn first_incomplete_run_state(&self, stop: &AtomicBool) -> Result<Option<FinalState>, SearchFailure> {
         let Some(seed) = self.first_seed_where(|run| !run.is_completed()) else { return Ok(None) };
         let outcome = self.rerun(seed, false, stop)?.outcome;
         let pools = self.variant.plan.spec.pools.iter();
@@ -270,7 +270,7 @@ impl VariantRuns<'_> {
         let is_upgraded = |count: &NodeCount| count.pool.as_ref().is_none_or(|pool| !untouched.contains(pool));
         Ok(Some(FinalState {
             seed,
-            ending: Ending::from_outcome(&outcome),
+            ending: RunEnding::from_outcome(&outcome),
             after_s: outcome.upgrade.seconds,
             blocker: outcome.upgrade.blocker,
             rolled_back: outcome.upgrade.rolled_back,
@@ -283,7 +283,7 @@ impl VariantRuns<'_> {
         &self,
         losses_by_cause: &BTreeMap<String, u64>,
         stop: &AtomicBool,
-    ) -> Result<Vec<String>, Failed> {
+    ) -> Result<Vec<String>, SearchFailure> {
         let refuted = self.first_seed_where(|run| run.refuted);
         let finished = self.rerun(refuted.unwrap_or(1), refuted.is_some(), stop)?;
         let mut lines = Vec::new();
@@ -317,10 +317,10 @@ fn sorted(values: impl Iterator<Item = u64>) -> Vec<u64> {
 }
 
 /// The median and the 5th and 95th percentiles. All are infinite if there are no values.
-fn percentiles(values: impl Iterator<Item = u64>, convert: fn(u64) -> f64) -> Spread {
+fn percentiles(values: impl Iterator<Item = u64>, convert: fn(u64) -> f64) -> MetricSpread {
     let ascending = sorted(values);
     let at = |share| quantiles::of_integers(&ascending, share).map_or(f64::INFINITY, convert);
-    Spread { median: at(MEDIAN_QUANTILE), low: at(P5_QUANTILE), high: at(P95_QUANTILE) }
+    MetricSpread { median: at(MEDIAN_QUANTILE), low: at(P5_QUANTILE), high: at(P95_QUANTILE) }
 }
 
 /// The `max_parts` largest parts, each with its percentage of the total.

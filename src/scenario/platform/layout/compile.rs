@@ -7,7 +7,7 @@ use super::pods::{ParsedPodPlacement, ParsedTopologyTerm};
 use crate::base::{Collect, DynSort, Id};
 use crate::config::selector::{HOSTNAME_LABEL, NODE_NAME_SELECTOR_KEY, Selector, ZONE_LABEL};
 use crate::config::taint::{CONTROL_PLANE_TAINT_KEY, Taint, Toleration};
-use crate::config::{Diagnostics, Problem, code};
+use crate::config::{Diagnostic, Diagnostics, code};
 use crate::world::ids::{AppId, NodeId, PoolId, ZoneId};
 use crate::world::spec::{
     AffinityTerm, ClusterLayout, ControllerLimits, InitialNode, InitialPod, NodeCapacity, NodeEligibility,
@@ -124,7 +124,7 @@ impl<'k> LayoutCompiler<'k> {
         if let Some(extra) = parsed_group.nodes.get(count as usize) {
             let message = format!("`nodes` lists {} nodes, but the group has only {count}", parsed_group.nodes.len());
             let help = "raise the group's node count, or remove entries from `nodes` and the pods that run on them";
-            self.problems.report(Problem::error(code::VALUE, message, extra.name.place).help(help));
+            self.problems.report(Diagnostic::error(code::VALUE, message, extra.name.place).help(help));
         }
         let implied = (pool.is_none() && !plane.schedulable).then(|| Taint::new(CONTROL_PLANE_TAINT_KEY, "NoSchedule"));
         let taints = parsed_group.taints.clone().unwrap_or_else(|| implied.into_iter().collect_vec());
@@ -165,7 +165,7 @@ impl<'k> LayoutCompiler<'k> {
     fn register_node_name(&mut self, node: &'k ParsedNode, id: NodeId) {
         if self.nodes.insert(&node.name.name, id).is_some() {
             let message = format!("two nodes are named `{}`", node.name.name);
-            self.problems.report(Problem::error(code::DUPLICATE, message, node.name.place));
+            self.problems.report(Diagnostic::error(code::DUPLICATE, message, node.name.place));
         }
     }
 
@@ -283,10 +283,10 @@ impl<'k> LayoutCompiler<'k> {
         let app = &self.spec.apps[id];
         if app.is_daemon() && !placement.pods.is_empty() {
             let message = format!("DaemonSet `{}` cannot list `pods`: it has one on each node it may run on", app.name);
-            self.problems.report(Problem::error(code::VALUE, message, placement.pods_location));
+            self.problems.report(Diagnostic::error(code::VALUE, message, placement.pods_location));
         } else if placement.pods.len() > app.replicas as usize {
             let message = format!("`{}` lists more `pods` than `replicas`; the rest are not created", app.name);
-            self.problems.report(Problem::warning(code::VALUE, message, placement.pods_location));
+            self.problems.report(Diagnostic::warning(code::VALUE, message, placement.pods_location));
         }
         let mut pods: Vec<InitialPod> = (placement.pods.iter().take(app.replicas as usize))
             .map(|pod| {

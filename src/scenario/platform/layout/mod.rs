@@ -22,7 +22,7 @@ pub(in crate::scenario) use subnet::read_subnets;
 
 use crate::base::Collect;
 use crate::config::printed::printed_value;
-use crate::config::{Diagnostics, Item, Place, Problem, Reader, code, nearest};
+use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, Reader, code, nearest};
 
 /// Reads optional keys and remembers those that the scenario sets, for the resolved scenario.
 struct KeyRecordingReader<'r, 'a> {
@@ -49,7 +49,7 @@ fn parse_string_or_array<T: FromStr<Err = String>>(item: &Item<'_>) -> Vec<T> {
 #[derive(Clone, Debug)]
 struct NameReference {
     name: String,
-    place: Place,
+    place: InputLocation,
 }
 
 impl NameReference {
@@ -66,7 +66,7 @@ impl NameReference {
                 |meant| format!("did you mean `{meant}`?"),
             );
             let message = format!("unknown {kind_noun} `{}`", self.name);
-            problems.report(Problem::error(code::UNKNOWN_CHOICE, message, self.place).help(help));
+            problems.report(Diagnostic::error(code::UNKNOWN_CHOICE, message, self.place).help(help));
         }
         found
     }

@@ -4,7 +4,7 @@ use super::{KeyRecordingReader, NameReference, parse_string_or_array};
 use crate::base::Collect;
 use crate::config::selector::Selector;
 use crate::config::taint::Toleration;
-use crate::config::{Item, Place, Reader, code};
+use crate::config::{InputLocation, Item, Reader, code};
 use crate::world::spec::{DoNotDisrupt, PodHealth};
 
 /// The values of a pod's `state`. `None` is a pod that is not scheduled.
@@ -32,7 +32,7 @@ pub(in crate::scenario) struct ParsedPodPlacement {
     pub(super) anti_affinity: Vec<ParsedTopologyTerm>,
     pub(super) spreads: Vec<ParsedSpreadConstraint>,
     pub(super) pods: Vec<ParsedInitialPod>,
-    pub(super) pods_location: Place,
+    pub(super) pods_location: InputLocation,
     /// The scheduling and initial pod keys that the scenario sets for this workload, as lines of TOML.
     pub(in crate::scenario) toml_lines: Vec<String>,
 }

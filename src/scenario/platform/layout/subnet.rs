@@ -3,7 +3,7 @@
 use super::NameReference;
 use crate::base::Collect;
 use crate::config::printed::printed_value;
-use crate::config::{Item, Problem, code};
+use crate::config::{Diagnostic, Item, code};
 use crate::scenario::context::ReadContext;
 use crate::world::spec::{Spec, Subnet};
 
@@ -39,7 +39,7 @@ pub(in crate::scenario) fn read_subnets(ctx: &mut ReadContext<'_>, item: &Item<'
         if used > size {
             let message = format!("subnet `{text}` has {size} addresses, but its nodes already take {used}");
             let help = "correct `addresses` or `per_node`; as it is, not even a replacement node may fit";
-            ctx.problems.report(Problem::warning(code::VALUE, message, addresses.place()).help(help));
+            ctx.problems.report(Diagnostic::warning(code::VALUE, message, addresses.place()).help(help));
         }
         subnets.push(subnet);
     }

@@ -2,9 +2,9 @@
 
 use crate::base::Span;
 use crate::config::constructors::setting;
-use crate::config::{Entry, Kind, Setting};
+use crate::config::{CatalogEntry, Setting, SettingKind};
 
-pub(super) static CLUSTER_AUTOSCALER_CATALOG_ENTRY: Entry = Entry {
+pub(super) static CLUSTER_AUTOSCALER_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "cluster-autoscaler",
     about: "Cluster Autoscaler: adds nodes for unschedulable pods and removes underutilized nodes.",
     details: "The Cluster Autoscaler manages the node pools that have a `max_size`. On every scan it looks for Pending \
@@ -26,7 +26,7 @@ pub(super) static CLUSTER_AUTOSCALER_CATALOG_ENTRY: Entry = Entry {
 };
 
 const AUTOSCALER_FAQ_SOURCE: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md";
-const DURATION_KIND: Kind = Kind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) };
+const DURATION_KIND: SettingKind = SettingKind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) };
 
 static CLUSTER_AUTOSCALER_SETTINGS: [Setting; 13] = [
     setting(
@@ -38,14 +38,14 @@ static CLUSTER_AUTOSCALER_SETTINGS: [Setting; 13] = [
     ),
     setting(
         "scale_down",
-        Kind::Bool,
+        SettingKind::Bool,
         "true",
         "Whether the autoscaler removes unneeded nodes (--scale-down-enabled).",
         AUTOSCALER_FAQ_SOURCE,
     ),
     setting(
         "utilization_threshold",
-        Kind::Ratio,
+        SettingKind::Ratio,
         "0.5",
         "A node can be scaled down when both its CPU and its memory requests are below this fraction of its capacity \
          (--scale-down-utilization-threshold).",
@@ -103,7 +103,7 @@ static CLUSTER_AUTOSCALER_SETTINGS: [Setting; 13] = [
     ),
     setting(
         "skip_critical",
-        Kind::Bool,
+        SettingKind::Bool,
         "true",
         "Whether kube-system pods without a PodDisruptionBudget block scale-down of their node \
          (--skip-nodes-with-system-pods). Workloads marked `critical` count as kube-system pods.",
@@ -119,7 +119,7 @@ static CLUSTER_AUTOSCALER_SETTINGS: [Setting; 13] = [
     ),
     setting(
         "expander",
-        Kind::Choice(&["least-waste", "random"]),
+        SettingKind::Choice(&["least-waste", "random"]),
         "\"least-waste\"",
         "How to choose the node group to scale up when several would fit (--expander). The default was `random` up to \
          1.32.",

@@ -5,24 +5,24 @@ use std::cell::LazyCell;
 
 use super::GroupUpgrade;
 use crate::base::{Collect, Span, Time};
-use crate::strategy::actor::{NotYet, Poll};
+use crate::strategy::actor::{Poll, WaitReason};
 use crate::strategy::checks::annotations::HonoredAnnotations;
 use crate::strategy::checks::pdb_checks;
 use crate::strategy::machinery::condition::count_unready_nodes;
 use crate::strategy::machinery::order::reboot_lock_poll_schedule;
 use crate::strategy::machinery::plan::*;
-use crate::strategy::turn::Turn;
+use crate::strategy::turn::ActorTurn;
 use crate::world::ids::NodeId;
-use crate::world::messages::reported::Sight;
+use crate::world::messages::reported::WatchedState;
 
 impl GroupUpgrade {
-    pub(super) fn startable_node_upgrade_count(&self, stage: &Stage, turn: &Turn<'_, '_>) -> usize {
+    pub(super) fn startable_node_upgrade_count(&self, stage: &Stage, turn: &ActorTurn<'_, '_>) -> usize {
         let under_way = self.running.len();
         if pdb_check_schedule(stage).is_some_and(|poll| !poll.ticks_at(turn.now())) {
             return 0;
         }
         match stage.pace {
-            Pace::Window { most, brake } => {
+            Concurrency::Window { most, brake } => {
                 let unready = match brake {
                     true => self.unready_node_count(turn),
                     false => 0,
@@ -30,18 +30,20 @@ impl GroupUpgrade {
                 let most = if self.lacks_surge_capacity { 1 } else { most.of(self.initial_size).max(1) };
                 most.saturating_sub(under_way + unready).min(self.pending.len())
             }
-            Pace::Surge { surge, unavailable } => {
+            Concurrency::Surge { surge, unavailable } => {
                 let most = (surge.of(self.initial_size) + unavailable.of(self.initial_size)).max(1);
                 most.saturating_sub(under_way).min(self.pending.len())
             }
-            Pace::Batches { size, .. } if under_way == 0 => size.of(self.initial_size).max(1).min(self.pending.len()),
-            Pace::Batches { .. } => 0,
-            Pace::Budget { most, during } => {
+            Concurrency::Batches { size, .. } if under_way == 0 => {
+                size.of(self.initial_size).max(1).min(self.pending.len())
+            }
+            Concurrency::Batches { .. } => 0,
+            Concurrency::Budget { most, during } => {
                 let unready = self.unready_node_count(turn);
                 let allowed = allowed_node_disruptions(most, during, self.initial_size, turn.now());
                 allowed.saturating_sub(under_way + unready).min(self.pending.len())
             }
-            Pace::Lock { capacity, ttl, .. } => {
+            Concurrency::Lock { capacity, ttl, .. } => {
                 let free = self.reboot_lock_holder_count(ttl, turn.now()) < capacity.max(1) as usize;
                 usize::from(free && self.next_pending_node_index(stage, turn).is_some())
             }
@@ -54,7 +56,7 @@ impl GroupUpgrade {
     }
 
     /// Counts the group's nodes that are not Ready, excluding those being upgraded.
-    fn unready_node_count(&self, turn: &Turn<'_, '_>) -> usize {
+    fn unready_node_count(&self, turn: &ActorTurn<'_, '_>) -> usize {
         let own: LazyCell<Vec<NodeId>, _> = LazyCell::new(|| {
             let mut own = self.running.iter().flat_map(|unit| unit.original_and_replacement_nodes(turn)).collect_vec();
             own.sort_unstable();
@@ -64,17 +66,17 @@ impl GroupUpgrade {
     }
 
     /// Returns the index in `pending` of the next node to upgrade. With a reboot lock, it must be polling now.
-    pub(super) fn next_pending_node_index(&self, stage: &Stage, turn: &Turn<'_, '_>) -> Option<usize> {
+    pub(super) fn next_pending_node_index(&self, stage: &Stage, turn: &ActorTurn<'_, '_>) -> Option<usize> {
         let now = turn.now();
         let admitted = |node: &NodeId| {
             let is_evictable = match stage.admits {
-                Admits::Any => true,
-                Admits::Evictable(_) => pdb_checks::first_pdb_blocked_eviction(*node, turn.seen).is_none(),
+                NodeAdmission::Any => true,
+                NodeAdmission::Evictable(_) => pdb_checks::first_pdb_blocked_eviction(*node, turn.seen).is_none(),
             };
             is_evictable && self.drain_options.honored_annotations.protection_blocking_node(*node, turn.seen).is_none()
         };
         match (stage.pace, stage.order) {
-            (Pace::Lock { .. }, _) => self
+            (Concurrency::Lock { .. }, _) => self
                 .pending
                 .iter()
                 .position(|node| reboot_lock_poll_schedule(*node, stage, turn).is_some_and(|poll| poll.ticks_at(now))),
@@ -89,7 +91,7 @@ impl GroupUpgrade {
     }
 
     /// Registers a wake-up for when the annotations that protect pending nodes expire or the annotated pods are gone.
-    fn wake_when_node_protection_ends(&self, stage: &Stage, turn: &mut Turn<'_, '_>) {
+    fn wake_when_node_protection_ends(&self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) {
         if self.drain_options.honored_annotations == HonoredAnnotations::Nothing
             || self.pending.is_empty()
             || self.next_pending_node_index(stage, turn).is_some()
@@ -103,7 +105,7 @@ impl GroupUpgrade {
             .filter_map(|node| self.drain_options.honored_annotations.protection_blocking_node(*node, seen))
             .peekable();
         if protections.peek().is_some() {
-            turn.poll(Poll { phase: turn.now(), period: BLOCKING_NODE_RECHECK_INTERVAL }, Sight::Anything);
+            turn.poll(Poll { phase: turn.now(), period: BLOCKING_NODE_RECHECK_INTERVAL }, WatchedState::Anything);
         }
         for protection in protections {
             turn.until(protection.until);
@@ -112,11 +114,11 @@ impl GroupUpgrade {
     }
 
     /// Registers the wake-up conditions of pending nodes, other than the completion of upgrades in progress.
-    pub(super) fn register_pending_node_wakeups(&self, stage: &Stage, turn: &mut Turn<'_, '_>) {
+    pub(super) fn register_pending_node_wakeups(&self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) {
         let now = turn.now();
         self.wake_when_node_protection_ends(stage, turn);
         if let Some(poll) = pdb_check_schedule(stage).filter(|_| !self.pending.is_empty()) {
-            turn.poll(poll, Sight::Anything);
+            turn.poll(poll, WatchedState::Anything);
             match self.next_pending_node_index(stage, turn) {
                 Some(_) if !poll.ticks_at(now) => turn.until(poll.after(now)),
                 Some(_) => {}
@@ -129,7 +131,7 @@ impl GroupUpgrade {
             }
         }
         match stage.pace {
-            Pace::Lock { capacity, ttl, .. } => {
+            Concurrency::Lock { capacity, ttl, .. } => {
                 let expires = self.running.iter().filter_map(|unit| ttl.map(|ttl| unit.started_at() + ttl));
                 expires.filter(|at| *at > now).for_each(|at| turn.until(at));
                 if self.reboot_lock_holder_count(ttl, now) >= capacity.max(1) as usize {
@@ -138,17 +140,17 @@ impl GroupUpgrade {
                 let looks = self.pending.iter().filter_map(|node| reboot_lock_poll_schedule(*node, stage, turn));
                 if let Some(next) = looks.map(|poll| poll.after(now)).min() {
                     turn.until(next);
-                    turn.blocked(NotYet::Pause);
+                    turn.blocked(WaitReason::Pause);
                 }
             }
-            Pace::Window { brake: true, .. } if !self.pending.is_empty() => {
-                turn.poll(Poll { phase: now, period: BLOCKING_NODE_RECHECK_INTERVAL }, Sight::Machines);
+            Concurrency::Window { brake: true, .. } if !self.pending.is_empty() => {
+                turn.poll(Poll { phase: now, period: BLOCKING_NODE_RECHECK_INTERVAL }, WatchedState::Machines);
                 if self.running.is_empty() {
-                    turn.blocked(NotYet::Gate("some nodes in the node group are not ready".to_owned()));
+                    turn.blocked(WaitReason::Gate("some nodes in the node group are not ready".to_owned()));
                 }
             }
-            Pace::Budget { most, during } if !self.pending.is_empty() => {
-                turn.poll(Poll { phase: now, period: BLOCKING_NODE_RECHECK_INTERVAL }, Sight::Machines);
+            Concurrency::Budget { most, during } if !self.pending.is_empty() => {
+                turn.poll(Poll { phase: now, period: BLOCKING_NODE_RECHECK_INTERVAL }, WatchedState::Machines);
                 if let Some(closes) = during.and_then(|(window, _)| window.closing_time_if_open(now)) {
                     turn.until(closes);
                 }
@@ -159,10 +161,13 @@ impl GroupUpgrade {
                     } else {
                         "some nodes in the node group are not ready"
                     };
-                    turn.blocked(NotYet::Gate(why.to_owned()));
+                    turn.blocked(WaitReason::Gate(why.to_owned()));
                 }
             }
-            Pace::Window { .. } | Pace::Budget { .. } | Pace::Surge { .. } | Pace::Batches { .. } => {}
+            Concurrency::Window { .. }
+            | Concurrency::Budget { .. }
+            | Concurrency::Surge { .. }
+            | Concurrency::Batches { .. } => {}
         }
     }
 }
@@ -171,8 +176,8 @@ impl GroupUpgrade {
 /// checks at all.
 fn pdb_check_schedule(stage: &Stage) -> Option<Poll> {
     match stage.admits {
-        Admits::Any => None,
-        Admits::Evictable(period) => Some(Poll { phase: Time::ZERO, period }),
+        NodeAdmission::Any => None,
+        NodeAdmission::Evictable(period) => Some(Poll { phase: Time::ZERO, period }),
     }
 }
 

@@ -3,32 +3,32 @@
 
 use super::{GroupState, GroupUpgrade};
 use crate::base::Collect;
-use crate::strategy::machinery::arrival::Machine;
+use crate::strategy::machinery::arrival::InstanceRef;
 use crate::strategy::machinery::command_batch::CommandBatch;
 use crate::strategy::machinery::condition::instance_not_launched_reason;
 use crate::strategy::machinery::health_check::RunningHealthCheck;
 use crate::strategy::machinery::plan::*;
 use crate::strategy::machinery::surge;
-use crate::strategy::turn::Turn;
+use crate::strategy::turn::ActorTurn;
 use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
 use crate::world::messages::fact::StepPhase;
 
 impl GroupUpgrade {
     /// Starts preparing the group once its initial health check has passed.
-    pub(super) fn start_group_preparation(&mut self, stage: &Stage, turn: &mut Turn<'_, '_>) -> GroupState {
+    pub(super) fn start_group_preparation(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> GroupState {
         if stage.marks_first { self.taint_or_cordon_old_nodes(stage, turn) } else { self.start_surge(stage, turn) }
     }
 
-    pub(super) fn state_after_taint_or_cordon(&mut self, stage: &Stage, turn: &mut Turn<'_, '_>) -> GroupState {
+    pub(super) fn state_after_taint_or_cordon(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> GroupState {
         if stage.marks_first { self.start_surge(stage, turn) } else { GroupState::Rolling }
     }
 
-    fn state_after_surge(&mut self, stage: &Stage, turn: &mut Turn<'_, '_>) -> GroupState {
+    fn state_after_surge(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> GroupState {
         if stage.marks_first { GroupState::Rolling } else { self.taint_or_cordon_old_nodes(stage, turn) }
     }
 
-    fn start_surge(&mut self, stage: &Stage, turn: &mut Turn<'_, '_>) -> GroupState {
+    fn start_surge(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> GroupState {
         let Some(asked) = &stage.surge else { return self.state_after_surge(stage, turn) };
         let old = self.selected.len();
         let count = if old == 0 {
@@ -36,7 +36,7 @@ impl GroupUpgrade {
         } else {
             surge::surge_node_count(asked.by, self.initial_size, old, self.group.zones(turn.seen))
         };
-        self.surge_nodes = self.leftover_surge_nodes.drain(..).map(Machine::Here).collect_vec();
+        self.surge_nodes = self.leftover_surge_nodes.drain(..).map(InstanceRef::Here).collect_vec();
         let missing = count.saturating_sub(self.surplus_instances.max(self.surge_nodes.len()));
         self.surge_nodes.extend(surge::launch_surge_nodes(self.group, missing, &mut self.claimed_slots, turn));
         turn.begin(self.group.unit(), StepPhase::SurgeWait);
@@ -49,11 +49,11 @@ impl GroupUpgrade {
         &mut self,
         mut health_check: RunningHealthCheck,
         stage: &Stage,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut ActorTurn<'_, '_>,
     ) -> Option<GroupState> {
         let gate = &stage.surge.as_ref()?.until;
         let next = match self.handle_capacity_shortage(stage, turn) {
-            Some(why) => Some(self.fail_group(Class::Provision, why, stage, turn)),
+            Some(why) => Some(self.fail_group(ErrorClass::Provision, why, stage, turn)),
             None => {
                 let result = health_check.evaluate_if_due(gate, self.health_check_scope(), turn);
                 self.state = GroupState::AwaitingSurgeNodes(health_check);
@@ -66,10 +66,10 @@ impl GroupUpgrade {
 
     /// Cancels the surge launches that the cloud provider refused for lack of capacity. Returns an error message if the
     /// group cannot continue without them.
-    fn handle_capacity_shortage(&mut self, stage: &Stage, turn: &mut Turn<'_, '_>) -> Option<String> {
+    fn handle_capacity_shortage(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> Option<String> {
         let seen = turn.seen;
-        let refused = |machine: &Machine| machine.refused(seen).is_some();
-        let decided = |machine: &Machine| refused(machine) || machine.node(seen).is_some();
+        let refused = |machine: &InstanceRef| machine.refused(seen).is_some();
+        let decided = |machine: &InstanceRef| refused(machine) || machine.node(seen).is_some();
         let why = self
             .surge_nodes
             .iter()
@@ -77,9 +77,11 @@ impl GroupUpgrade {
             .find(refused)
             .and_then(|machine| instance_not_launched_reason(machine, seen))?;
         let one = match stage.scarce {
-            Scarce::Waits => return None,
-            Scarce::Fails => false,
-            Scarce::OneFrom(version) => self.selected.iter().all(|node| seen.instance(*node).version >= version),
+            OnSurgeShortage::Waits => return None,
+            OnSurgeShortage::Fails => false,
+            OnSurgeShortage::OneFrom(version) => {
+                self.selected.iter().all(|node| seen.instance(*node).version >= version)
+            }
         };
         if !self.surge_nodes.iter().all(decided) {
             return None;
@@ -95,7 +97,7 @@ impl GroupUpgrade {
             turn.give(Command::Retire(node));
         }
         self.lacks_surge_capacity = true;
-        self.surge_nodes = there.into_iter().map(Machine::Here).collect_vec();
+        self.surge_nodes = there.into_iter().map(InstanceRef::Here).collect_vec();
         if self.surge_nodes.is_empty() {
             return Some(why);
         }
@@ -103,7 +105,7 @@ impl GroupUpgrade {
         None
     }
 
-    fn taint_or_cordon_old_nodes(&mut self, stage: &Stage, turn: &mut Turn<'_, '_>) -> GroupState {
+    fn taint_or_cordon_old_nodes(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> GroupState {
         let nodes = self.selected.as_slice();
         let sweep = match stage.premark {
             Premark::None => return self.state_after_taint_or_cordon(stage, turn),

@@ -2,11 +2,11 @@
 
 use super::{GroupState, GroupUpgrade, GroupUpgradeAbortReason};
 use crate::base::Collect;
-use crate::strategy::machinery::arrival::Group;
+use crate::strategy::machinery::arrival::UpgradeGroup;
 use crate::strategy::machinery::command_batch::CommandBatch;
 use crate::strategy::machinery::node_upgrade::NodeUpgrade;
 use crate::strategy::machinery::rollback_steps;
-use crate::strategy::turn::Turn;
+use crate::strategy::turn::ActorTurn;
 use crate::world::ids::NodeId;
 use crate::world::messages::fact::StepPhase;
 
@@ -21,7 +21,7 @@ impl GroupUpgrade {
 
     /// Rolls this node group back after another group in the same upgrade stage has rolled back. Does nothing unless
     /// this group is upgrading, has surge nodes and still has all its old nodes.
-    pub(in crate::strategy::machinery) fn join_rollback_of_other_groups(&mut self, turn: &mut Turn<'_, '_>) {
+    pub(in crate::strategy::machinery) fn join_rollback_of_other_groups(&mut self, turn: &mut ActorTurn<'_, '_>) {
         let has_old_nodes =
             !self.old_nodes_deleted && self.selected.iter().all(|node| turn.seen.instance(*node).running);
         if self.state.is_upgrading() && has_old_nodes && !self.surge_nodes.is_empty() {
@@ -30,7 +30,7 @@ impl GroupUpgrade {
     }
 
     /// Interrupts the group's upgrade, in whatever state, and starts the rollback.
-    pub(super) fn cancel_and_roll_back(&mut self, reason: &str, turn: &mut Turn<'_, '_>) -> GroupState {
+    pub(super) fn cancel_and_roll_back(&mut self, reason: &str, turn: &mut ActorTurn<'_, '_>) -> GroupState {
         if let GroupState::FinishSoak { .. } = self.state {
             turn.end(self.group.unit(), StepPhase::Soak);
         }
@@ -38,7 +38,7 @@ impl GroupUpgrade {
     }
 
     /// Starts the rollback by returning the old nodes to service.
-    pub(super) fn start_rollback(&mut self, reason: &str, turn: &mut Turn<'_, '_>) -> GroupState {
+    pub(super) fn start_rollback(&mut self, reason: &str, turn: &mut ActorTurn<'_, '_>) -> GroupState {
         turn.remark(format!("rolling back: {reason}"));
         reason.clone_into(&mut self.rollback_reason);
         self.pending.clear();
@@ -47,12 +47,12 @@ impl GroupUpgrade {
         }
         turn.begin(self.group.unit(), StepPhase::Rollback);
         let new: Vec<NodeId> = match self.group {
-            Group::Masters => rollback_steps::revert_control_plane_template(turn),
-            Group::Workers(_) | Group::AllWorkers | Group::Everything => {
+            UpgradeGroup::Masters => rollback_steps::revert_control_plane_template(turn),
+            UpgradeGroup::Workers(_) | UpgradeGroup::AllWorkers | UpgradeGroup::Everything => {
                 self.surge_nodes.iter().filter_map(|machine| machine.node(turn.seen)).collect_vec()
             }
         };
-        let orders = if self.group == Group::Masters {
+        let orders = if self.group == UpgradeGroup::Masters {
             Vec::new()
         } else {
             rollback_steps::commands_to_restore_old_nodes(&self.selected, &new, turn)
@@ -62,7 +62,7 @@ impl GroupUpgrade {
     }
 
     /// Starts removing the next new node during a rollback, or ends the rollback if none is left.
-    pub(super) fn roll_back_next_node(&mut self, turn: &mut Turn<'_, '_>) -> Option<GroupState> {
+    pub(super) fn roll_back_next_node(&mut self, turn: &mut ActorTurn<'_, '_>) -> Option<GroupState> {
         self.running.retain(|unit| unit.result().is_none());
         if !self.running.is_empty() {
             return None;

@@ -1,10 +1,10 @@
 //! Wake-up conditions and wait reasons of a single node's upgrade.
 
 use super::{GroupUpgradeContext, NodeStepState, NodeUpgrade};
-use crate::strategy::actor::{NotYet, Poll};
+use crate::strategy::actor::{Poll, WaitReason};
 use crate::strategy::machinery::plan::Step;
-use crate::strategy::turn::Turn;
-use crate::world::messages::reported::Sight;
+use crate::strategy::turn::ActorTurn;
+use crate::world::messages::reported::WatchedState;
 
 impl NodeUpgrade {
     /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
@@ -12,17 +12,17 @@ impl NodeUpgrade {
         &self,
         steps: &[Step],
         ctx: &GroupUpgradeContext<'_>,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut ActorTurn<'_, '_>,
     ) {
         let (Some(step), None) = (steps.get(self.current_step), &self.result) else { return };
         match &self.step_state {
             NodeStepState::Begin => {}
-            NodeStepState::WaitingAtQuorumGuard => turn.blocked(NotYet::Gate(
+            NodeStepState::WaitingAtQuorumGuard => turn.blocked(WaitReason::Gate(
                 "the etcd quorum guard is waiting for another control-plane node to finish upgrading".to_owned(),
             )),
             NodeStepState::AwaitingResponse(_) => {
                 if turn.seen.api.is_err() {
-                    turn.blocked(NotYet::ApiSilent);
+                    turn.blocked(WaitReason::ApiSilent);
                 }
             }
             NodeStepState::Drain(run) => run.register_wakeups(turn),
@@ -38,9 +38,9 @@ impl NodeUpgrade {
             }
             NodeStepState::WaitingUntil(until) => {
                 turn.until(*until);
-                turn.blocked(NotYet::Pause);
+                turn.blocked(WaitReason::Pause);
             }
-            NodeStepState::HeldAfterFailure(why) => turn.blocked(NotYet::Gate(why.clone())),
+            NodeStepState::HeldAfterFailure(why) => turn.blocked(WaitReason::Gate(why.clone())),
             NodeStepState::Retrying {
                 failed_at: since,
                 interval: every,
@@ -48,15 +48,15 @@ impl NodeUpgrade {
                 reason: why,
             } => {
                 let tick = Poll { phase: *since, period: *every };
-                turn.poll(tick, Sight::Anything);
+                turn.poll(tick, WatchedState::Anything);
                 if turn.seen.api.is_err() {
-                    turn.blocked(NotYet::ApiSilent);
+                    turn.blocked(WaitReason::ApiSilent);
                 } else if !settled {
                     turn.until(tick.after(turn.now()));
-                    turn.blocked(NotYet::Pause);
+                    turn.blocked(WaitReason::Pause);
                 } else {
                     // Only a cluster change ends this wait, so report the reason for use in stall diagnostics.
-                    turn.blocked(NotYet::Gate(why.clone()));
+                    turn.blocked(WaitReason::Gate(why.clone()));
                 }
             }
         }

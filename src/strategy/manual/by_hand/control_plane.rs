@@ -2,18 +2,22 @@
 
 use super::RestartScriptSettings;
 use crate::base::{Collect, Id, Span, Time};
-use crate::strategy::actor::{NotYet, Poll};
+use crate::strategy::actor::{Poll, WaitReason};
 use crate::strategy::shell::CommandStartupDelay;
-use crate::strategy::turn::Turn;
+use crate::strategy::turn::ActorTurn;
 use crate::world::ids::{MasterId, NodeId};
 use crate::world::messages::command::{Command, NodeProcess};
-use crate::world::messages::disturbance::{MasterProcess, Signal};
-use crate::world::messages::fact::{StepPhase, Unit};
-use crate::world::messages::reported::Sight;
+use crate::world::messages::disturbance::{ControlPlaneProcess, Signal};
+use crate::world::messages::fact::{StepPhase, UpgradeUnit};
+use crate::world::messages::reported::WatchedState;
 
 /// The control-plane processes in stop order: clients before their servers.
-const PROCESS_STOP_ORDER: [MasterProcess; 4] =
-    [MasterProcess::ControllerManager, MasterProcess::Scheduler, MasterProcess::ApiServer, MasterProcess::Etcd];
+const PROCESS_STOP_ORDER: [ControlPlaneProcess; 4] = [
+    ControlPlaneProcess::ControllerManager,
+    ControlPlaneProcess::Scheduler,
+    ControlPlaneProcess::ApiServer,
+    ControlPlaneProcess::Etcd,
+];
 /// Number of control-plane processes that the restart script stops before etcd.
 const PROCESSES_STOPPED_BEFORE_ETCD: usize = PROCESS_STOP_ORDER.len() - 1;
 
@@ -63,7 +67,7 @@ impl ControlPlaneRestart {
     }
 
     /// Advances the control-plane node's restart as far as possible. Returns whether it has finished.
-    pub(super) fn advance_restart(&mut self, settings: &RestartScriptSettings, turn: &mut Turn<'_, '_>) -> bool {
+    pub(super) fn advance_restart(&mut self, settings: &RestartScriptSettings, turn: &mut ActorTurn<'_, '_>) -> bool {
         while let Some(stage) = self.next_state(settings, turn) {
             self.state = stage;
         }
@@ -71,8 +75,8 @@ impl ControlPlaneRestart {
     }
 
     /// Returns the control-plane node restart's next state, or `None` if the restart script has to wait.
-    fn next_state(&mut self, settings: &RestartScriptSettings, turn: &mut Turn<'_, '_>) -> Option<RestartState> {
-        let (now, unit) = (turn.now(), Unit::Node(self.node));
+    fn next_state(&mut self, settings: &RestartScriptSettings, turn: &mut ActorTurn<'_, '_>) -> Option<RestartState> {
+        let (now, unit) = (turn.now(), UpgradeUnit::Node(self.node));
         Some(match self.state {
             RestartState::Begin => {
                 turn.begin(unit, StepPhase::Transition);
@@ -143,20 +147,24 @@ impl ControlPlaneRestart {
     fn processes_still_running<'t>(
         &self,
         stopped_count: usize,
-        turn: &'t Turn<'_, '_>,
-    ) -> impl Iterator<Item = MasterProcess> + use<'t> {
+        turn: &'t ActorTurn<'_, '_>,
+    ) -> impl Iterator<Item = ControlPlaneProcess> + use<'t> {
         let pods = turn.seen.static_pods[self.control_plane_id.index()];
         PROCESS_STOP_ORDER[..stopped_count].iter().copied().filter(move |process| pods[*process as usize].runs)
     }
 
     /// Returns `None` until the current shell command's startup delay has passed.
-    fn await_shell_command_delay(&mut self, settings: &RestartScriptSettings, turn: &mut Turn<'_, '_>) -> Option<()> {
+    fn await_shell_command_delay(
+        &mut self,
+        settings: &RestartScriptSettings,
+        turn: &mut ActorTurn<'_, '_>,
+    ) -> Option<()> {
         self.startup_delay.has_elapsed(settings.command_startup_delay, turn).then_some(())
     }
 
     /// Starts the next process, in reverse stop order. In an upgrade, installs the new version before the first process
     /// and starts the kubelet after the last.
-    fn start_next_process(&self, started_count: usize, turn: &mut Turn<'_, '_>) {
+    fn start_next_process(&self, started_count: usize, turn: &mut ActorTurn<'_, '_>) {
         let (master, node) = (self.control_plane_id, self.node);
         let (first, last) = (started_count == 0, started_count + 1 == PROCESS_STOP_ORDER.len());
         if first && self.changes_version {
@@ -171,13 +179,13 @@ impl ControlPlaneRestart {
         }
     }
 
-    pub(super) fn register_wakeups(&self, settings: &RestartScriptSettings, turn: &mut Turn<'_, '_>) {
+    pub(super) fn register_wakeups(&self, settings: &RestartScriptSettings, turn: &mut ActorTurn<'_, '_>) {
         if self.startup_delay.register_wakeup(turn) {
             return;
         }
         let until = match self.state {
             RestartState::AwaitingExit { since, .. } => {
-                turn.poll(Poll { phase: since, period: PROCESS_EXIT_POLL_INTERVAL }, Sight::ControlPlane);
+                turn.poll(Poll { phase: since, period: PROCESS_EXIT_POLL_INTERVAL }, WatchedState::ControlPlane);
                 since + settings.control_plane_exit_timeout
             }
             RestartState::Down => self.stopped_at + settings.control_plane_downtime,
@@ -188,6 +196,6 @@ impl ControlPlaneRestart {
             | RestartState::Finished => return,
         };
         turn.until(until);
-        turn.blocked(NotYet::Pause);
+        turn.blocked(WaitReason::Pause);
     }
 }

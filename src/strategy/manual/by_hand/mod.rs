@@ -8,20 +8,20 @@ mod control_plane;
 mod worker;
 
 use crate::base::{Collect, DynSort, Span};
-use crate::config::{Entry, Kind, Setting, Values};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::engine::Dist;
-use crate::strategy::actor::{Actor, Orders, Wait};
-use crate::strategy::drain::{DrainSettings, GONE_POLL};
-use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::actor::{Actor, Orders, Wakeups};
+use crate::strategy::drain::{DELETION_POLL, DrainSettings};
+use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::shell::{
     COMMAND_STARTUP_TIME_SETTING, DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING, DRAIN_METHOD_SETTING,
-    EVICTION_RETRY_OVERHEAD_SETTING, delay_if_drain_is_scripted, typed_drain,
+    EVICTION_RETRY_OVERHEAD_SETTING, delay_if_drain_is_scripted, kubectl_drain_settings,
 };
-use crate::strategy::start::{START, waits_for};
-use crate::strategy::turn::{OrderNumbers, Turn};
-use crate::world::messages::command::Answer;
+use crate::strategy::start::{START, waits_for_start};
+use crate::strategy::turn::{ActorTurn, CommandIds};
+use crate::world::messages::command::CommandResponse;
 use crate::world::messages::disturbance::Signal;
-use crate::world::messages::reported::Reported;
+use crate::world::messages::reported::ReportedState;
 use control_plane::ControlPlaneRestart;
 use worker::WorkerRestart;
 
@@ -29,11 +29,11 @@ use worker::WorkerRestart;
 pub static BY_HAND: StrategyEntry = StrategyEntry {
     entry: &MANUAL_RESTART_CATALOG_ENTRY,
     build: |values| Box::new(RestartScript::from_settings(values)),
-    target: Target::Welcome,
+    target: TargetVersionUse::Welcome,
     hides_etcd: false,
 };
 
-static MANUAL_RESTART_CATALOG_ENTRY: Entry = Entry {
+static MANUAL_RESTART_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "by-hand",
     about: "A manual script that restarts or upgrades every component in place, one node at a time.",
     details: "The by-hand strategy simulates a manual upgrade script. On each control-plane node, the script stops \
@@ -49,7 +49,7 @@ static MANUAL_RESTART_CATALOG_ENTRY: Entry = Entry {
 
 const PROCESS_DOWNTIME_ESTIMATE_SOURCE: &str =
     "rollproof's estimate of how long a node's processes stay stopped: the time to install a package";
-const DURATION_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+const DURATION_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 
 const fn duration_setting(
     key: &'static str,
@@ -69,7 +69,7 @@ static MANUAL_RESTART_SETTINGS: [Setting; 17] = [
         key: "half",
         about: "Which nodes to process: `both` (control plane, then workers), `masters` (control plane only) or \
                 `workers`.",
-        kind: Kind::Choice(&["both", "masters", "workers"]),
+        kind: SettingKind::Choice(&["both", "masters", "workers"]),
         default: "\"both\"",
         unit: "",
         source: "Kubernetes documentation, \"Version Skew Policy\": the control plane first",
@@ -78,7 +78,7 @@ static MANUAL_RESTART_SETTINGS: [Setting; 17] = [
         key: "signal",
         about: "Signal that stops the control-plane processes: `term` (SIGTERM, graceful) or `kill` (SIGKILL, \
                 immediate).",
-        kind: Kind::Choice(&["term", "kill"]),
+        kind: SettingKind::Choice(&["term", "kill"]),
         default: "\"term\"",
         unit: "",
         source: "systemd.kill(5), KillSignal",
@@ -100,7 +100,7 @@ static MANUAL_RESTART_SETTINGS: [Setting; 17] = [
         key: "etcd_last",
         about: "Whether etcd is stopped only after the node's other three control-plane processes have exited or been \
                 killed (see `master_exit`).",
-        kind: Kind::Bool,
+        kind: SettingKind::Bool,
         default: "false",
         unit: "",
         source: "systemd.unit(5), After: units are stopped in the reverse of their start order",
@@ -114,7 +114,7 @@ static MANUAL_RESTART_SETTINGS: [Setting; 17] = [
     Setting {
         key: "drain",
         about: "Whether each worker is cordoned and drained before its restart, and uncordoned afterwards.",
-        kind: Kind::Bool,
+        kind: SettingKind::Bool,
         default: "true",
         unit: "",
         source: "Kubernetes documentation, \"Upgrading Linux nodes\"",
@@ -173,7 +173,7 @@ struct RestartScript {
     settings: RestartScriptSettings,
     restarts_control_plane: bool,
     restarts_workers: bool,
-    command_ids: OrderNumbers,
+    command_ids: CommandIds,
     state: RestartScriptState,
 }
 
@@ -192,10 +192,12 @@ enum NodeRestart {
 }
 
 impl Actor for RestartScript {
-    fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
+    fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
         let mut numbers = self.command_ids;
-        let mut turn = Turn::new(seen, answers, orders, &mut numbers);
-        if matches!(self.state, RestartScriptState::NotStarted) && !waits_for(self.settings.start_delay, &mut turn) {
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
+        if matches!(self.state, RestartScriptState::NotStarted)
+            && !waits_for_start(self.settings.start_delay, &mut turn)
+        {
             self.state = RestartScriptState::RestartingNodes(self.plan_restarts(seen));
         }
         self.advance_restarts(&mut turn);
@@ -210,7 +212,7 @@ impl Actor for RestartScript {
 }
 
 impl RestartScript {
-    fn from_settings(values: &Values) -> RestartScript {
+    fn from_settings(values: &SettingValues) -> RestartScript {
         let timeout = Some(values.span("drain_timeout")).filter(|timeout| !timeout.is_zero());
         let half = values.choice("half");
         let command_time = values.dist("command_time");
@@ -228,8 +230,8 @@ impl RestartScript {
                 timeout,
                 command_time: each,
                 retry_time,
-                look: GONE_POLL + each.median(),
-                ..typed_drain(values).unwrap_or_default()
+                look: DELETION_POLL + each.median(),
+                ..kubectl_drain_settings(values).unwrap_or_default()
             }),
             worker_downtime: values.span("worker_down"),
             service_start_time: values.span("service_start"),
@@ -240,14 +242,14 @@ impl RestartScript {
             settings,
             restarts_control_plane: masters,
             restarts_workers: workers,
-            command_ids: OrderNumbers::default(),
+            command_ids: CommandIds::default(),
             state: RestartScriptState::NotStarted,
         }
     }
 
     /// Lists the nodes to process, reversed for use as a stack: control-plane nodes, then each pool's workers, both in
     /// the order of their numbers.
-    fn plan_restarts(&self, cluster_view: &Reported<'_>) -> Vec<NodeRestart> {
+    fn plan_restarts(&self, cluster_view: &ReportedState<'_>) -> Vec<NodeRestart> {
         let mut machines = cluster_view.instances().filter(|(_, machine)| machine.running).collect_vec();
         machines.dyn_sort_by_key(|(node, machine)| (machine.pool, machine.slot, *node));
         let turn =
@@ -261,7 +263,7 @@ impl RestartScript {
         machines.into_iter().rev().filter_map(turn).collect_vec()
     }
 
-    fn advance_restarts(&mut self, turn: &mut Turn<'_, '_>) {
+    fn advance_restarts(&mut self, turn: &mut ActorTurn<'_, '_>) {
         let RestartScriptState::RestartingNodes(turns) = &mut self.state else { return };
         let mut result = None;
         while let Some(machine) = turns.last_mut() {

@@ -2,14 +2,14 @@
 
 use super::RestartScriptSettings;
 use crate::base::{Span, Time};
-use crate::strategy::actor::{NotYet, Poll};
+use crate::strategy::actor::{Poll, WaitReason};
 use crate::strategy::drain::Drain;
 use crate::strategy::shell::CommandStartupDelay;
-use crate::strategy::turn::Turn;
+use crate::strategy::turn::ActorTurn;
 use crate::world::ids::NodeId;
 use crate::world::messages::command::{Command, NodeProcess};
-use crate::world::messages::fact::{StepPhase, Unit};
-use crate::world::messages::reported::Sight;
+use crate::world::messages::fact::{StepPhase, UpgradeUnit};
+use crate::world::messages::reported::WatchedState;
 use crate::world::store::NodeReady;
 
 /// Polling interval while the restart script waits for a Ready worker. The first check is immediate. Estimate.
@@ -87,7 +87,7 @@ impl WorkerRestart {
     pub(super) fn advance_restart(
         &mut self,
         settings: &RestartScriptSettings,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut ActorTurn<'_, '_>,
     ) -> Option<Result<(), String>> {
         loop {
             match self.next_state(settings, turn) {
@@ -109,7 +109,7 @@ impl WorkerRestart {
     fn next_state(
         &mut self,
         settings: &RestartScriptSettings,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut ActorTurn<'_, '_>,
     ) -> Option<Result<RestartState, String>> {
         let (now, ready) = (turn.now(), self.is_node_ready(turn));
         let stage = match &mut self.state {
@@ -177,7 +177,7 @@ impl WorkerRestart {
         &self,
         action: DelayedRestartAction,
         settings: &RestartScriptSettings,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut ActorTurn<'_, '_>,
     ) -> RestartState {
         let start = |process| Command::StartNodeProcess { node: self.node, process };
         let at = turn.now() + settings.service_start_time;
@@ -206,7 +206,7 @@ impl WorkerRestart {
         &mut self,
         stopped_count: usize,
         settings: &RestartScriptSettings,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut ActorTurn<'_, '_>,
     ) -> Option<RestartState> {
         self.enter_phase(Some(StepPhase::Transition), turn);
         let Some(process) = WORKER_PROCESS_STOP_ORDER.get(stopped_count) else {
@@ -224,7 +224,7 @@ impl WorkerRestart {
         Some(RestartState::StoppingProcesses(stopped_count + 1))
     }
 
-    fn install_new_version(&self, turn: &mut Turn<'_, '_>) {
+    fn install_new_version(&self, turn: &mut ActorTurn<'_, '_>) {
         let version = turn.seen.goal.nodes;
         if turn.seen.instance(self.node).version != version {
             turn.give(Command::Install { node: self.node, version });
@@ -233,11 +233,11 @@ impl WorkerRestart {
 
     /// Whether the API server reports the node as Ready. The node stays Ready if its kubelet is down for less than the
     /// node monitor grace period.
-    fn is_node_ready(&self, turn: &Turn<'_, '_>) -> bool {
+    fn is_node_ready(&self, turn: &ActorTurn<'_, '_>) -> bool {
         turn.seen.api.is_ok() && turn.seen.node(self.node).is_some_and(|node| node.ready == NodeReady::True)
     }
 
-    pub(super) fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
+    pub(super) fn register_wakeups(&self, turn: &mut ActorTurn<'_, '_>) {
         if self.startup_delay.register_wakeup(turn) {
             return;
         }
@@ -245,11 +245,11 @@ impl WorkerRestart {
             RestartState::Drain(drain) => drain.arm(turn),
             RestartState::WaitingUntil { at, .. } => {
                 turn.until(*at);
-                turn.blocked(NotYet::Pause);
+                turn.blocked(WaitReason::Pause);
             }
             RestartState::AwaitingReady { poll: looks } => {
-                turn.blocked(NotYet::Gate(format!("node {} is not Ready", self.label)));
-                turn.poll(*looks, Sight::Machines);
+                turn.blocked(WaitReason::Gate(format!("node {} is not Ready", self.label)));
+                turn.poll(*looks, WatchedState::Machines);
                 // If the node became Ready between two polls, no further change wakes the script, so set a timer for
                 // the next poll.
                 if self.is_node_ready(turn) {
@@ -263,15 +263,15 @@ impl WorkerRestart {
             | RestartState::StartSoak
             | RestartState::Finished => {
                 if turn.seen.api.is_err() {
-                    turn.blocked(NotYet::ApiSilent);
+                    turn.blocked(WaitReason::ApiSilent);
                 }
             }
         }
     }
 
-    fn enter_phase(&mut self, phase: Option<StepPhase>, turn: &mut Turn<'_, '_>) {
+    fn enter_phase(&mut self, phase: Option<StepPhase>, turn: &mut ActorTurn<'_, '_>) {
         if self.phase != phase {
-            turn.change_phase(Unit::Node(self.node), &mut self.phase, phase);
+            turn.change_phase(UpgradeUnit::Node(self.node), &mut self.phase, phase);
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::strategy::runbook::context::{
 };
 use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
-use crate::world::messages::fact::{StepPhase, Unit};
+use crate::world::messages::fact::{StepPhase, UpgradeUnit};
 
 /// The exit code of every apt error. Source: apt-get(8), "Diagnostics".
 const APT_ERROR_EXIT_CODE: u8 = 100;
@@ -186,7 +186,7 @@ impl AptInstallCommand {
         if changes.is_empty() {
             return Ok(None);
         }
-        context.enter_phase(Unit::Node(node), StepPhase::Premarked);
+        context.enter_phase(UpgradeUnit::Node(node), StepPhase::Premarked);
         continue_command(RunningAptInstall {
             node,
             changes,

@@ -8,8 +8,8 @@ use crate::strategy::runbook::context::{
 };
 use crate::world::ids::{MasterId, NodeId};
 use crate::world::messages::command::Command;
-use crate::world::messages::disturbance::MasterProcess;
-use crate::world::messages::fact::{StepPhase, Unit};
+use crate::world::messages::disturbance::ControlPlaneProcess;
+use crate::world::messages::fact::{StepPhase, UpgradeUnit};
 
 /// The flags that only tell etcdctl how to connect, where to write or how to format.
 const IGNORED_ETCDCTL_FLAGS: [&str; 7] =
@@ -73,7 +73,7 @@ impl EtcdctlCommand {
             return Err(CommandError::new(ETCDCTL_TIMEOUT_MESSAGE)
                 .with_fix("run etcdctl on a control-plane node, where etcd runs"));
         };
-        let serves = |master: MasterId| seen.static_pod(master, MasterProcess::Etcd).ready;
+        let serves = |master: MasterId| seen.static_pod(master, ControlPlaneProcess::Etcd).ready;
         match self {
             EtcdctlCommand::Save(_) | EtcdctlCommand::MemberList if !serves(master) => {
                 return Err(CommandError::new(ETCDCTL_TIMEOUT_MESSAGE));
@@ -124,7 +124,7 @@ fn start_snapshot_restore(node: NodeId, path: &str, context: &mut CommandContext
         let failure = CommandError::not_simulated("the simulation keeps only the most recent snapshot");
         return Err(failure.with_fix("restore the snapshot that was saved last"));
     }
-    context.enter_phase(Unit::Masters, StepPhase::Transition);
+    context.enter_phase(UpgradeUnit::Masters, StepPhase::Transition);
     continue_command(CommandAwaitingResponse {
         request_id: context.actor_context.give(Command::Restore),
         on_success: format!(

@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 
 use super::arguments::{CommandArguments, UsageError, parse_version};
 use crate::base::{Collect, Span, Time, Version};
-use crate::strategy::actor::NotYet;
+use crate::strategy::actor::WaitReason;
 use crate::strategy::checks::validation::{ValidatedInstanceGroups, first_validation_failure};
 use crate::strategy::hops::each_minor;
-use crate::strategy::plan_check::{Refusal, plan_check};
+use crate::strategy::plan_check::{VersionSkewError, plan_check};
 use crate::strategy::runbook::cluster::{
     control_plane_nodes, is_listed_by_kubectl, kubectl_visible_nodes, node_name, oldest_api_server_version,
 };
@@ -22,8 +22,8 @@ use crate::strategy::self_hosted::kops::{
 };
 use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
-use crate::world::messages::fact::{StepPhase, Unit};
-use crate::world::messages::reported::{Goal, Reported};
+use crate::world::messages::fact::{StepPhase, UpgradeUnit};
+use crate::world::messages::reported::{ReportedState, TargetVersions};
 
 /// The Kubernetes versions in the kOps cluster spec and launch templates.
 #[derive(Clone, Copy, Debug)]
@@ -217,10 +217,10 @@ fn set_cluster_spec_version(
 ) -> CommandExitResult {
     if let Err(refusal) = plan_check(oldest_api_server_version(context.actor_context.seen), version) {
         let fix = match refusal {
-            Refusal::SkippedMinor { from, .. } => {
+            VersionSkewError::SkippedMinor { from, .. } => {
                 format!("upgrade the cluster to {}.{} first", from.major, from.minor + 1)
             }
-            Refusal::Downgrade { .. } | Refusal::OtherMajor { .. } => refusal.help(),
+            VersionSkewError::Downgrade { .. } | VersionSkewError::OtherMajor { .. } => refusal.help(),
         };
         return Err(CommandError::not_simulated(&format!("{refusal} (kOps itself does not check this)")).with_fix(fix));
     }
@@ -268,7 +268,7 @@ fn run_update_cluster(state: KopsState, has_yes_flag: bool, context: &mut Comman
 }
 
 /// The name of a node's instance group. Each control-plane node has its own, which its replacement keeps.
-fn instance_group_name(node: NodeId, cluster_view: &Reported<'_>) -> String {
+fn instance_group_name(node: NodeId, cluster_view: &ReportedState<'_>) -> String {
     let instance = cluster_view.instance(node);
     instance
         .pool
@@ -339,7 +339,11 @@ fn start_rolling_update(
         max_unavailable: context.config.kops_max_unavailable,
         ..options.clone()
     };
-    let goal = Goal { plane: state.control_plane_template_version, nodes: state.worker_template_version, ..seen.goal };
+    let goal = TargetVersions {
+        plane: state.control_plane_template_version,
+        nodes: state.worker_template_version,
+        ..seen.goal
+    };
     continue_command(RunningRollingUpdate { update: release.rolling_update(options), goal })
 }
 
@@ -347,7 +351,7 @@ fn start_rolling_update(
 struct RunningRollingUpdate {
     update: RollingUpdate,
     /// The Kubernetes versions of the control-plane and worker launch templates.
-    goal: Goal,
+    goal: TargetVersions,
 }
 
 impl RunningCommand for RunningRollingUpdate {
@@ -357,7 +361,7 @@ impl RunningCommand for RunningRollingUpdate {
         context.actor_context.with_upgrade_goal(self.goal, |turn| self.update.advance_update(turn));
         for index in phases..context.actor_context.orders.phases.len() {
             match context.actor_context.orders.phases[index] {
-                (Unit::Node(node), StepPhase::Draining, true) => {
+                (UpgradeUnit::Node(node), StepPhase::Draining, true) => {
                     context.print(format!("Draining the node: \"{}\".", context.node_name(node)));
                 }
                 (_, StepPhase::Gate, true) => context.print("Validating the cluster."),
@@ -397,7 +401,7 @@ impl RunningCommand for RunningKopsValidation {
         let failure = first_validation_failure(seen, ValidatedInstanceGroups::All).map(|failure| failure.message(seen));
         self.consecutive_successes = if failure.is_some() { 0 } else { self.consecutive_successes + 1 };
         let waits = match &failure {
-            Some(why) => context.keep_waiting(self.poll_schedule, NotYet::Gate(why.clone())),
+            Some(why) => context.keep_waiting(self.poll_schedule, WaitReason::Gate(why.clone())),
             None => {
                 self.next_validation_at = self.poll_schedule.poll.after(seen.now);
                 self.consecutive_successes < self.required_successes && !context.sleep_until(self.next_validation_at)

@@ -7,7 +7,7 @@ use super::arguments::{CommandArguments, UsageError, parse_version};
 use crate::base::{Collect, Version};
 use crate::strategy::checks::skew::SkewPolicy;
 use crate::strategy::machinery::SingleNodeStepRunner;
-use crate::strategy::machinery::parts::SERVERS;
+use crate::strategy::machinery::parts::NON_ETCD_STATIC_PODS;
 use crate::strategy::runbook::cluster::{
     control_plane_nodes, kubectl_visible_nodes, node_name, oldest_api_server_version,
 };
@@ -17,8 +17,8 @@ use crate::strategy::runbook::context::{
 use crate::strategy::self_hosted::kubeadm::{STATIC_POD_READY_TIMEOUT, control_plane_steps};
 use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
-use crate::world::messages::disturbance::MasterProcess;
-use crate::world::messages::reported::{Goal, Reported};
+use crate::world::messages::disturbance::ControlPlaneProcess;
+use crate::world::messages::reported::{ReportedState, TargetVersions};
 use crate::world::store::NodeReady;
 
 #[derive(Debug)]
@@ -114,7 +114,7 @@ fn run_preflight_checks(
     Ok(())
 }
 
-fn require_api_available(cluster_view: &Reported<'_>) -> CommandExitResult {
+fn require_api_available(cluster_view: &ReportedState<'_>) -> CommandExitResult {
     cluster_view.api.map_err(|error| {
         CommandError::new(format!("error: unable to fetch the kubeadm-config ConfigMap: {}", error.name()))
     })
@@ -133,8 +133,8 @@ fn print_upgrade_plan(target: Version, kubeadm_version: Version, context: &mut C
     for (node, object) in kubectl_visible_nodes(seen).filter_map(|node| Some((node, seen.node(node)?))) {
         kubelets.push(row("kubelet", node, format!("v{}", object.version), format!("v{target}")));
     }
-    for process in SERVERS.into_iter().chain([MasterProcess::Etcd]) {
-        let shown = |version: Version| match process == MasterProcess::Etcd {
+    for process in NON_ETCD_STATIC_PODS.into_iter().chain([ControlPlaneProcess::Etcd]) {
+        let shown = |version: Version| match process == ControlPlaneProcess::Etcd {
             true => seen.spec.control_plane.etcd_of(version).to_string(),
             false => format!("v{version}"),
         };
@@ -167,7 +167,7 @@ struct KubeadmVersionPolicyError {
 fn version_policy_error(
     target: Version,
     kubeadm_version: Version,
-    cluster_view: &Reported<'_>,
+    cluster_view: &ReportedState<'_>,
 ) -> Option<KubeadmVersionPolicyError> {
     let (cluster, minor) = (oldest_api_server_version(cluster_view), |version: Version| {
         (u32::from(version.major), u32::from(version.minor))
@@ -221,7 +221,7 @@ impl KubeadmUpgradeCommand {
             None => {
                 require_api_available(seen)?;
                 context.print("[upgrade/preflight] Running pre-flight checks");
-                let server = |(_, master)| seen.static_pod(master, MasterProcess::ApiServer).version;
+                let server = |(_, master)| seen.static_pod(master, ControlPlaneProcess::ApiServer).version;
                 control_plane_nodes(seen).map(server).max().unwrap_or(kubeadm_version)
             }
         };
@@ -247,7 +247,7 @@ impl KubeadmUpgradeCommand {
         self,
         target: Version,
         kubeadm_version: Version,
-        cluster_view: &Reported<'_>,
+        cluster_view: &ReportedState<'_>,
     ) -> CommandExitResult {
         let Some(error) = version_policy_error(target, kubeadm_version, cluster_view)
             .filter(|error| error.is_fatal || !self.is_forced)
@@ -275,7 +275,7 @@ struct RunningStaticPodUpgrade {
 impl RunningCommand for RunningStaticPodUpgrade {
     fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         let (given, version) = (context.actor_context.orders.commands.len(), self.version);
-        let goal = Goal { plane: version, ..context.actor_context.seen.goal };
+        let goal = TargetVersions { plane: version, ..context.actor_context.seen.goal };
         let result = context.actor_context.with_upgrade_goal(goal, |turn| self.run.advance_to_result(turn));
         for index in given..context.actor_context.orders.commands.len() {
             if let (_, Command::SwapStaticPod { process, version: new, .. }) =

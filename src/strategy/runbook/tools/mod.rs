@@ -21,7 +21,7 @@ use crate::base::{Span, Time};
 use crate::config::quantity;
 use crate::world::ids::{FaultId, NodeId};
 use crate::world::messages::command::Command;
-use crate::world::messages::fact::{StepPhase, Unit};
+use crate::world::messages::fact::{StepPhase, UpgradeUnit};
 use arguments::CommandArguments;
 
 /// The programs that a runbook can call. The error for an unknown command takes its suggestions from this list.
@@ -111,7 +111,7 @@ impl RunbookAction {
                 Ok(None)
             }
             RunbookAction::Sleep(span) => {
-                context.enter_phase(Unit::Cluster, StepPhase::Soak);
+                context.enter_phase(UpgradeUnit::Cluster, StepPhase::Soak);
                 continue_command(SleepUntil(context.actor_context.now() + *span))
             }
             RunbookAction::Fault(fault) => {

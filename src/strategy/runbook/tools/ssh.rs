@@ -1,6 +1,6 @@
 //! The connection that `ssh` opens to a node before it runs a command there.
 
-use crate::strategy::machinery::arrival::{Machine, Standing};
+use crate::strategy::machinery::arrival::{BootProgress, InstanceRef};
 use crate::strategy::runbook::context::{CommandContext, CommandError};
 use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
@@ -20,8 +20,8 @@ pub(in crate::strategy::runbook) fn start_ssh_connection(
         return Err(CommandError { exit_code: SSH_ERROR_EXIT_CODE, ..failure.with_fix(fix) });
     };
     // sshd stops when a reboot starts, and is assumed to be available again as soon as the kubelet is.
-    let reboot = context.state.reboot_requested_at.get(&node).map(|since| Machine::Restarted(node, *since));
-    if reboot.is_some_and(|reboot| reboot.standing(seen) < Standing::Joining) {
+    let reboot = context.state.reboot_requested_at.get(&node).map(|since| InstanceRef::Restarted(node, *since));
+    if reboot.is_some_and(|reboot| reboot.standing(seen) < BootProgress::Joining) {
         return Err(no_route_to_host_error(host).with_fix("wait with `sleep` until the node has rebooted"));
     }
     Ok((node, context.actor_context.give(Command::Connect(node))))

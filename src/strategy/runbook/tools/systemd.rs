@@ -7,7 +7,7 @@ use crate::strategy::machinery::restart_node_processes;
 use crate::strategy::runbook::context::{CommandContext, CommandStartResult, continue_command};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::command::{Command, NodeProcess};
-use crate::world::messages::fact::{StepPhase, Unit};
+use crate::world::messages::fact::{StepPhase, UpgradeUnit};
 
 /// How long `systemctl restart` and `reboot` take to return. Neither waits for the node to be Ready. Estimate.
 const SYSTEMCTL_COMMAND_DURATION: Span = Span::secs(1);
@@ -56,7 +56,7 @@ impl SystemdCommand {
         if context.state.kubelets_awaiting_restart.remove(&node).is_some() && skips_required_drain(node, context) {
             context.state.undrained_upgrade.get_or_insert((context.log_index, node));
         }
-        context.enter_phase(Unit::Node(node), StepPhase::Transition);
+        context.enter_phase(UpgradeUnit::Node(node), StepPhase::Transition);
         continue_command(SleepUntil(context.actor_context.now() + SYSTEMCTL_COMMAND_DURATION))
     }
 }

@@ -9,12 +9,12 @@ use super::instance_update::{InstanceToReplace, InstanceUpdate, RollingUpdateErr
 use super::settings::KopsSettings;
 use super::validation_loop::ValidationLoop;
 use crate::base::{Collect, IntOrPercent, Span, Time};
-use crate::strategy::actor::NotYet;
+use crate::strategy::actor::WaitReason;
 use crate::strategy::checks::validation::InstanceGroupKey;
-use crate::strategy::turn::Turn;
+use crate::strategy::turn::ActorTurn;
 use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
-use crate::world::messages::fact::{StepPhase, Unit};
+use crate::world::messages::fact::{StepPhase, UpgradeUnit};
 use crate::world::store::ApiError;
 
 #[derive(Clone, Debug)]
@@ -120,7 +120,7 @@ impl InstanceGroupUpdate {
 
     /// Advances each instance replacement, then the instance group's update. Returns whether the group's state
     /// advanced.
-    pub(super) fn advance_update(&mut self, settings: &KopsSettings, turn: &mut Turn<'_, '_>) -> bool {
+    pub(super) fn advance_update(&mut self, settings: &KopsSettings, turn: &mut ActorTurn<'_, '_>) -> bool {
         for member in &mut self.running_updates {
             let before = member.has_terminated();
             member.advance_update(settings, turn);
@@ -132,14 +132,14 @@ impl InstanceGroupUpdate {
         let Some(next) = self.next_state(settings, turn) else { return false };
         if let GroupUpdateState::Finished(_) = next {
             for node in std::mem::take(&mut self.soft_tainted_nodes) {
-                turn.end(Unit::Node(node), StepPhase::Premarked);
+                turn.end(UpgradeUnit::Node(node), StepPhase::Premarked);
             }
         }
         self.state = next;
         true
     }
 
-    fn next_state(&mut self, settings: &KopsSettings, turn: &mut Turn<'_, '_>) -> Option<GroupUpdateState> {
+    fn next_state(&mut self, settings: &KopsSettings, turn: &mut ActorTurn<'_, '_>) -> Option<GroupUpdateState> {
         match &mut self.state {
             GroupUpdateState::Begin => Some(self.begin_group_update(settings, turn)),
             GroupUpdateState::ValidateBefore(gate) => {
@@ -200,16 +200,17 @@ impl InstanceGroupUpdate {
         }
     }
 
-    fn timeline_subject(&self) -> Unit {
+    fn timeline_subject(&self) -> UpgradeUnit {
         match self.key {
-            InstanceGroupKey::Pool(pool) => Unit::Pool(pool),
-            InstanceGroupKey::ControlPlane(_) => {
-                self.instances_to_replace.first().map_or(Unit::Masters, |machine| Unit::Node(machine.node))
-            }
+            InstanceGroupKey::Pool(pool) => UpgradeUnit::Pool(pool),
+            InstanceGroupKey::ControlPlane(_) => self
+                .instances_to_replace
+                .first()
+                .map_or(UpgradeUnit::Masters, |machine| UpgradeUnit::Node(machine.node)),
         }
     }
 
-    fn begin_group_update(&mut self, settings: &KopsSettings, turn: &mut Turn<'_, '_>) -> GroupUpdateState {
+    fn begin_group_update(&mut self, settings: &KopsSettings, turn: &mut ActorTurn<'_, '_>) -> GroupUpdateState {
         if self.instances_to_replace.is_empty() {
             return GroupUpdateState::Finished(Ok(()));
         }
@@ -225,7 +226,7 @@ impl InstanceGroupUpdate {
     }
 
     /// Starts adding a PreferNoSchedule taint to the uncordoned nodes to replace, if this kOps release does so.
-    fn start_tainting(&self, settings: &KopsSettings, turn: &Turn<'_, '_>) -> GroupUpdateState {
+    fn start_tainting(&self, settings: &KopsSettings, turn: &ActorTurn<'_, '_>) -> GroupUpdateState {
         let schedulable = |node: &NodeId| turn.seen.node(*node).is_some_and(|object| !object.unschedulable);
         let nodes = self.instances_to_replace.iter().map(|machine| machine.node).filter(schedulable);
         let ahead = if settings.release.taints_prefer_no_schedule { nodes.collect() } else { VecDeque::new() };
@@ -242,7 +243,7 @@ impl InstanceGroupUpdate {
 
     /// Detaches the last `surge_count` instances to replace from their instance group, to create surge capacity. If no
     /// instance uses the new launch template yet, the first call detaches only one.
-    fn detach_instances_for_surge(&mut self, turn: &mut Turn<'_, '_>) -> GroupUpdateState {
+    fn detach_instances_for_surge(&mut self, turn: &mut ActorTurn<'_, '_>) -> GroupUpdateState {
         let done = self.detached.len();
         let until = if self.no_instance_updated && done == 0 { 1 } else { self.surge_count };
         let waiting = self.instances_to_replace.iter().rev().skip(done).take(until - done);
@@ -251,30 +252,30 @@ impl InstanceGroupUpdate {
             if !turn.seen.instance(machine).detached {
                 turn.give(Command::Detach(machine));
                 self.removed_instances.push(machine);
-                turn.begin(Unit::Node(machine), StepPhase::SurgeWait);
+                turn.begin(UpgradeUnit::Node(machine), StepPhase::SurgeWait);
             }
         }
         self.no_instance_updated = false;
         GroupUpdateState::DetachInterval { until: turn.now() + self.interval }
     }
 
-    fn state_after_surge(&mut self, turn: &mut Turn<'_, '_>) -> GroupUpdateState {
+    fn state_after_surge(&mut self, turn: &mut ActorTurn<'_, '_>) -> GroupUpdateState {
         if self.detached.len() < self.surge_count {
             return GroupUpdateState::Detach;
         }
         for node in &self.detached {
-            turn.end(Unit::Node(*node), StepPhase::SurgeWait);
+            turn.end(UpgradeUnit::Node(*node), StepPhase::SurgeWait);
         }
         if self.drain_and_terminate { GroupUpdateState::StartNextInstance } else { GroupUpdateState::Finished(Ok(())) }
     }
 
-    fn start_next_instance_update(&mut self, turn: &mut Turn<'_, '_>) -> GroupUpdateState {
+    fn start_next_instance_update(&mut self, turn: &mut ActorTurn<'_, '_>) -> GroupUpdateState {
         let Some(machine) = self.instances_to_replace.get(self.started_count).cloned() else {
             return GroupUpdateState::WaitForRemaining;
         };
         self.started_count += 1;
         if let Some(place) = self.soft_tainted_nodes.iter().position(|node| *node == machine.node) {
-            turn.end(Unit::Node(machine.node), StepPhase::Premarked);
+            turn.end(UpgradeUnit::Node(machine.node), StepPhase::Premarked);
             self.soft_tainted_nodes.remove(place);
         }
         self.running_updates.push(InstanceUpdate::new(machine, self.interval));
@@ -290,7 +291,7 @@ impl InstanceGroupUpdate {
         &mut self,
         running_index: usize,
         settings: &KopsSettings,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut ActorTurn<'_, '_>,
     ) -> GroupUpdateState {
         let member = self.running_updates.remove(running_index);
         match member.result() {
@@ -299,7 +300,7 @@ impl InstanceGroupUpdate {
                 self.collect_finished_updates(GroupUpdateState::StartNextInstance)
             }
             Some(Ok(())) | None => GroupUpdateState::ValidateAfterInstance(
-                ValidationLoop::start_after_instance_update(settings, self.key, Unit::Node(member.node()), turn),
+                ValidationLoop::start_after_instance_update(settings, self.key, UpgradeUnit::Node(member.node()), turn),
             ),
         }
     }
@@ -315,7 +316,7 @@ impl InstanceGroupUpdate {
     fn await_remaining_instances(
         &mut self,
         settings: &KopsSettings,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut ActorTurn<'_, '_>,
     ) -> Option<GroupUpdateState> {
         let Some(last) = self.running_updates.last().map(InstanceUpdate::node) else {
             return Some(GroupUpdateState::Finished(Ok(())));
@@ -329,13 +330,13 @@ impl InstanceGroupUpdate {
             (true, false) => Some(GroupUpdateState::FinalValidation(ValidationLoop::start_after_instance_update(
                 settings,
                 self.key,
-                Unit::Node(last),
+                UpgradeUnit::Node(last),
                 turn,
             ))),
         }
     }
 
-    pub(super) fn register_wakeups(&mut self, turn: &mut Turn<'_, '_>) {
+    pub(super) fn register_wakeups(&mut self, turn: &mut ActorTurn<'_, '_>) {
         if self.running_updates.len() > 1 {
             turn.wait.parts.reserve(self.running_updates.len());
         }
@@ -351,7 +352,7 @@ impl InstanceGroupUpdate {
             }
             GroupUpdateState::DetachInterval { until } => {
                 turn.until(*until);
-                turn.blocked(NotYet::Pause);
+                turn.blocked(WaitReason::Pause);
             }
             GroupUpdateState::Begin
             | GroupUpdateState::Taint(_)
@@ -369,7 +370,7 @@ impl InstanceGroupUpdate {
 fn fail_or_ignore_validation_error(
     result: Result<(), String>,
     settings: &KopsSettings,
-    turn: &mut Turn<'_, '_>,
+    turn: &mut ActorTurn<'_, '_>,
 ) -> Result<(), RollingUpdateError> {
     match result {
         Err(why) if settings.fail_on_validate_error => Err(RollingUpdateError::Validation(why)),
@@ -388,7 +389,7 @@ impl NodeTaintingProgress {
         &mut self,
         tainted_nodes: &mut Vec<NodeId>,
         settings: &KopsSettings,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut ActorTurn<'_, '_>,
     ) -> Option<Result<(), RollingUpdateError>> {
         if let Some((order, node)) = self.request_in_flight {
             match turn.answer(order)? {
@@ -405,7 +406,7 @@ impl NodeTaintingProgress {
         let next = self.pending_nodes.pop_front();
         self.request_in_flight = next.map(|node| (turn.give(Command::TaintForUpdate(node)), node));
         if let Some(node) = next {
-            turn.begin(Unit::Node(node), StepPhase::Premarked);
+            turn.begin(UpgradeUnit::Node(node), StepPhase::Premarked);
             tainted_nodes.push(node);
         }
         next.is_none().then_some(Ok(()))

@@ -7,12 +7,12 @@ use std::fmt;
 
 use super::settings::KopsSettings;
 use crate::base::{Collect, Span, Time};
-use crate::strategy::actor::{NotYet, Poll};
-use crate::strategy::drain::{Drain, DrainSettings, Drained};
-use crate::strategy::turn::Turn;
+use crate::strategy::actor::{Poll, WaitReason};
+use crate::strategy::drain::{Drain, DrainResult, DrainSettings};
+use crate::strategy::turn::ActorTurn;
 use crate::world::ids::{MasterId, NodeId};
 use crate::world::messages::command::Command;
-use crate::world::messages::fact::{StepPhase, Unit};
+use crate::world::messages::fact::{StepPhase, UpgradeUnit};
 use crate::world::store::ApiError;
 
 /// Polling interval while waiting for a load balancer to deregister an instance. kOps drains the node only once the
@@ -116,13 +116,13 @@ impl InstanceUpdate {
     }
 
     /// Advances the instance's drain and termination as far as possible.
-    pub(super) fn advance_update(&mut self, settings: &KopsSettings, turn: &mut Turn<'_, '_>) {
+    pub(super) fn advance_update(&mut self, settings: &KopsSettings, turn: &mut ActorTurn<'_, '_>) {
         while let Some(next) = self.next_state(settings, turn) {
             self.state = next;
         }
     }
 
-    fn next_state(&mut self, settings: &KopsSettings, turn: &mut Turn<'_, '_>) -> Option<InstanceUpdateState> {
+    fn next_state(&mut self, settings: &KopsSettings, turn: &mut ActorTurn<'_, '_>) -> Option<InstanceUpdateState> {
         let now = turn.now();
         match &mut self.state {
             InstanceUpdateState::Begin => Some(self.begin_cordon_or_terminate(settings, turn)),
@@ -155,7 +155,11 @@ impl InstanceUpdate {
         }
     }
 
-    fn begin_cordon_or_terminate(&mut self, settings: &KopsSettings, turn: &mut Turn<'_, '_>) -> InstanceUpdateState {
+    fn begin_cordon_or_terminate(
+        &mut self,
+        settings: &KopsSettings,
+        turn: &mut ActorTurn<'_, '_>,
+    ) -> InstanceUpdateState {
         if settings.cloudonly || !self.instance.has_node_object {
             return InstanceUpdateState::Terminate;
         }
@@ -167,7 +171,7 @@ impl InstanceUpdate {
         &mut self,
         result: Result<(), ApiError>,
         settings: &KopsSettings,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut ActorTurn<'_, '_>,
     ) -> InstanceUpdateState {
         match result {
             // A node that no longer exists needs no drain.
@@ -184,7 +188,7 @@ impl InstanceUpdate {
         &mut self,
         result: Result<(), ApiError>,
         settings: &KopsSettings,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut ActorTurn<'_, '_>,
     ) -> InstanceUpdateState {
         if let Err(error) = result
             && error != ApiError::NotFound
@@ -206,7 +210,7 @@ impl InstanceUpdate {
         self.start_drain(settings, turn)
     }
 
-    fn start_drain(&mut self, settings: &KopsSettings, turn: &mut Turn<'_, '_>) -> InstanceUpdateState {
+    fn start_drain(&mut self, settings: &KopsSettings, turn: &mut ActorTurn<'_, '_>) -> InstanceUpdateState {
         self.enter_phase(Some(StepPhase::Draining), turn);
         let how = DrainSettings { timeout: settings.drain_timeout, ..DrainSettings::new() };
         InstanceUpdateState::Drain(Drain::of_cordoned(self.instance.node, how))
@@ -214,9 +218,9 @@ impl InstanceUpdate {
 
     fn on_drained(
         &mut self,
-        drained: &Drained,
+        drained: &DrainResult,
         settings: &KopsSettings,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut ActorTurn<'_, '_>,
     ) -> InstanceUpdateState {
         if drained.retries429 > 0 {
             let (label, times) = (&self.instance.node_name, drained.retries429);
@@ -235,7 +239,7 @@ impl InstanceUpdate {
         &mut self,
         reason: &str,
         settings: &KopsSettings,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut ActorTurn<'_, '_>,
     ) -> InstanceUpdateState {
         let text = format!("failed to drain node {}: {reason}", self.instance.node_name);
         self.fail_or_terminate_anyway(RollingUpdateError::Drain(text), settings, turn)
@@ -247,7 +251,7 @@ impl InstanceUpdate {
         &mut self,
         error: RollingUpdateError,
         settings: &KopsSettings,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut ActorTurn<'_, '_>,
     ) -> InstanceUpdateState {
         self.enter_phase(None, turn);
         if settings.fail_on_drain_error {
@@ -257,7 +261,7 @@ impl InstanceUpdate {
         InstanceUpdateState::Terminate
     }
 
-    fn terminate_instance(&mut self, turn: &mut Turn<'_, '_>) -> InstanceUpdateState {
+    fn terminate_instance(&mut self, turn: &mut ActorTurn<'_, '_>) -> InstanceUpdateState {
         // Terminating an instance that is already gone has no effect.
         if turn.seen.instance(self.instance.node).running {
             turn.give(Command::Terminate(self.instance.node));
@@ -267,8 +271,8 @@ impl InstanceUpdate {
         InstanceUpdateState::PostTerminateDelay { until: turn.now() + self.post_terminate_delay }
     }
 
-    fn enter_phase(&mut self, phase: Option<StepPhase>, turn: &mut Turn<'_, '_>) {
-        turn.change_phase(Unit::Node(self.instance.node), &mut self.phase, phase);
+    fn enter_phase(&mut self, phase: Option<StepPhase>, turn: &mut ActorTurn<'_, '_>) {
+        turn.change_phase(UpgradeUnit::Node(self.instance.node), &mut self.phase, phase);
     }
 
     /// Whether the instance has been terminated, so that tracking of its replacement can start.
@@ -276,16 +280,16 @@ impl InstanceUpdate {
         self.terminated
     }
 
-    pub(super) fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
+    pub(super) fn register_wakeups(&self, turn: &mut ActorTurn<'_, '_>) {
         match &self.state {
             InstanceUpdateState::Drain(drain) => drain.arm(turn),
             InstanceUpdateState::PostDrainDelay { until } | InstanceUpdateState::PostTerminateDelay { until } => {
                 turn.until(*until);
-                turn.blocked(NotYet::Pause);
+                turn.blocked(WaitReason::Pause);
             }
             InstanceUpdateState::Deregister { since, .. } => {
                 turn.until(Poll { phase: *since, period: LB_DEREGISTRATION_POLL_INTERVAL }.after(turn.now()));
-                turn.blocked(NotYet::Pause);
+                turn.blocked(WaitReason::Pause);
             }
             InstanceUpdateState::Begin
             | InstanceUpdateState::Cordon(_)
@@ -293,7 +297,7 @@ impl InstanceUpdate {
             | InstanceUpdateState::Terminate
             | InstanceUpdateState::Finished(_) => {
                 if turn.seen.api.is_err() {
-                    turn.blocked(NotYet::ApiSilent);
+                    turn.blocked(WaitReason::ApiSilent);
                 }
             }
         }

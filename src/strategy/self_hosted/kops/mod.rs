@@ -17,9 +17,9 @@ mod tests;
 mod validation_loop;
 
 use crate::base::Collect;
-use crate::config::{Entry, Setting, Values};
+use crate::config::{CatalogEntry, Setting, SettingValues};
 use crate::strategy::actor::Actor;
-use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::world::ids::PoolId;
 pub(in crate::strategy) use release::{KopsRelease, RollingUpdateOptions};
 pub(in crate::strategy) use rolling_update::{KOPS_API_WAIT_POLL_INTERVAL, RollingUpdate};
@@ -30,46 +30,46 @@ use settings::{KopsPresetDefaults, KopsSettings, kops_settings_for_preset};
 pub static KOPS: StrategyEntry = StrategyEntry {
     entry: &KOPS_STRATEGY_INFO,
     build: |values| build_kops_actor(values, KopsReleaseBehavior::CURRENT),
-    target: Target::Needed,
+    target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
 /// The `kops-1.30` strategy: kOps 1.24 to 1.30.
 pub static KOPS_1_30: StrategyEntry = StrategyEntry {
     entry: &KOPS_1_30_STRATEGY_INFO,
     build: |values| build_kops_actor(values, KopsReleaseBehavior::V1_30),
-    target: Target::Needed,
+    target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
 /// The `kops-1.15` strategy: kOps 1.15, which relied on validation instead of long waits.
 pub static KOPS_1_15: StrategyEntry = StrategyEntry {
     entry: &KOPS_1_15_STRATEGY_INFO,
     build: |values| build_kops_actor(values, KopsReleaseBehavior::V1_15),
-    target: Target::Needed,
+    target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
 /// The `kops-2018` strategy: kOps 1.9 to 1.12.
 pub static KOPS_2018: StrategyEntry = StrategyEntry {
     entry: &KOPS_2018_STRATEGY_INFO,
     build: |values| build_kops_actor(values, KopsReleaseBehavior::V1_9),
-    target: Target::Needed,
+    target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
 
-fn build_kops_actor(values: &Values, release: KopsReleaseBehavior) -> Box<dyn Actor> {
+fn build_kops_actor(values: &SettingValues, release: KopsReleaseBehavior) -> Box<dyn Actor> {
     Box::new(RollingUpdate::new(KopsSettings::from_values(values, release)))
 }
 
 /// Builds the kOps upgrade tool for a cluster in which some instance groups have their own `rollingUpdate`.
 pub(in crate::strategy) fn build_with_pool_overrides<'v>(
-    values: &Values,
+    values: &SettingValues,
     release: KopsReleaseBehavior,
-    pools: impl Iterator<Item = (PoolId, &'v Values)>,
+    pools: impl Iterator<Item = (PoolId, &'v SettingValues)>,
 ) -> Box<dyn Actor> {
     let pools = pools.map(|(pool, own)| (pool, KopsSettings::from_values(own, release))).collect_map();
     Box::new(RollingUpdate::new(KopsSettings::from_values(values, release)).with_pool_settings(pools))
 }
 
-static KOPS_STRATEGY_INFO: Entry = Entry {
+static KOPS_STRATEGY_INFO: CatalogEntry = CatalogEntry {
     name: "kops",
     about: "Current kOps (`kops reconcile cluster`): replaces control-plane nodes, then workers with one surge node.",
     details: "kOps updates the control plane's launch templates and replaces those nodes one at a time. Only then does \
@@ -86,7 +86,7 @@ static KOPS_STRATEGY_INFO: Entry = Entry {
     sources: KOPS_CODE_SOURCES,
 };
 
-static KOPS_1_30_STRATEGY_INFO: Entry = Entry {
+static KOPS_1_30_STRATEGY_INFO: CatalogEntry = CatalogEntry {
     name: "kops-1.30",
     about: "kOps 1.24 to 1.30 (`update cluster`, then `rolling-update cluster`): new workers can be newer than the \
             control plane.",
@@ -110,7 +110,7 @@ static CURRENT_KOPS_SETTINGS: [Setting; 17] = kops_settings_for_preset(&KopsPres
     deregister_control_plane: "true",
 });
 
-static KOPS_1_15_STRATEGY_INFO: Entry = Entry {
+static KOPS_1_15_STRATEGY_INFO: CatalogEntry = CatalogEntry {
     name: "kops-1.15",
     about: "kOps 1.15: short waits, one validation between nodes, no surge, no drain timeout.",
     details: "kOps 1.15 works like the `kops` strategy, but without PreferNoSchedule taints, surge or load balancer \
@@ -133,7 +133,7 @@ static KOPS_1_15_SETTINGS: [Setting; 17] = kops_settings_for_preset(&KopsPresetD
     deregister_control_plane: "false",
 });
 
-static KOPS_2018_STRATEGY_INFO: Entry = Entry {
+static KOPS_2018_STRATEGY_INFO: CatalogEntry = CatalogEntry {
     name: "kops-2018",
     about: "kOps 1.9 to 1.12: long fixed waits, one validation, and control-plane errors do not stop the upgrade.",
     details: "kOps 1.9 to 1.12 works like the `kops-1.15` strategy, but waits five minutes after each control-plane \

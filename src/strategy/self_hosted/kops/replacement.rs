@@ -3,10 +3,10 @@
 
 use crate::base::{Id, Span, Time};
 use crate::strategy::actor::Poll;
-use crate::strategy::turn::Turn;
+use crate::strategy::turn::ActorTurn;
 use crate::world::ids::NodeId;
-use crate::world::messages::fact::{StepPhase, Unit};
-use crate::world::messages::reported::{Reported, Sight};
+use crate::world::messages::fact::{StepPhase, UpgradeUnit};
+use crate::world::messages::reported::{ReportedState, WatchedState};
 use crate::world::store::NodeReady;
 
 /// How often a replacement instance is polled to record its phases in the report's timeline. rollproof's choice.
@@ -31,8 +31,8 @@ enum ReplacementState {
 }
 
 impl ReplacementNodeTracker {
-    pub(super) fn start(replaced_node: NodeId, turn: &mut Turn<'_, '_>) -> ReplacementNodeTracker {
-        turn.begin(Unit::Node(replaced_node), StepPhase::Transition);
+    pub(super) fn start(replaced_node: NodeId, turn: &mut ActorTurn<'_, '_>) -> ReplacementNodeTracker {
+        turn.begin(UpgradeUnit::Node(replaced_node), StepPhase::Transition);
         ReplacementNodeTracker {
             replaced_node,
             started_at: turn.now(),
@@ -46,8 +46,8 @@ impl ReplacementNodeTracker {
     }
 
     /// Updates the replacement node's phase in the report's timeline from its reported state.
-    pub(super) fn update_replacement_phase(&mut self, turn: &mut Turn<'_, '_>) {
-        let unit = Unit::Node(self.replaced_node);
+    pub(super) fn update_replacement_phase(&mut self, turn: &mut ActorTurn<'_, '_>) {
+        let unit = UpgradeUnit::Node(self.replaced_node);
         if let ReplacementState::AwaitingLaunch { instances_checked: seen } = &mut self.stage {
             let newer = find_replacement_instance(self.replaced_node, *seen, turn.seen);
             *seen = turn.seen.machines();
@@ -76,9 +76,9 @@ impl ReplacementNodeTracker {
     }
 
     /// Registers a poll for instance changes, until the replacement node is Ready.
-    pub(super) fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
+    pub(super) fn register_wakeups(&self, turn: &mut ActorTurn<'_, '_>) {
         if self.is_pending() {
-            turn.poll(Poll { phase: self.started_at, period: REPLACEMENT_NODE_POLL_INTERVAL }, Sight::Machines);
+            turn.poll(Poll { phase: self.started_at, period: REPLACEMENT_NODE_POLL_INTERVAL }, WatchedState::Machines);
         }
     }
 }
@@ -88,7 +88,7 @@ impl ReplacementNodeTracker {
 fn find_replacement_instance(
     replaced_node: NodeId,
     min_instance_index: usize,
-    cluster_view: &Reported<'_>,
+    cluster_view: &ReportedState<'_>,
 ) -> Option<NodeId> {
     let gone = cluster_view.instance(replaced_node);
     let same = |machine: &crate::world::messages::reported::Instance| {

@@ -10,12 +10,12 @@ use super::instance_update::{InstanceToReplace, RollingUpdateError};
 use super::replacement::ReplacementNodeTracker;
 use super::settings::{InstanceGroupRoles, KopsSettings};
 use crate::base::{Collect, DynSort, Span, Time};
-use crate::strategy::actor::{Actor, NotYet, Orders, Poll, Wait};
+use crate::strategy::actor::{Actor, Orders, Poll, WaitReason, Wakeups};
 use crate::strategy::checks::validation::InstanceGroupKey;
-use crate::strategy::turn::{OrderNumbers, Turn};
+use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::{NodeId, PoolId};
-use crate::world::messages::command::{Answer, Command};
-use crate::world::messages::reported::{Instance, Reported};
+use crate::world::messages::command::{Command, CommandResponse};
+use crate::world::messages::reported::{Instance, ReportedState};
 
 /// How long `kops reconcile cluster` waits for the API server before the rolling update. Source: kops
 /// `cmd/kops/reconcile_cluster.go`.
@@ -30,14 +30,14 @@ pub(in crate::strategy) struct RollingUpdate {
     settings: KopsSettings,
     /// The settings of instance groups that have their own `rollingUpdate`.
     pool_settings: BTreeMap<PoolId, KopsSettings>,
-    command_ids: OrderNumbers,
+    command_ids: CommandIds,
     stage: RollingUpdateStage,
     /// The remaining instance groups in order; the first is the current one.
     remaining_groups: Vec<InstanceGroupUpdate>,
     /// Whether the workers' launch templates and instance groups are still to be updated after the control plane.
     workers_still_to_update: bool,
     replacements: Vec<ReplacementNodeTracker>,
-    /// The cluster's change counter (`Reported::mark`) and the number of replacement instances, as of the last check of
+    /// The cluster's change counter (`ReportedState::mark`) and the number of replacement instances, as of the last check of
     /// those instances' progress. The next check is skipped if neither number has changed.
     last_checked_counters: Option<(u64, usize)>,
     errors: Vec<String>,
@@ -55,9 +55,9 @@ enum RollingUpdateStage {
 }
 
 impl Actor for RollingUpdate {
-    fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
+    fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
         let mut numbers = self.command_ids;
-        let mut turn = Turn::new(seen, answers, orders, &mut numbers);
+        let mut turn = ActorTurn::new(seen, answers, orders, &mut numbers);
         self.advance_update(&mut turn);
         let wait = turn.wait;
         self.command_ids = numbers;
@@ -77,7 +77,7 @@ impl RollingUpdate {
     pub(super) fn new(settings: KopsSettings) -> RollingUpdate {
         let (groups, replacements, errors) = (Vec::new(), Vec::new(), Vec::new());
         let (numbers, stage, nodes_follow) =
-            (OrderNumbers::default(), RollingUpdateStage::NotStarted, settings.uses_reconcile_command());
+            (CommandIds::default(), RollingUpdateStage::NotStarted, settings.uses_reconcile_command());
         RollingUpdate {
             settings,
             pool_settings: BTreeMap::new(),
@@ -103,12 +103,12 @@ impl RollingUpdate {
     }
 
     /// Advances the kOps rolling update, and stores its result in `turn.orders.ended` once it has finished.
-    pub(in crate::strategy) fn advance_update(&mut self, turn: &mut Turn<'_, '_>) {
+    pub(in crate::strategy) fn advance_update(&mut self, turn: &mut ActorTurn<'_, '_>) {
         let start = Time::ZERO + self.settings.start_delay;
         if self.stage == RollingUpdateStage::NotStarted {
             if turn.now() < start {
                 turn.until(start);
-                turn.blocked(NotYet::Pause);
+                turn.blocked(WaitReason::Pause);
                 return;
             }
             self.begin_rolling_update(turn);
@@ -131,7 +131,7 @@ impl RollingUpdate {
         }
     }
 
-    fn begin_rolling_update(&mut self, turn: &mut Turn<'_, '_>) {
+    fn begin_rolling_update(&mut self, turn: &mut ActorTurn<'_, '_>) {
         turn.give(Command::SetTemplate { pool: None, version: turn.seen.goal.plane });
         if self.workers_still_to_update {
             self.stage = RollingUpdateStage::AwaitingApiServer { since: turn.now() };
@@ -146,7 +146,7 @@ impl RollingUpdate {
         self.list_groups_to_update(turn);
     }
 
-    fn await_api_server(&mut self, since: Time, turn: &mut Turn<'_, '_>) {
+    fn await_api_server(&mut self, since: Time, turn: &mut ActorTurn<'_, '_>) {
         let looks = Poll { phase: since, period: KOPS_API_WAIT_POLL_INTERVAL };
         let due = looks.ticks_at(turn.now());
         if turn.seen.api.is_ok() && due {
@@ -156,12 +156,12 @@ impl RollingUpdate {
             self.finish(Err("waiting for kubernetes API to be served: wait time exceeded".to_owned()), turn);
         } else {
             turn.until(looks.after(turn.now()));
-            turn.blocked(NotYet::ApiSilent);
+            turn.blocked(WaitReason::ApiSilent);
         }
     }
 
     /// Stores the instance groups that need a rolling update in `remaining_groups`.
-    fn list_groups_to_update(&mut self, turn: &mut Turn<'_, '_>) {
+    fn list_groups_to_update(&mut self, turn: &mut ActorTurn<'_, '_>) {
         let roles = if self.workers_still_to_update { InstanceGroupRoles::ControlPlane } else { self.settings.roles };
         match groups_to_update(self, roles, turn.seen) {
             Ok(groups) => self.remaining_groups = groups,
@@ -177,7 +177,7 @@ impl RollingUpdate {
         }
     }
 
-    fn advance_current_group(&mut self, turn: &mut Turn<'_, '_>) -> bool {
+    fn advance_current_group(&mut self, turn: &mut ActorTurn<'_, '_>) -> bool {
         let Some(group) = self.remaining_groups.first_mut() else {
             if std::mem::take(&mut self.workers_still_to_update) {
                 update_worker_launch_templates(turn);
@@ -206,7 +206,7 @@ impl RollingUpdate {
         name: &str,
         is_control_plane: bool,
         error: &RollingUpdateError,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut ActorTurn<'_, '_>,
     ) {
         let release = self.settings.release;
         let stops = if is_control_plane {
@@ -222,13 +222,13 @@ impl RollingUpdate {
         }
     }
 
-    fn finish(&mut self, result: Result<(), String>, turn: &mut Turn<'_, '_>) {
+    fn finish(&mut self, result: Result<(), String>, turn: &mut ActorTurn<'_, '_>) {
         self.stage = RollingUpdateStage::Finished;
         self.remaining_groups.clear();
         turn.orders.ended = Some(result);
     }
 
-    fn track_replacements(&mut self, turn: &mut Turn<'_, '_>) {
+    fn track_replacements(&mut self, turn: &mut ActorTurn<'_, '_>) {
         let mark = turn.seen.mark.filter(|_| turn.seen.api.is_ok());
         if mark.is_some_and(|mark| self.last_checked_counters == Some((mark, self.replacements.len()))) {
             return;
@@ -242,7 +242,7 @@ impl RollingUpdate {
 }
 
 /// Sets the launch templates of the upgraded worker pools to the target version.
-fn update_worker_launch_templates(turn: &mut Turn<'_, '_>) {
+fn update_worker_launch_templates(turn: &mut ActorTurn<'_, '_>) {
     let version = turn.seen.goal.nodes;
     for pool in turn.seen.spec.pools.ids().filter(|pool| turn.seen.spec.pools[*pool].upgrade) {
         turn.give(Command::SetTemplate { pool: Some(pool), version });
@@ -254,7 +254,7 @@ fn update_worker_launch_templates(turn: &mut Turn<'_, '_>) {
 fn groups_to_update(
     roll: &RollingUpdate,
     roles: InstanceGroupRoles,
-    cluster_view: &Reported<'_>,
+    cluster_view: &ReportedState<'_>,
 ) -> Result<Vec<InstanceGroupUpdate>, String> {
     let mut keys: Vec<(bool, String, InstanceGroupKey)> = Vec::new();
     for (_, machine) in cluster_view.instances().filter(|(_, machine)| machine.running) {
@@ -281,7 +281,7 @@ fn groups_to_update(
         .collect_vec())
 }
 
-fn is_group_selected(key: InstanceGroupKey, roles: InstanceGroupRoles, cluster_view: &Reported<'_>) -> bool {
+fn is_group_selected(key: InstanceGroupKey, roles: InstanceGroupRoles, cluster_view: &ReportedState<'_>) -> bool {
     let upgraded = |pool: PoolId| cluster_view.spec.pools[pool].upgrade;
     match (key, roles) {
         (InstanceGroupKey::ControlPlane(_), InstanceGroupRoles::All | InstanceGroupRoles::ControlPlane) => {
@@ -299,7 +299,7 @@ fn build_group_update_if_needed(
     key: InstanceGroupKey,
     name: String,
     settings: &KopsSettings,
-    cluster_view: &Reported<'_>,
+    cluster_view: &ReportedState<'_>,
 ) -> Option<InstanceGroupUpdate> {
     let members = |detached| {
         let of_group = move |(_, machine): &(NodeId, &Instance)| {

@@ -1,7 +1,7 @@
 //! The settings of a kOps rolling update, and the release-specific behavior that no flag controls.
 
 use crate::base::{Collect, IntOrPercent, Span};
-use crate::config::{Kind, Setting, Values};
+use crate::config::{Setting, SettingKind, SettingValues};
 use crate::strategy::start::START;
 
 /// Delay after a failed cluster validation. Source: kops `cmd/kops/rolling-update_cluster.go`, ValidateTickDuration.
@@ -121,7 +121,7 @@ impl KopsSettings {
         self.release.updates_worker_templates_last && whole && !self.force && !self.cloudonly
     }
 
-    pub(super) fn from_values(values: &Values, release: KopsReleaseBehavior) -> KopsSettings {
+    pub(super) fn from_values(values: &SettingValues, release: KopsReleaseBehavior) -> KopsSettings {
         let names = values.text("instance_groups").split(',').map(str::trim);
         KopsSettings {
             start_delay: values.span("start"),
@@ -166,13 +166,18 @@ pub(super) struct KopsPresetDefaults {
 const KOPS_CLI_FLAGS_SOURCE: &str = "kops cmd/kops/rolling-update_cluster.go";
 const KOPS_ROLLING_UPDATE_SPEC_SOURCE: &str = "kops pkg/instancegroups/settings.go";
 
-const DURATION_KIND: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(7 * 24 * 60) };
+const DURATION_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(7 * 24 * 60) };
 
-const fn cli_flag_setting(key: &'static str, kind: Kind, default: &'static str, about: &'static str) -> Setting {
+const fn cli_flag_setting(key: &'static str, kind: SettingKind, default: &'static str, about: &'static str) -> Setting {
     Setting { key, about, kind, default, unit: "", source: KOPS_CLI_FLAGS_SOURCE }
 }
 
-const fn kops_spec_field_setting(key: &'static str, kind: Kind, default: &'static str, about: &'static str) -> Setting {
+const fn kops_spec_field_setting(
+    key: &'static str,
+    kind: SettingKind,
+    default: &'static str,
+    about: &'static str,
+) -> Setting {
     Setting { key, about, kind, default, unit: "", source: KOPS_ROLLING_UPDATE_SPEC_SOURCE }
 }
 
@@ -227,37 +232,42 @@ pub(super) const fn kops_settings_for_preset(preset_defaults: &KopsPresetDefault
             unit: "successes",
             ..cli_flag_setting(
                 "validate_count",
-                Kind::Count { min: 0, max: 1000 },
+                SettingKind::Count { min: 0, max: 1000 },
                 preset_defaults.validate_count,
                 VALIDATE_COUNT_FLAG_HELP,
             )
         },
         cli_flag_setting("drain_timeout", DURATION_KIND, preset_defaults.drain_timeout, DRAIN_TIMEOUT_HELP),
-        cli_flag_setting("fail_on_drain_error", Kind::Bool, "true", FAIL_ON_DRAIN_ERROR_HELP),
-        cli_flag_setting("fail_on_validate_error", Kind::Bool, "true", FAIL_ON_VALIDATE_ERROR_HELP),
-        cli_flag_setting("cloudonly", Kind::Bool, "false", CLOUDONLY_FLAG_HELP),
-        cli_flag_setting("force", Kind::Bool, "false", KOPS_FORCE_FLAG_HELP),
-        kops_spec_field_setting("max_surge", Kind::IntOrPercent, preset_defaults.max_surge, MAX_SURGE_SETTING_HELP),
+        cli_flag_setting("fail_on_drain_error", SettingKind::Bool, "true", FAIL_ON_DRAIN_ERROR_HELP),
+        cli_flag_setting("fail_on_validate_error", SettingKind::Bool, "true", FAIL_ON_VALIDATE_ERROR_HELP),
+        cli_flag_setting("cloudonly", SettingKind::Bool, "false", CLOUDONLY_FLAG_HELP),
+        cli_flag_setting("force", SettingKind::Bool, "false", KOPS_FORCE_FLAG_HELP),
+        kops_spec_field_setting(
+            "max_surge",
+            SettingKind::IntOrPercent,
+            preset_defaults.max_surge,
+            MAX_SURGE_SETTING_HELP,
+        ),
         kops_spec_field_setting(
             "max_unavailable",
-            Kind::IntOrPercent,
+            SettingKind::IntOrPercent,
             preset_defaults.max_unavailable,
             MAX_UNAVAILABLE_HELP,
         ),
-        kops_spec_field_setting("drain_and_terminate", Kind::Bool, "true", DRAIN_AND_TERMINATE_HELP),
+        kops_spec_field_setting("drain_and_terminate", SettingKind::Bool, "true", DRAIN_AND_TERMINATE_HELP),
         Setting {
             source: "kops pkg/instancegroups/instancegroups.go",
             ..cli_flag_setting(
                 "deregister_control_plane",
-                Kind::Bool,
+                SettingKind::Bool,
                 preset_defaults.deregister_control_plane,
                 DEREGISTER_CONTROL_PLANE_HELP,
             )
         },
-        cli_flag_setting("instance_groups", Kind::Text, "\"\"", INSTANCE_GROUPS_HELP),
+        cli_flag_setting("instance_groups", SettingKind::Text, "\"\"", INSTANCE_GROUPS_HELP),
         cli_flag_setting(
             "instance_group_roles",
-            Kind::Choice(&["all", "control-plane", "node"]),
+            SettingKind::Choice(&["all", "control-plane", "node"]),
             "\"all\"",
             INSTANCE_GROUP_ROLES_HELP,
         ),

@@ -6,17 +6,17 @@
 
 use super::settings::{KOPS_DELAY_AFTER_PASSED_VALIDATION, KOPS_VALIDATE_RETRY_DELAY, KopsSettings};
 use crate::base::Time;
-use crate::strategy::actor::{NotYet, Poll};
+use crate::strategy::actor::{Poll, WaitReason};
 use crate::strategy::checks::validation::{
     InstanceGroupKey, KopsValidationCache, KopsValidationFailure, ValidatedInstanceGroups,
 };
-use crate::strategy::turn::Turn;
-use crate::world::messages::fact::{StepPhase, Unit};
-use crate::world::messages::reported::Sight;
+use crate::strategy::turn::ActorTurn;
+use crate::world::messages::fact::{StepPhase, UpgradeUnit};
+use crate::world::messages::reported::WatchedState;
 
 #[derive(Clone, Debug)]
 pub(super) struct ValidationLoop {
-    timeline_unit: Unit,
+    timeline_unit: UpgradeUnit,
     relevant_groups: ValidatedInstanceGroups,
     required_successes: u64,
     deadline: Time,
@@ -46,8 +46,8 @@ impl ValidationLoop {
     pub(super) fn start_before_group_update(
         settings: &KopsSettings,
         group: InstanceGroupKey,
-        timeline_unit: Unit,
-        turn: &mut Turn<'_, '_>,
+        timeline_unit: UpgradeUnit,
+        turn: &mut ActorTurn<'_, '_>,
     ) -> ValidationLoop {
         let single = !settings.release.retries_first_validation;
         ValidationLoop {
@@ -61,8 +61,8 @@ impl ValidationLoop {
     pub(super) fn start_after_instance_update(
         settings: &KopsSettings,
         group: InstanceGroupKey,
-        timeline_unit: Unit,
-        turn: &mut Turn<'_, '_>,
+        timeline_unit: UpgradeUnit,
+        turn: &mut ActorTurn<'_, '_>,
     ) -> ValidationLoop {
         turn.begin(timeline_unit, StepPhase::Gate);
         ValidationLoop {
@@ -85,7 +85,7 @@ impl ValidationLoop {
     }
 
     /// Validates the cluster if a validation is due. Returns the result once the loop has passed or failed.
-    pub(super) fn validate_if_due(&mut self, turn: &mut Turn<'_, '_>) -> Option<Result<(), String>> {
+    pub(super) fn validate_if_due(&mut self, turn: &mut ActorTurn<'_, '_>) -> Option<Result<(), String>> {
         let now = turn.now();
         let due = match self.next_validation {
             NextValidationTime::At(at) => now >= at,
@@ -105,7 +105,7 @@ impl ValidationLoop {
         result
     }
 
-    fn validate_cluster_once(&mut self, turn: &mut Turn<'_, '_>) -> Option<Result<(), String>> {
+    fn validate_cluster_once(&mut self, turn: &mut ActorTurn<'_, '_>) -> Option<Result<(), String>> {
         let now = turn.now();
         let found = self.cache.first_failure_memoized(turn.seen, self.relevant_groups);
         if self.fails_after_deadline && now >= self.deadline {
@@ -127,7 +127,7 @@ impl ValidationLoop {
     }
 
     /// Fails cluster validation exactly at its timeout, even between two attempts, as older kOps releases do.
-    fn check_timeout(&mut self, turn: &Turn<'_, '_>) -> Option<Result<(), String>> {
+    fn check_timeout(&mut self, turn: &ActorTurn<'_, '_>) -> Option<Result<(), String>> {
         let NextValidationTime::Retry { .. } = self.next_validation else { return None };
         let over = self.stops_exactly_at_deadline && turn.now() >= self.deadline;
         over.then(|| {
@@ -142,16 +142,16 @@ impl ValidationLoop {
         })
     }
 
-    pub(super) fn register_wakeups(&mut self, turn: &mut Turn<'_, '_>) {
+    pub(super) fn register_wakeups(&mut self, turn: &mut ActorTurn<'_, '_>) {
         let now = turn.now();
         match self.next_validation {
             NextValidationTime::At(at) => {
                 turn.until(at);
-                turn.blocked(NotYet::Pause);
+                turn.blocked(WaitReason::Pause);
             }
             NextValidationTime::Retry { since } => {
                 let tick = validation_retry_poll(since);
-                turn.poll(tick, Sight::Anything);
+                turn.poll(tick, WatchedState::Anything);
                 turn.until(if self.stops_exactly_at_deadline {
                     self.deadline
                 } else {
@@ -161,7 +161,7 @@ impl ValidationLoop {
                     Some(failure) => {
                         self.last_failure.take_if(|(told, _)| *told != failure);
                         let (_, words) = self.last_failure.get_or_insert_with(|| (failure, failure.message(turn.seen)));
-                        turn.blocked(NotYet::Gate(words.clone()));
+                        turn.blocked(WaitReason::Gate(words.clone()));
                     }
                     // The cluster became valid between two attempts, so wake up for the next attempt to recheck it.
                     None => turn.until(tick.after(now)),

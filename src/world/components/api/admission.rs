@@ -13,7 +13,7 @@ use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, RequestId, WebhookId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
-use crate::world::messages::fact::{Fact, Loss};
+use crate::world::messages::fact::{Fact, LossCause};
 use crate::world::purpose::Purpose;
 use crate::world::spec::WebhookSpec;
 use crate::world::store::{ApiError, Change, Endpoint};
@@ -32,11 +32,11 @@ struct WebhookConnection {
 
 /// The most recent write that was rejected because a webhook call failed. Kept until a call to that webhook succeeds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Refusing {
+pub struct WebhookRejection {
     /// The webhook whose call failed.
     pub webhook: WebhookId,
     /// Why the webhook's backend did not respond.
-    pub loss: Loss,
+    pub loss: LossCause,
     /// The operation and resource of the rejected write.
     pub write: (&'static str, &'static str),
 }
@@ -45,14 +45,14 @@ pub struct Refusing {
 #[derive(Clone, Debug, Default)]
 pub(super) struct AdmissionState {
     connections: BTreeMap<(MasterId, WebhookId), WebhookConnection>,
-    blocking_webhooks: BTreeMap<WebhookId, Refusing>,
+    blocking_webhooks: BTreeMap<WebhookId, WebhookRejection>,
 }
 
 /// A failed webhook call for a write. `failure_policy_ignore` is set if the webhook's `failurePolicy` is `Ignore`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FailedWebhookCall {
     webhook: WebhookId,
-    failure_reason: Loss,
+    failure_reason: LossCause,
     failure_policy_ignore: bool,
 }
 
@@ -213,7 +213,7 @@ impl Api {
             return (took, None);
         };
         if spec.fails {
-            self.admission.blocking_webhooks.insert(webhook, Refusing { webhook, loss, write: api_operation });
+            self.admission.blocking_webhooks.insert(webhook, WebhookRejection { webhook, loss, write: api_operation });
         }
         (took, Some(FailedWebhookCall { webhook, failure_reason: loss, failure_policy_ignore: !spec.fails }))
     }
@@ -225,27 +225,27 @@ impl Api {
         webhook: WebhookId,
         spec: &WebhookSpec,
         ctx: &Ctx<'_>,
-    ) -> (Span, Option<Loss>) {
+    ) -> (Span, Option<LossCause>) {
         let (node, version) = (self.servers[server].node, self.servers[server].version);
         let line = self.admission.connections.entry((server, webhook)).or_default();
         line.calls += 1;
         let name = Name::new("webhook").with(Name::new(&spec.name)).part(server.index() as u64);
         let mut draw = ctx.draw(Purpose::Webhook, name, line.calls);
         if line.dead_connection_until.is_some_and(|until| until > ctx.now) {
-            return (spec.timeout, Some(Loss::BlackHole));
+            return (spec.timeout, Some(LossCause::BlackHole));
         }
         line.dead_connection_until = None;
         let answered = |draw: &mut crate::engine::Draw| {
             let (there, back) = (ctx.spec.timings.network.sample(draw), ctx.spec.timings.network.sample(draw));
             let took = there + ctx.spec.apps[spec.app].latency.sample(draw) + back;
-            if took < spec.timeout { (took, None) } else { (spec.timeout, Some(Loss::BlackHole)) }
+            if took < spec.timeout { (took, None) } else { (spec.timeout, Some(LossCause::BlackHole)) }
         };
         let reached = |pod: PodId| ctx.store.pods().now(pod).node.is_some_and(|node| ctx.net.reaches(node));
         let kept = line.pod.take().filter(|pod| !ctx.store.pods().now(*pod).gone);
         if let Some(pod) = kept {
             if !reached(pod) {
                 line.dead_connection_until = Some(ctx.now + dead_connection_timeout_of(version));
-                return (spec.timeout, Some(Loss::BlackHole));
+                return (spec.timeout, Some(LossCause::BlackHole));
             }
             if ctx.serving.answers(pod) {
                 line.pod = Some(pod);
@@ -254,17 +254,17 @@ impl Api {
         }
         let Some(backends) = webhook_backends(spec, node, version, ctx) else {
             // Without a kube-proxy rule, packets to the Service's cluster IP get no response.
-            return (spec.timeout, Some(Loss::BlackHole));
+            return (spec.timeout, Some(LossCause::BlackHole));
         };
         if backends.is_empty() {
-            return (Span::ZERO, Some(Loss::NoEndpoint));
+            return (Span::ZERO, Some(LossCause::NoEndpoint));
         }
         let pod = backends[draw.below(backends.len() as u64) as usize];
         match ctx.serving.of(pod) {
-            _ if !reached(pod) => (spec.timeout, Some(Loss::BlackHole)),
-            Serving::Silent => (spec.timeout, Some(Loss::BlackHole)),
+            _ if !reached(pod) => (spec.timeout, Some(LossCause::BlackHole)),
+            Serving::Silent => (spec.timeout, Some(LossCause::BlackHole)),
             Serving::Refusing | Serving::Closing => {
-                (ctx.spec.timings.network.sample(&mut draw) * 2, Some(Loss::Refused))
+                (ctx.spec.timings.network.sample(&mut draw) * 2, Some(LossCause::Refused))
             }
             Serving::Open | Serving::Leaving => {
                 line.pod = Some(pod);
@@ -302,7 +302,7 @@ impl Api {
     }
 
     /// Returns the webhooks that are currently blocking writes because their backends do not respond.
-    pub fn refusing(&self) -> impl Iterator<Item = &Refusing> {
+    pub fn refusing(&self) -> impl Iterator<Item = &WebhookRejection> {
         self.admission.blocking_webhooks.values()
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::base::{Name, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
-use crate::world::bucket::Bucket;
+use crate::world::bucket::TokenBucket;
 use crate::world::ids::MasterId;
 use crate::world::messages::effects::Ctx;
 use crate::world::store::{Change, Component};
@@ -11,10 +11,10 @@ use crate::world::tables::watch::ClientKind;
 
 /// Time for HTTP/2 pings to detect a silently dead connection: 30 s idle plus 15 s without a response.
 /// Source: apimachinery `pkg/util/net/http.go` (`ReadIdleTimeout`, `PingTimeout`), since 1.20.
-pub const PING_FINDS_DEAD: Span = Span::secs(45);
+pub const HTTP2_PING_TIMEOUT: Span = Span::secs(45);
 /// Time for TCP retransmissions to give up on a dead connection when there are no HTTP/2 pings: about 15 minutes with
 /// `tcp_retries2` = 15. Source: Linux `ip-sysctl` (924.6 s).
-pub const TCP_GIVES_UP: Span = Span::millis(924_600);
+pub const TCP_RETRANSMIT_TIMEOUT: Span = Span::millis(924_600);
 /// Timeout of a connection attempt that gets no response. Source: client-go `transport/cache.go`.
 pub(super) const API_DIAL_TIMEOUT: Span = Span::secs(30);
 /// A reflector's initial reconnect backoff. It doubles after each failure and has up to 100% jitter.
@@ -108,7 +108,7 @@ pub(super) struct ApiClient {
 #[derive(Clone, Debug)]
 struct RateLimitClass {
     class_id: u8,
-    bucket: Bucket,
+    bucket: TokenBucket,
     /// When the last request of this rate-limit class reaches the API server. Keeps requests on one connection in
     /// order.
     last_arrival_at: Time,
@@ -119,7 +119,7 @@ const UNLIMITED_REQUEST_CLASS_ID: u8 = 8;
 
 /// Returns how long a process of this version takes to detect that a connection has silently died.
 pub(super) fn dead_connection_timeout_of(version: Version) -> Span {
-    if Behaviour::of(version).http2_ping { PING_FINDS_DEAD } else { TCP_GIVES_UP }
+    if Behaviour::of(version).http2_ping { HTTP2_PING_TIMEOUT } else { TCP_RETRANSMIT_TIMEOUT }
 }
 
 impl ApiClient {
@@ -178,7 +178,7 @@ impl ApiClient {
     /// Sets the rate limit as (requests per second, burst) and refills the token buckets.
     pub(super) fn set_rate_limit(&mut self, qps_and_burst: (u32, u32)) {
         self.qps_and_burst = qps_and_burst;
-        let full = Bucket::new(qps_and_burst.0, qps_and_burst.1);
+        let full = TokenBucket::new(qps_and_burst.0, qps_and_burst.1);
         self.rate_limit_classes
             .iter_mut()
             .filter(|lane| lane.class_id != UNLIMITED_REQUEST_CLASS_ID)
@@ -188,7 +188,7 @@ impl ApiClient {
     fn rate_limit_class_mut(&mut self, class_index: u8) -> &mut RateLimitClass {
         let place = self.rate_limit_classes.iter().position(|lane| lane.class_id == class_index).unwrap_or_else(|| {
             let (qps, burst) = if class_index == UNLIMITED_REQUEST_CLASS_ID { (0, 0) } else { self.qps_and_burst };
-            let bucket = Bucket::new(qps, burst);
+            let bucket = TokenBucket::new(qps, burst);
             self.rate_limit_classes.reserve_exact(1);
             self.rate_limit_classes.push(RateLimitClass { class_id: class_index, bucket, last_arrival_at: Time::ZERO });
             self.rate_limit_classes.len() - 1
@@ -240,7 +240,7 @@ impl ApiClient {
 
     /// Returns how long this client takes to detect that its connection has silently died.
     pub(super) fn dead_connection_timeout(&self) -> Span {
-        if self.uses_http2_pings { PING_FINDS_DEAD } else { TCP_GIVES_UP }
+        if self.uses_http2_pings { HTTP2_PING_TIMEOUT } else { TCP_RETRANSMIT_TIMEOUT }
     }
 
     /// Whether the client keeps a watch open, and therefore reconnects without waiting for its next request.

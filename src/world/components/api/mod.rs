@@ -22,8 +22,11 @@ mod synthetic_probes;
 mod virtual_ip;
 mod watch_caches;
 
-pub use admission::Refusing;
-pub use client::{PING_FINDS_DEAD, Route, TCP_GIVES_UP};
+pub use admission::{WebhookRejection, WebhookRejection as Refusing};
+pub use client::{
+    HTTP2_PING_TIMEOUT, HTTP2_PING_TIMEOUT as PING_FINDS_DEAD, Route, TCP_RETRANSMIT_TIMEOUT,
+    TCP_RETRANSMIT_TIMEOUT as TCP_GIVES_UP,
+};
 pub use faults::ApiDisturbance;
 
 use admission::AdmissionState;
@@ -37,7 +40,7 @@ use crate::world::ids::{ClientId, MasterId, NodeId, RequestId};
 use crate::world::messages::effects::{Ctx, Notice};
 use crate::world::messages::fact::Fact;
 use crate::world::purpose::Purpose;
-use crate::world::spec::Balance;
+use crate::world::spec::BalancingPolicy;
 use crate::world::store::Revision;
 use crate::world::tables::watch::ClientKind;
 
@@ -460,11 +463,11 @@ impl Api {
         self.load_balancer.backends[server_id].in_rotation = in_rotation;
         ctx.note(Fact::ServerInRotation { master: server_id, used: in_rotation });
         match ctx.spec.control_plane.load_balancer.balance {
-            Balance::Held { preferred } => self.fail_over_virtual_ip(preferred, ctx),
-            Balance::Random | Balance::RoundRobin if !in_rotation => {
+            BalancingPolicy::Held { preferred } => self.fail_over_virtual_ip(preferred, ctx),
+            BalancingPolicy::Random | BalancingPolicy::RoundRobin if !in_rotation => {
                 self.cut_lb_connections_if_configured(server_id, ctx)
             }
-            Balance::Random | Balance::RoundRobin => {}
+            BalancingPolicy::Random | BalancingPolicy::RoundRobin => {}
         }
         self.trace_availability(ctx);
     }

@@ -9,7 +9,7 @@ use crate::world::ids::{ClientId, NodeId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
-use crate::world::store::{Component, PodObject, Revision, Touched};
+use crate::world::store::{Component, ModifiedObject, PodObject, Revision};
 use crate::world::tables::watch::ClientKind;
 
 /// The clients that receive watch events, and the state of deliveries to them.
@@ -92,7 +92,7 @@ impl Api {
         let (mut controllers, mut scheduler, mut proxies, mut kubelet) = (false, false, false, None);
         for touched in ctx.store.objects_in_last_write() {
             match touched {
-                Touched::Pod(pod) => {
+                ModifiedObject::Pod(pod) => {
                     controllers = true;
                     let now = ctx.store.pods().now(pod);
                     let same =
@@ -105,14 +105,16 @@ impl Api {
                         kubelet = kubelet.or(now.node);
                     }
                 }
-                Touched::Endpoint(_) => proxies = true,
-                Touched::Node(_) => (controllers, scheduler) = (true, true),
-                Touched::Budget(_) | Touched::Set(_) | Touched::Deployment(_) => controllers = true,
-                Touched::Volume(volume) => {
+                ModifiedObject::Endpoint(_) => proxies = true,
+                ModifiedObject::Node(_) => (controllers, scheduler) = (true, true),
+                ModifiedObject::Budget(_) | ModifiedObject::Set(_) | ModifiedObject::Deployment(_) => {
+                    controllers = true
+                }
+                ModifiedObject::Volume(volume) => {
                     controllers = true;
                     kubelet = kubelet.or(ctx.store.volume(volume).attached);
                 }
-                Touched::Lease(_) => {}
+                ModifiedObject::Lease(_) => {}
             }
         }
         let [manager, scheduling] = self.watchers.leader_clients;

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::admission::FailedWebhookCall;
-use crate::base::Pool;
+use crate::base::SlotPool;
 use crate::world::ids::{ClientId, MasterId, RequestId};
-use crate::world::messages::effects::Reply;
+use crate::world::messages::effects::ReplyPolicy;
 use crate::world::store::Change;
 
 /// An API write request in flight.
@@ -17,8 +17,8 @@ pub struct PendingRequest {
     pub server: MasterId,
     /// The requested write.
     pub change: Change,
-    /// Where to send the result. Set to `Reply::Never` once the client has been answered.
-    pub reply: Reply,
+    /// Where to send the result. Set to `ReplyPolicy::Never` once the client has been answered.
+    pub reply: ReplyPolicy,
     /// Whether an API server is processing the request and counts it among its requests in flight.
     pub taken: bool,
     /// Whether the request has already waited out the delay of an injected overload.
@@ -38,7 +38,7 @@ pub struct PendingRequest {
 #[derive(Clone, Debug, Default)]
 pub struct Requests {
     next_id: u32,
-    pending: Pool<Option<PendingRequest>>,
+    pending: SlotPool<Option<PendingRequest>>,
     in_flight_count: usize,
     /// Index into `pending` for each recent request, newest first. `None` marks a completed request.
     recent_indexes: VecDeque<Option<u32>>,
@@ -112,7 +112,7 @@ mod tests {
             client: ClientId(0),
             server: MasterId(0),
             change: Change::RemovePod { pod: PodId(0) },
-            reply: Reply::Never,
+            reply: ReplyPolicy::Never,
             taken: false,
             queued: false,
             proposed: false,

@@ -6,7 +6,7 @@
 use crate::base::{IdVec, Span, Time};
 use crate::engine::Draw;
 use crate::world::ids::MasterId;
-use crate::world::spec::{ApiBalancerSpec, Balance};
+use crate::world::spec::{ApiBalancerSpec, BalancingPolicy};
 
 /// The load balancer's state for one API server target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,7 +39,7 @@ impl ApiLoadBalancer {
     /// Returns the possible targets for a new connection: those in rotation, or all registered ones if none is and the
     /// load balancer fails open. With a virtual IP address, returns only its holder.
     pub(super) fn candidate_servers(&self, spec: &ApiBalancerSpec) -> Vec<MasterId> {
-        if let Balance::Held { preferred } = spec.balance {
+        if let BalancingPolicy::Held { preferred } = spec.balance {
             return self.virtual_ip_holder(preferred).into_iter().collect();
         }
         let used = self.targets_in_rotation();
@@ -76,11 +76,13 @@ impl ApiLoadBalancer {
         candidates.retain(|master| !already_tried.contains(master));
         let first = *candidates.first()?;
         let pick = match (spec.balance, self.last_picked_server) {
-            (Balance::Held { .. }, _) => first,
-            (Balance::Random, _) => candidates[make_rng().below(candidates.len() as u64) as usize],
+            (BalancingPolicy::Held { .. }, _) => first,
+            (BalancingPolicy::Random, _) => candidates[make_rng().below(candidates.len() as u64) as usize],
             // Round robin starts at a random target in each run.
-            (Balance::RoundRobin, None) => candidates[make_rng().below(candidates.len() as u64) as usize],
-            (Balance::RoundRobin, Some(last)) => *candidates.iter().find(|master| **master > last).unwrap_or(&first),
+            (BalancingPolicy::RoundRobin, None) => candidates[make_rng().below(candidates.len() as u64) as usize],
+            (BalancingPolicy::RoundRobin, Some(last)) => {
+                *candidates.iter().find(|master| **master > last).unwrap_or(&first)
+            }
         };
         self.last_picked_server = Some(pick);
         Some(pick)
@@ -126,7 +128,7 @@ mod tests {
     #[test]
     fn round_robin_spreads_connections_evenly_over_the_targets_in_rotation() {
         let mut fake = FakeCluster::new(small_spec(), 7);
-        fake.spec.control_plane.load_balancer.balance = Balance::RoundRobin;
+        fake.spec.control_plane.load_balancer.balance = BalancingPolicy::RoundRobin;
         let spec = fake.spec.control_plane.load_balancer.clone();
         let mut rotation = ApiLoadBalancer {
             backends: (0..3).map(|_| test_api_lb_target(true)).collect(),

@@ -10,7 +10,7 @@ use super::{Api, ApiEvent, ApiNotice, skew};
 use crate::base::{Span, Time, Version};
 use crate::world::ids::{ClientId, MasterId, NodeId, RequestId};
 use crate::world::messages::disturbance::Signal;
-use crate::world::messages::effects::{Ctx, Notice, Outcome, Reply, Request};
+use crate::world::messages::effects::{ApiResult, Ctx, Notice, ReplyPolicy, Request};
 use crate::world::messages::event::Event;
 use crate::world::messages::fact::Fact;
 use crate::world::purpose::Purpose;
@@ -128,7 +128,7 @@ impl Api {
 
     /// Handles etcd's result for a request, which is `Ok` if it was committed. For a committed request, returns the API
     /// server that processed it and the change that the store must now apply.
-    pub fn stored(&mut self, id: RequestId, result: Outcome, ctx: &mut Ctx<'_>) -> Option<(MasterId, Change)> {
+    pub fn stored(&mut self, id: RequestId, result: ApiResult, ctx: &mut Ctx<'_>) -> Option<(MasterId, Change)> {
         let pending = self.requests.get_mut(id)?;
         match result {
             Ok(()) => {}
@@ -157,12 +157,12 @@ impl Api {
     }
 
     /// Completes a request and responds to its client after the store has applied or rejected the committed change.
-    pub fn applied(&mut self, id: RequestId, result: Outcome, ctx: &mut Ctx<'_>) {
+    pub fn applied(&mut self, id: RequestId, result: ApiResult, ctx: &mut Ctx<'_>) {
         let Some(pending) = self.requests.remove(id) else { return };
         if pending.taken {
             self.release_request_slot(pending.server, ctx);
         }
-        if result.is_ok() && !matches!(pending.reply, Reply::Always(_)) {
+        if result.is_ok() && !matches!(pending.reply, ReplyPolicy::Always(_)) {
             return;
         }
         let back = ctx.now + self.sample_network_delay(pending.client, ctx);
@@ -175,7 +175,7 @@ impl Api {
         let Some(pending) = self.requests.get_mut(id) else { return };
         let (server, reply, taken) = (pending.server, pending.reply, pending.taken);
         if pending.proposed {
-            pending.reply = Reply::Never;
+            pending.reply = ReplyPolicy::Never;
             pending.taken = false;
         } else {
             self.requests.remove(id);
@@ -195,7 +195,7 @@ impl Api {
         self.exit_if_drained(server_id, ctx);
     }
 
-    fn send_response(reply: Reply, result: Outcome, at: Time, ctx: &mut Ctx<'_>) {
+    fn send_response(reply: ReplyPolicy, result: ApiResult, at: Time, ctx: &mut Ctx<'_>) {
         let business = |error| {
             matches!(
                 error,
@@ -214,8 +214,8 @@ impl Api {
             ctx.note(Fact::ApiFailed { error });
         }
         let to = match (reply, result) {
-            (Reply::Always(to), _) | (Reply::OnFailure(to), Err(_)) => to,
-            (Reply::OnFailure(_), Ok(())) | (Reply::Never, _) => return,
+            (ReplyPolicy::Always(to), _) | (ReplyPolicy::OnFailure(to), Err(_)) => to,
+            (ReplyPolicy::OnFailure(_), Ok(())) | (ReplyPolicy::Never, _) => return,
         };
         ctx.at(at, Event::Answer { to, result });
     }

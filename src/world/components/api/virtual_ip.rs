@@ -8,12 +8,12 @@ use crate::base::{Id, Name, Time};
 use crate::world::ids::MasterId;
 use crate::world::messages::effects::Ctx;
 use crate::world::purpose::Purpose;
-use crate::world::spec::Balance;
+use crate::world::spec::BalancingPolicy;
 
 impl Api {
     /// At the start of a run, assigns the virtual IP address to a random control-plane node.
     pub(super) fn assign_virtual_ip(&mut self, ctx: &Ctx<'_>) {
-        if let Balance::Held { .. } = ctx.spec.control_plane.load_balancer.balance {
+        if let BalancingPolicy::Held { .. } = ctx.spec.control_plane.load_balancer.balance {
             let mut draw = ctx.draw(Purpose::ServerPick, Name::new("api-address"), 0);
             self.load_balancer.last_picked_server =
                 Some(MasterId::from_index(draw.below(self.servers.len() as u64) as usize));
@@ -22,7 +22,7 @@ impl Api {
 
     /// Makes a control-plane node that is shutting down cleanly give up the API's virtual IP address.
     pub fn resigns(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
-        if let Balance::Held { .. } = ctx.spec.control_plane.load_balancer.balance {
+        if let BalancingPolicy::Held { .. } = ctx.spec.control_plane.load_balancer.balance {
             self.load_balancer.backends[master].released_virtual_ip = true;
             self.check_lb_health(master, ctx);
         }
@@ -34,9 +34,11 @@ impl Api {
         let name = Name::new("api-balancer").part(server_id.index() as u64);
         let mut draw = ctx.draw(Purpose::Balancer, name, u64::from(backend.health_generation));
         let at = match balancer.balance {
-            Balance::Held { .. } if backend.released_virtual_ip => ctx.now + balancer.deregistration.sample(&mut draw),
-            Balance::Held { .. } if !reachable => ctx.now + balancer.lease.sample(&mut draw),
-            Balance::Held { .. } | Balance::Random | Balance::RoundRobin => {
+            BalancingPolicy::Held { .. } if backend.released_virtual_ip => {
+                ctx.now + balancer.deregistration.sample(&mut draw)
+            }
+            BalancingPolicy::Held { .. } if !reachable => ctx.now + balancer.lease.sample(&mut draw),
+            BalancingPolicy::Held { .. } | BalancingPolicy::Random | BalancingPolicy::RoundRobin => {
                 self.load_balancer.health_threshold_reached_at(server_id, balancer, ctx.now, !reachable)
                     + balancer.propagation.sample(&mut draw)
             }
@@ -67,7 +69,7 @@ mod tests {
     fn world_with_virtual_ip(prefer_first: bool) -> World {
         let mut spec = small_spec();
         let balancer = &mut spec.control_plane.load_balancer;
-        balancer.balance = Balance::Held { preferred: prefer_first };
+        balancer.balance = BalancingPolicy::Held { preferred: prefer_first };
         balancer.lease = Dist::Fixed(Span::secs(50));
         World::begin(Arc::new(spec), 1).expect("it fits")
     }

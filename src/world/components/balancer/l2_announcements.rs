@@ -13,7 +13,7 @@ use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
 use crate::world::spec::{ExternalPolicy, L2Announcement, L2AnnouncerElection};
 use crate::world::store::{Endpoint, Revision};
-use crate::world::tables::targets::Target;
+use crate::world::tables::targets::LbTarget;
 
 /// How often a node that cannot reach the API tries to acquire an L2 announcement Lease. Source: Cilium,
 /// `leaseRetryPeriod`.
@@ -87,8 +87,8 @@ impl L2AnnouncementState {
     }
 
     /// Returns the node that receives traffic for the Service's layer 2 address, if there is one.
-    pub(super) fn traffic_target_of(&self, app: AppId) -> Option<Target> {
-        self.addresses.get(&app)?.traffic_target.map(Target::Node)
+    pub(super) fn traffic_target_of(&self, app: AppId) -> Option<LbTarget> {
+        self.addresses.get(&app)?.traffic_target.map(LbTarget::Node)
     }
 
     /// Elects the node that first announces each layer 2 address. Under the Local traffic policy, nodes with a local
@@ -212,7 +212,7 @@ impl L2AnnouncementState {
         );
         self.update_traffic_target(app, ctx);
         if let Some(previous) = address.announcing_node.filter(|_| holder != address.announcing_node) {
-            ctx.notify(Notice::Severed(app, Target::Node(previous)));
+            ctx.notify(Notice::Severed(app, LbTarget::Node(previous)));
         }
     }
 

@@ -18,13 +18,13 @@ use target_group::{LbTargetState, TargetGroup};
 use crate::base::{Collect, CopyOnWrite, Id, IdVec, Name, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, ClientId, NodeId, PodId, PoolId};
-use crate::world::messages::effects::{Ctx, Notice, Reply};
+use crate::world::messages::effects::{Ctx, Notice, ReplyPolicy};
 use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
 use crate::world::spec::{AppSpec, ExternalPolicy, OnDown, ServiceBalancerSpec};
 use crate::world::store::{Change, Endpoint, Phase, PodObject, Revision};
 use crate::world::tables::serving::Serving;
-use crate::world::tables::targets::{Target, TargetListChange};
+use crate::world::tables::targets::{LbTarget, TargetListChange};
 
 /// The period of the service controller's node sync. Source: `nodeSyncPeriod`, service controller.
 const LB_NODE_SYNC_PERIOD: Span = Span::secs(100);
@@ -125,14 +125,14 @@ impl Balancers {
     }
 
     /// The targets (nodes or pods) to which the workload's load balancer sends new connections.
-    pub fn used(&self, app: AppId) -> Vec<Target> {
+    pub fn used(&self, app: AppId) -> Vec<LbTarget> {
         let announced = || self.announced_addresses.traffic_target_of(app).into_iter().collect();
         self.apps[app].as_ref().map_or_else(announced, |balancer| balancer.group.active_targets())
     }
 
     /// Updates `targets`, the previous result for `app`, to the targets that now get new connections
     /// ([`Balancers::used`]). Returns the part that was replaced.
-    pub(crate) fn publish_targets(&mut self, app: AppId, targets: &mut Vec<Target>) -> TargetListChange {
+    pub(crate) fn publish_targets(&mut self, app: AppId, targets: &mut Vec<LbTarget>) -> TargetListChange {
         if let Some(group) = self.target_group_mut(app) {
             return group.publish_active_targets(targets);
         }
@@ -291,13 +291,13 @@ impl Balancers {
     /// Source: aws-load-balancer-controller `docs/deploy/pod_readiness_gate.md`.
     fn poll_readiness_gate(&self, app: AppId, target_index: u32, ctx: &mut Ctx<'_>) {
         let Some(backend) = self.backend(app, target_index) else { return };
-        let Target::Pod(pod) = backend.target else { return };
+        let LbTarget::Pod(pod) = backend.target else { return };
         let object = ctx.store.pods().now(pod);
         if object.gone || object.deleting.is_some() || object.phase != Phase::Gated {
             return;
         }
         if let Some((_, client)) = self.service_controller.filter(|_| backend.is_in_service()) {
-            ctx.write(client, Change::PodStatus { pod, phase: Phase::Running, ready: true }, Reply::Never);
+            ctx.write(client, Change::PodStatus { pod, phase: Phase::Running, ready: true }, ReplyPolicy::Never);
         }
         ctx.after(
             LB_TARGET_HEALTH_POLL_PERIOD,
@@ -420,7 +420,7 @@ impl ServiceBalancer {
         for &pod in wanted.symmetric_difference(&self.desired_pods) {
             let next_index = self.pod_indices.len() as u32;
             let index = *self.pod_indices.entry(pod).or_insert(next_index);
-            let (target, name) = (Target::Pod(pod), pods.name(pod));
+            let (target, name) = (LbTarget::Pod(pod), pods.name(pod));
             changes.push(LbTargetChange { index, target, name, should_register: wanted.contains(&pod) });
         }
         self.desired_pods = wanted;
@@ -463,14 +463,14 @@ fn set_lb_target_registration(group: &mut TargetGroup, app: AppId, index: u32, r
 
 /// Whether a health check of this target passes. A node passes if its node port answers and, under the Local policy, it
 /// has a local endpoint. Every target passes if health checks are disabled.
-fn passes_health_check(target: Target, app: AppId, spec: &ServiceBalancerSpec, ctx: &Ctx<'_>) -> bool {
+fn passes_health_check(target: LbTarget, app: AppId, spec: &ServiceBalancerSpec, ctx: &Ctx<'_>) -> bool {
     match target {
-        Target::Pod(_) | Target::Node(_) if spec.unhealthy == 0 => true,
-        Target::Pod(pod) => {
+        LbTarget::Pod(_) | LbTarget::Node(_) if spec.unhealthy == 0 => true,
+        LbTarget::Pod(pod) => {
             let node = ctx.store.pods().now(pod).node;
             node.is_some_and(|node| ctx.net.reaches(node)) && ctx.serving.answers(pod)
         }
-        Target::Node(node) => {
+        LbTarget::Node(node) => {
             let revision = ctx.rules.revision(node);
             let listed = |pod: &&PodId| ctx.store.pods().endpoint_at(**pod, revision) == Endpoint::Ready;
             let local =
@@ -482,9 +482,9 @@ fn passes_health_check(target: Target, app: AppId, spec: &ServiceBalancerSpec, c
 }
 
 /// Whether a health check of this target times out, rather than failing immediately.
-fn health_check_times_out(target: Target, ctx: &Ctx<'_>) -> bool {
+fn health_check_times_out(target: LbTarget, ctx: &Ctx<'_>) -> bool {
     match target {
-        Target::Node(node) => !ctx.net.reaches(node),
-        Target::Pod(pod) => ctx.serving.of(pod) == Serving::Silent,
+        LbTarget::Node(node) => !ctx.net.reaches(node),
+        LbTarget::Pod(pod) => ctx.serving.of(pod) == Serving::Silent,
     }
 }

@@ -5,15 +5,15 @@ use crate::base::{IdVec, Name};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, NodeId, PoolId};
 use crate::world::messages::effects::Ctx;
-use crate::world::store::{NodeReady, Revision, Touched};
-use crate::world::tables::targets::Target;
+use crate::world::store::{ModifiedObject, NodeReady, Revision};
+use crate::world::tables::targets::LbTarget;
 
 /// A node or pod that the service controller must register with, or deregister from, a load balancer.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LbTargetChange {
     /// The target's index in its target group. For a new target, this is the next free index.
     pub(super) index: u32,
-    pub(super) target: Target,
+    pub(super) target: LbTarget,
     /// The stable name of the target node or pod, which seeds its random samples.
     pub(super) name: Name,
     pub(super) should_register: bool,
@@ -65,7 +65,7 @@ impl NodeTargets {
     /// Re-evaluates which changed nodes are load balancer targets. Returns the target changes, sorted by target index.
     pub(super) fn sync(&mut self, behaviour: &Behaviour, ctx: &Ctx<'_>) -> Vec<LbTargetChange> {
         let now = ctx.store.revision();
-        let node_of = |touched| if let Touched::Node(node) = touched { Some(node) } else { None };
+        let node_of = |touched| if let ModifiedObject::Node(node) = touched { Some(node) } else { None };
         let mut changed: Vec<NodeId> =
             match self.synced_revision.replace(now).and_then(|from| ctx.store.touched(from, now)) {
                 Some(touched) => touched.filter_map(node_of).collect(),
@@ -86,7 +86,7 @@ impl NodeTargets {
                 self.assigned_index_count = self.assigned_index_count.max(index + 1);
                 changes.push(LbTargetChange {
                     index,
-                    target: Target::Node(id),
+                    target: LbTarget::Node(id),
                     name: node.name,
                     should_register: is_wanted,
                 });

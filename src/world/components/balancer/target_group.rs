@@ -3,11 +3,11 @@
 use std::ops::Range;
 
 use crate::base::{Name, Time};
-use crate::world::tables::targets::{Target, TargetListChange};
+use crate::world::tables::targets::{LbTarget, TargetListChange};
 
 #[derive(Clone, Debug)]
 pub(super) struct LbTargetState {
-    pub(super) target: Target,
+    pub(super) target: LbTarget,
     /// The target's stable name, which seeds its random samples.
     pub(super) name: Name,
     /// The load balancer checks this target's health at `health_check_offset + k * interval`, for any integer `k`.
@@ -29,7 +29,7 @@ pub(super) struct LbTargetState {
 
 impl LbTargetState {
     /// Creates a target that the service controller has not selected or registered yet.
-    pub(super) fn new(target: Target, name: Name, health_check_offset: Time) -> LbTargetState {
+    pub(super) fn new(target: LbTarget, name: Name, health_check_offset: Time) -> LbTargetState {
         LbTargetState {
             target,
             name,
@@ -92,7 +92,7 @@ impl TargetGroup {
     }
 
     /// The targets that receive new connections.
-    pub(super) fn active_targets(&self) -> Vec<Target> {
+    pub(super) fn active_targets(&self) -> Vec<LbTarget> {
         let active = self.backends.iter().filter(|backend| backend.is_active(self.is_failing_open()));
         active.map(|backend| backend.target).collect()
     }
@@ -119,7 +119,7 @@ impl TargetGroup {
 
     /// Updates `targets`, the result of the previous call, to the targets that now receive new connections. Returns the
     /// part of the list that was replaced.
-    pub(super) fn publish_active_targets(&mut self, targets: &mut Vec<Target>) -> TargetListChange {
+    pub(super) fn publish_active_targets(&mut self, targets: &mut Vec<LbTarget>) -> TargetListChange {
         let is_open = self.is_failing_open();
         let mut changed = self.changed_index_range.take().unwrap_or_default();
         if std::mem::replace(&mut self.was_failing_open, is_open) != is_open {
@@ -151,7 +151,7 @@ mod tests {
             steps in prop::collection::vec((0..TEST_LB_TARGET_COUNT, any::<[bool; 3]>()), 0..60),
         ) {
             let mut group = TargetGroup::new(fail_open);
-            let backend = |node| LbTargetState::new(Target::Node(NodeId(node)), Name::default(), Time::ZERO);
+            let backend = |node| LbTargetState::new(LbTarget::Node(NodeId(node)), Name::default(), Time::ZERO);
             group.backends.extend((0..TEST_LB_TARGET_COUNT).map(backend));
             let (mut targets, mut copy) = (Vec::new(), Vec::new());
             for (index, [is_registered, is_in_service, publishes]) in steps {

@@ -79,7 +79,7 @@ impl Harness {
             self.fake.now = popped.at;
             let Event::Balancer(event) = popped.event else { panic!("only load balancers are in this scene") };
             self.balancers.step(event, &mut self.fake.ctx());
-            if self.balancers.used(TEST_WORKLOAD_ID).contains(&Target::Node(node)) {
+            if self.balancers.used(TEST_WORKLOAD_ID).contains(&LbTarget::Node(node)) {
                 return Some(self.fake.now.since(Time::ZERO).as_secs_f64());
             }
         }
@@ -91,7 +91,7 @@ impl Harness {
 #[test]
 fn nodes_without_a_pod_get_no_lb_traffic_under_the_local_traffic_policy() {
     let nodes = |policy| Harness::new(policy, 3).balancers.used(TEST_WORKLOAD_ID);
-    assert_eq!(nodes(ExternalPolicy::Local), [Target::Node(NodeId(0))]);
+    assert_eq!(nodes(ExternalPolicy::Local), [LbTarget::Node(NodeId(0))]);
     assert_eq!(nodes(ExternalPolicy::Cluster).len(), 3);
 }
 

@@ -8,7 +8,7 @@ use crate::world::messages::effects::Ctx;
 /// A temporary condition that prevents node groups from launching instances.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Trouble {
+pub enum LaunchProblem {
     /// The cloud account's instance quota is exhausted.
     Quota,
     /// A zone has no capacity for any node group.
@@ -20,7 +20,7 @@ pub enum Trouble {
 /// A defect in an instance's image or start-up script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Flaw {
+pub enum InstanceDefect {
     /// The instance does not boot.
     NeverBoots,
     /// The kubelet runs but cannot register, as with a wrong bootstrap token, CA or endpoint.
@@ -33,15 +33,15 @@ pub enum Flaw {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CloudDisturbance {
     /// Starts a condition that prevents instance launches.
-    Trouble(Trouble),
+    Trouble(LaunchProblem),
     /// Ends a condition that prevents instance launches.
-    Mends(Trouble),
+    Mends(LaunchProblem),
     /// Adds or removes a defect in the image that a node group launches.
     FlawedImage {
         /// The node pool, or `None` for the control plane.
         pool: Option<PoolId>,
         /// The defect of the image.
-        flaw: Flaw,
+        flaw: InstanceDefect,
         /// `true` adds the image defect, and `false` removes it.
         is: bool,
     },

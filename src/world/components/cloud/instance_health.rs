@@ -1,6 +1,6 @@
 //! Instance health after launch: defective images, hanging boots, flapping network links and node group health checks.
 
-use super::{Cloud, CloudEvent, CloudNotice, Flaw, node_group_spec};
+use super::{Cloud, CloudEvent, CloudNotice, InstanceDefect, node_group_spec};
 use crate::base::{Name, Span};
 use crate::world::ids::{NodeId, PoolId};
 use crate::world::messages::effects::{Ctx, Notice};
@@ -20,9 +20,9 @@ struct FlappingLink {
 #[derive(Clone, Debug, Default)]
 pub(super) struct InstanceHealth {
     /// The defect, if any, in each node group's current image.
-    image_defects: Vec<(Option<PoolId>, Flaw)>,
+    image_defects: Vec<(Option<PoolId>, InstanceDefect)>,
     /// Instances launched from a defective image.
-    instance_defects: Vec<(NodeId, Flaw)>,
+    instance_defects: Vec<(NodeId, InstanceDefect)>,
     /// Instances with a hanging-boot fault. The flag is true if a boot is hanging now.
     boot_hang_faults: Vec<(NodeId, bool)>,
     flapping_links: Vec<FlappingLink>,
@@ -47,7 +47,7 @@ impl InstanceHealth {
     /// Records that an instance starts booting. Returns whether the boot will complete.
     pub(super) fn try_begin_boot(&mut self, node: NodeId) -> bool {
         self.set_instance_up(node, false);
-        if self.instance_defects.contains(&(node, Flaw::NeverBoots)) {
+        if self.instance_defects.contains(&(node, InstanceDefect::NeverBoots)) {
             return false;
         }
         match self.boot_hang_faults.iter_mut().find(|(other, _)| *other == node) {
@@ -76,7 +76,7 @@ impl InstanceHealth {
 
 impl Cloud {
     /// Adds (`is`) or removes a defect in a node group's image. Instances already launched are unaffected.
-    pub fn image_is_flawed(&mut self, pool: Option<PoolId>, flaw: Flaw, is: bool) {
+    pub fn image_is_flawed(&mut self, pool: Option<PoolId>, flaw: InstanceDefect, is: bool) {
         self.health.image_defects.retain(|(other, _)| *other != pool);
         if is {
             self.health.image_defects.push((pool, flaw));
@@ -84,7 +84,7 @@ impl Cloud {
     }
 
     /// The image defect that an instance was launched with, if any.
-    pub fn flaw(&self, node: NodeId) -> Option<Flaw> {
+    pub fn flaw(&self, node: NodeId) -> Option<InstanceDefect> {
         self.health.instance_defects.iter().find(|(other, _)| *other == node).map(|(_, flaw)| *flaw)
     }
 

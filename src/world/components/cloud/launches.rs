@@ -5,11 +5,11 @@
 //! InstanceLimitExceeded) and "Availability Zone distribution" (another zone when one fails); Compute Engine, "Creating
 //! managed instances" (a group retries a failed creation with increasing back-off).
 
-use super::{Cloud, CloudEvent, Trouble, node_group_spec};
+use super::{Cloud, CloudEvent, LaunchProblem, node_group_spec};
 use crate::world::ids::{NodeId, PoolId, ZoneId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
-use crate::world::messages::fact::{Fact, Refusal};
+use crate::world::messages::fact::{Fact, LaunchFailure};
 use crate::world::messages::reported::RefusedLaunch;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,7 +22,7 @@ pub(super) enum LaunchRequest {
 /// Launch state of all node groups: conditions that block launches, and requests waiting for a retry.
 #[derive(Clone, Debug, Default)]
 pub(super) struct InstanceLaunchState {
-    launch_blockers: Vec<Trouble>,
+    launch_blockers: Vec<LaunchProblem>,
     /// Instances that are shutting down. They still count against the quota and zone capacity.
     stopping_instances: Vec<NodeId>,
     /// Failed instance launches that await a retry, each with its failure count. `refused_launches` lists the same
@@ -53,11 +53,11 @@ impl InstanceLaunchState {
 
 impl Cloud {
     /// Starts a condition that prevents instance launches.
-    pub fn trouble_begins(&mut self, trouble: Trouble) {
+    pub fn trouble_begins(&mut self, trouble: LaunchProblem) {
         self.launches.launch_blockers.push(trouble);
     }
     /// Ends a condition that prevents instance launches, and lets node pools rebalance their zones.
-    pub fn trouble_ends(&mut self, trouble: Trouble, ctx: &mut Ctx<'_>) {
+    pub fn trouble_ends(&mut self, trouble: LaunchProblem, ctx: &mut Ctx<'_>) {
         if let Some(at) = self.launches.launch_blockers.iter().position(|other| *other == trouble) {
             self.launches.launch_blockers.remove(at);
         }
@@ -129,26 +129,26 @@ impl Cloud {
         pool: Option<PoolId>,
         preferred_zone: ZoneId,
         ctx: &Ctx<'_>,
-    ) -> Result<ZoneId, Refusal> {
+    ) -> Result<ZoneId, LaunchFailure> {
         let launches = &self.launches;
         let machines =
             || self.instances.iter().filter(|machine| machine.running).count() + launches.stopping_instances.len();
         let spent = ctx.spec.quota.is_some_and(|quota| machines() >= quota as usize);
-        if spent || launches.launch_blockers.contains(&Trouble::Quota) {
-            return Err(Refusal::Quota);
+        if spent || launches.launch_blockers.contains(&LaunchProblem::Quota) {
+            return Err(LaunchFailure::Quota);
         }
         let holds_addresses =
             |node: NodeId| self.instances[node].running || launches.stopping_instances.contains(&node);
         let nodes =
             |of| self.instances.entries().filter(|(id, it)| it.pool == Some(of) && holds_addresses(*id)).count();
         let is_subnet_full = ctx.store.layout().first_full_subnet(pool, |of| nodes(of) as u64).is_some();
-        if is_subnet_full || launches.launch_blockers.contains(&Trouble::Group(pool)) {
-            return Err(Refusal::Failed);
+        if is_subnet_full || launches.launch_blockers.contains(&LaunchProblem::Group(pool)) {
+            return Err(LaunchFailure::Failed);
         }
         let asked = node_group_spec(pool, ctx);
         let has_room = |preferred_zone: ZoneId| {
             let full = asked.zone_capacity.is_some_and(|most| self.instances_in_zone(pool, preferred_zone) >= most);
-            !full && !launches.launch_blockers.contains(&Trouble::Zone(preferred_zone))
+            !full && !launches.launch_blockers.contains(&LaunchProblem::Zone(preferred_zone))
         };
         if has_room(preferred_zone) {
             return Ok(preferred_zone);
@@ -158,7 +158,7 @@ impl Cloud {
             .layout()
             .launch_zones(ctx.spec, pool)
             .filter(|other| asked.zone_fallback && *other != preferred_zone && has_room(*other));
-        others.min_by_key(|other| (self.instances_in_zone(pool, *other), *other)).ok_or(Refusal::Zone)
+        others.min_by_key(|other| (self.instances_in_zone(pool, *other), *other)).ok_or(LaunchFailure::Zone)
     }
 
     /// The number of a node group's instances in a zone, including those that are shutting down.

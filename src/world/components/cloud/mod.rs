@@ -17,7 +17,7 @@ use crate::world::purpose::Purpose;
 use crate::world::spec::{MachineSpec, NodeGroupSpec};
 use crate::world::tables::instance_index::InstanceIndex;
 use extra_capacity::SurgeCapacityUsage;
-pub use faults::{CloudDisturbance, Flaw, Trouble};
+pub use faults::{CloudDisturbance, InstanceDefect, InstanceDefect as Flaw, LaunchProblem, LaunchProblem as Trouble};
 use instance_health::InstanceHealth;
 use launches::{InstanceLaunchState, LaunchRequest};
 use rebalance::ZoneRebalancingState;

@@ -13,7 +13,7 @@ use crate::world::ids::{NodeId, PoolId, ZoneId};
 use crate::world::messages::effects::{Ctx, Notice};
 use crate::world::messages::event::Event;
 use crate::world::messages::reported::Instance;
-use crate::world::scale_in::leavers;
+use crate::world::scale_in::instances_to_terminate;
 
 /// Delay from when a node group can rebalance until it starts. Estimate: groups check at most every few minutes.
 const ZONE_REBALANCE_DELAY: Span = Span::mins(1);
@@ -81,7 +81,7 @@ impl Cloud {
     /// Second rebalancing step: takes an instance out of the zone that has the most.
     pub(super) fn remove_from_largest_zone(&mut self, pool: PoolId, ctx: &mut Ctx<'_>) {
         let policy = ctx.spec.pools[pool].group.scale_in;
-        for node in leavers(&self.instances, pool, policy, 1) {
+        for node in instances_to_terminate(&self.instances, pool, policy, 1) {
             self.pool_size_deltas[pool] -= 1;
             self.instances[node].detached = true;
             self.instance_index.remove_from_node_group(Some(pool), node);

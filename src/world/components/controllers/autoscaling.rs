@@ -8,7 +8,7 @@ use super::ControllersEvent;
 use super::context::ControllerContext;
 use crate::base::{Span, Time};
 use crate::world::ids::AppId;
-use crate::world::messages::effects::{Ctx, Reply};
+use crate::world::messages::effects::{Ctx, ReplyPolicy};
 use crate::world::messages::event::Event;
 use crate::world::spec::HpaSpec;
 use crate::world::store::Change;
@@ -164,7 +164,7 @@ impl HpaController {
             self.schedule_sync(at, until, manager, ctx);
         }
         if next != current {
-            ctx.write(manager.client, Change::Scale { app, replicas: next }, Reply::Never);
+            ctx.write(manager.client, Change::Scale { app, replicas: next }, ReplyPolicy::Never);
             // The next HPA sync checks whether the scale request succeeded and whether more scaling is needed.
             self.schedule_sync(at, ctx.now + HPA_SYNC_PERIOD, manager, ctx);
         }

@@ -4,10 +4,10 @@ use crate::base::{Id, IdVec, Name, Version};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{ClientId, MasterId, NodeId, PodId, PoolId, ZoneId};
 use crate::world::lease::pack_reply_token;
-use crate::world::messages::effects::{Ctx, Reply, ReplyTo};
+use crate::world::messages::effects::{Ctx, ReplyPolicy, ReplyTo};
 use crate::world::store::{Change, NodeObject, PodObject, Revision};
 
-use super::Key;
+use super::ReconcileKey;
 
 /// What the controllers know about a node's instance in addition to its Node object.
 #[derive(Clone, Copy, Debug)]
@@ -41,7 +41,7 @@ pub(super) enum NonWorkqueueWrite {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ApiWriteOrigin {
     /// A write made while reconciling this work queue key.
-    Reconcile(Key),
+    Reconcile(ReconcileKey),
     /// A write outside the work queues, concerning this node.
     Unqueued(NonWorkqueueWrite, NodeId),
 }
@@ -77,16 +77,20 @@ impl ControllerContext<'_> {
     }
     /// Sends a write for work queue key `key`. The response is decoded as [`ApiWriteOrigin::Reconcile`]. The caller
     /// must also record the write with `Workqueue::record_write_sent`.
-    pub(super) fn write_for_queue_key(&self, key: Key, change: Change, ctx: &mut Ctx<'_>) {
+    pub(super) fn write_for_queue_key(&self, key: ReconcileKey, change: Change, ctx: &mut Ctx<'_>) {
         let (kind, index) = match key {
-            Key::Deployment(app) => (1, app.index()),
-            Key::Endpoints(app) => (2, app.index()),
-            Key::Set(set) => (3, set.index()),
-            Key::Budget(budget) => (4, budget.index()),
-            Key::Taints(node) => (5, node.index()),
+            ReconcileKey::Deployment(app) => (1, app.index()),
+            ReconcileKey::Endpoints(app) => (2, app.index()),
+            ReconcileKey::Set(set) => (3, set.index()),
+            ReconcileKey::Budget(budget) => (4, budget.index()),
+            ReconcileKey::Taints(node) => (5, node.index()),
         };
         let token = pack_reply_token(kind, self.incarnation, index);
-        ctx.write(self.client, change, Reply::Always(ReplyTo::Controllers { master: self.control_plane_node, token }));
+        ctx.write(
+            self.client,
+            change,
+            ReplyPolicy::Always(ReplyTo::Controllers { master: self.control_plane_node, token }),
+        );
     }
     /// Sends a write outside the work queues. Only a failure produces a response, which is decoded as
     /// [`ApiWriteOrigin::Unqueued`].
@@ -104,7 +108,7 @@ impl ControllerContext<'_> {
         ctx.write(
             self.client,
             change,
-            Reply::OnFailure(ReplyTo::Controllers { master: self.control_plane_node, token }),
+            ReplyPolicy::OnFailure(ReplyTo::Controllers { master: self.control_plane_node, token }),
         );
     }
 }
@@ -114,11 +118,11 @@ impl ControllerContext<'_> {
 pub(super) fn decode_write_token(kind: u32, index: usize) -> Option<ApiWriteOrigin> {
     let node = NodeId::from_index(index);
     Some(match kind {
-        1 => ApiWriteOrigin::Reconcile(Key::Deployment(Id::from_index(index))),
-        2 => ApiWriteOrigin::Reconcile(Key::Endpoints(Id::from_index(index))),
-        3 => ApiWriteOrigin::Reconcile(Key::Set(Id::from_index(index))),
-        4 => ApiWriteOrigin::Reconcile(Key::Budget(Id::from_index(index))),
-        5 => ApiWriteOrigin::Reconcile(Key::Taints(node)),
+        1 => ApiWriteOrigin::Reconcile(ReconcileKey::Deployment(Id::from_index(index))),
+        2 => ApiWriteOrigin::Reconcile(ReconcileKey::Endpoints(Id::from_index(index))),
+        3 => ApiWriteOrigin::Reconcile(ReconcileKey::Set(Id::from_index(index))),
+        4 => ApiWriteOrigin::Reconcile(ReconcileKey::Budget(Id::from_index(index))),
+        5 => ApiWriteOrigin::Reconcile(ReconcileKey::Taints(node)),
         6 => ApiWriteOrigin::Unqueued(NonWorkqueueWrite::MarkNodeUnknown, node),
         7 => ApiWriteOrigin::Unqueued(NonWorkqueueWrite::MarkPodNotReady, node),
         8 => ApiWriteOrigin::Unqueued(NonWorkqueueWrite::TaintEviction, node),

@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use super::cache::{PodCache, PodChange};
 use super::context::ControllerContext;
 use super::workqueue::Workqueue;
-use super::{ControllersEvent, Key};
+use super::{ControllersEvent, ReconcileKey};
 use crate::base::{Id, IdVec, Time};
 use crate::world::ids::{AppId, NodeId, PodId, SetId};
 use crate::world::messages::effects::Ctx;
@@ -109,7 +109,7 @@ impl DaemonSetController {
             let suits = ctx.store.node_allows_workload(ctx.spec, *app, node, manager.instances[node].pool);
             if suits && daemon.counts_mut(node).active == 0 {
                 daemon.dirty_nodes.insert(node);
-                queue.add(Key::Deployment(*app), manager, ctx);
+                queue.add(ReconcileKey::Deployment(*app), manager, ctx);
             }
         }
     }
@@ -123,7 +123,7 @@ impl DaemonSetController {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
-        let (store, key) = (ctx.store, Key::Deployment(app));
+        let (store, key) = (ctx.store, ReconcileKey::Deployment(app));
         let Some(heard) = store.deployments().at(app, manager.watch_revision) else { return };
         let of_template = |set: &&SetId| store.sets().now(**set).template == heard.template;
         let Some(newest) = heard.sets.iter().find(of_template).copied() else {
@@ -212,8 +212,8 @@ impl DaemonSetState {
         ctx: &mut Ctx<'_>,
     ) {
         self.expected_creations.insert(node);
-        queue.record_write_sent(Key::Deployment(app));
-        manager.write_for_queue_key(Key::Deployment(app), Change::CreatePodAt { set, index: node.0 }, ctx);
+        queue.record_write_sent(ReconcileKey::Deployment(app));
+        manager.write_for_queue_key(ReconcileKey::Deployment(app), Change::CreatePodAt { set, index: node.0 }, ctx);
     }
 }
 

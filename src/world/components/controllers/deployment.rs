@@ -2,7 +2,7 @@
 //!
 //! Source: `pkg/controller/deployment/deployment_controller.go`, `sync.go`, `rolling.go`, `recreate.go`.
 
-use super::Key;
+use super::ReconcileKey;
 use super::cache::{PodCache, is_terminal_phase};
 use super::context::ControllerContext;
 use super::rolling::{self, ReplicaCounts, RolloutStep};
@@ -11,7 +11,7 @@ use crate::base::{Id, Time};
 use crate::world::ids::{AppId, PodId, SetId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
-use crate::world::spec::{AppSpec, Keeper, RolloutKind, RolloutSpec};
+use crate::world::spec::{AppSpec, PodController, RolloutKind, RolloutSpec};
 use crate::world::store::Change;
 
 #[derive(Clone, Debug, Default)]
@@ -46,7 +46,7 @@ impl ObservedDeployment {
 /// Whether the Deployment controller manages this workload. False for Jobs, bare pods and workloads managed by a
 /// progressive delivery tool.
 fn is_managed_by_deployment_controller(app: &AppSpec) -> bool {
-    !app.delivered && app.keeper == Keeper::Controller
+    !app.delivered && app.keeper == PodController::Controller
 }
 
 /// Whether the Deployment's ReplicaSets are not yet at their final sizes. Pod changes matter to the controller only
@@ -81,7 +81,7 @@ impl DeploymentController {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
-        let key = Key::Deployment(app);
+        let key = ReconcileKey::Deployment(app);
         if !is_managed_by_deployment_controller(&ctx.spec.apps[app]) {
             return;
         }
@@ -199,7 +199,7 @@ fn scale_down_for_recreate(
         .copied()
         .collect();
     if old.iter().any(|(_, _, replicas)| *replicas > 0) {
-        scale_replica_sets(Key::Deployment(app), &old, &vec![0; old.len()], queue, manager, ctx);
+        scale_replica_sets(ReconcileKey::Deployment(app), &old, &vec![0; old.len()], queue, manager, ctx);
         return true;
     }
     let is_old = |set: SetId| old.iter().any(|(other, ..)| *other == set);
@@ -209,7 +209,7 @@ fn scale_down_for_recreate(
 }
 
 fn scale_replica_sets(
-    key: Key,
+    key: ReconcileKey,
     sets: &[(SetId, u32, u32)],
     target_sizes: &[u32],
     queue: &mut Workqueue,

@@ -6,13 +6,13 @@
 use super::cache::PodCache;
 use super::context::ControllerContext;
 use super::workqueue::Workqueue;
-use super::{ControllersEvent, Key};
+use super::{ControllersEvent, ReconcileKey};
 use crate::base::{Id, IntOrPercent, Span, Time};
 use crate::world::ids::BudgetId;
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
-use crate::world::spec::{BudgetRule, BudgetSpec, Keeper};
-use crate::world::store::{BudgetObject, Change, Disrupted};
+use crate::world::spec::{PdbRule, PdbSpec, PodController};
+use crate::world::store::{Change, DisruptedPod, PdbObject};
 
 /// If a pod's eviction was granted but its deletion has not begun after this long, it counts as healthy again.
 /// Source: `disruption.go` `DeletionTimeout`.
@@ -29,14 +29,14 @@ pub(super) struct PdbPodCounts {
 }
 
 /// Computes a PDB's status as (`expectedPods`, `desiredHealthy`, `disruptionsAllowed`).
-pub(super) fn compute_pdb_status(rule: BudgetRule, counts: PdbPodCounts) -> (u32, u32, u32) {
+pub(super) fn compute_pdb_status(rule: PdbRule, counts: PdbPodCounts) -> (u32, u32, u32) {
     let (expected, desired) = match rule {
-        BudgetRule::MaxUnavailable(most) => (
+        PdbRule::MaxUnavailable(most) => (
             counts.expected_replicas,
             counts.expected_replicas.saturating_sub(most.of_rounding_up(counts.expected_replicas)),
         ),
-        BudgetRule::MinAvailable(IntOrPercent::Int(least)) => (counts.pods, least),
-        BudgetRule::MinAvailable(least @ IntOrPercent::Percent(_)) => {
+        PdbRule::MinAvailable(IntOrPercent::Int(least)) => (counts.pods, least),
+        PdbRule::MinAvailable(least @ IntOrPercent::Percent(_)) => {
             (counts.expected_replicas, least.of_rounding_up(counts.expected_replicas))
         }
     };
@@ -50,11 +50,11 @@ pub(super) fn desired_pdb_status(
     cache: &PodCache,
     manager: &ControllerContext<'_>,
     ctx: &Ctx<'_>,
-) -> Option<(BudgetObject, Option<Time>)> {
+) -> Option<(PdbObject, Option<Time>)> {
     let asked = ctx.spec.budgets.get(pdb_id.index())?;
     let known = ctx.store.budgets().at(pdb_id, manager.watch_revision)?;
     let mut census = count_pdb_pods(asked, cache, manager, ctx);
-    let mut disrupted: Vec<Disrupted> = Vec::new();
+    let mut disrupted: Vec<DisruptedPod> = Vec::new();
     for entry in &known.disrupted {
         let Some(pod) = manager.cached_pod(entry.pod, ctx).filter(|pod| pod.deleting.is_none()) else { continue };
         if entry.at + EVICTED_POD_DELETE_TIMEOUT >= ctx.now {
@@ -67,28 +67,28 @@ pub(super) fn desired_pdb_status(
     let recheck = disrupted.iter().map(|entry| entry.at + EVICTED_POD_DELETE_TIMEOUT).min();
     let (expected, desired, allowed) = compute_pdb_status(asked.rule, census);
     let allowed = if lacks_scale_subresource(asked, ctx) { 0 } else { allowed };
-    Some((BudgetObject { allowed, healthy: census.healthy, desired, expected, disrupted }, recheck))
+    Some((PdbObject { allowed, healthy: census.healthy, desired, expected, disrupted }, recheck))
 }
 
 /// Whether the PDB's rule needs a replica count but it selects a DaemonSet or Job, which has no scale subresource. The
 /// sync then fails (`getExpectedScale`) and no disruptions are allowed (`failSafe`).
-fn lacks_scale_subresource(pdb: &BudgetSpec, ctx: &Ctx<'_>) -> bool {
-    let by_scale = !matches!(pdb.rule, BudgetRule::MinAvailable(IntOrPercent::Int(_)));
+fn lacks_scale_subresource(pdb: &PdbSpec, ctx: &Ctx<'_>) -> bool {
+    let by_scale = !matches!(pdb.rule, PdbRule::MinAvailable(IntOrPercent::Int(_)));
     by_scale
         && pdb.apps.iter().any(|app| {
             let app = &ctx.spec.apps[*app];
-            app.is_daemon() || app.keeper == Keeper::Job
+            app.is_daemon() || app.keeper == PodController::Job
         })
 }
 
-fn count_pdb_pods(pdb: &BudgetSpec, cache: &PodCache, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> PdbPodCounts {
+fn count_pdb_pods(pdb: &PdbSpec, cache: &PodCache, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> PdbPodCounts {
     let mut census = PdbPodCounts::default();
     for app in &pdb.apps {
         let count = cache.workload_counts(*app);
         census.pods += count.total;
         census.healthy += count.healthy;
         // Pods without a controller do not add to the expected scale (`getExpectedScale`, unmanagedPods).
-        if count.total > 0 && ctx.spec.apps[*app].keeper != Keeper::Nobody {
+        if count.total > 0 && ctx.spec.apps[*app].keeper != PodController::Nobody {
             census.expected_replicas +=
                 ctx.store.deployments().at(*app, manager.watch_revision).map_or(0, |deployment| deployment.replicas);
         }
@@ -103,12 +103,12 @@ pub(super) fn enqueue_pdb_if_stale(
     manager: &ControllerContext<'_>,
     ctx: &mut Ctx<'_>,
 ) {
-    if queue.is_queued_or_dirty(Key::Budget(pdb_id)) {
+    if queue.is_queued_or_dirty(ReconcileKey::Budget(pdb_id)) {
         return;
     }
     let Some((status, _)) = desired_pdb_status(pdb_id, cache, manager, ctx) else { return };
     if ctx.store.budgets().at(pdb_id, manager.watch_revision) != Some(&status) {
-        queue.add(Key::Budget(pdb_id), manager, ctx);
+        queue.add(ReconcileKey::Budget(pdb_id), manager, ctx);
     }
 }
 
@@ -134,10 +134,10 @@ pub(super) fn reconcile_pdb(
     let since = ctx.store.budgets().since(pdb_id);
     // The write fails with a conflict if the PDB has changed since the revision that the controller read.
     let known = if since <= manager.watch_revision { since } else { manager.watch_revision };
-    let BudgetObject { allowed, healthy, desired, expected, disrupted } = status;
+    let PdbObject { allowed, healthy, desired, expected, disrupted } = status;
     let change = Change::BudgetStatus { budget: pdb_id, allowed, healthy, desired, expected, disrupted, known };
-    queue.record_write_sent(Key::Budget(pdb_id));
-    manager.write_for_queue_key(Key::Budget(pdb_id), change, ctx);
+    queue.record_write_sent(ReconcileKey::Budget(pdb_id));
+    manager.write_for_queue_key(ReconcileKey::Budget(pdb_id), change, ctx);
 }
 
 #[cfg(test)]
@@ -145,14 +145,14 @@ mod tests {
     use super::*;
 
     /// Reference implementation of `compute_pdb_status`, written from the PodDisruptionBudget documentation.
-    fn reference_pdb_status(rule: BudgetRule, pods: u32, scale: u32, healthy: u32) -> (u32, u32, u32) {
+    fn reference_pdb_status(rule: PdbRule, pods: u32, scale: u32, healthy: u32) -> (u32, u32, u32) {
         let up = |percent: u32| (1..=scale.max(1) * 3).find(|n| n * 100 >= scale * percent).unwrap_or(0);
         let share = |percent: u32| if scale * percent == 0 { 0 } else { up(percent) };
         let (expected, desired) = match rule {
-            BudgetRule::MinAvailable(IntOrPercent::Int(n)) => (pods, n),
-            BudgetRule::MinAvailable(IntOrPercent::Percent(p)) => (scale, share(p)),
-            BudgetRule::MaxUnavailable(IntOrPercent::Int(n)) => (scale, scale - n.min(scale)),
-            BudgetRule::MaxUnavailable(IntOrPercent::Percent(p)) => (scale, scale - share(p).min(scale)),
+            PdbRule::MinAvailable(IntOrPercent::Int(n)) => (pods, n),
+            PdbRule::MinAvailable(IntOrPercent::Percent(p)) => (scale, share(p)),
+            PdbRule::MaxUnavailable(IntOrPercent::Int(n)) => (scale, scale - n.min(scale)),
+            PdbRule::MaxUnavailable(IntOrPercent::Percent(p)) => (scale, scale - share(p).min(scale)),
         };
         let spare = i64::from(healthy) - i64::from(desired);
         (expected, desired, if expected == 0 || spare < 0 { 0 } else { spare as u32 })
@@ -168,10 +168,10 @@ mod tests {
                         for p in [0, 1, 10, 25, 33, 50, 67, 99, 100, 120] {
                             let pods = if scale == 0 { 0 } else { scale + terminating };
                             for rule in [
-                                BudgetRule::MinAvailable(IntOrPercent::Int(n)),
-                                BudgetRule::MaxUnavailable(IntOrPercent::Int(n)),
-                                BudgetRule::MinAvailable(IntOrPercent::Percent(p)),
-                                BudgetRule::MaxUnavailable(IntOrPercent::Percent(p)),
+                                PdbRule::MinAvailable(IntOrPercent::Int(n)),
+                                PdbRule::MaxUnavailable(IntOrPercent::Int(n)),
+                                PdbRule::MinAvailable(IntOrPercent::Percent(p)),
+                                PdbRule::MaxUnavailable(IntOrPercent::Percent(p)),
                             ] {
                                 let census = PdbPodCounts { pods, expected_replicas: scale, healthy };
                                 let want = reference_pdb_status(rule, pods, scale, healthy);
@@ -191,8 +191,8 @@ mod tests {
         // Examples from kubernetes.io, "Specifying a Disruption Budget": with 7 pods, `minAvailable` 50% keeps 4, and
         // `maxUnavailable` 30% allows 3 disruptions.
         let census = |healthy| PdbPodCounts { pods: 7, expected_replicas: 7, healthy };
-        assert_eq!(compute_pdb_status(BudgetRule::MinAvailable(IntOrPercent::Percent(50)), census(7)), (7, 4, 3));
-        assert_eq!(compute_pdb_status(BudgetRule::MaxUnavailable(IntOrPercent::Percent(30)), census(7)), (7, 4, 3));
-        assert_eq!(compute_pdb_status(BudgetRule::MinAvailable(IntOrPercent::Int(7)), census(7)), (7, 7, 0));
+        assert_eq!(compute_pdb_status(PdbRule::MinAvailable(IntOrPercent::Percent(50)), census(7)), (7, 4, 3));
+        assert_eq!(compute_pdb_status(PdbRule::MaxUnavailable(IntOrPercent::Percent(30)), census(7)), (7, 4, 3));
+        assert_eq!(compute_pdb_status(PdbRule::MinAvailable(IntOrPercent::Int(7)), census(7)), (7, 7, 0));
     }
 }

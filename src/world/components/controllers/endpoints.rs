@@ -5,7 +5,7 @@
 
 use super::context::ControllerContext;
 use super::workqueue::{ReconcileOutcome, Workqueue};
-use super::{Key, cache};
+use super::{ReconcileKey, cache};
 use crate::base::IdVec;
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, PodId};
@@ -93,7 +93,7 @@ impl EndpointSliceController {
         let slices = &mut self.apps[app];
         if stale || slices.in_flight.contains(&pod) {
             slices.changed.push(pod);
-            queue.add(Key::Endpoints(app), manager, ctx);
+            queue.add(ReconcileKey::Endpoints(app), manager, ctx);
         }
     }
 
@@ -124,8 +124,8 @@ impl EndpointSliceController {
         }
         self.apps[app].in_flight.clear();
         self.apps[app].in_flight.extend(pods.iter().map(|(pod, _)| *pod));
-        queue.record_write_sent(Key::Endpoints(app));
-        manager.write_for_queue_key(Key::Endpoints(app), Change::Endpoints { app, pods }, ctx);
+        queue.record_write_sent(ReconcileKey::Endpoints(app));
+        manager.write_for_queue_key(ReconcileKey::Endpoints(app), Change::Endpoints { app, pods }, ctx);
     }
 
     /// Handles the response to an EndpointSlice write. After a failure, the write's pods are compared with the observed

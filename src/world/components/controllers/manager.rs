@@ -14,15 +14,15 @@ use super::replica_sets::ReplicaSetController;
 use super::taint_eviction::TaintEviction;
 use super::volumes::AttachDetachController;
 use super::workqueue::Workqueue;
-use super::{ControllersEvent, Key, disruption, stateful_sets};
+use super::{ControllersEvent, ReconcileKey, disruption, stateful_sets};
 use crate::base::{Id, IdSet, IdVec, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, BudgetId, ClientId, MasterId, NodeId, PodId, VolumeId};
 use crate::world::lease::Election;
-use crate::world::messages::effects::{Ctx, Outcome};
+use crate::world::messages::effects::{ApiResult, Ctx};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{RolloutKind, WorkloadKind};
-use crate::world::store::{ApiError, BudgetObject, Change, Revision, Touched};
+use crate::world::store::{ApiError, Change, ModifiedObject, PdbObject, Revision};
 
 /// The longest period of any controller's timer. The timers' random start offset is below this value.
 const MAX_CONTROLLER_TIMER_PERIOD: Span = Span::secs(20);
@@ -152,13 +152,13 @@ impl ControllerManager {
     fn requeue_all_objects(&mut self, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
         let manager = controller_context!(self, instances);
         for app in ctx.spec.apps.ids() {
-            self.queue.add(Key::Deployment(app), &manager, ctx);
+            self.queue.add(ReconcileKey::Deployment(app), &manager, ctx);
         }
         for set in ctx.store.sets().ids() {
             self.replica_sets.enqueue_if_needed(set, &self.cache, &mut self.queue, &manager, ctx);
         }
         for budget in (0..ctx.spec.budgets.len()).map(BudgetId::from_index) {
-            self.queue.add(Key::Budget(budget), &manager, ctx);
+            self.queue.add(ReconcileKey::Budget(budget), &manager, ctx);
         }
         for pod in ctx.store.pods().ids() {
             self.endpoints.on_pod_changed(pod, &mut self.queue, &manager, ctx);
@@ -203,25 +203,30 @@ impl ControllerManager {
         self.requeue_all_objects(instances, ctx);
     }
 
-    fn on_object_changed(&mut self, touched: Touched, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
+    fn on_object_changed(
+        &mut self,
+        touched: ModifiedObject,
+        instances: &IdVec<NodeId, InstanceInfo>,
+        ctx: &mut Ctx<'_>,
+    ) {
         let manager = controller_context!(self, instances);
         match touched {
-            Touched::Pod(pod) => self.on_pod_changed(pod, instances, ctx),
-            Touched::Node(node) => self.on_node_changed(node, instances, ctx),
-            Touched::Budget(budget) => {
+            ModifiedObject::Pod(pod) => self.on_pod_changed(pod, instances, ctx),
+            ModifiedObject::Node(node) => self.on_node_changed(node, instances, ctx),
+            ModifiedObject::Budget(budget) => {
                 disruption::enqueue_pdb_if_stale(budget, &self.cache, &mut self.queue, &manager, ctx)
             }
-            Touched::Set(set) => {
+            ModifiedObject::Set(set) => {
                 self.replica_sets.enqueue_if_needed(set, &self.cache, &mut self.queue, &manager, ctx);
                 let app = ctx.store.sets().now(set).app;
                 self.on_rollout_changed(app, &manager, ctx);
             }
-            Touched::Deployment(app) => {
+            ModifiedObject::Deployment(app) => {
                 self.endpoints.on_service_changed(app, &mut self.queue, &manager, ctx);
                 self.on_rollout_changed(app, &manager, ctx);
             }
-            Touched::Volume(volume) => self.volumes.reconcile(volume, &manager, ctx),
-            Touched::Endpoint(_) | Touched::Lease(_) => {}
+            ModifiedObject::Volume(volume) => self.volumes.reconcile(volume, &manager, ctx),
+            ModifiedObject::Endpoint(_) | ModifiedObject::Lease(_) => {}
         }
     }
 
@@ -231,11 +236,11 @@ impl ControllerManager {
                 let rolling = deployment::is_rolling_out(app, manager, ctx);
                 self.progress.record_progress(app, rolling, &self.cache, manager, ctx);
                 if rolling {
-                    self.queue.add(Key::Deployment(app), manager, ctx);
+                    self.queue.add(ReconcileKey::Deployment(app), manager, ctx);
                 }
             }
             WorkloadKind::StatefulSet { .. } | WorkloadKind::DaemonSet { .. } => {
-                self.queue.add(Key::Deployment(app), manager, ctx);
+                self.queue.add(ReconcileKey::Deployment(app), manager, ctx);
             }
         }
     }
@@ -383,20 +388,27 @@ impl ControllerManager {
 
     /// Lets the controller worker that finished `finished_key` reconcile queued objects until one of them needs a
     /// write.
-    fn reconcile_queued_keys(&mut self, mut finished_key: Key, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+    fn reconcile_queued_keys(
+        &mut self,
+        mut finished_key: ReconcileKey,
+        manager: &ControllerContext<'_>,
+        ctx: &mut Ctx<'_>,
+    ) {
         while let Some(key) = self.queue.next_key_for_worker(finished_key) {
             self.reconcile(key, manager, ctx);
             finished_key = key;
         }
     }
 
-    fn reconcile(&mut self, key: Key, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+    fn reconcile(&mut self, key: ReconcileKey, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         match key {
-            Key::Deployment(app) => self.reconcile_workload(app, manager, ctx),
-            Key::Endpoints(app) => self.endpoints.reconcile(app, &mut self.queue, manager, ctx),
-            Key::Set(set) => self.replica_sets.reconcile(set, &self.cache, &mut self.queue, manager, ctx),
-            Key::Budget(budget) => disruption::reconcile_pdb(budget, &self.cache, &mut self.queue, manager, ctx),
-            Key::Taints(node) => self.nodes.reconcile_taints(node, &mut self.queue, manager, ctx),
+            ReconcileKey::Deployment(app) => self.reconcile_workload(app, manager, ctx),
+            ReconcileKey::Endpoints(app) => self.endpoints.reconcile(app, &mut self.queue, manager, ctx),
+            ReconcileKey::Set(set) => self.replica_sets.reconcile(set, &self.cache, &mut self.queue, manager, ctx),
+            ReconcileKey::Budget(budget) => {
+                disruption::reconcile_pdb(budget, &self.cache, &mut self.queue, manager, ctx)
+            }
+            ReconcileKey::Taints(node) => self.nodes.reconcile_taints(node, &mut self.queue, manager, ctx),
         }
     }
 
@@ -417,7 +429,7 @@ impl ControllerManager {
         &mut self,
         kind: u32,
         index: usize,
-        result: Outcome,
+        result: ApiResult,
         instances: &IdVec<NodeId, InstanceInfo>,
         ctx: &mut Ctx<'_>,
     ) {
@@ -439,29 +451,35 @@ impl ControllerManager {
         }
     }
 
-    fn on_write_result(&mut self, key: Key, result: Outcome, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+    fn on_write_result(
+        &mut self,
+        key: ReconcileKey,
+        result: ApiResult,
+        manager: &ControllerContext<'_>,
+        ctx: &mut Ctx<'_>,
+    ) {
         let done = match result {
             Ok(()) => true,
             // NotFound is not a failure when deleting a pod or tainting a node that is already gone.
             Err(ApiError::NotFound) => match key {
-                Key::Taints(_) | Key::Set(_) | Key::Deployment(_) => true,
-                Key::Endpoints(_) | Key::Budget(_) => false,
+                ReconcileKey::Taints(_) | ReconcileKey::Set(_) | ReconcileKey::Deployment(_) => true,
+                ReconcileKey::Endpoints(_) | ReconcileKey::Budget(_) => false,
             },
             Err(_) => false,
         };
-        if !done && let Key::Set(set) = key {
+        if !done && let ReconcileKey::Set(set) = key {
             self.replica_sets.clear_expectations(set);
         }
         let Some(mut settled) = self.queue.record_response(key, done) else { return };
         match key {
-            Key::Endpoints(app) => self.endpoints.on_write_finished(app, &mut settled, manager, ctx),
-            Key::Set(set) => {
+            ReconcileKey::Endpoints(app) => self.endpoints.on_write_finished(app, &mut settled, manager, ctx),
+            ReconcileKey::Set(set) => {
                 if !self.replica_sets.on_batch_finished(set, settled, &mut self.queue, manager, ctx) {
                     return;
                 }
             }
-            Key::Deployment(app) if settled.failed => self.daemon_sets.clear_expectations(app),
-            Key::Deployment(_) | Key::Budget(_) | Key::Taints(_) => {}
+            ReconcileKey::Deployment(app) if settled.failed => self.daemon_sets.clear_expectations(app),
+            ReconcileKey::Deployment(_) | ReconcileKey::Budget(_) | ReconcileKey::Taints(_) => {}
         }
         self.queue.finish_sync(key, settled, manager, ctx);
         self.reconcile_queued_keys(key, manager, ctx);
@@ -488,7 +506,7 @@ pub(super) fn initial_pdb_statuses(ctx: &Ctx<'_>) -> Vec<Change> {
     for budget in (0..ctx.spec.budgets.len()).map(BudgetId::from_index) {
         let Some((status, _)) = disruption::desired_pdb_status(budget, &cache, &manager, ctx) else { continue };
         if ctx.store.budgets().now(budget) != &status {
-            let BudgetObject { allowed, healthy, desired, expected, disrupted } = status;
+            let PdbObject { allowed, healthy, desired, expected, disrupted } = status;
             let known = ctx.store.budgets().since(budget);
             changes.push(Change::BudgetStatus { budget, allowed, healthy, desired, expected, disrupted, known });
         }

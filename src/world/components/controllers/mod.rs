@@ -32,15 +32,18 @@ use crate::base::{Id, IdVec, Name};
 use crate::world::ids::{AppId, BudgetId, ClientId, MasterId, NodeId, PoolId, SetId, VolumeId, ZoneId};
 use crate::world::lease::{Election, LeadershipChange, LeaseEvent, unpack_reply_token};
 use crate::world::messages::disturbance::Signal;
-use crate::world::messages::effects::{Ctx, Outcome};
+use crate::world::messages::effects::{ApiResult, Ctx};
 use crate::world::purpose::Purpose;
 use crate::world::store::{Change, Component, Revision};
 use context::InstanceInfo;
 use manager::ControllerManager;
 
+// The names of earlier releases.
+pub use self::ReconcileKey as Key;
+
 /// A work queue key: identifies the object to reconcile and the controller responsible for it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Key {
+pub enum ReconcileKey {
     /// A workload, reconciled by the Deployment, StatefulSet or DaemonSet controller according to its kind.
     Deployment(AppId),
     /// A workload's Service, reconciled by the EndpointSlice controller.
@@ -63,7 +66,7 @@ pub enum ControllersEvent {
         /// Identifies the API request: encodes its kind, the sending process and the object.
         token: u32,
         /// The result of the controller's API request: success, or the API error.
-        result: Outcome,
+        result: ApiResult,
     },
     /// A leader election event.
     Lease(LeaseEvent),
@@ -79,7 +82,7 @@ pub enum ControllersEvent {
         /// The control-plane node of the controller manager that queued the object.
         master: MasterId,
         /// The object to reconcile.
-        key: Key,
+        key: ReconcileKey,
     },
     /// A Deployment's `progressDeadlineSeconds` expires, unless the rollout has made progress since this was scheduled.
     ProgressDeadline {

@@ -9,7 +9,7 @@ use super::context::{ControllerContext, NonWorkqueueWrite};
 use super::node_check_list::NodeHealthCheckList;
 use super::workqueue::Workqueue;
 use super::zones::{self, NODE_EVICTION_QUEUE_PERIOD, ZoneEvictions, ZoneState};
-use super::{ControllersEvent, Key};
+use super::{ControllersEvent, ReconcileKey};
 use crate::base::{Id, IdSet, Span, Time};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{NodeId, ZoneId};
@@ -116,7 +116,7 @@ impl NodeLifecycle {
         let new = watched.ready != heard.map(|(ready, _)| ready);
         watched.ready = heard.map(|(ready, _)| ready);
         if heard.is_some_and(|(ready, tainted)| tainted != (ready != NodeReady::True)) {
-            queue.add(Key::Taints(node), manager, ctx);
+            queue.add(ReconcileKey::Taints(node), manager, ctx);
         }
         let lost = heard.is_some_and(|(ready, _)| ready == NodeReady::Unknown);
         if lost && std::mem::take(&mut self.node_health_mut(node).should_mark_pods_not_ready) {
@@ -228,7 +228,7 @@ impl NodeLifecycle {
             if manager.cached_node(node, ctx).is_some_and(|object| object.ready != NodeReady::True) {
                 self.node_health_mut(node).wants_no_execute_taint = true;
                 match self.eviction_mode(ctx) {
-                    Eviction::Taints => queue.add(Key::Taints(node), manager, ctx),
+                    Eviction::Taints => queue.add(ReconcileKey::Taints(node), manager, ctx),
                     Eviction::Timeout => delete_pods_on_node(node, manager, ctx),
                 }
             } else if self.node_health_mut(node).ready != Some(NodeReady::True) {
@@ -253,8 +253,12 @@ impl NodeLifecycle {
             (object.ready != NodeReady::True, taints && self.node_health_mut(node).wants_no_execute_taint);
         let object = manager.cached_node(node, ctx);
         if object.is_some_and(|object| (object.no_schedule, object.no_execute.is_some()) != (no_schedule, no_execute)) {
-            queue.record_write_sent(Key::Taints(node));
-            manager.write_for_queue_key(Key::Taints(node), Change::NodeTaints { node, no_schedule, no_execute }, ctx);
+            queue.record_write_sent(ReconcileKey::Taints(node));
+            manager.write_for_queue_key(
+                ReconcileKey::Taints(node),
+                Change::NodeTaints { node, no_schedule, no_execute },
+                ctx,
+            );
         }
     }
 
@@ -297,7 +301,7 @@ impl NodeLifecycle {
     ) {
         self.zones[zone].queue.retain(|other| *other != node);
         if std::mem::take(&mut self.node_health_mut(node).wants_no_execute_taint) {
-            queue.add(Key::Taints(node), manager, ctx);
+            queue.add(ReconcileKey::Taints(node), manager, ctx);
         }
     }
 

@@ -7,7 +7,7 @@
 
 use super::cache::PodCache;
 use super::context::ControllerContext;
-use super::{ControllersEvent, Key};
+use super::{ControllersEvent, ReconcileKey};
 use crate::base::Time;
 use crate::world::ids::AppId;
 use crate::world::messages::effects::Ctx;
@@ -110,8 +110,8 @@ pub(super) fn write_progress_deadline_exceeded(
     manager: &ControllerContext<'_>,
     ctx: &mut Ctx<'_>,
 ) {
-    queue.record_write_sent(Key::Deployment(app));
-    manager.write_for_queue_key(Key::Deployment(app), change, ctx);
+    queue.record_write_sent(ReconcileKey::Deployment(app));
+    manager.write_for_queue_key(ReconcileKey::Deployment(app), change, ctx);
 }
 
 /// Returns the desired pod template's revision, the rollout's pod counts, and whether the rollout is complete.

@@ -11,12 +11,12 @@
 use super::cache::{PodCache, PodChange};
 use super::context::ControllerContext;
 use super::workqueue::{ReconcileOutcome, Workqueue};
-use super::{ControllersEvent, Key, scale_down};
+use super::{ControllersEvent, ReconcileKey, scale_down};
 use crate::base::{Id, Span, Time};
 use crate::world::ids::{PodId, SetId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
-use crate::world::spec::{Keeper, WorkloadKind};
+use crate::world::spec::{PodController, WorkloadKind};
 use crate::world::store::Change;
 
 /// Maximum number of pods that one sync creates or deletes. Source: `replica_set.go` `BurstReplicas`.
@@ -74,7 +74,7 @@ impl ReplicaSetController {
         if !new.active {
             work.expected_deletions.retain(|other| *other != pod);
         }
-        if old.active && !new.active && ctx.spec.apps[ctx.store.pods().app(pod)].keeper == Keeper::Job {
+        if old.active && !new.active && ctx.spec.apps[ctx.store.pods().app(pod)].keeper == PodController::Job {
             work.start_job_backoff(set, manager, ctx);
         }
         self.enqueue_if_needed(set, cache, queue, manager, ctx);
@@ -91,7 +91,7 @@ impl ReplicaSetController {
     ) {
         let Some(asked) = ctx.store.sets().at(set, manager.watch_revision) else { return };
         let app = &ctx.spec.apps[asked.app];
-        if app.kind != WorkloadKind::Deployment || app.keeper == Keeper::Nobody {
+        if app.kind != WorkloadKind::Deployment || app.keeper == PodController::Nobody {
             return;
         }
         let off = asked.replicas != cache.replica_set_counts(set).active;
@@ -101,7 +101,7 @@ impl ReplicaSetController {
             && work.expected_deletions.is_empty()
             && work.job_backoff_until <= ctx.now
         {
-            queue.add(Key::Set(set), manager, ctx);
+            queue.add(ReconcileKey::Set(set), manager, ctx);
         }
     }
 
@@ -128,8 +128,8 @@ impl ReplicaSetController {
             let surplus = (active - replicas).min(MAX_POD_WRITES_PER_SYNC);
             work.expected_deletions = scale_down::pods_to_scale_down(set, surplus as usize, manager, ctx);
             for pod in work.expected_deletions.clone() {
-                queue.record_write_sent(Key::Set(set));
-                manager.write_for_queue_key(Key::Set(set), Change::DeletePod { pod, grace: None }, ctx);
+                queue.record_write_sent(ReconcileKey::Set(set));
+                manager.write_for_queue_key(ReconcileKey::Set(set), Change::DeletePod { pod, grace: None }, ctx);
             }
         }
     }
@@ -188,8 +188,8 @@ impl ReplicaSetState {
         self.unsent_creations -= batch;
         self.next_batch_size *= 2;
         for _ in 0..batch {
-            queue.record_write_sent(Key::Set(set));
-            manager.write_for_queue_key(Key::Set(set), Change::CreatePod { set }, ctx);
+            queue.record_write_sent(ReconcileKey::Set(set));
+            manager.write_for_queue_key(ReconcileKey::Set(set), Change::CreatePod { set }, ctx);
         }
     }
 }

@@ -11,7 +11,7 @@
 use super::cache::is_terminal_phase;
 use super::context::ControllerContext;
 use super::workqueue::Workqueue;
-use super::{ControllersEvent, Key};
+use super::{ControllersEvent, ReconcileKey};
 use crate::world::behaviour::{Behaviour, stateful_sets_replace_broken_pods_first};
 use crate::world::ids::{AppId, PodId, SetId};
 use crate::world::messages::effects::Ctx;
@@ -53,9 +53,9 @@ pub(super) fn reconcile_stateful_set(
     let Some(heard) = store.deployments().at(app, manager.watch_revision) else { return };
     let of_template = |set: &&SetId| store.sets().now(**set).template == heard.template;
     let Some(newest) = heard.sets.iter().find(of_template).copied() else {
-        queue.record_write_sent(Key::Deployment(app));
+        queue.record_write_sent(ReconcileKey::Deployment(app));
         let change = Change::CreateSet { app, template: heard.template };
-        return manager.write_for_queue_key(Key::Deployment(app), change, ctx);
+        return manager.write_for_queue_key(ReconcileKey::Deployment(app), change, ctx);
     };
     let identities = PodsByOrdinal::from_cache(app, heard.replicas, manager, ctx);
     let mut sync =
@@ -79,8 +79,8 @@ struct StatefulSetSync<'s, 'd, 'c> {
 
 impl StatefulSetSync<'_, '_, '_> {
     fn send_write(&mut self, change: Change) {
-        self.queue.record_write_sent(Key::Deployment(self.app));
-        self.manager.write_for_queue_key(Key::Deployment(self.app), change, self.ctx);
+        self.queue.record_write_sent(ReconcileKey::Deployment(self.app));
+        self.manager.write_for_queue_key(ReconcileKey::Deployment(self.app), change, self.ctx);
     }
     fn delete_pod(&mut self, pod: PodId) {
         self.send_write(Change::DeletePod { pod, grace: None });

@@ -1,9 +1,9 @@
 use super::*;
 use crate::base::{IntOrPercent, Span, Time, Version};
 use crate::world::ids::PodId;
-use crate::world::messages::effects::{Reply, ReplyTo};
+use crate::world::messages::effects::{ReplyPolicy, ReplyTo};
 use crate::world::messages::event::Event;
-use crate::world::spec::{BudgetRule, BudgetSpec, Spec, UnhealthyEviction};
+use crate::world::spec::{PdbRule, PdbSpec, Spec, UnhealthyEviction};
 use crate::world::store::{ApiError, Endpoint, NodeObject, NodeReady, Phase};
 use crate::world::testkit::{FakeCluster, small_spec};
 
@@ -123,8 +123,8 @@ impl Harness {
                 };
                 self.writes.push((self.fake.now, request.change));
                 let to = match (request.reply, result) {
-                    (Reply::Always(to), _) | (Reply::OnFailure(to), Err(_)) => to,
-                    (Reply::Never, _) | (Reply::OnFailure(_), Ok(())) => continue,
+                    (ReplyPolicy::Always(to), _) | (ReplyPolicy::OnFailure(to), Err(_)) => to,
+                    (ReplyPolicy::Never, _) | (ReplyPolicy::OnFailure(_), Ok(())) => continue,
                 };
                 if let ReplyTo::Controllers { master, token } = to {
                     let answer = ControllersEvent::Answer { master, token, result };
@@ -270,10 +270,10 @@ fn a_pdb_over_several_workloads_sums_their_pods() {
     let mut other = spec.apps[AppId(0)].clone();
     (other.name, other.replicas) = ("api".to_owned(), 6);
     spec.apps.push(other);
-    spec.budgets = vec![BudgetSpec {
+    spec.budgets = vec![PdbSpec {
         name: "both".to_owned(),
         apps: vec![AppId(0), AppId(1)],
-        rule: BudgetRule::MinAvailable(IntOrPercent::Percent(75)),
+        rule: PdbRule::MinAvailable(IntOrPercent::Percent(75)),
         unhealthy: UnhealthyEviction::IfHealthyBudget,
     }];
     let play = Harness::new(spec, 3, 1, 1);

@@ -6,9 +6,9 @@
 
 use std::collections::VecDeque;
 
-use super::Key;
+use super::ReconcileKey;
 use crate::world::messages::effects::Ctx;
-use crate::world::spec::{ControllerLimits, Keeper, WorkloadKind};
+use crate::world::spec::{ControllerLimits, PodController, WorkloadKind};
 
 /// A controller that has its own work queue and workers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,18 +26,20 @@ pub(super) enum ControllerKind {
 impl ControllerKind {
     const COUNT: usize = ControllerKind::NodeLifecycle as usize + 1;
 
-    pub(super) fn for_key(key: Key, ctx: &Ctx<'_>) -> ControllerKind {
+    pub(super) fn for_key(key: ReconcileKey, ctx: &Ctx<'_>) -> ControllerKind {
         match key {
-            Key::Deployment(app) => match ctx.spec.apps[app].kind {
+            ReconcileKey::Deployment(app) => match ctx.spec.apps[app].kind {
                 WorkloadKind::Deployment => ControllerKind::Deployment,
                 WorkloadKind::StatefulSet { .. } => ControllerKind::StatefulSet,
                 WorkloadKind::DaemonSet { .. } => ControllerKind::DaemonSet,
             },
-            Key::Set(set) if ctx.spec.apps[ctx.store.sets().now(set).app].keeper == Keeper::Job => ControllerKind::Job,
-            Key::Set(_) => ControllerKind::ReplicaSet,
-            Key::Endpoints(_) => ControllerKind::EndpointSlice,
-            Key::Budget(_) => ControllerKind::Disruption,
-            Key::Taints(_) => ControllerKind::NodeLifecycle,
+            ReconcileKey::Set(set) if ctx.spec.apps[ctx.store.sets().now(set).app].keeper == PodController::Job => {
+                ControllerKind::Job
+            }
+            ReconcileKey::Set(_) => ControllerKind::ReplicaSet,
+            ReconcileKey::Endpoints(_) => ControllerKind::EndpointSlice,
+            ReconcileKey::Budget(_) => ControllerKind::Disruption,
+            ReconcileKey::Taints(_) => ControllerKind::NodeLifecycle,
         }
     }
 
@@ -62,7 +64,7 @@ impl ControllerKind {
 pub(super) struct WorkerPools {
     busy_workers: [u32; ControllerKind::COUNT],
     /// For each controller, the keys waiting for a free worker, oldest first.
-    waiting_keys: [VecDeque<Key>; ControllerKind::COUNT],
+    waiting_keys: [VecDeque<ReconcileKey>; ControllerKind::COUNT],
 }
 
 impl WorkerPools {
@@ -70,7 +72,7 @@ impl WorkerPools {
     pub(super) fn assign_worker_or_queue(
         &mut self,
         controller: ControllerKind,
-        key: Key,
+        key: ReconcileKey,
         limits: &ControllerLimits,
     ) -> bool {
         let is_free = self.busy_workers[controller as usize] < controller.worker_count(limits);
@@ -83,7 +85,7 @@ impl WorkerPools {
 
     /// Called when a worker finishes an object. Returns the next waiting key for it, or frees the worker if there is
     /// none.
-    pub(super) fn next_key_or_release_worker(&mut self, controller: ControllerKind) -> Option<Key> {
+    pub(super) fn next_key_or_release_worker(&mut self, controller: ControllerKind) -> Option<ReconcileKey> {
         let next = self.waiting_keys[controller as usize].pop_front();
         self.busy_workers[controller as usize] -= u32::from(next.is_none());
         next
@@ -97,13 +99,18 @@ mod tests {
 
     #[test]
     fn objects_wait_in_order_for_a_worker_of_their_own_controller() {
-        let (mut workers, budgets) = (WorkerPools::default(), [0, 1, 2].map(|budget| Key::Budget(BudgetId(budget))));
+        let (mut workers, budgets) =
+            (WorkerPools::default(), [0, 1, 2].map(|budget| ReconcileKey::Budget(BudgetId(budget))));
         let limits = &ControllerLimits::default();
         assert_eq!(
             budgets.map(|key| workers.assign_worker_or_queue(ControllerKind::Disruption, key, limits)),
             [true, false, false]
         );
-        assert!(workers.assign_worker_or_queue(ControllerKind::EndpointSlice, Key::Endpoints(AppId(0)), limits));
+        assert!(workers.assign_worker_or_queue(
+            ControllerKind::EndpointSlice,
+            ReconcileKey::Endpoints(AppId(0)),
+            limits
+        ));
         assert_eq!(
             [(); 3].map(|()| workers.next_key_or_release_worker(ControllerKind::Disruption)),
             [Some(budgets[1]), Some(budgets[2]), None]

@@ -3,7 +3,7 @@
 
 use super::context::ControllerContext;
 use super::workers::{ControllerKind, WorkerPools};
-use super::{ControllersEvent, Key};
+use super::{ControllersEvent, ReconcileKey};
 use crate::base::{Id, IdVec, Name, Span, Time};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, BudgetId};
@@ -93,7 +93,7 @@ impl Workqueue {
 
     /// Queues an object to be reconciled after a sampled processing delay, or marks it dirty if its writes are in
     /// flight.
-    pub(super) fn add(&mut self, key: Key, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+    pub(super) fn add(&mut self, key: ReconcileKey, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         let slot = self.item_mut(key);
         if slot.writes_in_flight > 0 {
             slot.dirty = true;
@@ -105,13 +105,13 @@ impl Workqueue {
         }
     }
     /// Whether the object is already queued or marked dirty, so that `add` would have no effect.
-    pub(super) fn is_queued_or_dirty(&mut self, key: Key) -> bool {
+    pub(super) fn is_queued_or_dirty(&mut self, key: ReconcileKey) -> bool {
         let slot = self.item_mut(key);
         if slot.writes_in_flight > 0 { slot.dirty } else { slot.is_queued() }
     }
     /// Returns true if the object is due now and a worker has taken it. If all workers are busy, the object waits and
     /// is later returned by [`Workqueue::next_key_for_worker`].
-    pub(super) fn try_start_sync(&mut self, key: Key, ctx: &Ctx<'_>) -> bool {
+    pub(super) fn try_start_sync(&mut self, key: ReconcileKey, ctx: &Ctx<'_>) -> bool {
         let slot = self.item_mut(key);
         if slot.reconcile_at != ctx.now {
             return false;
@@ -130,7 +130,7 @@ impl Workqueue {
     }
     /// Releases the controller worker that reconciled `finished_key`, unless writes are still in flight, and returns
     /// the next key for that worker.
-    pub(super) fn next_key_for_worker(&mut self, finished_key: Key) -> Option<Key> {
+    pub(super) fn next_key_for_worker(&mut self, finished_key: ReconcileKey) -> Option<ReconcileKey> {
         let slot = self.item_mut(finished_key);
         let (WorkerAssignment::Processing(controller), 0) = (slot.worker_assignment, slot.writes_in_flight) else {
             return None;
@@ -140,12 +140,12 @@ impl Workqueue {
         self.item_mut(next).worker_assignment = WorkerAssignment::Processing(controller);
         Some(next)
     }
-    pub(super) fn record_write_sent(&mut self, key: Key) {
+    pub(super) fn record_write_sent(&mut self, key: ReconcileKey) {
         self.item_mut(key).writes_in_flight += 1;
     }
     /// Records the response to one write for this object. After the last response, returns the
     /// outcome of the sync.
-    pub(super) fn record_response(&mut self, key: Key, succeeded: bool) -> Option<ReconcileOutcome> {
+    pub(super) fn record_response(&mut self, key: ReconcileKey, succeeded: bool) -> Option<ReconcileOutcome> {
         let slot = self.item_mut(key);
         slot.failed |= !succeeded;
         slot.writes_in_flight = slot.writes_in_flight.checked_sub(1)?;
@@ -159,7 +159,7 @@ impl Workqueue {
     /// Finishes a sync: retries with backoff if a write failed, or requeues the object if it changed in the meantime.
     pub(super) fn finish_sync(
         &mut self,
-        key: Key,
+        key: ReconcileKey,
         outcome: ReconcileOutcome,
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
@@ -174,8 +174,9 @@ impl Workqueue {
         }
     }
 
-    fn retry_with_backoff(&mut self, key: Key, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        let of_slices = matches!(key, Key::Endpoints(_)) && Behaviour::of(manager.version).slices_wait_for_their_echo;
+    fn retry_with_backoff(&mut self, key: ReconcileKey, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+        let of_slices =
+            matches!(key, ReconcileKey::Endpoints(_)) && Behaviour::of(manager.version).slices_wait_for_their_echo;
         let first = if of_slices { ENDPOINT_SLICE_RETRY_BASE_DELAY } else { WORKQUEUE_RETRY_BASE_DELAY };
         let slot = self.item_mut(key);
         let delay = (first * (1 << slot.failures.min(20))).min(WORKQUEUE_RETRY_MAX_DELAY);
@@ -184,7 +185,7 @@ impl Workqueue {
     }
     fn schedule_at(
         &mut self,
-        key: Key,
+        key: ReconcileKey,
         due: Time,
         backing_off: bool,
         manager: &ControllerContext<'_>,
@@ -196,13 +197,13 @@ impl Workqueue {
             ctx.at(due, Event::Controllers(ControllersEvent::Reconcile { master: manager.control_plane_node, key }));
         }
     }
-    fn item_mut(&mut self, key: Key) -> &mut WorkqueueItemState {
+    fn item_mut(&mut self, key: ReconcileKey) -> &mut WorkqueueItemState {
         let (queue, index) = match key {
-            Key::Deployment(app) => (0, app.index()),
-            Key::Endpoints(app) => (1, app.index()),
-            Key::Set(set) => (2, set.index()),
-            Key::Budget(budget) => (3, budget.index()),
-            Key::Taints(node) => (4, node.index()),
+            ReconcileKey::Deployment(app) => (0, app.index()),
+            ReconcileKey::Endpoints(app) => (1, app.index()),
+            ReconcileKey::Set(set) => (2, set.index()),
+            ReconcileKey::Budget(budget) => (3, budget.index()),
+            ReconcileKey::Taints(node) => (4, node.index()),
         };
         let slots = &mut self.items_by_key_kind[queue];
         if slots.len() <= index {
@@ -210,16 +211,16 @@ impl Workqueue {
         }
         &mut slots[index]
     }
-    fn rng_stream_name(&self, key: Key, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Name {
+    fn rng_stream_name(&self, key: ReconcileKey, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Name {
         match key {
-            Key::Deployment(app) => self.workload_names[app].part(1),
-            Key::Endpoints(app) => self.workload_names[app].part(2),
-            Key::Set(set) => {
+            ReconcileKey::Deployment(app) => self.workload_names[app].part(1),
+            ReconcileKey::Endpoints(app) => self.workload_names[app].part(2),
+            ReconcileKey::Set(set) => {
                 let set = ctx.store.sets().now(set);
                 self.workload_names[set.app].part(3).part(u64::from(set.template))
             }
-            Key::Budget(budget) => self.pdb_names[budget],
-            Key::Taints(node) => manager.instances[node].name,
+            ReconcileKey::Budget(budget) => self.pdb_names[budget],
+            ReconcileKey::Taints(node) => manager.instances[node].name,
         }
     }
 }

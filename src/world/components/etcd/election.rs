@@ -4,7 +4,7 @@
 use super::delays::{DiskWriteKind, RaftMessageKind};
 use super::leader_state::LeaderState;
 use super::log::Term;
-use super::member::{Ask, Campaign, HardState, RaftRole};
+use super::member::{Campaign, HardState, RaftRole, VoteKind};
 use super::{Etcd, EtcdEvent};
 use crate::world::messages::effects::Ctx;
 
@@ -22,25 +22,25 @@ impl Etcd {
     /// Starts an election campaign, beginning with a pre-vote if the member has pre-vote enabled.
     pub(super) fn start_election(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         self.members[member].reset_election_timer(ctx.now);
-        let ask = if self.members[member].pre_vote { Ask::Pre } else { Ask::Vote };
+        let ask = if self.members[member].pre_vote { VoteKind::Pre } else { VoteKind::Vote };
         self.campaign(member, ask, ctx);
     }
 
     /// Starts a campaign phase. A pre-vote sends its requests immediately. A real vote increments the term and persists
     /// the candidate's own vote first.
-    pub(super) fn campaign(&mut self, member: usize, vote_kind: Ask, ctx: &mut Ctx<'_>) {
+    pub(super) fn campaign(&mut self, member: usize, vote_kind: VoteKind, ctx: &mut Ctx<'_>) {
         let term = self.members[member].hard_state.term + 1;
         self.members[member].leader = None;
         match vote_kind {
-            Ask::Pre => {
+            VoteKind::Pre => {
                 self.members[member].role = RaftRole::PreCandidate;
                 self.begin_vote_count(member, vote_kind, term, ctx);
                 if self.quorum_size(member) == 1 {
-                    return self.campaign(member, Ask::Vote, ctx);
+                    return self.campaign(member, VoteKind::Vote, ctx);
                 }
                 self.send_vote_requests(member, ctx);
             }
-            Ask::Vote | Ask::HandOver => {
+            VoteKind::Vote | VoteKind::HandOver => {
                 self.close_older_term_streams(member, term, ctx);
                 let settings = self.settings;
                 let me = &mut self.members[member];
@@ -62,7 +62,7 @@ impl Etcd {
         self.reschedule_election_timer(member, ctx);
     }
 
-    fn begin_vote_count(&mut self, member: usize, vote_kind: Ask, term: Term, ctx: &Ctx<'_>) {
+    fn begin_vote_count(&mut self, member: usize, vote_kind: VoteKind, term: Term, ctx: &Ctx<'_>) {
         let tip = self.members[member].log.last_term_and_index(ctx.now);
         self.members[member].campaign =
             Some(Campaign { vote_kind, term, last_log_entry: tip, granted: 1 << member, refused: 0 });
@@ -89,7 +89,7 @@ impl Etcd {
     /// leader instead.
     pub(super) fn on_own_vote_persisted(&mut self, member: usize, term: Term, ctx: &mut Ctx<'_>) {
         let me = &self.members[member];
-        let ballot = me.campaign.filter(|ballot| ballot.term == term && ballot.vote_kind != Ask::Pre);
+        let ballot = me.campaign.filter(|ballot| ballot.term == term && ballot.vote_kind != VoteKind::Pre);
         let saved = me.hard_state_writes.last().is_some_and(|(_, durable)| *durable <= ctx.now);
         if me.role != RaftRole::Candidate || me.hard_state.term != term || ballot.is_none() || !saved {
             return;
@@ -101,16 +101,23 @@ impl Etcd {
         self.send_vote_requests(member, ctx);
     }
 
-    pub(super) fn on_vote_request(&mut self, from: usize, to: usize, vote_kind: Ask, term: Term, ctx: &mut Ctx<'_>) {
+    pub(super) fn on_vote_request(
+        &mut self,
+        from: usize,
+        to: usize,
+        vote_kind: VoteKind,
+        term: Term,
+        ctx: &mut Ctx<'_>,
+    ) {
         let Some(ballot) = self.members[from].campaign.filter(|ballot| ballot.term == term) else { return };
         if !self.can_deliver_message(from, to) {
             return;
         }
         let mine = self.members[to].hard_state.term;
-        if term > mine && vote_kind != Ask::HandOver && self.in_leader_lease(to, ctx) {
+        if term > mine && vote_kind != VoteKind::HandOver && self.in_leader_lease(to, ctx) {
             return;
         }
-        if vote_kind == Ask::Pre {
+        if vote_kind == VoteKind::Pre {
             return self.answer_pre_vote(from, to, &ballot, ctx);
         }
         if term < mine {
@@ -167,13 +174,18 @@ impl Etcd {
             to,
             from,
             RaftMessageKind::VoteResponse,
-            vote_round_rng_key(Ask::Pre, campaign.term),
+            vote_round_rng_key(VoteKind::Pre, campaign.term),
         );
         // A pre-vote rejection carries the voter's term: a newer term ends the campaign, and an older one is ignored.
         let asker = campaign.term - 1;
         if granted || term == asker {
-            let answer =
-                EtcdEvent::Answered { from: to as u8, to: from as u8, ask: Ask::Pre, term: campaign.term, granted };
+            let answer = EtcdEvent::Answered {
+                from: to as u8,
+                to: from as u8,
+                ask: VoteKind::Pre,
+                term: campaign.term,
+                granted,
+            };
             self.schedule_after(delay, answer, ctx);
         } else if term > asker {
             self.schedule_after(delay, EtcdEvent::Higher { to: from as u8, term }, ctx);
@@ -202,20 +214,20 @@ impl Etcd {
         &mut self,
         from: usize,
         to: usize,
-        vote_kind: Ask,
+        vote_kind: VoteKind,
         term: Term,
         granted: bool,
         ctx: &mut Ctx<'_>,
     ) {
-        if granted && vote_kind != Ask::Pre {
+        if granted && vote_kind != VoteKind::Pre {
             self.history.record_vote(from, term, to);
         }
         let wired = self.can_deliver_message(from, to);
         let (members, quorum) = (self.membership_known_to(to).voter_count() as u32, self.quorum_size(to) as u32);
         let me = &mut self.members[to];
         let stands = match vote_kind {
-            Ask::Pre => me.role == RaftRole::PreCandidate && me.hard_state.term + 1 == term,
-            Ask::Vote | Ask::HandOver => me.role == RaftRole::Candidate && me.hard_state.term == term,
+            VoteKind::Pre => me.role == RaftRole::PreCandidate && me.hard_state.term + 1 == term,
+            VoteKind::Vote | VoteKind::HandOver => me.role == RaftRole::Candidate && me.hard_state.term == term,
         };
         let Some(ballot) = me.campaign.as_mut().filter(|ballot| ballot.term == term && ballot.vote_kind == vote_kind)
         else {
@@ -228,8 +240,8 @@ impl Etcd {
         let (granted, refused) = (ballot.granted.count_ones(), ballot.refused.count_ones());
         if granted >= quorum {
             match vote_kind {
-                Ask::Pre => self.campaign(to, Ask::Vote, ctx),
-                Ask::Vote | Ask::HandOver => self.become_leader(to, ctx),
+                VoteKind::Pre => self.campaign(to, VoteKind::Vote, ctx),
+                VoteKind::Vote | VoteKind::HandOver => self.become_leader(to, ctx),
             }
         } else if members - refused < quorum {
             let term = self.members[to].hard_state.term;
@@ -296,6 +308,6 @@ impl Etcd {
 }
 
 /// Returns the key for sampling the network delays of one round of voting.
-fn vote_round_rng_key(vote_kind: Ask, term: Term) -> u64 {
+fn vote_round_rng_key(vote_kind: VoteKind, term: Term) -> u64 {
     u64::from(term) * 4 + vote_kind as u64
 }

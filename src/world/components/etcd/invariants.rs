@@ -12,7 +12,7 @@ const RAFT_VOTE_HISTORY_TERMS: Term = 64;
 
 /// A violation of a Raft safety property. It always indicates a bug in the simulator, never in the upgrade plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Broken {
+pub enum RaftViolation {
     /// Two members were leader in the same term.
     #[error("two etcd members were leader in term {term}")]
     ElectionSafety {
@@ -102,7 +102,7 @@ pub(super) struct RaftSafetyHistory {
     /// The voting members at the time of the last commit.
     pub(super) voters_at_last_commit: EtcdMemberSet,
     last_acknowledged: Option<(LogIndex, Term)>,
-    first_violation: Option<Broken>,
+    first_violation: Option<RaftViolation>,
 }
 
 impl RaftSafetyHistory {
@@ -138,7 +138,7 @@ impl RaftSafetyHistory {
     /// Records that `member` won the election for `term`, and checks that no other member did.
     pub(super) fn record_leader(&mut self, member: usize, term: Term) {
         if self.leader_by_term.iter().any(|(t, m)| *t == term && usize::from(*m) != member) {
-            self.first_violation.get_or_insert(Broken::ElectionSafety { term });
+            self.first_violation.get_or_insert(RaftViolation::ElectionSafety { term });
         }
         self.leader_by_term.push((term, member as u8));
     }
@@ -147,7 +147,7 @@ impl RaftSafetyHistory {
     pub(super) fn record_vote(&mut self, voter: usize, term: Term, candidate: usize) {
         let twice = |(t, v, c): &(Term, u8, u8)| *t == term && usize::from(*v) == voter && usize::from(*c) != candidate;
         if self.votes.iter().any(twice) {
-            self.first_violation.get_or_insert(Broken::OneVotePerTerm { member: voter as u32, term });
+            self.first_violation.get_or_insert(RaftViolation::OneVotePerTerm { member: voter as u32, term });
         }
         self.votes.retain(|(t, _, _)| t + RAFT_VOTE_HISTORY_TERMS > term);
         self.votes.push((term, voter as u8, candidate as u8));
@@ -157,17 +157,22 @@ impl RaftSafetyHistory {
     /// commits.
     pub(super) fn record_commit(&mut self, leader: usize, log: &RaftLog, upto: LogIndex, leader_term: Term, now: Time) {
         if let Some(term) = log.term_at(upto).filter(|term| *term != leader_term) {
-            self.first_violation.get_or_insert(Broken::CommitOfOwnTerm { member: leader as u32, index: upto, term });
+            self.first_violation.get_or_insert(RaftViolation::CommitOfOwnTerm {
+                member: leader as u32,
+                index: upto,
+                term,
+            });
         }
         if self.committed_log.extend_in_same_term(log, upto) {
             return;
         }
         let same = self.committed_log.common_prefix_end(log);
         if same < self.committed_log.last_index() {
-            self.first_violation.get_or_insert(Broken::LeaderCompleteness { member: leader as u32, index: same + 1 });
+            self.first_violation
+                .get_or_insert(RaftViolation::LeaderCompleteness { member: leader as u32, index: same + 1 });
         }
         if upto < self.committed_log.last_index() {
-            self.first_violation.get_or_insert(Broken::CommitMonotone { index: upto });
+            self.first_violation.get_or_insert(RaftViolation::CommitMonotone { index: upto });
         }
         self.committed_log.copy_from(log, upto, now, now);
         self.committed_log.clear_write_times();
@@ -176,7 +181,7 @@ impl RaftSafetyHistory {
     /// Records that a write was acknowledged to its client, and checks that acknowledged indices increase.
     pub(super) fn record_client_ack(&mut self, index: LogIndex, term: Term) {
         if self.last_acknowledged.is_some_and(|(before, _)| before >= index) {
-            self.first_violation.get_or_insert(Broken::CommitMonotone { index });
+            self.first_violation.get_or_insert(RaftViolation::CommitMonotone { index });
         }
         self.last_acknowledged = Some((index, term));
     }
@@ -189,7 +194,9 @@ impl Etcd {
             let Some(leading) = &mut me.leader_state else { continue };
             let (term, index) = leading.last_checked_entry;
             if me.log.term_at(index) != Some(term) {
-                self.history.first_violation.get_or_insert(Broken::LeaderAppendOnly { member: member as u32, index });
+                self.history
+                    .first_violation
+                    .get_or_insert(RaftViolation::LeaderAppendOnly { member: member as u32, index });
             }
             leading.last_checked_entry = me.log.last_term_and_index(now);
         }
@@ -200,7 +207,7 @@ impl Etcd {
     ///
     /// # Errors
     /// Returns the first violation found.
-    pub fn check(&self) -> Result<(), Broken> {
+    pub fn check(&self) -> Result<(), RaftViolation> {
         self.history.first_violation.map_or(Ok(()), Err)?;
         if self.all_data_lost {
             return Ok(());
@@ -210,12 +217,12 @@ impl Etcd {
         if let Some((index, term)) = self.history.last_acknowledged
             && committed.term_at(index) != Some(term)
         {
-            return Err(Broken::AcknowledgedIsStored { index });
+            return Err(RaftViolation::AcknowledgedIsStored { index });
         }
         for (member, me) in self.members.iter().enumerate() {
             let same = me.log.common_prefix_end(committed);
             if me.commit_index(self.now) > same {
-                return Err(Broken::StateMachineSafety { member: member as u32, index: same + 1 });
+                return Err(RaftViolation::StateMachineSafety { member: member as u32, index: same + 1 });
             }
         }
         let leaders = (0..self.members.len()).filter(|member| self.members[*member].is_leader());
@@ -225,24 +232,24 @@ impl Etcd {
             let committed_before =
                 committed.term_at(committed.last_index()).is_some_and(|term| term <= me.hard_state.term);
             if committed_before && same < committed.last_index() {
-                return Err(Broken::LeaderCompleteness { member: newest as u32, index: same + 1 });
+                return Err(RaftViolation::LeaderCompleteness { member: newest as u32, index: same + 1 });
             }
         }
         self.check_commit_durability()
     }
 
-    fn check_log_safety(&self) -> Result<(), Broken> {
+    fn check_log_safety(&self) -> Result<(), RaftViolation> {
         for (one, mine) in self.members.iter().enumerate() {
             for (other, theirs) in self.members.iter().enumerate().skip(one + 1) {
                 if let Some(index) = mine.log.find_log_mismatch(&theirs.log) {
-                    return Err(Broken::LogMatching { one: one as u32, other: other as u32, index });
+                    return Err(RaftViolation::LogMatching { one: one as u32, other: other as u32, index });
                 }
             }
         }
         Ok(())
     }
 
-    fn check_commit_durability(&self) -> Result<(), Broken> {
+    fn check_commit_durability(&self) -> Result<(), RaftViolation> {
         let committed = &self.history.committed_log;
         let index = committed.last_index();
         let holds = |log: &RaftLog| log.common_prefix_end(committed).min(log.durable_index(self.now)) >= index;
@@ -251,7 +258,7 @@ impl Etcd {
         let disks = voting.filter(|(_, me)| holds(&me.log)).count();
         // Compute the majority separately here, so that this check is independent of the quorum code under test.
         if disks <= voters.count_ones() as usize / 2 {
-            return Err(Broken::CommittedIsDurable { index, disks: disks as u32 });
+            return Err(RaftViolation::CommittedIsDurable { index, disks: disks as u32 });
         }
         Ok(())
     }

@@ -39,7 +39,7 @@ pub(super) struct HardState {
 
 /// The kind of a Raft vote request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ask {
+pub enum VoteKind {
     /// A pre-vote, which asks whether the candidate would get the vote without changing any term.
     Pre,
     /// A regular Raft vote request, as opposed to a pre-vote or one for a leadership transfer.
@@ -50,7 +50,7 @@ pub enum Ask {
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Campaign {
-    pub(super) vote_kind: Ask,
+    pub(super) vote_kind: VoteKind,
     /// The Raft term for which the candidate is requesting votes.
     pub(super) term: Term,
     /// The term and index of the candidate's last log entry when the campaign started.

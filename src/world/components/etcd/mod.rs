@@ -31,8 +31,8 @@ mod restore;
 mod tests;
 
 pub use faults::EtcdDisturbance;
-pub use invariants::Broken;
-pub use member::Ask;
+pub use invariants::{RaftViolation, RaftViolation as Broken};
+pub use member::{VoteKind, VoteKind as Ask};
 
 use self::clients::PendingWrite;
 use self::delays::{EtcdSettings, member_rng_stream_name};
@@ -46,7 +46,7 @@ use crate::base::{Span, Time};
 use crate::world::behaviour::etcd_pre_vote;
 use crate::world::ids::{MasterId, RequestId};
 use crate::world::messages::disturbance::Signal;
-use crate::world::messages::effects::{Ctx, Notice, Outcome};
+use crate::world::messages::effects::{ApiResult, Ctx, Notice};
 use crate::world::messages::event::Event;
 use crate::world::messages::fact::Fact;
 use crate::world::purpose::Purpose;
@@ -59,7 +59,7 @@ pub const MEMBERS_MAX: u32 = 64;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EtcdNotice {
     /// A write was committed, or failed from the client's point of view.
-    Stored(RequestId, Outcome),
+    Stored(RequestId, ApiResult),
     /// A write that was already reported as failed (`Stored` with an error) has been committed after all.
     StoredLate(RequestId),
     /// This member became able (`true`) or unable (`false`) to serve requests through a leader that has quorum.
@@ -78,11 +78,11 @@ pub enum EtcdEvent {
     /// A candidate's vote for itself has been persisted to disk.
     Voted { member: u8, term: u32 },
     /// A vote or pre-vote request arrives at member `to`.
-    Asked { from: u8, to: u8, ask: Ask, term: u32 },
+    Asked { from: u8, to: u8, ask: VoteKind, term: u32 },
     /// Voter `from` has persisted its term and vote, and can now send its response.
-    Saved { from: u8, to: u8, ask: Ask, term: u32, granted: bool, start: u32 },
+    Saved { from: u8, to: u8, ask: VoteKind, term: u32, granted: bool, start: u32 },
     /// A vote or pre-vote response arrives at candidate `to`.
-    Answered { from: u8, to: u8, ask: Ask, term: u32, granted: bool },
+    Answered { from: u8, to: u8, ask: VoteKind, term: u32, granted: bool },
     /// Member `to` receives a response that carries a newer Raft term.
     Higher { to: u8, term: u32 },
     /// The leader's first message on a new replication stream arrives at member `to`.

@@ -7,7 +7,7 @@
 
 use super::delays::RaftMessageKind;
 use super::leader_state::ReplicationStreamState;
-use super::member::{Ask, Campaign, HardState, RaftRole};
+use super::member::{Campaign, HardState, RaftRole, VoteKind};
 use super::{Etcd, EtcdEvent};
 use crate::base::Time;
 use crate::world::messages::effects::Ctx;
@@ -65,7 +65,7 @@ impl Etcd {
                 me.resample_election_timeout(member, &settings, ctx);
                 let (term, tip) = (me.hard_state.term, me.log.last_term_and_index(at));
                 me.campaign = Some(Campaign {
-                    vote_kind: Ask::Vote,
+                    vote_kind: VoteKind::Vote,
                     term,
                     last_log_entry: tip,
                     granted: 1 << member,
@@ -407,7 +407,7 @@ impl Etcd {
         let me = &self.members[to];
         let votes = self.membership_known_to(to).is_voter(to) && !me.removed;
         if votes && me.is_running() && me.network_up && me.hard_state.term == term && me.role == RaftRole::Follower {
-            self.campaign(to, Ask::HandOver, ctx);
+            self.campaign(to, VoteKind::HandOver, ctx);
         }
     }
 }

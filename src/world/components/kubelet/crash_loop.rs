@@ -1,6 +1,6 @@
 //! Injected container crash loops, such as those caused by a bad image or a memory leak.
 
-use super::faults::Doomed;
+use super::faults::CrashTarget;
 use super::{KubeletEvent, KubeletNotice, Kubelets};
 use crate::base::Span;
 use crate::world::ids::PodId;
@@ -9,20 +9,20 @@ use crate::world::messages::event::Event;
 
 impl Kubelets {
     /// Injects a crash loop: each container that `whom` selects crashes after running for `after`, from its next start.
-    pub fn doom(&mut self, whom: Doomed, after: Span) {
+    pub fn doom(&mut self, whom: CrashTarget, after: Span) {
         self.spare(whom);
         self.crash_faults.push((whom, after));
     }
 
     /// Stops injecting crashes into the containers that `whom` selects.
-    pub fn spare(&mut self, whom: Doomed) {
+    pub fn spare(&mut self, whom: CrashTarget) {
         self.crash_faults.retain(|(doomed, _)| *doomed != whom);
     }
 
     /// Returns how long the pod's container runs before an injected crash, or `None` if no crash fault targets it.
     fn time_until_crash(&self, pod: PodId, ctx: &Ctx<'_>) -> Option<Span> {
         let app = ctx.store.pods().app(pod);
-        let of = |(whom, _): &&(Doomed, Span)| *whom == Doomed::Pod(pod) || *whom == Doomed::App(app);
+        let of = |(whom, _): &&(CrashTarget, Span)| *whom == CrashTarget::Pod(pod) || *whom == CrashTarget::App(app);
         self.crash_faults.iter().filter(of).map(|(_, after)| *after).min()
     }
 

@@ -7,7 +7,7 @@ use crate::world::messages::effects::{Ctx, Notice};
 
 /// The containers that a crash fault targets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Doomed {
+pub enum CrashTarget {
     /// The containers of all pods of a workload.
     App(AppId),
     /// The container of a single pod.
@@ -33,7 +33,7 @@ pub enum KubeletDisturbance {
     /// The targeted containers crash after each start, until `ContainersLive` clears the fault.
     ContainersEnd {
         /// The workload or pod whose containers crash.
-        whom: Doomed,
+        whom: CrashTarget,
         /// How long each container runs before it crashes.
         after: Span,
         /// Whether containers that are already running crash immediately. If false, only newly started containers
@@ -41,7 +41,7 @@ pub enum KubeletDisturbance {
         at_once: bool,
     },
     /// Clears an injected container crash loop, so the targeted containers stop crashing.
-    ContainersLive(Doomed),
+    ContainersLive(CrashTarget),
     /// The image registry changes to the given state, such as slow or down.
     RegistryIs(Registry),
 }
@@ -62,11 +62,11 @@ impl Kubelets {
 
     /// Injects a crash loop: the containers that `whom` selects crash once they have run for `after`. This applies to
     /// future starts. If `at_once` is set, the containers that are running now are also killed.
-    pub fn containers_end(&mut self, whom: Doomed, after: Span, at_once: bool, ctx: &mut Ctx<'_>) {
+    pub fn containers_end(&mut self, whom: CrashTarget, after: Span, at_once: bool, ctx: &mut Ctx<'_>) {
         self.doom(whom, after);
         let pods = match whom {
-            Doomed::App(app) => ctx.store.pods_of(app).to_vec(),
-            Doomed::Pod(pod) => vec![pod],
+            CrashTarget::App(app) => ctx.store.pods_of(app).to_vec(),
+            CrashTarget::Pod(pod) => vec![pod],
         };
         for pod in pods.into_iter().filter(|_| at_once) {
             ctx.notify(Notice::Kubelet(KubeletNotice::Sigkill(pod)));

@@ -31,11 +31,11 @@ mod workers;
 use crate::base::vec_growth::push_growing_in_small_steps;
 use crate::base::{Id, IdVec, Name, Span, Time};
 use crate::world::ids::{AppId, ClientId, NodeId, PodId, PoolId};
-use crate::world::messages::effects::{Ctx, Notice, Outcome};
+use crate::world::messages::effects::{ApiResult, Ctx, Notice};
 use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
-use crate::world::store::{Phase, PodObject, Revision, Touched};
-pub use faults::{Doomed, KubeletDisturbance, Registry};
+use crate::world::store::{ModifiedObject, Phase, PodObject, Revision};
+pub use faults::{CrashTarget, CrashTarget as Doomed, KubeletDisturbance, Registry};
 use lifecycle::Kubelet;
 pub use lifecycle::KubeletFlaw;
 use worker::{PodWorker, PodWorkerStage};
@@ -76,7 +76,7 @@ pub enum KubeletEvent {
         /// Identifies the request: a pod id, `NODE_REGISTER_REQUEST_TOKEN` or `NODE_STATUS_REQUEST_TOKEN`.
         token: u32,
         /// The result of the kubelet's API request: success, or the API error.
-        result: Outcome,
+        result: ApiResult,
     },
     /// The kubelet process finishes starting and becomes active.
     Begins {
@@ -162,7 +162,7 @@ pub struct Kubelets {
     registry: Registry,
     missing_images: Vec<AppId>,
     /// Active crash faults: the targeted containers, and how long after starting they crash.
-    crash_faults: Vec<(Doomed, Span)>,
+    crash_faults: Vec<(CrashTarget, Span)>,
 }
 
 impl Kubelets {
@@ -290,22 +290,22 @@ impl Kubelets {
         };
         for touched in touched {
             match touched {
-                Touched::Pod(pod) => {
+                ModifiedObject::Pod(pod) => {
                     if let Some(object) = store.pods().at(pod, to).filter(|object| object.node == Some(node)) {
                         self.on_pod_observed(node, pod, &object, ctx);
                     }
                 }
-                Touched::Node(other) => {
+                ModifiedObject::Node(other) => {
                     if other == node {
                         self.on_node_observed(node, to, ctx);
                     }
                 }
-                Touched::Endpoint(_)
-                | Touched::Budget(_)
-                | Touched::Set(_)
-                | Touched::Deployment(_)
-                | Touched::Lease(_) => {}
-                Touched::Volume(volume) => self.on_volume_attached(node, volume, ctx),
+                ModifiedObject::Endpoint(_)
+                | ModifiedObject::Budget(_)
+                | ModifiedObject::Set(_)
+                | ModifiedObject::Deployment(_)
+                | ModifiedObject::Lease(_) => {}
+                ModifiedObject::Volume(volume) => self.on_volume_attached(node, volume, ctx),
             }
         }
     }
@@ -320,7 +320,7 @@ impl Kubelets {
         let same = known.iter().zip(store.pods_on(node)).take_while(|(known, bound)| known == bound).count();
         let others = store.pods_on(node)[same..].iter().filter(|pod| !known[same..].contains(pod));
         let since = store.touched_on(node, revision, store.revision());
-        let is_as_listed = |pod: PodId| since.as_ref().is_some_and(|since| !since.contains(&Touched::Pod(pod)));
+        let is_as_listed = |pod: PodId| since.as_ref().is_some_and(|since| !since.contains(&ModifiedObject::Pod(pod)));
         let is_news = |pod: &&PodId| {
             !(self.workers.is_compact(**pod) && store.pods().is_running_and_ready(**pod) && is_as_listed(**pod))
         };

@@ -4,7 +4,7 @@ use super::lifecycle::{KubeletFlaw, NODE_REGISTER_BACKOFF};
 use super::worker::PodWorkerStage;
 use super::{KubeletEvent, KubeletNotice, Kubelets};
 use crate::world::ids::{NodeId, PodId};
-use crate::world::messages::effects::{Ctx, Notice, Outcome, Reply, ReplyTo};
+use crate::world::messages::effects::{ApiResult, Ctx, Notice, ReplyPolicy, ReplyTo};
 use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
 use crate::world::store::{ApiError, Change, NodeReady, Revision};
@@ -27,7 +27,7 @@ impl Kubelets {
             return self.schedule_register_retry(node, ctx);
         }
         let (client, version) = (kubelet.client, kubelet.version);
-        let reply = Reply::Always(ReplyTo::Kubelet { node, token: NODE_REGISTER_REQUEST_TOKEN });
+        let reply = ReplyPolicy::Always(ReplyTo::Kubelet { node, token: NODE_REGISTER_REQUEST_TOKEN });
         ctx.write(client, Change::RegisterNode { node, version }, reply);
     }
 
@@ -39,7 +39,7 @@ impl Kubelets {
     }
 
     /// Handles the API server's response to a request from this kubelet, and schedules a retry if the request failed.
-    pub(super) fn on_response(&mut self, node: NodeId, token: u32, result: Outcome, ctx: &mut Ctx<'_>) {
+    pub(super) fn on_response(&mut self, node: NodeId, token: u32, result: ApiResult, ctx: &mut Ctx<'_>) {
         match token {
             NODE_REGISTER_REQUEST_TOKEN => self.on_register_response(node, result, ctx),
             NODE_STATUS_REQUEST_TOKEN => {
@@ -70,7 +70,7 @@ impl Kubelets {
         }
     }
 
-    fn on_register_response(&mut self, node: NodeId, result: Outcome, ctx: &mut Ctx<'_>) {
+    fn on_register_response(&mut self, node: NodeId, result: ApiResult, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
         // Ignore the response if the kubelet process has ended or no registration is pending.
         if !kubelet.is_initialized() || !std::mem::take(&mut kubelet.registering) {
@@ -126,7 +126,7 @@ impl Kubelets {
     pub(super) fn send_node_status(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let kubelet = &self.nodes[node];
         if kubelet.has_api_access {
-            let reply = Reply::OnFailure(ReplyTo::Kubelet { node, token: NODE_STATUS_REQUEST_TOKEN });
+            let reply = ReplyPolicy::OnFailure(ReplyTo::Kubelet { node, token: NODE_STATUS_REQUEST_TOKEN });
             ctx.write(kubelet.client, Change::NodeStatus { node, ready: NodeReady::True }, reply);
         }
     }

@@ -6,7 +6,7 @@
 use super::{KubeletEvent, Kubelets};
 use crate::base::{Span, Time};
 use crate::world::ids::NodeId;
-use crate::world::messages::effects::{Ctx, Reply};
+use crate::world::messages::effects::{Ctx, ReplyPolicy};
 use crate::world::messages::event::Event;
 use crate::world::store::Change;
 
@@ -31,7 +31,7 @@ impl Kubelets {
         if kubelet.renewal_generation != generation {
             return;
         }
-        ctx.write(kubelet.client, Change::Renew { node }, Reply::Never);
+        ctx.write(kubelet.client, Change::Renew { node }, ReplyPolicy::Never);
         // Also correct the Node's status, because the kubelet's node status loop has the same period as Lease renewals.
         // Source: kubelet `pkg/kubelet/kubelet_node_status.go`, `syncNodeStatus`, nodeStatusUpdateFrequency.
         if self.nodes[node].is_initialized() && self.api_wrongly_shows_not_ready(node, ctx.store.revision(), ctx) {

@@ -5,7 +5,7 @@
 
 use super::{KubeletNotice, Kubelets};
 use crate::world::ids::{NodeId, PodId};
-use crate::world::messages::effects::{Ctx, Notice, Reply};
+use crate::world::messages::effects::{Ctx, Notice, ReplyPolicy};
 use crate::world::store::{Change, NodeReady};
 
 impl Kubelets {
@@ -18,14 +18,14 @@ impl Kubelets {
         }
         (kubelet.shutting_down, kubelet.startup_complete) = (true, false);
         let client = kubelet.client;
-        ctx.write(client, Change::NodeStatus { node, ready: NodeReady::False }, Reply::Never);
+        ctx.write(client, Change::NodeStatus { node, ready: NodeReady::False }, ReplyPolicy::Never);
         for pod in self.nodes[node].pods.clone() {
             if self.pod_delays_node_shutdown(pod, ctx)
                 && self.workers.get(pod).is_some_and(|worker| !worker.is_deleted())
             {
                 let limit = self.nodes[node].instance_spec(ctx).shutdown_grace;
                 let grace = ctx.spec.apps[ctx.store.pods().app(pod)].grace.min(limit);
-                ctx.write(client, Change::DeletePod { pod, grace: Some(grace) }, Reply::Never);
+                ctx.write(client, Change::DeletePod { pod, grace: Some(grace) }, ReplyPolicy::Never);
             }
         }
         self.finish_shutdown_if_drained(node, ctx);

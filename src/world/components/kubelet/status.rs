@@ -6,7 +6,7 @@ use super::worker::PodWorkerStage;
 use super::{KubeletEvent, Kubelets};
 use crate::base::Id;
 use crate::world::ids::{NodeId, PodId, VolumeId};
-use crate::world::messages::effects::{Ctx, Reply, ReplyTo};
+use crate::world::messages::effects::{Ctx, ReplyPolicy, ReplyTo};
 use crate::world::messages::event::Event;
 use crate::world::store::{Change, PodObject};
 
@@ -44,7 +44,7 @@ impl Kubelets {
         worker.status_confirmed = false;
         worker.status_needs_resend = !self.nodes[node].has_api_access;
         if !worker.status_needs_resend {
-            let reply = Reply::OnFailure(ReplyTo::Kubelet { node, token: pod.0 });
+            let reply = ReplyPolicy::OnFailure(ReplyTo::Kubelet { node, token: pod.0 });
             ctx.write(self.nodes[node].client, Change::PodStatus { pod, phase, ready }, reply);
         }
     }
@@ -53,7 +53,7 @@ impl Kubelets {
         if !self.nodes[node].has_api_access {
             return self.schedule_status_sync(node, ctx);
         }
-        let reply = Reply::OnFailure(ReplyTo::Kubelet { node, token: pod.0 });
+        let reply = ReplyPolicy::OnFailure(ReplyTo::Kubelet { node, token: pod.0 });
         ctx.write(self.nodes[node].client, Change::RemovePod { pod }, reply);
     }
 
@@ -110,7 +110,7 @@ impl Kubelets {
             object.attached == Some(node) && object.mounted && !in_use()
         };
         for volume in volumes.filter(is_left).collect::<Vec<_>>() {
-            let reply = Reply::OnFailure(ReplyTo::Kubelet { node, token: NODE_STATUS_REQUEST_TOKEN });
+            let reply = ReplyPolicy::OnFailure(ReplyTo::Kubelet { node, token: NODE_STATUS_REQUEST_TOKEN });
             ctx.write(self.nodes[node].client, Change::UnmountVolume { volume }, reply);
         }
     }

@@ -5,7 +5,7 @@
 
 use super::probes::ProbeState;
 use super::worker::PodWorker;
-use crate::base::{IdSet, IdVec, Pool, Span, Time};
+use crate::base::{IdSet, IdVec, SlotPool, Span, Time};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::spec::AppSpec;
 
@@ -14,8 +14,8 @@ pub(super) struct PodWorkers {
     /// Each pod's index in `full` or, with `COMPACT_POD_WORKER_BIT` set, in `compact`. `NO_POD_WORKER_INDEX` if it has
     /// no worker.
     locations: IdVec<PodId, u32>,
-    full: Pool<PodWorker>,
-    compact: Pool<CompactPodWorker>,
+    full: SlotPool<PodWorker>,
+    compact: SlotPool<CompactPodWorker>,
     /// Pods whose worker is idle and stored compactly. Kept as a set because a relist checks this for every pod on a
     /// node.
     compact_pods: IdSet<PodId>,

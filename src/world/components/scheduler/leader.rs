@@ -14,10 +14,10 @@ use crate::base::{Id, IdVec, Time, Version};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{ClientId, MasterId, NodeId, PodId};
 use crate::world::lease::pack_reply_token;
-use crate::world::messages::effects::{Ctx, Outcome, Reply, ReplyTo};
+use crate::world::messages::effects::{ApiResult, Ctx, ReplyPolicy, ReplyTo};
 use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
-use crate::world::store::{Change, PodObject, Revision, Touched};
+use crate::world::store::{Change, ModifiedObject, PodObject, Revision};
 
 /// The request kind that identifies an API response as the reply to a pod binding.
 pub(super) const BIND_REQUEST_KIND: u32 = 1;
@@ -120,12 +120,12 @@ impl Scheduler {
         let (mut helps_all, mut updated) = (false, Vec::new());
         for touched in touched {
             match touched {
-                Touched::Pod(pod) => {
+                ModifiedObject::Pod(pod) => {
                     let Some(object) = store.pods().at(pod, to) else { continue };
                     helps_all |= self.cache.update_pod(pod, &object, ctx);
                     self.update_pod_in_queue(pod, &object, enqueue_unbound, ctx);
                 }
-                Touched::Node(node) => {
+                ModifiedObject::Node(node) => {
                     let Some(object) = store.nodes().at(node, to) else { continue };
                     if self.cache.update_node(node, object, node_infos) {
                         // A Node deletion can remove a topology spread domain, so it may help any unschedulable pod.
@@ -133,12 +133,12 @@ impl Scheduler {
                         updated.push(node);
                     }
                 }
-                Touched::Endpoint(_)
-                | Touched::Budget(_)
-                | Touched::Set(_)
-                | Touched::Deployment(_)
-                | Touched::Lease(_)
-                | Touched::Volume(_) => {}
+                ModifiedObject::Endpoint(_)
+                | ModifiedObject::Budget(_)
+                | ModifiedObject::Set(_)
+                | ModifiedObject::Deployment(_)
+                | ModifiedObject::Lease(_)
+                | ModifiedObject::Volume(_) => {}
             }
         }
         if enqueue_unbound && (helps_all || !updated.is_empty()) {
@@ -226,7 +226,7 @@ impl Scheduler {
             match self.place_pod(pod, attempt, node_infos, ctx) {
                 Ok(node) => {
                     let token = pack_reply_token(BIND_REQUEST_KIND, self.incarnation, pod.index());
-                    let reply = Reply::OnFailure(ReplyTo::Scheduler { master: self.replica, token });
+                    let reply = ReplyPolicy::OnFailure(ReplyTo::Scheduler { master: self.replica, token });
                     ctx.write(self.client, Change::Bind { pod, node }, reply);
                 }
                 Err(why) => {
@@ -240,7 +240,7 @@ impl Scheduler {
     }
 
     /// Handles the API's response to a binding. On failure, releases the assumed placement and requeues the pod.
-    pub(super) fn on_bind_response(&mut self, pod: PodId, result: Outcome, ctx: &mut Ctx<'_>) {
+    pub(super) fn on_bind_response(&mut self, pod: PodId, result: ApiResult, ctx: &mut Ctx<'_>) {
         let app = ctx.store.pods().app(pod);
         if result.is_err() && self.cache.forget_pod(pod, app, ctx) {
             self.requeue(pod, true, ctx);
@@ -280,7 +280,7 @@ impl Scheduler {
         self.nominated.push((pod, found.node));
         for victim in found.victims {
             if ctx.store.pods().at(victim, self.watch_cursor).is_some_and(PodObject::is_live) {
-                ctx.write(self.client, Change::Preempt { pod: victim, by: pod }, Reply::Never);
+                ctx.write(self.client, Change::Preempt { pod: victim, by: pod }, ReplyPolicy::Never);
             }
         }
     }

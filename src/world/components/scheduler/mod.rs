@@ -22,7 +22,7 @@ use crate::base::{Id, IdVec, Name};
 use crate::world::ids::{ClientId, MasterId, NodeId, PodId, PoolId, ZoneId};
 use crate::world::lease::{Election, LeadershipChange, LeaseEvent, unpack_reply_token};
 use crate::world::messages::disturbance::Signal;
-use crate::world::messages::effects::{Ctx, Outcome};
+use crate::world::messages::effects::{ApiResult, Ctx};
 use crate::world::spec::NodeLocation;
 use crate::world::store::{Component, Revision};
 use cached_node::StaticNodeInfo;
@@ -39,7 +39,7 @@ pub enum SchedulerEvent {
         /// The token that the scheduler attached to its API request to identify the response.
         token: u32,
         /// The result of the scheduler's API request: success, or the API error.
-        result: Outcome,
+        result: ApiResult,
     },
     /// A leader election event.
     Lease(LeaseEvent),

@@ -1,7 +1,7 @@
 use super::*;
 use crate::base::{Span, Time, Version};
 use crate::world::ids::AppId;
-use crate::world::messages::effects::{Reply, ReplyTo};
+use crate::world::messages::effects::{ReplyPolicy, ReplyTo};
 use crate::world::messages::event::Event;
 use crate::world::spec::{Spec, Spread};
 use crate::world::store::{ApiError, Change, NodeObject, NodeReady, Phase};
@@ -82,7 +82,7 @@ impl Harness {
                     Some(error) => Err(error),
                     None => self.fake.store.apply(&request.change, self.fake.now).map(|_| ()),
                 };
-                if let (Reply::Always(to), _) | (Reply::OnFailure(to), Err(_)) = (request.reply, result)
+                if let (ReplyPolicy::Always(to), _) | (ReplyPolicy::OnFailure(to), Err(_)) = (request.reply, result)
                     && let ReplyTo::Scheduler { master, token } = to
                 {
                     let answer = SchedulerEvent::Answer { master, token, result };

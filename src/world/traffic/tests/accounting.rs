@@ -6,7 +6,7 @@ use super::harness::{Harness, set_on_sigterm, set_request_rate, spec_with_one_gr
 use crate::base::{Ratio, Span, scaled_proptest_case_count};
 use crate::engine::Dist;
 use crate::world::ids::AppId;
-use crate::world::spec::{Arrivals, Connections, OnSigterm, Settling, Spec};
+use crate::world::spec::{Arrivals, Connections, OnSigterm, RequestModel, Spec};
 use crate::world::store::Endpoint;
 
 #[derive(Clone, Copy, Debug)]
@@ -47,7 +47,7 @@ fn any_traffic_spec() -> impl Strategy<Value = Spec> {
     ];
     let sigterm =
         prop_oneof![Just(OnSigterm::Exit), Just(OnSigterm::CloseIdle), Just(OnSigterm::Drain), Just(OnSigterm::Ignore)];
-    let settling = prop_oneof![3 => Just(Settling::Interval), 1 => Just(Settling::PerRequest)];
+    let settling = prop_oneof![3 => Just(RequestModel::Interval), 1 => Just(RequestModel::PerRequest)];
     let queue = prop_oneof![3 => Just(None), 1 => Just(Some(2_u32))];
     let budget = prop_oneof![3 => Just(None), 1 => Just(Some(Ratio::from_ppm(100_000)))];
     let group = (connections, settling, any::<bool>(), 0..3_u32, budget, any::<bool>());

@@ -4,8 +4,8 @@ use super::harness::{Harness, at_ms, set_on_sigterm, set_request_rate, spec_with
 use crate::base::Span;
 use crate::engine::Dist;
 use crate::world::ids::AppId;
-use crate::world::messages::fact::Loss;
-use crate::world::spec::{Arrivals, Connections, OnSigterm, Settling, Spec};
+use crate::world::messages::fact::LossCause;
+use crate::world::spec::{Arrivals, Connections, OnSigterm, RequestModel, Spec};
 
 const SEEDS_PER_TRAFFIC_MODE: u32 = 300;
 
@@ -18,7 +18,7 @@ fn request_count_moments(spec: &Spec, seeds: std::ops::Range<u32>) -> [(f64, f64
         scene.call_traffic_at(9_960, |traffic, ctx| traffic.processors_work(at_ms(10_300), ctx));
         scene.delete_first_pod(400);
         let ledger = scene.finish_run_at(12_000);
-        let lost = [Loss::Refused, Loss::Reset, Loss::BlackHole].map(|loss| ledger.lost_by(loss));
+        let lost = [LossCause::Refused, LossCause::Reset, LossCause::BlackHole].map(|loss| ledger.lost_by(loss));
         for (sum, value) in sums.iter_mut().zip([lost[0], lost[1], lost[2], ledger.sent]) {
             let value = value as f64;
             *sum = (sum.0 + value, sum.1 + value * value);
@@ -27,20 +27,20 @@ fn request_count_moments(spec: &Spec, seeds: std::ops::Range<u32>) -> [(f64, f64
     sums.map(|(sum, squares)| (sum / count, (squares - sum * sum / count) / (count - 1.0)))
 }
 
-fn assert_modes_match_mean_and_variance(change: impl Fn(&mut Spec, &mut crate::world::spec::GroupSpec)) {
+fn assert_modes_match_mean_and_variance(change: impl Fn(&mut Spec, &mut crate::world::spec::ClientGroupSpec)) {
     assert_simulation_modes_agree(true, change);
 }
 
 /// Asserts that counting requests per interval and simulating each one give the same mean request counts. Variances are
 /// not compared, because per-interval counting overstates them in these cases. It treats evenly spaced send times as
 /// independent, and it ignores that a busy pooled connection carries one request at a time.
-fn assert_sim_modes_match_in_mean(change: impl Fn(&mut Spec, &mut crate::world::spec::GroupSpec)) {
+fn assert_sim_modes_match_in_mean(change: impl Fn(&mut Spec, &mut crate::world::spec::ClientGroupSpec)) {
     assert_simulation_modes_agree(false, change);
 }
 
 fn assert_simulation_modes_agree(
     compare_variances: bool,
-    change: impl Fn(&mut Spec, &mut crate::world::spec::GroupSpec),
+    change: impl Fn(&mut Spec, &mut crate::world::spec::ClientGroupSpec),
 ) {
     let spec = |settling| {
         spec_with_one_group(|spec, group| {
@@ -50,8 +50,9 @@ fn assert_simulation_modes_agree(
             change(spec, group);
         })
     };
-    let counts = request_count_moments(&spec(Settling::Interval), 0..SEEDS_PER_TRAFFIC_MODE);
-    let calls = request_count_moments(&spec(Settling::PerRequest), SEEDS_PER_TRAFFIC_MODE..2 * SEEDS_PER_TRAFFIC_MODE);
+    let counts = request_count_moments(&spec(RequestModel::Interval), 0..SEEDS_PER_TRAFFIC_MODE);
+    let calls =
+        request_count_moments(&spec(RequestModel::PerRequest), SEEDS_PER_TRAFFIC_MODE..2 * SEEDS_PER_TRAFFIC_MODE);
     for (place, (one, other)) in counts.into_iter().zip(calls).enumerate() {
         let error = libm::sqrt((one.1 + other.1) / f64::from(SEEDS_PER_TRAFFIC_MODE));
         let z = (one.0 - other.0) / error.max(1e-9);

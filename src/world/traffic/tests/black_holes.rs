@@ -3,7 +3,7 @@
 use super::harness::{Harness, set_on_sigterm, set_request_rate, spec_with_one_group, use_keep_alive};
 use crate::base::Span;
 use crate::world::ids::GroupId;
-use crate::world::messages::fact::Loss;
+use crate::world::messages::fact::LossCause;
 use crate::world::spec::{Connections, OnSigterm};
 use crate::world::store::Endpoint;
 
@@ -39,7 +39,7 @@ fn stale_conntrack_entries_fail_a_tenth_of_new_connections_after_a_black_hole() 
     let ended = lost_and_sent_counts(&mut scene, 168_001).0;
     let ledger = scene.finish_run_at(300_000);
     assert_eq!(ledger.lost_in_all(), ended);
-    assert_eq!(ledger.lost_in_all(), ledger.lost_by(Loss::BlackHole));
+    assert_eq!(ledger.lost_in_all(), ledger.lost_by(LossCause::BlackHole));
     assert!(ledger.exposed > Span::secs(132) && ledger.exposed < Span::millis(132_200), "{}", ledger.exposed);
 }
 
@@ -56,7 +56,7 @@ fn each_black_holed_keep_alive_connection_loses_one_request() {
     scene.set_network_link(node, false, 10_000);
     let ledger = scene.finish_run_at(60_000);
     // The black hole loses at most one request on each of the 20 pooled connections, plus a few in-flight requests.
-    let lost = ledger.lost_by(Loss::BlackHole);
+    let lost = ledger.lost_by(LossCause::BlackHole);
     assert!((1..=20 + 15).contains(&lost), "{lost}");
     assert_eq!(ledger.lost_in_all(), lost);
 }
@@ -100,7 +100,7 @@ fn streams_are_dropped_by_an_exit_but_reconnect_after_a_graceful_drain() {
         scene.finish_run_at(60_000)
     };
     let exit = run(OnSigterm::Exit);
-    assert!((1..=25).contains(&exit.lost_by(Loss::StreamDropped)), "{exit:?}");
+    assert!((1..=25).contains(&exit.lost_by(LossCause::StreamDropped)), "{exit:?}");
     assert_eq!((exit.in_flight, exit.sent), (40, 40 + exit.lost_in_all()));
     assert!(!exit.exposed.is_zero());
     let drain = run(OnSigterm::Drain);
@@ -108,5 +108,5 @@ fn streams_are_dropped_by_an_exit_but_reconnect_after_a_graceful_drain() {
     assert!(drain.ok > 0);
     // Go's `Server.Shutdown` does not close open streams, so they are dropped at SIGKILL.
     let close = run(OnSigterm::CloseIdle);
-    assert!(close.lost_by(Loss::StreamDropped) > 0);
+    assert!(close.lost_by(LossCause::StreamDropped) > 0);
 }

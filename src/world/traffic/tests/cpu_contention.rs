@@ -4,8 +4,8 @@ use super::harness::{Harness, at_ms, set_on_sigterm, set_request_rate, spec_with
 use crate::base::Span;
 use crate::engine::Dist;
 use crate::world::ids::AppId;
-use crate::world::messages::fact::Loss;
-use crate::world::spec::{Arrivals, Connections, GroupSpec, OnSigterm, Spec};
+use crate::world::messages::fact::LossCause;
+use crate::world::spec::{Arrivals, ClientGroupSpec, Connections, OnSigterm, Spec};
 use crate::world::store::Endpoint;
 use crate::world::testkit::fixed_ms;
 
@@ -13,7 +13,7 @@ const RUNS_PER_ESTIMATE: u64 = 400;
 
 /// Builds a spec with 200 evenly spaced requests per second that take 5 ms each, or `contended_latency` under CPU
 /// contention.
-fn cpu_contention_spec(contended_latency: Option<Dist>, change: impl FnOnce(&mut Spec, &mut GroupSpec)) -> Spec {
+fn cpu_contention_spec(contended_latency: Option<Dist>, change: impl FnOnce(&mut Spec, &mut ClientGroupSpec)) -> Spec {
     spec_with_one_group(|spec, group| {
         set_on_sigterm(spec, OnSigterm::Exit);
         let app = &mut spec.apps[AppId(0)];
@@ -37,8 +37,8 @@ fn mean_resets_and_refusals(spec: &Spec, contention_lead_ms: u64) -> (f64, f64) 
         }
         scene.delete_first_pod(50);
         let ledger = scene.finish_run_at(12_000);
-        cut += ledger.lost_by(Loss::Reset);
-        refused += ledger.lost_by(Loss::Refused);
+        cut += ledger.lost_by(LossCause::Reset);
+        refused += ledger.lost_by(LossCause::Refused);
     }
     (cut as f64 / RUNS_PER_ESTIMATE as f64, refused as f64 / RUNS_PER_ESTIMATE as f64)
 }

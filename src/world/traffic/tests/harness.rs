@@ -6,10 +6,10 @@ use crate::world::ids::{AppId, GroupId, NodeId, PodId, PoolId, SetId};
 use crate::world::messages::effects::{Ctx, Notice};
 use crate::world::messages::event::Event;
 use crate::world::messages::fact::Fact;
-use crate::world::spec::{Connections, GroupSpec, OnSigterm, Spec};
+use crate::world::spec::{ClientGroupSpec, Connections, OnSigterm, Spec};
 use crate::world::store::{Change, Endpoint, NodeObject, Phase, Revision};
 use crate::world::testkit::{FakeCluster, small_spec};
-use crate::world::traffic::{Ledger, Traffic};
+use crate::world::traffic::{RequestTotals, Traffic};
 
 pub(super) struct Harness {
     pub(super) fake: FakeCluster,
@@ -23,7 +23,7 @@ pub(super) struct Harness {
 }
 
 /// Returns the small test spec with one client group that opens 100 new connections per second, modified by `change`.
-pub(super) fn spec_with_one_group(change: impl FnOnce(&mut Spec, &mut GroupSpec)) -> Spec {
+pub(super) fn spec_with_one_group(change: impl FnOnce(&mut Spec, &mut ClientGroupSpec)) -> Spec {
     let mut spec = small_spec();
     let mut group = spec.groups[GroupId(0)].clone();
     change(&mut spec, &mut group);
@@ -32,7 +32,7 @@ pub(super) fn spec_with_one_group(change: impl FnOnce(&mut Spec, &mut GroupSpec)
     spec
 }
 
-pub(super) fn use_keep_alive(group: &mut GroupSpec, idempotent: bool) {
+pub(super) fn use_keep_alive(group: &mut ClientGroupSpec, idempotent: bool) {
     group.connections = Connections::KeptAlive { pool: 20 };
     group.idempotent = idempotent;
 }
@@ -41,7 +41,7 @@ pub(super) fn set_on_sigterm(spec: &mut Spec, on_sigterm: OnSigterm) {
     spec.apps.iter_mut().for_each(|app| app.on_sigterm = on_sigterm);
 }
 
-pub(super) fn set_request_rate(group: &mut GroupSpec, per_sec: u64) {
+pub(super) fn set_request_rate(group: &mut ClientGroupSpec, per_sec: u64) {
     group.rate = Rate::per_sec(per_sec);
 }
 
@@ -154,7 +154,7 @@ impl Harness {
         self.fake.net.host_mut(node).powered = powered;
         self.call_traffic_at(millis, |traffic, ctx| traffic.host_changed(node, ctx));
     }
-    pub(super) fn finish_run_at(&mut self, millis: u64) -> Ledger {
+    pub(super) fn finish_run_at(&mut self, millis: u64) -> RequestTotals {
         self.call_traffic_at(millis, |traffic, ctx| traffic.finish(ctx));
         self.traffic.ledgers()[GroupId(0)].clone()
     }

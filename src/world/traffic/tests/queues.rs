@@ -3,8 +3,8 @@
 use super::harness::{Harness, set_on_sigterm, set_request_rate, spec_with_one_group};
 use crate::base::{Ratio, Span};
 use crate::world::ids::AppId;
-use crate::world::messages::fact::Loss;
-use crate::world::spec::{Arrivals, OnSigterm, Settling};
+use crate::world::messages::fact::LossCause;
+use crate::world::spec::{Arrivals, OnSigterm, RequestModel};
 use crate::world::testkit::fixed_ms;
 
 #[test]
@@ -22,7 +22,7 @@ fn an_overloaded_workload_times_out_almost_every_request() {
     // The workload can serve 20 requests per second (two at a time, 100 ms each), so 19 fit and 40 overload it.
     let (easy, hard) = (run(19), run(40));
     assert_eq!(easy.lost_in_all(), 0);
-    assert_eq!(hard.lost_in_all(), hard.lost_by(Loss::Overload));
+    assert_eq!(hard.lost_in_all(), hard.lost_by(LossCause::Overload));
     // The pod's request queue grows until the wait reaches the client's timeout. From then on, every response is too
     // late.
     assert!(hard.ok < 120 && hard.lost_in_all() > 1_000, "{hard:?}");
@@ -30,7 +30,7 @@ fn an_overloaded_workload_times_out_almost_every_request() {
 
 #[test]
 fn a_retry_reaches_a_healthy_pod_three_times_in_four() {
-    for settling in [Settling::Interval, Settling::PerRequest] {
+    for settling in [RequestModel::Interval, RequestModel::PerRequest] {
         let lost = |retries| {
             let spec = spec_with_one_group(|spec, group| {
                 set_on_sigterm(spec, OnSigterm::Exit);

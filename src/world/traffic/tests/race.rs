@@ -4,7 +4,7 @@ use super::harness::{Harness, set_on_sigterm, set_request_rate, spec_with_one_gr
 use crate::base::{Name, Span};
 use crate::engine::{Dist, Draws, normal_quantile};
 use crate::world::ids::AppId;
-use crate::world::messages::fact::Loss;
+use crate::world::messages::fact::LossCause;
 use crate::world::spec::OnSigterm;
 use crate::world::store::Endpoint;
 
@@ -33,7 +33,7 @@ fn simulated_refused_requests(trials: u64) -> (f64, f64) {
         let lag = (lag.as_nanos() + 500_000) / 1_000_000;
         scene.sync_client_rules(1_000 + lag);
         let ledger = scene.finish_run_at(1_000 + lag);
-        let refused = ledger.lost_by(Loss::Refused) as f64;
+        let refused = ledger.lost_by(LossCause::Refused) as f64;
         sum += refused;
         squares += refused * refused;
     }

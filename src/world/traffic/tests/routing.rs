@@ -3,10 +3,10 @@
 use super::harness::{Harness, apply_to_store, spec_with_one_group, use_keep_alive};
 use crate::base::{Span, Version};
 use crate::world::ids::{AppId, SetId};
-use crate::world::messages::fact::Loss;
-use crate::world::spec::{Arrivals, ExternalPolicy, OnDown, Place, ServiceBalancerSpec};
+use crate::world::messages::fact::LossCause;
+use crate::world::spec::{Arrivals, ClientPlacement, ExternalPolicy, OnDown, ServiceBalancerSpec};
 use crate::world::store::{Change, Endpoint};
-use crate::world::tables::targets::Target;
+use crate::world::tables::targets::LbTarget;
 use crate::world::testkit::fixed_ms;
 
 fn load_balancer_spec(policy: ExternalPolicy) -> ServiceBalancerSpec {
@@ -32,14 +32,14 @@ fn load_balancer_spec(policy: ExternalPolicy) -> ServiceBalancerSpec {
 
 fn external_clients_harness(policy: ExternalPolicy) -> Harness {
     let spec = spec_with_one_group(|spec, group| {
-        group.place = Place::Outside;
+        group.place = ClientPlacement::Outside;
         group.arrivals = Arrivals::Constant;
         spec.apps[AppId(0)].balancer = Some(load_balancer_spec(policy));
     });
     Harness::new(spec, 2, 2)
 }
 
-fn set_lb_targets(harness: &mut Harness, millis: u64, targets: Vec<Target>) {
+fn set_lb_targets(harness: &mut Harness, millis: u64, targets: Vec<LbTarget>) {
     harness.run_until(millis);
     *harness.fake.targets.of_mut(AppId(0)) = targets;
     harness.call_traffic_at(millis, |traffic, ctx| traffic.targets_changed(AppId(0), ctx));
@@ -56,9 +56,9 @@ fn a_service_without_endpoints_refuses_at_once() {
     scene.set_endpoint(scene.pods[0], Endpoint::Ready);
     scene.sync_client_rules(12_000);
     let ledger = scene.finish_run_at(20_000);
-    assert_eq!(ledger.lost_by(Loss::NoEndpoint), 200);
+    assert_eq!(ledger.lost_by(LossCause::NoEndpoint), 200);
     // The 4 to 12 ms between kube-proxy's iptables filter and nat commits lose up to two more requests.
-    assert!(ledger.lost_in_all() <= 202 && ledger.lost_by(Loss::BlackHole) + 200 == ledger.lost_in_all());
+    assert!(ledger.lost_in_all() <= 202 && ledger.lost_by(LossCause::BlackHole) + 200 == ledger.lost_in_all());
     assert_eq!(ledger.exposed, ledger.longest_outage);
     assert!((4..=12).contains(&(ledger.exposed - Span::secs(2)).as_nanos().div_ceil(1_000_000)), "{}", ledger.exposed);
     assert!((ledger.expected_lost - ledger.exposed.as_secs_f64() * 100.0).abs() < 1e-6);
@@ -72,7 +72,7 @@ fn only_newer_kube_proxies_fall_back_to_terminating_endpoints() {
         apply_to_store(&mut scene.fake, &Change::RegisterNode { node: client, version });
         scene.set_endpoint(scene.pods[0], Endpoint::Terminating);
         scene.sync_client_rules(10_000);
-        scene.finish_run_at(20_000).lost_by(Loss::NoEndpoint)
+        scene.finish_run_at(20_000).lost_by(LossCause::NoEndpoint)
     };
     assert_eq!(lost(Version::new(1, 26, 0)), 0);
     assert!(lost(Version::new(1, 25, 16)) > 800);
@@ -82,9 +82,9 @@ fn only_newer_kube_proxies_fall_back_to_terminating_endpoints() {
 fn a_load_balancer_without_targets_loses_every_request() {
     let mut scene = external_clients_harness(ExternalPolicy::Cluster);
     let node = scene.workers[0];
-    set_lb_targets(&mut scene, 5_000, vec![Target::Node(node)]);
+    set_lb_targets(&mut scene, 5_000, vec![LbTarget::Node(node)]);
     let ledger = scene.finish_run_at(10_000);
-    assert_eq!((ledger.lost_in_all(), ledger.lost_by(Loss::NoTarget)), (500, 500));
+    assert_eq!((ledger.lost_in_all(), ledger.lost_by(LossCause::NoTarget)), (500, 500));
 }
 
 #[test]
@@ -92,8 +92,8 @@ fn a_node_without_a_local_pod_drops_requests_under_the_local_policy() {
     let lost = |policy| {
         let mut scene = external_clients_harness(policy);
         let (bare, node) = (scene.client_node, scene.workers[0]);
-        set_lb_targets(&mut scene, 0, vec![Target::Node(bare), Target::Node(node)]);
-        scene.finish_run_at(10_000).lost_by(Loss::BlackHole)
+        set_lb_targets(&mut scene, 0, vec![LbTarget::Node(bare), LbTarget::Node(node)]);
+        scene.finish_run_at(10_000).lost_by(LossCause::BlackHole)
     };
     assert_eq!(lost(ExternalPolicy::Cluster), 0);
     // With `externalTrafficPolicy: Local`, expect to lose half of the 1000 requests, within five standard deviations.
@@ -104,7 +104,7 @@ fn a_node_without_a_local_pod_drops_requests_under_the_local_policy() {
 fn a_pod_target_needs_no_kube_proxy_rules() {
     let mut scene = external_clients_harness(ExternalPolicy::Cluster);
     let pod = scene.pods[1];
-    set_lb_targets(&mut scene, 0, vec![Target::Pod(pod)]);
+    set_lb_targets(&mut scene, 0, vec![LbTarget::Pod(pod)]);
     for pod in scene.pods.clone() {
         scene.set_endpoint(pod, Endpoint::Absent);
     }
@@ -116,17 +116,17 @@ fn a_pod_target_needs_no_kube_proxy_rules() {
 fn an_unreachable_target_node_black_holes_its_share_of_requests() {
     let mut scene = external_clients_harness(ExternalPolicy::Cluster);
     let (bare, node) = (scene.client_node, scene.workers[0]);
-    set_lb_targets(&mut scene, 0, vec![Target::Node(bare), Target::Node(node)]);
+    set_lb_targets(&mut scene, 0, vec![LbTarget::Node(bare), LbTarget::Node(node)]);
     scene.set_network_link(bare, false, 10_000);
     let ledger = scene.finish_run_at(20_000);
-    assert!(ledger.lost_by(Loss::BlackHole).abs_diff(500) < 80, "{ledger:?}");
-    assert_eq!(ledger.lost_in_all(), ledger.lost_by(Loss::BlackHole));
+    assert!(ledger.lost_by(LossCause::BlackHole).abs_diff(500) < 80, "{ledger:?}");
+    assert_eq!(ledger.lost_in_all(), ledger.lost_by(LossCause::BlackHole));
 }
 
 #[test]
 fn in_cluster_clients_start_and_stop_with_their_pods() {
     let mut spec = spec_with_one_group(|_, group| {
-        group.place = Place::App(AppId(1));
+        group.place = ClientPlacement::App(AppId(1));
         group.arrivals = Arrivals::Constant;
         use_keep_alive(group, true);
     });

@@ -3,15 +3,15 @@
 use super::harness::{Harness, set_on_sigterm, set_request_rate, spec_with_one_group, use_keep_alive};
 use crate::base::Span;
 use crate::world::messages::effects::Notice;
-use crate::world::messages::fact::{Fact, Loss};
-use crate::world::spec::{Connections, OnSigterm, Settling};
+use crate::world::messages::fact::{Fact, LossCause};
+use crate::world::spec::{Connections, OnSigterm, RequestModel};
 use crate::world::store::Endpoint;
 
 fn run_pod_deletion(
     spec: crate::world::spec::Spec,
     seed: u64,
     rule_update_lag_ms: u64,
-) -> (crate::world::traffic::Ledger, Harness) {
+) -> (crate::world::traffic::RequestTotals, Harness) {
     let mut scene = Harness::new(spec, seed, 4);
     scene.delete_first_pod(rule_update_lag_ms);
     let ledger = scene.finish_run_at(60_000);
@@ -30,7 +30,9 @@ fn an_exit_without_pre_stop_causes_refusals_resets_and_black_holes() {
         let mut scene = Harness::new(spec.clone(), seed, 4);
         scene.delete_first_pod(1_000);
         let ledger = scene.finish_run_at(11_000);
-        for (sum, loss) in lost.iter_mut().zip([Loss::Refused, Loss::Reset, Loss::BlackHole, Loss::NoEndpoint]) {
+        for (sum, loss) in
+            lost.iter_mut().zip([LossCause::Refused, LossCause::Reset, LossCause::BlackHole, LossCause::NoEndpoint])
+        {
             *sum += ledger.lost_by(loss);
         }
     }
@@ -120,7 +122,7 @@ fn non_idempotent_requests_lose_the_idle_close_race_for_one_network_delay() {
     let mut expected = 0.0;
     for seed in 0..40 {
         let ledger = run(100_000, seed);
-        assert_eq!(ledger.lost_in_all(), ledger.lost_by(Loss::Reset));
+        assert_eq!(ledger.lost_in_all(), ledger.lost_by(LossCause::Reset));
         // Requests can be lost for one network delay (500 µs), or not at all if no connection went to the pod.
         assert!(ledger.exposed == Span::micros(500) || ledger.exposed.is_zero());
         lost += ledger.lost_in_all();
@@ -202,7 +204,7 @@ fn a_graceful_exit_takes_longer_with_more_requests_in_flight() {
 
 #[test]
 fn connections_between_the_filter_and_nat_commits_are_black_holed() {
-    for settling in [Settling::Interval, Settling::PerRequest] {
+    for settling in [RequestModel::Interval, RequestModel::PerRequest] {
         let spec = spec_with_one_group(|spec, group| {
             set_on_sigterm(spec, OnSigterm::Exit);
             set_request_rate(group, 10_000);
@@ -218,11 +220,11 @@ fn connections_between_the_filter_and_nat_commits_are_black_holed() {
         let ledger = scene.finish_run_at(2_500);
         // The 4 to 12 ms between the iptables filter and nat commits black-hole 40 to 120 requests at 10,000 per
         // second.
-        let (hole, nobody) = (ledger.lost_by(Loss::BlackHole), ledger.lost_by(Loss::NoEndpoint));
+        let (hole, nobody) = (ledger.lost_by(LossCause::BlackHole), ledger.lost_by(LossCause::NoEndpoint));
         assert!((25..=150).contains(&hole) && (9_600..=10_400).contains(&nobody), "{settling:?}: {hole}, {nobody}");
         // Adding a second endpoint loses no request, because the iptables nat table already forwards.
         scene.add_ready_pod(0, 2_600);
         scene.sync_client_rules(3_000);
-        assert_eq!(scene.finish_run_at(3_500).lost_by(Loss::BlackHole), hole);
+        assert_eq!(scene.finish_run_at(3_500).lost_by(LossCause::BlackHole), hole);
     }
 }

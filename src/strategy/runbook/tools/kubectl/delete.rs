@@ -5,8 +5,8 @@ use std::collections::VecDeque;
 use super::drain::span_from_seconds_flag;
 use super::selection::{ObjectSelection, ResourceKind};
 use crate::base::Span;
-use crate::strategy::actor::NotYet;
-use crate::strategy::machinery::parts::WATCHES;
+use crate::strategy::actor::WaitReason;
+use crate::strategy::machinery::parts::WATCH_POLL;
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, PollSchedule, RunningCommand, continue_command,
 };
@@ -70,7 +70,7 @@ impl DeleteCommand {
             to_await: if self.waits { pods.clone() } else { Vec::new() },
             to_delete: pods.into(),
             request_id: None,
-            poll_schedule: PollSchedule::new(context.actor_context.now(), WATCHES, self.timeout),
+            poll_schedule: PollSchedule::new(context.actor_context.now(), WATCH_POLL, self.timeout),
             not_found_error: missing,
         })
     }
@@ -111,7 +111,7 @@ impl RunningCommand for RunningPodDelete {
         self.to_await.retain(|pod| seen.api.is_err() || seen.pod(*pod).is_some());
         let Some(&pod) = self.to_await.first() else { return Some(Ok(())) };
         let timed_out = format!("error: timed out waiting for the condition on pods/{}", context.pod_name(pod));
-        (!context.keep_waiting(self.poll_schedule, NotYet::Terminating { pod }))
+        (!context.keep_waiting(self.poll_schedule, WaitReason::Terminating { pod }))
             .then(|| Err(CommandError::new(timed_out)))
     }
 }

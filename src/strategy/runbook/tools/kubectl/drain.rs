@@ -7,15 +7,15 @@ use std::collections::VecDeque;
 
 use super::selection::find_nodes;
 use crate::base::{Collect, Span};
-use crate::strategy::drain::{Drain, DrainError, DrainSettings, Drained, SkipWait};
+use crate::strategy::drain::{Drain, DrainError, DrainResult, DrainSettings, SkipWait};
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, continue_command,
 };
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::command::Command;
-use crate::world::messages::fact::{StepPhase, Unit};
-use crate::world::spec::{AppSpec, Keeper};
+use crate::world::messages::fact::{StepPhase, UpgradeUnit};
+use crate::world::spec::{AppSpec, PodController};
 use crate::world::store::ApiError;
 
 /// A predicate that selects the workloads to which a `kubectl drain` warning applies.
@@ -25,7 +25,7 @@ type WorkloadPredicate = fn(&AppSpec) -> bool;
 const KUBECTL_DRAIN_WARNINGS: [(WorkloadPredicate, &str); 3] = [
     (AppSpec::is_daemon, "ignoring DaemonSet-managed Pods"),
     (|app| app.local_data && !app.is_daemon(), "deleting Pods with local storage"),
-    (|app| app.keeper == Keeper::Nobody, "deleting Pods that declare no controller"),
+    (|app| app.keeper == PodController::Nobody, "deleting Pods that declare no controller"),
 ];
 
 #[derive(Debug)]
@@ -118,7 +118,7 @@ impl RunningCordonOrDrain {
                 return Some(());
             }
             if self.unschedulable {
-                context.enter_phase(Unit::Node(node), StepPhase::Cordoned);
+                context.enter_phase(UpgradeUnit::Node(node), StepPhase::Cordoned);
                 // Record the cordon before the response, because a request that times out may still be applied.
                 context.state.cordoned_by.insert(node, context.log_index);
             }
@@ -149,7 +149,7 @@ struct NodeDrain {
 
 impl NodeDrain {
     fn begin(node: NodeId, settings: DrainSettings, context: &mut CommandContext<'_, '_, '_>) -> NodeDrain {
-        context.enter_phase(Unit::Node(node), StepPhase::Draining);
+        context.enter_phase(UpgradeUnit::Node(node), StepPhase::Draining);
         NodeDrain { node, settings, drain: Drain::of_cordoned(node, settings), pods: None, blocked: Vec::new() }
     }
 
@@ -208,7 +208,7 @@ impl NodeDrain {
         }
     }
 
-    fn report_failure(&self, drained: &Drained, context: &mut CommandContext<'_, '_, '_>) -> CommandError {
+    fn report_failure(&self, drained: &DrainResult, context: &mut CommandContext<'_, '_, '_>) -> CommandError {
         let name = context.node_name(self.node);
         let same_filter = |one: &DrainError, next: &DrainError| {
             one.filter_rejection_text_and_pod()

@@ -7,8 +7,8 @@ use crate::strategy::runbook::cluster::{DEFAULT_NAMESPACE, control_plane_nodes};
 use crate::strategy::runbook::context::{CommandContext, CommandError, CommandExitResult};
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::world::ids::{AppId, BudgetId, NodeId, PodId};
-use crate::world::messages::disturbance::MasterProcess;
-use crate::world::spec::BudgetRule;
+use crate::world::messages::disturbance::ControlPlaneProcess;
+use crate::world::spec::PdbRule;
 use crate::world::store::{NodeReady, Phase};
 
 const SYSTEM_NAMESPACE: &str = "kube-system";
@@ -176,7 +176,7 @@ fn static_pod_rows(context: &CommandContext<'_, '_, '_>) -> Vec<TableRow> {
     let seen = context.actor_context.seen;
     let mut rows = Vec::new();
     for (node, master) in control_plane_nodes(seen).filter(|(node, _)| seen.node(*node).is_some()) {
-        for process in MasterProcess::ALL {
+        for process in ControlPlaneProcess::ALL {
             let (pod, host) = (seen.static_pod(master, process), context.node_name(node));
             let status = if pod.runs { "Running" } else { "Pending" }.to_owned();
             let cells = vec![
@@ -217,8 +217,8 @@ fn pdb_row(index: usize, context: &CommandContext<'_, '_, '_>) -> TableRow {
     let (seen, unset) = (context.actor_context.seen, "N/A".to_owned());
     let allowed = seen.store().budgets().now(BudgetId::from_index(index)).allowed.to_string();
     let cells = match seen.spec.budgets[index].rule {
-        BudgetRule::MinAvailable(least) => vec![least.to_string(), unset, allowed],
-        BudgetRule::MaxUnavailable(most) => vec![unset, most.to_string(), allowed],
+        PdbRule::MinAvailable(least) => vec![least.to_string(), unset, allowed],
+        PdbRule::MaxUnavailable(most) => vec![unset, most.to_string(), allowed],
     };
     TableRow { namespace: pdb_namespace(index, context).to_owned(), name: seen.spec.budgets[index].name.clone(), cells }
 }

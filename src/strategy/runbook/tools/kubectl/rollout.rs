@@ -6,8 +6,8 @@ use std::collections::VecDeque;
 
 use super::selection::{ObjectSelection, ResourceKind};
 use crate::base::Span;
-use crate::strategy::actor::NotYet;
-use crate::strategy::machinery::parts::WATCHES;
+use crate::strategy::actor::WaitReason;
+use crate::strategy::machinery::parts::WATCH_POLL;
 use crate::strategy::machinery::rollout::{RolloutCounts, RolloutStatus, RolloutWait, rollout_status};
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, PollSchedule, RunningCommand, continue_command,
@@ -45,7 +45,7 @@ impl RolloutCommand {
         if self.is_restart {
             return continue_command(RunningRolloutRestart { resource, apps, request_id: None });
         }
-        let watch = PollSchedule::new(context.actor_context.now(), WATCHES, self.timeout);
+        let watch = PollSchedule::new(context.actor_context.now(), WATCH_POLL, self.timeout);
         continue_command(RunningRolloutStatus { resource, apps, poll_schedule: watch, last_printed: None })
     }
 }
@@ -109,9 +109,9 @@ impl RunningCommand for RunningRolloutStatus {
                             rollout_progress_message(wait)
                         ));
                     }
-                    NotYet::Gate(wait.describe(&seen.spec.apps[app].name))
+                    WaitReason::Gate(wait.describe(&seen.spec.apps[app].name))
                 }
-                None => NotYet::ApiSilent,
+                None => WaitReason::ApiSilent,
             };
             if !context.keep_waiting(self.poll_schedule, reason) {
                 return fail("timed out waiting for the condition");

@@ -5,7 +5,7 @@ use crate::strategy::runbook::cluster::{is_listed_by_kubectl, kubectl_visible_no
 use crate::strategy::runbook::context::{CommandContext, CommandError};
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::world::ids::{AppId, NodeId, PodId};
-use crate::world::spec::{AppSpec, Keeper, WorkloadKind};
+use crate::world::spec::{AppSpec, PodController, WorkloadKind};
 
 /// Label keys whose value is assumed to be a workload's name. A scenario does not store the pods' other labels.
 const WORKLOAD_NAME_LABEL_KEYS: [&str; 4] = ["app", "app.kubernetes.io/name", "k8s-app", "name"];
@@ -67,7 +67,7 @@ impl ResourceKind {
 
     /// The kind of a workload's controller. `None` for Jobs and for pods without a controller.
     fn of_controller(app: &AppSpec) -> Option<ResourceKind> {
-        (app.keeper == Keeper::Controller).then_some(match app.kind {
+        (app.keeper == PodController::Controller).then_some(match app.kind {
             WorkloadKind::Deployment => ResourceKind::Deployment,
             WorkloadKind::StatefulSet { .. } => ResourceKind::StatefulSet,
             WorkloadKind::DaemonSet { .. } => ResourceKind::DaemonSet,

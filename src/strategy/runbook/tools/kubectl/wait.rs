@@ -4,15 +4,15 @@ use std::collections::VecDeque;
 
 use super::selection::{ObjectSelection, ResourceKind};
 use crate::base::Span;
-use crate::strategy::actor::NotYet;
-use crate::strategy::machinery::parts::WATCHES;
+use crate::strategy::actor::WaitReason;
+use crate::strategy::machinery::parts::WATCH_POLL;
 use crate::strategy::machinery::rollout::RolloutCounts;
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, PollSchedule, RunningCommand, continue_command,
 };
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::world::ids::{AppId, NodeId, PodId};
-use crate::world::messages::reported::Reported;
+use crate::world::messages::reported::ReportedState;
 use crate::world::spec::RolloutKind;
 use crate::world::store::NodeReady;
 
@@ -75,7 +75,7 @@ impl WaitCommand {
         if objects.is_empty() && condition != WaitCondition::Deleted {
             return Err(CommandError::new("error: no matching resources found"));
         }
-        let watch = PollSchedule::new(context.actor_context.now(), WATCHES, Some(self.timeout));
+        let watch = PollSchedule::new(context.actor_context.now(), WATCH_POLL, Some(self.timeout));
         continue_command(RunningKubectlWait { resource: selection.resource, objects, condition, poll_schedule: watch })
     }
 }
@@ -97,7 +97,7 @@ impl KubectlWaitObject {
     }
 
     /// Whether the object meets `condition`. `None` if it no longer exists.
-    fn meets_condition(self, condition: WaitCondition, cluster_view: &Reported<'_>) -> Option<bool> {
+    fn meets_condition(self, condition: WaitCondition, cluster_view: &ReportedState<'_>) -> Option<bool> {
         Some(match self {
             KubectlWaitObject::Node(node) => condition == WaitCondition::Ready(cluster_view.node(node)?.ready),
             KubectlWaitObject::Pod(pod) => {
@@ -142,9 +142,10 @@ impl RunningCommand for RunningKubectlWait {
                 None | Some(true) => context.print(format!("{} condition met", self.resource.qualified_name(&name))),
                 Some(false) => {
                     let why = format!("timed out waiting for the condition on {}s/{name}", self.resource.singular());
-                    if !context
-                        .keep_waiting(self.poll_schedule, NotYet::Gate(format!("{name} does not meet the condition")))
-                    {
+                    if !context.keep_waiting(
+                        self.poll_schedule,
+                        WaitReason::Gate(format!("{name} does not meet the condition")),
+                    ) {
                         return Some(Err(
                             CommandError::new(format!("error: {why}")).with_fix("wait with a longer --timeout")
                         ));

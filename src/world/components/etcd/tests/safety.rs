@@ -3,7 +3,7 @@ use proptest::prelude::*;
 
 use super::script::{any_etcd_test_config, any_fault_script};
 use super::*;
-use crate::world::components::etcd::{Ask, Broken};
+use crate::world::components::etcd::{RaftViolation, VoteKind};
 
 proptest! {
     #![proptest_config(ProptestConfig {
@@ -35,7 +35,7 @@ fn the_raft_safety_check_detects_a_double_vote() {
     let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
     lab.etcd.history.record_vote(0, 2, 1);
     lab.etcd.history.record_vote(0, 2, 2);
-    assert_eq!(lab.etcd.check(), Err(Broken::OneVotePerTerm { member: 0, term: 2 }));
+    assert_eq!(lab.etcd.check(), Err(RaftViolation::OneVotePerTerm { member: 0, term: 2 }));
 }
 
 #[test]
@@ -43,7 +43,7 @@ fn the_raft_safety_check_detects_two_leaders_in_one_term() {
     let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
     lab.etcd.history.record_leader(0, 2);
     lab.etcd.history.record_leader(1, 2);
-    assert_eq!(lab.etcd.check(), Err(Broken::ElectionSafety { term: 2 }));
+    assert_eq!(lab.etcd.check(), Err(RaftViolation::ElectionSafety { term: 2 }));
 }
 
 #[test]
@@ -54,7 +54,7 @@ fn the_raft_safety_check_detects_a_commit_that_no_quorum_has_on_disk() {
     let (leader, now) = (lab.leader().0 as usize, lab.fake.now);
     let log = lab.etcd.members[leader].log.clone();
     lab.etcd.history.record_commit(leader, &log, 2, 1, now);
-    assert_eq!(lab.etcd.check(), Err(Broken::CommittedIsDurable { index: 2, disks: 0 }));
+    assert_eq!(lab.etcd.check(), Err(RaftViolation::CommittedIsDurable { index: 2, disks: 0 }));
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn the_raft_safety_check_detects_a_direct_commit_of_an_older_terms_entry() {
     let (leader, now) = (lab.leader().0 as usize, lab.fake.now);
     let log = lab.etcd.members[leader].log.clone();
     lab.etcd.history.record_commit(leader, &log, 2, 3, now);
-    assert_eq!(lab.etcd.check(), Err(Broken::CommitOfOwnTerm { member: leader as u32, index: 2, term: 1 }));
+    assert_eq!(lab.etcd.check(), Err(RaftViolation::CommitOfOwnTerm { member: leader as u32, index: 2, term: 1 }));
 }
 
 #[test]
@@ -76,9 +76,9 @@ fn the_raft_safety_check_detects_a_leader_without_a_committed_entry() {
     let leader = lab.leader().0 as usize;
     lab.etcd.members[leader].log.truncate(1);
     lab.etcd.members[leader].commit_index = 1;
-    assert_eq!(lab.etcd.check(), Err(Broken::LeaderCompleteness { member: leader as u32, index: 2 }));
+    assert_eq!(lab.etcd.check(), Err(RaftViolation::LeaderCompleteness { member: leader as u32, index: 2 }));
     lab.etcd.check_leader_append_only(lab.fake.now);
-    assert_eq!(lab.etcd.check(), Err(Broken::LeaderAppendOnly { member: leader as u32, index: 2 }));
+    assert_eq!(lab.etcd.check(), Err(RaftViolation::LeaderAppendOnly { member: leader as u32, index: 2 }));
 }
 
 #[test]
@@ -86,7 +86,7 @@ fn the_raft_safety_check_detects_a_member_that_applies_a_different_entry() {
     let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
     let follower = lab.follower().0 as usize;
     lab.etcd.members[follower].commit_index = 2;
-    assert_eq!(lab.etcd.check(), Err(Broken::StateMachineSafety { member: follower as u32, index: 2 }));
+    assert_eq!(lab.etcd.check(), Err(RaftViolation::StateMachineSafety { member: follower as u32, index: 2 }));
 }
 
 #[test]
@@ -98,14 +98,14 @@ fn the_raft_safety_check_detects_logs_that_differ_before_a_common_entry() {
             lab.etcd.members[member].log.append(*term, Time::ZERO, Time::ZERO);
         }
     }
-    assert_eq!(lab.etcd.check(), Err(Broken::LogMatching { one: 0, other: 1, index: 3 }));
+    assert_eq!(lab.etcd.check(), Err(RaftViolation::LogMatching { one: 0, other: 1, index: 3 }));
 }
 
 #[test]
 fn the_raft_safety_check_detects_an_acknowledged_write_that_is_not_committed() {
     let mut lab = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(1);
     lab.etcd.history.record_client_ack(2, 1);
-    assert_eq!(lab.etcd.check(), Err(Broken::AcknowledgedIsStored { index: 2 }));
+    assert_eq!(lab.etcd.check(), Err(RaftViolation::AcknowledgedIsStored { index: 2 }));
 }
 
 // Raft, figure 2: a vote is persistent state. The voter and the candidate crash as soon as the vote is delivered, and
@@ -119,7 +119,7 @@ fn a_vote_is_persisted_across_a_crash() {
         let third = lab.leader();
         let [first, voter] = lab.other_members(third)[..] else { panic!("three members") };
         lab.send_signal(third, Signal::Kill);
-        lab.etcd.campaign(first.0 as usize, Ask::HandOver, &mut lab.fake.ctx());
+        lab.etcd.campaign(first.0 as usize, VoteKind::HandOver, &mut lab.fake.ctx());
         while !lab.etcd.members[first.0 as usize].is_leader() {
             let next = lab.fake.effects.queue.next_time().expect("an election is under way");
             lab.run_until(next);
@@ -130,7 +130,7 @@ fn a_vote_is_persisted_across_a_crash() {
         lab.start_member(voter);
         lab.start_member(third);
         let asked = lab.fake.now;
-        lab.etcd.campaign(third.0 as usize, Ask::HandOver, &mut lab.fake.ctx());
+        lab.etcd.campaign(third.0 as usize, VoteKind::HandOver, &mut lab.fake.ctx());
         lab.run_for(Span::millis(100));
         assert_eq!(
             lab.etcd.members[third.0 as usize].hard_state.term, 2,

@@ -3,7 +3,7 @@
 use crate::base::{Name, Span, Time, Version};
 use crate::world::components::kubelet::{KubeletEvent, KubeletNotice, Kubelets};
 use crate::world::ids::{AppId, ClientId, NodeId, PodId, PoolId, SetId};
-use crate::world::messages::effects::{Notice, Reply, ReplyTo};
+use crate::world::messages::effects::{Notice, ReplyPolicy, ReplyTo};
 use crate::world::messages::event::Event;
 use crate::world::messages::fact::Fact;
 use crate::world::spec::{AppSpec, OnSigterm, ProbeSpec, Spec};
@@ -199,9 +199,9 @@ impl Harness {
                 };
                 self.writes.push((now, request.change));
                 let to = match request.reply {
-                    Reply::Never => None,
-                    Reply::OnFailure(to) => result.err().map(|_| to),
-                    Reply::Always(to) => Some(to),
+                    ReplyPolicy::Never => None,
+                    ReplyPolicy::OnFailure(to) => result.err().map(|_| to),
+                    ReplyPolicy::Always(to) => Some(to),
                 };
                 if let Some(ReplyTo::Kubelet { node, token }) = to {
                     let answer = KubeletEvent::Answer { node, token, result };
