@@ -16,6 +16,7 @@ use super::upgrade::actors::{self, BackgroundActor};
 use super::upgrade::pool_strategy::PoolStrategies;
 use super::upgrade::strategy::SelectedStrategy;
 use super::upgrade::{fault, intermediate_versions, objective, probe, strategy};
+use super::workload::parsed::ParsedApp;
 use super::workload::workload_limit::collect_time_at_risk_limits;
 use super::workload::{app, network, operators, pdb, rollout, traffic, webhook};
 use super::{Extensions, Limits, ObjectName, checks};
@@ -69,7 +70,7 @@ pub(super) struct VerdictSettings {
 fn nodes_and_workloads_spec(
     cluster: &cluster::ParsedCluster,
     pools: &[pool::ParsedPool],
-    apps: &[app::ParsedApp<'_>],
+    apps: &[ParsedApp<'_>],
     limits: &Limits,
 ) -> Spec {
     Spec {
@@ -91,7 +92,7 @@ fn nodes_and_workloads_spec(
 fn collect_parsed_layout<'k>(
     cluster: &'k cluster::ParsedCluster,
     pools: &'k [pool::ParsedPool],
-    apps: &'k [app::ParsedApp<'_>],
+    apps: &'k [ParsedApp<'_>],
     quotas: Vec<QuotaLimit>,
 ) -> ParsedLayout<'k> {
     ParsedLayout {

@@ -9,7 +9,7 @@ use super::platform::managed::ControlPlaneHosting;
 use super::platform::pool::ParsedPool;
 use super::upgrade::strategy::SelectedStrategy;
 use super::workload::apis;
-use super::workload::app::ParsedApp;
+use super::workload::parsed::ParsedApp;
 use crate::base::{Collect, IntOrPercent};
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Table, ValueKind, code};
 use crate::strategy::checks::setting_checks::{check_upgrade_settings, is_zero};

@@ -1,6 +1,6 @@
 //! `app.NAME.uses_apis`: deprecated API versions that a workload calls, and warnings if the upgrade removes them.
 
-use super::app::ParsedApp;
+use super::parsed::ParsedApp;
 use crate::base::{Collect, Version};
 use crate::config::{Diagnostic, Diagnostics, Item, code, nearest};
 use crate::scenario::context::ReadContext;

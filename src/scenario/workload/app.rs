@@ -1,14 +1,14 @@
 //! `[app.NAME]`: Deployments, StatefulSets and DaemonSets, and their Services.
 
-use super::apis;
 use super::app_records::{
     CONTAINER_PROBE_TABLE, FEATURE_ABSENT_BY_DEFAULT_SOURCE, HPA_TABLE, INGRESS_CONTROLLER_PRESETS,
     RELEASE_DEFECT_TABLE, SIDECAR_TABLE, VOLUME_TABLE, WORKLOAD_TABLE,
 };
-use super::network::{CNI_PROXY_ADDON_NAME, ParsedWorkloadNetwork};
-use super::pdb::{self, ParsedPdb};
+use super::network::CNI_PROXY_ADDON_NAME;
+use super::parsed::{ParsedApp, ParsedPdb, ParsedWorkloadNetwork};
 use super::rollout_records::{DAEMON_SET_ROLLOUT_TABLE, DEPLOYMENT_ROLLOUT_TABLE, STATEFUL_SET_ROLLOUT_TABLE};
 use super::service_balancer_records::{GENERIC_LB_PRESET_TABLE, SERVICE_LOAD_BALANCER_PRESETS};
+use super::{apis, pdb};
 use crate::base::{Collect, DynSort, Id, Rate};
 use crate::config::printed::printed_key;
 use crate::config::quantity::is_label;
@@ -29,32 +29,6 @@ const WORKLOAD_FEATURE_OFF_KEYWORD: &str = "none";
 
 /// Value of the system-cluster-critical PriorityClass. Source: kubernetes `pkg/apis/scheduling/types.go`.
 const SYSTEM_CLUSTER_CRITICAL_PRIORITY: u32 = 2_000_000_000;
-
-/// A parsed `[app.NAME]` table. Its `traffic` is parsed later, once all workloads are known.
-pub(crate) struct ParsedApp<'a> {
-    pub(crate) spec: AppSpec,
-    /// The TOML table header without brackets, such as `app.web`.
-    pub(crate) table_header: String,
-    pub(crate) traffic: Item<'a>,
-    pub(crate) pdb: Option<ParsedPdb>,
-    pub(crate) fields: TableValues,
-    pub(crate) pods: ParsedPodPlacement,
-    pub(crate) operators: super::operators::ParsedOperatorSettings<'a>,
-    pub(crate) network: ParsedWorkloadNetwork<'a>,
-    pub(crate) role: Option<crate::scenario::WorkloadRole>,
-    pub(crate) object_name: crate::scenario::ObjectName,
-    pub(crate) time_at_risk_limit: Option<super::workload_limit::TimeAtRiskLimit>,
-    pub(crate) place: InputLocation,
-    /// The name of the workload that serves this workload's HPA metrics, and the location of that name.
-    hpa_metrics_provider: Option<(String, InputLocation)>,
-}
-
-impl ParsedApp<'_> {
-    /// The location of `key`, or of the workload itself if the key is not set.
-    pub(crate) fn key_location(&self, key: &str) -> InputLocation {
-        self.fields.location_if_set(key).unwrap_or(self.place)
-    }
-}
 
 pub(crate) fn read_workloads<'a>(
     ctx: &mut ReadContext<'_>,

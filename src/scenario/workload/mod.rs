@@ -7,6 +7,7 @@ pub(super) mod network;
 pub(super) mod network_records;
 pub(super) mod objects;
 pub(super) mod operators;
+pub(super) mod parsed;
 pub(super) mod pdb;
 pub(super) mod role;
 pub(super) mod rollout;

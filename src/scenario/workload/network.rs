@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
 
-use super::app::ParsedApp;
 use super::network_records::{
     CLIENT_ADDRESS_CACHE_TABLE, DNS_QUERIES_TABLE, L2_ANNOUNCEMENT_PRESETS, LAMEDUCK_PERIOD_TABLE,
 };
+use super::parsed::{ParsedApp, ParsedWorkloadNetwork};
 use crate::base::Id;
 use crate::config::{Diagnostic, Diagnostics, InputLocation as Location, Item, Reader, code};
 use crate::scenario::context::ReadContext;
@@ -25,13 +25,6 @@ const DNS_ADDON_NAME: &str = "dns";
 pub(super) const CNI_PROXY_ADDON_NAME: &str = "cni-proxy";
 pub(crate) const L2_ANNOUNCEMENT_KEY: &str = "l2_announcement";
 pub(crate) const L2_SPEAKER_KEY: &str = "l2_speaker";
-
-pub(crate) struct ParsedWorkloadNetwork<'a> {
-    lameduck: Option<Lameduck>,
-    announcement_item: Item<'a>,
-    announcement: Option<L2Announcement>,
-    speaker: Item<'a>,
-}
 
 impl<'a> ParsedWorkloadNetwork<'a> {
     /// Reads a workload's networking keys, and writes its `lameduck` settings to the resolved scenario before any
@@ -54,10 +47,6 @@ impl<'a> ParsedWorkloadNetwork<'a> {
             announcement: None,
             speaker,
         }
-    }
-
-    pub(crate) const fn has_l2_announcement(&self) -> bool {
-        self.announcement.is_some()
     }
 
     /// Reads the `l2_announcement` table of the workload with this TOML `header`. Returns whether there is one.

@@ -3,7 +3,7 @@
 
 use serde_json::{Value as Json, json};
 
-use super::app::ParsedApp;
+use super::parsed::{ParsedApp, ParsedOperatorSettings, ParsedReplication};
 use crate::base::{Collect, DynSort, Id, Span};
 use crate::config::printed::printed_key;
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, Reader, SettingValues, code};
@@ -29,21 +29,6 @@ const REPLICATION_LIST_KEYS_AND_HELP: [(&str, &str); 3] = [
     ("voters", "The workloads whose pods form the majority. By default, the members do."),
     ("used_by", "For a DaemonSet, the workloads that mount its volumes. They leave a node before its storage pod."),
 ];
-
-/// A workload's `replication` and `operator` tables, before the names in them are resolved.
-pub(crate) struct ParsedOperatorSettings<'a> {
-    replication: Option<ParsedReplication<'a>>,
-    resource: Option<CustomResource>,
-    pdb: OperatorPdbPolicy,
-    pdb_place: InputLocation,
-}
-
-struct ParsedReplication<'a> {
-    values: SettingValues,
-    /// The unresolved workload lists of the `replication` table, in the order of [`REPLICATION_LIST_KEYS_AND_HELP`].
-    workload_lists: [Item<'a>; 3],
-    place: InputLocation,
-}
 
 /// Reads `replication` and `operator` from the table of the workload `header`.
 pub(crate) fn read_operator_settings<'a>(

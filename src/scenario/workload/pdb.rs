@@ -1,6 +1,6 @@
 //! PodDisruptionBudgets (PDBs): a workload's own `pdb`, and `[[budget]]` tables that cover several workloads.
 
-use super::app::ParsedApp;
+use super::parsed::{ParsedApp, ParsedPdb};
 use crate::base::{Collect, Id, IntOrPercent};
 use crate::config::constructors::{define_table, setting};
 use crate::config::printed::printed_value;
@@ -29,13 +29,6 @@ static PDB_SETTINGS: [Setting; 1] = [setting(
      when the PDB is not met.",
     "kubernetes KEP-3017",
 )];
-
-/// A PodDisruptionBudget's availability rule, unhealthy-pod eviction policy and lines in the resolved scenario.
-pub(crate) struct ParsedPdb {
-    pub(crate) rule: PdbRule,
-    pub(crate) unhealthy_eviction: UnhealthyEviction,
-    pub(crate) toml_lines: Vec<String>,
-}
 
 /// Reads a PDB's rule: exactly one of `min_available` and `max_unavailable`. Source: policy/v1,
 /// PodDisruptionBudgetSpec.

@@ -1,6 +1,6 @@
 //! `[[rollout]]`: new workload versions deployed by a delivery tool, such as Argo Rollouts or Flagger.
 
-use super::app::ParsedApp;
+use super::parsed::ParsedApp;
 use crate::base::{Collect, Id, Time};
 use crate::config::{Diagnostic, Item, Reader, code, resolved};
 use crate::scenario::context::{ReadContext, toml_string_literal};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::app::ParsedApp;
 use super::network::ClientAddressingItems;
+use super::parsed::ParsedApp;
 use super::traffic_records::{CLIENT_GROUP_TABLE, REQUEST_RATE_WAVE_TABLE};
 use crate::base::{Collect, Id, Ratio};
 use crate::config::printed::{printed_key, printed_value};

@@ -1,6 +1,6 @@
 //! `[[webhook]]`: admission webhooks that are served by the pods of a workload.
 
-use super::app::ParsedApp;
+use super::parsed::ParsedApp;
 use crate::base::{Collect, Id, IdVec, Span};
 use crate::config::constructors::{define_table, setting};
 use crate::config::printed::printed_value;

@@ -4,21 +4,14 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
 
-use super::app::ParsedApp;
+use super::parsed::{ParsedApp, TimeAtRiskLimit};
 use crate::base::{Id, Span};
-use crate::config::{Diagnostic, Diagnostics, InputLocation, Reader, code};
+use crate::config::{Diagnostic, Diagnostics, Reader, code};
 use crate::scenario::Scenario;
 use crate::scenario::context::ReadContext;
 use crate::world::ids::AppId;
 
 const TIME_AT_RISK_LIMIT_KEY: &str = "max_exposed";
-
-/// A workload's limit on its time at risk of dropping requests, as written in the scenario.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct TimeAtRiskLimit {
-    max_duration: Span,
-    place: InputLocation,
-}
 
 /// Reads a workload's `max_exposed`: its limit on the time at risk of dropping requests.
 pub(crate) fn read_time_at_risk_limit(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>) -> Option<TimeAtRiskLimit> {

@@ -1,0 +1,79 @@
+//! The parsed form of an `[app.NAME]` table. `app.rs` builds it, and the other files of this folder resolve the names
+//! in it once all workloads are known.
+
+use super::objects::ObjectName;
+use crate::base::Span;
+use crate::config::{InputLocation, Item, SettingValues};
+use crate::scenario::platform::layout::ParsedPodPlacement;
+use crate::scenario::settings::section::TableValues;
+use crate::world::spec::{
+    AppSpec, CustomResource, L2Announcement, Lameduck, OperatorPdbPolicy, PdbRule, UnhealthyEviction, WorkloadRole,
+};
+
+/// A parsed `[app.NAME]` table. Its `traffic` is parsed later, once all workloads are known.
+pub(crate) struct ParsedApp<'a> {
+    pub(crate) spec: AppSpec,
+    /// The TOML table header without brackets, such as `app.web`.
+    pub(crate) table_header: String,
+    pub(crate) traffic: Item<'a>,
+    pub(crate) pdb: Option<ParsedPdb>,
+    pub(crate) fields: TableValues,
+    pub(crate) pods: ParsedPodPlacement,
+    pub(crate) operators: ParsedOperatorSettings<'a>,
+    pub(crate) network: ParsedWorkloadNetwork<'a>,
+    pub(crate) role: Option<WorkloadRole>,
+    pub(crate) object_name: ObjectName,
+    pub(crate) time_at_risk_limit: Option<TimeAtRiskLimit>,
+    pub(crate) place: InputLocation,
+    /// The name of the workload that serves this workload's HPA metrics, and the location of that name.
+    pub(super) hpa_metrics_provider: Option<(String, InputLocation)>,
+}
+
+impl ParsedApp<'_> {
+    /// The location of `key`, or of the workload itself if the key is not set.
+    pub(crate) fn key_location(&self, key: &str) -> InputLocation {
+        self.fields.location_if_set(key).unwrap_or(self.place)
+    }
+}
+
+/// A PodDisruptionBudget's availability rule, unhealthy-pod eviction policy and lines in the resolved scenario.
+pub(crate) struct ParsedPdb {
+    pub(crate) rule: PdbRule,
+    pub(crate) unhealthy_eviction: UnhealthyEviction,
+    pub(crate) toml_lines: Vec<String>,
+}
+
+pub(crate) struct ParsedWorkloadNetwork<'a> {
+    pub(super) lameduck: Option<Lameduck>,
+    pub(super) announcement_item: Item<'a>,
+    pub(super) announcement: Option<L2Announcement>,
+    pub(super) speaker: Item<'a>,
+}
+
+impl ParsedWorkloadNetwork<'_> {
+    pub(crate) const fn has_l2_announcement(&self) -> bool {
+        self.announcement.is_some()
+    }
+}
+
+/// A workload's `replication` and `operator` tables, before the names in them are resolved.
+pub(crate) struct ParsedOperatorSettings<'a> {
+    pub(super) replication: Option<ParsedReplication<'a>>,
+    pub(super) resource: Option<CustomResource>,
+    pub(super) pdb: OperatorPdbPolicy,
+    pub(super) pdb_place: InputLocation,
+}
+
+pub(super) struct ParsedReplication<'a> {
+    pub(super) values: SettingValues,
+    /// The unresolved workload lists of the `replication` table, in the order of `REPLICATION_LIST_KEYS_AND_HELP`.
+    pub(super) workload_lists: [Item<'a>; 3],
+    pub(super) place: InputLocation,
+}
+
+/// A workload's limit on its time at risk of dropping requests, as written in the scenario.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TimeAtRiskLimit {
+    pub(super) max_duration: Span,
+    pub(super) place: InputLocation,
+}
