@@ -79,7 +79,7 @@ fn every_setting_definition_is_valid() {
         assert_eq!(section.entry.mistakes(), Vec::<String>::new());
         for optional in section.optionals {
             assert_eq!(optional.entry.mistakes(), Vec::<String>::new());
-            assert_eq!(optional.entry.settings.len(), 1, "{}", optional.entry.name);
+            assert_eq!(optional.entry.settings.len(), 1, "{}", optional.key());
         }
     }
 }

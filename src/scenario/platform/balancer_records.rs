@@ -194,15 +194,12 @@ const fn propagation_delay_settings(defaults: &ApiBalancerDefaults) -> [Setting;
     ]
 }
 
-static ELB_CLASSIC_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "elb-classic",
-        "An AWS Classic Load Balancer (ELB), as configured by kOps up to 1.18.",
-        &ELB_CLASSIC_SETTINGS,
-        &[KOPS_ELB_SOURCE],
-    ),
-    optionals: &[],
-};
+static ELB_CLASSIC_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "elb-classic",
+    "An AWS Classic Load Balancer (ELB), as configured by kOps up to 1.18.",
+    &ELB_CLASSIC_SETTINGS,
+    &[KOPS_ELB_SOURCE],
+));
 const KOPS_ELB_SOURCE: &str = "kops release-1.18 pkg/model/awsmodel/api_loadbalancer.go";
 static ELB_CLASSIC_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefaults {
     source: KOPS_ELB_SOURCE,
@@ -224,15 +221,12 @@ static ELB_CLASSIC_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBala
     fail_open: "false",
 });
 
-static NLB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "nlb",
-        "An AWS Network Load Balancer (NLB), as configured by current kOps releases.",
-        &NLB_SETTINGS,
-        &[KOPS_NLB_SOURCE, "aws/containers-roadmap issue 470", "kubernetes-sigs/cluster-api-provider-aws issue 5475"],
-    ),
-    optionals: &[],
-};
+static NLB_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "nlb",
+    "An AWS Network Load Balancer (NLB), as configured by current kOps releases.",
+    &NLB_SETTINGS,
+    &[KOPS_NLB_SOURCE, "aws/containers-roadmap issue 470", "kubernetes-sigs/cluster-api-provider-aws issue 5475"],
+));
 const KOPS_NLB_SOURCE: &str = "kops pkg/model/awsmodel/api_loadbalancer.go; AWS NLB documentation";
 static NLB_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefaults {
     source: KOPS_NLB_SOURCE,
@@ -254,15 +248,12 @@ static NLB_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefa
     fail_open: "true",
 });
 
-static HAPROXY_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "haproxy",
-        "HAProxy with a /readyz health check. It closes the sessions of an API server that is marked down.",
-        &HAPROXY_SETTINGS,
-        &[HAPROXY_MANUAL_SOURCE],
-    ),
-    optionals: &[],
-};
+static HAPROXY_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "haproxy",
+    "HAProxy with a /readyz health check. It closes the sessions of an API server that is marked down.",
+    &HAPROXY_SETTINGS,
+    &[HAPROXY_MANUAL_SOURCE],
+));
 const HAPROXY_MANUAL_SOURCE: &str =
     "HAProxy 2.6 configuration manual: inter 2s, 3 retries 1 s apart; fall 2, on-marked-down shutdown-sessions";
 const HAPROXY_RETRY_DEFAULTS: RetryDefaults = RetryDefaults {
@@ -290,15 +281,12 @@ static HAPROXY_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancer
     fail_open: "false",
 });
 
-static NO_LOAD_BALANCER_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "none",
-        "No load balancer: clients find API servers through DNS and cache the records for one minute.",
-        &NO_BALANCER_SETTINGS,
-        &[KOPS_DNS_TTL_SOURCE],
-    ),
-    optionals: &[],
-};
+static NO_LOAD_BALANCER_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "none",
+    "No load balancer: clients find API servers through DNS and cache the records for one minute.",
+    &NO_BALANCER_SETTINGS,
+    &[KOPS_DNS_TTL_SOURCE],
+));
 const KOPS_DNS_TTL_SOURCE: &str = "kops dns-controller/pkg/dns/dnscontroller.go: DNS records have a TTL of 60 s";
 const GO_DIALER_RETRY_SOURCE: &str =
     "Go net.Dialer: tries each resolved address in turn, splitting a 30 s timeout over three control-plane nodes";
@@ -327,15 +315,12 @@ static NO_BALANCER_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBala
     fail_open: "true",
 });
 
-static KUBE_VIP_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "kube-vip",
-        "A kube-vip virtual IP, served by the control-plane node that holds a Kubernetes Lease.",
-        &KUBE_VIP_SETTINGS,
-        &[KUBE_VIP_LEASE_SOURCE],
-    ),
-    optionals: &[],
-};
+static KUBE_VIP_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "kube-vip",
+    "A kube-vip virtual IP, served by the control-plane node that holds a Kubernetes Lease.",
+    &KUBE_VIP_SETTINGS,
+    &[KUBE_VIP_LEASE_SOURCE],
+));
 const KUBE_VIP_LEASE_SOURCE: &str = "kube-vip cmd/kube-vip.go and pkg/election: lease duration 15 s, renew deadline 10 \
     s, retry period 2 s; the lease is released on graceful shutdown";
 const VIRTUAL_IP_RETRY_DEFAULTS: RetryDefaults = RetryDefaults {
@@ -364,16 +349,13 @@ static KUBE_VIP_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalance
     fail_open: "false",
 });
 
-static KEEPALIVED_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "keepalived",
-        "A keepalived virtual IP whose check script queries the local API server. The first control-plane node has \
-         priority.",
-        &KEEPALIVED_SETTINGS,
-        &[KUBEADM_HA_GUIDE_SOURCE, VRRP_FAILOVER_SOURCE],
-    ),
-    optionals: &[],
-};
+static KEEPALIVED_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "keepalived",
+    "A keepalived virtual IP whose check script queries the local API server. The first control-plane node has \
+     priority.",
+    &KEEPALIVED_SETTINGS,
+    &[KUBEADM_HA_GUIDE_SOURCE, VRRP_FAILOVER_SOURCE],
+));
 const KUBEADM_HA_GUIDE_SOURCE: &str =
     "kubeadm docs/ha-considerations.md: a check every 3 s, fall 10, rise 2, priorities 101 and 100";
 const VRRP_FAILOVER_SOURCE: &str = "RFC 5798: advertisements are 1 s apart; failover takes three missed ones plus the \
@@ -397,15 +379,12 @@ static KEEPALIVED_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalan
     fail_open: "false",
 });
 
-static TALOS_VIP_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "talos-vip",
-        "The Talos virtual IP, served by the control-plane node that wins an election in etcd.",
-        &TALOS_VIP_SETTINGS,
-        &[TALOS_VIP_ELECTION_SOURCE, "siderolabs/talos issue 7859"],
-    ),
-    optionals: &[],
-};
+static TALOS_VIP_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "talos-vip",
+    "The Talos virtual IP, served by the control-plane node that wins an election in etcd.",
+    &TALOS_VIP_SETTINGS,
+    &[TALOS_VIP_ELECTION_SOURCE, "siderolabs/talos issue 7859"],
+));
 const TALOS_VIP_ELECTION_SOURCE: &str = "siderolabs/talos \
     internal/app/machined/pkg/controllers/network/operator/vip.go: the election uses a 60 s session, which a node \
     gives up when etcd stops or its kube-apiserver static pod is gone";

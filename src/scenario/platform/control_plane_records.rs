@@ -16,15 +16,12 @@ const API_CLIENT_LIMITS_SOURCE: &str =
 const CONCURRENT_SYNCS_SOURCE: &str = "kubernetes pkg/controller/*/config/v1alpha1/defaults.go";
 const ETCD_DEFAULTS_SOURCE: &str = "etcd embed/config.go";
 
-pub(crate) static CONTROL_PLANE_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "control-plane",
-        "The control-plane nodes.",
-        &CONTROL_PLANE_SETTINGS,
-        &["kops docs/operations/high_availability.md"],
-    ),
-    optionals: &[],
-};
+pub(crate) static CONTROL_PLANE_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "control-plane",
+    "The control-plane nodes.",
+    &CONTROL_PLANE_SETTINGS,
+    &["kops docs/operations/high_availability.md"],
+));
 static CONTROL_PLANE_SETTINGS: [Setting; 7] = [
     count_setting(
         "replicas",
@@ -84,34 +81,26 @@ static CONTROL_PLANE_SETTINGS: [Setting; 7] = [
     ),
 ];
 
-pub(crate) static API_SERVER_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "api-server",
-        "The kube-apiserver on each control-plane node.",
-        &API_SERVER_SETTINGS,
-        &["kubernetes apiserver pkg/server/config.go"],
+pub(crate) static API_SERVER_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "api-server",
+    "The kube-apiserver on each control-plane node.",
+    &API_SERVER_SETTINGS,
+    &["kubernetes apiserver pkg/server/config.go"],
+))
+.with_optionals(&[&OPTIONAL_LIVENESS_FAILURE_THRESHOLD]);
+/// Source of the modelled behaviour: kops upup/models/nodeup.
+static OPTIONAL_LIVENESS_FAILURE_THRESHOLD: OptionalSetting = OptionalSetting::unset_by_default(
+    "by-tool",
+    &count_setting(
+        "liveness_failures",
+        "probes",
+        1..=1000,
+        "8",
+        "Failed liveness probes, 10 s apart, after which the kubelet restarts an API server that cannot reach etcd \
+         (failureThreshold). `by-tool` uses the upgrade tool's default.",
+        "kubeadm, and kOps since 1.31, set failureThreshold to 8; older kOps sets 3",
     ),
-    optionals: &[&OPTIONAL_LIVENESS_FAILURE_THRESHOLD],
-};
-static OPTIONAL_LIVENESS_FAILURE_THRESHOLD: OptionalSetting = OptionalSetting {
-    entry: define_table(
-        "liveness-failures",
-        OptionalSetting::DUMMY_HELP,
-        &LIVENESS_FAILURE_THRESHOLD_SETTING,
-        &["kops upup/models/nodeup"],
-    ),
-    disabling_keyword: "by-tool",
-    is_unset_by_default: true,
-};
-static LIVENESS_FAILURE_THRESHOLD_SETTING: [Setting; 1] = [count_setting(
-    "liveness_failures",
-    "probes",
-    1..=1000,
-    "8",
-    "Failed liveness probes, 10 s apart, after which the kubelet restarts an API server that cannot reach etcd \
-     (failureThreshold). `by-tool` uses the upgrade tool's default.",
-    "kubeadm, and kOps since 1.31, set failureThreshold to 8; older kOps sets 3",
-)];
+);
 static API_SERVER_SETTINGS: [Setting; 6] = [
     duration_setting(
         "shutdown_delay",
@@ -153,15 +142,17 @@ static API_SERVER_SETTINGS: [Setting; 6] = [
     ),
 ];
 
-pub(crate) static CONTROLLER_MANAGER_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "controllers",
-        "Settings of kube-controller-manager. The leader election settings also apply to kube-scheduler.",
-        &CONTROLLER_MANAGER_SETTINGS,
-        &[LEADER_ELECTION_SOURCE, NODE_LIFECYCLE_SOURCE],
-    ),
-    optionals: &[&OPTIONAL_NODE_MONITOR_GRACE_PERIOD, &OPTIONAL_POD_EVICTION_MODE, &OPTIONAL_CONTROLLER_RESTART_DELAY],
-};
+pub(crate) static CONTROLLER_MANAGER_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "controllers",
+    "Settings of kube-controller-manager. The leader election settings also apply to kube-scheduler.",
+    &CONTROLLER_MANAGER_SETTINGS,
+    &[LEADER_ELECTION_SOURCE, NODE_LIFECYCLE_SOURCE],
+))
+.with_optionals(&[
+    &OPTIONAL_NODE_MONITOR_GRACE_PERIOD,
+    &OPTIONAL_POD_EVICTION_MODE,
+    &OPTIONAL_CONTROLLER_RESTART_DELAY,
+]);
 static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
     interval_setting(
         "node_monitor_period",
@@ -277,61 +268,45 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
         CONCURRENT_SYNCS_SOURCE,
     ),
 ];
-static OPTIONAL_NODE_MONITOR_GRACE_PERIOD: OptionalSetting = OptionalSetting {
-    entry: define_table(
-        "node-monitor-grace",
-        OptionalSetting::DUMMY_HELP,
-        &NODE_MONITOR_GRACE_SETTING,
-        &[NODE_LIFECYCLE_SOURCE],
+/// Source of the modelled behaviour: kubernetes pkg/controller/nodelifecycle/config/v1alpha1/defaults.go.
+static OPTIONAL_NODE_MONITOR_GRACE_PERIOD: OptionalSetting = OptionalSetting::unset_by_default(
+    "by-version",
+    &interval_setting(
+        "node_monitor_grace",
+        "\"40s\"",
+        "Time without a heartbeat after which a node's Ready condition becomes Unknown (--node-monitor-grace-period).",
+        "kubernetes PR 126287: the node monitor grace period is 40 s before 1.32, and 50 s since",
     ),
-    disabling_keyword: "by-version",
-    is_unset_by_default: true,
-};
-static NODE_MONITOR_GRACE_SETTING: [Setting; 1] = [interval_setting(
-    "node_monitor_grace",
-    "\"40s\"",
-    "Time without a heartbeat after which a node's Ready condition becomes Unknown (--node-monitor-grace-period).",
-    "kubernetes PR 126287: the node monitor grace period is 40 s before 1.32, and 50 s since",
-)];
-static OPTIONAL_POD_EVICTION_MODE: OptionalSetting = OptionalSetting {
-    entry: define_table("eviction", OptionalSetting::DUMMY_HELP, &POD_EVICTION_MODE_SETTING, &[NODE_LIFECYCLE_SOURCE]),
-    disabling_keyword: "by-version",
-    is_unset_by_default: true,
-};
-static POD_EVICTION_MODE_SETTING: [Setting; 1] = [setting(
-    "eviction",
-    SettingKind::Choice(&["taints", "timeout"]),
-    "\"taints\"",
-    "How pods are evicted from a failed node. `taints`: by a NoExecute taint, once their toleration expires; \
-     `timeout`: after --pod-eviction-timeout.",
-    "kubernetes pkg/features/kube_features.go: TaintBasedEvictions is enabled by default since 1.13",
-)];
-static OPTIONAL_CONTROLLER_RESTART_DELAY: OptionalSetting = OptionalSetting {
-    entry: define_table(
+);
+/// Source of the modelled behaviour: kubernetes pkg/controller/nodelifecycle/config/v1alpha1/defaults.go.
+static OPTIONAL_POD_EVICTION_MODE: OptionalSetting = OptionalSetting::unset_by_default(
+    "by-version",
+    &setting(
+        "eviction",
+        SettingKind::Choice(&["taints", "timeout"]),
+        "\"taints\"",
+        "How pods are evicted from a failed node. `taints`: by a NoExecute taint, once their toleration expires; \
+         `timeout`: after --pod-eviction-timeout.",
+        "kubernetes pkg/features/kube_features.go: TaintBasedEvictions is enabled by default since 1.13",
+    ),
+);
+static OPTIONAL_CONTROLLER_RESTART_DELAY: OptionalSetting = OptionalSetting::set_by_default(
+    "never",
+    &dist_setting(
         "restart",
-        OptionalSetting::DUMMY_HELP,
-        &CONTROLLER_RESTART_DELAY_SETTING,
-        &["kubernetes pkg/kubelet/kuberuntime"],
+        "{ uniform = [\"1s\", \"3s\"] }",
+        "Time until kube-controller-manager or kube-scheduler is restarted after it exits.",
+        "kubernetes pkg/kubelet/kuberuntime: after its first exit, a container is restarted at the kubelet's next sync",
     ),
-    disabling_keyword: "never",
-    is_unset_by_default: false,
-};
-static CONTROLLER_RESTART_DELAY_SETTING: [Setting; 1] = [dist_setting(
-    "restart",
-    "{ uniform = [\"1s\", \"3s\"] }",
-    "Time until kube-controller-manager or kube-scheduler is restarted after it exits.",
-    "kubernetes pkg/kubelet/kuberuntime: after its first exit, a container is restarted at the kubelet's next sync",
-)];
+);
 
-pub(crate) static ETCD_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "etcd",
-        "The etcd cluster, with one member on each control-plane node.",
-        &ETCD_SETTINGS,
-        &[ETCD_DEFAULTS_SOURCE],
-    ),
-    optionals: &[&OPTIONAL_ETCD_PRE_VOTE, &OPTIONAL_FSYNC_LATENCY_WHEN_BUSY],
-};
+pub(crate) static ETCD_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "etcd",
+    "The etcd cluster, with one member on each control-plane node.",
+    &ETCD_SETTINGS,
+    &[ETCD_DEFAULTS_SOURCE],
+))
+.with_optionals(&[&OPTIONAL_ETCD_PRE_VOTE, &OPTIONAL_FSYNC_LATENCY_WHEN_BUSY]);
 /// The longest election timeout that etcd accepts. Source: etcd embed/config.go, maxElectionMs.
 const MAX_ELECTION_TIMEOUT: Span = Span::secs(50);
 static ETCD_SETTINGS: [Setting; 3] = [
@@ -357,75 +332,52 @@ static ETCD_SETTINGS: [Setting; 3] = [
         "etcd op-guide/performance and hardware pages: under 10 ms at the 99th percentile on SSDs",
     ),
 ];
-static OPTIONAL_ETCD_PRE_VOTE: OptionalSetting = OptionalSetting {
-    entry: define_table("pre-vote", OptionalSetting::DUMMY_HELP, &ETCD_PRE_VOTE_SETTING, &[ETCD_DEFAULTS_SOURCE]),
-    disabling_keyword: "by-version",
-    is_unset_by_default: true,
-};
-static ETCD_PRE_VOTE_SETTING: [Setting; 1] = [bool_setting(
-    "pre_vote",
-    "true",
-    "Whether etcd runs a Raft pre-vote phase before each election (--pre-vote).",
-    "etcd embed/config.go: pre-vote is disabled up to 3.4, and enabled since 3.5",
-)];
-
-static OPTIONAL_FSYNC_LATENCY_WHEN_BUSY: OptionalSetting = OptionalSetting {
-    entry: define_table(
-        "fsync-busy",
-        OptionalSetting::DUMMY_HELP,
-        &FSYNC_LATENCY_WHEN_BUSY_SETTING,
-        &["etcd op-guide/hardware"],
+/// Source of the modelled behaviour: etcd embed/config.go.
+static OPTIONAL_ETCD_PRE_VOTE: OptionalSetting = OptionalSetting::unset_by_default(
+    "by-version",
+    &bool_setting(
+        "pre_vote",
+        "true",
+        "Whether etcd runs a Raft pre-vote phase before each election (--pre-vote).",
+        "etcd embed/config.go: pre-vote is disabled up to 3.4, and enabled since 3.5",
     ),
-    disabling_keyword: "none",
-    is_unset_by_default: true,
-};
-static FSYNC_LATENCY_WHEN_BUSY_SETTING: [Setting; 1] = [dist_setting(
-    "fsync_busy",
-    "{ uniform = [\"10ms\", \"100ms\"] }",
-    "etcd's fsync latency while the container runtime on any node is creating, starting or cleaning up containers. \
-     Set it only if etcd shares a disk with the container runtimes.",
-    "etcd op-guide/hardware and tuning: disk writes by other processes delay etcd, because with ext4 data=ordered an \
-     fsync waits for the running transaction. rollproof assumes dedicated etcd disks unless this is set",
-)];
+);
 
-pub(crate) static CLUSTER_TIMINGS_TABLE: TableDefinition = TableDefinition {
-    entry: &CLUSTER_TIMINGS_TABLE_ENTRY,
-    optionals: &[&OPTIONAL_KUBE_PROXY_MIN_SYNC_PERIOD, &OPTIONAL_POD_RESOURCE_RECLAIM_DELAY],
-};
-static OPTIONAL_KUBE_PROXY_MIN_SYNC_PERIOD: OptionalSetting = OptionalSetting {
-    entry: define_table(
-        "proxy-min-sync",
-        OptionalSetting::DUMMY_HELP,
-        &KUBE_PROXY_MIN_SYNC_PERIOD_SETTING,
-        &["kubernetes PR 92836"],
+static OPTIONAL_FSYNC_LATENCY_WHEN_BUSY: OptionalSetting = OptionalSetting::unset_by_default(
+    "none",
+    &dist_setting(
+        "fsync_busy",
+        "{ uniform = [\"10ms\", \"100ms\"] }",
+        "etcd's fsync latency while the container runtime on any node is creating, starting or cleaning up containers. \
+         Set it only if etcd shares a disk with the container runtimes.",
+        "etcd op-guide/hardware and tuning: disk writes by other processes delay etcd, because with ext4 data=ordered \
+         an fsync waits for the running transaction. rollproof assumes dedicated etcd disks unless this is set",
     ),
-    disabling_keyword: "by-version",
-    is_unset_by_default: true,
-};
-static KUBE_PROXY_MIN_SYNC_PERIOD_SETTING: [Setting; 1] = [duration_setting(
-    "proxy_min_sync",
-    "\"1s\"",
-    "Minimum interval between kube-proxy's rule syncs (--iptables-min-sync-period).",
-    "kubernetes PR 92836: kube-proxy's minimum sync period is 0 s before 1.20, and 1 s since; kube-up and GKE set 10 \
-     s (cluster/gce/gci/configure-helper.sh)",
-)];
-static OPTIONAL_POD_RESOURCE_RECLAIM_DELAY: OptionalSetting = OptionalSetting {
-    entry: define_table(
+);
+
+pub(crate) static CLUSTER_TIMINGS_TABLE: TableDefinition = TableDefinition::new(&CLUSTER_TIMINGS_TABLE_ENTRY)
+    .with_optionals(&[&OPTIONAL_KUBE_PROXY_MIN_SYNC_PERIOD, &OPTIONAL_POD_RESOURCE_RECLAIM_DELAY]);
+static OPTIONAL_KUBE_PROXY_MIN_SYNC_PERIOD: OptionalSetting = OptionalSetting::unset_by_default(
+    "by-version",
+    &duration_setting(
+        "proxy_min_sync",
+        "\"1s\"",
+        "Minimum interval between kube-proxy's rule syncs (--iptables-min-sync-period).",
+        "kubernetes PR 92836: kube-proxy's minimum sync period is 0 s before 1.20, and 1 s since; kube-up and GKE set \
+         10 s (cluster/gce/gci/configure-helper.sh)",
+    ),
+);
+/// Source of the modelled behaviour: kubernetes pkg/kubelet/kubelet.go.
+static OPTIONAL_POD_RESOURCE_RECLAIM_DELAY: OptionalSetting = OptionalSetting::unset_by_default(
+    "by-version",
+    &dist_setting(
         "reclaim",
-        OptionalSetting::DUMMY_HELP,
-        &POD_RESOURCE_RECLAIM_DELAY_SETTING,
-        &["kubernetes pkg/kubelet/kubelet.go"],
+        "{ uniform = [\"500ms\", \"3s\"] }",
+        "Time from the removal of a pod's sandbox until the kubelet has reclaimed the pod's resources.",
+        "kubernetes pkg/kubelet: a pod's resources are reclaimed in 0.5 to 3 s by housekeeping; since 1.22, in up to \
+         1.1 s by the pod worker",
     ),
-    disabling_keyword: "by-version",
-    is_unset_by_default: true,
-};
-static POD_RESOURCE_RECLAIM_DELAY_SETTING: [Setting; 1] = [dist_setting(
-    "reclaim",
-    "{ uniform = [\"500ms\", \"3s\"] }",
-    "Time from the removal of a pod's sandbox until the kubelet has reclaimed the pod's resources.",
-    "kubernetes pkg/kubelet: a pod's resources are reclaimed in 0.5 to 3 s by housekeeping; since 1.22, in up to 1.1 \
-     s by the pod worker",
-)];
+);
 static CLUSTER_TIMINGS_TABLE_ENTRY: CatalogEntry = define_table(
     "timings",
     "Network and component latencies that depend on the environment rather than on the Kubernetes version.",

@@ -11,15 +11,13 @@ const KOPS_DEFAULT_INSTANCE_TYPE_SOURCE: &str =
     "kops upup/pkg/fi/cloudup/populateinstancegroup_spec.go: t2.medium, two cores and 4 GiB";
 
 /// The basic settings of `[[node_pool]]`, without its name and nested tables.
-pub(crate) static NODE_POOL_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "node-pool",
-        "A pool of identical worker nodes.",
-        &NODE_POOL_SETTINGS,
-        &[KOPS_DEFAULT_INSTANCE_TYPE_SOURCE],
-    ),
-    optionals: &[&OPTIONAL_POOL_MIN_SIZE, &OPTIONAL_POOL_MAX_SIZE],
-};
+pub(crate) static NODE_POOL_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "node-pool",
+    "A pool of identical worker nodes.",
+    &NODE_POOL_SETTINGS,
+    &[KOPS_DEFAULT_INSTANCE_TYPE_SOURCE],
+))
+.with_optionals(&[&OPTIONAL_POOL_MIN_SIZE, &OPTIONAL_POOL_MAX_SIZE]);
 static NODE_POOL_SETTINGS: [Setting; 8] = [
     count_setting(
         "count",
@@ -151,15 +149,13 @@ const fn machine_settings(defaults: &MachineDefaults) -> [Setting; 6] {
     ]
 }
 
-static EC2_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "ec2",
-        "An EC2 instance that kOps runs in an Auto Scaling group and that downloads its binaries at boot.",
-        &EC2_SETTINGS,
-        &["kubernetes/kops issue 6349: control-plane nodes returned after 2 to 3 minutes", "kops nodeup"],
-    ),
-    optionals: &[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD],
-};
+static EC2_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "ec2",
+    "An EC2 instance that kOps runs in an Auto Scaling group and that downloads its binaries at boot.",
+    &EC2_SETTINGS,
+    &["kubernetes/kops issue 6349: control-plane nodes returned after 2 to 3 minutes", "kops nodeup"],
+))
+.with_optionals(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
 static EC2_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
     source: estimate!(
         "all start-up steps of a kOps node on EC2 add up to 2 to 3 minutes (kops issue 6349), of which boot is 20 to \
@@ -172,15 +168,13 @@ static EC2_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
     volume_attach_time: "{ uniform = [\"15s\", \"60s\"] }",
 });
 
-static EC2_PREBUILT_IMAGE_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "ec2-image",
-        "An EC2 instance that boots from an image with all binaries preinstalled.",
-        &EC2_PREBUILT_IMAGE_SETTINGS,
-        &[EC2_BOOT_SOURCE],
-    ),
-    optionals: &[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD],
-};
+static EC2_PREBUILT_IMAGE_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "ec2-image",
+    "An EC2 instance that boots from an image with all binaries preinstalled.",
+    &EC2_PREBUILT_IMAGE_SETTINGS,
+    &[EC2_BOOT_SOURCE],
+))
+.with_optionals(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
 const EC2_BOOT_SOURCE: &str = "awslabs/amazon-eks-ami issue 1099: nodes register 28 to 39 s after the launch request; \
      aws/karpenter-provider-aws issues 3102 and 6128: Ready after 70 to 100 s";
 static EC2_PREBUILT_IMAGE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
@@ -192,10 +186,13 @@ static EC2_PREBUILT_IMAGE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefa
     volume_attach_time: "{ uniform = [\"15s\", \"60s\"] }",
 });
 
-static GCE_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table("gce", "A Compute Engine instance, as provisioned by GKE.", &GCE_SETTINGS, &[GCE_BOOT_SOURCE]),
-    optionals: &[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD],
-};
+static GCE_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "gce",
+    "A Compute Engine instance, as provisioned by GKE.",
+    &GCE_SETTINGS,
+    &[GCE_BOOT_SOURCE],
+))
+.with_optionals(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
 const GCE_BOOT_SOURCE: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: on GCE, usually 3 to 4 minutes from a \
     scale-up request until pods run";
 static GCE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
@@ -207,15 +204,13 @@ static GCE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
     volume_attach_time: "{ uniform = [\"15s\", \"60s\"] }",
 });
 
-static AZURE_VM_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "azure",
-        "An instance in an Azure Virtual Machine Scale Set, as provisioned by AKS.",
-        &AZURE_VM_SETTINGS,
-        &[AZURE_BOOT_SOURCE],
-    ),
-    optionals: &[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD],
-};
+static AZURE_VM_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "azure",
+    "An instance in an Azure Virtual Machine Scale Set, as provisioned by AKS.",
+    &AZURE_VM_SETTINGS,
+    &[AZURE_BOOT_SOURCE],
+))
+.with_optionals(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
 const AZURE_BOOT_SOURCE: &str = "Azure/AKS issue 1898: adding a node takes about 5 minutes; AKS documentation gives \
     the same time for pods that wait for a new node";
 static AZURE_VM_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
@@ -227,16 +222,14 @@ static AZURE_VM_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
     volume_attach_time: "{ uniform = [\"15s\", \"60s\"] }",
 });
 
-static IN_PLACE_HOST_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "in-place",
-        "A host that is not replaced: its Kubernetes processes are stopped and restarted in place.",
-        &IN_PLACE_HOST_SETTINGS,
-        &["rollproof's estimate of in-place restart times: based on Kubernetes 1.20.2 processes on a 2-core Linux \
-             host"],
-    ),
-    optionals: &[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD],
-};
+static IN_PLACE_HOST_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "in-place",
+    "A host that is not replaced: its Kubernetes processes are stopped and restarted in place.",
+    &IN_PLACE_HOST_SETTINGS,
+    &["rollproof's estimate of in-place restart times: based on Kubernetes 1.20.2 processes on a 2-core Linux \
+         host"],
+))
+.with_optionals(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
 static IN_PLACE_HOST_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
     source: "rollproof's estimate of in-place restart times: based on stopping Kubernetes 1.20.2 processes for 5 s on \
              a 2-core Linux host",
@@ -247,51 +240,42 @@ static IN_PLACE_HOST_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults 
     volume_attach_time: "\"0s\"",
 });
 
-static OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD: OptionalSetting = OptionalSetting {
-    entry: define_table(
-        "shutdown-grace",
-        OptionalSetting::DUMMY_HELP,
-        &SHUTDOWN_GRACE_SETTING,
-        &["kubernetes pkg/kubelet/nodeshutdown"],
+/// Source of the modelled behaviour: kubernetes pkg/kubelet/nodeshutdown.
+static OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD: OptionalSetting = OptionalSetting::unset_by_default(
+    "by-tool",
+    &duration_setting(
+        "shutdown_grace",
+        "\"20s\"",
+        "How long a node delays its shutdown for pods to terminate (shutdownGracePeriod minus \
+         shutdownGracePeriodCriticalPods); 0s disables the wait. `by-tool` uses the upgrade tool's default.",
+        "graceful node shutdown is off by default; since 1.23, kOps sets 30 s, of which 10 s is for critical pods \
+         (pkg/model/components/kubelet.go; not with the AWS VPC CNI)",
     ),
-    disabling_keyword: "by-tool",
-    is_unset_by_default: true,
-};
-static SHUTDOWN_GRACE_SETTING: [Setting; 1] = [duration_setting(
-    "shutdown_grace",
-    "\"20s\"",
-    "How long a node delays its shutdown for pods to terminate (shutdownGracePeriod minus \
-     shutdownGracePeriodCriticalPods); 0s disables the wait. `by-tool` uses the upgrade tool's default.",
-    "graceful node shutdown is off by default; since 1.23, kOps sets 30 s, of which 10 s is for critical pods \
-     (pkg/model/components/kubelet.go; not with the AWS VPC CNI)",
-)];
+);
 
-static OPTIONAL_POOL_MIN_SIZE: OptionalSetting = OptionalSetting {
-    entry: define_table("min-size", OptionalSetting::DUMMY_HELP, &POOL_MIN_SIZE_SETTING, &[CLUSTER_AUTOSCALER_SOURCE]),
-    disabling_keyword: "none",
-    is_unset_by_default: true,
-};
-static POOL_MIN_SIZE_SETTING: [Setting; 1] = [count_setting(
-    "min_size",
-    "nodes",
-    0..=100_000,
-    "1",
-    "Minimum number of nodes that the Cluster Autoscaler keeps in the pool. Requires `max_size`.",
-    CLUSTER_AUTOSCALER_SOURCE,
-)];
-static OPTIONAL_POOL_MAX_SIZE: OptionalSetting = OptionalSetting {
-    entry: define_table("max-size", OptionalSetting::DUMMY_HELP, &POOL_MAX_SIZE_SETTING, &[CLUSTER_AUTOSCALER_SOURCE]),
-    disabling_keyword: "none",
-    is_unset_by_default: true,
-};
-static POOL_MAX_SIZE_SETTING: [Setting; 1] = [count_setting(
-    "max_size",
-    "nodes",
-    1..=100_000,
-    "10",
-    "Maximum number of nodes that the Cluster Autoscaler can scale the pool to. If unset, the pool is not autoscaled.",
-    CLUSTER_AUTOSCALER_SOURCE,
-)];
+static OPTIONAL_POOL_MIN_SIZE: OptionalSetting = OptionalSetting::unset_by_default(
+    "none",
+    &count_setting(
+        "min_size",
+        "nodes",
+        0..=100_000,
+        "1",
+        "Minimum number of nodes that the Cluster Autoscaler keeps in the pool. Requires `max_size`.",
+        CLUSTER_AUTOSCALER_SOURCE,
+    ),
+);
+static OPTIONAL_POOL_MAX_SIZE: OptionalSetting = OptionalSetting::unset_by_default(
+    "none",
+    &count_setting(
+        "max_size",
+        "nodes",
+        1..=100_000,
+        "10",
+        "Maximum number of nodes that the Cluster Autoscaler can scale the pool to. If unset, the pool is not \
+         autoscaled.",
+        CLUSTER_AUTOSCALER_SOURCE,
+    ),
+);
 const CLUSTER_AUTOSCALER_SOURCE: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: --nodes=min:max:group";
 
 /// The node group presets for the `group` key of the control plane and of node pools.
@@ -380,19 +364,17 @@ const fn node_group_settings(defaults: &NodeGroupDefaults) -> [Setting; 8] {
 const HEALTH_CHECKS_OFF_SOURCE: &str = "rollproof's choice: instance health checks are off, so that automatic \
                    replacement does not shorten injected faults; real Auto Scaling groups enable them";
 
-static AUTO_SCALING_GROUP_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "auto-scaling-group",
-        "An AWS Auto Scaling group. It uses other zones when one has no capacity, and first terminates instances \
-         with the oldest launch template.",
-        &AUTO_SCALING_GROUP_SETTINGS,
-        &[
-            "Amazon EC2 Auto Scaling, Availability Zone distribution",
-            "Amazon EC2 Auto Scaling, Control which instances terminate during scale in",
-        ],
-    ),
-    optionals: &[&OPTIONAL_ZONE_INSTANCE_CAPACITY],
-};
+static AUTO_SCALING_GROUP_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "auto-scaling-group",
+    "An AWS Auto Scaling group. It uses other zones when one has no capacity, and first terminates instances \
+     with the oldest launch template.",
+    &AUTO_SCALING_GROUP_SETTINGS,
+    &[
+        "Amazon EC2 Auto Scaling, Availability Zone distribution",
+        "Amazon EC2 Auto Scaling, Control which instances terminate during scale in",
+    ],
+))
+.with_optionals(&[&OPTIONAL_ZONE_INSTANCE_CAPACITY]);
 static AUTO_SCALING_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&AUTO_SCALING_GROUP_DEFAULTS);
 static MANAGED_NODE_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDefaults {
     rebalances_zones: ("true", ZONE_REBALANCE_SOURCE),
@@ -421,26 +403,22 @@ const AUTO_SCALING_GROUP_DEFAULTS: NodeGroupDefaults = NodeGroupDefaults {
 const NO_DRAIN_DEFAULT_AND_SOURCE: (&str, &str) =
     ("\"0s\"", "rollproof's choice: a cloud's node group does not drain nodes unless a lifecycle hook is installed");
 
-static MANAGED_NODE_GROUP_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "managed-node-group",
-        "The Auto Scaling group of an EKS managed node group, in which zone rebalancing cannot be disabled.",
-        &MANAGED_NODE_GROUP_SETTINGS,
-        &["Amazon EC2 Auto Scaling, Availability Zone distribution", ZONE_REBALANCE_SOURCE],
-    ),
-    optionals: &[&OPTIONAL_ZONE_INSTANCE_CAPACITY],
-};
+static MANAGED_NODE_GROUP_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "managed-node-group",
+    "The Auto Scaling group of an EKS managed node group, in which zone rebalancing cannot be disabled.",
+    &MANAGED_NODE_GROUP_SETTINGS,
+    &["Amazon EC2 Auto Scaling, Availability Zone distribution", ZONE_REBALANCE_SOURCE],
+))
+.with_optionals(&[&OPTIONAL_ZONE_INSTANCE_CAPACITY]);
 const ZONE_REBALANCE_SOURCE: &str = "aws/containers-roadmap issue 1453";
 
-static GCE_INSTANCE_GROUP_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "instance-group",
-        "A Compute Engine managed instance group. GKE creates one per zone.",
-        &INSTANCE_GROUP_SETTINGS,
-        &["Compute Engine, Working with managed instances", "GKE, Regional clusters: one instance group per zone"],
-    ),
-    optionals: &[&OPTIONAL_ZONE_INSTANCE_CAPACITY],
-};
+static GCE_INSTANCE_GROUP_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "instance-group",
+    "A Compute Engine managed instance group. GKE creates one per zone.",
+    &INSTANCE_GROUP_SETTINGS,
+    &["Compute Engine, Working with managed instances", "GKE, Regional clusters: one instance group per zone"],
+))
+.with_optionals(&[&OPTIONAL_ZONE_INSTANCE_CAPACITY]);
 static INSTANCE_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDefaults {
     zone_fallback: ("false", "GKE: each instance group launches instances only in its own zone"),
     launch_retry: "\"15s\"",
@@ -456,15 +434,13 @@ static INSTANCE_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDef
     rebalance_drain_timeout: NO_DRAIN_DEFAULT_AND_SOURCE,
 });
 
-static AZURE_SCALE_SET_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "scale-set",
-        "An Azure Virtual Machine Scale Set that spans a fixed set of zones.",
-        &SCALE_SET_SETTINGS,
-        &["Azure, Custom scale-in policies of scale sets", "AKS troubleshooting, ZonalAllocationFailed"],
-    ),
-    optionals: &[&OPTIONAL_ZONE_INSTANCE_CAPACITY],
-};
+static AZURE_SCALE_SET_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "scale-set",
+    "An Azure Virtual Machine Scale Set that spans a fixed set of zones.",
+    &SCALE_SET_SETTINGS,
+    &["Azure, Custom scale-in policies of scale sets", "AKS troubleshooting, ZonalAllocationFailed"],
+))
+.with_optionals(&[&OPTIONAL_ZONE_INSTANCE_CAPACITY]);
 static SCALE_SET_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDefaults {
     zone_fallback: ("false", "AKS troubleshooting, ZonalAllocationFailed and AllocationFailed: the request fails"),
     launch_retry: "\"60s\"",
@@ -475,45 +451,36 @@ static SCALE_SET_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDefaults
     rebalance_drain_timeout: NO_DRAIN_DEFAULT_AND_SOURCE,
 });
 
-static OPTIONAL_ZONE_INSTANCE_CAPACITY: OptionalSetting = OptionalSetting {
-    entry: define_table("zone-capacity", OptionalSetting::DUMMY_HELP, &ZONE_CAPACITY_SETTING, &["rollproof"]),
-    disabling_keyword: "unlimited",
-    is_unset_by_default: true,
-};
-static ZONE_CAPACITY_SETTING: [Setting; 1] = [count_setting(
-    "zone_capacity",
-    "instances",
-    1..=100_000,
-    "10",
-    "Maximum number of the node group's instances that the cloud has capacity for in each zone.",
-    "rollproof's choice: a zone's capacity is unlimited unless configured, because clouds publish no figure for it",
-)];
+static OPTIONAL_ZONE_INSTANCE_CAPACITY: OptionalSetting = OptionalSetting::unset_by_default(
+    "unlimited",
+    &count_setting(
+        "zone_capacity",
+        "instances",
+        1..=100_000,
+        "10",
+        "Maximum number of the node group's instances that the cloud has capacity for in each zone.",
+        "rollproof's choice: a zone's capacity is unlimited unless configured, because clouds publish no figure for it",
+    ),
+);
 
-pub(crate) static CLOUD_SETTINGS_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "cloud",
-        "The cloud account that the cluster's instances run in.",
-        &[],
-        &["AWS Service Quotas; Compute Engine quotas"],
-    ),
-    optionals: &[&OPTIONAL_INSTANCE_QUOTA],
-};
-static OPTIONAL_INSTANCE_QUOTA: OptionalSetting = OptionalSetting {
-    entry: define_table(
+pub(crate) static CLOUD_SETTINGS_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "cloud",
+    "The cloud account that the cluster's instances run in.",
+    &[],
+    &["AWS Service Quotas; Compute Engine quotas"],
+))
+.with_optionals(&[&OPTIONAL_INSTANCE_QUOTA]);
+/// Source of the modelled behaviour: AWS Service Quotas; Compute Engine quotas.
+static OPTIONAL_INSTANCE_QUOTA: OptionalSetting = OptionalSetting::unset_by_default(
+    "unlimited",
+    &count_setting(
         "quota",
-        OptionalSetting::DUMMY_HELP,
-        &INSTANCE_QUOTA_SETTING,
-        &["AWS Service Quotas; Compute Engine quotas"],
+        "instances",
+        1..=200_000,
+        "10",
+        "Maximum number of instances that the cloud account can run at once, including control-plane nodes and \
+         instances that are still shutting down.",
+        "rollproof's choice: there is no instance quota unless configured, because quotas differ between cloud \
+         accounts",
     ),
-    disabling_keyword: "unlimited",
-    is_unset_by_default: true,
-};
-static INSTANCE_QUOTA_SETTING: [Setting; 1] = [count_setting(
-    "quota",
-    "instances",
-    1..=200_000,
-    "10",
-    "Maximum number of instances that the cloud account can run at once, including control-plane nodes and instances \
-     that are still shutting down.",
-    "rollproof's choice: there is no instance quota unless configured, because quotas differ between cloud accounts",
-)];
+);

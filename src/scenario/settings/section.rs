@@ -1,8 +1,12 @@
 //! Definitions and parsed values of scenario tables: regular settings, optional settings and presets.
 
+use std::slice;
+
 use crate::base::Collect;
+use crate::config::constructors::define_table;
 use crate::config::{
-    CatalogEntry, Diagnostic, Diagnostics, InputLocation, Item, Reader, SettingValues, Table, code, nearest, resolved,
+    CatalogEntry, Diagnostic, Diagnostics, InputLocation, Item, Reader, Setting, SettingValues, Table, code, nearest,
+    resolved,
 };
 use crate::scenario::cloud::PresetNameAndSource;
 
@@ -12,6 +16,16 @@ pub(crate) struct TableDefinition {
     pub(crate) entry: &'static CatalogEntry,
     /// Settings that a keyword such as `none` can leave without a value.
     pub(crate) optionals: &'static [&'static OptionalSetting],
+}
+
+impl TableDefinition {
+    pub(crate) const fn new(entry: &'static CatalogEntry) -> TableDefinition {
+        TableDefinition { entry, optionals: &[] }
+    }
+
+    pub(crate) const fn with_optionals(self, optionals: &'static [&'static OptionalSetting]) -> TableDefinition {
+        TableDefinition { optionals, ..self }
+    }
 }
 
 /// A setting that a keyword can leave without a value, as in `restart = "never"`.
@@ -26,8 +40,17 @@ pub(crate) struct OptionalSetting {
 }
 
 impl OptionalSetting {
-    /// Placeholder for the description of `entry`. Users see the description of the setting inside it instead.
-    pub(crate) const DUMMY_HELP: &str = "A table of the scenario file that holds a single optional setting.";
+    /// Defines a setting that has no value unless the scenario gives one.
+    pub(crate) const fn unset_by_default(disabling_keyword: &'static str, setting: &'static Setting) -> Self {
+        let (settings, sources) = (slice::from_ref(setting), slice::from_ref(&setting.source));
+        let entry = define_table("optional-setting", setting.about, settings, sources);
+        OptionalSetting { entry, disabling_keyword, is_unset_by_default: true }
+    }
+
+    /// Defines a setting that has its default value unless the scenario gives another value or `disabling_keyword`.
+    pub(crate) const fn set_by_default(disabling_keyword: &'static str, setting: &'static Setting) -> Self {
+        OptionalSetting { is_unset_by_default: false, ..Self::unset_by_default(disabling_keyword, setting) }
+    }
 
     pub(crate) fn key(&self) -> &'static str {
         self.entry.settings.first().map_or("", |setting| setting.key)
@@ -46,12 +69,8 @@ impl OptionalSetting {
         if item.is_string() && item.string() == Some(self.disabling_keyword) {
             return OptionalSettingValue { definition: self, values: None, location: Some(item.place()) };
         }
-        let given = item.is_given().then(|| item.place());
-        OptionalSettingValue {
-            definition: self,
-            values: Some(crate::config::read(&self.entry, reader)),
-            location: given,
-        }
+        let values = Some(crate::config::read(&self.entry, reader));
+        OptionalSettingValue { definition: self, values, location: item.is_given().then(|| item.place()) }
     }
 }
 
@@ -66,17 +85,11 @@ pub(crate) struct OptionalSettingValue {
 impl OptionalSettingValue {
     /// Formats the setting as a line of TOML, with its source if it is a default.
     pub(crate) fn to_toml_line(&self) -> String {
+        let (key, keyword) = (self.definition.key(), self.definition.disabling_keyword);
         match (&self.values, self.location) {
             (Some(values), _) => resolved(values).concat(),
-            (None, Some(_)) => format!("{} = \"{}\"", self.definition.key(), self.definition.disabling_keyword),
-            (None, None) => {
-                format!(
-                    "{} = \"{}\"  # default: {}",
-                    self.definition.key(),
-                    self.definition.disabling_keyword,
-                    self.definition.source()
-                )
-            }
+            (None, Some(_)) => format!("{key} = \"{keyword}\""),
+            (None, None) => format!("{key} = \"{keyword}\"  # default: {}", self.definition.source()),
         }
     }
 }
@@ -116,10 +129,7 @@ impl TableValues {
 
     pub(crate) fn defaults(section: &'static TableDefinition) -> TableValues {
         let (table, problems) = (Table::empty(InputLocation::Nowhere), Diagnostics::new());
-        let mut reader = Reader::new(&table, &problems);
-        let fields = TableValues::read(section, &mut reader);
-        reader.finish();
-        fields
+        TableValues::read_rejecting_unknown_keys(section, Reader::new(&table, &problems))
     }
 
     /// The value of the optional setting `key`, or `None` if it is turned off.
@@ -194,9 +204,7 @@ impl PresetCatalog {
             true => (self.find_preset(&preset).unwrap_or(first), true),
             false => (first, false),
         };
-        let fields = TableValues::read(section, &mut reader);
-        reader.finish();
-        chosen(section, Some(fields), named)
+        chosen(section, Some(TableValues::read_rejecting_unknown_keys(section, reader)), named)
     }
 
     fn find_preset(&self, item: &Item<'_>) -> Option<&'static TableDefinition> {

@@ -27,21 +27,19 @@ const UNLIMITED_THRESHOLD_KEYWORD: &str = "any";
 /// compared with a run that has the same faults but no upgrade.
 pub const EXPOSED_KEY: &str = "max_exposed";
 
-pub(crate) static PASS_CRITERIA_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "objective",
-        "The limits that an upgrade must stay within for the verdict to be HOLDS.",
-        &PASS_CRITERIA_SETTINGS,
-        &[ZERO_DOWNTIME_DEFAULT_SOURCE],
-    ),
-    optionals: &[
-        &OPTIONAL_MAX_LOST_REQUESTS,
-        &OPTIONAL_MAX_TIME_AT_RISK,
-        &OPTIONAL_MAX_QUORUM_LOSSES,
-        &OPTIONAL_MAX_API_OUTAGE,
-        &OPTIONAL_MAX_API_DEGRADED_TIME,
-    ],
-};
+pub(crate) static PASS_CRITERIA_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "objective",
+    "The limits that an upgrade must stay within for the verdict to be HOLDS.",
+    &PASS_CRITERIA_SETTINGS,
+    &[ZERO_DOWNTIME_DEFAULT_SOURCE],
+))
+.with_optionals(&[
+    &OPTIONAL_MAX_LOST_REQUESTS,
+    &OPTIONAL_MAX_TIME_AT_RISK,
+    &OPTIONAL_MAX_QUORUM_LOSSES,
+    &OPTIONAL_MAX_API_OUTAGE,
+    &OPTIONAL_MAX_API_DEGRADED_TIME,
+]);
 static PASS_CRITERIA_SETTINGS: [Setting; 1] = [setting(
     "completion",
     SettingKind::Choice(&["must-complete", "may-stop-safely"]),
@@ -50,129 +48,87 @@ static PASS_CRITERIA_SETTINGS: [Setting; 1] = [setting(
      (`may-stop-safely`).",
     ZERO_DOWNTIME_DEFAULT_SOURCE,
 )];
-static OPTIONAL_MAX_LOST_REQUESTS: OptionalSetting = OptionalSetting {
-    entry: define_table(
-        "max-lost",
-        OptionalSetting::DUMMY_HELP,
-        &MAX_LOST_REQUESTS_SETTING,
-        &[ZERO_DOWNTIME_DEFAULT_SOURCE],
+static OPTIONAL_MAX_LOST_REQUESTS: OptionalSetting = OptionalSetting::set_by_default(
+    UNLIMITED_THRESHOLD_KEYWORD,
+    &count_setting(
+        "max_lost",
+        "requests",
+        0..=i64::MAX as u64,
+        "0",
+        "Maximum number of client requests that may be lost. `any` means no limit.",
+        ZERO_DOWNTIME_DEFAULT_SOURCE,
     ),
-    disabling_keyword: UNLIMITED_THRESHOLD_KEYWORD,
-    is_unset_by_default: false,
-};
-static MAX_LOST_REQUESTS_SETTING: [Setting; 1] = [count_setting(
-    "max_lost",
-    "requests",
-    0..=i64::MAX as u64,
-    "0",
-    "Maximum number of client requests that may be lost. `any` means no limit.",
-    ZERO_DOWNTIME_DEFAULT_SOURCE,
-)];
-static OPTIONAL_MAX_TIME_AT_RISK: OptionalSetting = OptionalSetting {
-    entry: define_table(
-        "max-exposed",
-        OptionalSetting::DUMMY_HELP,
-        &MAX_TIME_AT_RISK_SETTING,
-        &[ZERO_DOWNTIME_DEFAULT_SOURCE],
+);
+static OPTIONAL_MAX_TIME_AT_RISK: OptionalSetting = OptionalSetting::set_by_default(
+    UNLIMITED_THRESHOLD_KEYWORD,
+    &duration_setting(
+        "max_exposed",
+        "\"0s\"",
+        "Maximum time that workloads may be at risk of dropping requests, even if none is dropped. Unlimited (`any`) \
+         if you set only `max_lost`.",
+        ZERO_DOWNTIME_DEFAULT_SOURCE,
     ),
-    disabling_keyword: UNLIMITED_THRESHOLD_KEYWORD,
-    is_unset_by_default: false,
-};
-static MAX_TIME_AT_RISK_SETTING: [Setting; 1] = [duration_setting(
-    "max_exposed",
-    "\"0s\"",
-    "Maximum time that workloads may be at risk of dropping requests, even if none is dropped. Unlimited (`any`) if \
-     you set only `max_lost`.",
-    ZERO_DOWNTIME_DEFAULT_SOURCE,
-)];
-static OPTIONAL_MAX_QUORUM_LOSSES: OptionalSetting = OptionalSetting {
-    entry: define_table(
-        "quorum-breaks",
-        OptionalSetting::DUMMY_HELP,
-        &MAX_QUORUM_LOSSES_SETTING,
-        &[ZERO_DOWNTIME_DEFAULT_SOURCE],
+);
+static OPTIONAL_MAX_QUORUM_LOSSES: OptionalSetting = OptionalSetting::set_by_default(
+    UNLIMITED_THRESHOLD_KEYWORD,
+    &count_setting(
+        "quorum_breaks",
+        "quorum losses",
+        0..=i64::MAX as u64,
+        "0",
+        "Maximum number of times that etcd may lose quorum. `any` means no limit.",
+        ZERO_DOWNTIME_DEFAULT_SOURCE,
     ),
-    disabling_keyword: UNLIMITED_THRESHOLD_KEYWORD,
-    is_unset_by_default: false,
-};
-static MAX_QUORUM_LOSSES_SETTING: [Setting; 1] = [count_setting(
-    "quorum_breaks",
-    "quorum losses",
-    0..=i64::MAX as u64,
-    "0",
-    "Maximum number of times that etcd may lose quorum. `any` means no limit.",
-    ZERO_DOWNTIME_DEFAULT_SOURCE,
-)];
-static OPTIONAL_MAX_API_OUTAGE: OptionalSetting = OptionalSetting {
-    entry: define_table(
-        "max-api-gap",
-        OptionalSetting::DUMMY_HELP,
-        &MAX_API_OUTAGE_SETTING,
-        &[ZERO_DOWNTIME_DEFAULT_SOURCE],
+);
+static OPTIONAL_MAX_API_OUTAGE: OptionalSetting = OptionalSetting::unset_by_default(
+    UNLIMITED_THRESHOLD_KEYWORD,
+    &duration_setting(
+        "max_api_gap",
+        "\"5s\"",
+        "Longest allowed Kubernetes API outage, during which no API request can succeed. `any` means no limit.",
+        ZERO_DOWNTIME_DEFAULT_SOURCE,
     ),
-    disabling_keyword: UNLIMITED_THRESHOLD_KEYWORD,
-    is_unset_by_default: true,
-};
-static MAX_API_OUTAGE_SETTING: [Setting; 1] = [duration_setting(
-    "max_api_gap",
-    "\"5s\"",
-    "Longest allowed Kubernetes API outage, during which no API request can succeed. `any` means no limit.",
-    ZERO_DOWNTIME_DEFAULT_SOURCE,
-)];
-static OPTIONAL_MAX_API_DEGRADED_TIME: OptionalSetting = OptionalSetting {
-    entry: define_table(
-        "max-api-degraded",
-        OptionalSetting::DUMMY_HELP,
-        &MAX_API_DEGRADED_TIME_SETTING,
-        &[ZERO_DOWNTIME_DEFAULT_SOURCE],
+);
+static OPTIONAL_MAX_API_DEGRADED_TIME: OptionalSetting = OptionalSetting::unset_by_default(
+    UNLIMITED_THRESHOLD_KEYWORD,
+    &duration_setting(
+        "max_api_degraded",
+        "\"0s\"",
+        "The upgrade is refuted if the Kubernetes API is partly unavailable for longer than this in total. `any` \
+         means no limit.",
+        ZERO_DOWNTIME_DEFAULT_SOURCE,
     ),
-    disabling_keyword: UNLIMITED_THRESHOLD_KEYWORD,
-    is_unset_by_default: true,
-};
-static MAX_API_DEGRADED_TIME_SETTING: [Setting; 1] = [duration_setting(
-    "max_api_degraded",
-    "\"0s\"",
-    "The upgrade is refuted if the Kubernetes API is partly unavailable for longer than this in total. `any` \
-     means no limit.",
-    ZERO_DOWNTIME_DEFAULT_SOURCE,
-)];
+);
 
 /// The keys of `[objective]` (the pass criteria) that `[objective.faults.N]` does not have.
-pub(crate) static FAULT_FREE_OBJECTIVE_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table("duration", "The time limit for the whole upgrade.", &[], &[NO_DEADLINE_DEFAULT_SOURCE]),
-    optionals: &[&OPTIONAL_MAX_UPGRADE_DURATION],
-};
+pub(crate) static FAULT_FREE_OBJECTIVE_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "duration",
+    "The time limit for the whole upgrade.",
+    &[],
+    &[NO_DEADLINE_DEFAULT_SOURCE],
+))
+.with_optionals(&[&OPTIONAL_MAX_UPGRADE_DURATION]);
 const NO_DEADLINE_DEFAULT_SOURCE: &str = "rollproof's choice: an upgrade may take any time unless you set a limit";
-static OPTIONAL_MAX_UPGRADE_DURATION: OptionalSetting = OptionalSetting {
-    entry: define_table(
-        "max-duration",
-        OptionalSetting::DUMMY_HELP,
-        &MAX_UPGRADE_DURATION_SETTING,
-        &[NO_DEADLINE_DEFAULT_SOURCE],
+static OPTIONAL_MAX_UPGRADE_DURATION: OptionalSetting = OptionalSetting::unset_by_default(
+    UNLIMITED_THRESHOLD_KEYWORD,
+    &interval_setting(
+        "max_duration",
+        "\"4h\"",
+        "Maximum duration of the upgrade, including any time that it waits for a maintenance window. It does not apply \
+         to runs in which `prove` injects faults. `any` means no limit.",
+        NO_DEADLINE_DEFAULT_SOURCE,
     ),
-    disabling_keyword: UNLIMITED_THRESHOLD_KEYWORD,
-    is_unset_by_default: true,
-};
-static MAX_UPGRADE_DURATION_SETTING: [Setting; 1] = [interval_setting(
-    "max_duration",
-    "\"4h\"",
-    "Maximum duration of the upgrade, including any time that it waits for a maintenance window. It does not apply to \
-     runs in which `prove` injects faults. `any` means no limit.",
-    NO_DEADLINE_DEFAULT_SOURCE,
-)];
+);
 
 /// The default simulated time limit spans this many maintenance windows. Estimate: a week of daily windows.
 const DEFAULT_MAINTENANCE_WINDOW_COUNT: u64 = 7;
 
-pub(crate) static SIMULATION_LIMITS_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "limits",
-        "Limits on the length of a simulation run.",
-        &SIMULATION_LIMIT_SETTINGS,
-        &["rollproof"],
-    ),
-    optionals: &[],
-};
+pub(crate) static SIMULATION_LIMITS_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "limits",
+    "Limits on the length of a simulation run.",
+    &SIMULATION_LIMIT_SETTINGS,
+    &["rollproof"],
+));
 /// The highest allowed limit on simulation events. Events and writes are numbered with 32 bits, and this leaves a
 /// margin because a restore makes several writes at once.
 const MAX_SIMULATION_EVENT_LIMIT: u64 = 4_000_000_000;

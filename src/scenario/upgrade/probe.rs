@@ -1,7 +1,9 @@
 //! `[[probe]]`: synthetic probes, which measure the availability of etcd and the API server.
 
 use crate::base::IdVec;
-use crate::config::constructors::{define_table, dist_setting, duration_setting, estimate, interval_setting};
+use crate::config::constructors::{
+    count_setting, define_table, dist_setting, duration_setting, estimate, interval_setting,
+};
 use crate::config::{Diagnostic, Item, Reader, Setting, code};
 use crate::fault::{FaultTarget, FaultTargetKind};
 use crate::scenario::context::{ReadContext, toml_string_literal};
@@ -10,16 +12,14 @@ use crate::world::ids::ProbeId;
 use crate::world::spec::{ControlPlaneProbeSpec, ProbeKind, ProbeTarget, Spec};
 
 /// The settings of `[[probe]]`, except `name`, `kind` and `target`.
-pub(crate) static SYNTHETIC_PROBE_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "probe",
-        "A synthetic probe: a client that sends requests to etcd or the API server and records the results. It adds \
-         simulation events and control-plane load.",
-        &SYNTHETIC_PROBE_SETTINGS,
-        &[PROBE_DEFAULTS_SOURCE],
-    ),
-    optionals: &[&OPTIONAL_MAX_IN_FLIGHT_REQUESTS, &OPTIONAL_PROBE_STOP_TIME],
-};
+pub(crate) static SYNTHETIC_PROBE_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "probe",
+    "A synthetic probe: a client that sends requests to etcd or the API server and records the results. It adds \
+     simulation events and control-plane load.",
+    &SYNTHETIC_PROBE_SETTINGS,
+    &[PROBE_DEFAULTS_SOURCE],
+))
+.with_optionals(&[&OPTIONAL_MAX_IN_FLIGHT_REQUESTS, &OPTIONAL_PROBE_STOP_TIME]);
 const PROBE_DEFAULTS_SOURCE: &str =
     "rollproof's choice: this default is arbitrary, because no real tool defines one for a synthetic probe";
 static SYNTHETIC_PROBE_SETTINGS: [Setting; 5] = [
@@ -55,40 +55,26 @@ static SYNTHETIC_PROBE_SETTINGS: [Setting; 5] = [
         PROBE_DEFAULTS_SOURCE,
     ),
 ];
-static OPTIONAL_MAX_IN_FLIGHT_REQUESTS: OptionalSetting = OptionalSetting {
-    entry: define_table(
-        "in-flight-max",
-        OptionalSetting::DUMMY_HELP,
-        &MAX_IN_FLIGHT_REQUESTS_SETTING,
-        &[PROBE_DEFAULTS_SOURCE],
+static OPTIONAL_MAX_IN_FLIGHT_REQUESTS: OptionalSetting = OptionalSetting::unset_by_default(
+    "none",
+    &count_setting(
+        "in_flight_max",
+        "requests",
+        1..=1_000_000,
+        "100",
+        "Maximum number of in-flight requests. At this limit, the synthetic probe waits for one to finish.",
+        PROBE_DEFAULTS_SOURCE,
     ),
-    disabling_keyword: "none",
-    is_unset_by_default: true,
-};
-static MAX_IN_FLIGHT_REQUESTS_SETTING: [Setting; 1] = [crate::config::constructors::count_setting(
-    "in_flight_max",
-    "requests",
-    1..=1_000_000,
-    "100",
-    "Maximum number of in-flight requests. At this limit, the synthetic probe waits for one to finish.",
-    PROBE_DEFAULTS_SOURCE,
-)];
-static OPTIONAL_PROBE_STOP_TIME: OptionalSetting = OptionalSetting {
-    entry: define_table(
+);
+static OPTIONAL_PROBE_STOP_TIME: OptionalSetting = OptionalSetting::unset_by_default(
+    "end",
+    &duration_setting(
         "until",
-        OptionalSetting::DUMMY_HELP,
-        &SYNTHETIC_PROBE_STOP_TIME_SETTING,
-        &[PROBE_DEFAULTS_SOURCE],
+        "\"1h\"",
+        "Time at which the synthetic probe stops, from the start of the run. `end` means the end of the run.",
+        PROBE_DEFAULTS_SOURCE,
     ),
-    disabling_keyword: "end",
-    is_unset_by_default: true,
-};
-static SYNTHETIC_PROBE_STOP_TIME_SETTING: [Setting; 1] = [duration_setting(
-    "until",
-    "\"1h\"",
-    "Time at which the synthetic probe stops, from the start of the run. `end` means the end of the run.",
-    PROBE_DEFAULTS_SOURCE,
-)];
+);
 
 /// The values of a synthetic probe's `kind`.
 pub(crate) const PROBE_KINDS_BY_NAME: [(&str, ProbeKind); 2] =

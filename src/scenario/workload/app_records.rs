@@ -13,20 +13,18 @@ const APPS_V1_API_DEFAULTS_SOURCE: &str = "kubernetes pkg/apis/apps/v1/defaults.
 const CORE_V1_API_DEFAULTS_SOURCE: &str = "kubernetes pkg/apis/core/v1/defaults.go";
 
 /// The top-level settings of `[app.NAME]`.
-pub(crate) static WORKLOAD_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "app",
-        "A workload and its Service.",
-        &WORKLOAD_SETTINGS,
-        &[APPS_V1_API_DEFAULTS_SOURCE, CORE_V1_API_DEFAULTS_SOURCE],
-    ),
-    optionals: &[
-        &OPTIONAL_ELIGIBLE_NODE_POOLS,
-        &OPTIONAL_POD_REQUEST_CONCURRENCY,
-        &OPTIONAL_LATENCY_WHEN_BUSY,
-        &OPTIONAL_ROLLOUT_RESTART_TIME,
-    ],
-};
+pub(crate) static WORKLOAD_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "app",
+    "A workload and its Service.",
+    &WORKLOAD_SETTINGS,
+    &[APPS_V1_API_DEFAULTS_SOURCE, CORE_V1_API_DEFAULTS_SOURCE],
+))
+.with_optionals(&[
+    &OPTIONAL_ELIGIBLE_NODE_POOLS,
+    &OPTIONAL_POD_REQUEST_CONCURRENCY,
+    &OPTIONAL_LATENCY_WHEN_BUSY,
+    &OPTIONAL_ROLLOUT_RESTART_TIME,
+]);
 static WORKLOAD_SETTINGS: [Setting; 26] = [
     setting(
         "kind",
@@ -229,79 +227,59 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
         "rollproof's choice: pods have no warm-up period unless the scenario sets one",
     ),
 ];
-static OPTIONAL_ELIGIBLE_NODE_POOLS: OptionalSetting = OptionalSetting {
-    entry: define_table(
+/// Source of the modelled behaviour: kubernetes: nodeSelector.
+static OPTIONAL_ELIGIBLE_NODE_POOLS: OptionalSetting = OptionalSetting::unset_by_default(
+    "any",
+    &setting(
         "pool",
-        OptionalSetting::DUMMY_HELP,
-        &ELIGIBLE_NODE_POOLS_SETTING,
-        &["kubernetes: nodeSelector"],
+        SettingKind::Names,
+        "\"workers\"",
+        "Node pools that the pods may be scheduled in, as with a nodeSelector. `any` means every pool with `runs_apps \
+         = true`.",
+        "kubernetes: a pod without a nodeSelector can run on any node",
     ),
-    disabling_keyword: "any",
-    is_unset_by_default: true,
-};
-static ELIGIBLE_NODE_POOLS_SETTING: [Setting; 1] = [setting(
-    "pool",
-    SettingKind::Names,
-    "\"workers\"",
-    "Node pools that the pods may be scheduled in, as with a nodeSelector. `any` means every pool with `runs_apps = \
-     true`.",
-    "kubernetes: a pod without a nodeSelector can run on any node",
-)];
-static OPTIONAL_POD_REQUEST_CONCURRENCY: OptionalSetting = OptionalSetting {
-    entry: define_table("concurrency", OptionalSetting::DUMMY_HELP, &POD_REQUEST_CONCURRENCY_SETTING, &["rollproof"]),
-    disabling_keyword: "none",
-    is_unset_by_default: true,
-};
-static POD_REQUEST_CONCURRENCY_SETTING: [Setting; 1] = [count_setting(
-    "concurrency",
-    "requests",
-    1..=1_000_000,
-    "100",
-    "Maximum number of requests that one pod processes at a time; further requests wait in a queue. `none` means no \
-     limit.",
-    "Go net/http: one goroutine per connection, with no limit",
-)];
-static OPTIONAL_LATENCY_WHEN_BUSY: OptionalSetting = OptionalSetting {
-    entry: define_table("latency-busy", OptionalSetting::DUMMY_HELP, &LATENCY_WHEN_BUSY_SETTING, &["Linux sched(7)"]),
-    disabling_keyword: "none",
-    is_unset_by_default: true,
-};
-static LATENCY_WHEN_BUSY_SETTING: [Setting; 1] = [dist_setting(
-    "latency_busy",
-    "{ uniform = [\"10ms\", \"50ms\"] }",
-    "Time to process a request while the container runtime on any node is creating, starting, stopping or cleaning \
-     up containers. Set it only if the nodes share CPUs.",
-    "Linux sched(7): a runnable thread waits for other threads on its CPU; nodes have dedicated CPUs unless this is \
-     set",
-)];
-static OPTIONAL_ROLLOUT_RESTART_TIME: OptionalSetting = OptionalSetting {
-    entry: define_table(
-        "restart-at",
-        OptionalSetting::DUMMY_HELP,
-        &ROLLOUT_RESTART_TIME_SETTING,
-        &["kubectl rollout restart"],
+);
+static OPTIONAL_POD_REQUEST_CONCURRENCY: OptionalSetting = OptionalSetting::unset_by_default(
+    "none",
+    &count_setting(
+        "concurrency",
+        "requests",
+        1..=1_000_000,
+        "100",
+        "Maximum number of requests that one pod processes at a time; further requests wait in a queue. `none` means \
+         no limit.",
+        "Go net/http: one goroutine per connection, with no limit",
     ),
-    disabling_keyword: "never",
-    is_unset_by_default: true,
-};
-static ROLLOUT_RESTART_TIME_SETTING: [Setting; 1] = [duration_setting(
-    "restart_at",
-    "\"1m\"",
-    "Time, from the start of the run, at which the workload gets a new pod template, as with `kubectl rollout \
-     restart`.",
-    "rollproof's choice: a workload is not restarted unless the scenario schedules it",
-)];
+);
+static OPTIONAL_LATENCY_WHEN_BUSY: OptionalSetting = OptionalSetting::unset_by_default(
+    "none",
+    &dist_setting(
+        "latency_busy",
+        "{ uniform = [\"10ms\", \"50ms\"] }",
+        "Time to process a request while the container runtime on any node is creating, starting, stopping or cleaning \
+         up containers. Set it only if the nodes share CPUs.",
+        "Linux sched(7): a runnable thread waits for other threads on its CPU; nodes have dedicated CPUs unless this \
+         is set",
+    ),
+);
+static OPTIONAL_ROLLOUT_RESTART_TIME: OptionalSetting = OptionalSetting::unset_by_default(
+    "never",
+    &duration_setting(
+        "restart_at",
+        "\"1m\"",
+        "Time, from the start of the run, at which the workload gets a new pod template, as with `kubectl rollout \
+         restart`.",
+        "rollproof's choice: a workload is not restarted unless the scenario schedules it",
+    ),
+);
 
 /// The settings of a workload's `readiness`, `liveness` and `startup` probes.
-pub(crate) static CONTAINER_PROBE_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "probe",
-        "A readiness, liveness or startup probe that the kubelet runs.",
-        &CONTAINER_PROBE_SETTINGS,
-        &[CORE_V1_API_DEFAULTS_SOURCE],
-    ),
-    optionals: &[],
-};
+pub(crate) static CONTAINER_PROBE_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "probe",
+    "A readiness, liveness or startup probe that the kubelet runs.",
+    &CONTAINER_PROBE_SETTINGS,
+    &[CORE_V1_API_DEFAULTS_SOURCE],
+));
 const MIN_ONE_SECOND_DURATION_KIND: SettingKind = SettingKind::Duration { min: Span::secs(1), max: MAX_DURATION };
 static CONTAINER_PROBE_SETTINGS: [Setting; 5] = [
     duration_setting(
@@ -345,15 +323,12 @@ static CONTAINER_PROBE_SETTINGS: [Setting; 5] = [
 pub(crate) const FEATURE_ABSENT_BY_DEFAULT_SOURCE: &str =
     "kubernetes: a workload has this feature only if its manifests define it";
 
-pub(crate) static VOLUME_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "volume",
-        "A ReadWriteOnce PersistentVolume: one per pod of a StatefulSet, or one shared by all pods of a Deployment.",
-        &VOLUME_SETTINGS,
-        &["kubernetes pkg/controller/volume/attachdetach", "Kubernetes documentation, \"Volumes\", local"],
-    ),
-    optionals: &[],
-};
+pub(crate) static VOLUME_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "volume",
+    "A ReadWriteOnce PersistentVolume: one per pod of a StatefulSet, or one shared by all pods of a Deployment.",
+    &VOLUME_SETTINGS,
+    &["kubernetes pkg/controller/volume/attachdetach", "Kubernetes documentation, \"Volumes\", local"],
+));
 static VOLUME_SETTINGS: [Setting; 3] = [
     setting(
         "binds",
@@ -376,15 +351,12 @@ static VOLUME_SETTINGS: [Setting; 3] = [
         estimate!("cloud block volumes usually detach in a few seconds, occasionally in 30 s"),
     ),
 ];
-pub(crate) static SIDECAR_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "sidecar",
-        "A sidecar container that the workload's requests pass through, such as a service mesh proxy.",
-        &SIDECAR_SETTINGS,
-        &["kubernetes pkg/kubelet/kuberuntime/kuberuntime_container.go", "KEP-753", "istio issue 11682"],
-    ),
-    optionals: &[],
-};
+pub(crate) static SIDECAR_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "sidecar",
+    "A sidecar container that the workload's requests pass through, such as a service mesh proxy.",
+    &SIDECAR_SETTINGS,
+    &["kubernetes pkg/kubelet/kuberuntime/kuberuntime_container.go", "KEP-753", "istio issue 11682"],
+));
 static SIDECAR_SETTINGS: [Setting; 3] = [
     bool_setting(
         "native",
@@ -409,15 +381,13 @@ static SIDECAR_SETTINGS: [Setting; 3] = [
     ),
 ];
 
-pub(crate) static HPA_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "hpa",
-        "A HorizontalPodAutoscaler (HPA) for the workload.",
-        &HPA_SETTINGS,
-        &[HPA_SOURCE, "metrics-server README.md"],
-    ),
-    optionals: &[&OPTIONAL_HPA_TARGET_RATE, &OPTIONAL_HPA_METRICS_SERVER],
-};
+pub(crate) static HPA_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "hpa",
+    "A HorizontalPodAutoscaler (HPA) for the workload.",
+    &HPA_SETTINGS,
+    &[HPA_SOURCE, "metrics-server README.md"],
+))
+.with_optionals(&[&OPTIONAL_HPA_TARGET_RATE, &OPTIONAL_HPA_METRICS_SERVER]);
 const HPA_SOURCE: &str = "kubernetes pkg/apis/autoscaling/v2/defaults.go";
 static HPA_SETTINGS: [Setting; 4] = [
     count_setting(
@@ -450,36 +420,28 @@ static HPA_SETTINGS: [Setting; 4] = [
         estimate!("a request uses as much CPU time as a small web server takes to answer it"),
     ),
 ];
-static OPTIONAL_HPA_TARGET_RATE: OptionalSetting = OptionalSetting {
-    entry: define_table("target", OptionalSetting::DUMMY_HELP, &HPA_TARGET_RATE_SETTING, &[HPA_SOURCE]),
-    disabling_keyword: "cpu",
-    is_unset_by_default: true,
-};
-static HPA_TARGET_RATE_SETTING: [Setting; 1] = [setting(
-    "target",
-    SettingKind::Rate,
-    "100",
-    "The HPA's target in requests per second per pod (averageValue). `cpu` uses `target_cpu` instead.",
-    "kubernetes: a per-pod request rate is a custom metric and needs a metrics adapter",
-)];
-static OPTIONAL_HPA_METRICS_SERVER: OptionalSetting = OptionalSetting {
-    entry: define_table(
-        "metrics",
-        OptionalSetting::DUMMY_HELP,
-        &HPA_METRICS_SERVER_SETTING,
-        &["metrics-server README.md"],
+/// Source of the modelled behaviour: kubernetes pkg/apis/autoscaling/v2/defaults.go.
+static OPTIONAL_HPA_TARGET_RATE: OptionalSetting = OptionalSetting::unset_by_default(
+    "cpu",
+    &setting(
+        "target",
+        SettingKind::Rate,
+        "100",
+        "The HPA's target in requests per second per pod (averageValue). `cpu` uses `target_cpu` instead.",
+        "kubernetes: a per-pod request rate is a custom metric and needs a metrics adapter",
     ),
-    disabling_keyword: "always",
-    is_unset_by_default: true,
-};
-static HPA_METRICS_SERVER_SETTING: [Setting; 1] = [setting(
-    "metrics",
-    SettingKind::Text,
-    "\"metrics-server\"",
-    "Name of the workload that serves the HPA's metrics. The HPA cannot scale while that workload has no Ready pod. \
-     `always` means metrics are always available.",
-    "metrics-server README.md: a single-replica Deployment unless configured for high availability",
-)];
+);
+static OPTIONAL_HPA_METRICS_SERVER: OptionalSetting = OptionalSetting::unset_by_default(
+    "always",
+    &setting(
+        "metrics",
+        SettingKind::Text,
+        "\"metrics-server\"",
+        "Name of the workload that serves the HPA's metrics. The HPA cannot scale while that workload has no Ready \
+         pod. `always` means metrics are always available.",
+        "metrics-server README.md: a single-replica Deployment unless configured for high availability",
+    ),
+);
 
 /// The ingress controller presets for `[app.NAME.router]`.
 pub(crate) static INGRESS_CONTROLLER_PRESETS: PresetCatalog = PresetCatalog {
@@ -488,24 +450,18 @@ pub(crate) static INGRESS_CONTROLLER_PRESETS: PresetCatalog = PresetCatalog {
     presets: &[&INGRESS_NGINX_PRESET_TABLE, &ENVOY_PRESET_TABLE],
     source: "rollproof's choice: the default ingress controller is ingress-nginx, because it is the most common",
 };
-static INGRESS_NGINX_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "nginx",
-        "The ingress-nginx controller.",
-        &NGINX_SETTINGS,
-        &[NGINX_FLAGS_SOURCE, NGINX_CONFIGMAP_DOCS_SOURCE, NGINX_LUA_BALANCER_SOURCE],
-    ),
-    optionals: &[],
-};
-static ENVOY_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "envoy",
-        "Envoy, with endpoint updates pushed by its control plane.",
-        &ENVOY_SETTINGS,
-        &[ENVOY_DOCS_SOURCE],
-    ),
-    optionals: &[],
-};
+static INGRESS_NGINX_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "nginx",
+    "The ingress-nginx controller.",
+    &NGINX_SETTINGS,
+    &[NGINX_FLAGS_SOURCE, NGINX_CONFIGMAP_DOCS_SOURCE, NGINX_LUA_BALANCER_SOURCE],
+));
+static ENVOY_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "envoy",
+    "Envoy, with endpoint updates pushed by its control plane.",
+    &ENVOY_SETTINGS,
+    &[ENVOY_DOCS_SOURCE],
+));
 const NGINX_FLAGS_SOURCE: &str = "ingress-nginx pkg/flags/flags.go: --sync-rate-limit 0.3";
 const NGINX_LUA_BALANCER_SOURCE: &str = "ingress-nginx rootfs/etc/nginx/lua/balancer.lua: BACKENDS_SYNC_INTERVAL 1";
 const NGINX_CONFIGMAP_DOCS_SOURCE: &str = "ingress-nginx docs/user-guide/nginx-configuration/configmap.md";
@@ -535,15 +491,12 @@ static ENVOY_SETTINGS: [Setting; 5] = [
 ];
 
 /// The settings of `[app.NAME.flaw]`: defects of a workload's new version.
-pub(crate) static RELEASE_DEFECT_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "flaw",
-        "Defects to simulate in each new version (pod template) of the workload.",
-        &RELEASE_DEFECT_SETTINGS,
-        &[NO_RELEASE_DEFECTS_SOURCE],
-    ),
-    optionals: &[],
-};
+pub(crate) static RELEASE_DEFECT_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "flaw",
+    "Defects to simulate in each new version (pod template) of the workload.",
+    &RELEASE_DEFECT_SETTINGS,
+    &[NO_RELEASE_DEFECTS_SOURCE],
+));
 const NO_RELEASE_DEFECTS_SOURCE: &str =
     "rollproof's choice: a workload's new version has no defects unless the scenario sets them";
 static RELEASE_DEFECT_SETTINGS: [Setting; 3] = [

@@ -9,15 +9,12 @@ use crate::scenario::settings::section::{PresetCatalog, TableDefinition};
 const COREDNS_HEALTH_PLUGIN_SOURCE: &str = "coredns plugin/health/README.md";
 
 /// The keys of `[app.NAME]` that delay a process's shutdown after SIGTERM (its lameduck period).
-pub(crate) static LAMEDUCK_PERIOD_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "lameduck",
-        "A period after SIGTERM in which the process keeps serving.",
-        &LAMEDUCK_SETTINGS,
-        &[COREDNS_HEALTH_PLUGIN_SOURCE],
-    ),
-    optionals: &[],
-};
+pub(crate) static LAMEDUCK_PERIOD_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "lameduck",
+    "A period after SIGTERM in which the process keeps serving.",
+    &LAMEDUCK_SETTINGS,
+    &[COREDNS_HEALTH_PLUGIN_SOURCE],
+));
 static LAMEDUCK_SETTINGS: [Setting; 2] = [
     duration_setting(
         "lameduck",
@@ -36,16 +33,13 @@ static LAMEDUCK_SETTINGS: [Setting; 2] = [
 
 const CONNTRACK_CLEANUP_SOURCE: &str = "kubernetes pkg/proxy/conntrack/cleanup.go";
 
-pub(crate) static DNS_QUERIES_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "dns-queries",
-        "Makes the requests DNS queries over UDP. A conntrack entry sends all queries from one source port to the same \
-         pod, until that pod's endpoint is no longer serving.",
-        &DNS_QUERY_SETTINGS,
-        &[CONNTRACK_CLEANUP_SOURCE],
-    ),
-    optionals: &[],
-};
+pub(crate) static DNS_QUERIES_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "dns-queries",
+    "Makes the requests DNS queries over UDP. A conntrack entry sends all queries from one source port to the same \
+     pod, until that pod's endpoint is no longer serving.",
+    &DNS_QUERY_SETTINGS,
+    &[CONNTRACK_CLEANUP_SOURCE],
+));
 static DNS_QUERY_SETTINGS: [Setting; 2] = [
     setting(
         "ports",
@@ -66,16 +60,13 @@ static DNS_QUERY_SETTINGS: [Setting; 2] = [
 
 const GRPC_DNS_RESOLVER_SOURCE: &str = "grpc-go internal/resolver/dns/dns_resolver.go";
 
-pub(crate) static CLIENT_ADDRESS_CACHE_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "address-cache",
-        "Makes the clients connect directly to the pod addresses that DNS returns for a headless Service, and keep \
-         them until their next lookup.",
-        &ADDRESS_CACHE_SETTINGS,
-        &[GRPC_DNS_RESOLVER_SOURCE],
-    ),
-    optionals: &[],
-};
+pub(crate) static CLIENT_ADDRESS_CACHE_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "address-cache",
+    "Makes the clients connect directly to the pod addresses that DNS returns for a headless Service, and keep \
+     them until their next lookup.",
+    &ADDRESS_CACHE_SETTINGS,
+    &[GRPC_DNS_RESOLVER_SOURCE],
+));
 static ADDRESS_CACHE_SETTINGS: [Setting; 2] = [
     setting(
         "refresh",
@@ -104,10 +95,12 @@ pub(crate) static L2_ANNOUNCEMENT_PRESETS: PresetCatalog = PresetCatalog {
 const METALLB_SPEAKER_SOURCE: &str = "metallb speaker/layer2_controller.go";
 const CILIUM_DOCS_SOURCE: &str = "cilium Documentation/network/l2-announcements.rst";
 
-static METALLB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table("metallb", "MetalLB in layer 2 mode.", &METALLB_SETTINGS, &[METALLB_SPEAKER_SOURCE]),
-    optionals: &[],
-};
+static METALLB_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "metallb",
+    "MetalLB in layer 2 mode.",
+    &METALLB_SETTINGS,
+    &[METALLB_SPEAKER_SOURCE],
+));
 static METALLB_SETTINGS: [Setting; 6] = l2_announcement_settings(&L2AnnouncementDefaults {
     source: METALLB_SPEAKER_SOURCE,
     election: "\"hash\"",
@@ -119,10 +112,12 @@ static METALLB_SETTINGS: [Setting; 6] = l2_announcement_settings(&L2Announcement
     honors_exclude_label: "true",
 });
 
-static CILIUM_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table("cilium", "Cilium's L2 announcements.", &CILIUM_SETTINGS, &[CILIUM_DOCS_SOURCE]),
-    optionals: &[],
-};
+static CILIUM_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "cilium",
+    "Cilium's L2 announcements.",
+    &CILIUM_SETTINGS,
+    &[CILIUM_DOCS_SOURCE],
+));
 static CILIUM_SETTINGS: [Setting; 6] = l2_announcement_settings(&L2AnnouncementDefaults {
     source: CILIUM_DOCS_SOURCE,
     election: "\"lease\"",

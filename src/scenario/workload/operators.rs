@@ -16,12 +16,9 @@ use crate::world::spec::{
     OperatorLayout, OperatorPdbPolicy, PodsSelectedByService, REPLICATION_SETTINGS_SCHEMA, ReplicatedApp, Spec,
 };
 
-pub(crate) static REPLICATION_TABLE: TableDefinition =
-    TableDefinition { entry: &REPLICATION_SETTINGS_SCHEMA, optionals: &[] };
-pub(crate) static OPERATOR_TABLE: TableDefinition =
-    TableDefinition { entry: &OPERATOR_SETTINGS_SCHEMA, optionals: &[] };
-pub(crate) static WEBHOOK_EVICTIONS_TABLE: TableDefinition =
-    TableDefinition { entry: &EVICTION_WEBHOOK_SCHEMA, optionals: &[] };
+pub(crate) static REPLICATION_TABLE: TableDefinition = TableDefinition::new(&REPLICATION_SETTINGS_SCHEMA);
+pub(crate) static OPERATOR_TABLE: TableDefinition = TableDefinition::new(&OPERATOR_SETTINGS_SCHEMA);
+pub(crate) static WEBHOOK_EVICTIONS_TABLE: TableDefinition = TableDefinition::new(&EVICTION_WEBHOOK_SCHEMA);
 
 /// The keys of `replication` that list workloads, each with its description.
 const REPLICATION_LIST_KEYS_AND_HELP: [(&str, &str); 3] = [

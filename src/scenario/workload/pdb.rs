@@ -11,15 +11,12 @@ use crate::world::ids::AppId;
 use crate::world::spec::{PdbRule, PdbSpec, UnhealthyEviction};
 
 /// The settings of a PodDisruptionBudget (`pdb` or `[[budget]]`), except `min_available` and `max_unavailable`.
-pub(crate) static PDB_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "pdb",
-        "A PodDisruptionBudget (PDB). Set either `min_available` or `max_unavailable`.",
-        &PDB_SETTINGS,
-        &["kubernetes KEP-3017"],
-    ),
-    optionals: &[],
-};
+pub(crate) static PDB_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "pdb",
+    "A PodDisruptionBudget (PDB). Set either `min_available` or `max_unavailable`.",
+    &PDB_SETTINGS,
+    &["kubernetes KEP-3017"],
+));
 
 static PDB_SETTINGS: [Setting; 1] = [setting(
     "unhealthy_pod_eviction",

@@ -6,15 +6,12 @@ use crate::scenario::settings::section::TableDefinition;
 
 const APPS_DEFAULTS_SOURCE: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
 
-pub(crate) static DEPLOYMENT_ROLLOUT_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "rollout",
-        "How the Deployment replaces its pods.",
-        &DEPLOYMENT_ROLLOUT_SETTINGS,
-        &[APPS_DEFAULTS_SOURCE],
-    ),
-    optionals: &[],
-};
+pub(crate) static DEPLOYMENT_ROLLOUT_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "rollout",
+    "How the Deployment replaces its pods.",
+    &DEPLOYMENT_ROLLOUT_SETTINGS,
+    &[APPS_DEFAULTS_SOURCE],
+));
 static DEPLOYMENT_ROLLOUT_SETTINGS: [Setting; 6] = [
     setting(
         "type",
@@ -49,15 +46,12 @@ static DEPLOYMENT_ROLLOUT_SETTINGS: [Setting; 6] = [
     ROLLOUT_IMAGE_SETTING,
 ];
 
-pub(crate) static STATEFUL_SET_ROLLOUT_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "stateful-rollout",
-        "How the StatefulSet replaces its pods.",
-        &STATEFUL_SET_ROLLOUT_SETTINGS,
-        &[APPS_DEFAULTS_SOURCE],
-    ),
-    optionals: &[],
-};
+pub(crate) static STATEFUL_SET_ROLLOUT_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "stateful-rollout",
+    "How the StatefulSet replaces its pods.",
+    &STATEFUL_SET_ROLLOUT_SETTINGS,
+    &[APPS_DEFAULTS_SOURCE],
+));
 static STATEFUL_SET_ROLLOUT_SETTINGS: [Setting; 5] = [
     UPDATE_STRATEGY_TYPE_SETTING,
     count_setting(
@@ -80,15 +74,12 @@ static STATEFUL_SET_ROLLOUT_SETTINGS: [Setting; 5] = [
     ROLLOUT_IMAGE_SETTING,
 ];
 
-pub(crate) static DAEMON_SET_ROLLOUT_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "daemon-rollout",
-        "How the DaemonSet replaces its pods.",
-        &DAEMON_SET_ROLLOUT_SETTINGS,
-        &[APPS_DEFAULTS_SOURCE],
-    ),
-    optionals: &[],
-};
+pub(crate) static DAEMON_SET_ROLLOUT_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "daemon-rollout",
+    "How the DaemonSet replaces its pods.",
+    &DAEMON_SET_ROLLOUT_SETTINGS,
+    &[APPS_DEFAULTS_SOURCE],
+));
 static DAEMON_SET_ROLLOUT_SETTINGS: [Setting; 5] = [
     UPDATE_STRATEGY_TYPE_SETTING,
     setting(

@@ -33,15 +33,12 @@ pub(crate) static SERVICE_LOAD_BALANCER_PRESETS: PresetCatalog = PresetCatalog {
 
 const NO_READINESS_GATE_DEFAULT: (&str, &str) = ("false", "kubernetes: a pod has no readiness gates by default");
 
-static ELB_CLASSIC_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "elb-classic",
-        "An AWS Classic Load Balancer (ELB), as configured by the in-tree cloud provider.",
-        &ELB_SETTINGS,
-        &[AWS_IN_TREE_PROVIDER_SOURCE],
-    ),
-    optionals: &[],
-};
+static ELB_CLASSIC_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "elb-classic",
+    "An AWS Classic Load Balancer (ELB), as configured by the in-tree cloud provider.",
+    &ELB_SETTINGS,
+    &[AWS_IN_TREE_PROVIDER_SOURCE],
+));
 const AWS_IN_TREE_PROVIDER_SOURCE: &str =
     "kubernetes staging/src/k8s.io/legacy-cloud-providers/aws/aws_loadbalancer.go";
 const ELB_CONNECTION_DRAINING_SOURCE: &str = "kubernetes legacy-cloud-providers/aws/aws.go: connection draining is off \
@@ -76,37 +73,28 @@ static ELB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancerDefault
     readiness_gate: NO_READINESS_GATE_DEFAULT,
 });
 
-static NLB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "nlb",
-        "An AWS Network Load Balancer (NLB) with nodes as targets, as configured by the in-tree cloud provider.",
-        &NLB_SETTINGS,
-        &[AWS_IN_TREE_PROVIDER_SOURCE, NLB_PROPAGATION_DELAY_SOURCE],
-    ),
-    optionals: &[],
-};
-static NLB_LOCAL_POLICY_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "nlb-local",
-        "An AWS Network Load Balancer (NLB) for a Service with `externalTrafficPolicy: Local`, which has more frequent \
-         health checks.",
-        &NLB_LOCAL_POLICY_SETTINGS,
-        &[NLB_LOCAL_HEALTH_CHECK_SOURCE, NLB_PROPAGATION_DELAY_SOURCE],
-    ),
-    optionals: &[],
-};
+static NLB_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "nlb",
+    "An AWS Network Load Balancer (NLB) with nodes as targets, as configured by the in-tree cloud provider.",
+    &NLB_SETTINGS,
+    &[AWS_IN_TREE_PROVIDER_SOURCE, NLB_PROPAGATION_DELAY_SOURCE],
+));
+static NLB_LOCAL_POLICY_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "nlb-local",
+    "An AWS Network Load Balancer (NLB) for a Service with `externalTrafficPolicy: Local`, which has more frequent \
+     health checks.",
+    &NLB_LOCAL_POLICY_SETTINGS,
+    &[NLB_LOCAL_HEALTH_CHECK_SOURCE, NLB_PROPAGATION_DELAY_SOURCE],
+));
 const NLB_LOCAL_HEALTH_CHECK_SOURCE: &str =
     "kubernetes/cloud-provider-aws pkg/providers/v1/aws.go, buildNLBHealthCheckConfiguration";
-static NLB_IP_TARGETS_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "nlb-ip",
-        "An AWS Network Load Balancer (NLB) with pod IPs as targets, as configured by the AWS Load Balancer \
-         Controller.",
-        &NLB_IP_SETTINGS,
-        &[AWS_LB_CONTROLLER_SERVICE_SOURCE, NLB_PROPAGATION_DELAY_SOURCE],
-    ),
-    optionals: &[],
-};
+static NLB_IP_TARGETS_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "nlb-ip",
+    "An AWS Network Load Balancer (NLB) with pod IPs as targets, as configured by the AWS Load Balancer \
+     Controller.",
+    &NLB_IP_SETTINGS,
+    &[AWS_LB_CONTROLLER_SERVICE_SOURCE, NLB_PROPAGATION_DELAY_SOURCE],
+));
 const AWS_LB_CONTROLLER_SERVICE_SOURCE: &str =
     "kubernetes-sigs/aws-load-balancer-controller pkg/service/model_builder.go";
 const NLB_PROPAGATION_DELAY_SOURCE: &str =
@@ -160,25 +148,19 @@ static NLB_IP_SETTINGS: [Setting; 17] = nlb_settings(
     "true",
 );
 
-static ALB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "alb",
-        "An AWS Application Load Balancer (ALB) with nodes as targets, for an Ingress of class `alb`.",
-        &ALB_SETTINGS,
-        &[AWS_LB_CONTROLLER_INGRESS_SOURCE, ALB_PROPAGATION_DELAY_SOURCE],
-    ),
-    optionals: &[],
-};
-static ALB_IP_TARGETS_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "alb-ip",
-        "An AWS Application Load Balancer (ALB) with pod IPs as targets, for an Ingress of class `alb` with target \
-         type `ip`.",
-        &ALB_IP_SETTINGS,
-        &[AWS_LB_CONTROLLER_INGRESS_SOURCE, ALB_PROPAGATION_DELAY_SOURCE],
-    ),
-    optionals: &[],
-};
+static ALB_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "alb",
+    "An AWS Application Load Balancer (ALB) with nodes as targets, for an Ingress of class `alb`.",
+    &ALB_SETTINGS,
+    &[AWS_LB_CONTROLLER_INGRESS_SOURCE, ALB_PROPAGATION_DELAY_SOURCE],
+));
+static ALB_IP_TARGETS_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "alb-ip",
+    "An AWS Application Load Balancer (ALB) with pod IPs as targets, for an Ingress of class `alb` with target \
+     type `ip`.",
+    &ALB_IP_SETTINGS,
+    &[AWS_LB_CONTROLLER_INGRESS_SOURCE, ALB_PROPAGATION_DELAY_SOURCE],
+));
 const AWS_LB_CONTROLLER_INGRESS_SOURCE: &str =
     "kubernetes-sigs/aws-load-balancer-controller pkg/ingress/model_builder.go";
 const ALB_PROPAGATION_DELAY_SOURCE: &str = "kubernetes-sigs/aws-load-balancer-controller issue 2366: a target that was \
@@ -225,25 +207,19 @@ const fn alb_settings(targets_pods: &'static str) -> [Setting; 17] {
 static ALB_SETTINGS: [Setting; 17] = alb_settings("false");
 static ALB_IP_SETTINGS: [Setting; 17] = alb_settings("true");
 
-static GOOGLE_L4_LB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "google",
-        "A Google Cloud passthrough Network Load Balancer, as configured by GKE.",
-        &GOOGLE_L4_LB_SETTINGS,
-        &[GOOGLE_L4_HEALTH_CHECK_SOURCE],
-    ),
-    optionals: &[],
-};
-static GOOGLE_L4_LB_LOCAL_POLICY_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "google-local",
-        "A Google Cloud passthrough Network Load Balancer for a Service with `externalTrafficPolicy: Local`, which \
-         has more frequent health checks.",
-        &GOOGLE_L4_LB_LOCAL_POLICY_SETTINGS,
-        &[GOOGLE_L4_HEALTH_CHECK_SOURCE],
-    ),
-    optionals: &[],
-};
+static GOOGLE_L4_LB_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "google",
+    "A Google Cloud passthrough Network Load Balancer, as configured by GKE.",
+    &GOOGLE_L4_LB_SETTINGS,
+    &[GOOGLE_L4_HEALTH_CHECK_SOURCE],
+));
+static GOOGLE_L4_LB_LOCAL_POLICY_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "google-local",
+    "A Google Cloud passthrough Network Load Balancer for a Service with `externalTrafficPolicy: Local`, which \
+     has more frequent health checks.",
+    &GOOGLE_L4_LB_LOCAL_POLICY_SETTINGS,
+    &[GOOGLE_L4_HEALTH_CHECK_SOURCE],
+));
 const GOOGLE_L4_HEALTH_CHECK_SOURCE: &str = "kubernetes/ingress-gce pkg/l4/healthchecks: unhealthy after three failed \
     checks 8 s apart (two checks 3 s apart with externalTrafficPolicy Local); healthy after one success";
 const GOOGLE_CONNECTION_DRAINING_SOURCE: &str =
@@ -296,15 +272,12 @@ const fn google_l4_balancer_settings(
 static GOOGLE_L4_LB_SETTINGS: [Setting; 17] = google_l4_balancer_settings("\"Cluster\"", "\"8s\"", "3");
 static GOOGLE_L4_LB_LOCAL_POLICY_SETTINGS: [Setting; 17] = google_l4_balancer_settings("\"Local\"", "\"3s\"", "2");
 
-static GOOGLE_HTTP_LB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "google-http",
-        "The Google Cloud Application Load Balancer that GKE creates for an Ingress, with pod IPs as targets.",
-        &GOOGLE_HTTP_LB_SETTINGS,
-        &[GOOGLE_INGRESS_HEALTH_CHECK_SOURCE, GOOGLE_INGRESS_502_SOURCE],
-    ),
-    optionals: &[],
-};
+static GOOGLE_HTTP_LB_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "google-http",
+    "The Google Cloud Application Load Balancer that GKE creates for an Ingress, with pod IPs as targets.",
+    &GOOGLE_HTTP_LB_SETTINGS,
+    &[GOOGLE_INGRESS_HEALTH_CHECK_SOURCE, GOOGLE_INGRESS_502_SOURCE],
+));
 const GOOGLE_INGRESS_HEALTH_CHECK_SOURCE: &str = "kubernetes/ingress-gce pkg/translator/healthchecks.go: unhealthy \
     after two failed checks 15 s apart; healthy after one success";
 const GOOGLE_INGRESS_502_SOURCE: &str =
@@ -347,15 +320,12 @@ static GOOGLE_HTTP_LB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBala
     ),
 });
 
-static AZURE_LB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "azure",
-        "An Azure Standard Load Balancer, as configured by AKS.",
-        &AZURE_LB_SETTINGS,
-        &[AZURE_HEALTH_PROBE_SOURCE, AZURE_ESTABLISHED_FLOWS_SOURCE],
-    ),
-    optionals: &[],
-};
+static AZURE_LB_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "azure",
+    "An Azure Standard Load Balancer, as configured by AKS.",
+    &AZURE_LB_SETTINGS,
+    &[AZURE_HEALTH_PROBE_SOURCE, AZURE_ESTABLISHED_FLOWS_SOURCE],
+));
 const AZURE_HEALTH_PROBE_SOURCE: &str =
     "cloud-provider-azure pkg/consts: HealthProbeDefaultProbeInterval 5, DefaultNumOfProbe 2";
 const AZURE_ESTABLISHED_FLOWS_SOURCE: &str =
@@ -395,16 +365,13 @@ static AZURE_LB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancerDe
 });
 
 /// The preset for a load balancer of unknown type, which neither causes failures nor hides those of the pods.
-pub(super) static GENERIC_LB_PRESET_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "generic",
-        "A stand-in for a load balancer of an unknown kind. It sends requests straight to the Service's ready \
-         endpoints, and neither causes failures nor hides those of the pods.",
-        &GENERIC_LB_SETTINGS,
-        &[GENERIC_LOAD_BALANCER_SOURCE],
-    ),
-    optionals: &[],
-};
+pub(super) static GENERIC_LB_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "generic",
+    "A stand-in for a load balancer of an unknown kind. It sends requests straight to the Service's ready \
+     endpoints, and neither causes failures nor hides those of the pods.",
+    &GENERIC_LB_SETTINGS,
+    &[GENERIC_LOAD_BALANCER_SOURCE],
+));
 const GENERIC_LOAD_BALANCER_SOURCE: &str = "rollproof's choice: an unknown load balancer must not decide the verdict";
 static GENERIC_LB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancerDefaults {
     source: GENERIC_LOAD_BALANCER_SOURCE,

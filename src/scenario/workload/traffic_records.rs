@@ -7,15 +7,13 @@ use crate::config::{Setting, SettingKind};
 use crate::scenario::settings::section::{OptionalSetting, TableDefinition};
 
 /// The settings of `[app.NAME.traffic.NAME]`, except `from`, `via`, `steps` and `wave`.
-pub(crate) static CLIENT_GROUP_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "traffic",
-        "A group of identical clients that send requests to the workload.",
-        &CLIENT_GROUP_SETTINGS,
-        &[SIMPLEST_CLIENT_DEFAULT_SOURCE],
-    ),
-    optionals: &[&OPTIONAL_RETRY_BUDGET],
-};
+pub(crate) static CLIENT_GROUP_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "traffic",
+    "A group of identical clients that send requests to the workload.",
+    &CLIENT_GROUP_SETTINGS,
+    &[SIMPLEST_CLIENT_DEFAULT_SOURCE],
+))
+.with_optionals(&[&OPTIONAL_RETRY_BUDGET]);
 const SIMPLEST_CLIENT_DEFAULT_SOURCE: &str = "rollproof's choice: clients default to the simplest behaviour";
 static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
     setting(
@@ -103,34 +101,24 @@ static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
          gives the same distribution",
     ),
 ];
-static OPTIONAL_RETRY_BUDGET: OptionalSetting = OptionalSetting {
-    entry: define_table(
-        "retry-budget",
-        OptionalSetting::DUMMY_HELP,
-        &RETRY_BUDGET_SETTING,
-        &[SIMPLEST_CLIENT_DEFAULT_SOURCE],
+static OPTIONAL_RETRY_BUDGET: OptionalSetting = OptionalSetting::unset_by_default(
+    "none",
+    &setting(
+        "retry_budget",
+        SettingKind::Ratio,
+        "0.2",
+        "Retry budget: the maximum number of retries, as a fraction of all requests. `none` means no limit.",
+        "Envoy: budget_percent 20",
     ),
-    disabling_keyword: "none",
-    is_unset_by_default: true,
-};
-static RETRY_BUDGET_SETTING: [Setting; 1] = [setting(
-    "retry_budget",
-    SettingKind::Ratio,
-    "0.2",
-    "Retry budget: the maximum number of retries, as a fraction of all requests. `none` means no limit.",
-    "Envoy: budget_percent 20",
-)];
+);
 
 /// The settings of a client group's `wave`: a periodic variation of its request rate.
-pub(crate) static REQUEST_RATE_WAVE_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "wave",
-        "A periodic variation of the request rate, such as a daily traffic cycle.",
-        &REQUEST_RATE_WAVE_SETTINGS,
-        &[SIMPLEST_CLIENT_DEFAULT_SOURCE],
-    ),
-    optionals: &[],
-};
+pub(crate) static REQUEST_RATE_WAVE_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "wave",
+    "A periodic variation of the request rate, such as a daily traffic cycle.",
+    &REQUEST_RATE_WAVE_SETTINGS,
+    &[SIMPLEST_CLIENT_DEFAULT_SOURCE],
+));
 static REQUEST_RATE_WAVE_SETTINGS: [Setting; 2] = [
     interval_setting(
         "period",

@@ -11,15 +11,12 @@ use crate::world::ids::{AppId, WebhookId};
 use crate::world::spec::{EvictionHook, WebhookRule, WebhookSpec};
 
 /// The settings of `[[webhook]]`, except `name`, `app`, `rules`, `exempt` and `evictions`.
-pub(crate) static WEBHOOK_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "webhook",
-        "An admission webhook that is served by the pods of a workload.",
-        &WEBHOOK_SETTINGS,
-        &[WEBHOOK_DEFAULTS_SOURCE],
-    ),
-    optionals: &[],
-};
+pub(crate) static WEBHOOK_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "webhook",
+    "An admission webhook that is served by the pods of a workload.",
+    &WEBHOOK_SETTINGS,
+    &[WEBHOOK_DEFAULTS_SOURCE],
+));
 const WEBHOOK_DEFAULTS_SOURCE: &str = "kubernetes pkg/apis/admissionregistration/v1/defaults.go";
 static WEBHOOK_SETTINGS: [Setting; 3] = [
     setting(
