@@ -1,10 +1,14 @@
 //! Translates the parameters that real-cluster experiments share into overrides for the cluster, workload and clients.
 
-use super::super::line::Measurement;
-use super::super::params::ParamReader;
-use super::super::requests::{CLIENT_WARM_UP_DURATION, ClientRequestStats, LoadProfile};
 use super::EXPERIMENT_ACTION_TIME;
 use crate::base::{Span, Time, Version};
+use crate::fidelity::line::Measurement;
+use crate::fidelity::params::ParamReader;
+use crate::fidelity::requests::{CLIENT_WARM_UP_DURATION, ClientRequestStats, LoadProfile};
+
+pub(super) const CONTROL_PLANE_NODE_COUNT: u32 = 3;
+/// Upper bound on the time that the slowest pods take to terminate after the last pod deletion.
+pub(super) const MAX_POD_TERMINATION_TIME: Span = Span::secs(90);
 
 /// Returns the time from the start of a simulated run until the experiment's action (its signal, cordon or restart).
 pub(super) fn time_until_experiment_action() -> Span {
@@ -14,7 +18,12 @@ pub(super) fn time_until_experiment_action() -> Span {
 /// Returns an override that ends the run once `time_after_action` has passed since the experiment's action (its signal,
 /// cordon or restart).
 pub(super) fn run_time_limit_override(time_after_action: Span) -> String {
-    format!("limits.horizon=\"{}ms\"", whole_millis(time_until_experiment_action() + time_after_action))
+    duration_override("limits.horizon", time_until_experiment_action() + time_after_action)
+}
+
+/// Returns an override that sets the scenario key at `path` to `duration`, rounded down to milliseconds.
+pub(super) fn duration_override(path: &str, duration: Span) -> String {
+    format!("{path}=\"{}ms\"", whole_millis(duration))
 }
 
 /// Overrides for the measured Kubernetes 1.36.2 cluster, apart from the version numbers.
@@ -69,7 +78,7 @@ pub(in crate::fidelity) fn version_overrides(params: &ParamReader<'_>) -> Vec<St
 
 /// Returns overrides for the workload's replicas, SIGTERM handling, preStop hook and PodDisruptionBudget. By default,
 /// replicas and SIGTERM handling keep the scenario's values, and there is no hook or PDB.
-pub(super) fn workload_overrides(params: &ParamReader<'_>) -> Vec<String> {
+fn workload_overrides(params: &ParamReader<'_>) -> Vec<String> {
     let mut overrides = Vec::new();
     if params.has("replicas") {
         overrides.push(format!("app.web.replicas={}", params.count("replicas", 1, 1, 100)));
@@ -82,23 +91,23 @@ pub(super) fn workload_overrides(params: &ParamReader<'_>) -> Vec<String> {
         overrides.push(format!("app.web.on_sigterm=\"{on_sigterm}\""));
     }
     // A zero-length preStop hook is nearly the same as none, and measurements with `prestop` 0 had no hook.
-    let pre_stop = params.duration("prestop", Span::ZERO);
-    overrides.push(format!("app.web.pre_stop=\"{}ms\"", whole_millis(pre_stop)));
+    overrides.push(duration_override("app.web.pre_stop", params.duration("prestop", Span::ZERO)));
     if is_k8s_1_34_or_1_36(params) {
         overrides.push(K8S_1_36_APP_LATENCY_OVERRIDE.to_owned());
     }
     if params.choice("sleep", &["exec", "native"]) == "native" {
         overrides.push("app.web.pre_stop_kind=\"sleep\"".to_owned());
     }
-    overrides.push(format!("app.web.pdb={}", pdb_toml(params).unwrap_or_else(|| "\"none\"".to_owned())));
+    overrides.push(format!("app.web.pdb={}", pdb_toml(params)));
     overrides
 }
 
-/// Converts the `pdb` parameter, such as `minAvailable:5` or `maxUnavailable:20%`, to a TOML inline table.
-pub(super) fn pdb_toml(params: &ParamReader<'_>) -> Option<String> {
+/// Converts the `pdb` parameter, such as `minAvailable:5` or `maxUnavailable:20%`, to a TOML value.
+pub(super) fn pdb_toml(params: &ParamReader<'_>) -> String {
+    let no_pdb = "\"none\"".to_owned();
     let text = params.text("pdb");
     if text.is_empty() {
-        return None;
+        return no_pdb;
     }
     let (key, amount) = match text.split_once(':') {
         Some(("minAvailable", amount)) => ("min_available", amount),
@@ -113,32 +122,29 @@ pub(super) fn pdb_toml(params: &ParamReader<'_>) -> Option<String> {
             "write the PodDisruptionBudget as \"minAvailable:N\" or \"maxUnavailable:N\", where N is a number or a \
              percentage",
         );
-        return None;
+        return no_pdb;
     }
     let quote = if number == amount { "" } else { "\"" };
-    Some(format!("{{{key}={quote}{amount}{quote}}}"))
+    format!("{{{key}={quote}{amount}{quote}}}")
 }
 
-/// Returns the clients' overrides and load profile. Clients start sending [`CLIENT_WARM_UP_DURATION`] before the
-/// experiment's action.
-pub(super) fn client_overrides_and_load(
+/// Returns the overrides for the `web` workload and its clients, and how long after the experiment's action (its
+/// signal, cordon or restart) the clients stop sending. They start [`CLIENT_WARM_UP_DURATION`] before that action.
+pub(super) fn workload_and_client_overrides(
     params: &ParamReader<'_>,
     measurement: &Measurement,
-) -> (Vec<String>, LoadProfile) {
+) -> (Vec<String>, Span) {
     let rps = params.count("rps", 100, 1, 10_000);
-    let kept = params.has("keepalive").then(|| params.flag("keepalive", true));
-    // Without a `secs` parameter, derive the duration from the number of requests sent, since the rate was constant.
-    let sent =
+    let uses_keep_alive = params.has("keepalive").then(|| params.flag("keepalive", true));
+    let stats =
         measurement.result.get("load").and_then(|load| serde_json::from_value::<ClientRequestStats>(load.clone()).ok());
-    let lasting = sent.map_or(Span::ZERO, |load| Span::millis(load.sent.min(1_000_000_000) * 1000 / rps));
-    let lasting = params.duration("secs", lasting).max(CLIENT_WARM_UP_DURATION + Span::secs(1));
-    let sending = LoadProfile { rps, duration: lasting, uses_keep_alive: kept };
-    (sending.client_group_overrides("app.web.traffic.load", time_until_experiment_action()), sending)
-}
-
-/// Returns how long after the experiment's action the clients stop sending.
-pub(super) fn client_stop_time(load_profile: &LoadProfile) -> Span {
-    load_profile.duration.saturating_sub(CLIENT_WARM_UP_DURATION)
+    // The request rate was constant, so the number of requests sent gives the duration if `secs` is missing.
+    let default_duration = stats.map_or(Span::ZERO, |stats| Span::millis(stats.sent.min(1_000_000_000) * 1000 / rps));
+    let duration = params.duration("secs", default_duration).max(CLIENT_WARM_UP_DURATION + Span::secs(1));
+    let load = LoadProfile { rps, duration, uses_keep_alive };
+    let mut overrides = workload_overrides(params);
+    overrides.extend(load.client_group_overrides("app.web.traffic.load", time_until_experiment_action()));
+    (overrides, duration.saturating_sub(CLIENT_WARM_UP_DURATION))
 }
 
 pub(super) fn whole_millis(span: Span) -> u64 {

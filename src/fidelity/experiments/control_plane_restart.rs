@@ -3,19 +3,18 @@
 
 use serde::Deserialize;
 
-use super::super::line::{Measurement, MeasurementError};
-use super::super::params::ParamReader;
-use super::super::requests::{self, CLIENT_WARM_UP_DURATION, ClientRequestStats};
-use super::super::row::{MetricCategory, Metrics, least, most};
-use super::{EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, result_field};
+use super::{EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, result_field, web_workload};
 use crate::base::{Collect, Span, Time};
+use crate::fidelity::line::{Measurement, MeasurementError};
+use crate::fidelity::params::ParamReader;
+use crate::fidelity::requests::CLIENT_WARM_UP_DURATION;
+use crate::fidelity::row::{MetricCategory, Metrics, least, most};
 use crate::observe::trace::Trace;
 use crate::sim::FinishedRun;
 use crate::world::ids::MasterId;
 use crate::world::messages::fact::Fact;
 
-/// The `masters` experiment, which restarts control-plane nodes one at a time.
-pub static EXPERIMENT: Experiment = Experiment {
+pub(super) static EXPERIMENT: Experiment = Experiment {
     name: "masters",
     about: "Restart the components of each control-plane node, one node at a time.",
     details: "In the experiment that restarts control-plane nodes, each failed API write is attributed to the \
@@ -31,32 +30,29 @@ pub static EXPERIMENT: Experiment = Experiment {
     fitted_on_1_36: &[],
 };
 
-const CONTROL_PLANE_NODE_COUNT: u32 = 3;
 /// A failed write sent up to this many seconds before a node's restart is attributed to that restart.
 const PRE_RESTART_FAILED_WRITE_WINDOW_SECS: f64 = 1.0;
 /// Latency in seconds above which a write to the Kubernetes API counts as slow.
 const SLOW_API_WRITE_LATENCY_SECS: f64 = 0.5;
 
 fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement) -> ExperimentScenario {
-    let (clients, sending) = cluster::client_overrides_and_load(params, measurement);
-    let mut overrides = cluster::workload_overrides(params);
-    overrides.extend(clients);
+    let (mut overrides, client_stop) = cluster::workload_and_client_overrides(params, measurement);
     let (down, pause) = (params.duration("down", Span::secs(10)), params.duration("interval", Span::secs(12)));
     let signal = params.choice("sig", &["term", "kill"]);
     let (exit, staged) = (params.duration("waitexit", Span::ZERO), params.flag("staged", false));
     let step = if measurement.result.contains_key("exits") { Span::ZERO } else { down + pause };
     // With the `staged` parameter, etcd is stopped last, so the measurement script waits for processes to exit twice
     // per node.
-    let end = (down.max(exit * (1 + u64::from(staged))) + pause) * u64::from(CONTROL_PLANE_NODE_COUNT);
+    let end = (down.max(exit * (1 + u64::from(staged))) + pause) * u64::from(cluster::CONTROL_PLANE_NODE_COUNT);
     let (from, until) = (
         cluster::time_until_experiment_action().saturating_sub(CLIENT_WARM_UP_DURATION),
         cluster::time_until_experiment_action() + end,
     );
     overrides.extend([
-        format!("strategy.master_down=\"{}ms\"", cluster::whole_millis(down)),
-        format!("strategy.master_pause=\"{}ms\"", cluster::whole_millis(pause)),
+        cluster::duration_override("strategy.master_down", down),
+        cluster::duration_override("strategy.master_pause", pause),
         format!("strategy.signal=\"{signal}\""),
-        format!("strategy.master_exit=\"{}ms\"", cluster::whole_millis(exit)),
+        cluster::duration_override("strategy.master_exit", exit),
         format!("strategy.etcd_last={staged}"),
         format!(
             "probe=[{{name=\"writes\",kind=\"api-write\",target=\"load-balancer\",interval=\"50ms\",\
@@ -64,7 +60,7 @@ fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement)
             cluster::whole_millis(from),
             cluster::whole_millis(until)
         ),
-        cluster::run_time_limit_override((end + Span::secs(10)).max(cluster::client_stop_time(&sending))),
+        cluster::run_time_limit_override((end + Span::secs(10)).max(client_stop)),
         "limits.tail=\"10m\"".to_owned(),
     ]);
     ExperimentScenario {
@@ -96,10 +92,7 @@ impl NodeRestartTiming {
 }
 
 fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementError> {
-    let mut rows = Metrics::default();
-    if let Some(load) = result_field::<ClientRequestStats>(measurement, "load")? {
-        requests::append_measured_request_metrics(&load, &mut rows);
-    }
+    let mut rows = web_workload::measured_request_metrics(measurement)?;
     for (key, name) in [
         ("api_sent", API_WRITES_SENT_METRIC),
         ("api_failed", API_WRITES_FAILED_METRIC),
@@ -152,7 +145,7 @@ fn node_restart_interval_secs(measurement: &Measurement) -> f64 {
 
 /// Returns the start times of node restarts that are `interval_secs` seconds apart.
 fn evenly_spaced_restart_times(interval_secs: f64) -> Vec<f64> {
-    (0..CONTROL_PLANE_NODE_COUNT).map(|restart_index| f64::from(restart_index) * interval_secs).collect_vec()
+    (0..cluster::CONTROL_PLANE_NODE_COUNT).map(|restart_index| f64::from(restart_index) * interval_secs).collect_vec()
 }
 
 fn api_server_exit_metric_name(restart_index: usize) -> String {
@@ -183,9 +176,8 @@ fn append_failed_write_metrics(failed: &[FailedApiWrite], restart_starts: &[f64]
 }
 
 fn simulated_metrics(finished: &FinishedRun, plan: &ExperimentScenario) -> Metrics {
-    let mut rows = Metrics::default();
-    let Some(trace) = &finished.trace else { return rows };
-    requests::append_simulated_request_metrics(&finished.outcome, trace, EXPERIMENT_ACTION_TIME, &mut rows);
+    let Some(trace) = &finished.trace else { return Metrics::default() };
+    let mut rows = web_workload::simulated_request_metrics(finished, trace);
     let (mut sent, mut slow, mut failed) = (0, 0, Vec::<FailedApiWrite>::new());
     for record in &trace.records {
         if let Fact::Probed { sent: at, result, took, .. } = record.fact {

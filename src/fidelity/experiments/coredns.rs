@@ -3,17 +3,16 @@
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::super::line::{Measurement, MeasurementError};
-use super::super::params::ParamReader;
-use super::super::requests::{self, LostRequests};
-use super::super::row::{MetricCategory, Metrics};
 use super::{Experiment, ExperimentScenario, cluster, result_field};
 use crate::base::Span;
+use crate::fidelity::line::{Measurement, MeasurementError};
+use crate::fidelity::params::ParamReader;
+use crate::fidelity::requests::{self, LostRequests};
+use crate::fidelity::row::{MetricCategory, Metrics};
 use crate::sim::FinishedRun;
 use crate::world::messages::fact::Fact;
 
-/// The `coredns` experiment, which drains the node of one CoreDNS pod.
-pub static EXPERIMENT: Experiment = Experiment {
+pub(super) static EXPERIMENT: Experiment = Experiment {
     name: "coredns",
     about: "Evict one of two CoreDNS pods while a client sends queries over UDP.",
     details: "In the coredns experiment, \"fresh\" queries each have a new socket, and \"reused\" queries share ten \
@@ -61,7 +60,7 @@ fn scenario_for_measurement(params: &ParamReader<'_>, line: &Measurement) -> Exp
         params.text(key);
     }
     let overrides = vec![
-        format!("app.coredns.lameduck=\"{}ms\"", cluster::whole_millis(params.duration("lameduck_secs", Span::ZERO))),
+        cluster::duration_override("app.coredns.lameduck", params.duration("lameduck_secs", Span::ZERO)),
         format!("app.coredns.traffic.fresh.rps={}", params.count("fresh_qps", 50, 1, 10_000)),
         format!("app.coredns.traffic.reused.rps={}", params.count("reused_qps", 50, 1, 10_000)),
     ];

@@ -2,9 +2,9 @@
 
 use serde::Deserialize;
 
-use super::super::row::{MetricCategory, Metrics};
 use super::EXPERIMENT_ACTION_TIME;
 use crate::base::{Collect, Time};
+use crate::fidelity::row::{MetricCategory, Metrics};
 use crate::observe::trace::Trace;
 use crate::sim::FinishedRun;
 use crate::world::messages::fact::Fact;

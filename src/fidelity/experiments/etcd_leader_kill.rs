@@ -4,17 +4,16 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
-use super::super::line::{Measurement, MeasurementError};
-use super::super::params::ParamReader;
-use super::super::row::{MetricCategory, Metrics, least, most};
 use super::{EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, result_field};
 use crate::base::Collect;
+use crate::fidelity::line::{Measurement, MeasurementError};
+use crate::fidelity::params::ParamReader;
+use crate::fidelity::row::{MetricCategory, Metrics, least, most};
 use crate::sim::FinishedRun;
 use crate::sim::outcome::ProbeFigures;
 use crate::world::messages::fact::Fact;
 
-/// The `etcdkill` experiment, which stops the etcd leader.
-pub static EXPERIMENT: Experiment = Experiment {
+pub(super) static EXPERIMENT: Experiment = Experiment {
     name: "etcdkill",
     about: "Kill or stop the etcd leader while writing to the other members.",
     details: "In the etcdkill experiment, the two surviving etcd members report nearly the same figures, so each \
@@ -31,15 +30,13 @@ pub static EXPERIMENT: Experiment = Experiment {
     fitted_on_1_36: &[],
 };
 
-const CONTROL_PLANE_NODE_COUNT: u32 = 3;
-
 fn scenario_for_measurement(params: &ParamReader<'_>, _: &Measurement) -> ExperimentScenario {
     let signal = params.choice("sig", &["kill", "term"]);
     let at = cluster::whole_millis(cluster::time_until_experiment_action());
     let mut faults = vec![format!(
         "{{kind=\"etcd-member-stop\",target=\"etcd-leader\",at=\"{at}ms\",signal=\"{signal}\",lasting=\"never\"}}"
     )];
-    for master in 1..=CONTROL_PLANE_NODE_COUNT {
+    for master in 1..=cluster::CONTROL_PLANE_NODE_COUNT {
         faults.push(format!("{{kind=\"api-server-crash\",target=\"master-{master}\",at=\"1s\",lasting=\"never\"}}"));
     }
     let puts = "probe=[{name=\"puts\",kind=\"etcd-put\",target=\"each-member\",interval=\"20ms\",\

@@ -1,16 +1,15 @@
 //! Experiment: two nodes of a three-member etcd StatefulSet are drained at once.
 
-use super::super::line::{Measurement, MeasurementError};
-use super::super::params::ParamReader;
-use super::super::row::{MetricCategory, Metrics, least, most};
 use super::drain::{self, DrainStats};
 use super::{Experiment, ExperimentScenario, cluster, result_field};
 use crate::base::{Collect, Span};
+use crate::fidelity::line::{Measurement, MeasurementError};
+use crate::fidelity::params::ParamReader;
+use crate::fidelity::row::{MetricCategory, Metrics, least, most};
 use crate::sim::FinishedRun;
 use crate::world::messages::fact::Fact;
 
-/// The `etcdset` experiment, which drains two nodes of a three-member etcd StatefulSet at once.
-pub static EXPERIMENT: Experiment = Experiment {
+pub(super) static EXPERIMENT: Experiment = Experiment {
     name: "etcdset",
     about: "Drain two nodes of a three-member etcd StatefulSet at once, with and without a PodDisruptionBudget.",
     details: "In the etcdset experiment, an outage is a period of at least 1 s without a successful write. Shorter \
@@ -55,19 +54,12 @@ const FIXED_EXPERIMENT_SETUP_PARAMS: [&str; 21] = [
 fn scenario_for_measurement(params: &ParamReader<'_>, _: &Measurement) -> ExperimentScenario {
     FIXED_EXPERIMENT_SETUP_PARAMS.iter().for_each(|key| _ = params.has(key));
     let overrides = vec![
-        format!(
-            "app.etcd.start_up=\"{}ms\"",
-            cluster::whole_millis(params.duration("start_sleep_secs", Span::secs(5)))
-        ),
+        cluster::duration_override("app.etcd.start_up", params.duration("start_sleep_secs", Span::secs(5))),
         format!("app.etcd.traffic.load.rps={}", params.count("rps", 10, 1, 10_000)),
-        format!("app.etcd.pdb={}", cluster::pdb_toml(params).unwrap_or_else(|| "\"none\"".to_owned())),
+        format!("app.etcd.pdb={}", cluster::pdb_toml(params)),
     ];
-    ExperimentScenario {
-        name: "etcdset",
-        text: include_str!("../../../scenarios/measured/etcdset.toml"),
-        overrides,
-        ..ExperimentScenario::default()
-    }
+    let text = include_str!("../../../scenarios/measured/etcdset.toml");
+    ExperimentScenario { name: "etcdset", text, overrides, ..ExperimentScenario::default() }
 }
 
 fn measured_metrics(line: &Measurement) -> Result<Metrics, MeasurementError> {

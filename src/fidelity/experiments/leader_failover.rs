@@ -1,17 +1,16 @@
 //! Experiment: the leading kube-controller-manager or kube-scheduler is terminated while two standbys wait for its
 //! Lease.
 
-use super::super::line::{Measurement, MeasurementError};
-use super::super::params::ParamReader;
-use super::super::row::{MetricCategory, Metrics};
 use super::{EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, result_field};
 use crate::base::Span;
+use crate::fidelity::line::{Measurement, MeasurementError};
+use crate::fidelity::params::ParamReader;
+use crate::fidelity::row::{MetricCategory, Metrics};
 use crate::observe::trace::Record;
 use crate::sim::FinishedRun;
 use crate::world::messages::fact::Fact;
 
-/// The `leasekill` experiment, which measures leader failover.
-pub static EXPERIMENT: Experiment = Experiment {
+pub(super) static EXPERIMENT: Experiment = Experiment {
     name: "leasekill",
     about: "Terminate the leading kube-controller-manager or kube-scheduler.",
     details: "In the leasekill experiment, leader failover ends when another instance acquires the Lease.",

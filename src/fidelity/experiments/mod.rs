@@ -10,6 +10,7 @@ mod leader_failover;
 mod node_disconnect;
 mod rollout;
 mod single_node_drain;
+mod web_workload;
 mod worker_upgrade;
 
 use super::line::{Measurement, MeasurementError};

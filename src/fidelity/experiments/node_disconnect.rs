@@ -1,18 +1,16 @@
 //! Experiment: a worker node's network link goes down while its pods keep running.
 
-use super::super::line::{Measurement, MeasurementError};
-use super::super::params::ParamReader;
-use super::super::requests::{self, ClientRequestStats};
-use super::super::row::{MetricCategory, Metrics};
-use super::{EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, result_field};
+use super::{EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, result_field, web_workload};
 use crate::base::{Span, Time};
+use crate::fidelity::line::{Measurement, MeasurementError};
+use crate::fidelity::params::ParamReader;
+use crate::fidelity::row::{MetricCategory, Metrics};
 use crate::observe::trace::Trace;
 use crate::sim::FinishedRun;
 use crate::world::messages::fact::Fact;
 use crate::world::store::{Endpoint, NodeReady};
 
-/// The `nodekill` experiment, which disconnects a worker node.
-pub static EXPERIMENT: Experiment = Experiment {
+pub(super) static EXPERIMENT: Experiment = Experiment {
     name: "nodekill",
     about: "Disconnect a worker node from the network while its pods keep running.",
     details: "In the nodekill experiment, the disconnected node's pods are removed from EndpointSlices when its Ready \
@@ -30,21 +28,14 @@ const MIN_RUN_TIME_AFTER_NODE_LINK_DOWN: Span = Span::secs(75);
 const ENDPOINT_CHANGE_METRICS: [&str; 2] = ["first endpoint change", "second endpoint change"];
 
 fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement) -> ExperimentScenario {
-    let (clients, sending) = cluster::client_overrides_and_load(params, measurement);
-    let mut overrides = cluster::workload_overrides(params);
-    overrides.extend(clients);
-    overrides.push(cluster::run_time_limit_override(
-        cluster::client_stop_time(&sending).max(MIN_RUN_TIME_AFTER_NODE_LINK_DOWN),
-    ));
+    let (mut overrides, client_stop) = cluster::workload_and_client_overrides(params, measurement);
+    overrides.push(cluster::run_time_limit_override(client_stop.max(MIN_RUN_TIME_AFTER_NODE_LINK_DOWN)));
     let text = include_str!("../../../scenarios/measured/nodekill.toml");
     ExperimentScenario { name: "nodekill", text, overrides, ..ExperimentScenario::default() }
 }
 
 fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementError> {
-    let mut rows = Metrics::default();
-    if let Some(load) = result_field::<ClientRequestStats>(measurement, "load")? {
-        requests::append_measured_request_metrics(&load, &mut rows);
-    }
+    let mut rows = web_workload::measured_request_metrics(measurement)?;
     if measurement.result.contains_key("notready") {
         rows.seconds(MetricCategory::Course, "node not ready", result_field(measurement, "notready")?);
     }
@@ -72,9 +63,8 @@ fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementErr
 }
 
 fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics {
-    let mut rows = Metrics::default();
-    let Some(trace) = &finished.trace else { return rows };
-    requests::append_simulated_request_metrics(&finished.outcome, trace, EXPERIMENT_ACTION_TIME, &mut rows);
+    let Some(trace) = &finished.trace else { return Metrics::default() };
+    let mut rows = web_workload::simulated_request_metrics(finished, trace);
     let unknown = |fact: &Fact| matches!(fact, Fact::NodeReadyIs { ready: NodeReady::Unknown, .. });
     rows.seconds(MetricCategory::Course, "node not ready", trace_event_secs(trace, unknown).next());
     let left = |fact: &Fact| matches!(fact, Fact::EndpointSet { endpoint: Endpoint::Absent, .. });

@@ -2,18 +2,16 @@
 
 use serde::Deserialize;
 
-use super::super::line::{Measurement, MeasurementError};
-use super::super::params::ParamReader;
-use super::super::pods::{self, PodLifecycleTimes};
-use super::super::requests::{self, ClientRequestStats};
-use super::super::row::{MetricCategory, Metrics};
 use super::drain::{self, DrainStats};
-use super::{EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, result_field};
-use crate::base::{Collect, Span};
+use super::{EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, result_field, web_workload};
+use crate::base::Span;
+use crate::fidelity::line::{Measurement, MeasurementError};
+use crate::fidelity::params::ParamReader;
+use crate::fidelity::pods;
+use crate::fidelity::row::{MetricCategory, Metrics};
 use crate::sim::FinishedRun;
 
-/// The `upgradeworkers` experiment, which drains and restarts worker nodes one at a time.
-pub static EXPERIMENT: Experiment = Experiment {
+pub(super) static EXPERIMENT: Experiment = Experiment {
     name: "upgradeworkers",
     about: "Drain, restart and uncordon each worker node, one at a time.",
     details: "In the upgradeworkers experiment, the name of a metric starts with the worker node that it is about. The \
@@ -32,8 +30,6 @@ pub static EXPERIMENT: Experiment = Experiment {
     ],
 };
 
-const MAX_POD_TERMINATION_TIME: Span = Span::secs(90);
-
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 struct WorkerUpgradeTiming {
@@ -44,24 +40,17 @@ struct WorkerUpgradeTiming {
 }
 
 fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement) -> ExperimentScenario {
-    let (clients, sending) = cluster::client_overrides_and_load(params, measurement);
-    let mut overrides = cluster::workload_overrides(params);
-    overrides.extend(clients);
+    let (mut overrides, client_stop) = cluster::workload_and_client_overrides(params, measurement);
     let down = params.duration("down", Span::secs(5));
-    overrides.push(format!("strategy.worker_down=\"{}ms\"", cluster::whole_millis(down)));
-    let tail = cluster::whole_millis(cluster::client_stop_time(&sending));
-    overrides.push(format!("limits.tail=\"{tail}ms\""));
-    overrides
-        .push(cluster::run_time_limit_override(cluster::client_stop_time(&sending) + MAX_POD_TERMINATION_TIME * 3));
+    overrides.push(cluster::duration_override("strategy.worker_down", down));
+    overrides.push(cluster::duration_override("limits.tail", client_stop));
+    overrides.push(cluster::run_time_limit_override(client_stop + cluster::MAX_POD_TERMINATION_TIME * 3));
     let text = include_str!("../../../scenarios/measured/upgradeworkers.toml");
     ExperimentScenario { name: "upgradeworkers", text, overrides, ..ExperimentScenario::default() }
 }
 
 fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementError> {
-    let mut rows = Metrics::default();
-    if let Some(load) = result_field::<ClientRequestStats>(measurement, "load")? {
-        requests::append_measured_request_metrics(&load, &mut rows);
-    }
+    let mut rows = web_workload::measured_request_metrics(measurement)?;
     if let Some(seconds) = result_field(measurement, "secs")? {
         rows.seconds(MetricCategory::Course, "whole upgrade", Some(seconds));
     }
@@ -75,17 +64,13 @@ fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementErr
             rows.seconds(MetricCategory::Course, format!("{of}ready after start"), Some(seconds));
         }
     }
-    if let Some(times) = result_field::<Vec<PodLifecycleTimes>>(measurement, "pods")? {
-        let times = times.into_iter().map(PodLifecycleTimes::clear_startup_if_preexisting).collect_vec();
-        pods::append_pod_lifecycle_metrics(&times, 0, &mut rows);
-    }
+    web_workload::append_measured_pod_metrics(measurement, 0, &mut rows)?;
     Ok(rows)
 }
 
 fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics {
-    let mut rows = Metrics::default();
-    let Some(trace) = &finished.trace else { return rows };
-    requests::append_simulated_request_metrics(&finished.outcome, trace, EXPERIMENT_ACTION_TIME, &mut rows);
+    let Some(trace) = &finished.trace else { return Metrics::default() };
+    let mut rows = web_workload::simulated_request_metrics(finished, trace);
     let steps = &finished.outcome.upgrade.steps;
     let end = steps.iter().map(|step| step.end_s).try_fold(0.0_f64, |last, end| Some(last.max(end?)));
     rows.seconds(MetricCategory::Course, "whole upgrade", end.map(|end| end - EXPERIMENT_ACTION_TIME.secs_f64()));

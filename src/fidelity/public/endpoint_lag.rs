@@ -1,8 +1,7 @@
 //! Reproduces a published measurement: 200,000 requests during a rolling update, with and without a preStop hook that
 //! outlasts endpoint propagation.
 
-use super::{PublishedCase, PublishedComparison, PublishedVariant, RunFigures};
-use crate::sim::FinishedRun;
+use super::{PublishedCase, PublishedComparison, PublishedVariant, RunFigures, sent_and_lost_request_counts};
 
 /// Accepted range for the fraction of requests lost without the preStop hook.
 const LOST_REQUEST_FRACTION_RANGE: (f64, f64) = (0.001, 0.005);
@@ -27,11 +26,6 @@ pub(super) const ENDPOINT_PROPAGATION_LAG_CASE: PublishedCase = PublishedCase {
     figures: sent_and_lost_request_counts,
     judge: compare_with_published_report,
 };
-
-/// Returns the numbers of requests sent and lost.
-fn sent_and_lost_request_counts(finished: &FinishedRun) -> Vec<f64> {
-    vec![finished.outcome.requests.sent as f64, finished.outcome.requests.lost as f64]
-}
 
 fn compare_with_published_report(samples: &[RunFigures]) -> PublishedComparison {
     let (without, with) = (&samples[0], &samples[1]);

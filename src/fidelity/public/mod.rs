@@ -160,3 +160,7 @@ impl PublishedCase {
 
 /// A single configuration without overrides, for reproducing a published report with an unmodified scenario.
 const UNMODIFIED_SCENARIO_VARIANTS: &[PublishedVariant] = &[PublishedVariant { name: "plain", overrides: &[] }];
+
+fn sent_and_lost_request_counts(finished: &FinishedRun) -> Vec<f64> {
+    vec![finished.outcome.requests.sent as f64, finished.outcome.requests.lost as f64]
+}

@@ -1,7 +1,6 @@
 //! Reproduces a published report: a 40 s preStop hook with termination grace periods of 30 s and 50 s.
 
-use super::{PublishedCase, PublishedComparison, PublishedVariant, RunFigures};
-use crate::sim::FinishedRun;
+use super::{PublishedCase, PublishedComparison, PublishedVariant, RunFigures, sent_and_lost_request_counts};
 
 /// Requests are lost only if the termination grace period is shorter than the preStop hook.
 pub(super) const PRESTOP_VS_GRACE_PERIOD_CASE: PublishedCase = PublishedCase {
@@ -23,11 +22,6 @@ pub(super) const PRESTOP_VS_GRACE_PERIOD_CASE: PublishedCase = PublishedCase {
     figures: sent_and_lost_request_counts,
     judge: compare_with_published_report,
 };
-
-/// Returns the numbers of requests sent and lost.
-fn sent_and_lost_request_counts(finished: &FinishedRun) -> Vec<f64> {
-    vec![finished.outcome.requests.sent as f64, finished.outcome.requests.lost as f64]
-}
 
 fn compare_with_published_report(samples: &[RunFigures]) -> PublishedComparison {
     let (short, long) = (&samples[0], &samples[1]);
