@@ -63,14 +63,9 @@ fn map_locations_to_toml_section(
 ) {
     section_by_location.insert(value.place, section);
     // A scalar value belongs to the same section of the TOML file as its enclosing table.
-    let below = |index, value: &Value| match value.kind {
-        ValueKind::Table(_) | ValueKind::Array(_) => (section.0, section.1.or(Some(index))),
-        ValueKind::String(_)
-        | ValueKind::Integer(_)
-        | ValueKind::Float(_)
-        | ValueKind::Bool(_)
-        | ValueKind::Datetime(_)
-        | ValueKind::Invalid => section,
+    let below = |index, value: &Value| {
+        let is_nested = matches!(value.kind, ValueKind::Table(_) | ValueKind::Array(_));
+        if is_nested { (section.0, section.1.or(Some(index))) } else { section }
     };
     if let ValueKind::Array(items) = &value.kind {
         for (index, item) in items.iter().enumerate() {

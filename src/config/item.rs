@@ -67,6 +67,11 @@ impl<'a> Item<'a> {
         self.value.is_some_and(|value| matches!(value.kind, ValueKind::String(_)))
     }
 
+    /// Returns whether the value is the string `keyword`. A value of another type is not reported.
+    pub(crate) fn is_keyword(&self, keyword: &str) -> bool {
+        self.value.and_then(Value::as_str) == Some(keyword)
+    }
+
     /// Reports an error at the value's location.
     pub fn error(&self, code: &'static str, message: impl Into<String>) {
         self.problems.report(Diagnostic::error(code, message, self.place()));

@@ -155,9 +155,7 @@ impl Override {
 }
 
 pub(super) fn name_field_of_toml_table(item: &Value) -> Option<&str> {
-    let ValueKind::Table(table) = &item.kind else { return None };
-    let ValueKind::String(name) = &table.get("name")?.kind else { return None };
-    Some(name)
+    item.as_table()?.get("name")?.as_str()
 }
 
 fn entry_index_or_insert_table(table: &mut Table, key: &Key) -> usize {

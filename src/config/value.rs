@@ -52,6 +52,26 @@ pub enum ValueKind {
 }
 
 impl Value {
+    pub(crate) fn as_str(&self) -> Option<&str> {
+        if let ValueKind::String(text) = &self.kind { Some(text) } else { None }
+    }
+
+    pub(crate) fn as_array(&self) -> Option<&Vec<Value>> {
+        if let ValueKind::Array(items) = &self.kind { Some(items) } else { None }
+    }
+
+    pub(crate) fn as_array_mut(&mut self) -> Option<&mut Vec<Value>> {
+        if let ValueKind::Array(items) = &mut self.kind { Some(items) } else { None }
+    }
+
+    pub(crate) fn as_table(&self) -> Option<&Table> {
+        if let ValueKind::Table(table) = &self.kind { Some(table) } else { None }
+    }
+
+    pub(crate) fn as_table_mut(&mut self) -> Option<&mut Table> {
+        if let ValueKind::Table(table) = &mut self.kind { Some(table) } else { None }
+    }
+
     /// Describes the value and its type for messages, such as `the string "a"` or `a table`.
     pub fn described(&self) -> String {
         match &self.kind {
@@ -95,6 +115,23 @@ impl Table {
     /// Returns a mutable reference to the value of the key `name`.
     pub fn get_mut(&mut self, name: &str) -> Option<&mut Value> {
         self.entries.iter_mut().find(|(key, _)| key.name == name).map(|(_, value)| value)
+    }
+
+    pub(crate) fn child_table(&self, name: &str) -> Option<&Table> {
+        self.get(name)?.as_table()
+    }
+
+    pub(crate) fn child_table_mut(&mut self, name: &str) -> Option<&mut Table> {
+        self.get_mut(name)?.as_table_mut()
+    }
+
+    /// Returns the elements of the array `name` that are tables. Empty if `name` is absent or not an array.
+    pub(crate) fn tables_in_array(&self, name: &str) -> impl Iterator<Item = &Table> {
+        self.get(name).and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_table)
+    }
+
+    pub(crate) fn tables_in_array_mut(&mut self, name: &str) -> impl Iterator<Item = &mut Table> {
+        self.get_mut(name).and_then(Value::as_array_mut).into_iter().flatten().filter_map(Value::as_table_mut)
     }
 
     /// Returns all key names, in source order.

@@ -77,9 +77,7 @@ impl Trigger {
         let phase = parse_upgrade_phase(phase)?;
         Ok(Trigger::Phase { unit: parse_upgrade_unit(unit, spec)?, phase, offset })
     }
-}
 
-impl Trigger {
     /// Returns the `[[fault]]` keys and values that describe this trigger.
     pub fn keys(&self, spec: &Spec) -> Vec<(&'static str, String)> {
         match self {

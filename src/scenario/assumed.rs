@@ -8,7 +8,7 @@ use serde_json::{Map, Value as Json, json};
 use super::context::{ReadContext, closed_object_schema};
 use crate::base::Collect;
 use crate::config::printed::printed_value;
-use crate::config::{InputLocation, Item, Reader, SourceId, Table, Value, ValueKind};
+use crate::config::{InputLocation, Item, Reader, SourceId, Table, Value};
 
 pub(crate) const ASSUMED_TABLE_KEY: &str = "assumed";
 /// The key, in an entry of `[assumed]`, that lists the workloads, client groups or node pools that have the assumed
@@ -126,24 +126,24 @@ impl AssumptionTopic {
     /// each with its name in `[assumed]`.
     pub(crate) fn applicable_tables(self, root: &mut Table) -> Vec<(String, &mut Table)> {
         match self {
-            AssumptionTopic::Strategy => child_table_mut(root, STRATEGY_TABLE_KEY)
+            AssumptionTopic::Strategy => root
+                .child_table_mut(STRATEGY_TABLE_KEY)
                 .map(|table| (STRATEGY_TABLE_KEY.to_owned(), table))
                 .into_iter()
                 .collect_vec(),
             AssumptionTopic::NodeCount | AssumptionTopic::NodeSize => {
-                let pools =
-                    root.get_mut("node_pool").and_then(as_array_mut).into_iter().flatten().filter_map(as_table_mut);
-                pools.filter_map(|pool| Some((as_str(pool.get("name")?)?.to_owned(), pool))).collect_vec()
+                let pools = root.tables_in_array_mut("node_pool");
+                pools.filter_map(|pool| Some((pool.get("name")?.as_str()?.to_owned(), pool))).collect_vec()
             }
             AssumptionTopic::PreStop
             | AssumptionTopic::Lameduck
             | AssumptionTopic::Sigterm
             | AssumptionTopic::StartUp => named_child_tables_mut(root, "app").collect_vec(),
             AssumptionTopic::LoadBalancer => named_child_tables_mut(root, "app")
-                .filter_map(|(name, app)| Some((name, child_table_mut(app, "load_balancer")?)))
+                .filter_map(|(name, app)| Some((name, app.child_table_mut("load_balancer")?)))
                 .collect_vec(),
             AssumptionTopic::Replication(_) => named_child_tables_mut(root, "app")
-                .filter_map(|(name, app)| Some((name, child_table_mut(app, "replication")?)))
+                .filter_map(|(name, app)| Some((name, app.child_table_mut("replication")?)))
                 .collect_vec(),
             AssumptionTopic::KeepAlive | AssumptionTopic::RequestRate => named_child_tables_mut(root, "app")
                 .flat_map(|(name, app)| {
@@ -165,46 +165,27 @@ pub(crate) struct AssumedValuesEntry {
     pub(crate) applies_to: Vec<String>,
 }
 
-fn as_table_mut(value: &mut Value) -> Option<&mut Table> {
-    let ValueKind::Table(table) = &mut value.kind else { return None };
-    Some(table)
-}
-
-fn as_array_mut(value: &mut Value) -> Option<&mut Vec<Value>> {
-    let ValueKind::Array(items) = &mut value.kind else { return None };
-    Some(items)
-}
-
-fn as_str(value: &Value) -> Option<&str> {
-    let ValueKind::String(text) = &value.kind else { return None };
-    Some(text)
-}
-
-fn child_table_mut<'t>(parent: &'t mut Table, key: &str) -> Option<&'t mut Table> {
-    as_table_mut(parent.get_mut(key)?)
-}
-
 /// The sub-tables of the TOML table `key` in `parent`, each with its name.
 fn named_child_tables_mut<'t>(
     parent: &'t mut Table,
     key: &'static str,
 ) -> impl Iterator<Item = (String, &'t mut Table)> {
-    let entries = child_table_mut(parent, key).into_iter().flat_map(|table| &mut table.entries);
-    entries.filter_map(|(key, value)| Some((key.name.clone(), as_table_mut(value)?)))
+    let entries = parent.child_table_mut(key).into_iter().flat_map(|table| &mut table.entries);
+    entries.filter_map(|(key, value)| Some((key.name.clone(), value.as_table_mut()?)))
 }
 
 /// Removes the `[assumed]` entries (values that the import guessed) for keys that the user has since set. A value from
 /// any source other than `file` is an override, and counts as set even if it equals the assumed one. Malformed entries
 /// are left for [`read_assumptions`] to report.
 pub(super) fn drop_overridden_assumptions(root: &mut Table, file: Option<SourceId>) {
-    let Some(mut assumed) = child_table_mut(root, ASSUMED_TABLE_KEY).cloned() else { return };
+    let Some(mut assumed) = root.child_table_mut(ASSUMED_TABLE_KEY).cloned() else { return };
     let is_override =
         |value: &Value| matches!((value.place, file), (InputLocation::At(from, _), Some(file)) if from != file);
     for topic in AssumptionTopic::ALL {
-        let Some(entries) = assumed.get_mut(topic.id()).and_then(as_array_mut) else { continue };
+        let Some(entries) = assumed.get_mut(topic.id()).and_then(Value::as_array_mut) else { continue };
         let subjects = topic.applicable_tables(root).into_iter().collect_map();
         entries.retain_mut(|entry| {
-            let Some(entry) = as_table_mut(entry) else { return true };
+            let Some(entry) = entry.as_table_mut() else { return true };
             let values = topic.scenario_keys().iter().map(|key| entry.get(key).map(printed_value)).collect_vec();
             let is_unchanged = |name: &str| {
                 subjects.get(name).is_some_and(|subject| {
@@ -214,24 +195,24 @@ pub(super) fn drop_overridden_assumptions(root: &mut Table, file: Option<SourceI
                     })
                 })
             };
-            match entry.get_mut(ASSUMPTION_APPLIES_TO_KEY).and_then(as_array_mut) {
+            match entry.get_mut(ASSUMPTION_APPLIES_TO_KEY).and_then(Value::as_array_mut) {
                 Some(names) => {
-                    names.retain(|name| as_str(name).is_none_or(is_unchanged));
+                    names.retain(|name| name.as_str().is_none_or(is_unchanged));
                     !names.is_empty()
                 }
                 None => topic != AssumptionTopic::Strategy || is_unchanged(STRATEGY_TABLE_KEY),
             }
         });
     }
-    assumed.entries.retain_mut(|(_, entries)| as_array_mut(entries).is_none_or(|entries| !entries.is_empty()));
-    if let Some(table) = child_table_mut(root, ASSUMED_TABLE_KEY) {
+    assumed.entries.retain_mut(|(_, entries)| entries.as_array_mut().is_none_or(|entries| !entries.is_empty()));
+    if let Some(table) = root.child_table_mut(ASSUMED_TABLE_KEY) {
         *table = assumed;
     }
 }
 
 /// Whether an import has assumed the strategy, as opposed to the user choosing it.
-pub(super) fn is_strategy_assumed(root: &mut Table) -> bool {
-    child_table_mut(root, ASSUMED_TABLE_KEY).is_some_and(|assumed| assumed.get(STRATEGY_TABLE_KEY).is_some())
+pub(super) fn is_strategy_assumed(root: &Table) -> bool {
+    root.child_table(ASSUMED_TABLE_KEY).is_some_and(|assumed| assumed.get(STRATEGY_TABLE_KEY).is_some())
 }
 
 /// Reads `[assumed]`, in the order of [`AssumptionTopic::ALL`].

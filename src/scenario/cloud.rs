@@ -1,6 +1,6 @@
 //! The cloud provider that a strategy implies, and its default instances, node groups and load balancers.
 
-use crate::config::{Table, ValueKind};
+use crate::config::Table;
 use crate::strategy::entry::ManagedProvider;
 use crate::strategy::runbook::{KOPS_RELEASE_KEY, RUNBOOK_STRATEGY};
 
@@ -31,9 +31,7 @@ pub(crate) fn strategy_name(root: &Table) -> Option<&str> {
 }
 
 fn strategy_string_setting<'t>(root: &'t Table, key: &str) -> Option<&'t str> {
-    let ValueKind::Table(strategy) = &root.get("strategy")?.kind else { return None };
-    let ValueKind::String(text) = &strategy.get(key)?.kind else { return None };
-    Some(text)
+    root.child_table("strategy")?.get(key)?.as_str()
 }
 
 /// Whether the strategy is a kOps one, or a runbook that names a kOps release. Either implies a kOps cluster.
@@ -92,11 +90,6 @@ impl Cloud {
 
 /// The provider in `cluster.control_plane.managed`, read early because defaults depend on it.
 fn control_plane_provider_in(root: &Table) -> Option<ManagedProvider> {
-    let mut table = root;
-    for key in ["cluster", "control_plane"] {
-        let ValueKind::Table(inner) = &table.get(key)?.kind else { return None };
-        table = inner;
-    }
-    let ValueKind::String(name) = &table.get(MANAGED_CONTROL_PLANE_KEY)?.kind else { return None };
-    MANAGED_PROVIDERS_BY_NAME.into_iter().find(|(known, _)| known == name).map(|(_, provider)| provider)
+    let name = root.child_table("cluster")?.child_table("control_plane")?.get(MANAGED_CONTROL_PLANE_KEY)?.as_str()?;
+    MANAGED_PROVIDERS_BY_NAME.into_iter().find(|(known, _)| *known == name).map(|(_, provider)| provider)
 }

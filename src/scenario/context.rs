@@ -8,7 +8,7 @@ use super::Extensions;
 use super::cloud::Cloud;
 use super::settings::resolved_toml::ResolvedTomlWriter;
 use super::settings::section::SelectedPreset;
-use crate::base::Span;
+use crate::base::{Collect, Span};
 use crate::config::printed::printed_value;
 use crate::config::{CatalogEntry, Diagnostics, InputLocation, Key, Value, ValueKind, schema as entry_schema};
 
@@ -41,6 +41,19 @@ impl ReadContext<'_> {
             self.presets.insert(format!("`{}` {preset_kind}", preset.preset));
         }
     }
+}
+
+/// Returns the help text for an unknown name: the `nearest` known name if there is one, or else the names of `entries`.
+pub(super) fn unknown_name_help(
+    nearest: Option<&str>,
+    plural_noun: &str,
+    entries: impl Iterator<Item = &'static CatalogEntry>,
+) -> String {
+    if let Some(meant) = nearest {
+        return format!("did you mean `{meant}`?");
+    }
+    let names = entries.map(|entry| format!("`{}`", entry.name)).collect_vec();
+    format!("available {plural_noun}: {}", names.join(", "))
 }
 
 pub(super) fn toml_string_literal(text: &str) -> String {

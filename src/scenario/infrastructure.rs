@@ -96,7 +96,7 @@ pub(super) fn preserve_kops_and_managed_settings(root: &mut Table, old_strategy:
         set_managed_provider_if_unset(root, old_strategy);
     }
     let is_kops = old_strategy != RUNBOOK_STRATEGY.entry.name && cloud::uses_kops_strategy(root);
-    if let Some(Value { kind: ValueKind::Table(table), .. }) = root.get_mut("strategy").filter(|_| is_kops) {
+    if let Some(table) = root.child_table_mut("strategy").filter(|_| is_kops) {
         for (key, _) in &mut table.entries {
             if let Some(index) = KOPS_STRATEGY_KEYS.iter().position(|name| *name == key.name) {
                 KOPS_SPEC_SETTING_KEYS[index].clone_into(&mut key.name);
@@ -113,8 +113,7 @@ pub(super) fn preserve_kops_and_managed_settings(root: &mut Table, old_strategy:
 
 /// Whether a node pool lists its real nodes.
 fn any_pool_lists_its_nodes(root: &Table) -> bool {
-    let Some(Value { kind: ValueKind::Array(pools), .. }) = root.get("node_pool") else { return false };
-    pools.iter().any(|pool| matches!(&pool.kind, ValueKind::Table(pool) if pool.get("nodes").is_some()))
+    root.tables_in_array("node_pool").any(|pool| pool.get("nodes").is_some())
 }
 
 fn set_managed_control_plane_key(root: &mut Table, value: Value) {
@@ -139,14 +138,7 @@ fn common_cloud_provider(
 
 fn sets_managed_control_plane_key(root: &Table) -> bool {
     let [cluster, plane, key] = MANAGED_CONTROL_PLANE_KEY_PATH;
-    child_table(root, cluster)
-        .and_then(|cluster| child_table(cluster, plane))
-        .is_some_and(|plane| plane.get(key).is_some())
-}
-
-fn child_table<'t>(parent: &'t Table, key: &str) -> Option<&'t Table> {
-    let ValueKind::Table(table) = &parent.get(key)?.kind else { return None };
-    Some(table)
+    root.child_table(cluster).and_then(|cluster| cluster.child_table(plane)?.get(key)).is_some()
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
 
+use super::context::toml_key;
 use super::platform::managed::ControlPlaneHosting;
 use super::read_tables::{self, ScenarioParts};
 use super::settings::{key_hints, presets};
@@ -12,7 +13,7 @@ use super::upgrade::{fault, strategy};
 use super::{Extensions, Limits, assumed, runbook, wrong_file_type};
 use crate::base::{Collect, IdVec, Ratio, Span};
 use crate::config::{
-    Diagnostic, DiagnosticRecord, Diagnostics, InputLocation, Key, Override, Severity, SourceId, Sources, Table, Value,
+    Diagnostic, DiagnosticRecord, Diagnostics, InputLocation, Override, Severity, SourceId, Sources, Table, Value,
     ValueKind, count_distinct_errors, parse as parse_text, records, render, render_wrapped,
 };
 use crate::fault::FaultSpec;
@@ -103,30 +104,16 @@ impl Scenario {
         if ids.is_empty() {
             return Ok(self);
         }
-        let accepted = self.table.get("accept").into_iter().flat_map(|list| match &list.kind {
-            ValueKind::Array(items) => items.as_slice(),
-            _ => &[],
-        });
-        let accepted = accepted.filter_map(|id| if let ValueKind::String(id) = &id.kind { Some(id) } else { None });
-        let all = accepted.chain(ids).collect_set();
-        let value = |id: &String| Value { kind: ValueKind::String(id.clone()), place: InputLocation::Nowhere };
+        let accepted = self.table.get("accept").and_then(Value::as_array).into_iter().flatten();
+        let all = accepted.filter_map(Value::as_str).chain(ids.iter().map(String::as_str)).collect_set();
+        let value = |id: &str| Value { kind: ValueKind::String(id.to_owned()), place: InputLocation::Nowhere };
         let all = ValueKind::Array(all.into_iter().map(value).collect_vec());
         let mut table = self.table.clone();
         insert_or_replace_key(&mut table, "accept", all);
         let changed = from_table(&self.name, table, &self.own)?;
         Ok(Scenario { warnings: self.warnings, manifest_locations: self.manifest_locations, ..changed })
     }
-}
 
-fn insert_or_replace_key(table: &mut Table, key: &str, value: ValueKind) {
-    table.entries.retain(|(known, _)| known.name != key);
-    table.entries.push((
-        Key { name: key.to_owned(), place: InputLocation::Nowhere },
-        Value { kind: value, place: InputLocation::Nowhere },
-    ));
-}
-
-impl Scenario {
     /// The index in `faults` and the percentage of each fault that fires at a percentage of the upgrade, in index
     /// order. Skips a fault whose trigger was changed after loading.
     pub(crate) fn fault_progress_triggers(&self) -> impl Iterator<Item = (usize, Ratio)> {
@@ -154,6 +141,11 @@ impl Scenario {
             }
         })
     }
+}
+
+fn insert_or_replace_key(table: &mut Table, key: &str, kind: ValueKind) {
+    table.entries.retain(|(known, _)| known.name != key);
+    table.entries.push((toml_key(key, InputLocation::Nowhere), Value { kind, place: InputLocation::Nowhere }));
 }
 
 /// Warnings about a scenario's settings that are valid but probably unintended.

@@ -33,6 +33,7 @@ use super::workload::traffic_records::{CLIENT_GROUP_TABLE, REQUEST_RATE_WAVE_TAB
 use super::workload::webhook::WEBHOOK_TABLE;
 use super::workload::{network, operators};
 use crate::base::Collect;
+use crate::config::CatalogEntry;
 use crate::fault::{CATALOG as FAULTS, FaultTargetKind};
 use crate::strategy::CATALOG as STRATEGIES;
 use crate::strategy::delivery::CATALOG as DELIVERIES;
@@ -91,16 +92,9 @@ fn section_json_schema(section: &TableDefinition, extra_properties: &[(&str, Jso
     let mut all = json_schema_properties(section.entry);
     for optional in section.optionals {
         for (key, mut inner) in json_schema_properties(&optional.entry) {
-            let fields = inner.as_object_mut();
-            let take = |name: &str| fields.as_ref().and_then(|fields| fields.get(name)).cloned();
-            let (about, mut default) = (take("description"), take("default"));
-            if optional.is_unset_by_default {
-                default = Some(json!(optional.disabling_keyword));
-            }
-            if let Some(fields) = inner.as_object_mut() {
-                fields.remove("default");
-                fields.remove("description");
-            }
+            let mut take = |name: &str| inner.as_object_mut().and_then(|fields| fields.remove(name));
+            let (default, about) = (take("default"), take("description"));
+            let default = if optional.is_unset_by_default { Some(json!(optional.disabling_keyword)) } else { default };
             let either = json!({
                 "description": about,
                 "default": default,
@@ -215,10 +209,9 @@ fn pool_schema() -> Json {
 
 fn int_or_percent_schema() -> Json {
     json_schema_properties(DEPLOYMENT_ROLLOUT_TABLE.entry).remove("max_surge").map_or(Json::Null, |mut bound| {
-        for key in ["description", "default"] {
-            if let Some(fields) = bound.as_object_mut() {
-                fields.remove(key);
-            }
+        if let Some(fields) = bound.as_object_mut() {
+            fields.remove("description");
+            fields.remove("default");
         }
         bound
     })
@@ -357,6 +350,16 @@ fn tagged_union_schema(tag_key: &str, json_pointer: &str, variants: impl Iterato
     schema
 }
 
+/// The JSON Schema of one alternative of a [`tagged_union_schema`]: the settings of `entry`, which `tag_key` names.
+fn union_alternative_schema(entry: &CatalogEntry, tag_key: &str, extra: Vec<(&str, Json)>, required: &[&str]) -> Json {
+    let mut properties = json_schema_properties(entry);
+    properties.insert(tag_key.to_owned(), json!({ "const": entry.name }));
+    properties.extend(extra.into_iter().map(|(key, schema)| (key.to_owned(), schema)));
+    let mut schema = closed_object_schema(Json::Object(properties), required);
+    set_schema_keyword(&mut schema, "description", json!(entry.about));
+    schema
+}
+
 /// Builds `if`/`then`/`else` keywords that branch on whether `key` equals `name`.
 fn if_key_equals_schema(key: &str, name: &Json, then: Json, otherwise: Json) -> Map<String, Json> {
     let chosen = json!({ "properties": { key: { "const": name } }, "required": [key] });
@@ -369,24 +372,18 @@ fn if_key_equals_schema(key: &str, name: &Json, then: Json, otherwise: Json) -> 
 /// The JSON Schema of `[strategy]`, with one alternative per strategy.
 fn strategy_schema() -> Json {
     let all = STRATEGIES.iter().map(|strategy| {
-        let mut all = json_schema_properties(strategy.entry);
-        all.insert("name".to_owned(), json!({ "const": strategy.entry.name }));
+        let mut extra = Vec::new();
         if std::ptr::eq(*strategy, &crate::strategy::own_plan::PLAN) {
             let about = "Stages of a custom upgrade plan. See `rollproof show plan`.";
-            all.insert(
-                "stage".to_owned(),
-                json!({ "type": "array", "items": { "type": "object" }, "description": about }),
-            );
+            extra.push(("stage", json!({ "type": "array", "items": { "type": "object" }, "description": about })));
         }
         let about = "Intermediate Kubernetes versions to upgrade through, or \"each-minor\" for every minor version.";
         let listed = json!({ "type": "array", "items": { "type": "string" } });
-        all.insert("hops".to_owned(), json!({ "anyOf": [{ "const": "each-minor" }, listed], "description": about }));
+        extra.push(("hops", json!({ "anyOf": [{ "const": "each-minor" }, listed], "description": about })));
         let about = "Whether worker nodes are upgraded to every intermediate version (walk), or skip as many as the \
             version skew policy allows (jump).";
-        all.insert("hop_nodes".to_owned(), json!({ "enum": ["walk", "jump"], "description": about }));
-        let mut schema = closed_object_schema(Json::Object(all), &["name"]);
-        set_schema_keyword(&mut schema, "description", json!(strategy.entry.about));
-        schema
+        extra.push(("hop_nodes", json!({ "enum": ["walk", "jump"], "description": about })));
+        union_alternative_schema(strategy.entry, "name", extra, &["name"])
     });
     tagged_union_schema("name", "#/properties/strategy", all)
 }
@@ -421,41 +418,29 @@ fn webhook_schema() -> Json {
 /// The JSON Schema of `[[rollout]]`, with one alternative per delivery tool.
 fn rollout_schema() -> Json {
     let all = DELIVERIES.iter().map(|tool| {
-        let mut all = json_schema_properties(tool.entry);
-        all.insert("tool".to_owned(), json!({ "const": tool.entry.name }));
-        all.insert("app".to_owned(), json!({ "type": "string" }));
-        all.insert("at".to_owned(), duration_schema());
-        let mut schema = closed_object_schema(Json::Object(all), &["app", "tool", "at"]);
-        set_schema_keyword(&mut schema, "description", json!(tool.entry.about));
-        schema
+        let extra = vec![("app", json!({ "type": "string" })), ("at", duration_schema())];
+        union_alternative_schema(tool.entry, "tool", extra, &["app", "tool", "at"])
     });
     tagged_union_schema("tool", "#/properties/rollout/items", all)
 }
 
 fn actor_schema() -> Json {
-    let all = crate::strategy::beside::CATALOG.iter().map(|actor| {
-        let mut all = json_schema_properties(actor.entry);
-        all.insert("name".to_owned(), json!({ "const": actor.entry.name }));
-        let mut schema = closed_object_schema(Json::Object(all), &["name"]);
-        set_schema_keyword(&mut schema, "description", json!(actor.entry.about));
-        schema
-    });
+    let actors = crate::strategy::beside::CATALOG.iter();
+    let all = actors.map(|actor| union_alternative_schema(actor.entry, "name", Vec::new(), &["name"]));
     tagged_union_schema("name", "#/properties/actor/items", all)
 }
 
 fn fault_schema() -> Json {
     let all = FAULTS.iter().map(|kind| {
-        let mut all = json_schema_properties(kind.entry);
-        let mut required = vec!["kind"];
-        all.insert("kind".to_owned(), json!({ "const": kind.entry.name }));
+        let (mut extra, mut required) = (Vec::new(), vec!["kind"]);
         let at = "When to inject the fault: a time such as \"5m\", a share of the workers upgraded such as \"50%\", or \
             an upgrade phase such as \"master-2:transition\".";
-        all.insert("at".to_owned(), json!({ "type": "string", "description": at }));
-        all.insert("offset".to_owned(), duration_schema());
+        extra.push(("at", json!({ "type": "string", "description": at })));
+        extra.push(("offset", duration_schema()));
         let mut every = duration_schema();
         let about = "Injects the fault repeatedly at random times, with this mean time between failures.";
         set_schema_keyword(&mut every, "description", json!(about));
-        all.insert("every".to_owned(), every);
+        extra.push(("every", every));
         if !matches!(
             kind.aim,
             FaultTargetKind::Api | FaultTargetKind::Account | FaultTargetKind::Plan | FaultTargetKind::Cluster
@@ -463,17 +448,13 @@ fn fault_schema() -> Json {
             required.push("target");
             let target = "Name of the node, pod or other object to inject the fault into. \"each\" creates a separate \
                 fault for every possible target.";
-            all.insert("target".to_owned(), json!({ "type": "string", "description": target }));
+            extra.push(("target", json!({ "type": "string", "description": target })));
         }
         if let Some(lasting) = &kind.lasting {
             let default = lasting.default.to_string();
-            all.insert(
-                "lasting".to_owned(),
-                json!({ "default": default, "anyOf": [{ "const": "never" }, duration_schema()] }),
-            );
+            extra.push(("lasting", json!({ "default": default, "anyOf": [{ "const": "never" }, duration_schema()] })));
         }
-        let mut schema = closed_object_schema(Json::Object(all), &required);
-        set_schema_keyword(&mut schema, "description", json!(kind.entry.about));
+        let mut schema = union_alternative_schema(kind.entry, "kind", extra, &required);
         set_schema_keyword(&mut schema, "oneOf", json!([{ "required": ["at"] }, { "required": ["every"] }]));
         schema
     });

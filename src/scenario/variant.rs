@@ -63,8 +63,7 @@ pub(super) fn check_variant_tables(ctx: &mut ReadContext<'_>, item: &Item<'_>) {
 /// The name in `strategy = "NAME"` or `strategy = { name = "NAME" }`.
 fn strategy_name(value: &Value) -> Option<(&str, InputLocation)> {
     let name = if let ValueKind::Table(table) = &value.kind { table.get("name")? } else { value };
-    let ValueKind::String(text) = &name.kind else { return None };
-    Some((text, name.place))
+    Some((name.as_str()?, name.place))
 }
 
 /// Removes the `[[variant]]` tables (named sets of overrides) from a valid scenario's TOML and returns them.
@@ -75,8 +74,8 @@ pub(super) fn take_variant_tables(root: &mut Table) -> Vec<VariantTable> {
 }
 
 fn parse_variant_table(item: &Value) -> Option<VariantTable> {
-    let ValueKind::Table(table) = &item.kind else { return None };
-    let ValueKind::String(name) = &table.get("name")?.kind else { return None };
+    let table = item.as_table()?;
+    let name = table.get("name")?.as_str()?;
     let strategy = table.get("strategy").and_then(strategy_name).map(|(name, place)| (name.to_owned(), place));
     let mut changes = Vec::new();
     visit_leaf_values(table, &[], &mut |keys, value| {
@@ -92,7 +91,7 @@ fn parse_variant_table(item: &Value) -> Option<VariantTable> {
             });
         }
     });
-    Some(VariantTable { name: name.clone(), strategy, changes })
+    Some(VariantTable { name: name.to_owned(), strategy, changes })
 }
 
 /// Visits every value that is not a table with keys. Tables are thus merged key by key, and arrays are replaced.

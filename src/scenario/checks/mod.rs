@@ -11,7 +11,7 @@ use super::upgrade::strategy::SelectedStrategy;
 use super::workload::apis;
 use super::workload::parsed::ParsedApp;
 use crate::base::{Collect, IntOrPercent};
-use crate::config::{Diagnostic, Diagnostics, InputLocation, Table, ValueKind, code};
+use crate::config::{Diagnostic, Diagnostics, InputLocation, Table, code};
 use crate::strategy::checks::setting_checks::{check_upgrade_settings, is_zero};
 use crate::strategy::{TargetVersionUse, cluster_api_refuses};
 use crate::world::spec::{ClusterLayout, PdbRule, PodController, Spec, Spread, WorkloadKind};
@@ -79,7 +79,7 @@ fn report_if_over_limit(
 
 /// Reports a scenario with more than [`MAX_APPS`] workloads before any is read, because reading them takes seconds.
 pub(super) fn has_too_many_workloads(root: &Table, problems: &Diagnostics) -> bool {
-    let Some(ValueKind::Table(apps)) = root.get("app").map(|value| &value.kind) else { return false };
+    let Some(apps) = root.child_table("app") else { return false };
     let (count, last) =
         (apps.entries.len() as u64, apps.entries.last().map_or(InputLocation::Nowhere, |(key, _)| key.place));
     report_if_over_limit("workloads", "MAX_APPS", count, MAX_APPS, last, problems);

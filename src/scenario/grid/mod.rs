@@ -13,9 +13,7 @@ use super::upgrade::strategy;
 use super::{Scenario, ScenarioError, cloud, infrastructure, scaled_load_overrides, variant};
 use crate::base::Collect;
 use crate::config::printed::printed_value;
-use crate::config::{
-    Diagnostic, Diagnostics, InputLocation, Override, SourceId, Sources, Table, Value, ValueKind, code,
-};
+use crate::config::{Diagnostic, Diagnostics, InputLocation, Override, SourceId, Sources, Table, Value, code};
 use crate::strategy::runbook::RUNBOOK_COMMANDS_SETTING_KEY;
 
 // The names of earlier releases.
@@ -180,7 +178,7 @@ fn build_unvalidated_variant(
             problems.report(unknown_setting_error(message, *place));
         }
     }
-    let of_strategy = as_table(root.get("strategy")).into_iter().flat_map(|table| &table.entries);
+    let of_strategy = root.child_table("strategy").into_iter().flat_map(|table| &table.entries);
     let of_strategy = of_strategy
         .filter(|(key, _)| key.name != RUNBOOK_COMMANDS_SETTING_KEY)
         .map(|(key, value)| format!("strategy.{}={}", key.name, printed_value(value)));
@@ -206,36 +204,29 @@ fn apply_selected_strategy(
     problems: &Diagnostics,
 ) {
     let Some(name) = selected_strategy.or(cloud::strategy_name(scenario_table)).map(str::to_owned) else { return };
-    let original = as_table(scenario_table.get("strategy")).and_then(|table| table.get("name")).cloned();
+    let original = scenario_table.child_table("strategy").and_then(|table| table.get("name")).cloned();
     strategy::replace_scenario_strategy(scenario_table, &name, &base.own, sources, problems);
     // Keep the source location of `strategy.name`: it tells whether an import assumed the strategy or the user chose
     // it.
     if selected_strategy.is_none()
-        && let Some(Value { kind: ValueKind::Table(table), .. }) = scenario_table.get_mut("strategy")
+        && let Some(table) = scenario_table.child_table_mut("strategy")
         && let (Some(replaced), Some(original)) = (table.get_mut("name"), original)
     {
         *replaced = original;
     }
 }
 
-fn as_table(value: Option<&Value>) -> Option<&Table> {
-    let ValueKind::Table(table) = &value?.kind else { return None };
-    Some(table)
-}
-
 /// The path and location of each key in `[strategy]` and in the node pools' strategy tables.
 fn strategy_key_locations(root: &Table) -> BTreeMap<String, InputLocation> {
     let mut owners = vec![(String::new(), root)];
-    if let Some(Value { kind: ValueKind::Array(pools), .. }) = root.get("node_pool") {
-        for pool in pools.iter().filter_map(|pool| as_table(Some(pool))) {
-            if let Some(Value { kind: ValueKind::String(name), .. }) = pool.get("name") {
-                owners.push((format!("node_pool.{name}."), pool));
-            }
+    for pool in root.tables_in_array("node_pool") {
+        if let Some(name) = pool.get("name").and_then(Value::as_str) {
+            owners.push((format!("node_pool.{name}."), pool));
         }
     }
     let mut keys = BTreeMap::new();
     for (prefix, owner) in owners {
-        let entries = as_table(owner.get("strategy")).into_iter().flat_map(|table| &table.entries);
+        let entries = owner.child_table("strategy").into_iter().flat_map(|table| &table.entries);
         keys.extend(entries.map(|(key, _)| (format!("{prefix}strategy.{}", key.name), key.place)));
     }
     keys

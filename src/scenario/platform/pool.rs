@@ -3,7 +3,7 @@
 use super::layout::ParsedNodeGroup;
 use super::pool_records::{INSTANCE_PRESETS, NODE_GROUP_PRESETS, NODE_POOL_TABLE};
 use crate::base::{Collect, Id, Span};
-use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, code};
+use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, SettingValues, code};
 use crate::scenario::cloud::Cloud;
 use crate::scenario::context::{ReadContext, toml_string_literal};
 use crate::scenario::settings::section::{SelectedPreset, TableValues};
@@ -104,8 +104,8 @@ pub(crate) fn collect_pool_prices(pools: &[ParsedPool], problems: &Diagnostics) 
 
 /// Reads a pool's autoscaling range. `min_size` defaults to 1 and requires `max_size`.
 fn read_autoscaling_range(ctx: &ReadContext<'_>, fields: &TableValues, place: InputLocation) -> Option<(u32, u32)> {
-    let least = fields.optional_setting_values("min_size").map(|values| values.count("min_size") as u32);
-    let most = fields.optional_setting_values("max_size").map(|values| values.count("max_size") as u32);
+    let least = fields.optional("min_size", SettingValues::count).map(|count| count as u32);
+    let most = fields.optional("max_size", SettingValues::count).map(|count| count as u32);
     match (least, most) {
         (least, Some(most)) if least.unwrap_or(1) <= most => Some((least.unwrap_or(1), most)),
         (None, None) => None,

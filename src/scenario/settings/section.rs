@@ -66,7 +66,7 @@ impl OptionalSetting {
         if !item.is_given() && self.is_unset_by_default {
             return OptionalSettingValue { definition: self, values: None, location: None };
         }
-        if item.is_string() && item.string() == Some(self.disabling_keyword) {
+        if item.is_keyword(self.disabling_keyword) {
             return OptionalSettingValue { definition: self, values: None, location: Some(item.place()) };
         }
         let values = Some(crate::config::read(&self.entry, reader));
@@ -137,6 +137,11 @@ impl TableValues {
         let field = self.optionals.iter().find(|field| field.definition.key() == key);
         debug_assert!(field.is_some(), "`{}` declares no optional setting `{key}`", self.values.entry().name);
         field.and_then(|field| field.values.as_ref())
+    }
+
+    /// Applies `get`, such as [`SettingValues::span`], to the optional setting `key`. `None` if the setting is turned off.
+    pub(crate) fn optional<T>(&self, key: &str, get: fn(&SettingValues, &str) -> T) -> Option<T> {
+        self.optional_setting_values(key).map(|values| get(values, key))
     }
 
     /// The location of `key`, or `None` if the scenario does not set it.

@@ -2,7 +2,7 @@
 
 use crate::base::Collect;
 use crate::config::{Diagnostic, Item, Reader, SettingValues, code, resolved};
-use crate::scenario::context::{ReadContext, toml_string_literal};
+use crate::scenario::context::{ReadContext, toml_string_literal, unknown_name_help};
 use crate::strategy::Actor;
 use crate::strategy::beside::{BackgroundActorEntry, CATALOG, find};
 use crate::world::spec::Spec;
@@ -49,19 +49,10 @@ fn read_background_actor(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>, spec
 }
 
 fn find_actor_or_report(ctx: &ReadContext<'_>, item: &Item<'_>, name: &str) -> Option<&'static BackgroundActorEntry> {
-    match find(name) {
-        Ok(entry) => Some(entry),
-        Err(unknown) => {
-            let help = match unknown.nearest {
-                Some(meant) => format!("did you mean `{meant}`?"),
-                None => {
-                    let names = CATALOG.iter().map(|actor| format!("`{}`", actor.entry.name)).collect_vec();
-                    format!("available actors: {}", names.join(", "))
-                }
-            };
-            let problem = Diagnostic::error(code::UNKNOWN_CHOICE, unknown.to_string(), item.place());
-            ctx.problems.report(problem.help(help));
-            None
-        }
+    let found = find(name);
+    if let Err(unknown) = &found {
+        let help = unknown_name_help(unknown.nearest, "actors", CATALOG.iter().map(|actor| actor.entry));
+        ctx.problems.report(Diagnostic::error(code::UNKNOWN_CHOICE, unknown.to_string(), item.place()).help(help));
     }
+    found.ok()
 }

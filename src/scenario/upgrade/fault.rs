@@ -7,7 +7,7 @@ use crate::base::{Collect, Ratio, Span, Time};
 use crate::config::quantity::{MAX_DURATION, span};
 use crate::config::{Diagnostic, Item, Reader, code, resolved};
 use crate::fault::{FaultEntry, FaultSpec, FaultTarget, FaultTargetKind, Trigger, UpgradeUnitRef};
-use crate::scenario::context::{ReadContext, toml_string_literal};
+use crate::scenario::context::{ReadContext, toml_string_literal, unknown_name_help};
 use crate::world::messages::fact::StepPhase;
 use crate::world::spec::{ClusterLayout, Spec};
 
@@ -117,22 +117,13 @@ pub(crate) fn read_fault(
 }
 
 fn find_fault_kind_or_report(ctx: &ReadContext<'_>, item: &Item<'_>, name: &str) -> Option<&'static FaultEntry> {
-    match ctx.custom_catalog.find_fault(name) {
-        Ok(kind) => Some(kind),
-        Err(unknown) => {
-            let help = match unknown.nearest {
-                Some(meant) => format!("did you mean `{meant}`?"),
-                None => {
-                    let all = ctx.custom_catalog.all_faults();
-                    let names = all.map(|kind| format!("`{}`", kind.entry.name)).collect_vec();
-                    format!("available fault kinds: {}", names.join(", "))
-                }
-            };
-            let problem = Diagnostic::error(code::UNKNOWN_CHOICE, unknown.to_string(), item.place());
-            ctx.problems.report(problem.help(help));
-            None
-        }
+    let found = ctx.custom_catalog.find_fault(name);
+    if let Err(unknown) = &found {
+        let help =
+            unknown_name_help(unknown.nearest, "fault kinds", ctx.custom_catalog.all_faults().map(|it| it.entry));
+        ctx.problems.report(Diagnostic::error(code::UNKNOWN_CHOICE, unknown.to_string(), item.place()).help(help));
     }
+    found.ok()
 }
 
 fn read_fault_targets(
@@ -266,7 +257,7 @@ fn read_fault_duration(
         ctx.resolved_toml.write_line(&format!("lasting = \"{default}\"  # default: {default_source}"));
         return Some(Some(default));
     }
-    if item.is_string() && item.string() == Some(PERMANENT_FAULT_KEYWORD) {
+    if item.is_keyword(PERMANENT_FAULT_KEYWORD) {
         ctx.resolved_toml.write_line(&format!("lasting = \"{PERMANENT_FAULT_KEYWORD}\""));
         return Some(None);
     }

@@ -4,7 +4,7 @@ use super::strategy::SelectedStrategy;
 use crate::base::{Collect, DynSort, Span};
 use crate::config::constructors::{count_setting, define_table, duration_setting, interval_setting, setting};
 use crate::config::quantity::MAX_DURATION;
-use crate::config::{Diagnostic, Item, Setting, SettingKind, code};
+use crate::config::{Diagnostic, Item, Setting, SettingKind, SettingValues, code};
 use crate::observe::laws::{self, Completion, Objective};
 use crate::scenario::context::{ReadContext, toml_string_literal};
 use crate::scenario::settings::section::{OptionalSetting, TableDefinition, TableValues, find_name_index_or_report};
@@ -276,16 +276,11 @@ fn pass_criteria_from_fields(fields: &TableValues, invariant_names: Option<Vec<&
     // Any lost request would also exceed `max_exposed`, so disable that limit if only `max_lost` is set.
     let only_lost = fields.location_if_set("max_lost").is_some() && fields.location_if_set(EXPOSED_KEY).is_none();
     Objective {
-        max_lost: fields.optional_setting_values("max_lost").map(|values| values.count("max_lost")),
-        max_exposed: fields
-            .optional_setting_values(EXPOSED_KEY)
-            .map(|values| values.span(EXPOSED_KEY))
-            .filter(|_| !only_lost),
-        quorum_breaks: fields.optional_setting_values("quorum_breaks").map(|values| values.count("quorum_breaks")),
-        max_api_gap: fields.optional_setting_values("max_api_gap").map(|values| values.span("max_api_gap")),
-        max_api_degraded: fields
-            .optional_setting_values("max_api_degraded")
-            .map(|values| values.span("max_api_degraded")),
+        max_lost: fields.optional("max_lost", SettingValues::count),
+        max_exposed: fields.optional(EXPOSED_KEY, SettingValues::span).filter(|_| !only_lost),
+        quorum_breaks: fields.optional("quorum_breaks", SettingValues::count),
+        max_api_gap: fields.optional("max_api_gap", SettingValues::span),
+        max_api_degraded: fields.optional("max_api_degraded", SettingValues::span),
         completion: match fields.values.choice("completion") {
             "may-stop-safely" => Completion::MayStopSafely,
             _ => Completion::MustComplete,

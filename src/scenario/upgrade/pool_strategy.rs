@@ -148,9 +148,7 @@ impl PoolStrategies {
 /// own upgrade tool if that can be combined with `new`. Otherwise it keeps only the settings that `new` also has, and
 /// the others are dropped with a warning.
 pub(crate) fn adapt_pools_to_new_strategy(root: &mut Table, old: Option<&str>, new: &str, problems: &Diagnostics) {
-    let Some(ValueKind::Array(pools)) = root.get_mut("node_pool").map(|value| &mut value.kind) else { return };
-    for pool in pools.iter_mut().filter(|_| old != Some(new)) {
-        let ValueKind::Table(pool) = &mut pool.kind else { continue };
+    for pool in root.tables_in_array_mut("node_pool").filter(|_| old != Some(new)) {
         pool.entries.retain_mut(|(key, value)| match &mut value.kind {
             ValueKind::Table(table) if key.name == "strategy" => drop_incompatible_pool_keys(table, old, new, problems),
             _ => true,

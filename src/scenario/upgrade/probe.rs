@@ -4,7 +4,7 @@ use crate::base::IdVec;
 use crate::config::constructors::{
     count_setting, define_table, dist_setting, duration_setting, estimate, interval_setting,
 };
-use crate::config::{Diagnostic, Item, Reader, Setting, code};
+use crate::config::{Diagnostic, Item, Reader, Setting, SettingValues, code};
 use crate::fault::{FaultTarget, FaultTargetKind};
 use crate::scenario::context::{ReadContext, toml_string_literal};
 use crate::scenario::settings::section::{OptionalSetting, TableDefinition, TableValues};
@@ -104,8 +104,7 @@ fn read_synthetic_probe(
 ) -> Option<ControlPlaneProbeSpec> {
     let (name_item, kind_item) = (reader.required("name"), reader.required("kind"));
     let target_item = reader.required("target");
-    let fields = TableValues::read(&SYNTHETIC_PROBE_TABLE, &mut reader);
-    reader.finish();
+    let fields = TableValues::read_rejecting_unknown_keys(&SYNTHETIC_PROBE_TABLE, reader);
     let name = name_item.name()?.to_owned();
     if earlier_probes.iter().any(|probe| probe.name == name) {
         let message = format!("duplicate synthetic probe name `{name}`");
@@ -128,11 +127,9 @@ fn read_synthetic_probe(
         overhead: fields.values.dist("overhead"),
         reaction: fields.values.dist("reaction"),
         timeout: fields.values.span("timeout"),
-        in_flight_max: fields
-            .optional_setting_values("in_flight_max")
-            .map(|values| values.count("in_flight_max") as u32),
+        in_flight_max: fields.optional("in_flight_max", SettingValues::count).map(|count| count as u32),
         from: fields.values.span("from"),
-        until: fields.optional_setting_values("until").map(|values| values.span("until")),
+        until: fields.optional("until", SettingValues::span),
     })
 }
 

@@ -2,12 +2,11 @@
 
 use super::intermediate_versions::{self, IntermediateVersions};
 use crate::base::{Collect, Span};
-use crate::config::printed::printed_value;
 use crate::config::{
     CatalogEntry, Diagnostic, Diagnostics, InputLocation, Item, Override, Reader, SettingValues, Severity, Sources,
-    Table, ValueKind, code, resolved,
+    Table, code, resolved,
 };
-use crate::scenario::context::{ReadContext, toml_string_literal};
+use crate::scenario::context::{ReadContext, toml_string_literal, unknown_name_help};
 use crate::scenario::custom_definitions::Extensions;
 use crate::scenario::infrastructure::preserve_kops_and_managed_settings;
 use crate::scenario::platform::pool::ParsedPool;
@@ -103,9 +102,7 @@ pub(crate) fn read_strategy_table(
     reader.finish();
     ctx.resolved_toml.write_lines(&resolved(&values));
     let plan = stages.map(|stages| {
-        if let Some(given) = stages.value() {
-            ctx.resolved_toml.write_line(&format!("{UPGRADE_PLAN_STAGES_KEY} = {}", printed_value(given)));
-        }
+        ctx.resolved_toml.write_key_if_set(UPGRADE_PLAN_STAGES_KEY, &stages);
         let pools = pools.iter().map(|pool| pool.spec.name.as_str()).collect_vec();
         toml::plan(&values, &stages, &pools)
     });
@@ -120,21 +117,13 @@ pub(crate) fn find_strategy_or_report(
     place: InputLocation,
     name: &str,
 ) -> Option<&'static StrategyEntry> {
-    match ctx.custom_catalog.find_strategy(name) {
-        Ok(entry) => Some(entry),
-        Err(unknown) => {
-            let help = match unknown.nearest {
-                Some(meant) => format!("did you mean `{meant}`?"),
-                None => {
-                    let all = ctx.custom_catalog.all_strategies();
-                    let names = all.map(|entry| format!("`{}`", entry.entry.name)).collect_vec();
-                    format!("available strategies: {}", names.join(", "))
-                }
-            };
-            ctx.problems.report(Diagnostic::error(code::UNKNOWN_CHOICE, unknown.to_string(), place).help(help));
-            None
-        }
+    let found = ctx.custom_catalog.find_strategy(name);
+    if let Err(unknown) = &found {
+        let help =
+            unknown_name_help(unknown.nearest, "strategies", ctx.custom_catalog.all_strategies().map(|it| it.entry));
+        ctx.problems.report(Diagnostic::error(code::UNKNOWN_CHOICE, unknown.to_string(), place).help(help));
     }
+    found.ok()
 }
 
 /// Replaces the scenario's strategy with `name`. Keeps the settings that the new strategy also has, and drops the other
@@ -153,9 +142,7 @@ pub(crate) fn replace_scenario_strategy(
         preserve_kops_and_managed_settings(root, old, custom_catalog);
     }
     super::pool_strategy::adapt_pools_to_new_strategy(root, old.as_deref(), name, problems);
-    if let (Ok(entry), Some(ValueKind::Table(table))) =
-        (custom_catalog.find_strategy(name), root.get_mut("strategy").map(|value| &mut value.kind))
-    {
+    if let (Ok(entry), Some(table)) = (custom_catalog.find_strategy(name), root.child_table_mut("strategy")) {
         let all = custom_catalog.all_strategies().map(|strategy| strategy.entry).collect_vec();
         table.entries.retain(|(key, _)| {
             let ignored = is_other_strategy_key(&key.name, entry.entry, &all);

@@ -12,7 +12,7 @@ use super::{apis, pdb};
 use crate::base::{Collect, DynSort, Id, Rate};
 use crate::config::printed::printed_key;
 use crate::config::quantity::is_label;
-use crate::config::{Diagnostic, InputLocation, Item, Key, Reader, SettingValues, ValueKind, code};
+use crate::config::{Diagnostic, InputLocation, Item, Key, Reader, SettingValues, code};
 use crate::scenario::context::ReadContext;
 use crate::scenario::platform::layout::ParsedPodPlacement;
 use crate::scenario::platform::pool::ParsedPool;
@@ -72,10 +72,7 @@ fn read_hpa(
     item: &Item<'_>,
     cpu_request: u64,
 ) -> (Option<HpaSpec>, Option<(String, InputLocation)>) {
-    if !item.is_given() || is_none_keyword(item) {
-        let comment =
-            if item.is_given() { String::new() } else { format!("  # default: {FEATURE_ABSENT_BY_DEFAULT_SOURCE}") };
-        ctx.resolved_toml.write_line(&format!("hpa = \"{WORKLOAD_FEATURE_OFF_KEYWORD}\"{comment}"));
+    if write_if_feature_is_off(ctx, "hpa", item) {
         return (None, None);
     }
     let Some(reader) = item.table_or(WORKLOAD_FEATURE_OFF_KEYWORD) else { return (None, None) };
@@ -208,10 +205,7 @@ fn read_eligible_pools(
 }
 
 fn read_container_probe(ctx: &mut ReadContext<'_>, header: &str, name: &str, item: &Item<'_>) -> Option<ProbeSpec> {
-    if !item.is_given() || is_none_keyword(item) {
-        let comment =
-            if item.is_given() { String::new() } else { format!("  # default: {FEATURE_ABSENT_BY_DEFAULT_SOURCE}") };
-        ctx.resolved_toml.write_line(&format!("{name} = \"{WORKLOAD_FEATURE_OFF_KEYWORD}\"{comment}"));
+    if write_if_feature_is_off(ctx, name, item) {
         return None;
     }
     let fields = item.table_or(WORKLOAD_FEATURE_OFF_KEYWORD).map_or_else(
@@ -233,19 +227,23 @@ fn read_container_probe(ctx: &mut ReadContext<'_>, header: &str, name: &str, ite
     })
 }
 
+/// Returns whether the workload's `key` is absent or `"none"`. If so, writes `key = "none"` to the resolved scenario.
+fn write_if_feature_is_off(ctx: &mut ReadContext<'_>, key: &str, item: &Item<'_>) -> bool {
+    if item.is_given() && !item.is_keyword(WORKLOAD_FEATURE_OFF_KEYWORD) {
+        return false;
+    }
+    let comment =
+        if item.is_given() { String::new() } else { format!("  # default: {FEATURE_ABSENT_BY_DEFAULT_SOURCE}") };
+    ctx.resolved_toml.write_line(&format!("{key} = \"{WORKLOAD_FEATURE_OFF_KEYWORD}\"{comment}"));
+    true
+}
+
 fn strip_toml_default_comment(line: &str) -> String {
     line.split("  # default: ").next().unwrap_or(line).to_owned()
 }
 
-fn is_none_keyword(item: &Item<'_>) -> bool {
-    item.is_string() && item.string() == Some(WORKLOAD_FEATURE_OFF_KEYWORD)
-}
-
 fn read_pdb(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> Option<ParsedPdb> {
-    if !item.is_given() || is_none_keyword(item) {
-        let comment =
-            if item.is_given() { String::new() } else { format!("  # default: {FEATURE_ABSENT_BY_DEFAULT_SOURCE}") };
-        ctx.resolved_toml.write_line(&format!("pdb = \"{WORKLOAD_FEATURE_OFF_KEYWORD}\"{comment}"));
+    if write_if_feature_is_off(ctx, "pdb", item) {
         return None;
     }
     let mut reader = item.table_or(WORKLOAD_FEATURE_OFF_KEYWORD)?;
@@ -257,10 +255,7 @@ fn read_pdb(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> Option<
 }
 
 fn read_volume(ctx: &mut ReadContext<'_>, header: &str, kind: WorkloadKind, item: &Item<'_>) -> Option<VolumeSpec> {
-    if !item.is_given() || is_none_keyword(item) {
-        let comment =
-            if item.is_given() { String::new() } else { format!("  # default: {FEATURE_ABSENT_BY_DEFAULT_SOURCE}") };
-        ctx.resolved_toml.write_line(&format!("volume = \"{WORKLOAD_FEATURE_OFF_KEYWORD}\"{comment}"));
+    if write_if_feature_is_off(ctx, "volume", item) {
         return None;
     }
     let fields = TableValues::read_rejecting_unknown_keys(&VOLUME_TABLE, item.table_or(WORKLOAD_FEATURE_OFF_KEYWORD)?);
@@ -347,9 +342,7 @@ fn build_load_balancer_spec(values: &SettingValues) -> ServiceBalancerSpec {
 
 /// Whether a `load_balancer` table sets externalTrafficPolicy Local, for which some clouds use other health checks.
 fn has_local_traffic_policy(item: &Item<'_>) -> bool {
-    let Some(ValueKind::Table(table)) = item.value().map(|value| &value.kind) else { return false };
-    let policy = table.get("external_traffic_policy").map(|value| &value.kind);
-    matches!(policy, Some(ValueKind::String(policy)) if policy == "Local")
+    item.value().and_then(|value| value.as_table()?.get("external_traffic_policy")?.as_str()) == Some("Local")
 }
 
 fn read_workload_kind(fields: &TableValues) -> WorkloadKind {
@@ -434,7 +427,7 @@ fn read_rollout(
 }
 
 fn read_proxy_settings(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> Option<RouterSpec> {
-    if !item.is_given() || is_none_keyword(item) {
+    if !item.is_given() || item.is_keyword(WORKLOAD_FEATURE_OFF_KEYWORD) {
         return None;
     }
     let chosen = INGRESS_CONTROLLER_PRESETS.read(item);
@@ -525,14 +518,14 @@ fn build_workload_spec(name: String, fields: &TableValues) -> AppSpec {
         },
         balancer: None,
         latency: values.dist("latency"),
-        concurrency: fields.optional_setting_values("concurrency").map(|values| values.count("concurrency") as u32),
-        latency_busy: fields.optional_setting_values("latency_busy").map(|values| values.dist("latency_busy")),
+        concurrency: fields.optional("concurrency", SettingValues::count).map(|count| count as u32),
+        latency_busy: fields.optional("latency_busy", SettingValues::dist),
         warm_up: values.span("warm_up"),
         router: None,
         delivered: false,
         flaw: TemplateDefects::NONE,
         hpa: None,
         uses_apis: Vec::new(),
-        restart_at: fields.optional_setting_values("restart_at").map(|values| values.span("restart_at")),
+        restart_at: fields.optional("restart_at", SettingValues::span),
     }
 }

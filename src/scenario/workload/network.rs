@@ -52,7 +52,7 @@ impl<'a> ParsedWorkloadNetwork<'a> {
     /// Reads the `l2_announcement` table of the workload with this TOML `header`. Returns whether there is one.
     pub(super) fn read_l2_announcement(&mut self, ctx: &mut ReadContext<'_>, header: &str) -> bool {
         let item = &self.announcement_item;
-        if !item.is_given() || item.is_string() && item.string() == Some("none") {
+        if !item.is_given() || item.is_keyword("none") {
             return false;
         }
         let chosen = L2_ANNOUNCEMENT_PRESETS.read(item);
@@ -134,7 +134,7 @@ fn read_table_unless_none(
     section: &'static TableDefinition,
     item: &Item<'_>,
 ) -> Option<TableValues> {
-    if !item.is_given() || item.is_string() && item.string() == Some("none") {
+    if !item.is_given() || item.is_keyword("none") {
         return None;
     }
     let fields = TableValues::read_rejecting_unknown_keys(section, item.table_or("none")?);

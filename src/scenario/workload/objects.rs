@@ -8,7 +8,7 @@ use serde::Serialize;
 use serde_json::{Value as Json, json};
 
 use crate::base::Collect;
-use crate::config::{Diagnostic, Reader, ValueKind, code};
+use crate::config::{Diagnostic, Reader, code};
 use crate::scenario::Scenario;
 use crate::scenario::context::ReadContext;
 use crate::world::ids::AppId;
@@ -106,7 +106,6 @@ impl Scenario {
         if let Some(locations) = &self.manifest_locations {
             return locations.get(name).cloned();
         }
-        let ValueKind::Table(apps) = &self.table.get("app")?.kind else { return None };
-        self.warnings.format_file_and_line(apps.entry(name)?.0.place)
+        self.warnings.format_file_and_line(self.table.child_table("app")?.entry(name)?.0.place)
     }
 }

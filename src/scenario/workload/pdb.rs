@@ -59,17 +59,10 @@ pub(crate) fn read_all_pdbs(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[
         let name = name_item.name().unwrap_or_default().to_owned();
         let selected = reader.required("apps");
         let known = apps.iter().map(|app| app.spec.name.as_str());
-        let chosen = selected
-            .items()
-            .iter()
-            .filter_map(|item| Some((item, item.string()?)))
-            .map(|(item, name)| {
-                (
-                    toml_string_literal(name),
-                    find_name_index_or_report(ctx.problems, item, name, "workload", known.clone()),
-                )
-            })
-            .collect_vec();
+        let items = selected.items();
+        let find = |item, name| find_name_index_or_report(ctx.problems, item, name, "workload", known.clone());
+        let named = items.iter().filter_map(|item| Some((item, item.string()?)));
+        let chosen = named.map(|(item, name)| (toml_string_literal(name), find(item, name))).collect_vec();
         let demand = read_pdb(&mut reader);
         reader.finish();
         if !name.is_empty() && budgets.iter().any(|budget| budget.name == name) {
@@ -79,11 +72,7 @@ pub(crate) fn read_all_pdbs(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[
             ctx.problems.report(Diagnostic::error(code::DUPLICATE, message, name_item.place()));
         }
         if selected.is_given() && selected.items().is_empty() {
-            ctx.problems.report(Diagnostic::error(
-                code::VALUE,
-                "a PodDisruptionBudget must list at least one workload in `apps`",
-                selected.place(),
-            ));
+            selected.error(code::VALUE, "a PodDisruptionBudget must list at least one workload in `apps`");
         }
         let Some(demand) = demand else { continue };
         ctx.resolved_toml.write_table_header("[[budget]]");

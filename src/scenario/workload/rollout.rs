@@ -1,9 +1,9 @@
 //! `[[rollout]]`: new workload versions deployed by a delivery tool, such as Argo Rollouts or Flagger.
 
 use super::parsed::ParsedApp;
-use crate::base::{Collect, Id, Time};
+use crate::base::{Id, Time};
 use crate::config::{Diagnostic, Item, Reader, code, resolved};
-use crate::scenario::context::{ReadContext, toml_string_literal};
+use crate::scenario::context::{ReadContext, toml_string_literal, unknown_name_help};
 use crate::scenario::settings::section::find_name_index_or_report;
 use crate::strategy::delivery::{CATALOG, Rollout, RolloutRequest, find};
 use crate::world::ids::AppId;
@@ -72,19 +72,13 @@ fn find_delivery_tool_or_report(
     item: &Item<'_>,
     name: &str,
 ) -> Option<&'static crate::strategy::delivery::DeliveryEntry> {
-    find(name)
-        .map_err(|nearest| {
-            let help = match nearest {
-                Some(meant) => format!("did you mean `{meant}`?"),
-                None => {
-                    let names = CATALOG.iter().map(|tool| format!("`{}`", tool.entry.name)).collect_vec();
-                    format!("available delivery tools: {}", names.join(", "))
-                }
-            };
-            let message = format!("unknown delivery tool `{name}`");
-            ctx.problems.report(Diagnostic::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
-        })
-        .ok()
+    let found = find(name);
+    if let Err(nearest) = found {
+        let help = unknown_name_help(nearest, "delivery tools", CATALOG.iter().map(|tool| tool.entry));
+        let message = format!("unknown delivery tool `{name}`");
+        ctx.problems.report(Diagnostic::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
+    }
+    found.ok()
 }
 
 #[cfg(test)]

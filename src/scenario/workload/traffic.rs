@@ -6,7 +6,7 @@ use super::network::ClientAddressingItems;
 use super::parsed::ParsedApp;
 use super::traffic_records::{CLIENT_GROUP_TABLE, REQUEST_RATE_WAVE_TABLE};
 use crate::base::{Collect, Id, Ratio};
-use crate::config::printed::{printed_key, printed_value};
+use crate::config::printed::printed_key;
 use crate::config::quantity::is_label;
 use crate::config::{Diagnostic, Diagnostics, Item, Reader, SettingValues, code};
 use crate::scenario::context::{ReadContext, toml_string_literal};
@@ -224,14 +224,12 @@ fn read_request_rate_steps(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec<Ra
         }
         steps.push(RateStep { at: begin, rate });
     }
-    if let Some(value) = item.value() {
-        ctx.resolved_toml.write_line(&format!("steps = {}", printed_value(value)));
-    }
+    ctx.resolved_toml.write_key_if_set("steps", item);
     steps
 }
 
 fn read_request_rate_wave(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Option<Wave> {
-    if !item.is_given() || (item.is_string() && item.string() == Some("none")) {
+    if !item.is_given() || item.is_keyword("none") {
         let comment = if item.is_given() { "" } else { "  # default: rollproof's choice: a constant request rate" };
         ctx.resolved_toml.write_line(&format!("wave = \"none\"{comment}"));
         return None;

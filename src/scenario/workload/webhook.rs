@@ -3,7 +3,6 @@
 use super::parsed::ParsedApp;
 use crate::base::{Collect, Id, IdVec, Span};
 use crate::config::constructors::{define_table, setting};
-use crate::config::printed::printed_value;
 use crate::config::{Diagnostic, Item, Reader, Setting, SettingKind, code};
 use crate::scenario::context::{ReadContext, toml_string_literal};
 use crate::scenario::settings::section::{TableDefinition, TableValues, find_name_index_or_report};
@@ -89,8 +88,7 @@ fn read_webhook(
 ) -> Option<WebhookSpec> {
     let (name_item, app_item) = (reader.required("name"), reader.required("app"));
     let (rules_item, exempt_item) = (reader.required("rules"), reader.optional("exempt"));
-    let fields = TableValues::read(&WEBHOOK_TABLE, &mut reader);
-    reader.finish();
+    let fields = TableValues::read_rejecting_unknown_keys(&WEBHOOK_TABLE, reader);
     let rules = rules_item.items().iter().filter_map(|item| parse_webhook_rule(ctx, item)).collect_vec();
     let of = |ctx: &ReadContext<'_>, item: &Item<'_>| {
         let known = apps.iter().map(|app| app.spec.name.as_str());
@@ -106,11 +104,8 @@ fn read_webhook(
     ctx.resolved_toml.write_table_header("[[webhook]]");
     ctx.resolved_toml.write_line(&format!("name = {}", toml_string_literal(&name)));
     ctx.resolved_toml.write_line(&format!("app = {}", toml_string_literal(app_item.string().unwrap_or_default())));
-    for (key, item) in [("rules", &rules_item), ("exempt", &exempt_item)] {
-        if let Some(value) = item.value() {
-            ctx.resolved_toml.write_line(&format!("{key} = {}", printed_value(value)));
-        }
-    }
+    ctx.resolved_toml.write_key_if_set("rules", &rules_item);
+    ctx.resolved_toml.write_key_if_set("exempt", &exempt_item);
     ctx.resolved_toml.write_lines(&fields.to_toml_lines());
     Some(WebhookSpec {
         name,

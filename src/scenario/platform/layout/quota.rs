@@ -3,7 +3,6 @@
 use super::NameReference;
 use crate::base::Collect;
 use crate::config::Item;
-use crate::config::printed::printed_value;
 use crate::scenario::context::ReadContext;
 use crate::world::spec::{QuotaLimit, Spec};
 
@@ -18,9 +17,7 @@ pub(in crate::scenario) fn read_quotas(ctx: &mut ReadContext<'_>, item: &Item<'_
         ctx.resolved_toml.write_table_header("[[resource_quota]]");
         let [name, hard, per_pod] = ["name", "hard", "per_pod"].map(|key| {
             let item = reader.required(key);
-            item.value()
-                .into_iter()
-                .for_each(|value| ctx.resolved_toml.write_line(&format!("{key} = {}", printed_value(value))));
+            ctx.resolved_toml.write_key_if_set(key, &item);
             item
         });
         let kind = reader
