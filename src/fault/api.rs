@@ -27,7 +27,6 @@ fn api_server_crash_fault(values: &SettingValues, victim: ResolvedTarget) -> Opt
     process_stop_fault(values, victim, ControlPlaneProcess::ApiServer)
 }
 
-/// The fault in which an overloaded API server delays every write.
 pub(super) static API_OVERLOAD: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "api-overload",
@@ -60,13 +59,10 @@ static API_OVERLOAD_SETTINGS: [Setting; 1] = [Setting {
 
 fn api_overload_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Master(master) = victim else { return None };
-    Some(FaultActions {
-        disturbance: Disturbance::Api(ApiDisturbance::Overload { master, wait: values.span("wait") }),
-        repair: Some(Disturbance::Api(ApiDisturbance::Overload { master, wait: Span::ZERO })),
-    })
+    let change = |wait| Disturbance::Api(ApiDisturbance::Overload { master, wait });
+    Some(FaultActions { disturbance: change(values.span("wait")), repair: Some(change(Span::ZERO)) })
 }
 
-/// The fault in which the load balancer's health checks of a healthy API server flap.
 pub(super) static LOAD_BALANCER_FLAP: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "load-balancer-flap",
@@ -112,13 +108,10 @@ static LOAD_BALANCER_FLAP_SETTINGS: [Setting; 2] = [
 fn load_balancer_flap_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Master(master) = victim else { return None };
     let turns = (values.span("fail"), values.span("pass"));
-    Some(FaultActions {
-        disturbance: Disturbance::Api(ApiDisturbance::BalancerFlaps { master, turns: Some(turns) }),
-        repair: Some(Disturbance::Api(ApiDisturbance::BalancerFlaps { master, turns: None })),
-    })
+    let change = |turns| Disturbance::Api(ApiDisturbance::BalancerFlaps { master, turns });
+    Some(FaultActions { disturbance: change(Some(turns)), repair: Some(change(None)) })
 }
 
-/// The fault in which the API load balancer reacts late to health checks and target changes.
 pub(super) static LOAD_BALANCER_LAG: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "load-balancer-lag",
@@ -161,7 +154,6 @@ fn load_balancer_lag_fault(values: &SettingValues, victim: ResolvedTarget) -> Op
     })
 }
 
-/// The fault in which a network partition makes the Kubernetes API unavailable to all clients.
 pub(super) static API_NETWORK_PARTITION: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "api-cut",

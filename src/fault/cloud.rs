@@ -7,7 +7,6 @@ use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::world::components::cloud::CloudDisturbance;
 use crate::world::messages::disturbance::{Disturbance, InstanceDefect, LaunchProblem};
 
-/// The fault in which the cloud account's quota is exhausted, so no instance can launch.
 pub(super) static QUOTA_REFUSED: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "quota-refused",
@@ -65,7 +64,6 @@ fn zone_capacity_shortage_fault(_: &SettingValues, victim: ResolvedTarget) -> Op
     Some(instance_launch_failure_fault(LaunchProblem::Zone(zone)))
 }
 
-/// The fault in which a node group's new instances terminate immediately after launch.
 pub(super) static PROVISIONING_FAILURE: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "provisioning-failure",
@@ -92,7 +90,6 @@ fn provisioning_failure_fault(_: &SettingValues, victim: ResolvedTarget) -> Opti
     Some(instance_launch_failure_fault(LaunchProblem::Group(pool)))
 }
 
-/// The fault in which a node group's new instances never become Ready nodes.
 pub(super) static BAD_NODE_IMAGE: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "bad-image",
@@ -138,10 +135,8 @@ fn bad_node_image_fault(values: &SettingValues, victim: ResolvedTarget) -> Optio
         "never-ready" => InstanceDefect::NeverReady,
         _ => InstanceDefect::NeverRegisters,
     };
-    Some(FaultActions {
-        disturbance: Disturbance::Cloud(CloudDisturbance::FlawedImage { pool, flaw, is: true }),
-        repair: Some(Disturbance::Cloud(CloudDisturbance::FlawedImage { pool, flaw, is: false })),
-    })
+    let change = |is| Disturbance::Cloud(CloudDisturbance::FlawedImage { pool, flaw, is });
+    Some(FaultActions { disturbance: change(true), repair: Some(change(false)) })
 }
 
 pub(super) static ZONE_OUTAGE: FaultEntry = FaultEntry {
@@ -200,10 +195,8 @@ pub(super) static ZONE_NETWORK_PARTITION: FaultEntry = FaultEntry {
 
 fn zone_partition_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Zone(zone) = victim else { return None };
-    Some(FaultActions {
-        disturbance: Disturbance::ZoneLinked { zone, linked: false },
-        repair: Some(Disturbance::ZoneLinked { zone, linked: true }),
-    })
+    let change = |linked| Disturbance::ZoneLinked { zone, linked };
+    Some(FaultActions { disturbance: change(false), repair: Some(change(true)) })
 }
 
 fn instance_launch_failure_fault(trouble: LaunchProblem) -> FaultActions {

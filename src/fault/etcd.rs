@@ -9,7 +9,6 @@ use crate::world::components::api::ApiDisturbance;
 use crate::world::components::etcd::EtcdDisturbance;
 use crate::world::messages::disturbance::{ControlPlaneProcess, Disturbance};
 
-/// The fault in which an etcd member stops and later restarts with its data.
 pub(super) static ETCD_MEMBER_STOP: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "etcd-member-stop",
@@ -57,13 +56,10 @@ pub(super) static ETCD_PEER_PARTITION: FaultEntry = FaultEntry {
 
 fn etcd_peer_partition_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Master(master) = victim else { return None };
-    Some(FaultActions {
-        disturbance: Disturbance::EtcdPeers { master, linked: false },
-        repair: Some(Disturbance::EtcdPeers { master, linked: true }),
-    })
+    let change = |linked| Disturbance::EtcdPeers { master, linked };
+    Some(FaultActions { disturbance: change(false), repair: Some(change(true)) })
 }
 
-/// The fault in which a partial partition separates one etcd member from the leader only.
 pub(super) static ETCD_LEADER_PARTITION: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "etcd-leader-cut",
@@ -134,13 +130,10 @@ static SLOW_DISK_SETTINGS: [Setting; 1] = [Setting {
 
 fn slow_disk_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Master(master) = victim else { return None };
-    Some(FaultActions {
-        disturbance: Disturbance::Etcd(EtcdDisturbance::SlowDisk { master, fsync: values.span("fsync") }),
-        repair: Some(Disturbance::Etcd(EtcdDisturbance::SlowDisk { master, fsync: Span::ZERO })),
-    })
+    let change = |fsync| Disturbance::Etcd(EtcdDisturbance::SlowDisk { master, fsync });
+    Some(FaultActions { disturbance: change(values.span("fsync")), repair: Some(change(Span::ZERO)) })
 }
 
-/// The fault in which an etcd member's data is corrupt, so it cannot restart.
 pub(super) static ETCD_DATA_CORRUPTION: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "etcd-corrupt-data",
@@ -164,13 +157,10 @@ pub(super) static ETCD_DATA_CORRUPTION: FaultEntry = FaultEntry {
 
 fn etcd_data_corruption_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Master(master) = victim else { return None };
-    Some(FaultActions {
-        disturbance: Disturbance::Etcd(EtcdDisturbance::CorruptMember { master, corrupt: true }),
-        repair: Some(Disturbance::Etcd(EtcdDisturbance::CorruptMember { master, corrupt: false })),
-    })
+    let change = |corrupt| Disturbance::Etcd(EtcdDisturbance::CorruptMember { master, corrupt });
+    Some(FaultActions { disturbance: change(true), repair: Some(change(false)) })
 }
 
-/// The fault in which etcd exceeds its storage quota and rejects writes.
 pub(super) static ETCD_OUT_OF_SPACE: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "etcd-no-space",
@@ -199,13 +189,10 @@ pub(super) static ETCD_OUT_OF_SPACE: FaultEntry = FaultEntry {
 
 fn etcd_out_of_space_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Cluster = victim else { return None };
-    Some(FaultActions {
-        disturbance: Disturbance::Api(ApiDisturbance::EtcdFull { full: true }),
-        repair: Some(Disturbance::Api(ApiDisturbance::EtcdFull { full: false })),
-    })
+    let change = |full| Disturbance::Api(ApiDisturbance::EtcdFull { full });
+    Some(FaultActions { disturbance: change(true), repair: Some(change(false)) })
 }
 
-/// The fault in which all etcd members lose their data.
 pub(super) static ETCD_DATA_LOSS: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "etcd-data-loss",

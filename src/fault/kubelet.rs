@@ -7,7 +7,6 @@ use crate::config::{CatalogEntry, SettingValues};
 use crate::world::components::kubelet::KubeletDisturbance;
 use crate::world::messages::disturbance::Disturbance;
 
-/// The fault in which a kubelet restarts while its containers keep running.
 pub(super) static KUBELET_RESTART: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "kubelet-restart",
@@ -58,7 +57,6 @@ fn kubelet_start_failure_fault(_: &SettingValues, victim: ResolvedTarget) -> Opt
     Some(FaultActions { disturbance: Disturbance::FailKubelet(node), repair: Some(Disturbance::MendKubelet(node)) })
 }
 
-/// The fault in which kube-proxy restarts while its rules stay in the kernel.
 pub(super) static KUBE_PROXY_RESTART: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "kube-proxy-restart",

@@ -50,7 +50,6 @@ fn scheduler_crash_fault(values: &SettingValues, victim: ResolvedTarget) -> Opti
     process_stop_fault(values, victim, ControlPlaneProcess::Scheduler)
 }
 
-/// The fault in which a control-plane node's clock runs too fast or too slow.
 pub(super) static CLOCK_DRIFT: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "clock-drift",
@@ -86,8 +85,6 @@ static CLOCK_DRIFT_SETTINGS: [Setting; 1] = [Setting {
 fn clock_drift_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Master(master) = victim else { return None };
     let pace = values.count("pace") as u32;
-    Some(FaultActions {
-        disturbance: Disturbance::ClockPace { master, pace },
-        repair: Some(Disturbance::ClockPace { master, pace: 100 }),
-    })
+    let change = |pace| Disturbance::ClockPace { master, pace };
+    Some(FaultActions { disturbance: change(pace), repair: Some(change(100)) })
 }

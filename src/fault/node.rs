@@ -114,7 +114,6 @@ fn node_flapping_fault(values: &SettingValues, victim: ResolvedTarget) -> Option
     })
 }
 
-/// The fault in which a node is starved of CPU and disk I/O.
 pub(super) static SLOW_NODE: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "slow-node",
@@ -151,13 +150,10 @@ static SLOW_NODE_SETTINGS: [Setting; 1] = [Setting {
 fn slow_node_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Node(node) = victim else { return None };
     let factor = values.count("factor") as u32;
-    Some(FaultActions {
-        disturbance: Disturbance::SlowNode { node, factor },
-        repair: Some(Disturbance::SlowNode { node, factor: 1 }),
-    })
+    let change = |factor| Disturbance::SlowNode { node, factor };
+    Some(FaultActions { disturbance: change(factor), repair: Some(change(1)) })
 }
 
-/// The fault in which a node hangs while booting.
 pub(super) static REBOOT_NEVER_RETURNS: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "reboot-never-returns",
@@ -189,7 +185,6 @@ fn reboot_never_returns_fault(_: &SettingValues, victim: ResolvedTarget) -> Opti
     })
 }
 
-/// The fault in which volumes cannot detach from a node.
 pub(super) static VOLUME_STUCK: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "volume-stuck",
@@ -216,8 +211,6 @@ pub(super) static VOLUME_STUCK: FaultEntry = FaultEntry {
 
 fn volume_stuck_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Node(node) = victim else { return None };
-    Some(FaultActions {
-        disturbance: Disturbance::VolumesHang { node, hang: true },
-        repair: Some(Disturbance::VolumesHang { node, hang: false }),
-    })
+    let change = |hang| Disturbance::VolumesHang { node, hang };
+    Some(FaultActions { disturbance: change(true), repair: Some(change(false)) })
 }

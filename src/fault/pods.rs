@@ -8,7 +8,6 @@ use crate::world::components::kubelet::KubeletDisturbance;
 use crate::world::messages::disturbance::{CrashTarget, Disturbance};
 use crate::world::traffic::TrafficDisturbance;
 
-/// The fault in which a pod is deleted directly, bypassing PodDisruptionBudgets.
 pub(super) static POD_DELETE: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "pod-delete",
@@ -50,7 +49,6 @@ fn pod_crash_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultAct
     Some(FaultActions { disturbance: Disturbance::CrashPod(pod), repair: None })
 }
 
-/// The fault in which a container is OOMKilled after every start.
 pub(super) static CONTAINER_OOM_KILL: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "memory-kill",
@@ -88,15 +86,7 @@ static OOM_KILL_SETTINGS: [Setting; 1] = [Setting {
 
 fn oom_kill_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Pod(pod) = victim else { return None };
-    let whom = CrashTarget::Pod(pod);
-    Some(FaultActions {
-        disturbance: Disturbance::Kubelet(KubeletDisturbance::ContainersEnd {
-            whom,
-            after: values.span("fills"),
-            at_once: true,
-        }),
-        repair: Some(Disturbance::Kubelet(KubeletDisturbance::ContainersLive(whom))),
-    })
+    Some(container_crash_loop_fault(CrashTarget::Pod(pod), values.span("fills"), true))
 }
 
 pub(super) static SANDBOX_CRASH: FaultEntry = FaultEntry {
@@ -160,18 +150,9 @@ static IMAGE_CRASH_LOOP_SETTINGS: [Setting; 1] = [Setting {
 
 fn image_crash_loop_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::App(app) = victim else { return None };
-    let whom = CrashTarget::App(app);
-    Some(FaultActions {
-        disturbance: Disturbance::Kubelet(KubeletDisturbance::ContainersEnd {
-            whom,
-            after: values.span("after"),
-            at_once: false,
-        }),
-        repair: Some(Disturbance::Kubelet(KubeletDisturbance::ContainersLive(whom))),
-    })
+    Some(container_crash_loop_fault(CrashTarget::App(app), values.span("after"), false))
 }
 
-/// The fault in which a workload's newly started containers never listen.
 pub(super) static IMAGE_NEVER_READY: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "image-never-ready",
@@ -196,8 +177,15 @@ pub(super) static IMAGE_NEVER_READY: FaultEntry = FaultEntry {
 
 fn image_never_ready_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::App(app) = victim else { return None };
-    Some(FaultActions {
-        disturbance: Disturbance::Traffic(TrafficDisturbance::Deaf { app, is: true }),
-        repair: Some(Disturbance::Traffic(TrafficDisturbance::Deaf { app, is: false })),
-    })
+    let change = |is| Disturbance::Traffic(TrafficDisturbance::Deaf { app, is });
+    Some(FaultActions { disturbance: change(true), repair: Some(change(false)) })
+}
+
+/// Builds a fault in which the containers of `whom` exit `after` each start, until the fault ends. With `at_once`,
+/// containers that are already running are affected too.
+pub(super) fn container_crash_loop_fault(whom: CrashTarget, after: Span, at_once: bool) -> FaultActions {
+    FaultActions {
+        disturbance: Disturbance::Kubelet(KubeletDisturbance::ContainersEnd { whom, after, at_once }),
+        repair: Some(Disturbance::Kubelet(KubeletDisturbance::ContainersLive(whom))),
+    }
 }

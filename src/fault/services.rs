@@ -1,6 +1,7 @@
 //! Faults of shared services: admission webhooks, cluster DNS and the image registry.
 
 use super::entry::{FaultActions, FaultDuration, FaultEntry, FaultSet};
+use super::pods::container_crash_loop_fault;
 use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
@@ -8,7 +9,6 @@ use crate::world::components::kubelet::KubeletDisturbance;
 use crate::world::messages::disturbance::{CrashTarget, Disturbance, Registry};
 use crate::world::traffic::TrafficDisturbance;
 
-/// The fault in which all pods behind an admission webhook keep crashing.
 pub(super) static WEBHOOK_BACKEND_DOWN: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "webhook-backend-down",
@@ -35,15 +35,7 @@ pub(super) static WEBHOOK_BACKEND_DOWN: FaultEntry = FaultEntry {
 
 fn webhook_backend_down_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Backend(app) = victim else { return None };
-    let whom = CrashTarget::App(app);
-    Some(FaultActions {
-        disturbance: Disturbance::Kubelet(KubeletDisturbance::ContainersEnd {
-            whom,
-            after: Span::millis(300),
-            at_once: true,
-        }),
-        repair: Some(Disturbance::Kubelet(KubeletDisturbance::ContainersLive(whom))),
-    })
+    Some(container_crash_loop_fault(CrashTarget::App(app), Span::millis(300), true))
 }
 
 pub(super) static DNS_DOWN: FaultEntry = FaultEntry {

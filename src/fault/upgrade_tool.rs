@@ -37,7 +37,6 @@ fn orchestrator_crash_fault(_: &SettingValues, victim: ResolvedTarget) -> Option
     Some(FaultActions { disturbance: Disturbance::StopPlan, repair: Some(Disturbance::StartPlan) })
 }
 
-/// The fault in which cluster validation passes although the cluster is unhealthy.
 pub(super) static FALSE_HEALTH_REPORT: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "false-health",
