@@ -10,7 +10,7 @@ use rayon::prelude::*;
 use super::experiments::ExperimentScenario;
 use super::judge::MetricSamples;
 use super::public::{self, PUBLIC, PublishedCase, PublishedCaseError};
-use super::report::PublishedResult as PublicCaseResult;
+use super::report::PublishedResult;
 use super::row::Metrics;
 use super::{ExperimentConfig, pair_measured_and_simulated};
 use crate::base::Collect;
@@ -132,7 +132,7 @@ fn simulate_experiment_seed(
 
 /// Simulates the scenario of every published report, each with its own number of seeds, and compares the results with
 /// that report.
-pub(super) fn simulate_public_cases(work: FidelityOptions<'_>) -> Result<Vec<PublicCaseResult>, FidelityError> {
+pub(super) fn simulate_public_cases(work: FidelityOptions<'_>) -> Result<Vec<PublishedResult>, FidelityError> {
     let pool = thread_pool(work.jobs)?;
     let runs = |case: &PublishedCase| case.seeds * case.variants.len() as u64;
     let (total, done) = (PUBLIC.iter().map(|case| runs(case)).sum(), AtomicU64::new(0));
@@ -148,7 +148,7 @@ fn simulate_published_report(
     work: FidelityOptions<'_>,
     count_finished_run: &(dyn Fn() -> u64 + Sync),
     total: u64,
-) -> Result<PublicCaseResult, FidelityError> {
+) -> Result<PublishedResult, FidelityError> {
     let broken = |seed| {
         move |error: PublishedCaseError| match error {
             PublishedCaseError::Refused(why) => {
@@ -173,5 +173,5 @@ fn simulate_published_report(
     }
     let judged = (case.judge)(&samples);
     let (name, expected, source) = (case.name.to_owned(), case.expected.to_owned(), case.source.to_owned());
-    Ok(PublicCaseResult { name, expected, source, simulated: judged.simulated, asked: judged.why, fits: judged.fits })
+    Ok(PublishedResult { name, expected, source, simulated: judged.simulated, asked: judged.why, fits: judged.fits })
 }

@@ -30,7 +30,7 @@ use crate::strategy::rebalancing::ZoneRebalancer;
 use crate::strategy::runbook::Runbook;
 use crate::world::behaviour::etcd::of_kubernetes;
 use crate::world::ids::{AppId, PoolId};
-use crate::world::spec::{ClusterLayout, QuotaLimit, Spec};
+use crate::world::spec::{ClusterLayout, Spec};
 
 /// The parts of a scenario read from its table. Valid only if no error was reported.
 pub(super) struct ScenarioParts {
@@ -88,24 +88,6 @@ fn nodes_and_workloads_spec(
     }
 }
 
-/// Collects the keys that describe where pods may run.
-fn collect_parsed_layout<'k>(
-    cluster: &'k cluster::ParsedCluster,
-    pools: &'k [pool::ParsedPool],
-    apps: &'k [ParsedApp<'_>],
-    quotas: Vec<QuotaLimit>,
-) -> ParsedLayout<'k> {
-    ParsedLayout {
-        control_plane: &cluster.control_plane_options.node_group,
-        hides_control_plane: cluster.control_plane_options.is_hidden,
-        pools: pools.iter().map(|pool| &pool.nodes).collect_vec(),
-        apps: apps.iter().map(|app| &app.pods).collect_vec(),
-        quotas,
-        allows_pending_pods: cluster.allows_pending_pods,
-        controller_limits: cluster.control_plane_options.controller_limits,
-    }
-}
-
 /// Reads and validates all tables of a scenario. `name` is the name to use if it has no `name` key.
 pub(super) fn read_scenario_tables(
     root: &Table,
@@ -129,11 +111,8 @@ pub(super) fn read_scenario_tables(
     let traffic::ClientGroups { specs: groups, addressing } = traffic::read_client_groups(&mut ctx, &apps, &pools);
     let (webhooks, eviction_hooks) = webhook::read_webhooks(&mut ctx, &reader.optional("webhook"), &apps);
     let plane = ctx.resolve_control_plane_hosting(&mut cluster, &mut strategy);
-    let groups = IdVec::from_iter(groups);
     let mut spec = Spec { budgets, groups, webhooks, ..nodes_and_workloads_spec(&cluster, &pools, &apps, &limits) };
-    let quotas = layout::read_quotas(&mut ctx, &reader.optional("resource_quota"), &spec);
-    let mut layout =
-        layout::compile_cluster_layout(collect_parsed_layout(&cluster, &pools, &apps, quotas), &mut spec, problems);
+    let mut layout = ctx.read_cluster_layout(&mut reader, &cluster, &pools, &apps, &mut spec);
     layout.network = network::build_network_spec(&apps, addressing, problems);
     operators::add_operators_to_layout(&apps, eviction_hooks, &mut spec, &mut layout, problems);
     layout.subnets = layout::read_subnets(&mut ctx, &reader.optional("subnet"), &spec);
@@ -193,6 +172,27 @@ impl<'a> ReadContext<'a> {
             shutdown_grace: Span::ZERO,
             presets: BTreeSet::new(),
         }
+    }
+
+    /// Reads `[[resource_quota]]`, and resolves it together with all other keys that say where pods may run.
+    fn read_cluster_layout(
+        &mut self,
+        reader: &mut Reader<'_>,
+        cluster: &cluster::ParsedCluster,
+        pools: &[pool::ParsedPool],
+        apps: &[ParsedApp<'_>],
+        spec: &mut Spec,
+    ) -> ClusterLayout {
+        let parsed = ParsedLayout {
+            control_plane: &cluster.control_plane_options.node_group,
+            hides_control_plane: cluster.control_plane_options.is_hidden,
+            pools: pools.iter().map(|pool| &pool.nodes).collect_vec(),
+            apps: apps.iter().map(|app| &app.pods).collect_vec(),
+            quotas: layout::read_quotas(self, &reader.optional("resource_quota"), spec),
+            allows_pending_pods: cluster.allows_pending_pods,
+            controller_limits: cluster.control_plane_options.controller_limits,
+        };
+        layout::compile_cluster_layout(parsed, spec, self.problems)
     }
 
     /// Determines whether the control plane is managed, and the intermediate versions for the control plane and the

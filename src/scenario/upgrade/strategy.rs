@@ -15,7 +15,7 @@ use crate::strategy::checks::setting_checks::check_upgrade_settings;
 use crate::strategy::machinery::{Plan, PlanExecutor, toml};
 use crate::strategy::runbook::{RUNBOOK_COMMANDS_SETTING_KEY, RUNBOOK_STRATEGY};
 use crate::strategy::start::START;
-use crate::strategy::{Actor, MultiVersionUpgrade as Walk, own_plan};
+use crate::strategy::{Actor, MultiVersionUpgrade, own_plan};
 use crate::world::messages::reported::TargetVersions;
 
 /// A scenario's upgrade strategy and its settings.
@@ -71,7 +71,7 @@ impl SelectedStrategy {
 
     /// Wraps a simulated upgrade tool so that it runs once for each step of an upgrade across several minor versions.
     pub(crate) fn repeat_for_each_version(&self, actor: Box<dyn Actor>) -> Box<dyn Actor> {
-        if self.goals.is_empty() { actor } else { Box::new(Walk::new(actor, self.goals.clone())) }
+        if self.goals.is_empty() { actor } else { Box::new(MultiVersionUpgrade::new(actor, self.goals.clone())) }
     }
 }
 

@@ -10,7 +10,7 @@ use super::network_records::{
 };
 use super::parsed::{ParsedApp, ParsedWorkloadNetwork};
 use crate::base::Id;
-use crate::config::{Diagnostic, Diagnostics, InputLocation as Location, Item, Reader, code};
+use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, Reader, code};
 use crate::scenario::context::ReadContext;
 use crate::scenario::settings::section::{TableDefinition, TableValues, find_name_index_or_report};
 use crate::world::ids::{AppId, GroupId};
@@ -181,7 +181,7 @@ fn resolve_l2_announcement(
     problems: &Diagnostics,
 ) -> Option<L2Announcement> {
     let ParsedWorkloadNetwork { announcement, announcement_item, speaker: item, .. } = &app.network;
-    let report = |place: Location, message: String, help: &str| {
+    let report = |place: InputLocation, message: String, help: &str| {
         problems.report(Diagnostic::error(code::VALUE, message, place).help(help));
     };
     if announcement.is_none() && item.is_given() {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::network::ClientAddressingItems;
 use super::parsed::ParsedApp;
 use super::traffic_records::{CLIENT_GROUP_TABLE, REQUEST_RATE_WAVE_TABLE};
-use crate::base::{Collect, Id, Ratio};
+use crate::base::{Collect, Id, IdVec, Ratio};
 use crate::config::printed::printed_key;
 use crate::config::quantity::is_label;
 use crate::config::{Diagnostic, Diagnostics, Item, Reader, SettingValues, code};
@@ -19,7 +19,7 @@ use crate::world::spec::{
 };
 
 pub(crate) struct ClientGroups {
-    pub(crate) specs: Vec<ClientGroupSpec>,
+    pub(crate) specs: IdVec<GroupId, ClientGroupSpec>,
     /// The DNS query and address cache settings of the groups of simulated clients that have them.
     pub(crate) addressing: BTreeMap<GroupId, ClientAddressing>,
 }
@@ -30,7 +30,7 @@ pub(crate) fn read_client_groups(
     apps: &[ParsedApp<'_>],
     pools: &[ParsedPool],
 ) -> ClientGroups {
-    let mut groups = ClientGroups { specs: Vec::new(), addressing: BTreeMap::new() };
+    let mut groups = ClientGroups { specs: IdVec::new(), addressing: BTreeMap::new() };
     let ids =
         &apps.iter().enumerate().map(|(index, app)| (app.spec.name.as_str(), AppId::from_index(index))).collect_map();
     for (index, app) in apps.iter().enumerate() {
@@ -46,9 +46,9 @@ pub(crate) fn read_client_groups(
             let known = ClientGroupReadContext { app: AppId::from_index(index), apps, app_ids_by_name: ids, pools };
             let addressing = ClientAddressingItems::take_from_client_table(&mut reader);
             let group = read_client_group(ctx, key.name.clone(), reader, &known);
-            let id = GroupId::from_index(groups.specs.len());
-            groups.addressing.extend(addressing.parse_addressing(ctx, &group).map(|addressing| (id, addressing)));
-            groups.specs.push(group);
+            let addressing = addressing.parse_addressing(ctx, &group);
+            let id = groups.specs.push(group);
+            groups.addressing.extend(addressing.map(|addressing| (id, addressing)));
         }
     }
     groups
