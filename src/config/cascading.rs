@@ -18,13 +18,14 @@ impl Diagnostics {
     /// Removes duplicate diagnostics, and errors that may only be consequences of other errors.
     pub fn drop_followers(&self, root: &Table) {
         let mut reported = self.reported.borrow_mut();
-        let of_one_value = std::mem::take(&mut reported.malformed_value_indexes);
+        let malformed_indexes = std::mem::take(&mut reported.malformed_value_indexes);
         let problems = &mut reported.problems;
-        // Only errors about conflicting values can follow from another error. The rest concern one value, key or name.
+        // Only an error about conflicting values can be caused by another error. A malformed value is an error of its
+        // own.
         let may_follow = |(at, problem): (usize, &Diagnostic)| {
             problem.code == code::VALUE
                 && problem.severity == Severity::Error
-                && of_one_value.binary_search(&at).is_err()
+                && malformed_indexes.binary_search(&at).is_err()
         };
         let may_follow = problems.iter().enumerate().map(may_follow).collect_vec();
         let parts = if may_follow.contains(&true) { toml_sections_by_location(root) } else { BTreeMap::new() };
@@ -36,11 +37,11 @@ impl Diagnostics {
         let follows = |place: &InputLocation| {
             mistakes.contains(place) || parts.get(place).is_some_and(|part| broken.contains(part))
         };
-        let mut told = BTreeSet::new();
+        let mut seen = BTreeSet::new();
         let mut may_follow = may_follow.into_iter();
         problems.retain(|problem| {
             let follows = may_follow.next() == Some(true) && follows(&problem.place);
-            !follows && told.insert((problem.place, problem.message.clone()))
+            !follows && seen.insert((problem.place, problem.message.clone()))
         });
     }
 }
@@ -62,20 +63,20 @@ fn map_locations_to_toml_section(
     section_by_location: &mut BTreeMap<InputLocation, TomlSectionIndexes>,
 ) {
     section_by_location.insert(value.place, section);
-    // A scalar value belongs to the same section of the TOML file as its enclosing table.
-    let below = |index, value: &Value| {
+    // A nested table or array starts its own section of the file. A scalar stays in that of the enclosing table.
+    let section_of_child = |index, value: &Value| {
         let is_nested = matches!(value.kind, ValueKind::Table(_) | ValueKind::Array(_));
         if is_nested { (section.0, section.1.or(Some(index))) } else { section }
     };
     if let ValueKind::Array(items) = &value.kind {
         for (index, item) in items.iter().enumerate() {
-            map_locations_to_toml_section(item, below(index, item), section_by_location);
+            map_locations_to_toml_section(item, section_of_child(index, item), section_by_location);
         }
     }
     if let ValueKind::Table(table) = &value.kind {
         section_by_location.insert(table.place, section);
         for (index, (key, value)) in table.entries.iter().enumerate() {
-            let section = below(index, value);
+            let section = section_of_child(index, value);
             section_by_location.insert(key.place, section);
             map_locations_to_toml_section(value, section, section_by_location);
         }

@@ -48,9 +48,9 @@ pub enum Severity {
 /// A location in the input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum InputLocation {
-    /// A byte range of a source.
+    /// A byte range within one input text.
     At(SourceId, TextSpan),
-    /// An entire source, such as a file that cannot be read.
+    /// A whole input text, such as a file that cannot be read.
     Whole(SourceId),
     /// No location, as for a default value.
     Nowhere,
@@ -169,7 +169,6 @@ impl Diagnostics {
         self.reported.borrow_mut().problems.retain(keep);
     }
 
-    /// Adds `count` to the number of diagnostics that were counted but not stored.
     pub(super) fn add_to_omitted_count(&self, count: usize) {
         self.omitted_count.set(self.omitted_count.get().saturating_add(count));
     }
@@ -181,7 +180,7 @@ impl Diagnostics {
 
     /// Returns whether any diagnostic is an error.
     pub fn has_errors(&self) -> bool {
-        // Count diagnostics that were dropped at the storage limit as errors, because they may have been errors.
+        // Diagnostics beyond the storage limit are only counted. Their severity is unknown, so treat them as errors.
         self.omitted_count.get() > 0
             || self.reported.borrow().problems.iter().any(|problem| problem.severity == Severity::Error)
     }

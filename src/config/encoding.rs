@@ -18,7 +18,7 @@ fn utf16_is_big_endian(bytes: &[u8]) -> Option<bool> {
     match bytes {
         [0xff, 0xfe, ..] => Some(false),
         [0xfe, 0xff, ..] => Some(true),
-        // No byte order mark: files normally start with ASCII, so in UTF-16 every second byte is zero.
+        // Without a byte order mark, assume that the text starts with ASCII. In UTF-16, every second byte is then zero.
         [0, first, 0, second, ..] if *first != 0 && *second != 0 => Some(true),
         [first, 0, second, 0, ..] if *first != 0 && *second != 0 => Some(false),
         _ => None,

@@ -27,7 +27,6 @@ pub(crate) fn shell_quote(text: &str) -> String {
     }
 }
 
-/// Appends `c`, escaping it as [`escaped`] does.
 pub(super) fn push_escaped_char(output: &mut String, c: char) {
     if is_unsafe(c) { output.extend(c.escape_default()) } else { output.push(c) }
 }

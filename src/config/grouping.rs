@@ -27,22 +27,23 @@ pub(super) fn group_similar_problems(problems: Vec<Diagnostic>) -> Vec<Diagnosti
     groups
 }
 
-/// Normalizes a message for grouping: masks the second segment of each key path, and removes quoted values and digits.
+/// Reduces a message to a pattern that is equal for the same mistake in different tables. `app.web.grace` becomes
+/// `app.*.grace`, and quoted values and digits are removed.
 fn mask_toml_keys_in_diagnostic(message: &str) -> String {
-    let mut shape = String::new();
+    let mut pattern = String::new();
     for (index, piece) in message.split('`').enumerate() {
         match (index % 2, piece.split_once(['.', '['])) {
             (1, Some((first, rest))) => {
                 let after = rest.find(['.']).map_or("", |end| &rest[end..]);
-                shape.push_str(&format!("`{first}.*{after}`"));
+                pattern.push_str(&format!("`{first}.*{after}`"));
             }
-            (1, None) => shape.push_str(&format!("`{piece}`")),
-            (_, _) => shape.push_str(piece),
+            (1, None) => pattern.push_str(&format!("`{piece}`")),
+            (_, _) => pattern.push_str(piece),
         }
     }
-    // Text in double quotes is a user's value, so drop it before diagnostics are compared for grouping.
-    let outside = shape.split('"').step_by(2).collect_vec().join("\"");
-    outside.chars().filter(|c| !c.is_ascii_digit()).collect()
+    // Text in double quotes is a value from the input, which differs between otherwise equal messages.
+    let without_values = pattern.split('"').step_by(2).collect_vec().join("\"");
+    without_values.chars().filter(|c| !c.is_ascii_digit()).collect()
 }
 
 #[cfg(test)]

@@ -136,7 +136,7 @@ impl<'a> Item<'a> {
             || format!("a whole number from {least} to {most} ({unit}), or a quantity such as {}", of.examples());
         let number = match &self.value?.kind {
             ValueKind::Integer(number) => u64::try_from(*number).ok(),
-            // A float is a number of cores, as in Kubernetes, where `cpu: 0.5` is half a core.
+            // A TOML float is a number of CPU cores, as in Kubernetes, where `cpu: 0.5` is half a core.
             ValueKind::Float(cores) if of == Resource::Cpu => of.read(&cores.to_string()),
             ValueKind::String(text) => of.read(text),
             _ => return self.report_wrong_type(&wanted()),
@@ -311,7 +311,7 @@ impl<'a> Item<'a> {
 
     fn read_lognormal_dist(&self) -> Option<Dist> {
         let mut reader = self.table()?;
-        // The median must be positive, because the distribution uses its logarithm.
+        // The median of a log-normal distribution must be positive, because its logarithm is used.
         let median = reader.required("median").span_within(Span::nanos(1)..=quantity::MAX_DURATION);
         let p99 = reader.required("p99").span();
         reader.finish();

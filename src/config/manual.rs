@@ -158,7 +158,7 @@ pub fn resolved(values: &SettingValues) -> Vec<String> {
     values.settings_with_values().map(line).collect_vec()
 }
 
-/// Appends a wrapped, indented paragraph. An empty paragraph produces blank space.
+/// Appends a wrapped, indented paragraph. An empty paragraph gives one blank line.
 fn push_wrapped_paragraph(text: &mut String, indent: usize, width: usize, paragraph: &str) {
     if paragraph.is_empty() {
         text.push('\n');

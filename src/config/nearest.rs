@@ -19,7 +19,7 @@ pub fn nearest<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) ->
         if longer > MAX_MISSPELLED_NAME_LEN || length.abs_diff(candidate_length) > allowed {
             return None;
         }
-        // Require fewer edits than the longer name has characters, or any single letter would be suggested for any
+        // Require fewer edits than the longer name has characters. Otherwise all one-letter names would match each
         // other.
         Some(strsim::osa_distance(&wanted, &to_lowercase_snake_case(candidate)))
             .filter(|edits| *edits <= allowed && *edits < longer)

@@ -75,7 +75,6 @@ impl<'a> TomlNestingScanner<'a> {
         self.header_depth + self.open_levels.len() + self.key_dot_count
     }
 
-    /// Consumes one token and returns its start offset.
     fn next_token(&mut self) -> Option<usize> {
         let at = self.offset;
         let byte = *self.bytes.get(at)?;
@@ -159,7 +158,8 @@ impl<'a> TomlNestingScanner<'a> {
                     self.offset += 2;
                 } else if self.bytes[self.offset..].starts_with(&[quote, quote, quote]) {
                     self.offset += 3;
-                    // TOML allows up to two extra quotes before the closing three.
+                    // A TOML multi-line string may end with up to five quotes, the first two of which are part of its
+                    // text.
                     for _ in 0..2 {
                         self.offset += usize::from(self.bytes.get(self.offset) == Some(&quote));
                     }

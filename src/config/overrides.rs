@@ -99,7 +99,8 @@ impl Override {
                 return Ok(());
             }
             if !matches!(slot.kind, ValueKind::Table(_)) {
-                // Replace a scalar form of the setting, such as `pdb = "none"`, with a table.
+                // The path continues below a value that is not a table, such as `pdb = "none"`, so replace that value
+                // with a table.
                 *slot = Value { kind: ValueKind::Table(Table::empty(segment.key.place)), place: segment.key.place };
             }
             let ValueKind::Table(within) = &mut slot.kind else { return Ok(()) };
@@ -171,14 +172,14 @@ fn entry_index_or_insert_table(table: &mut Table, key: &Key) -> usize {
 fn remove_mutually_exclusive_keys(table: &mut Table, path: &[&str], exclusive_key_groups: &[&[&str]]) {
     let Some((last, parents)) = path.split_last() else { return };
     for group in exclusive_key_groups {
-        // Check whether the key being set is in this group of mutually exclusive keys, which share their parent tables.
-        let belongs = group.iter().any(|member| {
+        // A member of the group matches if it equals the end of `path`, as `pdb.min_available` does for any workload.
+        let is_in_group = group.iter().any(|member| {
             let mut steps = member.rsplit('.');
             steps.next() == Some(last)
                 && steps.zip(parents.iter().rev()).all(|(step, parent)| step == *parent)
                 && member.matches('.').count() <= parents.len()
         });
-        if belongs {
+        if is_in_group {
             let sibling = |name: &str| group.iter().any(|member| member.rsplit('.').next() == Some(name));
             table.entries.retain(|(key, _)| key.name == *last || !sibling(&key.name));
         }
@@ -236,7 +237,8 @@ fn bare_word_at(sources: &Sources, id: SourceId, byte_offset: usize) -> Option<V
     }
     let problems = Diagnostics::new();
     let is_toml = parse_value(sources, id, byte_offset, &problems).is_some();
-    // A valid TOML number that rollproof rejects, such as `nan`, must not be reinterpreted as a string.
+    // Only a syntax error makes the text a bare word. `nan` is valid TOML that rollproof rejects, and must stay an
+    // error.
     if is_toml || problems.sorted().iter().any(|problem| problem.code != code::SYNTAX) {
         return None;
     }
@@ -368,7 +370,7 @@ mod tests {
             app_toml_line_after_overrides(&["app.web.x.max_unavailable=1", "app.web.x.min_available=1"])
                 .contains("x = { max_unavailable = 1, min_")
         );
-        // Setting a key nested in one of several mutually exclusive keys also removes the others.
+        // Setting `boot.lognormal.median` removes `boot.fixed`, because `fixed` and `lognormal` are mutually exclusive.
         let boot = app_toml_line_after_overrides(&["app.web.boot.fixed='1s'", "app.web.boot.lognormal.median='1s'"]);
         assert!(boot.contains("boot = { lognormal = { median = \"1s\" } }"), "{boot}");
     }

@@ -51,7 +51,7 @@ fn is_table(value: &Value) -> bool {
     matches!(value.kind, ValueKind::Table(_))
 }
 
-/// Whether a string is whole lines that a multi-line literal string can hold unchanged, such as a runbook.
+/// Whether `text` ends with a newline and can be written between `'''` quotes without any escaping.
 fn fits_multiline_literal_string(text: &str) -> bool {
     text.ends_with('\n') && !text.contains("'''") && text.chars().all(|c| matches!(c, '\n' | '\t') || !is_unsafe(c))
 }
@@ -73,7 +73,7 @@ fn push_toml_section(text: &mut String, path: &[&str], table: &Table) {
         inner.push(&key.name);
         match &value.kind {
             ValueKind::Table(table) => {
-                // Omit the header of a table that contains only sub-tables with their own headers.
+                // A table needs no `[header]` line if it contains only sub-tables that get their own.
                 if table.entries.is_empty()
                     || table.entries.iter().any(|(_, value)| !needs_toml_section_header(value, inner.len()))
                 {
@@ -138,7 +138,8 @@ fn push_toml_value(text: &mut String, value: &Value) {
             let _ = write!(text, "{number}");
         }
         ValueKind::Float(number) => {
-            // `Debug` prints the shortest digits that round-trip, and always includes a decimal point or an exponent.
+            // The `Debug` format of a float has the shortest digits that round-trip, and a `.` or an exponent, as TOML
+            // requires.
             let _ = write!(text, "{number:?}");
         }
         ValueKind::Bool(flag) => text.push_str(if *flag { "true" } else { "false" }),
@@ -168,14 +169,14 @@ fn push_toml_value(text: &mut String, value: &Value) {
 fn push_toml_string(text: &mut String, string: &str) {
     text.push('"');
     for c in string.chars() {
-        let mut safe = String::new();
-        push_escaped_char(&mut safe, c);
+        let mut escaped_char = String::new();
+        push_escaped_char(&mut escaped_char, c);
         match c {
             '"' => text.push_str("\\\""),
             '\\' => text.push_str("\\\\"),
-            '\n' | '\t' | '\r' => text.push_str(&safe),
-            // Convert Rust's `\u{..}` escape to TOML's eight-digit `\U` form.
-            _ if safe.starts_with("\\u") => {
+            '\n' | '\t' | '\r' => text.push_str(&escaped_char),
+            // TOML has no `\u{..}` escape, so write the character in the eight-digit `\U` form.
+            _ if escaped_char.starts_with("\\u") => {
                 let _ = write!(text, "\\U{:08X}", u32::from(c));
             }
             _ => text.push(c),

@@ -47,8 +47,8 @@ pub struct Reader<'a> {
     table: &'a Table,
     path: String,
     known_keys: Vec<&'static str>,
-    /// Groups of alternative required keys that were all absent. They are reported at the end, unless an unknown key
-    /// turns out to be a misspelling of one of them.
+    /// The required keys that were absent. Each inner list holds alternatives, of which one was required. `finish`
+    /// reports them, unless an unknown key turns out to be a misspelling of one.
     missing_key_groups: Vec<Vec<&'static str>>,
     problems: &'a Diagnostics,
     finished: bool,
@@ -215,7 +215,7 @@ impl<'a> Reader<'a> {
 
 impl Drop for Reader<'_> {
     fn drop(&mut self) {
-        // Without `finish`, unknown keys would be silently accepted. That is a bug in the caller, not in the input.
+        // Dropping a `Reader` without calling `finish` is a bug, because unknown keys would go unreported.
         debug_assert!(
             self.finished || std::thread::panicking(),
             "table `{}` was read without a call to `Reader::finish`",

@@ -174,26 +174,27 @@ impl SourceLineExcerpt {
         let start = floor_char_boundary(&source.text, span.start);
         let line_start = source.text[..start].rfind('\n').map_or(0, |newline| newline + 1);
         let line_end = source.text[start..].find('\n').map_or(source.text.len(), |length| start + length);
-        // Skip the parts of the line that are far from the underlined range, since they would be truncated anyway.
+        // Cut off the text that is far from the underlined range. It would not fit on the screen anyway.
         let line_start =
             line_start.max(floor_char_boundary(&source.text, start.saturating_sub(SOURCE_EXCERPT_CONTEXT_BYTES)));
         let line_end = line_end.min(floor_char_boundary(&source.text, start + SOURCE_EXCERPT_CONTEXT_BYTES));
         let line = source.text[line_start..line_end].trim_end_matches('\r');
         let (from, to) = (start - line_start, span.end.saturating_sub(line_start));
-        // Compute each character's printed form, to choose the visible range and position the underline.
-        let mut cells: Vec<(usize, String)> = Vec::new();
+        // An escaped character or a tab takes several columns, so keep each character's byte offset with its printed
+        // form.
+        let mut printed_chars: Vec<(usize, String)> = Vec::new();
         let mut indenting = true;
         for (at, c) in line.char_indices() {
-            let mut cell = String::new();
+            let mut printed = String::new();
             indenting &= c == '\t' || c == ' ';
             if indenting && c == '\t' {
-                cell.push_str("    ")
+                printed.push_str("    ")
             } else {
-                push_escaped_char(&mut cell, c)
+                push_escaped_char(&mut printed, c)
             }
-            cells.push((at, cell));
+            printed_chars.push((at, printed));
         }
-        truncate_line_around_range(&cells, from, to)
+        truncate_line_around_range(&printed_chars, from, to)
     }
 }
 

@@ -242,7 +242,7 @@ impl CatalogEntry {
         let snake = |key: &str| {
             !key.is_empty() && key.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'_')
         };
-        // Validate each dot-separated part of the name separately, because names such as `kops-1.15` contain versions.
+        // A name such as `kops-1.15` contains a dot, so check that each part between dots is a DNS label.
         if !self.name.split('.').all(quantity::is_label) {
             mistakes.push(format!("`{}` is not a valid name", self.name));
         }

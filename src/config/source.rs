@@ -30,7 +30,7 @@ impl TextSpan {
 
 /// Returns the last character boundary at or before byte `at`.
 pub(super) fn floor_char_boundary(text: &str, at: usize) -> usize {
-    // A UTF-8 character has at most four bytes, so this checks at most four offsets.
+    // This search is short: a UTF-8 character has at most four bytes, so a boundary is at most three bytes back.
     (0..=at.min(text.len())).rev().find(|&at| text.is_char_boundary(at)).unwrap_or(0)
 }
 
@@ -52,7 +52,7 @@ impl Source {
     }
 }
 
-/// The zero-based index of a source in `Sources`.
+/// The zero-based index of an input text, such as a file or a `--set` argument, in `Sources`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SourceId(pub u32);
 
@@ -141,9 +141,9 @@ fn file_too_large_message() -> String {
 
 /// Reads a regular file of at most [`MAX_BYTES`], or returns an error message.
 fn read_file_with_size_limit(path: &Path) -> Result<Vec<u8>, String> {
-    let because = |error: std::io::Error| format!("cannot read the file: {}", escaped(&error.to_string()));
+    let describe_error = |error: std::io::Error| format!("cannot read the file: {}", escaped(&error.to_string()));
     // Check the file type before opening, because opening a FIFO blocks until it has a writer.
-    let metadata = fs::metadata(path).map_err(because)?;
+    let metadata = fs::metadata(path).map_err(describe_error)?;
     if !metadata.is_file() {
         return Err("not a regular file".to_owned());
     }
@@ -151,10 +151,9 @@ fn read_file_with_size_limit(path: &Path) -> Result<Vec<u8>, String> {
         return Err(file_too_large_message());
     }
     let mut bytes = Vec::new();
-    // Limit the number of bytes read, whatever size the metadata gave: the file may have grown, or may report a size of
-    // zero, as in /proc.
-    File::open(path).map_err(because)?.take(MAX_BYTES + 1).read_to_end(&mut bytes).map_err(because)?;
-    // The file size limit is not checked here, because `Sources::add_bytes` rejects contents that exceed it.
+    // Do not trust the size in the metadata: the file may have grown, and files in /proc report a size of zero.
+    File::open(path).map_err(describe_error)?.take(MAX_BYTES + 1).read_to_end(&mut bytes).map_err(describe_error)?;
+    // `bytes` may exceed `MAX_BYTES` by one. `Sources::add_bytes` reports that.
     Ok(bytes)
 }
 

@@ -93,9 +93,9 @@ impl SyntaxErrors {
 
     /// Reports the syntax errors, except those that are consequences of earlier ones.
     pub(super) fn report_root_causes(&self, id: SourceId, offset: isize, problems: &Diagnostics) {
-        // An unclosed bracket causes all errors between it and the point where the parser gave up.
+        // Find the unclosed brackets. Each is the cause of all errors from there to the point where the parser gave up.
         let unclosed = self.errors.iter().filter(|error| error.label.is_some() && error.breaks_structure);
-        let swallowed = unclosed
+        let unclosed_ranges = unclosed
             .filter_map(|error| error.label.as_ref().map(|(gave_up, _)| (error.range.clone(), gave_up.end)))
             .collect_vec();
         problems.add_to_omitted_count(self.omitted_count);
@@ -105,8 +105,8 @@ impl SyntaxErrors {
                 problems.record_broken_syntax_from(id, error.range.start.saturating_add_signed(offset));
             }
             let start = error.range.start;
-            let follower = swallowed.iter().any(|(open, end)| start > open.start && start <= *end);
-            if follower || last.is_some_and(|last| last.is_likely_cause_of(error)) {
+            let is_consequence = unclosed_ranges.iter().any(|(open, end)| start > open.start && start <= *end);
+            if is_consequence || last.is_some_and(|last| last.is_likely_cause_of(error)) {
                 continue;
             }
             last = Some(error);
@@ -123,8 +123,8 @@ impl SyntaxErrors {
 
 impl SyntaxError {
     fn from_parser_error(text: &str, error: &Error, open_bracket_offset: Option<usize>) -> SyntaxError {
-        // The fallback range is never used. The TOML parser omits the span only for an overlong key path, and such
-        // paths are rejected before parsing.
+        // The TOML parser omits the span only for an overlong key path, which is rejected earlier, so the default is
+        // unused.
         let range = error.span().unwrap_or(text.len()..text.len());
         let start = floor_char_boundary(text, range.start);
         let range = start..floor_char_boundary(text, range.end).max(start);
@@ -177,7 +177,8 @@ impl SyntaxError {
                 truncate_with_ellipsis(written)
             );
         } else if self.message.starts_with("invalid ") && is_unquoted_word(written) {
-            // Reword the error: the TOML parser guesses a type from the first letter, so it takes `three` for `true`.
+            // The TOML parser guesses a type from the first letter and takes `three` for `true`, so replace its
+            // message.
             self.breaks_structure = false;
             self.clarify_unquoted_value_error(written);
         } else if self.message.starts_with("invalid float") || self.message.starts_with("invalid integer") {
@@ -209,7 +210,6 @@ impl SyntaxError {
         }
     }
 
-    /// Sets the message and help for an unquoted value that is not a number or a boolean.
     fn clarify_unquoted_value_error(&mut self, source_text: &str) {
         let plain = source_text.trim_matches(TYPOGRAPHIC_QUOTES);
         let shown = truncate_with_ellipsis(source_text);
@@ -239,7 +239,7 @@ impl SyntaxError {
             self.message = "control character in a string".to_owned();
             self.help = Some("write the control character as an escape sequence, such as \"\\u001b\"".to_owned());
         } else if !matches!(mark, "\"" | "'") {
-            // Not a missing closing quote: keep the TOML parser's own error message.
+            // The error is not about a missing closing quote, so keep the TOML parser's message.
         } else if self.breaks_structure {
             self.message = format!("unterminated string: the closing `{}` is missing", mark.repeat(3));
         } else if last_line(before).contains(mark) {
@@ -271,8 +271,8 @@ impl SyntaxError {
     }
 }
 
-/// Returns the text with every line that has a key but no value blanked out, because the parser stops at such lines.
-/// Keeps only those lines' errors in `errors`; parsing again finds the others. Returns `None` if there is no such line.
+/// The TOML parser stops at a line that has a key but no value. Returns the text with such lines blanked out, or `None`
+/// if there are none. Keeps only their errors in `errors`, because parsing the result finds the others again.
 pub(super) fn blank_out_valueless_toml_keys(text: &str, errors: &mut Vec<Error>) -> Option<String> {
     let valueless = errors.iter().filter(|error| error.message().starts_with("key with no value"));
     let mut places = valueless.filter_map(Error::span).map(|span| span.start).collect_vec();
@@ -302,7 +302,6 @@ const TYPOGRAPHIC_QUOTES: [char; 8] =
 /// A placeholder key, unlikely in real input, that temporarily replaces a duplicate key.
 const PLACEHOLDER_TOML_KEY: &str = "\"\\u0000\"";
 
-/// Decodes a TOML key as written, resolving quotes and escapes.
 pub(super) fn decode_toml_key(raw_key: &str) -> Option<String> {
     let line = format!("{raw_key} = 0");
     let (tree, errors) = DeTable::parse_recoverable(&line);
@@ -346,7 +345,6 @@ fn is_unquoted_word(text: &str) -> bool {
     text.starts_with(|c: char| c.is_alphabetic()) && !text.contains(['"', '\''])
 }
 
-/// Formats `text` as a TOML string, for help messages.
 fn toml_string_literal(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }

@@ -14,7 +14,7 @@ use crate::base::{Collect, DynSort};
 /// cluster.
 pub const MAX_VALUES: usize = 2_000_000;
 
-/// Parses a whole source. Reports any errors, and returns whatever could be parsed despite them.
+/// Parses the input text `id` as TOML. Reports any errors, and returns whatever could be parsed despite them.
 pub fn parse(sources: &Sources, id: SourceId, problems: &Diagnostics) -> Table {
     let text = sources.text(id);
     let empty = Table::empty(InputLocation::At(id, TextSpan::default()));
@@ -43,7 +43,7 @@ pub fn parse(sources: &Sources, id: SourceId, problems: &Diagnostics) -> Table {
 /// invalid.
 pub(super) fn parse_value(sources: &Sources, id: SourceId, offset: usize, problems: &Diagnostics) -> Option<Value> {
     let text = sources.text(id).get(offset..)?;
-    // Prepend a dummy key, so that the value is parsed by the same rules as in a file.
+    // Parse the value as the TOML line `v=VALUE`, so that the same rules apply as in a file.
     let prefix = "v=";
     let line = format!("{prefix}{text}");
     let shift = offset as isize - prefix.len() as isize;
@@ -135,8 +135,8 @@ impl TomlConverter<'_> {
                 place,
             )
         } else if depth > 2 * nesting::MAX_DEPTH {
-            // Stop recursing to avoid a stack overflow: the parser's error recovery can nest more deeply than the
-            // initial depth scan counted.
+            // The parser's error recovery can nest deeper than the limit that was checked before parsing. Stop here, to
+            // avoid a stack overflow.
             self.problems.record_broken_syntax_from(self.id, 0);
             self.report_invalid(
                 code::TOO_MUCH,
@@ -145,7 +145,8 @@ impl TomlConverter<'_> {
             )
         } else {
             match parsed.into_inner() {
-                // A structural error inside the array may have merged or dropped elements.
+                // Discard an array that contains a syntax error, because the parser may have merged or dropped its
+                // elements.
                 DeValue::Array(_) if self.syntax.has_structural_error_in(&range) => ValueKind::Invalid,
                 DeValue::Array(items) => {
                     ValueKind::Array(items.into_iter().map(|item| self.convert_value(item, depth + 1)).collect_vec())

@@ -7,8 +7,8 @@ use crate::base::Collect;
 
 const WILDCARD_CHAR: char = '*';
 
-/// The concrete paths that `path` stands for in `root`. Everything up to the last wildcard must exist; the override
-/// creates the rest as usual.
+/// Returns the paths in `root` that the wildcards in `path` match. The keys up to the last wildcard must exist. Later
+/// keys need not, because setting the value creates them.
 pub(super) fn expand_wildcard_path(
     path: &[OverridePathSegment],
     root: &Table,

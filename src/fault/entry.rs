@@ -70,8 +70,8 @@ pub struct FaultEntry {
 /// Named sets of fault kinds, as accepted by `rollproof prove --kinds`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FaultSet {
-    /// The few single-target, recoverable fault kinds that `rollproof prove` also injects in pairs. A subset of
-    /// `independent`.
+    /// The few fault kinds of `Independent` that `rollproof prove` also injects two at a time. Each has a single target
+    /// and is recoverable.
     Core,
     /// Fault kinds that affect one node, process, link, disk or pod for a limited time.
     Independent,

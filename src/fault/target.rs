@@ -1,4 +1,4 @@
-//! Fault targets: parsing labels and roles, and the objects that they resolve to.
+//! Fault targets: parses names such as `workers-2` or `etcd-leader`, and defines the objects that they resolve to.
 
 use std::fmt;
 
@@ -44,7 +44,7 @@ pub enum FaultTargetKind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum FaultTarget {
-    /// The control-plane node in this position at injection time, or its processes.
+    /// The control-plane node with this index, or its processes. After a replacement, this means the new node.
     Master(MasterId),
     /// The node at a given position in a node pool at injection time.
     Machine {

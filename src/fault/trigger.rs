@@ -15,9 +15,10 @@ pub use self::{UnknownUpgradeStep as UnknownMoment, UpgradeUnitRef as PlanUnit};
 pub enum Trigger {
     /// At this simulated time.
     At(Time),
-    /// At `offset` after `unit` first enters the upgrade phase `phase`.
+    /// `offset` after a node, a node pool, the control plane or the cluster (`unit`) first enters the upgrade phase
+    /// `phase`.
     Phase {
-        /// The node, node pool, control plane or cluster to watch.
+        /// The node, node pool, control plane or cluster whose upgrade triggers the fault.
         unit: UpgradeUnitRef,
         /// The upgrade phase that triggers the fault.
         phase: StepPhase,
@@ -50,7 +51,7 @@ pub enum UpgradeUnitRef {
     Cluster,
 }
 
-/// The error for a fault trigger that does not name a valid upgrade step as `unit:phase`, such as `master-2:draining`.
+/// The error for a fault trigger that is not a valid node or node group and upgrade phase, such as `master-2:draining`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{what}")]
 pub struct UnknownUpgradeStep {
@@ -61,10 +62,10 @@ pub struct UnknownUpgradeStep {
 }
 
 impl Trigger {
-    /// Parses a `unit:phase` trigger, such as `master-2:transition`.
+    /// Parses a trigger that names a node or node group and an upgrade phase, such as `master-2:transition`.
     ///
     /// # Errors
-    /// Returns an error with a suggestion if the unit or the phase does not exist.
+    /// Returns an error with a suggestion if the node, node group or phase does not exist.
     pub fn phase(text: &str, offset: Span, spec: &Spec) -> Result<Trigger, UnknownUpgradeStep> {
         let Some((unit, phase)) = text.split_once(':') else {
             return Err(UnknownUpgradeStep {

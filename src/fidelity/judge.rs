@@ -70,8 +70,8 @@ pub struct MetricSamples {
     pub aspect: MetricCategory,
     /// The model parameter that was calibrated from this metric, if any. Such a metric is not tested.
     pub fitted: Option<&'static str>,
-    /// The measured duration in seconds of the experiment's action, such as a drain. It is set only if it affects how
-    /// wide this metric's simulated interquartile range may be.
+    /// The measured duration in seconds of the whole operation, such as a drain. It is set only for metrics that give
+    /// the time of a lost request, whose simulated values may vary by about that much.
     pub act: Option<f64>,
     /// Measured values, in input order.
     pub measured: Vec<MeasuredValue>,
@@ -80,7 +80,8 @@ pub struct MetricSamples {
 }
 
 impl MetricSamples {
-    /// Returns the values measured on a lightly loaded host, or none if the metric was used to calibrate the model.
+    /// Returns the measured values to test: those from a host that was not overloaded. Returns nothing if the metric
+    /// was used to calibrate the model.
     fn measurements_to_compare(&self) -> impl Iterator<Item = &MeasuredValue> {
         self.measured.iter().filter(|value| value.judged && self.fitted.is_none())
     }
@@ -202,9 +203,9 @@ fn test_interval_coverage(
     share: Ratio,
 ) -> Option<Coverage> {
     let repetitions = samples.iter().flat_map(|sample| &sample.measured).map(|value| value.repetition + 1).max()?;
-    // For each real-cluster run, record whether each measured value is in the simulated interval. One list is exact,
-    // and the other allows for the measurement resolution.
-    let mut placed = vec![(Vec::new(), Vec::new()); repetitions];
+    // For each real-cluster run, two lists say whether each measured value is in the simulated interval: the first
+    // exactly, the second within the measurement resolution.
+    let mut placements = vec![(Vec::new(), Vec::new()); repetitions];
     for sample in samples.iter().filter(|sample| aspect.is_none_or(|aspect| sample.aspect == aspect)) {
         let mut simulated = sample.simulated.iter().map(|value| to_sortable_thousandths(*value)).collect_vec();
         simulated.sort_unstable();
@@ -213,21 +214,21 @@ fn test_interval_coverage(
         for value in sample.measurements_to_compare() {
             let at = to_sortable_thousandths(value.value);
             let near = [0, resolution, -resolution].into_iter().any(|by| central.contains(at + by));
-            let (insides, nears) = &mut placed[value.repetition];
+            let (insides, nears) = &mut placements[value.repetition];
             insides.push(IntervalHit { inside: central.contains(at), chance });
             nears.push(IntervalHit { inside: near, chance });
         }
     }
-    placed.retain(|(insides, _)| !insides.is_empty());
-    let (insides, nears): (Vec<Vec<IntervalHit>>, Vec<Vec<IntervalHit>>) = placed.into_iter().unzip();
+    placements.retain(|(insides, _)| !insides.is_empty());
+    let (insides, nears): (Vec<Vec<IntervalHit>>, Vec<Vec<IntervalHit>>) = placements.into_iter().unzip();
     if insides.is_empty() {
         return None;
     }
     let chosen = |of: &[Vec<IntervalHit>]| -> Vec<IntervalHit> {
         of.iter().enumerate().map(|(turn, values)| values[turn % values.len()]).collect_vec()
     };
-    let count = |of: &[Vec<IntervalHit>]| chosen(of).iter().filter(|placed| placed.inside).count() as u64;
-    let middle = |placed: &IntervalHit| (placed.chance.0 + placed.chance.1) / 2.0;
+    let count = |of: &[Vec<IntervalHit>]| chosen(of).iter().filter(|placements| placements.inside).count() as u64;
+    let middle = |placements: &IntervalHit| (placements.chance.0 + placements.chance.1) / 2.0;
     Some(Coverage {
         aspect,
         percent,

@@ -9,8 +9,9 @@ use serde_json::{Map, Value};
 // The names of earlier releases.
 pub use self::{Measurement as Line, MeasurementError as Problem, MeasurementErrors as Unreadable};
 
-/// Highest load average of the measuring host at which a measurement is still compared with the simulation. Others are
-/// only shown. The host has two cores, and the cluster slowed from about three runnable processes per core.
+/// The highest load average of the measurement host at which a measurement is compared with the simulation.
+/// Measurements above it are only shown. The host has two cores, and the cluster slowed down from about three runnable
+/// processes per core.
 pub const LOAD_MAX: f64 = 6.0;
 
 /// One line of a measurement file: one run of an experiment on a real cluster.
@@ -55,7 +56,7 @@ impl MeasurementError {
     }
 }
 
-/// All errors found in the measurement files. The command exits with code 2.
+/// All errors found in the measurement files. The `rollproof` command exits with code 2 on these errors.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MeasurementErrors(pub Vec<MeasurementError>);
 
@@ -127,11 +128,11 @@ fn parse_measurement(place: &str, text: &str) -> Result<Measurement, Measurement
         None => BTreeMap::new(),
         Some(_) => return Err(problem("`params` must be a JSON object".to_owned())),
     };
-    // Treat the measured Kubernetes version like any other parameter.
+    // Move the line's Kubernetes `version` into `params`, so that it is treated like any other parameter.
     params.extend(object.remove("version").filter(|version| !version.is_null()).map(|it| ("version".to_owned(), it)));
     let rep = match object.remove("rep") {
         None | Some(Value::Null) => 0,
-        // Accept a repetition number such as `1.0`, which tools write after reading the column as floating point.
+        // Accept a repetition number written as a float, such as `1.0`, as data analysis tools do.
         Some(rep) => rep
             .as_u64()
             .or_else(|| as_integer(rep.as_f64()?))

@@ -96,10 +96,10 @@ pub fn known_cases(
     let (cases, refused) = group_by_experiment_setup(lines);
     let (wrong, unknown): (Vec<_>, Vec<_>) =
         refused.into_iter().partition(|why| matches!(why, UnusableMeasurement::Invalid(_)));
-    let told = |refused: Vec<UnusableMeasurement>| {
+    let problems_of = |refused: Vec<UnusableMeasurement>| {
         refused.into_iter().flat_map(UnusableMeasurement::into_problems).collect_vec()
     };
-    if wrong.is_empty() { Ok((cases, told(unknown))) } else { Err(MeasurementErrors(told(wrong))) }
+    if wrong.is_empty() { Ok((cases, problems_of(unknown))) } else { Err(MeasurementErrors(problems_of(wrong))) }
 }
 
 fn group_by_experiment_setup(lines: Vec<Measurement>) -> (Vec<ExperimentConfig>, Vec<UnusableMeasurement>) {
@@ -123,7 +123,7 @@ fn group_by_experiment_setup(lines: Vec<Measurement>) -> (Vec<ExperimentConfig>,
             Err(why) => refused.push(why),
         }
     }
-    // Sort by version. Measurements of the 1.20.2 cluster name no version, so they come first.
+    // Sort by Kubernetes version, then by parameters. Measurements of 1.20.2 have no `version`, so they come first.
     let key = |case: &ExperimentConfig| {
         (case.measurements[0].params.get("version").map(ToString::to_string), case.params.clone())
     };
@@ -154,8 +154,8 @@ fn experiment_setup_and_metrics(
         let names = CATALOG.iter().map(|experiment| experiment.name).collect_vec();
         let what = format!("unknown experiment \"{}\"", measurement.experiment);
         let problem = |help: String| vec![MeasurementError::new(&measurement.place, what, help)];
-        // An experiment name close to a known one is probably a typo. Make it an error, so that the measurement is not
-        // skipped unnoticed as unsupported.
+        // A name close to a known experiment is probably a typo. Report it as invalid, because unknown ones may be
+        // skipped.
         return Err(match nearest(&measurement.experiment, names.iter().copied()) {
             Some(meant) => UnusableMeasurement::Invalid(problem(format!("did you mean \"{meant}\"?"))),
             None => UnusableMeasurement::UnknownExperimentOrParam(problem(format!(
@@ -227,12 +227,12 @@ fn pair_measured_and_simulated(
                 let value = rows.find(&row.name)?.value;
                 Some(MeasuredValue { repetition: first_repetition + place, judged: line.is_judged(), value })
             });
-        // A count metric that is missing from a simulated run is treated as zero.
-        let nothing = match row.unit {
+        // If a simulated run lacks this metric, a count is zero, and a time means that the event never happened.
+        let value_if_missing = match row.unit {
             row::Unit::Count => Some(0.0),
             row::Unit::Seconds => None,
         };
-        let of = |rows: &Metrics| rows.find(&row.name).map_or(nothing, |row| row.value);
+        let of = |rows: &Metrics| rows.find(&row.name).map_or(value_if_missing, |row| row.value);
         MetricSamples {
             name: row.name.clone(),
             unit: row.unit,
@@ -292,29 +292,30 @@ fn build_fidelity_report(
             test.of
         )
     });
-    let elsewhere = public_cases.iter().find(|case| !case.fits);
-    let elsewhere = elsewhere.map(|case| {
+    let failed_public_case = public_cases.iter().find(|case| !case.fits);
+    let failed_public_case = failed_public_case.map(|case| {
         format!(
             "the simulation does not reproduce the publicly reported case {}; simulated result: {}",
             case.name, case.simulated
         )
     });
-    // If no metric could be tested, the simulator must not be reported as matching the measurements.
+    // If no metric could be tested, say why, because the simulator then does not count as matching the measurements.
     let unjudged = (totals.judged == 0).then(|| {
-        let busy = if totals.not_judged > 0 {
+        let reason = if totals.not_judged > 0 {
             "the measurement host was overloaded"
         } else {
             "every measured metric was used to calibrate a model parameter"
         };
-        format!("no measurement could be compared with the simulation: {busy}")
+        format!("no measurement could be compared with the simulation: {reason}")
     });
-    let fits = totals.judged > 0 && totals.off + totals.too_wide == 0 && uncovered.is_none() && elsewhere.is_none();
+    let fits =
+        totals.judged > 0 && totals.off + totals.too_wide == 0 && uncovered.is_none() && failed_public_case.is_none();
     FidelityReport {
         schema: 1,
         model_version: MODEL_VERSION,
         seeds,
         fits,
-        first: unjudged.or(worst.map(|(_, told)| told)).or(uncovered).or(elsewhere),
+        first: unjudged.or(worst.map(|(_, description)| description)).or(uncovered).or(failed_public_case),
         rows: totals,
         coverage: judgement.coverage,
         families,
@@ -331,8 +332,8 @@ fn repetition_from_measurement(measurement: &Measurement) -> Repetition {
     }
 }
 
-/// Returns whichever metric matches the real cluster worse: `row`, or `worst` so far. Metrics that differ from the
-/// measurements rank worst, by smallest p-value. Next come metrics that vary too widely.
+/// Returns the rank and description of the worse of two metrics: `worst` and `row`. A metric that differs from the
+/// measurements is worst, by smallest p-value. Next comes one whose simulated values vary too widely.
 fn worse_fitting_metric(
     worst: Option<(f64, String)>,
     case: &ExperimentConfig,

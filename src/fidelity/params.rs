@@ -107,7 +107,7 @@ impl<'l> ParamReader<'l> {
     /// Returns an error for each parameter that the experiment has not requested.
     pub fn unknown_key_errors(&self) -> Vec<MeasurementError> {
         let known = self.known_keys.borrow();
-        let told = |key: &String| {
+        let unknown_key_error = |key: &String| {
             let help = match nearest(key, known.iter().copied()) {
                 Some(meant) => format!("did you mean `{meant}`?"),
                 None if known.is_empty() => "this experiment takes no parameters".to_owned(),
@@ -117,7 +117,7 @@ impl<'l> ParamReader<'l> {
             };
             MeasurementError::new(self.location, format!("the experiment has no parameter `{key}`"), help)
         };
-        self.values.keys().filter(|key| !known.contains(key.as_str())).map(told).collect_vec()
+        self.values.keys().filter(|key| !known.contains(key.as_str())).map(unknown_key_error).collect_vec()
     }
 
     /// Finishes reading, once all known parameters have been requested.
@@ -145,10 +145,8 @@ pub fn format_params(params: &BTreeMap<String, Value>) -> String {
     params.iter().map(one).collect_vec().join(PARAM_LIST_SEPARATOR)
 }
 
-/// Separates the parameters in the output of [`format_params`].
 const PARAM_LIST_SEPARATOR: &str = ", ";
 
-/// Returns the value of parameter `key` from a line that [`format_params`] formatted.
 pub(super) fn param_value_in_formatted_line<'t>(line: &'t str, key: &str) -> Option<&'t str> {
     line.split(PARAM_LIST_SEPARATOR).find_map(|part| part.strip_prefix(key)?.strip_prefix(' '))
 }

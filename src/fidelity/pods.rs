@@ -11,7 +11,7 @@ use crate::world::ids::PodId;
 use crate::world::messages::fact::Fact;
 use crate::world::store::Endpoint;
 
-/// One pod's lifecycle times, in seconds after the experiment's action. `None` if the event was not observed.
+/// One pod's lifecycle times, in seconds after the drain or rollout began. `None` if the event was not observed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize)]
 #[serde(default)]
 pub(super) struct PodLifecycleTimes {
@@ -48,7 +48,6 @@ pub(super) fn simulated_pod_times(trace: &Trace, action_time: Time) -> Vec<PodLi
             Fact::EndpointSet { pod, endpoint: Endpoint::Absent | Endpoint::Terminating } => {
                 first(pod, |times| &mut times.ep_removed);
             }
-            // Other trace events do not affect pod lifecycle times.
             _ => {}
         }
     }
@@ -72,7 +71,7 @@ pub(super) fn append_pod_lifecycle_metrics(pods: &[PodLifecycleTimes], surge_pod
     let times = |of: fn(&PodLifecycleTimes) -> Option<f64>| pods.iter().filter_map(of);
     let deletions = || times(|pod| pod.deleting);
     rows.seconds(MetricCategory::Pods, "first deletion", least(deletions()));
-    // Record the time of the last pod deletion only if there are several, or it would duplicate "first deletion".
+    // With only one pod deletion, the metric "last deletion" would repeat "first deletion".
     if deletions().count() > 1 {
         rows.seconds(MetricCategory::Pods, "last deletion", most(deletions()));
     }

@@ -22,7 +22,7 @@ pub struct FidelityReport {
     /// Whether at least one metric was tested, and all metrics, coverage tests and comparisons with published reports
     /// passed.
     pub fits: bool,
-    /// A one-sentence description of the most important failure, if any.
+    /// One sentence on the most important mismatch between the simulator and real clusters, if there is any.
     pub first: Option<String>,
     /// The number of metrics with each comparison result, such as matching or differing significantly.
     pub rows: Totals,
@@ -117,7 +117,7 @@ pub enum MetricVerdict {
     Off,
     /// The simulated interquartile range exceeds the limit derived from the measurements.
     TooWide,
-    /// Not tested, because no measured run was usable.
+    /// Not tested, because all measurements of the metric came from an overloaded host.
     NotJudged,
     /// Not tested, because the metric was used to calibrate a model parameter.
     Fitted,

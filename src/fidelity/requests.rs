@@ -43,7 +43,6 @@ impl FailureKind {
         }
     }
 
-    /// Maps a result name from the measuring client to its kind of failure.
     fn from_result_name(name: &str) -> FailureKind {
         match name {
             "refused" => FailureKind::Refused,
@@ -112,9 +111,9 @@ pub(super) fn append_measured_request_metrics(client_stats: &ClientRequestStats,
     });
 }
 
-/// Removes the success and black-hole metrics if stale conntrack entries from the previous measured run may distort
-/// these metrics. This applies to 1.36.2 measurements with a new connection per request and no `ctflush`: even with an
-/// effective preStop hook, they show those stale losses.
+/// Removes the metrics on successful and black-holed requests from 1.36.2 measurements that open a connection per
+/// request and do not flush conntrack (`ctflush`). Stale conntrack entries from the previous run make these
+/// measurements lose requests even with an effective preStop hook.
 pub(super) fn drop_stale_conntrack_metrics(measurement: &Measurement, rows: &mut Metrics) {
     let says = |key: &str| measurement.params.contains_key(key);
     let opens = measurement.params.get("keepalive") == Some(&Value::Bool(false));
@@ -124,8 +123,8 @@ pub(super) fn drop_stale_conntrack_metrics(measurement: &Measurement, rows: &mut
     }
 }
 
-/// Losses up to this many seconds before the experiment's action may still be caused by it, because in-flight requests
-/// are cut and clocks differ.
+/// A request sent up to this many seconds before a drain, restart or signal may still be lost because of it, since the
+/// request was in flight or the clocks differ.
 const REQUEST_LOSS_TIME_TOLERANCE_SECS: f64 = 0.1;
 
 /// Appends the request metrics of a simulated run, with times relative to `action_time`.

@@ -29,16 +29,18 @@ use crate::base::Collect;
 // The names of earlier releases.
 pub use self::MAX_IQR_RATIO as MULTIPLE;
 
-/// The maximum ratio of a metric's simulated interquartile range to its scale, such as its measured median.
+/// The interquartile range of a metric's simulated values may be at most this multiple of the metric's scale. The scale
+/// comes from the measured values, such as their median; see [`limit`].
 pub const MAX_IQR_RATIO: f64 = 1.5;
 
-/// Minimum scale for times, in seconds. Readiness probes, PLEG and kube-proxy's sync all have periods of 1 s.
+/// The smallest scale, in seconds, that [`limit`] uses for a time metric. Readiness probes, the kubelet's PLEG and
+/// kube-proxy's sync all have periods of 1 s, so times vary by that much.
 pub const TIME_FLOOR: f64 = 1.0;
 
-/// Returns the largest acceptable simulated interquartile range, or `None` if `measured` is empty.
+/// Returns the largest acceptable interquartile range of a metric's simulated values, or `None` if `measured` is empty.
 ///
-/// `measured` holds the tested values of events that happened. `act` is the measured duration of the experiment's
-/// action, if that contributes to the scale.
+/// `measured` holds the metric's values from the real cluster. `act` is the measured duration in seconds of the whole
+/// operation, such as a drain. If it is given, the limit is at least [`MULTIPLE`] times that duration.
 pub fn limit(unit: Unit, measured: &[f64], act: Option<f64>) -> Option<f64> {
     let magnitudes = measured.iter().map(|value| value.abs()).collect_vec();
     let middle = median(&magnitudes)?;

@@ -1,4 +1,4 @@
-//! Findings that a team has accepted. They stay listed, but do not refute the upgrade.
+//! Findings that the scenario's `accept` list tolerates. They are still reported, but do not fail the upgrade.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -43,7 +43,7 @@ impl Severity {
         }
     }
 
-    /// Splits a finding's id into its severity and the name of the object that the finding is about.
+    /// Splits a finding's id, such as `outage:shop/redis`, into its severity and the name of the affected object.
     pub(super) fn split_finding_id(id: &str) -> Option<(Severity, &str)> {
         let (name, subject) = id.split_once(':')?;
         let mut all = Severity::ALLOWED_IN_ACCEPT_LIST.into_iter().chain([Severity::Violation]);
@@ -53,7 +53,7 @@ impl Severity {
 
 pub(super) type AcceptedFindings = BTreeSet<(AppId, Severity)>;
 
-/// Reads the finding ids in the scenario's `accept` list. Each names a workload, as `NAMESPACE/NAME` or by name.
+/// Reads the ids of tolerated findings, such as `outage:shop/redis`, from the scenario's `accept` list.
 pub(super) fn read_accepted_findings(
     ctx: &ReadContext<'_>,
     accept: &[Item<'_>],
@@ -91,7 +91,7 @@ pub(super) fn read_accepted_findings(
     accepted
 }
 
-/// Removes the drain blockers, such as PodDisruptionBudgets, of workloads whose `blocks` finding is accepted.
+/// Removes the drain blockers, such as PodDisruptionBudgets, of each workload that `accept` lists as `blocks:NAME`.
 pub(super) fn remove_accepted_drain_blockers(accepted: &AcceptedFindings, spec: &mut Spec, layout: &mut ClusterLayout) {
     let blockers = accepted.iter().filter(|(_, severity)| *severity == Severity::Blocks);
     let blockers = blockers.map(|(app, _)| *app).collect_set();
@@ -110,8 +110,8 @@ fn remove_eviction_blockers(spec: &mut Spec, layout: &mut ClusterLayout, apps: &
         if !budget.apps.iter().any(|app| apps.contains(app)) {
             continue;
         }
-        // Remove the workload from a PDB that normally allows evictions: that PDB blocked only because a pod never
-        // becomes Ready.
+        // Take the workload out of the PDB if the PDB normally allows evictions (it then blocked the drain only because
+        // a pod never became Ready), or if an earlier PDB already covers the workload.
         budget.apps.retain(|app| !apps.contains(app) || allowed == 0 && covered.insert(*app));
         budget.rule = PdbRule::MaxUnavailable(IntOrPercent::Int(allowed.max(1)));
     }
@@ -120,10 +120,12 @@ fn remove_eviction_blockers(spec: &mut Spec, layout: &mut ClusterLayout, apps: &
         (spec.apps[app].local_data, spec.apps[app].keeper) = (false, PodController::Controller);
         if let Some(index) = layout.operators.application_index.get(&app) {
             let application = &mut layout.operators.applications[*index];
-            // Keep a per-node PDB for node storage pods: they are simulated as a DaemonSet, which drains would skip.
-            let per_node = application.node_storage.as_ref().filter(|_| application.pdb != OperatorPdbPolicy::None);
-            application.pdb =
-                per_node.map_or(OperatorPdbPolicy::None, |_| OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::Allow));
+            // A storage pod on each node is simulated as a DaemonSet, which a drain would skip without its per-node
+            // PDB.
+            let node_storage_with_pdb =
+                application.node_storage.as_ref().filter(|_| application.pdb != OperatorPdbPolicy::None);
+            application.pdb = node_storage_with_pdb
+                .map_or(OperatorPdbPolicy::None, |_| OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::Allow));
         }
         if let Some(pods) = layout.apps.get_mut(app.index()) {
             (pods.do_not_disrupt, pods.safe_to_evict) = (None, None);
@@ -137,7 +139,8 @@ fn remove_eviction_blockers(spec: &mut Spec, layout: &mut ClusterLayout, apps: &
 }
 
 impl Scenario {
-    /// Whether a workload's finding of this severity is accepted. Accepting an outage also accepts dropped requests.
+    /// Whether the scenario's `accept` list tolerates problems of this severity in the workload. Accepting an outage
+    /// also accepts dropped requests.
     pub(crate) fn accepts_finding(&self, app: AppId, severity: Severity) -> bool {
         self.accepted_findings.contains(&(app, severity))
             || severity == Severity::Errors && self.accepted_findings.contains(&(app, Severity::Outage))
@@ -149,8 +152,8 @@ impl Scenario {
 
     /// A copy of this scenario without the drain blockers, such as PodDisruptionBudgets, of the given workloads.
     pub(crate) fn without_eviction_blockers(&self, apps: &BTreeSet<AppId>) -> Scenario {
-        let mut plan = self.clone();
-        remove_eviction_blockers(Arc::make_mut(&mut plan.spec), Arc::make_mut(&mut plan.layout), apps);
-        plan
+        let mut scenario = self.clone();
+        remove_eviction_blockers(Arc::make_mut(&mut scenario.spec), Arc::make_mut(&mut scenario.layout), apps);
+        scenario
     }
 }

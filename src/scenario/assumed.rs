@@ -1,7 +1,7 @@
-//! `[assumed]`: the values that an import chose because the input did not give them.
+//! `[assumed]`: the values that rollproof guessed because the imported Kubernetes manifests did not give them.
 //!
-//! Each entry repeats the assumed values and names the workloads, client groups or node pools that have them. An entry
-//! applies to one of these only until that value is edited or overridden.
+//! Each entry repeats the guessed values and names the workloads, client groups or node pools that have them. An entry
+//! stops applying to one of these once the user edits or overrides its value.
 
 use serde_json::{Map, Value as Json, json};
 
@@ -11,14 +11,12 @@ use crate::config::printed::printed_value;
 use crate::config::{InputLocation, Item, Reader, SourceId, Table, Value};
 
 pub(crate) const ASSUMED_TABLE_KEY: &str = "assumed";
-/// The key, in an entry of `[assumed]`, that lists the workloads, client groups or node pools that have the assumed
-/// values.
+/// The key of an `[assumed]` entry that lists the workloads, client groups or node pools that the entry applies to.
 const ASSUMPTION_APPLIES_TO_KEY: &str = "of";
-/// The key of the `[strategy]` table. In `[assumed]`, it also takes the place of a workload name for an assumed
-/// strategy.
+/// The key of the `[strategy]` table, and also the name by which `[assumed]` refers to that table.
 const STRATEGY_TABLE_KEY: &str = "strategy";
 
-/// A kind of value that an import may have to assume.
+/// A kind of value that rollproof must guess if the imported Kubernetes manifests do not give it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AssumptionTopic {
     Strategy,
@@ -34,7 +32,7 @@ pub(crate) enum AssumptionTopic {
     Replication(ReplicationTopic),
 }
 
-/// A kind of setting of a replicated application, such as its failover time, that an import may have to assume.
+/// A setting of a replicated application that rollproof must guess if the imported manifests do not give it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ReplicationTopic {
     CatchUpTime,
@@ -44,11 +42,11 @@ pub(crate) enum ReplicationTopic {
     DataCopies,
 }
 
-/// The id, scenario keys and description of a [`ReplicationTopic`].
+/// How one guessed replication setting is named in `[assumed]`, in the scenario's keys and in messages.
 pub(crate) struct ReplicationTopicInfo {
     pub(crate) id: &'static str,
     pub(crate) keys: &'static [&'static str; 1],
-    /// A noun phrase that describes the assumed replication value in messages.
+    /// A noun phrase for messages, such as "the time to replace a lost leader".
     pub(crate) description: &'static str,
 }
 
@@ -105,7 +103,6 @@ impl AssumptionTopic {
         }
     }
 
-    /// The scenario keys that hold assumed values of this kind.
     pub(crate) const fn scenario_keys(self) -> &'static [&'static str] {
         match self {
             AssumptionTopic::Strategy => &["name"],
@@ -122,8 +119,8 @@ impl AssumptionTopic {
         }
     }
 
-    /// The scenario tables (workloads, client groups, node pools or strategy) that can have this kind of assumed value,
-    /// each with its name in `[assumed]`.
+    /// Returns the tables of `root` that can hold this kind of guessed value: workloads, client groups, node pools or
+    /// `[strategy]`. Each comes with the name by which `[assumed]` refers to it.
     pub(crate) fn applicable_tables(self, root: &mut Table) -> Vec<(String, &mut Table)> {
         match self {
             AssumptionTopic::Strategy => root
@@ -154,14 +151,13 @@ impl AssumptionTopic {
     }
 }
 
-/// One entry of the scenario's `[assumed]` table: values that the import guessed, and where they apply.
+/// One entry of `[assumed]`: values that were guessed because the imported manifests lack them, and where they apply.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct AssumedValuesEntry {
     pub(crate) topic: AssumptionTopic,
-    /// Each key with its assumed value, as TOML.
+    /// Each scenario key whose value was guessed, with that value as TOML.
     pub(crate) values: Vec<(&'static str, String)>,
-    /// The workloads, client groups or node pools that have the assumed values; see
-    /// [`AssumptionTopic::applicable_tables`]. Never empty.
+    /// The names of the workloads, client groups or node pools for which the values were guessed. Never empty.
     pub(crate) applies_to: Vec<String>,
 }
 
@@ -174,8 +170,8 @@ fn named_child_tables_mut<'t>(
     entries.filter_map(|(key, value)| Some((key.name.clone(), value.as_table_mut()?)))
 }
 
-/// Removes the `[assumed]` entries (values that the import guessed) for keys that the user has since set. A value from
-/// any source other than `file` is an override, and counts as set even if it equals the assumed one. Malformed entries
+/// Removes the `[assumed]` entries for keys that the user has set since their values were guessed. A value that is not
+/// from the scenario `file`, such as a `--set` override, counts as set even if it equals the guess. Malformed entries
 /// are left for [`read_assumptions`] to report.
 pub(super) fn drop_overridden_assumptions(root: &mut Table, file: Option<SourceId>) {
     let Some(mut assumed) = root.child_table_mut(ASSUMED_TABLE_KEY).cloned() else { return };
@@ -210,12 +206,11 @@ pub(super) fn drop_overridden_assumptions(root: &mut Table, file: Option<SourceI
     }
 }
 
-/// Whether an import has assumed the strategy, as opposed to the user choosing it.
+/// Whether `[assumed]` lists the upgrade strategy, which means that it was guessed and not chosen by the user.
 pub(super) fn is_strategy_assumed(root: &Table) -> bool {
     root.child_table(ASSUMED_TABLE_KEY).is_some_and(|assumed| assumed.get(STRATEGY_TABLE_KEY).is_some())
 }
 
-/// Reads `[assumed]`, in the order of [`AssumptionTopic::ALL`].
 pub(super) fn read_assumptions(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec<AssumedValuesEntry> {
     let Some(mut reader) = item.table() else { return Vec::new() };
     ctx.resolved_toml.write_table_header("[assumed]");
@@ -247,7 +242,6 @@ fn read_assumption(topic: AssumptionTopic, mut reader: Reader<'_>) -> AssumedVal
     AssumedValuesEntry { topic, values, applies_to: of }
 }
 
-/// Describes a kind of assumed value, for the JSON Schema.
 const fn topic_description(topic: AssumptionTopic) -> &'static str {
     match topic {
         AssumptionTopic::Strategy => "which tool upgrades the cluster",

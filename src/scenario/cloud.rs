@@ -1,10 +1,10 @@
-//! The cloud provider that a strategy implies, and its default instances, node groups and load balancers.
+//! Determines which cloud hosts the cluster, and that cloud's default instances, node groups and load balancers.
 
 use crate::config::Table;
 use crate::strategy::entry::ManagedProvider;
 use crate::strategy::runbook::{KOPS_RELEASE_KEY, RUNBOOK_STRATEGY};
 
-/// The key in `[cluster.control_plane]` that names the provider.
+/// The key in `[cluster.control_plane]` that names the cloud provider that manages the control plane.
 pub(crate) const MANAGED_CONTROL_PLANE_KEY: &str = "managed";
 pub(crate) const MANAGED_PROVIDERS_BY_NAME: [(&str, ManagedProvider); 3] =
     [("eks", ManagedProvider::Eks), ("gke", ManagedProvider::Gke), ("aks", ManagedProvider::Aks)];
@@ -25,7 +25,6 @@ pub(crate) type PresetNameAndSource = (&'static str, &'static str);
 const PROVIDER_DEFAULT_SOURCE: &str = "rollproof's choice: this preset is the default because it is the usual one on \
                    the upgrade strategy's cloud provider";
 
-/// The value of `strategy.name` in a scenario's table.
 pub(crate) fn strategy_name(root: &Table) -> Option<&str> {
     strategy_string_setting(root, "name")
 }
@@ -34,7 +33,7 @@ fn strategy_string_setting<'t>(root: &'t Table, key: &str) -> Option<&'t str> {
     root.child_table("strategy")?.get(key)?.as_str()
 }
 
-/// Whether the strategy is a kOps one, or a runbook that names a kOps release. Either implies a kOps cluster.
+/// Whether kOps created the cluster: `strategy.name` starts with `kops`, or a runbook's settings name a kOps release.
 pub(crate) fn uses_kops_strategy(root: &Table) -> bool {
     let release = strategy_string_setting(root, KOPS_RELEASE_KEY)
         .filter(|_| strategy_name(root) == Some(RUNBOOK_STRATEGY.entry.name));
@@ -42,7 +41,8 @@ pub(crate) fn uses_kops_strategy(root: &Table) -> bool {
 }
 
 impl Cloud {
-    /// The cloud of the scenario's strategy, or else of the provider that runs its control plane.
+    /// Returns the cloud that the upgrade strategy belongs to, or else the one that `cluster.control_plane.managed`
+    /// names.
     pub(crate) fn from_scenario(root: &Table) -> Option<Cloud> {
         let name = strategy_name(root)?;
         match ManagedProvider::of_strategy(name).or_else(|| control_plane_provider_in(root))? {
@@ -58,7 +58,8 @@ impl Cloud {
     pub(crate) const fn default_balancer_preset(self, is_local_traffic_policy: bool) -> PresetNameAndSource {
         let preset = match (self, is_local_traffic_policy) {
             (Cloud::Amazon, _) => "elb-classic",
-            // Source: EKS user guide, "Use Service Annotations to configure Network Load Balancers".
+            // EKS Auto Mode creates an NLB with pod IP targets. Source: EKS user guide, "Use Service Annotations to
+            // configure Network Load Balancers".
             (Cloud::AutoMode, _) => "nlb-ip",
             (Cloud::Google, false) => "google",
             (Cloud::Google, true) => "google-local",

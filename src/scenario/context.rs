@@ -19,23 +19,23 @@ pub(super) const VERSION_PATTERN: &str = r"^v?[0-9]+\.[0-9]+(\.[0-9]+)?([-+].*)?
 /// State shared by the functions that read a scenario's tables.
 pub(super) struct ReadContext<'a> {
     pub(super) problems: &'a Diagnostics,
-    /// Custom strategies, fault kinds and invariants that the calling program defines.
+    /// The strategies, fault kinds and invariants that a user of this library has added to the built-in ones.
     pub(super) custom_catalog: &'a Extensions,
     /// The resolved scenario, with all defaults filled in, which is written as the tables are read.
     pub(super) resolved_toml: ResolvedTomlWriter,
-    /// The cloud provider that the strategy or the managed control plane implies, if any.
+    /// The cloud that hosts the cluster, if the upgrade strategy or `cluster.control_plane.managed` names one.
     pub(super) cloud: Option<Cloud>,
     /// The strategy name from `[strategy]`, stored here because the node pools are read before that table.
     pub(super) strategy: Option<String>,
     pub(super) is_kops: bool,
     /// The default graceful node shutdown period, which depends on the tool that created the cluster.
     pub(super) shutdown_grace: Span,
-    /// Descriptions of the presets that default to those of the cloud provider.
+    /// Describes each preset that the scenario left unset and that was chosen to match the cluster's cloud provider.
     pub(super) presets: BTreeSet<String>,
 }
 
 impl ReadContext<'_> {
-    /// Records a preset if it came from the cloud provider's defaults instead of from the scenario.
+    /// Adds `preset` to `presets` if the scenario left it unset and the cluster has a known cloud provider.
     pub(crate) fn record_default_preset(&mut self, preset_kind: &str, preset: &SelectedPreset) {
         if self.cloud.is_some() && preset.is_default() {
             self.presets.insert(format!("`{}` {preset_kind}", preset.preset));
@@ -68,7 +68,6 @@ pub(super) fn toml_string(text: &str, place: InputLocation) -> Value {
     Value { kind: ValueKind::String(text.to_owned()), place }
 }
 
-/// The JSON Schema of a table that allows no other keys than `properties`.
 pub(super) fn closed_object_schema(properties: Json, required: &[&str]) -> Json {
     json!({ "type": "object", "properties": properties, "required": required, "additionalProperties": false })
 }

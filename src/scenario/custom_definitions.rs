@@ -52,7 +52,7 @@ impl Extensions {
         self.strategies.push(entry);
         self
     }
-    /// Adds a fault kind that `[[fault]]` can name and that a proof can inject.
+    /// Adds a fault kind that `[[fault]]` tables can name and that the fault search of `prove` can inject.
     pub fn fault(mut self, kind: &'static FaultEntry) -> Extensions {
         self.faults.push(kind);
         self
@@ -71,11 +71,9 @@ impl Extensions {
         strategies.chain(self.faults.iter().map(|kind| kind.entry))
     }
 
-    /// The built-in strategies, followed by the custom ones.
     pub(super) fn all_strategies(&self) -> impl Iterator<Item = &'static StrategyEntry> {
         strategies::CATALOG.iter().chain(&self.strategies).copied()
     }
-    /// The built-in fault kinds, followed by the custom ones.
     pub(crate) fn all_faults(&self) -> impl Iterator<Item = &'static FaultEntry> {
         fault::CATALOG.iter().chain(&self.faults).copied()
     }

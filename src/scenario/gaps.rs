@@ -27,19 +27,18 @@ pub struct Gap {
 }
 
 impl Gap {
-    /// The message, prefixed with the manifest's location if there is one.
     pub(crate) fn message_with_location(&self) -> String {
         self.location.as_ref().map_or_else(|| self.message.clone(), |location| format!("{location}: {}", self.message))
     }
 
-    /// A warning that describes the unsimulated input and says how to fix or accept it.
     pub(crate) fn warning_text(&self) -> String {
         let (summary, fix) = (self.message_with_location(), self.fix.trim_end_matches('.'));
         format!("{}. Fix: {fix}. Or accept it with --accept {}", summary.trim_end_matches('.'), self.id)
     }
 }
 
-/// Reads the `[[gap]]` tables (input that is not simulated), and marks those that `accept` names.
+/// Reads the `[[gap]]` tables, which list the manifests that could not be simulated, and marks those that `accept`
+/// names.
 pub(super) fn read_coverage_gaps(ctx: &mut ReadContext<'_>, root: &mut Reader<'_>) -> Vec<Gap> {
     let accept = root.optional("accept");
     ctx.resolved_toml.write_key_if_set("accept", &accept);
@@ -66,8 +65,7 @@ fn read_coverage_gap(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>) -> Gap {
     Gap { id, message, fix, location: location.string().map(str::to_owned), accepted: false }
 }
 
-/// Returns an entry of `accept`, or reports that it is neither the id of a gap (unsimulated input) nor that of a
-/// finding.
+/// Returns the id in one element of the `accept` list. Reports an id that names neither a `[[gap]]` nor a finding.
 fn validate_accepted_gap_or_finding<'a>(
     ctx: &ReadContext<'_>,
     item: &Item<'a>,
@@ -77,8 +75,7 @@ fn validate_accepted_gap_or_finding<'a>(
     if known_ids.contains(id) || super::Severity::split_finding_id(id).is_some() {
         return Some(id);
     }
-    // An unknown `operator:` id in `accept` gets a warning, not an error. The user may have accepted that operator's
-    // custom resource as unsimulated before the simulator supported it.
+    // An `operator:NAME` id may date from before that operator could be simulated, so an unknown one is only a warning.
     if id.starts_with("operator:") && nearest(id, known_ids.iter().copied()).is_none() {
         let message = format!("`{id}` is not a gap of this input, so accepting it has no effect");
         ctx.problems.report(Diagnostic::warning(code::UNKNOWN_CHOICE, message, item.place()).help("remove the id"));
@@ -100,7 +97,6 @@ fn validate_accepted_gap_or_finding<'a>(
     None
 }
 
-/// The JSON Schema of `[[gap]]`, which lists input that is not simulated.
 pub(super) fn unsimulated_input_schema() -> Json {
     let text = |description: &str| json!({ "type": "string", "description": description });
     let gap = json!({

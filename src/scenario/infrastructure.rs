@@ -1,8 +1,7 @@
-//! Puts the variants of a comparison on the same cluster, where their strategies allow it, and keeps a scenario's
-//! cluster unchanged when a runbook replaces its strategy.
+//! Keeps the simulated cluster the same when the upgrade strategy changes, in a comparison or for a runbook.
 //!
-//! Instances, node groups and load balancers default to those of the provider that runs the control plane. A strategy
-//! without a provider would therefore get other nodes than the strategy that it is compared with.
+//! Instances, node groups and load balancers default to those of the cloud provider that runs the control plane. A
+//! strategy that belongs to no provider would therefore run on different nodes than, say, an EKS strategy.
 
 use std::collections::BTreeSet;
 
@@ -14,10 +13,11 @@ use crate::config::{Diagnostics, InputLocation, Key, Override, Table, Value, Val
 use crate::strategy::entry::ManagedProvider;
 use crate::strategy::runbook::{KOPS_RELEASE_KEY, KOPS_SPEC_SETTING_KEYS, RUNBOOK_STRATEGY};
 
-/// The settings of the kOps strategies that a runbook keeps, in the order of [`KOPS_SPEC_SETTING_KEYS`].
+/// The `[strategy]` keys of kOps that are renamed to [`KOPS_SPEC_SETTING_KEYS`], in this order, when a runbook replaces
+/// a kOps strategy.
 const KOPS_STRATEGY_KEYS: [&str; 2] = ["max_surge", "max_unavailable"];
 
-/// The strategy that an import assumes if its input names no provider and no upgrade tool.
+/// The strategy that is assumed for imported manifests that reveal neither a cloud provider nor an upgrade tool.
 const FALLBACK_STRATEGY: &str = "eks-managed";
 
 const MANAGED_CONTROL_PLANE_KEY_PATH: [&str; 3] = ["cluster", "control_plane", cloud::MANAGED_CONTROL_PLANE_KEY];
@@ -38,8 +38,8 @@ const PROVIDER_INDEPENDENT_STRATEGIES: [&str; 11] = [
     "delete-drain",
 ];
 
-/// Sets `cluster.control_plane.managed` in the variants that have a provider-independent strategy and do not set it.
-/// Returns a note for the report on each such strategy.
+/// Sets `cluster.control_plane.managed` in the variants whose strategy works on any cluster, unless they set it.
+/// Returns a note for the user about each strategy for which it did so.
 pub(super) fn apply_common_cloud_provider(base: &Scenario, variants: &mut [&mut Table]) -> Vec<String> {
     let name = |root: &Table| cloud::strategy_name(root).unwrap_or_default().to_owned();
     let is_portable = |root: &Table| PROVIDER_INDEPENDENT_STRATEGIES.contains(&name(root).as_str());
@@ -47,18 +47,20 @@ pub(super) fn apply_common_cloud_provider(base: &Scenario, variants: &mut [&mut 
         let is_managed = base.own.find_strategy(&name(root)).is_ok_and(|strategy| strategy.hides_etcd);
         ManagedProvider::of_strategy(&name(root)).or(is_managed.then_some(ManagedProvider::Other))
     };
-    let own = provider(&base.table);
-    let Some(host) = common_cloud_provider(variants.iter().filter_map(|root| provider(root)), own) else {
+    let base_provider = provider(&base.table);
+    let Some(common_provider) = common_cloud_provider(variants.iter().filter_map(|root| provider(root)), base_provider)
+    else {
         return Vec::new();
     };
-    // If the base scenario and at least one variant are self-hosted, keep a self-hosted control plane where possible.
-    let stays_self_hosted = own.is_none() && variants.iter().any(|root| !is_portable(root) && provider(root).is_none());
+    // Keep the control plane self-hosted if the base scenario and at least one variant have a self-hosted one.
+    let stays_self_hosted =
+        base_provider.is_none() && variants.iter().any(|root| !is_portable(root) && provider(root).is_none());
     let mut notes = BTreeSet::new();
     for root in variants.iter_mut().filter(|root| is_portable(root) && !sets_managed_control_plane_key(root)) {
-        if provider(root).map_or(stays_self_hosted, |provider| provider == host) {
+        if provider(root).map_or(stays_self_hosted, |provider| provider == common_provider) {
             continue;
         }
-        let (value, cluster) = match host {
+        let (value, cluster) = match common_provider {
             ManagedProvider::Eks => (ValueKind::String("eks".to_owned()), "EKS, with its instances and load balancers"),
             ManagedProvider::Gke => (ValueKind::String("gke".to_owned()), "GKE, with its instances and load balancers"),
             ManagedProvider::Aks => (ValueKind::String("aks".to_owned()), "AKS, with its instances and load balancers"),
@@ -87,8 +89,8 @@ fn set_managed_provider_if_unset(root: &mut Table, strategy_name: &str) {
     }
 }
 
-/// Before a runbook replaces the strategy `old_strategy`, stores in the scenario what that strategy implies about the
-/// cluster: that kOps created it, or that a provider manages its control plane.
+/// Call this before a runbook replaces `old_strategy`. Writes into the scenario what only that strategy said about the
+/// cluster: that kOps created it, or that a cloud provider manages its control plane.
 pub(super) fn preserve_kops_and_managed_settings(root: &mut Table, old_strategy: &str, custom_catalog: &Extensions) {
     let is_guess =
         old_strategy == FALLBACK_STRATEGY && assumed::is_strategy_assumed(root) && !any_pool_lists_its_nodes(root);
@@ -111,7 +113,6 @@ pub(super) fn preserve_kops_and_managed_settings(root: &mut Table, old_strategy:
     }
 }
 
-/// Whether a node pool lists its real nodes.
 fn any_pool_lists_its_nodes(root: &Table) -> bool {
     root.tables_in_array("node_pool").any(|pool| pool.get("nodes").is_some())
 }
@@ -121,8 +122,7 @@ fn set_managed_control_plane_key(root: &mut Table, value: Value) {
     Override::from_keys(&keys.each_ref(), value).apply(root, &[], &Diagnostics::new());
 }
 
-/// The cloud provider of the compared strategies if they agree on one, or else `base_provider`, the provider of the
-/// base scenario.
+/// Returns the cloud provider that all `providers` agree on, or else `base_provider`.
 fn common_cloud_provider(
     providers: impl Iterator<Item = ManagedProvider>,
     base_provider: Option<ManagedProvider>,

@@ -45,7 +45,7 @@ pub struct Scenario {
     pub spec: Arc<Spec>,
     /// The upgrade strategy and its settings.
     pub strategy: strategy::SelectedStrategy,
-    /// New workload versions to deploy during the run, each with its delivery tool.
+    /// New workload versions to deploy during the run, each with the tool that deploys it, such as Argo Rollouts.
     pub rollouts: Vec<Rollout>,
     /// Other automation that runs during the upgrade, from `[[actor]]`.
     pub beside: Vec<super::BackgroundActor>,
@@ -55,7 +55,7 @@ pub struct Scenario {
     pub objective: Objective,
     /// The pass criteria from `[objective.faults.N]`, sorted by the number of faults `N`, which is at least 1.
     pub objective_with_faults: Vec<(u32, Objective)>,
-    /// Custom strategies, fault kinds and invariants that the calling program defines.
+    /// The strategies, fault kinds and invariants that a user of this library has added to the built-in ones.
     pub own: Extensions,
     /// Limits on the length of a simulation run.
     pub limits: Limits,
@@ -63,7 +63,8 @@ pub struct Scenario {
     pub warnings: Warnings,
     /// The parsed TOML, with overrides applied.
     pub table: Table,
-    /// Descriptions of the presets, such as for load balancers, that default to those of the strategy's cloud provider.
+    /// Describes each preset, such as a load balancer type, that the scenario left unset and that was chosen to match
+    /// the cluster's cloud provider.
     pub presets: Vec<String>,
     pub(super) resolved_toml: String,
     pool_strategies: Option<PoolStrategies>,
@@ -79,27 +80,28 @@ pub struct Scenario {
     pub(crate) prices: Vec<(PoolId, f64)>,
     /// Individual nodes, scheduling constraints and the initial state.
     pub(crate) layout: Arc<ClusterLayout>,
-    /// The `role` that each workload sets.
+    /// The value of each workload's `app.NAME.role` key, such as `data-store`, or `None` if the key is unset.
     pub(super) roles: IdVec<AppId, Option<super::WorkloadRole>>,
     pub(super) object_names: IdVec<AppId, super::ObjectName>,
-    /// The `FILE:LINE` of each workload's manifest by workload name, if the scenario was just imported.
+    /// The `FILE:LINE` of each workload's Kubernetes manifest, by workload name. `None` unless `with_locations` has set
+    /// it.
     pub(crate) manifest_locations: Option<Arc<BTreeMap<String, String>>>,
     pub(super) accepted_findings: super::accepted::AcceptedFindings,
     pub(super) time_at_risk_limits: BTreeMap<AppId, crate::base::Span>,
-    /// Input that the import could not simulate.
+    /// The parts of the imported Kubernetes manifests that could not be simulated.
     pub gaps: Vec<super::Gap>,
-    /// The values that the import chose and the user has not set since.
+    /// The values that were guessed when Kubernetes manifests were imported, and that the user has not set since.
     pub(crate) assumed: Vec<assumed::AssumedValuesEntry>,
-    /// Whether the verdict becomes `undecided` if the upgrade passes only when an assumed value is right.
+    /// Whether to report `undecided` for an upgrade that passes only if a value guessed from the manifests is right.
     pub(crate) strict: bool,
 }
 
 impl Scenario {
-    /// This scenario with the findings and gaps (unsimulated input) with these ids accepted, in addition to those that
-    /// it already accepts.
+    /// Returns this scenario with `ids` added to its `accept` list. Each id names a finding, such as
+    /// `outage:shop/redis`, or a [`Gap`](super::Gap). Accepted ones are still listed, but do not affect the verdict.
     ///
     /// # Errors
-    /// If an id names neither unsimulated input nor a workload.
+    /// If an id names neither a gap nor a workload's finding.
     pub fn accepting(self, ids: &[String]) -> Result<Scenario, ScenarioError> {
         if ids.is_empty() {
             return Ok(self);
@@ -114,8 +116,8 @@ impl Scenario {
         Ok(Scenario { warnings: self.warnings, manifest_locations: self.manifest_locations, ..changed })
     }
 
-    /// The index in `faults` and the percentage of each fault that fires at a percentage of the upgrade, in index
-    /// order. Skips a fault whose trigger was changed after loading.
+    /// Returns the faults that fire at a percentage of the upgrade, as pairs of an index into `faults` and that
+    /// percentage, in index order. Skips a fault whose trigger was changed after loading.
     pub(crate) fn fault_progress_triggers(&self) -> impl Iterator<Item = (usize, Ratio)> {
         let is_unchanged = |index: usize| {
             self.faults.get(index).is_some_and(|spec| fault::is_upgrade_percentage_trigger(spec.trigger))
@@ -123,8 +125,8 @@ impl Scenario {
         self.fault_percent_triggers.iter().copied().filter(move |(index, _)| is_unchanged(*index))
     }
 
-    /// Builds the simulated tool that upgrades the cluster, including the node pools that have their own tool or
-    /// settings.
+    /// Builds the simulation of the tool that upgrades the cluster, such as kOps. It honours each node pool's own
+    /// `strategy` table.
     pub(crate) fn build_upgrade_tool(&self) -> Box<dyn Actor> {
         let per_pool = self.pool_strategies.as_ref().and_then(|pools| pools.build_pool_upgrade_tool(&self.strategy));
         let tool =
@@ -198,8 +200,8 @@ impl fmt::Display for Warnings {
     }
 }
 
-/// The validation errors of a scenario, for which the command exits 2. Displays every error with their locations;
-/// `{:#}` wraps long messages for a terminal.
+/// All validation errors of a scenario. `Display` prints each error with its location, and `{:#}` wraps long messages
+/// for a terminal. The `rollproof` command exits with code 2 on these errors.
 #[derive(Clone, Debug)]
 pub struct ScenarioError {
     sources: Sources,
@@ -245,7 +247,6 @@ impl fmt::Display for ScenarioError {
 
 impl std::error::Error for ScenarioError {}
 
-/// Formats problems, wrapped for a terminal or with each message on one line.
 fn format_problems(sources: &Sources, problems: &Diagnostics, for_terminal: bool) -> String {
     if for_terminal { render_wrapped(sources, problems) } else { render(sources, problems) }
 }
@@ -340,7 +341,7 @@ fn parse_scenario_source(
     )
 }
 
-/// The texts that a scenario's table was read from.
+/// The TOML texts that a scenario was read from: its file and any overrides.
 pub(super) struct ScenarioSources<'a> {
     pub(super) sources: Sources,
     /// The id of the scenario file in `sources`. Every other TOML text there is an override.
@@ -389,7 +390,6 @@ pub fn from_table(name: &str, mut root: Table, own: &Extensions) -> Result<Scena
     Ok(build_scenario(parsed_parts, root, own, Warnings { sources, problems: problems.sorted() }))
 }
 
-/// Computes [`Scenario::hash`] for a table.
 pub(crate) fn table_hash_hex(table: &Table) -> String {
     table.fingerprint().iter().map(|byte| format!("{byte:02x}")).collect()
 }

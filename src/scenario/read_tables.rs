@@ -1,4 +1,4 @@
-//! Converts parsed TOML into the parts of a scenario, in one pass that reports every problem.
+//! Reads all tables of a scenario from parsed TOML, in one pass that reports every problem.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -32,7 +32,7 @@ use crate::world::behaviour::etcd::of_kubernetes;
 use crate::world::ids::{AppId, PoolId};
 use crate::world::spec::{ClusterLayout, Spec};
 
-/// The parts of a scenario read from its table. Valid only if no error was reported.
+/// Everything that is read from a scenario's TOML to build a `Scenario`. Valid only if no error was reported.
 pub(super) struct ScenarioParts {
     pub(super) name: String,
     pub(super) description: String,
@@ -43,7 +43,7 @@ pub(super) struct ScenarioParts {
     pub(super) accepted_findings: AcceptedFindings,
     pub(super) time_at_risk_limits: std::collections::BTreeMap<AppId, crate::base::Span>,
     pub(super) strategy: SelectedStrategy,
-    /// The parsed runbook, if the scenario has one. Set by `upgrade::runbook::parse_runbook_and_add_faults`.
+    /// The parsed runbook, if the scenario has one. Set by `runbook::parse_runbook_and_add_faults`.
     pub(super) runbook: Option<Arc<Runbook>>,
     pub(super) pool_strategies: Option<PoolStrategies>,
     pub(super) control_plane_hosting: ControlPlaneHosting,
@@ -59,14 +59,14 @@ pub(super) struct ScenarioParts {
     pub(super) resolved_toml: String,
 }
 
-/// The scenario keys that affect the verdict but not the simulation: strictness, unsimulated input and assumed values.
+/// The keys `strict`, `gap` and `assumed`. They do not affect the simulation, only whether it counts as a pass.
 pub(super) struct VerdictSettings {
     pub(super) strict: bool,
     pub(super) gaps: Vec<Gap>,
     pub(super) assumed: Vec<AssumedValuesEntry>,
 }
 
-/// The nodes, workloads and time limits of a scenario, without the objects that refer to workloads.
+/// Builds a `Spec` with the nodes, workloads and time limits. Its PDBs, clients, probes and webhooks are left empty.
 fn nodes_and_workloads_spec(
     cluster: &cluster::ParsedCluster,
     pools: &[pool::ParsedPool],
@@ -98,8 +98,8 @@ pub(super) fn read_scenario_tables(
     own.report_invalid_definitions(problems);
     let mut ctx = ReadContext::new(root, own, problems);
     let mut reader = Reader::new(root, problems);
-    let (name, about) = ctx.read_name_and_description(&mut reader, name);
-    let scope = ctx.read_verdict_settings(&mut reader);
+    let (name, description) = ctx.read_name_and_description(&mut reader, name);
+    let verdict_settings = ctx.read_verdict_settings(&mut reader);
     let mut cluster = cluster::read_cluster_table(&mut ctx, &reader.required("cluster"));
     let pools = pool::read_node_pools(&mut ctx, &reader.optional("node_pool"));
     let mut apps = app::read_workloads(&mut ctx, &reader.optional("app"), &pools, &cluster.control_plane);
@@ -117,7 +117,7 @@ pub(super) fn read_scenario_tables(
     operators::add_operators_to_layout(&apps, eviction_hooks, &mut spec, &mut layout, problems);
     layout.subnets = layout::read_subnets(&mut ctx, &reader.optional("subnet"), &spec);
     spec.probes = probe::read_synthetic_probes(&mut ctx, &reader.optional("probe"), &spec);
-    let given = checks::ValidationInput {
+    let input = checks::ValidationInput {
         spec: &spec,
         layout: &layout,
         cluster: &cluster.source_locations,
@@ -126,10 +126,10 @@ pub(super) fn read_scenario_tables(
         strategy: &strategy,
         control_plane_hosting: plane,
     };
-    checks::run_cross_table_checks(&given, problems);
+    checks::run_cross_table_checks(&input, problems);
     let targets = fault::FaultTargetCluster { spec: &spec, layout: &layout };
     let faults = fault::read_faults(&mut ctx, &reader.optional("fault"), targets);
-    let beside = actors::read_actor_tables(&mut ctx, &reader.optional("actor"), &spec);
+    let concurrent_actors = actors::read_actor_tables(&mut ctx, &reader.optional("actor"), &spec);
     let objects = apps.iter().map(|app| app.object_name.clone()).collect();
     let accepted = accepted::read_accepted_findings(&ctx, &reader.optional("accept").items(), &spec, &objects);
     accepted::remove_accepted_drain_blockers(&accepted, &mut spec, &mut layout);
@@ -138,7 +138,7 @@ pub(super) fn read_scenario_tables(
         pool_strategies: PoolStrategies::from_pools(&pools, &strategy),
         prices: pool::collect_pool_prices(&pools, problems),
         name,
-        description: about,
+        description,
         spec: Arc::new(spec),
         control_plane_hosting: plane,
         rebalancing: pool::build_zone_rebalancer(&pools),
@@ -150,11 +150,11 @@ pub(super) fn read_scenario_tables(
         strategy,
         runbook: None,
         rollouts,
-        concurrent_actors: beside,
+        concurrent_actors,
         faults,
         objectives,
         limits,
-        verdict_settings: scope,
+        verdict_settings,
         resolved_toml: ctx.resolved_toml.text().to_owned(),
         presets: ctx.presets.into_iter().collect_vec(),
     }
@@ -226,14 +226,14 @@ impl<'a> ReadContext<'a> {
         if strategy.is_runbook_strategy() {
             strategy.hops.adapt_upgrade_path_to_runbook(self, plane.managed);
         }
-        let walked = strategy.hops.control_plane_versions(self, plane.from, plane.to, target);
-        plane.hops = intermediate_versions::pair_with_etcd_versions(plane, &walked, of_kubernetes);
+        let versions = strategy.hops.control_plane_versions(self, plane.from, plane.to, target);
+        plane.hops = intermediate_versions::pair_with_etcd_versions(plane, &versions, of_kubernetes);
         // Check the etcd upgrade only if the control plane is self-hosted. Otherwise the provider upgrades etcd.
         if !plane.managed {
             intermediate_versions::check_etcd_upgrade(self, plane, target);
         }
-        if walked.len() > 1 && !strategy.is_runbook_strategy() {
-            strategy.goals = version_steps_within_skew(plane.from, &walked, strategy.hops.jump.then_some(skew));
+        if versions.len() > 1 && !strategy.is_runbook_strategy() {
+            strategy.goals = version_steps_within_skew(plane.from, &versions, strategy.hops.jump.then_some(skew));
         }
     }
 

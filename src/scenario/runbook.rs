@@ -21,7 +21,6 @@ use crate::strategy::runbook::{
     WorkloadName,
 };
 
-/// A runbook's text, and its file name in reports.
 #[derive(Clone, Debug)]
 pub(crate) struct RunbookFile {
     pub(crate) name: String,
@@ -29,7 +28,6 @@ pub(crate) struct RunbookFile {
 }
 
 impl RunbookFile {
-    /// The keys in `[strategy]` that hold this runbook, with their values.
     fn strategy_table_entries(&self) -> [(&'static str, Value); 2] {
         [(RUNBOOK_FILE_SETTING_KEY, &self.name), (RUNBOOK_COMMANDS_SETTING_KEY, &self.text)]
             .map(|(key, text)| (key, toml_string(text, InputLocation::Nowhere)))
@@ -100,8 +98,8 @@ impl Scenario {
     }
 }
 
-/// Parses the scenario's runbook, if it has one, and adds its `fault` commands to the scenario's faults. Its text is
-/// added to `sources` if they are given and there is an error to show.
+/// Parses the scenario's runbook, if it has one, and adds the faults that it injects to `parts`. If the runbook has
+/// errors and `sources` is given, adds its text to `sources` so that the errors can quote it.
 pub(in crate::scenario) fn parse_runbook_and_add_faults(
     parts: &mut ScenarioParts,
     custom_catalog: &Extensions,
@@ -143,7 +141,6 @@ pub(in crate::scenario) fn parse_runbook_and_add_faults(
     parts.runbook = Some(Arc::new(runbook));
 }
 
-/// The byte range of each line, without the white space around it.
 fn trimmed_line_ranges(text: &str) -> Vec<TextSpan> {
     let mut next = 0;
     let span = |line: &str| {
@@ -154,7 +151,7 @@ fn trimmed_line_ranges(text: &str) -> Vec<TextSpan> {
     text.split('\n').map(span).collect_vec()
 }
 
-/// Reads a `fault` command as if it were a `[[fault]]` table.
+/// Converts a runbook's `fault` command to a fault, by reading its arguments as the keys of a `[[fault]]` table.
 fn parse_fault_command(
     command: &FaultCommand,
     custom_catalog: &Extensions,
@@ -170,7 +167,7 @@ fn parse_fault_command(
     let keys = command.key_values.iter().map(|(name, text)| (name.as_str(), text.as_str())).chain([("at", "0s")]);
     let entries = keys.map(|(name, text)| (toml_key(name, InputLocation::Nowhere), value(text))).collect_vec();
     let table = Table { entries, place: InputLocation::Nowhere };
-    let mut lower = ReadContext::new(&table, custom_catalog, problems);
-    let (mut specs, _) = fault::read_fault(&mut lower, Reader::new(&table, problems), cluster)?;
+    let mut ctx = ReadContext::new(&table, custom_catalog, problems);
+    let (mut specs, _) = fault::read_fault(&mut ctx, Reader::new(&table, problems), cluster)?;
     Some(FaultSpec { trigger: fault::RUNBOOK_FAULT_PLACEHOLDER_TRIGGER, ..specs.pop()? })
 }

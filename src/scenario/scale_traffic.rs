@@ -6,11 +6,11 @@ use crate::config::printed::printed_key;
 use crate::world::spec::{Connections, RateStep};
 
 /// The `PATH=VALUE` overrides that multiply every client group's request rate and stream count by `times`.
-pub fn scaled_load_overrides(plan: &Scenario, times: f64) -> Vec<String> {
+pub fn scaled_load_overrides(scenario: &Scenario, times: f64) -> Vec<String> {
     let rps = |rate: Rate| rate.as_f64() * times;
     let mut sets = Vec::new();
-    for group in plan.spec.groups.iter() {
-        let app = &plan.spec.apps[group.app].name;
+    for group in scenario.spec.groups.iter() {
+        let app = &scenario.spec.apps[group.app].name;
         let path = format!("app.{}.traffic.{}", printed_key(app), printed_key(&group.name));
         match group.connections {
             Connections::Stream { count } => {

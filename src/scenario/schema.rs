@@ -87,7 +87,6 @@ fn set_schema_keyword(schema: &mut Json, key: &str, value: Json) {
     }
 }
 
-/// The JSON Schema of a table with the settings of `section` and the additional properties `extra_properties`.
 fn section_json_schema(section: &TableDefinition, extra_properties: &[(&str, Json)], required: &[&str]) -> Json {
     let mut all = json_schema_properties(section.entry);
     for optional in section.optionals {
@@ -115,7 +114,7 @@ fn preset_key_json_schema(presets: &PresetCatalog, other_choices: &[&str]) -> Js
     let names = presets.presets.iter().map(|preset| preset.entry.name).collect_vec();
     let name = json!({ "type": "string", "enum": names, "default": names[0] });
     let mut table = section_json_schema(presets.presets[0], &[("preset", name)], &[]);
-    // Remove each property's `default` from the schema, because the defaults differ between presets.
+    // Each preset has its own defaults, so the JSON Schema cannot state a `default` for any key.
     if let Some(properties) = table.get_mut("properties").and_then(Json::as_object_mut) {
         for schema in properties.values_mut().filter_map(Json::as_object_mut) {
             schema.remove("default");
@@ -135,7 +134,7 @@ fn preset_key_json_schema(presets: &PresetCatalog, other_choices: &[&str]) -> Js
 fn keyword_or_table_schema(words: &[&str], mut table: Json) -> Json {
     let keys = table.as_object_mut().and_then(|table| table.remove("oneOf"));
     set_schema_keyword(&mut table, "type", json!(["string", "object"]));
-    // List the keywords in `anyOf`, which editors use for completion. The empty schema `{}` keeps tables valid.
+    // Editors complete values from `anyOf`, so list the keywords there. Its second element, `{}`, also allows a table.
     set_schema_keyword(&mut table, "anyOf", json!([{ "enum": words }, {}]));
     set_schema_keyword(&mut table, "if", json!({ "type": "string" }));
     set_schema_keyword(&mut table, "then", json!({ "enum": words }));
@@ -145,7 +144,6 @@ fn keyword_or_table_schema(words: &[&str], mut table: Json) -> Json {
     table
 }
 
-/// The JSON Schema of a version such as `1.33`, `v1.33.4` or `1.33.5-eks-113cf36`.
 fn version_schema() -> Json {
     json!({ "type": "string", "pattern": VERSION_PATTERN })
 }
@@ -369,7 +367,6 @@ fn if_key_equals_schema(key: &str, name: &Json, then: Json, otherwise: Json) -> 
         .collect()
 }
 
-/// The JSON Schema of `[strategy]`, with one alternative per strategy.
 fn strategy_schema() -> Json {
     let all = STRATEGIES.iter().map(|strategy| {
         let mut extra = Vec::new();
@@ -415,7 +412,6 @@ fn webhook_schema() -> Json {
     section_json_schema(&WEBHOOK_TABLE, &more, &["name", "app", "rules"])
 }
 
-/// The JSON Schema of `[[rollout]]`, with one alternative per delivery tool.
 fn rollout_schema() -> Json {
     let all = DELIVERIES.iter().map(|tool| {
         let extra = vec![("app", json!({ "type": "string" })), ("at", duration_schema())];

@@ -94,7 +94,7 @@ fn parse_variant_table(item: &Value) -> Option<VariantTable> {
     Some(VariantTable { name: name.to_owned(), strategy, changes })
 }
 
-/// Visits every value that is not a table with keys. Tables are thus merged key by key, and arrays are replaced.
+/// Calls `visit` with the key path of each value that is not a non-empty table. An array counts as one value.
 fn visit_leaf_values<'t>(table: &'t Table, parents: &[&'t Key], visit: &mut impl FnMut(&[&Key], &Value)) {
     for (key, value) in &table.entries {
         let keys = [parents, &[key]].concat();

@@ -30,8 +30,8 @@ pub(super) fn errors_if_not_a_scenario(sources: &Sources, parse_errors: &Diagnos
     let help = "pass a scenario or Kubernetes manifests; `rollproof init` writes a scenario to start from";
     let problems = Diagnostics::new();
     problems.report(Diagnostic::error(code::MISSING, text, InputLocation::Whole(file)).help(help));
-    // Still report encoding and size errors, because they cannot leak the file's contents. Their position is removed so
-    // that no source excerpt is printed.
+    // Keep the errors about encoding and size, which cannot leak the file's contents. Drop their positions, so that no
+    // line of the file is quoted.
     for problem in
         parse_errors.sorted().into_iter().filter(|problem| matches!(problem.code, code::ENCODING | code::TOO_MUCH))
     {

@@ -61,7 +61,6 @@ fn format_problems(sources: &Sources, problems: &Diagnostics) -> Vec<String> {
     problems.sorted().into_iter().map(one).collect()
 }
 
-/// Returns the diagnostics for a file that has this line under `[cluster]`.
 fn diagnostics_for_cluster_line(line: &str) -> Vec<String> {
     diagnostics_for_toml(&format!("[cluster]\n{line}"))
 }
@@ -317,7 +316,7 @@ fn an_unquoted_string_error_suggests_adding_quotes() {
         diagnostics_for_cluster_line("on = True"),
         ["2:6 E0103 `True` is not a valid TOML value | write `true`"]
     );
-    // Words with the same first letter as `true`, `nan` or `inf` must get the same message as other words.
+    // A word that starts like `true`, `nan` or `inf` must get the same error message as any other unquoted word.
     for word in ["three", "none", "infinite", "x"] {
         let said = format!("2:6 E0103 `{word}` is not a valid TOML value | put strings in quotes: \"{word}\"");
         assert_eq!(diagnostics_for_cluster_line(&format!("on = {word}")), [said]);
@@ -368,7 +367,7 @@ fn deeply_nested_input_is_an_error_not_a_stack_overflow() {
 
 #[test]
 fn input_at_every_nesting_limit_is_dropped_without_a_stack_overflow() {
-    // Use dotted keys inside braces to nest deeply while staying below the TOML parser's own limit of 80 brackets.
+    // The TOML parser stops at 80 nested brackets. Dotted keys nest tables more deeply without more brackets.
     let levels = |n: usize| format!("{}1{}", "{ a.b.c = ".repeat(n), " }".repeat(n));
     let text = format!("a = {}\na = {}\n", levels(20), levels(20));
     assert!(parse_on_a_small_stack(text).contains("duplicate key `a`"));

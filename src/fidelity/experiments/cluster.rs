@@ -47,8 +47,8 @@ fn is_k8s_1_34_or_1_36(params: &ParamReader<'_>) -> bool {
     params.has("version")
 }
 
-/// Returns an override that slows the drain commands, as measured on the Kubernetes 1.36.2 cluster. Calibrated from the
-/// drain metric "first deletion".
+/// Returns an override that makes each drain command as slow as it was on the measured Kubernetes 1.36.2 cluster. It
+/// was calibrated from the time until the first pod deletion.
 pub(super) fn drain_command_time_override(params: &ParamReader<'_>) -> Option<String> {
     is_k8s_1_34_or_1_36(params).then(|| "strategy.command_time={uniform=[\"40ms\",\"80ms\"]}".to_owned())
 }
@@ -69,8 +69,8 @@ pub(in crate::fidelity) fn version_overrides(params: &ParamReader<'_>) -> Vec<St
     if is_k8s_1_34_or_1_36(params) {
         overrides.extend(K8S_1_36_SCENARIO_OVERRIDES.map(str::to_owned));
     }
-    // The kube-proxy mode and conntrack flush parameters are validated but ignored. Both modes program the same rules
-    // at the same rate, and a simulated run always starts with an empty conntrack table.
+    // Accept the parameters `proxy` and `ctflush` without using them. iptables and nftables program the same rules at
+    // the same rate, and a simulated run always starts with an empty conntrack table.
     params.choice("proxy", &["iptables", "nftables"]);
     params.flag("ctflush", false);
     overrides
@@ -90,7 +90,7 @@ fn workload_overrides(params: &ParamReader<'_>) -> Vec<String> {
         };
         overrides.push(format!("app.web.on_sigterm=\"{on_sigterm}\""));
     }
-    // A zero-length preStop hook is nearly the same as none, and measurements with `prestop` 0 had no hook.
+    // Measurements with `prestop` = 0 had no preStop hook. A hook of zero length simulates that closely enough.
     overrides.push(duration_override("app.web.pre_stop", params.duration("prestop", Span::ZERO)));
     if is_k8s_1_34_or_1_36(params) {
         overrides.push(K8S_1_36_APP_LATENCY_OVERRIDE.to_owned());
@@ -151,7 +151,7 @@ pub(super) fn whole_millis(span: Span) -> u64 {
     span.as_nanos() / 1_000_000
 }
 
-/// Converts a simulated node name to the measured one: `workers-2` to `w2`, and `master-2` to `m2`.
+/// Converts a simulated node's name to its name in measurement files: `workers-2` to `w2`, and `master-2` to `m2`.
 pub(super) fn measured_node_name(label: &str) -> String {
     match label.rsplit_once('-') {
         Some(("workers", number)) => format!("w{number}"),

@@ -39,20 +39,20 @@ fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement)
     let (mut overrides, client_stop) = cluster::workload_and_client_overrides(params, measurement);
     let (down, pause) = (params.duration("down", Span::secs(10)), params.duration("interval", Span::secs(12)));
     let signal = params.choice("sig", &["term", "kill"]);
-    let (exit, staged) = (params.duration("waitexit", Span::ZERO), params.flag("staged", false));
+    let (exit_wait, staged) = (params.duration("waitexit", Span::ZERO), params.flag("staged", false));
     let step = if measurement.result.contains_key("exits") { Span::ZERO } else { down + pause };
-    // With the `staged` parameter, etcd is stopped last, so the measurement script waits for processes to exit twice
-    // per node.
-    let end = (down.max(exit * (1 + u64::from(staged))) + pause) * u64::from(cluster::CONTROL_PLANE_NODE_COUNT);
+    // With `staged`, the measurement script waits twice per node: for the other processes to exit, and then for etcd.
+    let total_restart_time =
+        (down.max(exit_wait * (1 + u64::from(staged))) + pause) * u64::from(cluster::CONTROL_PLANE_NODE_COUNT);
     let (from, until) = (
         cluster::time_until_experiment_action().saturating_sub(CLIENT_WARM_UP_DURATION),
-        cluster::time_until_experiment_action() + end,
+        cluster::time_until_experiment_action() + total_restart_time,
     );
     overrides.extend([
         cluster::duration_override("strategy.master_down", down),
         cluster::duration_override("strategy.master_pause", pause),
         format!("strategy.signal=\"{signal}\""),
-        cluster::duration_override("strategy.master_exit", exit),
+        cluster::duration_override("strategy.master_exit", exit_wait),
         format!("strategy.etcd_last={staged}"),
         format!(
             "probe=[{{name=\"writes\",kind=\"api-write\",target=\"load-balancer\",interval=\"50ms\",\
@@ -60,7 +60,7 @@ fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement)
             cluster::whole_millis(from),
             cluster::whole_millis(until)
         ),
-        cluster::run_time_limit_override((end + Span::secs(10)).max(client_stop)),
+        cluster::run_time_limit_override((total_restart_time + Span::secs(10)).max(client_stop)),
         "limits.tail=\"10m\"".to_owned(),
     ]);
     ExperimentScenario {
@@ -111,8 +111,8 @@ fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementErr
             &begins.unwrap_or_else(|| evenly_spaced_restart_times(node_restart_interval_secs(measurement))),
             &mut rows,
         );
-        // Compare API server exit times only if etcd was stopped last (`staged`). When all processes stop together, a
-        // third of API servers exit quickly, a third after 20 s and a third never, so a single value is not meaningful.
+        // API server exit times are comparable only if etcd was stopped last, which the `staged` parameter says.
+        // Otherwise a third of the API servers exit quickly, a third after 20 s and a third never.
         if measurement.params.contains_key("staged") {
             for (restart_index, exits) in exits.iter().flatten().enumerate() {
                 rows.seconds(
@@ -143,7 +143,6 @@ fn node_restart_interval_secs(measurement: &Measurement) -> f64 {
     seconds("down", 10.0) + seconds("interval", 12.0)
 }
 
-/// Returns the start times of node restarts that are `interval_secs` seconds apart.
 fn evenly_spaced_restart_times(interval_secs: f64) -> Vec<f64> {
     (0..cluster::CONTROL_PLANE_NODE_COUNT).map(|restart_index| f64::from(restart_index) * interval_secs).collect_vec()
 }
@@ -152,11 +151,11 @@ fn api_server_exit_metric_name(restart_index: usize) -> String {
     format!("m{}: API server exited after", restart_index + 1)
 }
 
-/// Appends metrics on failed writes: for each node's restart, their count and when the first and last failed writes
-/// were sent, and overall the longest time to fail.
+/// Appends metrics on failed API writes. For each node's restart, these are the number of failed writes and the send
+/// times of the first and the last. One more metric gives the longest time that any write took to fail.
 fn append_failed_write_metrics(failed: &[FailedApiWrite], restart_starts: &[f64], rows: &mut Metrics) {
     for (restart_index, begin) in restart_starts.iter().enumerate() {
-        // Failed writes after the last restart are attributed to that restart.
+        // A restart's failed writes end where those of the next restart begin. The last restart has no such bound.
         let end = restart_starts
             .get(restart_index + 1)
             .map_or(f64::INFINITY, |next| next - PRE_RESTART_FAILED_WRITE_WINDOW_SECS);

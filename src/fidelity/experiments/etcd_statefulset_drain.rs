@@ -78,8 +78,7 @@ fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics 
     let Some(trace) = &finished.trace else { return rows };
     append_etcd_write_metrics(finished.outcome.requests.longest_outage_s, finished.outcome.requests.lost, &mut rows);
     let drains = drain::simulated_drains(finished, trace).iter().map(|it| it.stats).collect_vec();
-    // Count refused evictions once for the whole run. The two drains overlap, so a count per drain would include the
-    // other drain's refusals.
+    // Count refused evictions over the whole run, not per drain, because the two nodes are drained at the same time.
     let refused = trace.records.iter().filter(|record| matches!(record.fact, Fact::EvictionRefused { .. })).count();
     append_drain_metrics(&drains, refused as u64, &mut rows);
     rows

@@ -50,10 +50,11 @@ fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementErr
 fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics {
     let mut rows = Metrics::default();
     let Some(trace) = &finished.trace else { return rows };
-    // Only one Lease changes hands in this experiment, so there is no need to filter by component.
-    let taken = |record: &&Record| matches!(record.fact, Fact::LeaseTaken { .. }) && record.at > EXPERIMENT_ACTION_TIME;
-    let struck = trace.records.iter().find(taken);
+    // Only the terminated component's Lease changes its holder, so any later Lease takeover is the failover.
+    let is_takeover =
+        |record: &&Record| matches!(record.fact, Fact::LeaseTaken { .. }) && record.at > EXPERIMENT_ACTION_TIME;
+    let takeover = trace.records.iter().find(is_takeover);
     let after = |record: &Record| record.at.since(EXPERIMENT_ACTION_TIME).as_secs_f64();
-    rows.seconds(MetricCategory::Course, "fail-over", struck.map(after));
+    rows.seconds(MetricCategory::Course, "fail-over", takeover.map(after));
     rows
 }

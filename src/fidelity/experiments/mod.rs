@@ -48,10 +48,11 @@ pub struct Experiment {
     pub(super) measured_metrics: fn(&Measurement) -> Result<Metrics, MeasurementError>,
     /// Extracts the metrics from a simulated run.
     pub(super) simulated_metrics: fn(&FinishedRun, &ExperimentScenario) -> Metrics,
-    /// Metrics that were used to calibrate the model, each with the parameter that it set. These metrics are excluded
-    /// from the verdict.
+    /// The metrics that were used to calibrate the model, each with the model parameter that it set. They are not
+    /// tested.
     pub fitted: &'static [(&'static str, &'static str)],
-    /// Metrics used to calibrate the model, like `fitted`, but only for measurements that name a Kubernetes version.
+    /// More metrics that were used to calibrate the model, each with the model parameter that it set. They are left
+    /// untested only in measurements that name a Kubernetes version.
     pub fitted_on_1_36: &'static [(&'static str, &'static str)],
 }
 
@@ -64,8 +65,8 @@ pub struct ExperimentScenario {
     pub text: &'static str,
     /// The `--set` overrides derived from the measurement's parameters.
     pub overrides: Vec<String>,
-    /// The interval between restarts of consecutive control-plane nodes. Zero if their start times were recorded, and
-    /// in experiments without such restarts.
+    /// The time between the starts of consecutive control-plane node restarts. Zero if the measurement recorded each
+    /// start time, or if the experiment restarts no control-plane nodes.
     pub step: Span,
 }
 

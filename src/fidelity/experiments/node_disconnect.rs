@@ -39,7 +39,7 @@ fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementErr
     if measurement.result.contains_key("notready") {
         rows.seconds(MetricCategory::Course, "node not ready", result_field(measurement, "notready")?);
     }
-    // Prefer the measurement's full list of endpoint changes to its field for only the first change.
+    // Use the full list of endpoint changes if the measurement has one, and otherwise `endpoints_first_change`.
     let changes: Option<Vec<(f64, serde_json::Value)>> = result_field(measurement, "endpoints")?;
     match changes {
         Some(changes) => {

@@ -27,8 +27,8 @@ pub(super) static EXPERIMENT: Experiment = Experiment {
 fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement) -> ExperimentScenario {
     let (mut overrides, client_stop) = cluster::workload_and_client_overrides(params, measurement);
     overrides.extend(cluster::drain_command_time_override(params));
-    // In measurements that name no node, the pods were on the first worker. The simulator may schedule them elsewhere,
-    // so drain the busiest node.
+    // If a measurement names no node, or `w1`, the pods ran on the first worker. The simulator may schedule them on
+    // another node, so drain the node with the most pods.
     let nodes = match params.text("node") {
         "" | "auto" | "w1" => "busiest".to_owned(),
         node => match node.strip_prefix('w').filter(|number| number.parse::<u8>().is_ok()) {
@@ -44,7 +44,7 @@ fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement)
         },
     };
     overrides.push(format!("strategy.nodes=\"{nodes}\""));
-    // A run ends `limits.tail` after the drain. Set that delay long enough for the client to finish sending requests.
+    // A simulated run ends `limits.tail` after the drain, so make that long enough for the client to finish sending.
     overrides.push(cluster::duration_override("limits.tail", client_stop));
     overrides.push(cluster::run_time_limit_override(client_stop + cluster::MAX_POD_TERMINATION_TIME));
     let text = include_str!("../../../scenarios/measured/drainone.toml");

@@ -78,7 +78,8 @@ fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics 
         let of = format!("{}: ", cluster::measured_node_name(&drained.node_name));
         rows.seconds(MetricCategory::Course, format!("{of}begins"), Some(drained.start_secs));
         drained.stats.append_metrics(&of, &mut rows);
-        // The `joining` phase lasts from the start of the node's last service until the node is seen to be Ready.
+        // A node's `joining` phase lasts from the start of its last restarted component until the node is seen to be
+        // Ready.
         let joining = steps.iter().find(|step| step.unit == drained.node_name && step.phase == "joining");
         let lasted = joining.and_then(|step| Some(step.end_s? - step.start_s));
         rows.seconds(MetricCategory::Course, format!("{of}ready after start"), lasted);

@@ -55,7 +55,6 @@ pub(super) const ETCD_OUTAGE_DEFAULT_LEASE_CASE: PublishedCase = PublishedCase {
     ..ETCD_OUTAGE_LONG_LEASE_CASE
 };
 
-/// A validation case in which only the clients behind the load balancer lose access to the API servers.
 pub(super) const API_CLIENT_PARTITION_CASE: PublishedCase = PublishedCase {
     name: "client-cut",
     about: "Only the kubelets and other clients behind the load balancer lose access to the API servers for 40 s, with \

@@ -9,7 +9,6 @@ const LB_POD_RESTART_SCENARIO: (&str, &str) =
 const LOCAL_TRAFFIC_SCENARIO: (&str, &str) =
     ("public/balancer-local.toml", include_str!("../../../scenarios/public/balancer-local.toml"));
 
-/// A published report on a rolling restart behind an AWS Application Load Balancer.
 pub(super) const AWS_ALB_ROLLING_RESTART_CASE: PublishedCase = PublishedCase {
     name: "alb-restart",
     about: "A rolling restart behind an AWS Application Load Balancer, with a preStop hook of 5 s or 25 s",
@@ -26,7 +25,6 @@ pub(super) const AWS_ALB_ROLLING_RESTART_CASE: PublishedCase = PublishedCase {
     judge: judge_short_vs_long_prestop,
 };
 
-/// A published report on a rolling restart behind an AWS Network Load Balancer.
 pub(super) const AWS_NLB_ROLLING_RESTART_CASE: PublishedCase = PublishedCase {
     name: "nlb-restart",
     about: "A rolling restart behind an AWS Network Load Balancer, with a preStop hook of 60 s or 150 s",
@@ -44,7 +42,6 @@ pub(super) const AWS_NLB_ROLLING_RESTART_CASE: PublishedCase = PublishedCase {
 };
 const NLB_IP_PRESET_OVERRIDE: &str = "app.web.load_balancer={ preset = \"nlb-ip\", readiness_gate = true }";
 
-/// Replacement of the only pod behind a Google Cloud Application Load Balancer (GKE Ingress).
 pub(super) const GKE_INGRESS_POD_REPLACEMENT_CASE: PublishedCase = PublishedCase {
     name: "google-http-restart",
     about: "The only replica behind a GKE Ingress is replaced, and the replacement pod becomes Ready before the load \
@@ -67,7 +64,6 @@ pub(super) const GKE_INGRESS_POD_REPLACEMENT_CASE: PublishedCase = PublishedCase
     },
 };
 
-/// A published report: a node loses its only backend pod behind a Google Cloud passthrough Network Load Balancer.
 pub(super) const GCP_PASSTHROUGH_NLB_CASE: PublishedCase = PublishedCase {
     name: "google-local",
     about: "One of two nodes loses its only backend pod behind a Google Cloud passthrough Network Load Balancer, with \
@@ -92,7 +88,6 @@ pub(super) const GCP_PASSTHROUGH_NLB_CASE: PublishedCase = PublishedCase {
     },
 };
 
-/// A published report on node drains behind an Azure Standard Load Balancer.
 pub(super) const AZURE_LB_NODE_DRAIN_CASE: PublishedCase = PublishedCase {
     name: "azure-local",
     about: "All worker nodes are drained one at a time behind an Azure Standard Load Balancer, with \
@@ -125,8 +120,8 @@ const SECS_AT_LOSS_RISK_METRIC_INDEX: usize = 1;
 const OUTAGE_SECS_METRIC_INDEX: usize = 2;
 const CLIENT_FAILURES_METRIC_INDEX: usize = 3;
 
-/// Returns the requests lost, the seconds at risk of dropping requests, the longest total outage in seconds, and the
-/// failures that a client sending one request per second would count.
+/// Returns the number of requests lost, the seconds during which requests could have failed, the longest outage in
+/// seconds, and the failures that a client sending one request per second would count.
 fn request_loss_and_outage_metrics(finished: &FinishedRun) -> Vec<f64> {
     let requests = &finished.outcome.requests;
     let missed = requests.lost as f64 / requests.sent.max(1) as f64 * finished.outcome.sim_seconds;

@@ -1,4 +1,4 @@
-//! Reproduces a published incident: an operator cordons every ingress node without draining it.
+//! Reproduces a published incident: an administrator cordons every ingress node without draining it.
 
 use super::trace_search::{last_event_time_secs, trace_records};
 use super::{PublishedCase, PublishedComparison, PublishedVariant, RunFigures};
@@ -11,7 +11,6 @@ const MAX_CORDON_TO_OUTAGE_SECS: f64 = 110.0;
 /// The ingress outage must last until the end of the simulated run, with this tolerance in seconds.
 const OUTAGE_END_TOLERANCE_SECS: f64 = 1.0;
 
-/// Cordoning all ingress nodes causes an outage on Kubernetes 1.18, but not on 1.19.
 pub(super) const CORDONED_INGRESS_NODES_CASE: PublishedCase = PublishedCase {
     name: "cordon-ingress",
     about: "All ingress nodes are cordoned but not drained while external clients connect through a load balancer, on \
@@ -42,11 +41,11 @@ fn outage_after_cordon_metrics(finished: &FinishedRun) -> Vec<f64> {
         last_event_time_secs(finished, |fact| matches!(fact, Fact::NodeCordoned { unschedulable: true, .. }));
     // Count only requests lost because the load balancer had no target. In-flight requests are also cut when a single
     // node is deregistered, even if other nodes remain.
-    let unserved = trace_records(finished).iter().filter_map(|record| match record.fact {
+    let no_target_times = trace_records(finished).iter().filter_map(|record| match record.fact {
         Fact::RequestsLost { loss: LossCause::NoTarget, since, .. } => Some(since.secs_f64()),
         _ => None,
     });
-    let first = unserved.fold(f64::INFINITY, f64::min);
+    let first = no_target_times.fold(f64::INFINITY, f64::min);
     let end = finished.outcome.sim_seconds;
     vec![first - cordoned, end - first, requests.longest_outage_s, requests.lost as f64]
 }

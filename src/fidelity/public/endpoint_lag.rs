@@ -6,7 +6,6 @@ use super::{PublishedCase, PublishedComparison, PublishedVariant, RunFigures, se
 /// Accepted range for the fraction of requests lost without the preStop hook.
 const LOST_REQUEST_FRACTION_RANGE: (f64, f64) = (0.001, 0.005);
 
-/// A rolling update loses about 0.25% of requests without a preStop hook, and none with one.
 pub(super) const ENDPOINT_PROPAGATION_LAG_CASE: PublishedCase = PublishedCase {
     name: "endpoint-lag",
     about: "200,000 requests are sent during a rolling update of a server that finishes in-flight requests, with and \

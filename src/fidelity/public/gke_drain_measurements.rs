@@ -1,4 +1,4 @@
-//! Reproduces one author's published measurements of node drains on GKE, at one request per second.
+//! Reproduces published measurements of node drains on GKE, during which a client sent one request per second.
 
 use super::trace_search::{belongs_to_workload, first_event_time_secs, request_loss_events};
 use super::{PublishedCase, PublishedComparison, PublishedVariant, RunFigures};
@@ -10,12 +10,11 @@ const GKE_DRAIN_SCENARIO_FILE: (&str, &str) =
     ("public/drain-table.toml", include_str!("../../../scenarios/public/drain-table.toml"));
 const GKE_DRAIN_MEASUREMENTS_SOURCE: &str =
     "one author's measurements of node drains on GKE, with one request per second and a single run per configuration";
-/// Length of the observation window in seconds: the author sent 33 requests per drain, one per second.
+/// The seconds for which each drain is observed. The published measurement sent 33 requests, one per second.
 const DRAIN_OBSERVATION_SECS: f64 = 33.0;
 /// Maximum endpoint propagation delay in seconds: kube-proxy's sync interval, plus the time for an update to reach it.
 const MAX_ENDPOINT_PROPAGATION_SECS: f64 = 11.0;
 
-/// Reproduces a published measurement of failed requests when the node with the only replica is drained.
 pub(super) const DRAIN_ONLY_REPLICA_CASE: PublishedCase = PublishedCase {
     name: "drain-one-replica",
     about: "The node that runs the only replica is drained while a client sends one request per second",
@@ -38,7 +37,6 @@ pub(super) const DRAIN_ONLY_REPLICA_CASE: PublishedCase = PublishedCase {
     judge: judge_drain_of_only_replica,
 };
 
-/// A drain with two replicas and a PodDisruptionBudget, but no preStop hook.
 pub(super) const DRAIN_WITHOUT_PRESTOP_CASE: PublishedCase = PublishedCase {
     name: "drain-no-prestop",
     about: "One of two nodes is drained; the workload has a replica on each, a PodDisruptionBudget with minAvailable: \
@@ -54,7 +52,6 @@ pub(super) const DRAIN_WITHOUT_PRESTOP_CASE: PublishedCase = PublishedCase {
     ..DRAIN_ONLY_REPLICA_CASE
 };
 
-/// A drain with two replicas, a PodDisruptionBudget and a preStop hook.
 pub(super) const DRAIN_WITH_PRESTOP_CASE: PublishedCase = PublishedCase {
     name: "drain-prestop",
     about: "One of two nodes is drained; the pods have a 20 s preStop hook and a 40 s termination grace period",
@@ -68,8 +65,8 @@ pub(super) const DRAIN_WITH_PRESTOP_CASE: PublishedCase = PublishedCase {
     ..DRAIN_ONLY_REPLICA_CASE
 };
 
-/// Returns the failures within `DRAIN_OBSERVATION_SECS` of the first pod deletion, the seconds from that deletion to
-/// the first and to the last failure, and whether a pod was deleted (0 or 1).
+/// Returns the number of requests that failed within `DRAIN_OBSERVATION_SECS` of the first pod deletion, the seconds
+/// from that deletion to the first and to the last of them, and whether a pod was deleted (0 or 1).
 fn failures_after_deletion_metrics(finished: &FinishedRun) -> Vec<f64> {
     let Some(trace) = &finished.trace else { return vec![f64::NAN; 4] };
     let is_web = |pod| belongs_to_workload(trace, pod, "web");

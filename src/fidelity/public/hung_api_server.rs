@@ -14,7 +14,6 @@ const ACCEPTED_NOT_READY_NODE_FRACTIONS: (f64, f64) = (0.2, 0.45);
 /// Accepted range for the minutes until the last worker is Ready again.
 const ACCEPTED_NODE_RECOVERY_MINUTES: (f64, f64) = (13.0, 17.0);
 
-/// When one of three API servers hangs, about a third of the workers are NotReady for about 15 minutes.
 pub(super) const HUNG_API_SERVER_CASE: PublishedCase = PublishedCase {
     name: "pinned-master",
     about: "One of three control-plane nodes that clients find through DNS stops responding, and the clients send no \

@@ -8,10 +8,9 @@ use crate::world::messages::fact::{Fact, LossCause};
 
 /// Accepted range for the fraction of requests that fail with a connection reset.
 const ACCEPTED_TCP_RESET_FRACTIONS: (f64, f64) = (0.000_1, 0.000_5);
-/// The published report's connections per pod (inferred from resets), and the allowed error factor for resets.
+/// The published number of connection resets per terminated pod, and the factor by which the simulation may differ.
 const CONNECTIONS_PER_POD_AND_RESET_FACTOR: (f64, f64) = (52.0, 2.0);
 
-/// Exiting immediately on SIGTERM resets about 52 keep-alive connections per pod.
 pub(super) const KEEP_ALIVE_RESET_ON_EXIT_CASE: PublishedCase = PublishedCase {
     name: "keep-alive-exit",
     about: "Two replicas that serve 3,800 requests/s over keep-alive connections are replaced; the process exits \

@@ -1,8 +1,8 @@
 //! Checks the simulator against published measurements and documented behaviour of real clusters.
 //!
-//! Each case has a source, a bundled scenario, overrides for its variants, a function that extracts figures from each
-//! run, and a function that decides whether those figures match the source. If the source omits a parameter, `assumed`
-//! gives the value used, and says whether the result depends on it.
+//! Each [`PublishedCase`] has a citation, a bundled scenario with its variants, a function that extracts numbers from
+//! each run, and a function that decides whether those numbers match the publication. If the publication omits a
+//! parameter, `assumed` gives the value used, and says whether the result depends on it.
 
 mod api_partition;
 mod cloud_balancers;
@@ -84,7 +84,7 @@ pub struct PublishedCase {
     pub judge: fn(&[RunFigures]) -> PublishedComparison,
 }
 
-/// One configuration of the scenario that reproduces a published report.
+/// One set of scenario overrides to simulate when a published report is reproduced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PublishedVariant {
     /// The variant's name, unique among the variants for one published report.
@@ -107,7 +107,7 @@ pub struct PublishedComparison {
 /// The reason that the scenario for a published report could not be simulated.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum PublishedCaseError {
-    /// The scenario that reproduces the report is invalid.
+    /// The scenario for the published incident or measurement is invalid.
     #[error("{0}")]
     Refused(Box<ScenarioError>),
     /// The simulation ended without an outcome, for example because a self-check failed.

@@ -1,5 +1,5 @@
 //! Reproduces published reports in which the node that runs the only replica loses power. The pod is evicted by timeout
-//! up to Kubernetes 1.12, by taint from 1.13, and ten seconds later from 1.32.
+//! up to Kubernetes 1.12 and by taint from 1.13. From 1.32, the node monitor grace period is 10 s longer.
 
 use super::trace_search::{belongs_to_workload, first_event_time_secs, first_fault_time_secs};
 use super::{PublishedCase, PublishedComparison, PublishedVariant, RunFigures, UNMODIFIED_SCENARIO_VARIANTS};
@@ -15,7 +15,6 @@ const POD_STARTUP_ASSUMPTION: &str = "the simulation assumes that the replacemen
 /// Fraction by which each run's outage may fall outside the expected range.
 const OUTAGE_DURATION_ERROR_FRACTION: f64 = 0.05;
 
-/// Reproduces the outage after a node loses power, with eviction by `--pod-eviction-timeout` (up to 1.12).
 pub(super) const POD_EVICTION_TIMEOUT_CASE: PublishedCase = PublishedCase {
     name: "node-loss-timeout",
     about: "The node that runs the only replica loses power, and the pod is evicted after --pod-eviction-timeout \
@@ -30,7 +29,6 @@ pub(super) const POD_EVICTION_TIMEOUT_CASE: PublishedCase = PublishedCase {
     judge: |samples| compare_with_published_outage(samples, 300.9, 300.9),
 };
 
-/// Reproduces the outage after a node loses power, with taint-based eviction (Kubernetes 1.13 and later).
 pub(super) const TAINT_EVICTION_CASE: PublishedCase = PublishedCase {
     name: "node-loss-taint",
     about: "The node that runs the only replica loses power, and a NoExecute taint evicts the pod when its toleration \
@@ -46,7 +44,6 @@ pub(super) const TAINT_EVICTION_CASE: PublishedCase = PublishedCase {
     ..POD_EVICTION_TIMEOUT_CASE
 };
 
-/// Reproduces the outage after a node loses power, with the 50 s node monitor grace period of Kubernetes 1.32.
 pub(super) const TAINT_EVICTION_1_32_CASE: PublishedCase = PublishedCase {
     name: "node-loss-taint-1.32",
     about: "The node that runs the only replica loses power, with the longer node monitor grace period of \

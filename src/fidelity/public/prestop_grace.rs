@@ -2,7 +2,6 @@
 
 use super::{PublishedCase, PublishedComparison, PublishedVariant, RunFigures, sent_and_lost_request_counts};
 
-/// Requests are lost only if the termination grace period is shorter than the preStop hook.
 pub(super) const PRESTOP_VS_GRACE_PERIOD_CASE: PublishedCase = PublishedCase {
     name: "prestop-grace",
     about: "Pods behind an external load balancer have a 40 s preStop hook and a termination grace period of 30 \

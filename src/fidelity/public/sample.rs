@@ -36,7 +36,6 @@ impl RunFigures {
         (end(values.first()), end(values.last()))
     }
 
-    /// Returns the sum over all runs of the finite values of the metric at index `metric_index`.
     pub(super) fn total(&self, metric_index: usize) -> f64 {
         self.sorted_values(metric_index).iter().sum()
     }
@@ -48,7 +47,6 @@ impl RunFigures {
         values.len() == self.runs.len() && !values.is_empty() && values.iter().all(|v| (low..=high).contains(v))
     }
 
-    /// Returns the number of runs in which the metric at index `metric_index` exceeds `bound`.
     pub(super) fn count_above(&self, metric_index: usize, bound: f64) -> usize {
         self.sorted_values(metric_index).iter().filter(|value| **value > bound).count()
     }

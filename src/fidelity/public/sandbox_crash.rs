@@ -8,7 +8,6 @@ use crate::world::messages::fact::Fact;
 /// The published outage duration after a pod sandbox crash, and how far a simulated run may deviate, in seconds.
 const REPORTED_OUTAGE_AND_TOLERANCE_SECS: (f64, f64) = (32.0, 3.0);
 
-/// A sandbox crash causes a 32 s outage, most of it the termination grace period.
 pub(super) const POD_SANDBOX_CRASH_CASE: PublishedCase = PublishedCase {
     name: "sigterm-ignored",
     about: "The pod sandbox of the only replica crashes; the process ignores SIGTERM and the termination grace period \

@@ -23,7 +23,6 @@ pub(super) fn last_event_time_secs(finished: &FinishedRun, is_match: impl Fn(&Fa
     found.map_or(f64::NAN, |record| record.at.secs_f64())
 }
 
-/// Returns the time in seconds at which the first fault was injected, or NaN if none was.
 pub(super) fn first_fault_time_secs(finished: &FinishedRun) -> f64 {
     first_event_time_secs(finished, 0.0, |fact| matches!(fact, Fact::FaultStruck { .. }))
 }

@@ -139,17 +139,17 @@ fn check_target_version(input: &ValidationInput<'_, '_>, problems: &Diagnostics)
     problems.report(Diagnostic::warning(code::VALUE, message, input.cluster.target_version));
 }
 
-/// Reports the settings that the real upgrade tool rejects or ignores, in `[strategy]` and in each node pool.
+/// Reports the strategy settings that the upgrade tool, such as kOps, would reject or ignore on a real cluster.
 fn check_strategy_settings(input: &ValidationInput<'_, '_>, problems: &Diagnostics) {
-    let followers = input.pools.iter().filter(|pool| pool.spec.upgrade && pool.strategy.is_none());
-    let shared = (input.strategy.values.clone(), followers.map(|pool| pool.spec.count).max().unwrap_or(0));
+    let inheriting_pools = input.pools.iter().filter(|pool| pool.spec.upgrade && pool.strategy.is_none());
+    let shared = (input.strategy.values.clone(), inheriting_pools.map(|pool| pool.spec.count).max().unwrap_or(0));
     let own = |pool: &ParsedPool| Some((pool.strategy.as_ref()?.effective_settings(input.strategy), pool.spec.count));
     let mut reported = BTreeSet::new();
     for (values, nodes) in std::iter::once(shared).chain(input.pools.iter().filter_map(own)) {
-        // A node pool that inherits settings from `[strategy]` repeats its problems, so report each problem only once.
-        let found =
+        // A node pool that inherits from `[strategy]` has the same problems as that table, so report each only once.
+        let objections =
             check_upgrade_settings(&values, nodes).into_iter().map(|objection| objection.into_diagnostic(&values));
-        found
+        objections
             .filter(|problem| reported.insert((problem.place, problem.message.clone())))
             .for_each(|problem| problems.report(problem));
     }
@@ -176,22 +176,24 @@ fn check_workload_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
         let help = "the grace period includes the preStop hook; set `grace` higher than `pre_stop`";
         problems.report(Diagnostic::warning(code::VALUE, message, app.key_location("pre_stop")).help(help));
     }
-    let skewed = matches!(spec.spread, Spread::Hosts(_) | Spread::Zones(_));
-    // Do not warn about the default `max_skew` of 1, which `check --resolved` writes out for every workload.
+    let uses_max_skew = matches!(spec.spread, Spread::Hosts(_) | Spread::Zones(_));
+    // `rollproof check --resolved` writes `max_skew = 1` for every workload, so warn only about higher values.
     if let (Some(place), false, 2..) =
-        (app.fields.location_if_set("max_skew"), skewed, app.fields.values.count("max_skew"))
+        (app.fields.location_if_set("max_skew"), uses_max_skew, app.fields.values.count("max_skew"))
     {
         let message = "`max_skew` has no effect unless `spread` is \"hosts\" or \"zones\"";
         problems.report(Diagnostic::warning(code::VALUE, message, place));
     }
-    // Both limits cannot be 0. Source: kubernetes pkg/apis/apps/validation, ValidateRollingUpdateDeployment.
-    let (surge, unavailable) = (is_zero(spec.rollout.max_surge), is_zero(spec.rollout.max_unavailable));
-    if surge && unavailable && !spec.is_stateful() {
+    // Kubernetes rejects a rolling update whose maxSurge and maxUnavailable are both 0. Source: kubernetes
+    // pkg/apis/apps/validation, ValidateRollingUpdateDeployment.
+    let (no_surge, no_unavailable) = (is_zero(spec.rollout.max_surge), is_zero(spec.rollout.max_unavailable));
+    if no_surge && no_unavailable && !spec.is_stateful() {
         let message = format!("`{}.rollout`: max_surge and max_unavailable cannot both be 0", app.table_header);
         problems.report(Diagnostic::error(code::VALUE, message, app.place));
     }
-    // Only one limit may be above 0. Source: kubernetes pkg/apis/apps/validation, ValidateRollingUpdateDaemonSet.
-    if spec.is_daemon() && !surge && !unavailable {
+    // A DaemonSet cannot have both maxSurge and maxUnavailable above 0. Source: kubernetes pkg/apis/apps/validation,
+    // ValidateRollingUpdateDaemonSet.
+    if spec.is_daemon() && !no_surge && !no_unavailable {
         let message =
             format!("`{}.rollout`: a DaemonSet can set max_surge only if max_unavailable is 0", app.table_header);
         problems.report(Diagnostic::error(code::VALUE, message, app.place));
@@ -218,9 +220,9 @@ fn check_bare_pods_and_jobs(app: &ParsedApp<'_>, problems: &Diagnostics) {
             problems.report(Diagnostic::error(code::VALUE, message, app.key_location(key)));
         }
     }
-    // Source: kubernetes pkg/controller/disruption/disruption.go, getExpectedScale: bare pods and Jobs have no scale
-    // subresource.
-    if app.pdb.as_ref().is_some_and(|demand| !matches!(demand.rule, PdbRule::MinAvailable(IntOrPercent::Int(_)))) {
+    // Bare pods and Jobs have no scale subresource, so their PDB works only with an integer minAvailable. Source:
+    // kubernetes pkg/controller/disruption/disruption.go, getExpectedScale.
+    if app.pdb.as_ref().is_some_and(|pdb| !matches!(pdb.rule, PdbRule::MinAvailable(IntOrPercent::Int(_)))) {
         let message = format!(
             "the PodDisruptionBudget of `{}` blocks every eviction: {who} has no scale subresource, so only an \
              integer min_available works",
@@ -234,14 +236,14 @@ fn check_bare_pods_and_jobs(app: &ParsedApp<'_>, problems: &Diagnostics) {
 /// Checks the settings that apply only to StatefulSets or DaemonSets.
 fn check_kind_specific_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
     let spec = &app.spec;
-    let idle = |key: &str, of: &str| {
+    let warn_if_set = |key: &str, of: &str| {
         if let Some(place) = app.fields.location_if_set(key) {
             let message = format!("`{}.{key}` has no effect: it applies only to a {of}", app.table_header);
             problems.report(Diagnostic::warning(code::VALUE, message, place));
         }
     };
     if !spec.is_stateful() {
-        idle("pod_management", "StatefulSet");
+        warn_if_set("pod_management", "StatefulSet");
     }
     if spec.is_kube_proxy && !(spec.is_daemon() && spec.host_network) {
         let message =
@@ -257,7 +259,7 @@ fn check_kind_specific_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
         problems.report(Diagnostic::error(code::VALUE, message, app.key_location("addon")));
     }
     if !spec.is_daemon() {
-        idle("tolerate_all", "DaemonSet");
+        warn_if_set("tolerate_all", "DaemonSet");
         return;
     }
     if let Some(place) = app.fields.location_if_set("replicas") {
@@ -273,8 +275,9 @@ fn check_kind_specific_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
         );
         problems.report(Diagnostic::warning(code::VALUE, message, app.key_location("host_port")));
     }
-    // Source: kubernetes pkg/controller/disruption/disruption.go, getExpectedScale: DaemonSets have no scale.
-    if app.pdb.as_ref().is_some_and(|demand| !matches!(demand.rule, PdbRule::MinAvailable(IntOrPercent::Int(_)))) {
+    // A DaemonSet has no scale subresource, so its PDB works only with an integer minAvailable. Source: kubernetes
+    // pkg/controller/disruption/disruption.go, getExpectedScale.
+    if app.pdb.as_ref().is_some_and(|pdb| !matches!(pdb.rule, PdbRule::MinAvailable(IntOrPercent::Int(_)))) {
         let message = format!(
             "the PodDisruptionBudget of DaemonSet `{}` allows no disruptions: a DaemonSet has no scale subresource, \
              so only an integer min_available works (drains skip DaemonSet pods anyway)",
@@ -294,7 +297,7 @@ fn check_workload_is_reachable(input: &ValidationInput<'_, '_>, app: &ParsedApp<
         problems.report(Diagnostic::warning(code::VALUE, message, app.key_location("replicas")));
     }
     let to_nodes = spec.balancer.as_ref().is_some_and(|balancer| !balancer.to_pods);
-    // Control-plane nodes that run workloads can announce the Service's address themselves (layer 2 mode).
+    // With a layer 2 announcement, as by MetalLB, schedulable control-plane nodes can receive the Service's traffic.
     let is_announced = app.network.has_l2_announcement() && input.spec.control_plane.schedulable;
     if to_nodes && !is_announced && !input.pools.iter().any(|pool| pool.spec.in_load_balancer) {
         let message = format!("the load balancer of workload `{}` has no target nodes", spec.name);

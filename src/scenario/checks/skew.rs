@@ -14,10 +14,10 @@ pub(crate) fn check_kubelet_skew(input: &ValidationInput<'_, '_>, problems: &Dia
     }
     let policy = SkewPolicy::for_strategy(input.strategy.name(), input.control_plane_hosting.provider());
     check_skew_of_skipped_pools(input, policy, problems);
-    // The control plane goes first, so it is one minor version ahead before any worker is upgraded.
-    let first_step = Version::new(plane.from.major, plane.from.minor + 1, 0);
+    // The control plane is upgraded first, so it runs the next minor version before any worker does.
+    let next_minor = Version::new(plane.from.major, plane.from.minor + 1, 0);
     for (pool, group) in input.pools.iter().zip(&input.layout.pools) {
-        let server = if pool.spec.upgrade { first_step } else { plane.to };
+        let server = if pool.spec.upgrade { next_minor } else { plane.to };
         let is_too_old = |kubelet: &Version| !policy.allows_kubelet_skew(*kubelet, server);
         let too_old = || group.nodes.iter().filter_map(|node| Some((node.version.filter(is_too_old)?, &node.name)));
         let Some((kubelet, name)) = too_old().min() else { continue };

@@ -19,9 +19,7 @@ pub(super) struct ComparisonAxis {
 /// One value of a comparison axis, and the changes that it makes to the scenario.
 pub(super) struct AxisValue {
     value: String,
-    /// The text that this axis value contributes to a variant's name.
     pub(super) name: String,
-    /// The text that this axis value contributes to a variant's short label.
     pub(super) label: String,
     pub(super) strategy: Option<String>,
     pub(super) changes: Vec<VariantOverride>,
@@ -133,7 +131,7 @@ fn axis_value_for_runbook(runbook: &RunbookFile) -> AxisValue {
     AxisValue { label: runbook.name.rsplit('/').next().unwrap_or_default().to_owned(), ..value }
 }
 
-/// Reports the first `[[variant]]` whose strategy the command line would overwrite.
+/// Reports the first `[[variant]]` that sets a strategy. Call this if the command line varies the strategy too.
 fn reject_variant_with_strategy(variant_tables: &[VariantTable], problems: &Diagnostics) {
     let Some((name, (_, place))) = variant_tables.iter().find_map(|it| Some((&it.name, it.strategy.as_ref()?))) else {
         return;
@@ -161,7 +159,6 @@ fn last_key_if_unambiguous<'p>(path: &'p str, all_paths: &[&str]) -> &'p str {
     if is_unique && !last.contains(['"', '\'']) { last } else { path }
 }
 
-/// Splits at the commas that are outside quotes and brackets.
 fn split_at_top_level_commas(values: &str) -> Vec<&str> {
     let (mut parts, mut start, mut depth, mut quote) = (Vec::new(), 0, 0_u32, None);
     for (at, c) in values.char_indices() {

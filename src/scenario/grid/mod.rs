@@ -25,17 +25,17 @@ pub const MAX_VARIANTS: usize = 256;
 /// The id of the scenario file among the TOML texts (file and overrides) that a scenario is read from.
 const SCENARIO_FILE_SOURCE_ID: SourceId = SourceId(0);
 
-/// What to vary in addition to the scenario's `[[variant]]` tables.
+/// The command-line options of `rollproof compare` that say what to vary, besides the scenario's `[[variant]]` tables.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct GridRequest {
     /// Names of strategies (`--strategies`).
     pub strategies: Vec<String>,
-    /// Keys with their values, each as `PATH=A,B` (`--vary`).
+    /// The `--vary` arguments. Each is a scenario key and the values to compare, as `PATH=A,B`.
     pub vary: Vec<String>,
-    /// Settings as `strategy.KEY=VALUE`, for the variants whose strategy has the key.
+    /// Overrides of the form `strategy.KEY=VALUE`. Each applies to every compared strategy that has the key.
     pub strategy_settings: Vec<String>,
-    /// A factor for every variant's request rates (`--load`).
+    /// Multiplies the clients' request rates in all compared scenarios (`--load`).
     pub load: Option<f64>,
     /// Runbooks to compare with the strategies and with each other (`--runbook`).
     pub(crate) runbooks: Vec<super::RunbookFile>,
@@ -49,7 +49,7 @@ pub struct Grid {
     pub factors: Vec<Factor>,
     /// A description of each variant of the comparison.
     pub cells: Vec<Cell>,
-    /// Notes on variants that were given another strategy's infrastructure, so that all run on the same cluster.
+    /// Notes for the user, one for each strategy that was moved to the cloud provider of the other compared strategies.
     pub shared_infrastructure: Vec<String>,
 }
 
@@ -73,20 +73,18 @@ pub struct Cell {
     pub label: String,
     /// For each varied dimension of the comparison, the index of this variant's value.
     pub levels: Vec<usize>,
-    /// The variant's strategy settings and the other keys that it changes, as `PATH=VALUE`.
+    /// The `[strategy]` settings of this variant, and the other scenario keys that it overrides, each as `PATH=VALUE`.
     pub settings: Vec<String>,
     /// The settings that were dropped because the variant's strategy does not have them.
     pub ignored: Vec<String>,
-    /// Other warnings about the variant's scenario.
+    /// The warnings about this variant's scenario, except those about the settings in `ignored`.
     pub warnings: Vec<String>,
 }
 
-/// One variant of a comparison, before its scenario is validated.
 struct UnvalidatedVariant {
     description: Cell,
     root: Table,
     problems: Diagnostics,
-    /// The source location of each setting that was dropped because the variant's strategy does not have it.
     ignored_key_locations: Vec<InputLocation>,
 }
 
@@ -99,7 +97,7 @@ pub fn expand(base: &Scenario, request: &GridRequest) -> Result<(Grid, Vec<Scena
     if sources.get(SCENARIO_FILE_SOURCE_ID).is_none() {
         sources.add(base.name.as_str(), "");
     }
-    // Sources added after this marker come from `request`, not from the base scenario.
+    // This empty source is a marker: every source with a higher id is an argument from `request`.
     let request_start = sources.add("", "");
     let mut root = base.table.clone();
     let axes = factors::read_comparison_axes(variant::take_variant_tables(&mut root), request, &mut sources, &problems);
@@ -206,8 +204,7 @@ fn apply_selected_strategy(
     let Some(name) = selected_strategy.or(cloud::strategy_name(scenario_table)).map(str::to_owned) else { return };
     let original = scenario_table.child_table("strategy").and_then(|table| table.get("name")).cloned();
     strategy::replace_scenario_strategy(scenario_table, &name, &base.own, sources, problems);
-    // Keep the source location of `strategy.name`: it tells whether an import assumed the strategy or the user chose
-    // it.
+    // Restore the original `strategy.name` with its source location, or it would look like an override by the user.
     if selected_strategy.is_none()
         && let Some(table) = scenario_table.child_table_mut("strategy")
         && let (Some(replaced), Some(original)) = (table.get_mut("name"), original)
@@ -270,8 +267,8 @@ fn validate_and_scale_variant(
     validate_and_build_scenario(root, origin(sources), problems, &base.own)
 }
 
-/// Merges the variants' problems without duplicates. Unless all `variant_count` variants have a problem, its message
-/// names the first variant that has it.
+/// Merges the problems of all invalid variants, without duplicates. If only some of the `variant_count` variants have a
+/// problem, its message is prefixed with the name of the first such variant.
 fn merge_variant_problems(errors: &[(String, Vec<Diagnostic>)], variant_count: usize) -> Diagnostics {
     let mut distinct: BTreeMap<(InputLocation, &str), (&Diagnostic, Vec<&str>)> = BTreeMap::new();
     for (name, problems) in errors {

@@ -14,7 +14,7 @@ pub(crate) struct RetryDefaults {
     pub(crate) timeout_source: &'static str,
 }
 
-/// AWS documents that a Classic ELB retries, but not how often or after what timeout.
+/// The retry defaults of a Classic ELB. AWS documents that it retries, but not how often or after what timeout.
 pub(crate) const ELB_RETRY_DEFAULTS: RetryDefaults = RetryDefaults {
     max_retries: "2",
     max_retries_source: "AWS Classic Load Balancers user guide, BackendConnectionErrors: failed connections are \
@@ -92,7 +92,6 @@ struct ApiBalancerDefaults {
     fail_open: &'static str,
 }
 
-/// The source cited for the `lease` duration in API load balancer presets that have no virtual IP to lease.
 const UNUSED_LEASE_DURATION_SOURCE: &str =
     "rollproof's choice: the lease duration is unused for this load balancer, because only a virtual IP has a lease";
 

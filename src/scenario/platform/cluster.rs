@@ -31,7 +31,7 @@ pub(crate) struct ParsedCluster {
     pub(crate) allows_pending_pods: bool,
 }
 
-/// The keys of `[cluster.control_plane]` that are not stored in its spec, such as node labels and taints.
+/// The keys of `[cluster.control_plane]` that `ControlPlaneSpec` does not hold, such as node labels and taints.
 pub(crate) struct ParsedControlPlaneOptions {
     pub(crate) node_group: ParsedNodeGroup,
     pub(crate) is_hidden: bool,
@@ -42,9 +42,7 @@ pub(crate) struct ParsedControlPlaneOptions {
 /// The source locations of `[cluster]` values, for messages from later checks.
 pub(crate) struct ClusterSourceLocations {
     pub(crate) replicas: InputLocation,
-    /// The location of `version.to`.
     pub(crate) target_version: InputLocation,
-    /// Whether `version.from` and `version.to` are both present and valid.
     pub(crate) has_valid_versions: bool,
 }
 
@@ -165,13 +163,14 @@ fn read_control_plane(
     let empty = Table::empty(item.place());
     let mut reader = item.table().unwrap_or_else(|| Reader::new(&empty, ctx.problems));
     let own = TableValues::read(&CONTROL_PLANE_TABLE, &mut reader);
-    let (keys, provider) = (ParsedNodeGroup::read(&mut reader), reader.optional(cloud::MANAGED_CONTROL_PLANE_KEY));
+    let (node_group, provider) =
+        (ParsedNodeGroup::read(&mut reader), reader.optional(cloud::MANAGED_CONTROL_PLANE_KEY));
     let managed = managed::read_managed_setting(&provider);
     let balancer = API_LOAD_BALANCER_PRESETS.read(&reader.optional("load_balancer"));
     let server = TableValues::read_or_defaults(&API_SERVER_TABLE, &reader.optional("api_server"));
     let controllers = TableValues::read_or_defaults(&CONTROLLER_MANAGER_TABLE, &reader.optional("controllers"));
-    let nodes = ParsedControlPlaneOptions {
-        node_group: keys,
+    let options = ParsedControlPlaneOptions {
+        node_group,
         is_hidden: own.values.flag("hidden"),
         managed,
         controller_limits: build_controller_limits(&controllers),
@@ -179,15 +178,15 @@ fn read_control_plane(
     let machines = INSTANCE_PRESETS.read(&reader.optional("machine"));
     let groups = NODE_GROUP_PRESETS.read(&reader.optional("group"));
     reader.finish();
-    let page = &mut ctx.resolved_toml;
-    page.write_table("[cluster.control_plane]", &own.to_toml_lines());
-    page.write_key_if_set(cloud::MANAGED_CONTROL_PLANE_KEY, &provider);
-    page.write_lines(&nodes.node_group.toml_lines);
-    page.write_table("[cluster.control_plane.load_balancer]", &balancer.to_toml_lines());
-    page.write_table("[cluster.control_plane.api_server]", &server.to_toml_lines());
-    page.write_table("[cluster.control_plane.controllers]", &controllers.to_toml_lines());
-    page.write_table("[cluster.control_plane.machine]", &machines.to_toml_lines());
-    page.write_table("[cluster.control_plane.group]", &groups.to_toml_lines());
+    let resolved = &mut ctx.resolved_toml;
+    resolved.write_table("[cluster.control_plane]", &own.to_toml_lines());
+    resolved.write_key_if_set(cloud::MANAGED_CONTROL_PLANE_KEY, &provider);
+    resolved.write_lines(&options.node_group.toml_lines);
+    resolved.write_table("[cluster.control_plane.load_balancer]", &balancer.to_toml_lines());
+    resolved.write_table("[cluster.control_plane.api_server]", &server.to_toml_lines());
+    resolved.write_table("[cluster.control_plane.controllers]", &controllers.to_toml_lines());
+    resolved.write_table("[cluster.control_plane.machine]", &machines.to_toml_lines());
+    resolved.write_table("[cluster.control_plane.group]", &groups.to_toml_lines());
     check_leader_election(ctx, &controllers, item);
     let spec = ControlPlaneSpec {
         from,
@@ -195,7 +194,7 @@ fn read_control_plane(
         hops: Vec::new(),
         replicas: own.values.count("replicas") as u32,
         zones: own.values.count("zones") as u32,
-        // Whether a provider manages the control plane is set later, once the strategy has been read.
+        // `managed` depends on `[strategy]`, so it is set after that table has been read.
         managed: false,
         schedulable: own.values.flag("schedulable"),
         kubelets_balanced: own.values.choice("kubelet_to") == "load-balancer",
@@ -209,7 +208,7 @@ fn read_control_plane(
         // A control-plane node cannot change zones, because its etcd volume is zonal.
         group: NodeGroupSpec { zone_fallback: false, rebalance: false, ..build_node_group_spec(&groups) },
     };
-    (spec, nodes, own.location_if_set("replicas").unwrap_or(item.place()))
+    (spec, options, own.location_if_set("replicas").unwrap_or(item.place()))
 }
 
 /// Validates the leader election timings. Source: client-go tools/leaderelection/leaderelection.go, NewLeaderElector.
@@ -222,7 +221,7 @@ fn check_leader_election(ctx: &mut ReadContext<'_>, fields: &TableValues, item: 
             format!("leader election: `lease_duration` ({lease}) must be longer than `renew_deadline` ({renew})");
         ctx.problems.report(Diagnostic::error(code::VALUE, message, place("lease_duration")));
     }
-    // `retry + retry / 5` is the retry period times 1.2, client-go's jitter factor for leader election.
+    // client-go requires the renew deadline to exceed 1.2 times the retry period (its jitter factor).
     if renew <= retry + retry / 5 {
         let message = format!(
             "leader election: `renew_deadline` ({renew}) must be longer than 1.2 times `retry_period` ({retry})"

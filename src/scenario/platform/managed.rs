@@ -9,7 +9,6 @@ use crate::strategy::entry::ManagedProvider;
 use crate::strategy::machinery::{Groups, Stage, Step};
 use crate::world::spec::ControlPlaneSpec;
 
-/// The value of `cluster.control_plane.managed`, and its location.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ManagedControlPlaneSetting {
     /// The provider that runs the control plane. `None` for `managed = false`.
@@ -21,9 +20,9 @@ pub(crate) struct ManagedControlPlaneSetting {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ControlPlaneHosting {
     SelfHosted,
-    /// The upgrade strategy itself includes the given provider's upgrade of the managed control plane.
+    /// The control plane is managed by this cloud provider, and the upgrade strategy includes its upgrade.
     UpgradedByStrategy(ManagedProvider),
-    /// The given provider upgrades the managed control plane before the strategy starts on the workers.
+    /// The control plane is managed by this cloud provider, which upgrades it before the upgrade strategy starts.
     UpgradedBeforeStrategy(ManagedProvider),
 }
 
@@ -36,7 +35,8 @@ pub(crate) fn read_managed_setting(item: &Item<'_>) -> Option<ManagedControlPlan
 }
 
 impl ControlPlaneHosting {
-    /// Combines `cluster.control_plane.managed` with the strategy, which takes precedence if it belongs to a provider.
+    /// Determines who runs the control plane. A cloud provider's own strategy, such as `eks-managed`, takes precedence
+    /// over `cluster.control_plane.managed`.
     pub(crate) fn resolve(
         managed_setting: Option<ManagedControlPlaneSetting>,
         strategy: &SelectedStrategy,
@@ -72,8 +72,8 @@ impl ControlPlaneHosting {
         }
     }
 
-    /// Warns if a custom plan has control-plane stages although the control plane is managed, or upgrades the workers
-    /// but not a self-hosted control plane.
+    /// Checks the stages of the `plan` strategy. Warns if they upgrade a managed control plane, or if they upgrade the
+    /// workers but not a self-hosted control plane.
     pub(crate) fn check_plan_matches_hosting(
         strategy: &SelectedStrategy,
         control_plane: &ControlPlaneSpec,

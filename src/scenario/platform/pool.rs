@@ -14,7 +14,6 @@ use crate::world::spec::{HealthCheckKind, MachineSpec, NodeGroupSpec, PoolSpec, 
 
 pub(crate) struct ParsedPool {
     pub(crate) spec: PoolSpec,
-    /// The location of the `count` key, or of the table if the key is not set.
     pub(crate) count_location: InputLocation,
     pub(crate) nodes: ParsedNodeGroup,
     pub(crate) strategy: Option<ParsedPoolStrategy>,

@@ -49,7 +49,6 @@ const PROBE_KEY_HINTS: KubernetesKeyHints = &[
     ("successThreshold", "success_threshold = 1"),
 ];
 
-/// The hints for the table at a path such as `app.web.readiness`.
 fn hints_for_table(table_path: &str) -> KubernetesKeyHints {
     let (section, rest) = table_path.split_once(['.', '[']).unwrap_or((table_path, ""));
     match (section, rest.split('.').nth(1)) {
@@ -85,7 +84,6 @@ mod tests {
     use super::*;
     use crate::scenario::parse;
 
-    /// A minimal scenario with `line` added to the table that `table_path` names.
     fn scenario_text_with_line(table_path: &str, line: &str) -> String {
         let at = |this: &str| if this == table_path { line } else { "" };
         let version = "version = { from = \"1.33\", to = \"1.34\" }";

@@ -6,7 +6,6 @@ use std::fmt::Write;
 use crate::config::Item;
 use crate::config::printed::printed_value;
 
-/// A buffer for the TOML text of the resolved scenario.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ResolvedTomlWriter {
     text: String,
@@ -25,7 +24,6 @@ impl ResolvedTomlWriter {
         let _ = writeln!(self.text, "{line}");
     }
 
-    /// Appends `key = value` if the scenario sets the key.
     pub(crate) fn write_key_if_set(&mut self, key: &str, item: &Item<'_>) {
         if let Some(value) = item.value() {
             self.write_line(&format!("{key} = {}", printed_value(value)));

@@ -83,7 +83,6 @@ pub(crate) struct OptionalSettingValue {
 }
 
 impl OptionalSettingValue {
-    /// Formats the setting as a line of TOML, with its source if it is a default.
     pub(crate) fn to_toml_line(&self) -> String {
         let (key, keyword) = (self.definition.key(), self.definition.disabling_keyword);
         match (&self.values, self.location) {
@@ -144,13 +143,11 @@ impl TableValues {
         self.optional_setting_values(key).map(|values| get(values, key))
     }
 
-    /// The location of `key`, or `None` if the scenario does not set it.
     pub(crate) fn location_if_set(&self, key: &str) -> Option<InputLocation> {
         let optional = self.optionals.iter().find(|field| field.definition.key() == key);
         optional.map_or_else(|| self.values.given(key), |field| field.location)
     }
 
-    /// Formats each setting as a line of TOML, with a source comment on each default.
     pub(crate) fn to_toml_lines(&self) -> Vec<String> {
         let mut lines = resolved(&self.values);
         lines.extend(self.optionals.iter().map(OptionalSettingValue::to_toml_line));
@@ -165,7 +162,7 @@ pub(crate) struct PresetCatalog {
     pub(crate) description: &'static str,
     /// The presets. The first is the default.
     pub(crate) presets: &'static [&'static TableDefinition],
-    /// The source cited for the default preset.
+    /// The citation that justifies which preset is the default.
     pub(crate) source: &'static str,
 }
 
@@ -219,12 +216,10 @@ impl PresetCatalog {
 }
 
 impl SelectedPreset {
-    /// Whether this preset is the default because the scenario names none.
     pub(crate) const fn is_default(&self) -> bool {
         !self.is_explicit
     }
 
-    /// Formats the preset name and all settings as lines of TOML.
     pub(crate) fn to_toml_lines(&self) -> Vec<String> {
         let comment = if self.is_explicit { String::new() } else { format!("  # default: {}", self.source) };
         let mut lines = vec![format!("preset = \"{}\"{comment}", self.preset)];
@@ -242,8 +237,7 @@ pub(crate) fn find_name_index_or_report<'n>(
     known_names: impl Iterator<Item = &'n str> + Clone,
 ) -> Option<usize> {
     let found = known_names.clone().position(|candidate| candidate == name);
-    // An empty entry in `known_names` is a name that failed to parse and may be the intended one, so avoid a follow-on
-    // error.
+    // An empty name in `known_names` failed to parse and may be the one that was meant, so report no second error.
     if found.is_none() && !known_names.clone().any(str::is_empty) {
         let message = format!("`{}`: there is no {kind_noun} `{name}`", item.path());
         let help = match nearest(name, known_names.clone()) {

@@ -11,10 +11,8 @@ use crate::scenario::context::{ReadContext, toml_string_literal, unknown_name_he
 use crate::world::messages::fact::StepPhase;
 use crate::world::spec::{ClusterLayout, Spec};
 
-/// The value of a fault's `lasting` key for a fault that is never repaired.
 const PERMANENT_FAULT_KEYWORD: &str = "never";
 
-/// The value of a fault's `target` that selects every possible target.
 const EACH_FAULT_TARGET_KEYWORD: &str = "each";
 
 /// The cluster whose nodes, pods and workloads a fault can name.
@@ -25,7 +23,7 @@ pub(crate) struct FaultTargetCluster<'c> {
 }
 
 impl FaultTargetCluster<'_> {
-    /// Converts the name of a node listed in `nodes` into its positional name, such as `workers-2`.
+    /// Converts the name of a node in a `nodes` list to its pool's name and its position there, such as `workers-2`.
     fn positional_node_name(self, name: &str) -> Option<String> {
         let pools = self.spec.pools.iter().map(|pool| pool.name.as_str()).zip(&self.layout.pools);
         std::iter::once(("master", &self.layout.control_plane)).chain(pools).find_map(|(prefix, group)| {
@@ -37,8 +35,8 @@ impl FaultTargetCluster<'_> {
 #[derive(Default)]
 pub(crate) struct ParsedFaults {
     pub(crate) specs: Vec<FaultSpec>,
-    /// The faults that fire at a percentage of the upgrade, by index in `specs`. The public [`Trigger`] cannot get a
-    /// variant for this, so their trigger is the placeholder that [`placeholder_for_percent_trigger`] returns.
+    /// The faults that fire at a percentage of the upgrade, as pairs of an index into `specs` and that percentage. The
+    /// public [`Trigger`] cannot get a new variant, so their `trigger` is [`placeholder_for_percent_trigger`].
     pub(crate) progress_triggers: Vec<(usize, Ratio)>,
 }
 
@@ -50,11 +48,10 @@ impl ParsedFaults {
     }
 }
 
-/// The placeholder trigger of a fault that a runbook's `fault` command injects. No tool reports this phase.
+/// The placeholder trigger of a fault that a runbook's `fault` command injects. It names a phase that never starts.
 pub(crate) const RUNBOOK_FAULT_PLACEHOLDER_TRIGGER: Trigger =
     Trigger::Phase { unit: UpgradeUnitRef::Cluster, phase: StepPhase::Rebalancing, offset: Span::ZERO };
 
-/// When the faults of one `[[fault]]` table fire.
 #[derive(Clone, Copy)]
 struct FaultTiming {
     trigger: Trigger,
@@ -67,8 +64,8 @@ impl From<Trigger> for FaultTiming {
     }
 }
 
-/// The `Trigger` of a fault that fires `offset` after a percentage of the upgrade. `Trigger` has no variant for that,
-/// so this uses a cluster-wide phase that no upgrade tool ever starts.
+/// The placeholder trigger of a fault that fires `offset` after a percentage of the upgrade. `Trigger` has no variant
+/// for that, so this names a phase that never starts for the cluster as a whole.
 const fn placeholder_for_percent_trigger(offset: Span) -> Trigger {
     Trigger::Phase { unit: UpgradeUnitRef::Cluster, phase: StepPhase::Transition, offset }
 }
@@ -88,8 +85,7 @@ pub(crate) fn read_faults(ctx: &mut ReadContext<'_>, item: &Item<'_>, cluster: F
     faults
 }
 
-/// Reads one `[[fault]]` table. Returns a fault per target, and the percentage of the upgrade at which they fire, if
-/// any.
+/// Reads one `[[fault]]` table and returns one fault per target. If `at` is a percentage, also returns that percentage.
 pub(crate) fn read_fault(
     ctx: &mut ReadContext<'_>,
     mut reader: Reader<'_>,
@@ -159,7 +155,6 @@ fn read_fault_targets(
     }
 }
 
-/// Reads when a fault fires, from either `at` or `every`.
 fn read_fault_timing(
     ctx: &mut ReadContext<'_>,
     reader: &mut Reader<'_>,
@@ -211,7 +206,8 @@ fn read_one_time_fault_trigger(
             trigger: placeholder_for_percent_trigger(offset),
             upgrade_progress: Some(share),
         }),
-        // Text that starts like a number is parsed as a time, so that a typo in it is not reported as an unknown phase.
+        // Parse `at` as an upgrade phase unless it starts like a number, so that a mistyped time gets an error about
+        // times.
         Some(text) if !text.trim_start().starts_with(|c: char| c.is_ascii_digit() || c == '-') => {
             let resolve = |text: &str| Trigger::phase(text, offset, cluster.spec);
             let by_node_name = || {

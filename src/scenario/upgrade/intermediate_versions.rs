@@ -6,7 +6,7 @@ use crate::scenario::context::ReadContext;
 use crate::strategy::{VersionSkewError, check_upgrade_path, each_minor};
 use crate::world::spec::ControlPlaneSpec;
 
-/// The intermediate versions that a scenario requests, and how worker nodes follow them.
+/// The intermediate Kubernetes versions of an upgrade, and whether worker nodes are upgraded to each of them.
 #[derive(Clone, Debug, Default)]
 pub struct IntermediateVersions {
     path: UpgradePath,
@@ -23,7 +23,7 @@ enum UpgradePath {
     Listed(Vec<Version>),
 }
 
-/// Reads the intermediate versions (`hops`) and how workers follow them (`hop_nodes`) from `[strategy]`.
+/// Reads `strategy.hops`, the intermediate versions, and `strategy.hop_nodes`, whether workers may skip some.
 pub(in crate::scenario) fn read_intermediate_versions(
     ctx: &mut ReadContext<'_>,
     reader: &mut Reader<'_>,
@@ -31,7 +31,7 @@ pub(in crate::scenario) fn read_intermediate_versions(
     let hops = reader.optional("hops");
     let nodes = reader.optional("hop_nodes");
     let jump = nodes.choice(&[("walk", false), ("jump", true)]).unwrap_or(false);
-    let way = match hops.value().map(|value| &value.kind) {
+    let path = match hops.value().map(|value| &value.kind) {
         None => UpgradePath::Direct,
         Some(ValueKind::String(_)) => match hops.choice(&[("each-minor", ())]) {
             Some(()) => UpgradePath::EachMinor,
@@ -39,7 +39,7 @@ pub(in crate::scenario) fn read_intermediate_versions(
         },
         Some(_) => UpgradePath::Listed(hops.items().iter().filter_map(|item| item.version()).collect_vec()),
     };
-    match &way {
+    match &path {
         UpgradePath::Direct => {}
         UpgradePath::EachMinor => ctx.resolved_toml.write_line("hops = \"each-minor\""),
         UpgradePath::Listed(listed) => {
@@ -50,12 +50,12 @@ pub(in crate::scenario) fn read_intermediate_versions(
     if nodes.is_given() {
         ctx.resolved_toml.write_line(&format!("hop_nodes = \"{}\"", if jump { "jump" } else { "walk" }));
     }
-    IntermediateVersions { path: way, jump, place: hops.is_given().then(|| hops.place()) }
+    IntermediateVersions { path, jump, place: hops.is_given().then(|| hops.place()) }
 }
 
 impl IntermediateVersions {
-    /// Lets a runbook cross several minor versions without `strategy.hops`, because it names its own versions. With a
-    /// managed control plane, `hops` is an error: the provider upgrades it only once, before the runbook.
+    /// A runbook names its own versions, so on a self-hosted control plane it needs no `strategy.hops` to cross several
+    /// minor versions. On a managed one, `hops` is an error: the provider upgrades it only once, before the runbook.
     pub(in crate::scenario) fn adapt_upgrade_path_to_runbook(&mut self, ctx: &ReadContext<'_>, is_managed: bool) {
         match (self.place, is_managed) {
             (None, false) => self.path = UpgradePath::EachMinor,

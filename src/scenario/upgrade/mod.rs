@@ -1,4 +1,5 @@
-//! The scenario tables that describe a run: the upgrade strategy, other automation, faults, probes and pass criteria.
+//! The scenario tables that describe a run: the upgrade strategy, other automation, faults, synthetic probes of etcd
+//! and the API server, and pass criteria.
 
 pub(super) mod actors;
 pub(super) mod fault;

@@ -12,9 +12,9 @@ use crate::scenario::settings::section::{OptionalSetting, TableDefinition, Table
 /// Limits on the length of a simulation run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// The simulated time limit. A run that exceeds it is undecided.
+    /// The limit on simulated time. A run that reaches it stops with the verdict `undecided`.
     pub horizon: Span,
-    /// The maximum number of simulation events. A run that exceeds it is undecided.
+    /// The limit on simulation events. A run that reaches it stops with the verdict `undecided`.
     pub events: u64,
     /// How long client traffic continues after the upgrade ends.
     pub tail: Span,
@@ -23,8 +23,8 @@ pub struct Limits {
 const ZERO_DOWNTIME_DEFAULT_SOURCE: &str = "rollproof's choice: the default objective is zero downtime";
 /// The keyword that turns off one of the limits in `[objective]`, the upgrade's pass criteria.
 const UNLIMITED_THRESHOLD_KEYWORD: &str = "any";
-/// The scenario key that limits the time at risk of dropping requests. If the key is unset, a run with faults is
-/// compared with a run that has the same faults but no upgrade.
+/// The scenario key that limits how long a workload may be in a state in which requests to it could fail. If the key is
+/// unset, a run with faults is compared with a run that has the same faults but no upgrade.
 pub const EXPOSED_KEY: &str = "max_exposed";
 
 pub(crate) static PASS_CRITERIA_TABLE: TableDefinition = TableDefinition::new(&define_table(
@@ -100,7 +100,7 @@ static OPTIONAL_MAX_API_DEGRADED_TIME: OptionalSetting = OptionalSetting::unset_
     ),
 );
 
-/// The keys of `[objective]` (the pass criteria) that `[objective.faults.N]` does not have.
+/// The setting that exists only in `[objective]` and not in `[objective.faults.N]`: `max_duration`.
 pub(crate) static FAULT_FREE_OBJECTIVE_TABLE: TableDefinition = TableDefinition::new(&define_table(
     "duration",
     "The time limit for the whole upgrade.",
@@ -129,8 +129,8 @@ pub(crate) static SIMULATION_LIMITS_TABLE: TableDefinition = TableDefinition::ne
     &SIMULATION_LIMIT_SETTINGS,
     &["rollproof"],
 ));
-/// The highest allowed limit on simulation events. Events and writes are numbered with 32 bits, and this leaves a
-/// margin because a restore makes several writes at once.
+/// The highest allowed limit on simulation events. Events and etcd writes are numbered with 32 bits. This leaves a
+/// margin, because an etcd restore makes several writes at once.
 const MAX_SIMULATION_EVENT_LIMIT: u64 = 4_000_000_000;
 
 static SIMULATION_LIMIT_SETTINGS: [Setting; 3] = [
@@ -231,19 +231,20 @@ fn pass_criteria_with_faults(
     invariants: Option<Vec<&'static str>>,
     no_fault_objective: &Objective,
 ) -> Objective {
-    let (own, any) = (pass_criteria_from_fields(fields, invariants.clone()), default_with_faults(no_fault_objective));
+    let (explicit, default) =
+        (pass_criteria_from_fields(fields, invariants.clone()), default_with_faults(no_fault_objective));
     let given = |key: &str| fields.location_if_set(key).is_some();
     let objective = Objective {
-        max_lost: if given("max_lost") { own.max_lost } else { any.max_lost },
-        max_exposed: if given(EXPOSED_KEY) { own.max_exposed } else { any.max_exposed },
-        quorum_breaks: if given("quorum_breaks") { own.quorum_breaks } else { any.quorum_breaks },
-        max_api_gap: if given("max_api_gap") { own.max_api_gap } else { any.max_api_gap },
-        max_api_degraded: if given("max_api_degraded") { own.max_api_degraded } else { any.max_api_degraded },
-        completion: if given("completion") { own.completion } else { any.completion },
-        laws: if invariants.is_some() { own.laws } else { any.laws },
+        max_lost: if given("max_lost") { explicit.max_lost } else { default.max_lost },
+        max_exposed: if given(EXPOSED_KEY) { explicit.max_exposed } else { default.max_exposed },
+        quorum_breaks: if given("quorum_breaks") { explicit.quorum_breaks } else { default.quorum_breaks },
+        max_api_gap: if given("max_api_gap") { explicit.max_api_gap } else { default.max_api_gap },
+        max_api_degraded: if given("max_api_degraded") { explicit.max_api_degraded } else { default.max_api_degraded },
+        completion: if given("completion") { explicit.completion } else { default.completion },
+        laws: if invariants.is_some() { explicit.laws } else { default.laws },
     };
-    // Write `max_exposed` (the limit on time at risk of dropping requests) only if the scenario sets it. A written
-    // default would replace the limit that is derived from a run without the upgrade.
+    // Print `max_exposed` only if the scenario sets it. If its default were printed and parsed again, it would replace
+    // the limit that is otherwise derived from a run without the upgrade.
     let lines = objective_entries(&objective).into_iter().filter(|(key, _)| *key != EXPOSED_KEY || given(EXPOSED_KEY));
     let lines =
         lines.map(|(key, value)| format!("{key} = {value}{}", default_source_toml_comment(given(key)))).collect_vec();
@@ -273,11 +274,12 @@ pub fn objective_entries(objective: &Objective) -> [(&'static str, String); 6] {
 
 /// Builds the pass criteria from an `[objective]` table. `invariant_names` defaults to every invariant.
 fn pass_criteria_from_fields(fields: &TableValues, invariant_names: Option<Vec<&'static str>>) -> Objective {
-    // Any lost request would also exceed `max_exposed`, so disable that limit if only `max_lost` is set.
-    let only_lost = fields.location_if_set("max_lost").is_some() && fields.location_if_set(EXPOSED_KEY).is_none();
+    // Losing even one request exceeds the default `max_exposed` of 0 s, so drop that limit if only `max_lost` is set.
+    let sets_only_max_lost =
+        fields.location_if_set("max_lost").is_some() && fields.location_if_set(EXPOSED_KEY).is_none();
     Objective {
         max_lost: fields.optional("max_lost", SettingValues::count),
-        max_exposed: fields.optional(EXPOSED_KEY, SettingValues::span).filter(|_| !only_lost),
+        max_exposed: fields.optional(EXPOSED_KEY, SettingValues::span).filter(|_| !sets_only_max_lost),
         quorum_breaks: fields.optional("quorum_breaks", SettingValues::count),
         max_api_gap: fields.optional("max_api_gap", SettingValues::span),
         max_api_degraded: fields.optional("max_api_degraded", SettingValues::span),

@@ -73,13 +73,13 @@ pub(crate) fn read_pool_strategy(
     Some(ParsedPoolStrategy { tool, values })
 }
 
-/// Selects the pool's upgrade tool. Reports an error if it cannot be simulated with the cluster's strategy.
+/// Returns the tool that upgrades a node pool. Reports an error if it cannot be simulated together with `[strategy]`.
 fn select_pool_upgrade_tool(
     ctx: &ReadContext<'_>,
     table: &Item<'_>,
     name: &Item<'_>,
 ) -> Option<&'static PerPoolUpgradeTool> {
-    // A missing or unknown strategy name is reported when `[strategy]` is read.
+    // Return without an error if `strategy.name` is missing or unknown: the reader of `[strategy]` reports that.
     let strategy = ctx.custom_catalog.find_strategy(ctx.strategy.as_deref()?).ok()?;
     let Some(cluster) = PER_POOL_UPGRADE_TOOLS.iter().find(|tool| std::ptr::eq(tool.strategy, strategy)) else {
         let message =
@@ -136,17 +136,16 @@ impl PoolStrategies {
         (!pools.is_empty()).then_some(PoolStrategies { cluster_tool: cluster, pools })
     }
 
-    /// Builds the simulated tool that upgrades all node pools. `None` if `strategy` is not the one that the pools'
-    /// settings were read for.
+    /// Builds the simulation of the upgrade tool, with each node pool's own settings. Returns `None` if `strategy` has
+    /// been replaced since those settings were read.
     pub(crate) fn build_pool_upgrade_tool(&self, strategy: &SelectedStrategy) -> Option<Box<dyn Actor>> {
         std::ptr::eq(self.cluster_tool.strategy, strategy.entry)
             .then(|| self.cluster_tool.build_actor(&strategy.values, &self.pools))
     }
 }
 
-/// Adapts each node pool's `strategy` table after `--strategy` has replaced strategy `old` with `new`. A pool keeps its
-/// own upgrade tool if that can be combined with `new`. Otherwise it keeps only the settings that `new` also has, and
-/// the others are dropped with a warning.
+/// Adapts each node pool's `strategy` table when the cluster's strategy changes from `old` to `new`. A pool keeps its
+/// own upgrade tool if that works with `new`. Otherwise it loses, with a warning, the settings that `new` lacks.
 pub(crate) fn adapt_pools_to_new_strategy(root: &mut Table, old: Option<&str>, new: &str, problems: &Diagnostics) {
     for pool in root.tables_in_array_mut("node_pool").filter(|_| old != Some(new)) {
         pool.entries.retain_mut(|(key, value)| match &mut value.kind {
@@ -182,7 +181,8 @@ fn drop_incompatible_pool_keys(
                 )
             }
             None if name == "name" => return false,
-            // Keep a key that no upgrade tool has, so that the parser reports it as unknown.
+            // Keep the keys that `new_strategy` has. Also keep those that no strategy has, to be reported as unknown
+            // later.
             _ if keys.contains(&name)
                 || !PER_POOL_UPGRADE_TOOLS.iter().any(|tool| tool.per_pool_setting_keys.contains(&name)) =>
             {
@@ -199,7 +199,8 @@ fn drop_incompatible_pool_keys(
     !table.entries.is_empty()
 }
 
-/// The JSON Schema of `[node_pool.strategy]`. It allows every tool's keys, because `[strategy]` may name the tool.
+/// The JSON Schema of `[node_pool.strategy]`. It allows the keys of all strategies, because the table need not name
+/// one.
 pub(crate) fn pool_strategy_json_schema() -> Json {
     let mut all = Map::new();
     for tool in PER_POOL_UPGRADE_TOOLS {

@@ -76,12 +76,10 @@ static OPTIONAL_PROBE_STOP_TIME: OptionalSetting = OptionalSetting::unset_by_def
     ),
 );
 
-/// The values of a synthetic probe's `kind`.
 pub(crate) const PROBE_KINDS_BY_NAME: [(&str, ProbeKind); 2] =
     [("etcd-put", ProbeKind::EtcdPut), ("api-write", ProbeKind::ApiWrite)];
 /// The value of a synthetic probe's `target` that probes every control-plane node.
 pub(crate) const PROBE_ALL_CONTROL_PLANES_KEYWORD: &str = "each-member";
-/// The value of a synthetic probe's `target` that probes the API load balancer.
 pub(crate) const LOAD_BALANCER_TARGET_KEYWORD: &str = "load-balancer";
 
 pub(crate) fn read_synthetic_probes(

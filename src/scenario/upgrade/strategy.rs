@@ -55,13 +55,12 @@ impl SelectedStrategy {
         if has { self.values.span(START.key) } else { Span::ZERO }
     }
 
-    /// Builds the simulated upgrade tool in its initial state. It does not apply `[node_pool.strategy]` tables or
-    /// `cluster.control_plane.managed`.
+    /// Builds the simulated upgrade tool in its initial state. The result ignores the scenario's `[node_pool.strategy]`
+    /// tables and `cluster.control_plane.managed`.
     pub fn actor(&self) -> Box<dyn Actor> {
         self.repeat_for_each_version(self.build_single_version_upgrader())
     }
 
-    /// Builds the simulated upgrade tool for an upgrade to one target version, with no intermediate versions.
     pub(crate) fn build_single_version_upgrader(&self) -> Box<dyn Actor> {
         match &self.plan {
             Some(plan) => Box::new(PlanExecutor::new(plan.clone())),
@@ -86,7 +85,7 @@ pub(crate) fn read_strategy_table(
     let name_item = reader.required("name");
     let name = name_item.string();
     let Some(entry) = name.and_then(|name| find_strategy_or_report(ctx, name_item.place(), name)) else {
-        // The other keys of `[strategy]` cannot be validated without a known strategy.
+        // Without a known strategy, the other keys of `[strategy]` cannot be checked, so do not report them as unknown.
         reader.abandon();
         return first();
     };
@@ -109,7 +108,6 @@ pub(crate) fn read_strategy_table(
     SelectedStrategy { entry, values, plan, hops, goals: Vec::new() }
 }
 
-/// The key that holds the stages of a custom upgrade plan.
 const UPGRADE_PLAN_STAGES_KEY: &str = "stage";
 
 pub(crate) fn find_strategy_or_report(
@@ -159,8 +157,8 @@ pub(crate) fn replace_scenario_strategy(
     change.apply(root, &[], problems);
 }
 
-/// Drops, with a warning, the old strategy's setting values that `new_strategy` would reject. A value is kept if it has
-/// another source than the old strategy's name, such as `--set`, because it is then meant for `new_strategy`.
+/// Removes from `[strategy]`, with a warning, the values that `new_strategy` would reject. Only values from the same
+/// file or argument as `strategy.name` are removed: others, as from `--set`, are meant for `new_strategy`.
 fn drop_settings_strategy_rejects(table: &mut Table, new_strategy: &'static CatalogEntry, problems: &Diagnostics) {
     let source = |place: InputLocation| if let InputLocation::At(source, _) = place { Some(source) } else { None };
     let own_source = table.get("name").and_then(|name| source(name.place));

@@ -24,7 +24,6 @@ use crate::world::spec::{
     VolumeSpec, WorkloadKind,
 };
 
-/// The value that disables an optional feature of a workload, such as a probe or PodDisruptionBudget.
 const WORKLOAD_FEATURE_OFF_KEYWORD: &str = "none";
 
 /// Value of the system-cluster-critical PriorityClass. Source: kubernetes `pkg/apis/scheduling/types.go`.
@@ -51,7 +50,6 @@ pub(crate) fn read_workloads<'a>(
     apps
 }
 
-/// Resolves each HPA's `metrics` key to a workload, and reports unknown names.
 fn resolve_hpa_metrics_servers(ctx: &ReadContext<'_>, apps: &mut [ParsedApp<'_>]) {
     let names = apps.iter().map(|app| app.spec.name.clone()).collect_vec();
     for app in apps {
@@ -88,11 +86,12 @@ fn read_hpa(
         let message = format!("`{header}.hpa`: `min` ({min}) must not be greater than `max` ({max})");
         ctx.problems.report(Diagnostic::error(code::VALUE, message, item.place()));
     }
-    // The requests per second at which a pod reaches the target CPU utilization.
-    let by_cpu = u128::from(cpu_request) * u128::from(values.ratio("target_cpu").ppm()) * 1_000_000
+    // The request rate at which one pod reaches the HPA's target CPU utilization, in millionths of a request per
+    // second.
+    let rate_at_target_cpu = u128::from(cpu_request) * u128::from(values.ratio("target_cpu").ppm()) * 1_000_000
         / u128::from(values.span("cpu_time").as_nanos().max(1));
-    let by_cpu = Rate::from_micros(u64::try_from(by_cpu).unwrap_or(u64::MAX));
-    let target = fields.optional_setting_values("target").map_or(by_cpu, |values| values.rate("target"));
+    let rate_at_target_cpu = Rate::from_micros(u64::try_from(rate_at_target_cpu).unwrap_or(u64::MAX));
+    let target = fields.optional_setting_values("target").map_or(rate_at_target_cpu, |values| values.rate("target"));
     if target == Rate::ZERO {
         let message = format!(
             "`{header}.hpa`: the scaling target is 0 requests per second per pod; set `target`, or both `target_cpu` \
@@ -171,8 +170,8 @@ fn read_app<'a>(
     }
 }
 
-/// Reads `sidecar`. Requests fail once either container stops, so if a regular (non-native) sidecar stops first, its
-/// preStop hook and SIGTERM handling replace the workload's.
+/// Reads `app.NAME.sidecar`. Requests fail as soon as either container stops. So if a non-native sidecar stops before
+/// the main container, the sidecar's preStop hook and SIGTERM handling are copied into `app`.
 fn apply_sidecar_shutdown(app: &mut AppSpec, ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) {
     let fields = TableValues::read_or_defaults(&SIDECAR_TABLE, item);
     ctx.resolved_toml.write_table(&format!("[{header}.sidecar]"), &fields.to_toml_lines());
@@ -247,11 +246,11 @@ fn read_pdb(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> Option<
         return None;
     }
     let mut reader = item.table_or(WORKLOAD_FEATURE_OFF_KEYWORD)?;
-    let demand = pdb::read_pdb(&mut reader);
+    let parsed = pdb::read_pdb(&mut reader);
     reader.finish();
-    let demand = demand?;
-    ctx.resolved_toml.write_table(&format!("[{header}.pdb]"), &demand.toml_lines);
-    Some(demand)
+    let parsed = parsed?;
+    ctx.resolved_toml.write_table(&format!("[{header}.pdb]"), &parsed.toml_lines);
+    Some(parsed)
 }
 
 fn read_volume(ctx: &mut ReadContext<'_>, header: &str, kind: WorkloadKind, item: &Item<'_>) -> Option<VolumeSpec> {
@@ -297,7 +296,8 @@ fn read_load_balancer(
     Some(build_load_balancer_spec(&chosen.fields.values))
 }
 
-/// Reads `load_balancer` for a Service with a layer 2 announced IP. Only `externalTrafficPolicy` has an effect.
+/// Reads `load_balancer` for a Service whose IP is announced on layer 2, as by MetalLB. Such a Service has no real load
+/// balancer, so only `external_traffic_policy` may be set.
 fn read_l2_load_balancer(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> ServiceBalancerSpec {
     let source = "rollproof's choice: an announced address has no load balancer in front of it";
     let chosen =

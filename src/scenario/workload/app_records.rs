@@ -319,7 +319,6 @@ static CONTAINER_PROBE_SETTINGS: [Setting; 5] = [
         CORE_V1_API_DEFAULTS_SOURCE,
     ),
 ];
-/// The source cited when a workload defaults to having no probe, PodDisruptionBudget, HPA or volume.
 pub(crate) const FEATURE_ABSENT_BY_DEFAULT_SOURCE: &str =
     "kubernetes: a workload has this feature only if its manifests define it";
 

@@ -19,7 +19,6 @@ use crate::world::spec::{
     L2Announcement, L2AnnouncerElection, Lameduck, NetworkSpec, ServiceKind,
 };
 
-/// The value of a workload's `addon` key that marks it as the cluster DNS server.
 const DNS_ADDON_NAME: &str = "dns";
 /// The value of a workload's `addon` key for a CNI plugin that also replaces kube-proxy.
 pub(super) const CNI_PROXY_ADDON_NAME: &str = "cni-proxy";
@@ -27,8 +26,7 @@ pub(crate) const L2_ANNOUNCEMENT_KEY: &str = "l2_announcement";
 pub(crate) const L2_SPEAKER_KEY: &str = "l2_speaker";
 
 impl<'a> ParsedWorkloadNetwork<'a> {
-    /// Reads a workload's networking keys, and writes its `lameduck` settings to the resolved scenario before any
-    /// nested table.
+    /// Reads a workload's networking keys. Call this before any nested table is written to `ctx.resolved_toml`.
     pub(super) fn read(ctx: &mut ReadContext<'_>, reader: &mut Reader<'a>) -> ParsedWorkloadNetwork<'a> {
         let fields = TableValues::read(&LAMEDUCK_PERIOD_TABLE, reader);
         let duration = fields.values.span("lameduck");

@@ -1,4 +1,4 @@
-//! Setting definitions for lameduck periods, DNS queries, address caches and announced Service addresses.
+//! Setting definitions for lameduck periods, DNS queries, client address caches and layer 2 announcements (MetalLB).
 
 use crate::config::constructors::{
     bool_setting, define_table, dist_setting, duration_setting, estimate, interval_setting, setting,

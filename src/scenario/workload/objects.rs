@@ -1,4 +1,4 @@
-//! `app.NAME.object`: the Kubernetes object that a workload stands for, and where it is defined.
+//! `app.NAME.object`: the kind, namespace and name of a workload's Kubernetes object, and its manifest's location.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -59,7 +59,6 @@ impl fmt::Display for ObjectName {
     }
 }
 
-/// Reads `app.NAME.object`, which identifies the workload's Kubernetes object.
 pub(crate) fn read_object_name(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>) -> Option<ObjectName> {
     let item = reader.optional("object");
     ctx.resolved_toml.write_key_if_set("object", &item);
@@ -80,14 +79,14 @@ pub(crate) fn object_name_json_schema() -> Json {
 }
 
 impl Scenario {
-    /// This scenario with the `FILE:LINE` of each workload's manifest, by workload name, as in
-    /// `Imported::places`. Findings then point at the manifests.
+    /// Returns this scenario with the `FILE:LINE` of each workload's manifest, by workload name, as in
+    /// `Imported::places`. Reported problems then point at the manifests instead of the scenario file.
     pub fn with_locations(mut self, locations: impl IntoIterator<Item = (String, String)>) -> Scenario {
         self.manifest_locations = Some(Arc::new(locations.into_iter().collect_map()));
         self
     }
 
-    /// The `FILE:LINE` that findings give for each workload, by workload name.
+    /// Returns the `FILE:LINE` at which each workload is defined, by workload name.
     pub fn locations(&self) -> BTreeMap<String, String> {
         self.spec
             .apps

@@ -27,7 +27,7 @@ const REPLICATION_LIST_KEYS_AND_HELP: [(&str, &str); 3] = [
     ("used_by", "For a DaemonSet, the workloads that mount its volumes. They leave a node before its storage pod."),
 ];
 
-/// Reads `replication` and `operator` from the table of the workload `header`.
+/// Reads a workload's `replication` and `operator` tables. `header` is its TOML table header, such as `app.web`.
 pub(crate) fn read_operator_settings<'a>(
     ctx: &mut ReadContext<'_>,
     header: &str,
@@ -120,7 +120,7 @@ pub(crate) fn read_eviction_hook(
     })
 }
 
-/// Resolves and checks the replicated applications and operators of all workloads, and adds them to `layout`.
+/// Resolves and checks the `replication` and `operator` tables of all workloads, and stores them in `layout.operators`.
 pub(crate) fn add_operators_to_layout(
     apps: &[ParsedApp<'_>],
     eviction_hooks: Vec<EvictionHook>,
@@ -160,8 +160,8 @@ pub(crate) fn add_operators_to_layout(
     layout.operators = operators;
 }
 
-/// Makes clients that retry across a replicated application's members open a new connection per request. They lose
-/// nothing when a connection closes, so their connection pools need not be simulated.
+/// Switches clients that retry on another member of a replicated application to one connection per request. A closed
+/// connection costs them no request, so their connection pools need not be simulated.
 fn use_new_connections_for_retrying_clients(operators: &OperatorLayout, spec: &mut Spec) {
     for group in
         spec.groups.iter_mut().filter(|group| group.via.is_none() && group.place != spec::ClientPlacement::Outside)
@@ -287,7 +287,6 @@ fn workload_list_schema(about: &str) -> Json {
     json!({ "type": "array", "items": { "type": "string" }, "description": about })
 }
 
-/// The JSON Schemas of the `replication` keys that list workloads: `with`, `voters` and `used_by`.
 pub(crate) fn replication_schema_properties() -> [(&'static str, Json); 3] {
     REPLICATION_LIST_KEYS_AND_HELP.map(|(key, about)| (key, workload_list_schema(about)))
 }
@@ -299,7 +298,6 @@ pub(crate) fn operator_schema_properties() -> [(&'static str, Json); 1] {
     [("fields", json!({ "type": "object", "additionalProperties": { "type": "string" }, "description": about }))]
 }
 
-/// The JSON Schema of a webhook's `evictions.of`: the workloads whose evictions the webhook acts on.
 pub(crate) fn eviction_hook_schema_properties() -> [(&'static str, Json); 1] {
     [("of", workload_list_schema("The workloads whose evictions the webhook acts on."))]
 }

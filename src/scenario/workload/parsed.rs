@@ -36,7 +36,7 @@ impl ParsedApp<'_> {
     }
 }
 
-/// A PodDisruptionBudget's availability rule, unhealthy-pod eviction policy and lines in the resolved scenario.
+/// A parsed PodDisruptionBudget. `toml_lines` holds its keys as TOML, with defaults filled in.
 pub(crate) struct ParsedPdb {
     pub(crate) rule: PdbRule,
     pub(crate) unhealthy_eviction: UnhealthyEviction,
@@ -71,7 +71,6 @@ pub(super) struct ParsedReplication<'a> {
     pub(super) place: InputLocation,
 }
 
-/// A workload's limit on its time at risk of dropping requests, as written in the scenario.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TimeAtRiskLimit {
     pub(super) max_duration: Span,

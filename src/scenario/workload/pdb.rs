@@ -49,9 +49,9 @@ pub(crate) fn read_pdb(reader: &mut Reader<'_>) -> Option<ParsedPdb> {
 /// Collects all PodDisruptionBudgets: first each workload's own, then the `[[budget]]` tables.
 pub(crate) fn read_all_pdbs(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[ParsedApp<'_>]) -> Vec<PdbSpec> {
     let own = apps.iter().enumerate().filter_map(|(index, app)| {
-        let demand = app.pdb.as_ref()?;
+        let pdb = app.pdb.as_ref()?;
         let apps = vec![AppId::from_index(index)];
-        Some(PdbSpec { name: app.spec.name.clone(), apps, rule: demand.rule, unhealthy: demand.unhealthy_eviction })
+        Some(PdbSpec { name: app.spec.name.clone(), apps, rule: pdb.rule, unhealthy: pdb.unhealthy_eviction })
     });
     let mut budgets = own.collect_vec();
     for mut reader in item.tables() {
@@ -63,7 +63,7 @@ pub(crate) fn read_all_pdbs(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[
         let find = |item, name| find_name_index_or_report(ctx.problems, item, name, "workload", known.clone());
         let named = items.iter().filter_map(|item| Some((item, item.string()?)));
         let chosen = named.map(|(item, name)| (toml_string_literal(name), find(item, name))).collect_vec();
-        let demand = read_pdb(&mut reader);
+        let pdb = read_pdb(&mut reader);
         reader.finish();
         if !name.is_empty() && budgets.iter().any(|budget| budget.name == name) {
             let message = format!(
@@ -74,14 +74,14 @@ pub(crate) fn read_all_pdbs(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[
         if selected.is_given() && selected.items().is_empty() {
             selected.error(code::VALUE, "a PodDisruptionBudget must list at least one workload in `apps`");
         }
-        let Some(demand) = demand else { continue };
+        let Some(pdb) = pdb else { continue };
         ctx.resolved_toml.write_table_header("[[budget]]");
         ctx.resolved_toml.write_line(&format!("name = {}", toml_string_literal(&name)));
         let names = chosen.iter().map(|(name, _)| name.as_str()).collect_vec();
         ctx.resolved_toml.write_line(&format!("apps = [{}]", names.join(", ")));
-        ctx.resolved_toml.write_lines(&demand.toml_lines);
+        ctx.resolved_toml.write_lines(&pdb.toml_lines);
         let apps = chosen.iter().filter_map(|(_, index)| index.map(AppId::from_index)).collect_vec();
-        budgets.push(PdbSpec { name, apps, rule: demand.rule, unhealthy: demand.unhealthy_eviction });
+        budgets.push(PdbSpec { name, apps, rule: pdb.rule, unhealthy: pdb.unhealthy_eviction });
     }
     budgets
 }

@@ -15,7 +15,6 @@ pub(crate) fn read_workload_role(ctx: &mut ReadContext<'_>, reader: &mut Reader<
 }
 
 impl Scenario {
-    /// A workload's role, such as data store or webhook: as set in the scenario, or else inferred from its settings.
     pub(crate) fn workload_role(&self, app: AppId) -> WorkloadRole {
         self.roles.get(app).copied().flatten().unwrap_or_else(|| infer_workload_role(&self.spec, app))
     }
@@ -72,9 +71,13 @@ mod tests {
             ("volume = {}\nrole = \"quorum-member\"", WorkloadRole::QuorumMember),
             ("kind = \"StatefulSet\"\nrole = \"stateless\"", WorkloadRole::Stateless),
         ] {
-            let plan = scenario_with_app_keys(keys);
-            let again = parse("resolved.toml", resolved(&plan), &[], None).unwrap();
-            assert_eq!([&plan, &again].map(|plan| plan.workload_role(AppId::from_index(0))), [role; 2], "{keys}");
+            let scenario = scenario_with_app_keys(keys);
+            let again = parse("resolved.toml", resolved(&scenario), &[], None).unwrap();
+            assert_eq!(
+                [&scenario, &again].map(|scenario| scenario.workload_role(AppId::from_index(0))),
+                [role; 2],
+                "{keys}"
+            );
         }
     }
 

@@ -9,7 +9,7 @@ use crate::strategy::delivery::{CATALOG, Rollout, RolloutRequest, find};
 use crate::world::ids::AppId;
 use crate::world::spec::PodController;
 
-/// Reads all `[[rollout]]` tables, and marks the workloads whose ReplicaSets the delivery tool manages.
+/// Reads all `[[rollout]]` tables. Marks the workloads whose ReplicaSets a tool such as Argo Rollouts manages.
 pub(crate) fn read_rollouts(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &mut [ParsedApp<'_>]) -> Vec<Rollout> {
     let mut rollouts: Vec<Rollout> = Vec::new();
     for reader in item.tables() {
@@ -29,7 +29,7 @@ fn read_rollout(
     let (app_item, tool_item, at) = (reader.required("app"), reader.required("tool"), reader.required("at"));
     let tool = tool_item.string();
     let Some(entry) = tool.and_then(|name| find_delivery_tool_or_report(ctx, &tool_item, name)) else {
-        // The table's other keys cannot be validated without a known upgrade tool.
+        // Without a known `tool`, the other keys of `[[rollout]]` cannot be checked, so do not report them as unknown.
         reader.abandon();
         return None;
     };

@@ -364,7 +364,7 @@ static AZURE_LB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancerDe
     readiness_gate: NO_READINESS_GATE_DEFAULT,
 });
 
-/// The preset for a load balancer of unknown type, which neither causes failures nor hides those of the pods.
+/// The preset for a load balancer of unknown type. It causes no request failures, and hides none that pods cause.
 pub(super) static GENERIC_LB_PRESET_TABLE: TableDefinition = TableDefinition::new(&define_table(
     "generic",
     "A stand-in for a load balancer of an unknown kind. It sends requests straight to the Service's ready \

@@ -20,7 +20,6 @@ pub(super) struct LoadBalancerDefaults {
     pub(super) readiness_gate: (&'static str, &'static str),
 }
 
-/// A load balancer's health check defaults, as TOML values.
 pub(super) struct LbHealthCheckDefaults {
     pub(super) interval: &'static str,
     pub(super) timeout: &'static str,
@@ -28,7 +27,6 @@ pub(super) struct LbHealthCheckDefaults {
     pub(super) healthy_threshold: &'static str,
 }
 
-/// How long a load balancer takes to apply health and registration changes, as TOML values.
 pub(super) struct LbPropagationDelays {
     pub(super) source: &'static str,
     pub(super) propagation: &'static str,
@@ -36,8 +34,8 @@ pub(super) struct LbPropagationDelays {
     pub(super) registration: &'static str,
 }
 
-/// How a load balancer treats open connections to a deregistered or unhealthy target. Pairs are a default and its
-/// source.
+/// How a load balancer treats open connections to a deregistered or unhealthy target. Each tuple holds a default value
+/// and its citation.
 pub(super) struct LbTargetRemovalDefaults {
     pub(super) on_deregistered: (&'static str, &'static str),
     pub(super) draining_timeout: &'static str,

@@ -54,7 +54,7 @@ pub(crate) fn read_client_groups(
     groups
 }
 
-/// What parsing a group of clients needs: the workload they call, and the workloads and node pools to refer to.
+/// The workload that a client group calls, and all workloads and node pools that the group's keys may name.
 struct ClientGroupReadContext<'k, 'a> {
     app: AppId,
     apps: &'k [ParsedApp<'a>],
@@ -130,8 +130,8 @@ fn read_client_connection_mode(values: &SettingValues) -> Connections {
     }
 }
 
-/// The connection mode that the workload sees. A layer 7 load balancer picks a target per request, so external
-/// keep-alive clients behave like new connections. Streams stay on their pod.
+/// Returns how clients' connections appear to the pods. A layer 7 load balancer picks a pod for each request, so
+/// keep-alive connections from outside the cluster act like new ones. A stream stays with its pod.
 fn effective_connection_mode(connections: Connections, place: ClientPlacement, target_app: &AppSpec) -> Connections {
     let per_request = target_app.balancer.as_ref().is_some_and(|balancer| balancer.per_request);
     match connections {

@@ -1,4 +1,4 @@
-//! `app.NAME.max_exposed`: a workload's own limit on its time at risk of dropping requests.
+//! `app.NAME.max_exposed`: how long one workload may be in a state in which requests to it could fail.
 
 use std::collections::BTreeMap;
 
@@ -13,15 +13,14 @@ use crate::world::ids::AppId;
 
 const TIME_AT_RISK_LIMIT_KEY: &str = "max_exposed";
 
-/// Reads a workload's `max_exposed`: its limit on the time at risk of dropping requests.
 pub(crate) fn read_time_at_risk_limit(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>) -> Option<TimeAtRiskLimit> {
     let item = reader.optional(TIME_AT_RISK_LIMIT_KEY);
     ctx.resolved_toml.write_key_if_set(TIME_AT_RISK_LIMIT_KEY, &item);
     Some(TimeAtRiskLimit { max_duration: item.span()?, place: item.place() })
 }
 
-/// Collects each workload's limit on its time at risk of dropping requests. A limit below `objective_limit` is invalid:
-/// a workload that exceeds its own limit is judged by `[objective]`, so the lower limit could never fail the upgrade.
+/// Collects each workload's `max_exposed`. A value below `objective_limit` is an error, because it would have no
+/// effect: a workload that exceeds its own limit is then checked against `[objective]`.
 pub(crate) fn collect_time_at_risk_limits(
     apps: &[ParsedApp<'_>],
     objective_limit: Option<Span>,
@@ -55,7 +54,6 @@ pub(crate) fn time_at_risk_json_schema() -> Json {
 }
 
 impl Scenario {
-    /// The workloads that have their own limit on the time at risk of dropping requests.
     pub(crate) const fn time_at_risk_limits(&self) -> &BTreeMap<AppId, Span> {
         &self.time_at_risk_limits
     }

@@ -1,4 +1,4 @@
-//! Resolves names, labels and selectors, so that the simulated scheduler works on small integers.
+//! Replaces the names, labels and selectors of nodes and workloads with numeric ids for the simulated scheduler.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,8 +34,8 @@ impl ParsedLayout<'_> {
     }
 }
 
-/// Resolves node labels, taints and scheduling constraints into a `ClusterLayout`, and updates the values of `spec`
-/// that depend on it.
+/// Resolves node labels, taints and scheduling constraints into a `ClusterLayout`. Also updates the DaemonSet replica
+/// counts and the number of zones in `spec`.
 pub(in crate::scenario) fn compile_cluster_layout(
     parsed_layout: ParsedLayout<'_>,
     spec: &mut Spec,
@@ -66,13 +66,13 @@ pub(in crate::scenario) fn compile_cluster_layout(
 
 fn update_spec_from_layout(spec: &mut Spec, layout: &ClusterLayout) {
     let groups = || std::iter::once(None).chain(spec.pools.ids().map(Some));
-    // Count the zones of all node pools for zone faults: `nodes` lists can span more zones than any single pool.
+    // Faults can target any zone that has a node. All node pools together may span more zones than any one of them.
     let zones = layout.pools.iter().flat_map(|pool| &pool.nodes).map(|node| node.zone.0 + 1).max().unwrap_or(0);
-    let nodes_of = |app: AppId| {
+    let eligible_node_count = |app: AppId| {
         let sites = groups().flat_map(|pool| layout.initial_node_locations(spec, pool));
         (app, sites.filter(|site| layout.node_allows_workload(spec, app, *site)).count() as u32)
     };
-    let daemons = spec.apps.ids().filter(|app| spec.apps[*app].is_daemon()).map(nodes_of).collect_vec();
+    let daemons = spec.apps.ids().filter(|app| spec.apps[*app].is_daemon()).map(eligible_node_count).collect_vec();
     for (app, nodes) in daemons {
         spec.apps[app].replicas = nodes;
     }
@@ -87,7 +87,7 @@ struct LayoutCompiler<'k> {
     problems: &'k Diagnostics,
     /// Zone names in alphabetical order, which is the order of their ids.
     zones: Vec<&'k str>,
-    /// Topology keys other than the host name, each with the domain numbers of the values seen so far.
+    /// Each topology key other than the host name, with a numeric id for each of its label values seen so far.
     topologies: Vec<(&'k str, BTreeMap<String, u32>)>,
     classes: Vec<SelectorsAndTolerations<'k>>,
     nodes: BTreeMap<&'k str, NodeId>,
@@ -169,7 +169,8 @@ impl<'k> LayoutCompiler<'k> {
         }
     }
 
-    /// The labels that all listed nodes of the new node's group and zone share, except the node name and hostname.
+    /// Returns the labels of a node that is added in `zone`: those that all `existing_nodes` in that zone share, except
+    /// their name and hostname. If there are none in the zone, returns the group's labels and the zone label.
     fn labels_for_new_node(
         &self,
         parsed_group: &ParsedNodeGroup,

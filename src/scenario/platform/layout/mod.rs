@@ -24,7 +24,7 @@ use crate::base::Collect;
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, Reader, code, nearest};
 
-/// Reads optional keys and remembers those that the scenario sets, for the resolved scenario.
+/// A `Reader` that also records each optional key that it finds as a line of TOML.
 struct KeyRecordingReader<'r, 'a> {
     reader: &'r mut Reader<'a>,
     toml_lines: Vec<String>,
@@ -38,7 +38,6 @@ impl<'a> KeyRecordingReader<'_, 'a> {
     }
 }
 
-/// Parses a string, or each string of an array.
 fn parse_string_or_array<T: FromStr<Err = String>>(item: &Item<'_>) -> Vec<T> {
     let items = if item.is_string() { vec![item.clone()] } else { item.items() };
     let parse = |item: &Item<'_>| item.string()?.parse().map_or_else(|why: String| item.report_invalid(&why), Some);

@@ -7,7 +7,7 @@ use crate::base::{Collect, Version};
 use crate::config::taint::Taint;
 use crate::config::{Item, Reader, Resource, ValueKind};
 
-/// The upper limits of one node's allocatable CPU (millicores), memory (MiB) and pods, the same as for a node pool.
+/// The upper limits of one node's allocatable resources. Node pools have the same limits.
 pub(super) const MAX_NODE_CPU_MILLICORES: u64 = 1_000_000;
 pub(super) const MAX_NODE_MEMORY_MIB: u64 = 100_000_000;
 pub(super) const MAX_PODS_PER_NODE: u32 = 10_000;
@@ -25,7 +25,6 @@ pub(in crate::scenario) struct ParsedNodeGroup {
     pub(in crate::scenario) toml_lines: Vec<String>,
 }
 
-/// One node, as listed in the `nodes` key of a node pool or the control plane.
 #[derive(Clone, Debug)]
 pub(super) struct ParsedNode {
     pub(super) name: NameReference,

@@ -44,7 +44,6 @@ pub(super) struct ParsedTopologyTerm {
     pub(super) topology: String,
 }
 
-/// One entry of `topology_spread`.
 #[derive(Clone, Debug)]
 pub(super) struct ParsedSpreadConstraint {
     pub(super) term: ParsedTopologyTerm,
@@ -54,7 +53,6 @@ pub(super) struct ParsedSpreadConstraint {
     pub(super) honors_affinity: bool,
 }
 
-/// One pod's initial placement and state, as listed in a workload's `pods` key.
 #[derive(Clone, Debug)]
 pub(super) struct ParsedInitialPod {
     pub(super) node: Option<NameReference>,
@@ -94,7 +92,6 @@ impl ParsedPodPlacement {
         }
     }
 
-    /// All pod affinity, anti-affinity and topology spread terms.
     pub(super) fn affinity_and_spread_terms(&self) -> impl Iterator<Item = &ParsedTopologyTerm> {
         self.affinity.iter().chain(&self.anti_affinity).chain(self.spreads.iter().map(|spread| &spread.term))
     }

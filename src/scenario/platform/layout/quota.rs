@@ -6,10 +6,10 @@ use crate::config::Item;
 use crate::scenario::context::ReadContext;
 use crate::world::spec::{QuotaLimit, Spec};
 
-/// The kinds of object that can reject new pods. The first is the default.
+/// The values of `resource_quota.kind`: the Kubernetes objects that can reject a new pod. The first is the default.
 pub(super) const QUOTA_OBJECT_KINDS: [&str; 2] = ["ResourceQuota", "LimitRange"];
 
-/// Reads all `[[resource_quota]]` tables. Each has one hard limit, in any unit, and each workload's usage per pod.
+/// Reads all `[[resource_quota]]` tables. Each gives a hard limit and how much of it one pod of each workload uses.
 pub(in crate::scenario) fn read_quotas(ctx: &mut ReadContext<'_>, item: &Item<'_>, spec: &Spec) -> Vec<QuotaLimit> {
     let mut quotas = Vec::new();
     let apps = spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect_map();
