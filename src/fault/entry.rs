@@ -15,13 +15,13 @@ pub use self::{FaultActions as Strike, FaultDuration as Lasting};
 /// ```
 /// use rollproof::api::{App, Fault, Pool};
 /// use rollproof::base::Span;
-/// use rollproof::config::Entry;
-/// use rollproof::fault::{Aim, FaultEntry, FaultSet, Lasting, Strike, Victim};
+/// use rollproof::config::CatalogEntry;
+/// use rollproof::fault::{FaultActions, FaultDuration, FaultEntry, FaultSet, FaultTargetKind, ResolvedTarget};
 /// use rollproof::scenario::Scenario;
 /// use rollproof::world::disturbance::Disturbance;
 ///
 /// static CABLE: FaultEntry = FaultEntry {
-///     entry: &Entry {
+///     entry: &CatalogEntry {
 ///         name: "pulled-cable",
 ///         about: "A node's network cable is unplugged and plugged in again.",
 ///         details: "",
@@ -29,10 +29,10 @@ pub use self::{FaultActions as Strike, FaultDuration as Lasting};
 ///         sources: &["the team's incident 7"],
 ///     },
 ///     set: FaultSet::Independent,
-///     aim: Aim::Node,
-///     lasting: Some(Lasting { default: Span::secs(20), source: "the team's incident 7" }),
-///     strike: |_, victim| match victim {
-///         Victim::Node(node) => Some(Strike {
+///     aim: FaultTargetKind::Node,
+///     lasting: Some(FaultDuration { default: Span::secs(20), source: "the team's incident 7" }),
+///     strike: |_, target| match target {
+///         ResolvedTarget::Node(node) => Some(FaultActions {
 ///             disturbance: Disturbance::CutLink(node),
 ///             repair: Some(Disturbance::MendLink(node)),
 ///         }),
@@ -40,7 +40,7 @@ pub use self::{FaultActions as Strike, FaultDuration as Lasting};
 ///     },
 /// };
 ///
-/// let plan = Scenario::builder("team")
+/// let scenario = Scenario::builder("team")
 ///     .version("1.14.10", "1.15.7")
 ///     .pool(Pool::new("workers", 2))
 ///     .app(App::new("web").replicas(2))
@@ -48,8 +48,8 @@ pub use self::{FaultActions as Strike, FaultDuration as Lasting};
 ///     .own_fault(&CABLE)
 ///     .fault(Fault::new("pulled-cable").target("workers-1").at("2m"))
 ///     .build()?;
-/// assert_eq!(plan.faults[0].kind.entry.name, "pulled-cable");
-/// plan.run(1)?;
+/// assert_eq!(scenario.faults[0].kind.entry.name, "pulled-cable");
+/// scenario.run(1)?;
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Debug)]
@@ -62,8 +62,8 @@ pub struct FaultEntry {
     pub aim: FaultTargetKind,
     /// The fault's default duration, or `None` if the kind has no recovery action.
     pub lasting: Option<FaultDuration>,
-    /// Returns the actions that inject the fault into the affected object (`ResolvedTarget`) and recover from it, or `None` if
-    /// that object is not of the type given by `aim`.
+    /// Returns the actions that inject the fault into the affected object (`ResolvedTarget`) and recover from it, or
+    /// `None` if that object is not of the type given by `aim`.
     pub strike: fn(&SettingValues, ResolvedTarget) -> Option<FaultActions>,
 }
 

@@ -45,7 +45,7 @@ impl FaultSpec {
     }
 
     /// Returns the action that injects the fault into `victim`, and any recovery action with its delay. Returns `None`
-    /// if this kind cannot affect such a victim, which [`FaultTargetKind`](super::Aim) rules out for resolved targets.
+    /// if `victim` is the wrong type of object for this fault kind, which cannot happen for a resolved target.
     pub fn strike(&self, victim: ResolvedTarget) -> Option<(Disturbance, Option<(Span, Disturbance)>)> {
         let strike = (self.kind.strike)(&self.values, victim)?;
         Some((strike.disturbance, self.lasting.zip(strike.repair)))

@@ -1,9 +1,9 @@
 //! Validates the simulator against real Kubernetes binaries, measured in network namespaces on one host.
 //!
-//! Each measured [`Measurement`] names its [`Experiment`] and parameters; lines with equal parameters are repetitions. The
-//! experiment turns the parameters into a scenario, which is simulated with many seeds. The same named metrics, called
-//! [rows](row), are extracted from each measurement and each simulated run. [`judge`] compares them statistically, and
-//! [`report::FidelityReport`] holds the results. [`bundled`] is the bundled data.
+//! Each measured [`Measurement`] names its [`Experiment`] and parameters; lines with equal parameters are repetitions.
+//! The experiment turns the parameters into a scenario, which is simulated with many seeds. The same named metrics,
+//! called [rows](row), are extracted from each measurement and each simulated run. [`judge`] compares them
+//! statistically, and [`report::FidelityReport`] holds the results. [`bundled`] is the bundled data.
 
 pub mod experiments;
 pub mod judge;

@@ -2,8 +2,8 @@
 //!
 //! # The rule
 //!
-//! The interquartile range of the simulated values must be at most [`MAX_IQR_RATIO`] times the metric's scale. The scale
-//! depends only on the measurements, so a model cannot widen its own limit. It is the largest of:
+//! The interquartile range of the simulated values must be at most [`MAX_IQR_RATIO`] times the metric's scale. The
+//! scale depends only on the measurements, so a model cannot widen its own limit. It is the largest of:
 //!
 //! - The median magnitude of the measured values. Something that takes 12 s may vary by 12 s, but rarely by 36 s.
 //! - The range of the measured values. With two repetitions this can be small by chance, and the magnitude then
@@ -40,7 +40,7 @@ pub const TIME_FLOOR: f64 = 1.0;
 /// Returns the largest acceptable interquartile range of a metric's simulated values, or `None` if `measured` is empty.
 ///
 /// `measured` holds the metric's values from the real cluster. `act` is the measured duration in seconds of the whole
-/// operation, such as a drain. If it is given, the limit is at least [`MULTIPLE`] times that duration.
+/// operation, such as a drain. If it is given, the limit is at least [`MAX_IQR_RATIO`] times that duration.
 pub fn limit(unit: Unit, measured: &[f64], act: Option<f64>) -> Option<f64> {
     let magnitudes = measured.iter().map(|value| value.abs()).collect_vec();
     let middle = median(&magnitudes)?;

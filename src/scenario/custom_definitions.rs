@@ -12,12 +12,12 @@ use crate::strategy::catalog::{self as strategies, UnknownStrategy};
 /// A scenario file that names one can be loaded only by a program that defines it, not by the `rollproof` command.
 ///
 /// ```
-/// use rollproof::api::{Law, Own};
+/// use rollproof::api::{Extensions, Invariant};
 /// use rollproof::scenario::Scenario;
 /// use rollproof::sim::outcome::Verdict;
 ///
-/// let own = Own::new().law(Law::always("all of etcd is up", |truth| truth.etcd_margin() >= 1));
-/// let plan = Scenario::from_toml_with(
+/// let extensions = Extensions::new().law(Invariant::always("all of etcd is up", |state| state.etcd_margin() >= 1));
+/// let scenario = Scenario::from_toml_with(
 ///     r#"
 ///     schema = 1
 ///     [cluster]
@@ -25,9 +25,9 @@ use crate::strategy::catalog::{self as strategies, UnknownStrategy};
 ///     [strategy]
 ///     name = "kops-1.15"
 ///     "#,
-///     &own,
+///     &extensions,
 /// )?;
-/// assert_eq!(plan.run(1)?.verdict, Verdict::Refuted, "a roll stops one member after another");
+/// assert_eq!(scenario.run(1)?.verdict, Verdict::Refuted, "a roll stops one member after another");
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Clone, Debug, Default)]

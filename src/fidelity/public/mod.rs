@@ -142,8 +142,8 @@ impl PublishedCase {
 
     /// Runs every variant with seeds 1 to `seeds` on one thread, and compares the results with the published report.
     ///
-    /// To use more threads, call [`PublishedCase::simulate`] for each seed, then [`PublishedCase::judge`] with the figures in
-    /// seed order.
+    /// To use more threads, call [`PublishedCase::simulate`] for each seed, then [`PublishedCase::judge`] with the
+    /// figures in seed order.
     ///
     /// # Errors
     /// Fails if a scenario is invalid or a run ends without an outcome.

@@ -138,7 +138,7 @@ impl TableValues {
         field.and_then(|field| field.values.as_ref())
     }
 
-    /// Applies `get`, such as [`SettingValues::span`], to the optional setting `key`. `None` if the setting is turned off.
+    /// Applies `get`, such as [`SettingValues::span`], to the optional setting `key`. `None` if it is turned off.
     pub(crate) fn optional<T>(&self, key: &str, get: fn(&SettingValues, &str) -> T) -> Option<T> {
         self.optional_setting_values(key).map(|values| get(values, key))
     }
