@@ -12,12 +12,12 @@ use crate::strategy::catalog::{self as strategies, UnknownStrategy};
 /// A scenario file that names one can be loaded only by a program that defines it, not by the `rollproof` command.
 ///
 /// ```
-/// use rollproof::api::{Law, Own};
+/// use rollproof::api::{Extensions, Invariant};
 /// use rollproof::scenario::Scenario;
 /// use rollproof::sim::outcome::Verdict;
 ///
-/// let own = Own::new().law(Law::always("all of etcd is up", |truth| truth.etcd_margin() >= 1));
-/// let plan = Scenario::from_toml_with(
+/// let extensions = Extensions::new().law(Invariant::always("all of etcd is up", |state| state.etcd_margin() >= 1));
+/// let scenario = Scenario::from_toml_with(
 ///     r#"
 ///     schema = 1
 ///     [cluster]
@@ -25,9 +25,9 @@ use crate::strategy::catalog::{self as strategies, UnknownStrategy};
 ///     [strategy]
 ///     name = "kops-1.15"
 ///     "#,
-///     &own,
+///     &extensions,
 /// )?;
-/// assert_eq!(plan.run(1)?.verdict, Verdict::Refuted, "a roll stops one member after another");
+/// assert_eq!(scenario.run(1)?.verdict, Verdict::Refuted, "a roll stops one member after another");
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Clone, Debug, Default)]
@@ -52,7 +52,7 @@ impl Extensions {
         self.strategies.push(entry);
         self
     }
-    /// Adds a fault kind that `[[fault]]` can name and that a proof can inject.
+    /// Adds a fault kind that `[[fault]]` tables can name and that the fault search of `prove` can inject.
     pub fn fault(mut self, kind: &'static FaultEntry) -> Extensions {
         self.faults.push(kind);
         self
@@ -71,11 +71,9 @@ impl Extensions {
         strategies.chain(self.faults.iter().map(|kind| kind.entry))
     }
 
-    /// The built-in strategies, followed by the custom ones.
     pub(super) fn all_strategies(&self) -> impl Iterator<Item = &'static StrategyEntry> {
         strategies::CATALOG.iter().chain(&self.strategies).copied()
     }
-    /// The built-in fault kinds, followed by the custom ones.
     pub(crate) fn all_faults(&self) -> impl Iterator<Item = &'static FaultEntry> {
         fault::CATALOG.iter().chain(&self.faults).copied()
     }

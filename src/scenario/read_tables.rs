@@ -1,4 +1,4 @@
-//! Converts parsed TOML into the parts of a scenario, in one pass that reports every problem.
+//! Reads all tables of a scenario from parsed TOML, in one pass that reports every problem.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,6 +16,7 @@ use super::upgrade::actors::{self, BackgroundActor};
 use super::upgrade::pool_strategy::PoolStrategies;
 use super::upgrade::strategy::SelectedStrategy;
 use super::upgrade::{fault, intermediate_versions, objective, probe, strategy};
+use super::workload::parsed::ParsedApp;
 use super::workload::workload_limit::collect_time_at_risk_limits;
 use super::workload::{app, network, operators, pdb, rollout, traffic, webhook};
 use super::{Extensions, Limits, ObjectName, checks};
@@ -29,9 +30,9 @@ use crate::strategy::rebalancing::ZoneRebalancer;
 use crate::strategy::runbook::Runbook;
 use crate::world::behaviour::etcd::of_kubernetes;
 use crate::world::ids::{AppId, PoolId};
-use crate::world::spec::{ClusterLayout, QuotaLimit, Spec};
+use crate::world::spec::{ClusterLayout, Spec};
 
-/// The parts of a scenario read from its table. Valid only if no error was reported.
+/// Everything that is read from a scenario's TOML to build a `Scenario`. Valid only if no error was reported.
 pub(super) struct ScenarioParts {
     pub(super) name: String,
     pub(super) description: String,
@@ -42,7 +43,7 @@ pub(super) struct ScenarioParts {
     pub(super) accepted_findings: AcceptedFindings,
     pub(super) time_at_risk_limits: std::collections::BTreeMap<AppId, crate::base::Span>,
     pub(super) strategy: SelectedStrategy,
-    /// The parsed runbook, if the scenario has one. Set by `upgrade::runbook::parse_runbook_and_add_faults`.
+    /// The parsed runbook, if the scenario has one. Set by `runbook::parse_runbook_and_add_faults`.
     pub(super) runbook: Option<Arc<Runbook>>,
     pub(super) pool_strategies: Option<PoolStrategies>,
     pub(super) control_plane_hosting: ControlPlaneHosting,
@@ -58,18 +59,18 @@ pub(super) struct ScenarioParts {
     pub(super) resolved_toml: String,
 }
 
-/// The scenario keys that affect the verdict but not the simulation: strictness, unsimulated input and assumed values.
+/// The keys `strict`, `gap` and `assumed`. They do not affect the simulation, only whether it counts as a pass.
 pub(super) struct VerdictSettings {
     pub(super) strict: bool,
     pub(super) gaps: Vec<Gap>,
     pub(super) assumed: Vec<AssumedValuesEntry>,
 }
 
-/// The nodes, workloads and time limits of a scenario, without the objects that refer to workloads.
+/// Builds a `Spec` with the nodes, workloads and time limits. Its PDBs, clients, probes and webhooks are left empty.
 fn nodes_and_workloads_spec(
     cluster: &cluster::ParsedCluster,
     pools: &[pool::ParsedPool],
-    apps: &[app::ParsedApp<'_>],
+    apps: &[ParsedApp<'_>],
     limits: &Limits,
 ) -> Spec {
     Spec {
@@ -87,24 +88,6 @@ fn nodes_and_workloads_spec(
     }
 }
 
-/// Collects the keys that describe where pods may run.
-fn collect_parsed_layout<'k>(
-    cluster: &'k cluster::ParsedCluster,
-    pools: &'k [pool::ParsedPool],
-    apps: &'k [app::ParsedApp<'_>],
-    quotas: Vec<QuotaLimit>,
-) -> ParsedLayout<'k> {
-    ParsedLayout {
-        control_plane: &cluster.control_plane_options.node_group,
-        hides_control_plane: cluster.control_plane_options.is_hidden,
-        pools: pools.iter().map(|pool| &pool.nodes).collect_vec(),
-        apps: apps.iter().map(|app| &app.pods).collect_vec(),
-        quotas,
-        allows_pending_pods: cluster.allows_pending_pods,
-        controller_limits: cluster.control_plane_options.controller_limits,
-    }
-}
-
 /// Reads and validates all tables of a scenario. `name` is the name to use if it has no `name` key.
 pub(super) fn read_scenario_tables(
     root: &Table,
@@ -115,8 +98,8 @@ pub(super) fn read_scenario_tables(
     own.report_invalid_definitions(problems);
     let mut ctx = ReadContext::new(root, own, problems);
     let mut reader = Reader::new(root, problems);
-    let (name, about) = ctx.read_name_and_description(&mut reader, name);
-    let scope = ctx.read_verdict_settings(&mut reader);
+    let (name, description) = ctx.read_name_and_description(&mut reader, name);
+    let verdict_settings = ctx.read_verdict_settings(&mut reader);
     let mut cluster = cluster::read_cluster_table(&mut ctx, &reader.required("cluster"));
     let pools = pool::read_node_pools(&mut ctx, &reader.optional("node_pool"));
     let mut apps = app::read_workloads(&mut ctx, &reader.optional("app"), &pools, &cluster.control_plane);
@@ -128,16 +111,13 @@ pub(super) fn read_scenario_tables(
     let traffic::ClientGroups { specs: groups, addressing } = traffic::read_client_groups(&mut ctx, &apps, &pools);
     let (webhooks, eviction_hooks) = webhook::read_webhooks(&mut ctx, &reader.optional("webhook"), &apps);
     let plane = ctx.resolve_control_plane_hosting(&mut cluster, &mut strategy);
-    let groups = IdVec::from_iter(groups);
     let mut spec = Spec { budgets, groups, webhooks, ..nodes_and_workloads_spec(&cluster, &pools, &apps, &limits) };
-    let quotas = layout::read_quotas(&mut ctx, &reader.optional("resource_quota"), &spec);
-    let mut layout =
-        layout::compile_cluster_layout(collect_parsed_layout(&cluster, &pools, &apps, quotas), &mut spec, problems);
+    let mut layout = ctx.read_cluster_layout(&mut reader, &cluster, &pools, &apps, &mut spec);
     layout.network = network::build_network_spec(&apps, addressing, problems);
     operators::add_operators_to_layout(&apps, eviction_hooks, &mut spec, &mut layout, problems);
     layout.subnets = layout::read_subnets(&mut ctx, &reader.optional("subnet"), &spec);
     spec.probes = probe::read_synthetic_probes(&mut ctx, &reader.optional("probe"), &spec);
-    let given = checks::ValidationInput {
+    let input = checks::ValidationInput {
         spec: &spec,
         layout: &layout,
         cluster: &cluster.source_locations,
@@ -146,10 +126,10 @@ pub(super) fn read_scenario_tables(
         strategy: &strategy,
         control_plane_hosting: plane,
     };
-    checks::run_cross_table_checks(&given, problems);
+    checks::run_cross_table_checks(&input, problems);
     let targets = fault::FaultTargetCluster { spec: &spec, layout: &layout };
     let faults = fault::read_faults(&mut ctx, &reader.optional("fault"), targets);
-    let beside = actors::read_actor_tables(&mut ctx, &reader.optional("actor"), &spec);
+    let concurrent_actors = actors::read_actor_tables(&mut ctx, &reader.optional("actor"), &spec);
     let objects = apps.iter().map(|app| app.object_name.clone()).collect();
     let accepted = accepted::read_accepted_findings(&ctx, &reader.optional("accept").items(), &spec, &objects);
     accepted::remove_accepted_drain_blockers(&accepted, &mut spec, &mut layout);
@@ -158,7 +138,7 @@ pub(super) fn read_scenario_tables(
         pool_strategies: PoolStrategies::from_pools(&pools, &strategy),
         prices: pool::collect_pool_prices(&pools, problems),
         name,
-        description: about,
+        description,
         spec: Arc::new(spec),
         control_plane_hosting: plane,
         rebalancing: pool::build_zone_rebalancer(&pools),
@@ -170,11 +150,11 @@ pub(super) fn read_scenario_tables(
         strategy,
         runbook: None,
         rollouts,
-        concurrent_actors: beside,
+        concurrent_actors,
         faults,
         objectives,
         limits,
-        verdict_settings: scope,
+        verdict_settings,
         resolved_toml: ctx.resolved_toml.text().to_owned(),
         presets: ctx.presets.into_iter().collect_vec(),
     }
@@ -192,6 +172,27 @@ impl<'a> ReadContext<'a> {
             shutdown_grace: Span::ZERO,
             presets: BTreeSet::new(),
         }
+    }
+
+    /// Reads `[[resource_quota]]`, and resolves it together with all other keys that say where pods may run.
+    fn read_cluster_layout(
+        &mut self,
+        reader: &mut Reader<'_>,
+        cluster: &cluster::ParsedCluster,
+        pools: &[pool::ParsedPool],
+        apps: &[ParsedApp<'_>],
+        spec: &mut Spec,
+    ) -> ClusterLayout {
+        let parsed = ParsedLayout {
+            control_plane: &cluster.control_plane_options.node_group,
+            hides_control_plane: cluster.control_plane_options.is_hidden,
+            pools: pools.iter().map(|pool| &pool.nodes).collect_vec(),
+            apps: apps.iter().map(|app| &app.pods).collect_vec(),
+            quotas: layout::read_quotas(self, &reader.optional("resource_quota"), spec),
+            allows_pending_pods: cluster.allows_pending_pods,
+            controller_limits: cluster.control_plane_options.controller_limits,
+        };
+        layout::compile_cluster_layout(parsed, spec, self.problems)
     }
 
     /// Determines whether the control plane is managed, and the intermediate versions for the control plane and the
@@ -225,14 +226,14 @@ impl<'a> ReadContext<'a> {
         if strategy.is_runbook_strategy() {
             strategy.hops.adapt_upgrade_path_to_runbook(self, plane.managed);
         }
-        let walked = strategy.hops.control_plane_versions(self, plane.from, plane.to, target);
-        plane.hops = intermediate_versions::pair_with_etcd_versions(plane, &walked, of_kubernetes);
+        let versions = strategy.hops.control_plane_versions(self, plane.from, plane.to, target);
+        plane.hops = intermediate_versions::pair_with_etcd_versions(plane, &versions, of_kubernetes);
         // Check the etcd upgrade only if the control plane is self-hosted. Otherwise the provider upgrades etcd.
         if !plane.managed {
             intermediate_versions::check_etcd_upgrade(self, plane, target);
         }
-        if walked.len() > 1 && !strategy.is_runbook_strategy() {
-            strategy.goals = version_steps_within_skew(plane.from, &walked, strategy.hops.jump.then_some(skew));
+        if versions.len() > 1 && !strategy.is_runbook_strategy() {
+            strategy.goals = version_steps_within_skew(plane.from, &versions, strategy.hops.jump.then_some(skew));
         }
     }
 

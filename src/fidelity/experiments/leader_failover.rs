@@ -1,17 +1,16 @@
 //! Experiment: the leading kube-controller-manager or kube-scheduler is terminated while two standbys wait for its
 //! Lease.
 
-use super::super::line::{Measurement, MeasurementError};
-use super::super::params::ParamReader;
-use super::super::row::{MetricCategory, Metrics};
 use super::{EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, result_field};
 use crate::base::Span;
+use crate::fidelity::line::{Measurement, MeasurementError};
+use crate::fidelity::params::ParamReader;
+use crate::fidelity::row::{MetricCategory, Metrics};
 use crate::observe::trace::Record;
 use crate::sim::FinishedRun;
 use crate::world::messages::fact::Fact;
 
-/// The `leasekill` experiment, which measures leader failover.
-pub static EXPERIMENT: Experiment = Experiment {
+pub(super) static EXPERIMENT: Experiment = Experiment {
     name: "leasekill",
     about: "Terminate the leading kube-controller-manager or kube-scheduler.",
     details: "In the leasekill experiment, leader failover ends when another instance acquires the Lease.",
@@ -51,10 +50,11 @@ fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementErr
 fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics {
     let mut rows = Metrics::default();
     let Some(trace) = &finished.trace else { return rows };
-    // Only one Lease changes hands in this experiment, so there is no need to filter by component.
-    let taken = |record: &&Record| matches!(record.fact, Fact::LeaseTaken { .. }) && record.at > EXPERIMENT_ACTION_TIME;
-    let struck = trace.records.iter().find(taken);
+    // Only the terminated component's Lease changes its holder, so any later Lease takeover is the failover.
+    let is_takeover =
+        |record: &&Record| matches!(record.fact, Fact::LeaseTaken { .. }) && record.at > EXPERIMENT_ACTION_TIME;
+    let takeover = trace.records.iter().find(is_takeover);
     let after = |record: &Record| record.at.since(EXPERIMENT_ACTION_TIME).as_secs_f64();
-    rows.seconds(MetricCategory::Course, "fail-over", struck.map(after));
+    rows.seconds(MetricCategory::Course, "fail-over", takeover.map(after));
     rows
 }

@@ -10,7 +10,7 @@ use super::managed;
 use super::pool::{build_machine_spec, build_node_group_spec};
 use super::pool_records::{CLOUD_SETTINGS_TABLE, INSTANCE_PRESETS, NODE_GROUP_PRESETS};
 use crate::base::{Span, Version};
-use crate::config::{Diagnostic, InputLocation, Item, Reader, Table, code};
+use crate::config::{Diagnostic, InputLocation, Item, Reader, SettingValues, Table, code};
 use crate::scenario::cloud;
 use crate::scenario::context::ReadContext;
 use crate::scenario::settings::section::{SelectedPreset, TableValues};
@@ -31,7 +31,7 @@ pub(crate) struct ParsedCluster {
     pub(crate) allows_pending_pods: bool,
 }
 
-/// The keys of `[cluster.control_plane]` that are not stored in its spec, such as node labels and taints.
+/// The keys of `[cluster.control_plane]` that `ControlPlaneSpec` does not hold, such as node labels and taints.
 pub(crate) struct ParsedControlPlaneOptions {
     pub(crate) node_group: ParsedNodeGroup,
     pub(crate) is_hidden: bool,
@@ -42,9 +42,7 @@ pub(crate) struct ParsedControlPlaneOptions {
 /// The source locations of `[cluster]` values, for messages from later checks.
 pub(crate) struct ClusterSourceLocations {
     pub(crate) replicas: InputLocation,
-    /// The location of `version.to`.
     pub(crate) target_version: InputLocation,
-    /// Whether `version.from` and `version.to` are both present and valid.
     pub(crate) has_valid_versions: bool,
 }
 
@@ -70,7 +68,7 @@ pub(crate) fn read_cluster_table(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> 
     ctx.resolved_toml.write_table("[cluster.timings]", &timings.to_toml_lines());
     let cloud = TableValues::read_or_defaults(&CLOUD_SETTINGS_TABLE, &cluster.optional("cloud"));
     ctx.resolved_toml.write_table("[cluster.cloud]", &cloud.to_toml_lines());
-    let quota = cloud.optional_setting_values("quota").map(|values| values.count("quota") as u32);
+    let quota = cloud.optional("quota", SettingValues::count).map(|count| count as u32);
     let allows_pending = cluster.optional("allow_pending_pods").bool().unwrap_or(false);
     if allows_pending {
         ctx.resolved_toml.write_table("[cluster]", &["allow_pending_pods = true".to_owned()]);
@@ -135,9 +133,9 @@ fn read_etcd(ctx: &mut ReadContext<'_>, item: &Item<'_>, from: Version, to: Vers
         to: etcd_to,
         heartbeat: fields.values.span("heartbeat"),
         election: fields.values.span("election"),
-        pre_vote: fields.optional_setting_values("pre_vote").map(|values| values.flag("pre_vote")),
+        pre_vote: fields.optional("pre_vote", SettingValues::flag),
         fsync: fields.values.dist("fsync"),
-        fsync_busy: fields.optional_setting_values("fsync_busy").map(|values| values.dist("fsync_busy")),
+        fsync_busy: fields.optional("fsync_busy", SettingValues::dist),
     };
     if spec.election < spec.heartbeat * MIN_ELECTION_TIMEOUT_IN_HEARTBEATS {
         let place = fields.location_if_set("election").or(fields.location_if_set("heartbeat")).unwrap_or(item.place());
@@ -165,13 +163,14 @@ fn read_control_plane(
     let empty = Table::empty(item.place());
     let mut reader = item.table().unwrap_or_else(|| Reader::new(&empty, ctx.problems));
     let own = TableValues::read(&CONTROL_PLANE_TABLE, &mut reader);
-    let (keys, provider) = (ParsedNodeGroup::read(&mut reader), reader.optional(cloud::MANAGED_CONTROL_PLANE_KEY));
+    let (node_group, provider) =
+        (ParsedNodeGroup::read(&mut reader), reader.optional(cloud::MANAGED_CONTROL_PLANE_KEY));
     let managed = managed::read_managed_setting(&provider);
     let balancer = API_LOAD_BALANCER_PRESETS.read(&reader.optional("load_balancer"));
     let server = TableValues::read_or_defaults(&API_SERVER_TABLE, &reader.optional("api_server"));
     let controllers = TableValues::read_or_defaults(&CONTROLLER_MANAGER_TABLE, &reader.optional("controllers"));
-    let nodes = ParsedControlPlaneOptions {
-        node_group: keys,
+    let options = ParsedControlPlaneOptions {
+        node_group,
         is_hidden: own.values.flag("hidden"),
         managed,
         controller_limits: build_controller_limits(&controllers),
@@ -179,15 +178,15 @@ fn read_control_plane(
     let machines = INSTANCE_PRESETS.read(&reader.optional("machine"));
     let groups = NODE_GROUP_PRESETS.read(&reader.optional("group"));
     reader.finish();
-    let page = &mut ctx.resolved_toml;
-    page.write_table("[cluster.control_plane]", &own.to_toml_lines());
-    page.write_key_if_set(cloud::MANAGED_CONTROL_PLANE_KEY, &provider);
-    page.write_lines(&nodes.node_group.toml_lines);
-    page.write_table("[cluster.control_plane.load_balancer]", &balancer.to_toml_lines());
-    page.write_table("[cluster.control_plane.api_server]", &server.to_toml_lines());
-    page.write_table("[cluster.control_plane.controllers]", &controllers.to_toml_lines());
-    page.write_table("[cluster.control_plane.machine]", &machines.to_toml_lines());
-    page.write_table("[cluster.control_plane.group]", &groups.to_toml_lines());
+    let resolved = &mut ctx.resolved_toml;
+    resolved.write_table("[cluster.control_plane]", &own.to_toml_lines());
+    resolved.write_key_if_set(cloud::MANAGED_CONTROL_PLANE_KEY, &provider);
+    resolved.write_lines(&options.node_group.toml_lines);
+    resolved.write_table("[cluster.control_plane.load_balancer]", &balancer.to_toml_lines());
+    resolved.write_table("[cluster.control_plane.api_server]", &server.to_toml_lines());
+    resolved.write_table("[cluster.control_plane.controllers]", &controllers.to_toml_lines());
+    resolved.write_table("[cluster.control_plane.machine]", &machines.to_toml_lines());
+    resolved.write_table("[cluster.control_plane.group]", &groups.to_toml_lines());
     check_leader_election(ctx, &controllers, item);
     let spec = ControlPlaneSpec {
         from,
@@ -195,7 +194,7 @@ fn read_control_plane(
         hops: Vec::new(),
         replicas: own.values.count("replicas") as u32,
         zones: own.values.count("zones") as u32,
-        // Whether a provider manages the control plane is set later, once the strategy has been read.
+        // `managed` depends on `[strategy]`, so it is set after that table has been read.
         managed: false,
         schedulable: own.values.flag("schedulable"),
         kubelets_balanced: own.values.choice("kubelet_to") == "load-balancer",
@@ -209,7 +208,7 @@ fn read_control_plane(
         // A control-plane node cannot change zones, because its etcd volume is zonal.
         group: NodeGroupSpec { zone_fallback: false, rebalance: false, ..build_node_group_spec(&groups) },
     };
-    (spec, nodes, own.location_if_set("replicas").unwrap_or(item.place()))
+    (spec, options, own.location_if_set("replicas").unwrap_or(item.place()))
 }
 
 /// Validates the leader election timings. Source: client-go tools/leaderelection/leaderelection.go, NewLeaderElector.
@@ -222,7 +221,7 @@ fn check_leader_election(ctx: &mut ReadContext<'_>, fields: &TableValues, item: 
             format!("leader election: `lease_duration` ({lease}) must be longer than `renew_deadline` ({renew})");
         ctx.problems.report(Diagnostic::error(code::VALUE, message, place("lease_duration")));
     }
-    // `retry + retry / 5` is the retry period times 1.2, client-go's jitter factor for leader election.
+    // client-go requires the renew deadline to exceed 1.2 times the retry period (its jitter factor).
     if renew <= retry + retry / 5 {
         let message = format!(
             "leader election: `renew_deadline` ({renew}) must be longer than 1.2 times `retry_period` ({retry})"
@@ -298,9 +297,7 @@ fn build_controller_limits(fields: &TableValues) -> ControllerLimits {
 fn build_controllers_spec(fields: &TableValues) -> ControllersSpec {
     let values = &fields.values;
     ControllersSpec {
-        node_monitor_grace: fields
-            .optional_setting_values("node_monitor_grace")
-            .map(|values| values.span("node_monitor_grace")),
+        node_monitor_grace: fields.optional("node_monitor_grace", SettingValues::span),
         node_monitor_period: values.span("node_monitor_period"),
         lease_duration: values.span("lease_duration"),
         renew_deadline: values.span("renew_deadline"),
@@ -312,7 +309,7 @@ fn build_controllers_spec(fields: &TableValues) -> ControllersSpec {
         }),
         pod_eviction_timeout: values.span("pod_eviction_timeout"),
         cache_sync: values.dist("cache_sync"),
-        restart: fields.optional_setting_values("restart").map(|values| values.dist("restart")),
+        restart: fields.optional("restart", SettingValues::dist),
     }
 }
 
@@ -328,10 +325,10 @@ fn build_timings(fields: &TableValues) -> Timings {
         container_start: dist("container_start"),
         sandbox_removal: dist("sandbox_removal"),
         kubelets_together: fields.values.choice("kubelets_started") == "together",
-        reclaim: fields.optional_setting_values("reclaim").map(|values| values.dist("reclaim")),
+        reclaim: fields.optional("reclaim", SettingValues::dist),
         proxy_sync: dist("proxy_sync"),
         proxy_start: dist("proxy_start"),
         kubelet_start: dist("kubelet_start"),
-        proxy_min_sync: fields.optional_setting_values("proxy_min_sync").map(|values| values.span("proxy_min_sync")),
+        proxy_min_sync: fields.optional("proxy_min_sync", SettingValues::span),
     }
 }

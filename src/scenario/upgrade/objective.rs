@@ -4,7 +4,7 @@ use super::strategy::SelectedStrategy;
 use crate::base::{Collect, DynSort, Span};
 use crate::config::constructors::{count_setting, define_table, duration_setting, interval_setting, setting};
 use crate::config::quantity::MAX_DURATION;
-use crate::config::{Diagnostic, Item, Setting, SettingKind, code};
+use crate::config::{Diagnostic, Item, Setting, SettingKind, SettingValues, code};
 use crate::observe::laws::{self, Completion, Objective};
 use crate::scenario::context::{ReadContext, toml_string_literal};
 use crate::scenario::settings::section::{OptionalSetting, TableDefinition, TableValues, find_name_index_or_report};
@@ -12,9 +12,9 @@ use crate::scenario::settings::section::{OptionalSetting, TableDefinition, Table
 /// Limits on the length of a simulation run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// The simulated time limit. A run that exceeds it is undecided.
+    /// The limit on simulated time. A run that reaches it stops with the verdict `undecided`.
     pub horizon: Span,
-    /// The maximum number of simulation events. A run that exceeds it is undecided.
+    /// The limit on simulation events. A run that reaches it stops with the verdict `undecided`.
     pub events: u64,
     /// How long client traffic continues after the upgrade ends.
     pub tail: Span,
@@ -23,25 +23,23 @@ pub struct Limits {
 const ZERO_DOWNTIME_DEFAULT_SOURCE: &str = "rollproof's choice: the default objective is zero downtime";
 /// The keyword that turns off one of the limits in `[objective]`, the upgrade's pass criteria.
 const UNLIMITED_THRESHOLD_KEYWORD: &str = "any";
-/// The scenario key that limits the time at risk of dropping requests. If the key is unset, a run with faults is
-/// compared with a run that has the same faults but no upgrade.
+/// The scenario key that limits how long a workload may be in a state in which requests to it could fail. If the key is
+/// unset, a run with faults is compared with a run that has the same faults but no upgrade.
 pub const EXPOSED_KEY: &str = "max_exposed";
 
-pub(crate) static PASS_CRITERIA_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "objective",
-        "The limits that an upgrade must stay within for the verdict to be HOLDS.",
-        &PASS_CRITERIA_SETTINGS,
-        &[ZERO_DOWNTIME_DEFAULT_SOURCE],
-    ),
-    optionals: &[
-        &OPTIONAL_MAX_LOST_REQUESTS,
-        &OPTIONAL_MAX_TIME_AT_RISK,
-        &OPTIONAL_MAX_QUORUM_LOSSES,
-        &OPTIONAL_MAX_API_OUTAGE,
-        &OPTIONAL_MAX_API_DEGRADED_TIME,
-    ],
-};
+pub(crate) static PASS_CRITERIA_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "objective",
+    "The limits that an upgrade must stay within for the verdict to be HOLDS.",
+    &PASS_CRITERIA_SETTINGS,
+    &[ZERO_DOWNTIME_DEFAULT_SOURCE],
+))
+.with_optionals(&[
+    &OPTIONAL_MAX_LOST_REQUESTS,
+    &OPTIONAL_MAX_TIME_AT_RISK,
+    &OPTIONAL_MAX_QUORUM_LOSSES,
+    &OPTIONAL_MAX_API_OUTAGE,
+    &OPTIONAL_MAX_API_DEGRADED_TIME,
+]);
 static PASS_CRITERIA_SETTINGS: [Setting; 1] = [setting(
     "completion",
     SettingKind::Choice(&["must-complete", "may-stop-safely"]),
@@ -50,131 +48,89 @@ static PASS_CRITERIA_SETTINGS: [Setting; 1] = [setting(
      (`may-stop-safely`).",
     ZERO_DOWNTIME_DEFAULT_SOURCE,
 )];
-static OPTIONAL_MAX_LOST_REQUESTS: OptionalSetting = OptionalSetting {
-    entry: define_table(
-        "max-lost",
-        OptionalSetting::DUMMY_HELP,
-        &MAX_LOST_REQUESTS_SETTING,
-        &[ZERO_DOWNTIME_DEFAULT_SOURCE],
+static OPTIONAL_MAX_LOST_REQUESTS: OptionalSetting = OptionalSetting::set_by_default(
+    UNLIMITED_THRESHOLD_KEYWORD,
+    &count_setting(
+        "max_lost",
+        "requests",
+        0..=i64::MAX as u64,
+        "0",
+        "Maximum number of client requests that may be lost. `any` means no limit.",
+        ZERO_DOWNTIME_DEFAULT_SOURCE,
     ),
-    disabling_keyword: UNLIMITED_THRESHOLD_KEYWORD,
-    is_unset_by_default: false,
-};
-static MAX_LOST_REQUESTS_SETTING: [Setting; 1] = [count_setting(
-    "max_lost",
-    "requests",
-    0..=i64::MAX as u64,
-    "0",
-    "Maximum number of client requests that may be lost. `any` means no limit.",
-    ZERO_DOWNTIME_DEFAULT_SOURCE,
-)];
-static OPTIONAL_MAX_TIME_AT_RISK: OptionalSetting = OptionalSetting {
-    entry: define_table(
-        "max-exposed",
-        OptionalSetting::DUMMY_HELP,
-        &MAX_TIME_AT_RISK_SETTING,
-        &[ZERO_DOWNTIME_DEFAULT_SOURCE],
+);
+static OPTIONAL_MAX_TIME_AT_RISK: OptionalSetting = OptionalSetting::set_by_default(
+    UNLIMITED_THRESHOLD_KEYWORD,
+    &duration_setting(
+        "max_exposed",
+        "\"0s\"",
+        "Maximum time that workloads may be at risk of dropping requests, even if none is dropped. Unlimited (`any`) \
+         if you set only `max_lost`.",
+        ZERO_DOWNTIME_DEFAULT_SOURCE,
     ),
-    disabling_keyword: UNLIMITED_THRESHOLD_KEYWORD,
-    is_unset_by_default: false,
-};
-static MAX_TIME_AT_RISK_SETTING: [Setting; 1] = [duration_setting(
-    "max_exposed",
-    "\"0s\"",
-    "Maximum time that workloads may be at risk of dropping requests, even if none is dropped. Unlimited (`any`) if \
-     you set only `max_lost`.",
-    ZERO_DOWNTIME_DEFAULT_SOURCE,
-)];
-static OPTIONAL_MAX_QUORUM_LOSSES: OptionalSetting = OptionalSetting {
-    entry: define_table(
-        "quorum-breaks",
-        OptionalSetting::DUMMY_HELP,
-        &MAX_QUORUM_LOSSES_SETTING,
-        &[ZERO_DOWNTIME_DEFAULT_SOURCE],
+);
+static OPTIONAL_MAX_QUORUM_LOSSES: OptionalSetting = OptionalSetting::set_by_default(
+    UNLIMITED_THRESHOLD_KEYWORD,
+    &count_setting(
+        "quorum_breaks",
+        "quorum losses",
+        0..=i64::MAX as u64,
+        "0",
+        "Maximum number of times that etcd may lose quorum. `any` means no limit.",
+        ZERO_DOWNTIME_DEFAULT_SOURCE,
     ),
-    disabling_keyword: UNLIMITED_THRESHOLD_KEYWORD,
-    is_unset_by_default: false,
-};
-static MAX_QUORUM_LOSSES_SETTING: [Setting; 1] = [count_setting(
-    "quorum_breaks",
-    "quorum losses",
-    0..=i64::MAX as u64,
-    "0",
-    "Maximum number of times that etcd may lose quorum. `any` means no limit.",
-    ZERO_DOWNTIME_DEFAULT_SOURCE,
-)];
-static OPTIONAL_MAX_API_OUTAGE: OptionalSetting = OptionalSetting {
-    entry: define_table(
-        "max-api-gap",
-        OptionalSetting::DUMMY_HELP,
-        &MAX_API_OUTAGE_SETTING,
-        &[ZERO_DOWNTIME_DEFAULT_SOURCE],
+);
+static OPTIONAL_MAX_API_OUTAGE: OptionalSetting = OptionalSetting::unset_by_default(
+    UNLIMITED_THRESHOLD_KEYWORD,
+    &duration_setting(
+        "max_api_gap",
+        "\"5s\"",
+        "Longest allowed Kubernetes API outage, during which no API request can succeed. `any` means no limit.",
+        ZERO_DOWNTIME_DEFAULT_SOURCE,
     ),
-    disabling_keyword: UNLIMITED_THRESHOLD_KEYWORD,
-    is_unset_by_default: true,
-};
-static MAX_API_OUTAGE_SETTING: [Setting; 1] = [duration_setting(
-    "max_api_gap",
-    "\"5s\"",
-    "Longest allowed Kubernetes API outage, during which no API request can succeed. `any` means no limit.",
-    ZERO_DOWNTIME_DEFAULT_SOURCE,
-)];
-static OPTIONAL_MAX_API_DEGRADED_TIME: OptionalSetting = OptionalSetting {
-    entry: define_table(
-        "max-api-degraded",
-        OptionalSetting::DUMMY_HELP,
-        &MAX_API_DEGRADED_TIME_SETTING,
-        &[ZERO_DOWNTIME_DEFAULT_SOURCE],
+);
+static OPTIONAL_MAX_API_DEGRADED_TIME: OptionalSetting = OptionalSetting::unset_by_default(
+    UNLIMITED_THRESHOLD_KEYWORD,
+    &duration_setting(
+        "max_api_degraded",
+        "\"0s\"",
+        "The upgrade is refuted if the Kubernetes API is partly unavailable for longer than this in total. `any` \
+         means no limit.",
+        ZERO_DOWNTIME_DEFAULT_SOURCE,
     ),
-    disabling_keyword: UNLIMITED_THRESHOLD_KEYWORD,
-    is_unset_by_default: true,
-};
-static MAX_API_DEGRADED_TIME_SETTING: [Setting; 1] = [duration_setting(
-    "max_api_degraded",
-    "\"0s\"",
-    "The upgrade is refuted if the Kubernetes API is partly unavailable for longer than this in total. `any` \
-     means no limit.",
-    ZERO_DOWNTIME_DEFAULT_SOURCE,
-)];
+);
 
-/// The keys of `[objective]` (the pass criteria) that `[objective.faults.N]` does not have.
-pub(crate) static FAULT_FREE_OBJECTIVE_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table("duration", "The time limit for the whole upgrade.", &[], &[NO_DEADLINE_DEFAULT_SOURCE]),
-    optionals: &[&OPTIONAL_MAX_UPGRADE_DURATION],
-};
+/// The setting that exists only in `[objective]` and not in `[objective.faults.N]`: `max_duration`.
+pub(crate) static FAULT_FREE_OBJECTIVE_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "duration",
+    "The time limit for the whole upgrade.",
+    &[],
+    &[NO_DEADLINE_DEFAULT_SOURCE],
+))
+.with_optionals(&[&OPTIONAL_MAX_UPGRADE_DURATION]);
 const NO_DEADLINE_DEFAULT_SOURCE: &str = "rollproof's choice: an upgrade may take any time unless you set a limit";
-static OPTIONAL_MAX_UPGRADE_DURATION: OptionalSetting = OptionalSetting {
-    entry: define_table(
-        "max-duration",
-        OptionalSetting::DUMMY_HELP,
-        &MAX_UPGRADE_DURATION_SETTING,
-        &[NO_DEADLINE_DEFAULT_SOURCE],
+static OPTIONAL_MAX_UPGRADE_DURATION: OptionalSetting = OptionalSetting::unset_by_default(
+    UNLIMITED_THRESHOLD_KEYWORD,
+    &interval_setting(
+        "max_duration",
+        "\"4h\"",
+        "Maximum duration of the upgrade, including any time that it waits for a maintenance window. It does not apply \
+         to runs in which `prove` injects faults. `any` means no limit.",
+        NO_DEADLINE_DEFAULT_SOURCE,
     ),
-    disabling_keyword: UNLIMITED_THRESHOLD_KEYWORD,
-    is_unset_by_default: true,
-};
-static MAX_UPGRADE_DURATION_SETTING: [Setting; 1] = [interval_setting(
-    "max_duration",
-    "\"4h\"",
-    "Maximum duration of the upgrade, including any time that it waits for a maintenance window. It does not apply to \
-     runs in which `prove` injects faults. `any` means no limit.",
-    NO_DEADLINE_DEFAULT_SOURCE,
-)];
+);
 
 /// The default simulated time limit spans this many maintenance windows. Estimate: a week of daily windows.
 const DEFAULT_MAINTENANCE_WINDOW_COUNT: u64 = 7;
 
-pub(crate) static SIMULATION_LIMITS_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "limits",
-        "Limits on the length of a simulation run.",
-        &SIMULATION_LIMIT_SETTINGS,
-        &["rollproof"],
-    ),
-    optionals: &[],
-};
-/// The highest allowed limit on simulation events. Events and writes are numbered with 32 bits, and this leaves a
-/// margin because a restore makes several writes at once.
+pub(crate) static SIMULATION_LIMITS_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "limits",
+    "Limits on the length of a simulation run.",
+    &SIMULATION_LIMIT_SETTINGS,
+    &["rollproof"],
+));
+/// The highest allowed limit on simulation events. Events and etcd writes are numbered with 32 bits. This leaves a
+/// margin, because an etcd restore makes several writes at once.
 const MAX_SIMULATION_EVENT_LIMIT: u64 = 4_000_000_000;
 
 static SIMULATION_LIMIT_SETTINGS: [Setting; 3] = [
@@ -275,19 +231,20 @@ fn pass_criteria_with_faults(
     invariants: Option<Vec<&'static str>>,
     no_fault_objective: &Objective,
 ) -> Objective {
-    let (own, any) = (pass_criteria_from_fields(fields, invariants.clone()), default_with_faults(no_fault_objective));
+    let (explicit, default) =
+        (pass_criteria_from_fields(fields, invariants.clone()), default_with_faults(no_fault_objective));
     let given = |key: &str| fields.location_if_set(key).is_some();
     let objective = Objective {
-        max_lost: if given("max_lost") { own.max_lost } else { any.max_lost },
-        max_exposed: if given(EXPOSED_KEY) { own.max_exposed } else { any.max_exposed },
-        quorum_breaks: if given("quorum_breaks") { own.quorum_breaks } else { any.quorum_breaks },
-        max_api_gap: if given("max_api_gap") { own.max_api_gap } else { any.max_api_gap },
-        max_api_degraded: if given("max_api_degraded") { own.max_api_degraded } else { any.max_api_degraded },
-        completion: if given("completion") { own.completion } else { any.completion },
-        laws: if invariants.is_some() { own.laws } else { any.laws },
+        max_lost: if given("max_lost") { explicit.max_lost } else { default.max_lost },
+        max_exposed: if given(EXPOSED_KEY) { explicit.max_exposed } else { default.max_exposed },
+        quorum_breaks: if given("quorum_breaks") { explicit.quorum_breaks } else { default.quorum_breaks },
+        max_api_gap: if given("max_api_gap") { explicit.max_api_gap } else { default.max_api_gap },
+        max_api_degraded: if given("max_api_degraded") { explicit.max_api_degraded } else { default.max_api_degraded },
+        completion: if given("completion") { explicit.completion } else { default.completion },
+        laws: if invariants.is_some() { explicit.laws } else { default.laws },
     };
-    // Write `max_exposed` (the limit on time at risk of dropping requests) only if the scenario sets it. A written
-    // default would replace the limit that is derived from a run without the upgrade.
+    // Print `max_exposed` only if the scenario sets it. If its default were printed and parsed again, it would replace
+    // the limit that is otherwise derived from a run without the upgrade.
     let lines = objective_entries(&objective).into_iter().filter(|(key, _)| *key != EXPOSED_KEY || given(EXPOSED_KEY));
     let lines =
         lines.map(|(key, value)| format!("{key} = {value}{}", default_source_toml_comment(given(key)))).collect_vec();
@@ -317,19 +274,15 @@ pub fn objective_entries(objective: &Objective) -> [(&'static str, String); 6] {
 
 /// Builds the pass criteria from an `[objective]` table. `invariant_names` defaults to every invariant.
 fn pass_criteria_from_fields(fields: &TableValues, invariant_names: Option<Vec<&'static str>>) -> Objective {
-    // Any lost request would also exceed `max_exposed`, so disable that limit if only `max_lost` is set.
-    let only_lost = fields.location_if_set("max_lost").is_some() && fields.location_if_set(EXPOSED_KEY).is_none();
+    // Losing even one request exceeds the default `max_exposed` of 0 s, so drop that limit if only `max_lost` is set.
+    let sets_only_max_lost =
+        fields.location_if_set("max_lost").is_some() && fields.location_if_set(EXPOSED_KEY).is_none();
     Objective {
-        max_lost: fields.optional_setting_values("max_lost").map(|values| values.count("max_lost")),
-        max_exposed: fields
-            .optional_setting_values(EXPOSED_KEY)
-            .map(|values| values.span(EXPOSED_KEY))
-            .filter(|_| !only_lost),
-        quorum_breaks: fields.optional_setting_values("quorum_breaks").map(|values| values.count("quorum_breaks")),
-        max_api_gap: fields.optional_setting_values("max_api_gap").map(|values| values.span("max_api_gap")),
-        max_api_degraded: fields
-            .optional_setting_values("max_api_degraded")
-            .map(|values| values.span("max_api_degraded")),
+        max_lost: fields.optional("max_lost", SettingValues::count),
+        max_exposed: fields.optional(EXPOSED_KEY, SettingValues::span).filter(|_| !sets_only_max_lost),
+        quorum_breaks: fields.optional("quorum_breaks", SettingValues::count),
+        max_api_gap: fields.optional("max_api_gap", SettingValues::span),
+        max_api_degraded: fields.optional("max_api_degraded", SettingValues::span),
         completion: match fields.values.choice("completion") {
             "may-stop-safely" => Completion::MayStopSafely,
             _ => Completion::MustComplete,

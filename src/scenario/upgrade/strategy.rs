@@ -2,12 +2,11 @@
 
 use super::intermediate_versions::{self, IntermediateVersions};
 use crate::base::{Collect, Span};
-use crate::config::printed::printed_value;
 use crate::config::{
     CatalogEntry, Diagnostic, Diagnostics, InputLocation, Item, Override, Reader, SettingValues, Severity, Sources,
-    Table, ValueKind, code, resolved,
+    Table, code, resolved,
 };
-use crate::scenario::context::{ReadContext, toml_string_literal};
+use crate::scenario::context::{ReadContext, toml_string_literal, unknown_name_help};
 use crate::scenario::custom_definitions::Extensions;
 use crate::scenario::infrastructure::preserve_kops_and_managed_settings;
 use crate::scenario::platform::pool::ParsedPool;
@@ -16,7 +15,7 @@ use crate::strategy::checks::setting_checks::check_upgrade_settings;
 use crate::strategy::machinery::{Plan, PlanExecutor, toml};
 use crate::strategy::runbook::{RUNBOOK_COMMANDS_SETTING_KEY, RUNBOOK_STRATEGY};
 use crate::strategy::start::START;
-use crate::strategy::{Actor, MultiVersionUpgrade as Walk, own_plan};
+use crate::strategy::{Actor, MultiVersionUpgrade, own_plan};
 use crate::world::messages::reported::TargetVersions;
 
 /// A scenario's upgrade strategy and its settings.
@@ -56,13 +55,12 @@ impl SelectedStrategy {
         if has { self.values.span(START.key) } else { Span::ZERO }
     }
 
-    /// Builds the simulated upgrade tool in its initial state. It does not apply `[node_pool.strategy]` tables or
-    /// `cluster.control_plane.managed`.
+    /// Builds the simulated upgrade tool in its initial state. The result ignores the scenario's `[node_pool.strategy]`
+    /// tables and `cluster.control_plane.managed`.
     pub fn actor(&self) -> Box<dyn Actor> {
         self.repeat_for_each_version(self.build_single_version_upgrader())
     }
 
-    /// Builds the simulated upgrade tool for an upgrade to one target version, with no intermediate versions.
     pub(crate) fn build_single_version_upgrader(&self) -> Box<dyn Actor> {
         match &self.plan {
             Some(plan) => Box::new(PlanExecutor::new(plan.clone())),
@@ -72,7 +70,7 @@ impl SelectedStrategy {
 
     /// Wraps a simulated upgrade tool so that it runs once for each step of an upgrade across several minor versions.
     pub(crate) fn repeat_for_each_version(&self, actor: Box<dyn Actor>) -> Box<dyn Actor> {
-        if self.goals.is_empty() { actor } else { Box::new(Walk::new(actor, self.goals.clone())) }
+        if self.goals.is_empty() { actor } else { Box::new(MultiVersionUpgrade::new(actor, self.goals.clone())) }
     }
 }
 
@@ -87,7 +85,7 @@ pub(crate) fn read_strategy_table(
     let name_item = reader.required("name");
     let name = name_item.string();
     let Some(entry) = name.and_then(|name| find_strategy_or_report(ctx, name_item.place(), name)) else {
-        // The other keys of `[strategy]` cannot be validated without a known strategy.
+        // Without a known strategy, the other keys of `[strategy]` cannot be checked, so do not report them as unknown.
         reader.abandon();
         return first();
     };
@@ -103,16 +101,13 @@ pub(crate) fn read_strategy_table(
     reader.finish();
     ctx.resolved_toml.write_lines(&resolved(&values));
     let plan = stages.map(|stages| {
-        if let Some(given) = stages.value() {
-            ctx.resolved_toml.write_line(&format!("{UPGRADE_PLAN_STAGES_KEY} = {}", printed_value(given)));
-        }
+        ctx.resolved_toml.write_key_if_set(UPGRADE_PLAN_STAGES_KEY, &stages);
         let pools = pools.iter().map(|pool| pool.spec.name.as_str()).collect_vec();
         toml::plan(&values, &stages, &pools)
     });
     SelectedStrategy { entry, values, plan, hops, goals: Vec::new() }
 }
 
-/// The key that holds the stages of a custom upgrade plan.
 const UPGRADE_PLAN_STAGES_KEY: &str = "stage";
 
 pub(crate) fn find_strategy_or_report(
@@ -120,21 +115,13 @@ pub(crate) fn find_strategy_or_report(
     place: InputLocation,
     name: &str,
 ) -> Option<&'static StrategyEntry> {
-    match ctx.custom_catalog.find_strategy(name) {
-        Ok(entry) => Some(entry),
-        Err(unknown) => {
-            let help = match unknown.nearest {
-                Some(meant) => format!("did you mean `{meant}`?"),
-                None => {
-                    let all = ctx.custom_catalog.all_strategies();
-                    let names = all.map(|entry| format!("`{}`", entry.entry.name)).collect_vec();
-                    format!("available strategies: {}", names.join(", "))
-                }
-            };
-            ctx.problems.report(Diagnostic::error(code::UNKNOWN_CHOICE, unknown.to_string(), place).help(help));
-            None
-        }
+    let found = ctx.custom_catalog.find_strategy(name);
+    if let Err(unknown) = &found {
+        let help =
+            unknown_name_help(unknown.nearest, "strategies", ctx.custom_catalog.all_strategies().map(|it| it.entry));
+        ctx.problems.report(Diagnostic::error(code::UNKNOWN_CHOICE, unknown.to_string(), place).help(help));
     }
+    found.ok()
 }
 
 /// Replaces the scenario's strategy with `name`. Keeps the settings that the new strategy also has, and drops the other
@@ -153,9 +140,7 @@ pub(crate) fn replace_scenario_strategy(
         preserve_kops_and_managed_settings(root, old, custom_catalog);
     }
     super::pool_strategy::adapt_pools_to_new_strategy(root, old.as_deref(), name, problems);
-    if let (Ok(entry), Some(ValueKind::Table(table))) =
-        (custom_catalog.find_strategy(name), root.get_mut("strategy").map(|value| &mut value.kind))
-    {
+    if let (Ok(entry), Some(table)) = (custom_catalog.find_strategy(name), root.child_table_mut("strategy")) {
         let all = custom_catalog.all_strategies().map(|strategy| strategy.entry).collect_vec();
         table.entries.retain(|(key, _)| {
             let ignored = is_other_strategy_key(&key.name, entry.entry, &all);
@@ -172,8 +157,8 @@ pub(crate) fn replace_scenario_strategy(
     change.apply(root, &[], problems);
 }
 
-/// Drops, with a warning, the old strategy's setting values that `new_strategy` would reject. A value is kept if it has
-/// another source than the old strategy's name, such as `--set`, because it is then meant for `new_strategy`.
+/// Removes from `[strategy]`, with a warning, the values that `new_strategy` would reject. Only values from the same
+/// file or argument as `strategy.name` are removed: others, as from `--set`, are meant for `new_strategy`.
 fn drop_settings_strategy_rejects(table: &mut Table, new_strategy: &'static CatalogEntry, problems: &Diagnostics) {
     let source = |place: InputLocation| if let InputLocation::At(source, _) = place { Some(source) } else { None };
     let own_source = table.get("name").and_then(|name| source(name.place));

@@ -1,18 +1,18 @@
 //! `[app.NAME]`: Deployments, StatefulSets and DaemonSets, and their Services.
 
-use super::apis;
 use super::app_records::{
     CONTAINER_PROBE_TABLE, FEATURE_ABSENT_BY_DEFAULT_SOURCE, HPA_TABLE, INGRESS_CONTROLLER_PRESETS,
     RELEASE_DEFECT_TABLE, SIDECAR_TABLE, VOLUME_TABLE, WORKLOAD_TABLE,
 };
-use super::network::{CNI_PROXY_ADDON_NAME, ParsedWorkloadNetwork};
-use super::pdb::{self, ParsedPdb};
+use super::network::CNI_PROXY_ADDON_NAME;
+use super::parsed::{ParsedApp, ParsedPdb, ParsedWorkloadNetwork};
 use super::rollout_records::{DAEMON_SET_ROLLOUT_TABLE, DEPLOYMENT_ROLLOUT_TABLE, STATEFUL_SET_ROLLOUT_TABLE};
 use super::service_balancer_records::{GENERIC_LB_PRESET_TABLE, SERVICE_LOAD_BALANCER_PRESETS};
+use super::{apis, pdb};
 use crate::base::{Collect, DynSort, Id, Rate};
 use crate::config::printed::printed_key;
 use crate::config::quantity::is_label;
-use crate::config::{Diagnostic, InputLocation, Item, Key, Reader, SettingValues, ValueKind, code};
+use crate::config::{Diagnostic, InputLocation, Item, Key, Reader, SettingValues, code};
 use crate::scenario::context::ReadContext;
 use crate::scenario::platform::layout::ParsedPodPlacement;
 use crate::scenario::platform::pool::ParsedPool;
@@ -24,37 +24,10 @@ use crate::world::spec::{
     VolumeSpec, WorkloadKind,
 };
 
-/// The value that disables an optional feature of a workload, such as a probe or PodDisruptionBudget.
 const WORKLOAD_FEATURE_OFF_KEYWORD: &str = "none";
 
 /// Value of the system-cluster-critical PriorityClass. Source: kubernetes `pkg/apis/scheduling/types.go`.
 const SYSTEM_CLUSTER_CRITICAL_PRIORITY: u32 = 2_000_000_000;
-
-/// A parsed `[app.NAME]` table. Its `traffic` is parsed later, once all workloads are known.
-pub(crate) struct ParsedApp<'a> {
-    pub(crate) spec: AppSpec,
-    /// The TOML table header without brackets, such as `app.web`.
-    pub(crate) table_header: String,
-    pub(crate) traffic: Item<'a>,
-    pub(crate) pdb: Option<ParsedPdb>,
-    pub(crate) fields: TableValues,
-    pub(crate) pods: ParsedPodPlacement,
-    pub(crate) operators: super::operators::ParsedOperatorSettings<'a>,
-    pub(crate) network: ParsedWorkloadNetwork<'a>,
-    pub(crate) role: Option<crate::scenario::WorkloadRole>,
-    pub(crate) object_name: crate::scenario::ObjectName,
-    pub(crate) time_at_risk_limit: Option<super::workload_limit::TimeAtRiskLimit>,
-    pub(crate) place: InputLocation,
-    /// The name of the workload that serves this workload's HPA metrics, and the location of that name.
-    hpa_metrics_provider: Option<(String, InputLocation)>,
-}
-
-impl ParsedApp<'_> {
-    /// The location of `key`, or of the workload itself if the key is not set.
-    pub(crate) fn key_location(&self, key: &str) -> InputLocation {
-        self.fields.location_if_set(key).unwrap_or(self.place)
-    }
-}
 
 pub(crate) fn read_workloads<'a>(
     ctx: &mut ReadContext<'_>,
@@ -77,7 +50,6 @@ pub(crate) fn read_workloads<'a>(
     apps
 }
 
-/// Resolves each HPA's `metrics` key to a workload, and reports unknown names.
 fn resolve_hpa_metrics_servers(ctx: &ReadContext<'_>, apps: &mut [ParsedApp<'_>]) {
     let names = apps.iter().map(|app| app.spec.name.clone()).collect_vec();
     for app in apps {
@@ -98,10 +70,7 @@ fn read_hpa(
     item: &Item<'_>,
     cpu_request: u64,
 ) -> (Option<HpaSpec>, Option<(String, InputLocation)>) {
-    if !item.is_given() || is_none_keyword(item) {
-        let comment =
-            if item.is_given() { String::new() } else { format!("  # default: {FEATURE_ABSENT_BY_DEFAULT_SOURCE}") };
-        ctx.resolved_toml.write_line(&format!("hpa = \"{WORKLOAD_FEATURE_OFF_KEYWORD}\"{comment}"));
+    if write_if_feature_is_off(ctx, "hpa", item) {
         return (None, None);
     }
     let Some(reader) = item.table_or(WORKLOAD_FEATURE_OFF_KEYWORD) else { return (None, None) };
@@ -117,11 +86,12 @@ fn read_hpa(
         let message = format!("`{header}.hpa`: `min` ({min}) must not be greater than `max` ({max})");
         ctx.problems.report(Diagnostic::error(code::VALUE, message, item.place()));
     }
-    // The requests per second at which a pod reaches the target CPU utilization.
-    let by_cpu = u128::from(cpu_request) * u128::from(values.ratio("target_cpu").ppm()) * 1_000_000
+    // The request rate at which one pod reaches the HPA's target CPU utilization, in millionths of a request per
+    // second.
+    let rate_at_target_cpu = u128::from(cpu_request) * u128::from(values.ratio("target_cpu").ppm()) * 1_000_000
         / u128::from(values.span("cpu_time").as_nanos().max(1));
-    let by_cpu = Rate::from_micros(u64::try_from(by_cpu).unwrap_or(u64::MAX));
-    let target = fields.optional_setting_values("target").map_or(by_cpu, |values| values.rate("target"));
+    let rate_at_target_cpu = Rate::from_micros(u64::try_from(rate_at_target_cpu).unwrap_or(u64::MAX));
+    let target = fields.optional_setting_values("target").map_or(rate_at_target_cpu, |values| values.rate("target"));
     if target == Rate::ZERO {
         let message = format!(
             "`{header}.hpa`: the scaling target is 0 requests per second per pod; set `target`, or both `target_cpu` \
@@ -200,8 +170,8 @@ fn read_app<'a>(
     }
 }
 
-/// Reads `sidecar`. Requests fail once either container stops, so if a regular (non-native) sidecar stops first, its
-/// preStop hook and SIGTERM handling replace the workload's.
+/// Reads `app.NAME.sidecar`. Requests fail as soon as either container stops. So if a non-native sidecar stops before
+/// the main container, the sidecar's preStop hook and SIGTERM handling are copied into `app`.
 fn apply_sidecar_shutdown(app: &mut AppSpec, ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) {
     let fields = TableValues::read_or_defaults(&SIDECAR_TABLE, item);
     ctx.resolved_toml.write_table(&format!("[{header}.sidecar]"), &fields.to_toml_lines());
@@ -234,10 +204,7 @@ fn read_eligible_pools(
 }
 
 fn read_container_probe(ctx: &mut ReadContext<'_>, header: &str, name: &str, item: &Item<'_>) -> Option<ProbeSpec> {
-    if !item.is_given() || is_none_keyword(item) {
-        let comment =
-            if item.is_given() { String::new() } else { format!("  # default: {FEATURE_ABSENT_BY_DEFAULT_SOURCE}") };
-        ctx.resolved_toml.write_line(&format!("{name} = \"{WORKLOAD_FEATURE_OFF_KEYWORD}\"{comment}"));
+    if write_if_feature_is_off(ctx, name, item) {
         return None;
     }
     let fields = item.table_or(WORKLOAD_FEATURE_OFF_KEYWORD).map_or_else(
@@ -259,34 +226,35 @@ fn read_container_probe(ctx: &mut ReadContext<'_>, header: &str, name: &str, ite
     })
 }
 
+/// Returns whether the workload's `key` is absent or `"none"`. If so, writes `key = "none"` to the resolved scenario.
+fn write_if_feature_is_off(ctx: &mut ReadContext<'_>, key: &str, item: &Item<'_>) -> bool {
+    if item.is_given() && !item.is_keyword(WORKLOAD_FEATURE_OFF_KEYWORD) {
+        return false;
+    }
+    let comment =
+        if item.is_given() { String::new() } else { format!("  # default: {FEATURE_ABSENT_BY_DEFAULT_SOURCE}") };
+    ctx.resolved_toml.write_line(&format!("{key} = \"{WORKLOAD_FEATURE_OFF_KEYWORD}\"{comment}"));
+    true
+}
+
 fn strip_toml_default_comment(line: &str) -> String {
     line.split("  # default: ").next().unwrap_or(line).to_owned()
 }
 
-fn is_none_keyword(item: &Item<'_>) -> bool {
-    item.is_string() && item.string() == Some(WORKLOAD_FEATURE_OFF_KEYWORD)
-}
-
 fn read_pdb(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> Option<ParsedPdb> {
-    if !item.is_given() || is_none_keyword(item) {
-        let comment =
-            if item.is_given() { String::new() } else { format!("  # default: {FEATURE_ABSENT_BY_DEFAULT_SOURCE}") };
-        ctx.resolved_toml.write_line(&format!("pdb = \"{WORKLOAD_FEATURE_OFF_KEYWORD}\"{comment}"));
+    if write_if_feature_is_off(ctx, "pdb", item) {
         return None;
     }
     let mut reader = item.table_or(WORKLOAD_FEATURE_OFF_KEYWORD)?;
-    let demand = pdb::read_pdb(&mut reader);
+    let parsed = pdb::read_pdb(&mut reader);
     reader.finish();
-    let demand = demand?;
-    ctx.resolved_toml.write_table(&format!("[{header}.pdb]"), &demand.toml_lines);
-    Some(demand)
+    let parsed = parsed?;
+    ctx.resolved_toml.write_table(&format!("[{header}.pdb]"), &parsed.toml_lines);
+    Some(parsed)
 }
 
 fn read_volume(ctx: &mut ReadContext<'_>, header: &str, kind: WorkloadKind, item: &Item<'_>) -> Option<VolumeSpec> {
-    if !item.is_given() || is_none_keyword(item) {
-        let comment =
-            if item.is_given() { String::new() } else { format!("  # default: {FEATURE_ABSENT_BY_DEFAULT_SOURCE}") };
-        ctx.resolved_toml.write_line(&format!("volume = \"{WORKLOAD_FEATURE_OFF_KEYWORD}\"{comment}"));
+    if write_if_feature_is_off(ctx, "volume", item) {
         return None;
     }
     let fields = TableValues::read_rejecting_unknown_keys(&VOLUME_TABLE, item.table_or(WORKLOAD_FEATURE_OFF_KEYWORD)?);
@@ -328,7 +296,8 @@ fn read_load_balancer(
     Some(build_load_balancer_spec(&chosen.fields.values))
 }
 
-/// Reads `load_balancer` for a Service with a layer 2 announced IP. Only `externalTrafficPolicy` has an effect.
+/// Reads `load_balancer` for a Service whose IP is announced on layer 2, as by MetalLB. Such a Service has no real load
+/// balancer, so only `external_traffic_policy` may be set.
 fn read_l2_load_balancer(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> ServiceBalancerSpec {
     let source = "rollproof's choice: an announced address has no load balancer in front of it";
     let chosen =
@@ -373,9 +342,7 @@ fn build_load_balancer_spec(values: &SettingValues) -> ServiceBalancerSpec {
 
 /// Whether a `load_balancer` table sets externalTrafficPolicy Local, for which some clouds use other health checks.
 fn has_local_traffic_policy(item: &Item<'_>) -> bool {
-    let Some(ValueKind::Table(table)) = item.value().map(|value| &value.kind) else { return false };
-    let policy = table.get("external_traffic_policy").map(|value| &value.kind);
-    matches!(policy, Some(ValueKind::String(policy)) if policy == "Local")
+    item.value().and_then(|value| value.as_table()?.get("external_traffic_policy")?.as_str()) == Some("Local")
 }
 
 fn read_workload_kind(fields: &TableValues) -> WorkloadKind {
@@ -460,7 +427,7 @@ fn read_rollout(
 }
 
 fn read_proxy_settings(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> Option<RouterSpec> {
-    if !item.is_given() || is_none_keyword(item) {
+    if !item.is_given() || item.is_keyword(WORKLOAD_FEATURE_OFF_KEYWORD) {
         return None;
     }
     let chosen = INGRESS_CONTROLLER_PRESETS.read(item);
@@ -551,14 +518,14 @@ fn build_workload_spec(name: String, fields: &TableValues) -> AppSpec {
         },
         balancer: None,
         latency: values.dist("latency"),
-        concurrency: fields.optional_setting_values("concurrency").map(|values| values.count("concurrency") as u32),
-        latency_busy: fields.optional_setting_values("latency_busy").map(|values| values.dist("latency_busy")),
+        concurrency: fields.optional("concurrency", SettingValues::count).map(|count| count as u32),
+        latency_busy: fields.optional("latency_busy", SettingValues::dist),
         warm_up: values.span("warm_up"),
         router: None,
         delivered: false,
         flaw: TemplateDefects::NONE,
         hpa: None,
         uses_apis: Vec::new(),
-        restart_at: fields.optional_setting_values("restart_at").map(|values| values.span("restart_at")),
+        restart_at: fields.optional("restart_at", SettingValues::span),
     }
 }

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
 
-use super::app::ParsedApp;
 use super::network_records::{
     CLIENT_ADDRESS_CACHE_TABLE, DNS_QUERIES_TABLE, L2_ANNOUNCEMENT_PRESETS, LAMEDUCK_PERIOD_TABLE,
 };
+use super::parsed::{ParsedApp, ParsedWorkloadNetwork};
 use crate::base::Id;
-use crate::config::{Diagnostic, Diagnostics, InputLocation as Location, Item, Reader, code};
+use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, Reader, code};
 use crate::scenario::context::ReadContext;
 use crate::scenario::settings::section::{TableDefinition, TableValues, find_name_index_or_report};
 use crate::world::ids::{AppId, GroupId};
@@ -19,23 +19,14 @@ use crate::world::spec::{
     L2Announcement, L2AnnouncerElection, Lameduck, NetworkSpec, ServiceKind,
 };
 
-/// The value of a workload's `addon` key that marks it as the cluster DNS server.
 const DNS_ADDON_NAME: &str = "dns";
 /// The value of a workload's `addon` key for a CNI plugin that also replaces kube-proxy.
 pub(super) const CNI_PROXY_ADDON_NAME: &str = "cni-proxy";
 pub(crate) const L2_ANNOUNCEMENT_KEY: &str = "l2_announcement";
 pub(crate) const L2_SPEAKER_KEY: &str = "l2_speaker";
 
-pub(crate) struct ParsedWorkloadNetwork<'a> {
-    lameduck: Option<Lameduck>,
-    announcement_item: Item<'a>,
-    announcement: Option<L2Announcement>,
-    speaker: Item<'a>,
-}
-
 impl<'a> ParsedWorkloadNetwork<'a> {
-    /// Reads a workload's networking keys, and writes its `lameduck` settings to the resolved scenario before any
-    /// nested table.
+    /// Reads a workload's networking keys. Call this before any nested table is written to `ctx.resolved_toml`.
     pub(super) fn read(ctx: &mut ReadContext<'_>, reader: &mut Reader<'a>) -> ParsedWorkloadNetwork<'a> {
         let fields = TableValues::read(&LAMEDUCK_PERIOD_TABLE, reader);
         let duration = fields.values.span("lameduck");
@@ -56,14 +47,10 @@ impl<'a> ParsedWorkloadNetwork<'a> {
         }
     }
 
-    pub(crate) const fn has_l2_announcement(&self) -> bool {
-        self.announcement.is_some()
-    }
-
     /// Reads the `l2_announcement` table of the workload with this TOML `header`. Returns whether there is one.
     pub(super) fn read_l2_announcement(&mut self, ctx: &mut ReadContext<'_>, header: &str) -> bool {
         let item = &self.announcement_item;
-        if !item.is_given() || item.is_string() && item.string() == Some("none") {
+        if !item.is_given() || item.is_keyword("none") {
             return false;
         }
         let chosen = L2_ANNOUNCEMENT_PRESETS.read(item);
@@ -145,7 +132,7 @@ fn read_table_unless_none(
     section: &'static TableDefinition,
     item: &Item<'_>,
 ) -> Option<TableValues> {
-    if !item.is_given() || item.is_string() && item.string() == Some("none") {
+    if !item.is_given() || item.is_keyword("none") {
         return None;
     }
     let fields = TableValues::read_rejecting_unknown_keys(section, item.table_or("none")?);
@@ -192,7 +179,7 @@ fn resolve_l2_announcement(
     problems: &Diagnostics,
 ) -> Option<L2Announcement> {
     let ParsedWorkloadNetwork { announcement, announcement_item, speaker: item, .. } = &app.network;
-    let report = |place: Location, message: String, help: &str| {
+    let report = |place: InputLocation, message: String, help: &str| {
         problems.report(Diagnostic::error(code::VALUE, message, place).help(help));
     };
     if announcement.is_none() && item.is_given() {

@@ -3,7 +3,7 @@
 
 use serde_json::{Value as Json, json};
 
-use super::app::ParsedApp;
+use super::parsed::{ParsedApp, ParsedOperatorSettings, ParsedReplication};
 use crate::base::{Collect, DynSort, Id, Span};
 use crate::config::printed::printed_key;
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, Reader, SettingValues, code};
@@ -16,12 +16,9 @@ use crate::world::spec::{
     OperatorLayout, OperatorPdbPolicy, PodsSelectedByService, REPLICATION_SETTINGS_SCHEMA, ReplicatedApp, Spec,
 };
 
-pub(crate) static REPLICATION_TABLE: TableDefinition =
-    TableDefinition { entry: &REPLICATION_SETTINGS_SCHEMA, optionals: &[] };
-pub(crate) static OPERATOR_TABLE: TableDefinition =
-    TableDefinition { entry: &OPERATOR_SETTINGS_SCHEMA, optionals: &[] };
-pub(crate) static WEBHOOK_EVICTIONS_TABLE: TableDefinition =
-    TableDefinition { entry: &EVICTION_WEBHOOK_SCHEMA, optionals: &[] };
+pub(crate) static REPLICATION_TABLE: TableDefinition = TableDefinition::new(&REPLICATION_SETTINGS_SCHEMA);
+pub(crate) static OPERATOR_TABLE: TableDefinition = TableDefinition::new(&OPERATOR_SETTINGS_SCHEMA);
+pub(crate) static WEBHOOK_EVICTIONS_TABLE: TableDefinition = TableDefinition::new(&EVICTION_WEBHOOK_SCHEMA);
 
 /// The keys of `replication` that list workloads, each with its description.
 const REPLICATION_LIST_KEYS_AND_HELP: [(&str, &str); 3] = [
@@ -30,22 +27,7 @@ const REPLICATION_LIST_KEYS_AND_HELP: [(&str, &str); 3] = [
     ("used_by", "For a DaemonSet, the workloads that mount its volumes. They leave a node before its storage pod."),
 ];
 
-/// A workload's `replication` and `operator` tables, before the names in them are resolved.
-pub(crate) struct ParsedOperatorSettings<'a> {
-    replication: Option<ParsedReplication<'a>>,
-    resource: Option<CustomResource>,
-    pdb: OperatorPdbPolicy,
-    pdb_place: InputLocation,
-}
-
-struct ParsedReplication<'a> {
-    values: SettingValues,
-    /// The unresolved workload lists of the `replication` table, in the order of [`REPLICATION_LIST_KEYS_AND_HELP`].
-    workload_lists: [Item<'a>; 3],
-    place: InputLocation,
-}
-
-/// Reads `replication` and `operator` from the table of the workload `header`.
+/// Reads a workload's `replication` and `operator` tables. `header` is its TOML table header, such as `app.web`.
 pub(crate) fn read_operator_settings<'a>(
     ctx: &mut ReadContext<'_>,
     header: &str,
@@ -138,7 +120,7 @@ pub(crate) fn read_eviction_hook(
     })
 }
 
-/// Resolves and checks the replicated applications and operators of all workloads, and adds them to `layout`.
+/// Resolves and checks the `replication` and `operator` tables of all workloads, and stores them in `layout.operators`.
 pub(crate) fn add_operators_to_layout(
     apps: &[ParsedApp<'_>],
     eviction_hooks: Vec<EvictionHook>,
@@ -178,8 +160,8 @@ pub(crate) fn add_operators_to_layout(
     layout.operators = operators;
 }
 
-/// Makes clients that retry across a replicated application's members open a new connection per request. They lose
-/// nothing when a connection closes, so their connection pools need not be simulated.
+/// Switches clients that retry on another member of a replicated application to one connection per request. A closed
+/// connection costs them no request, so their connection pools need not be simulated.
 fn use_new_connections_for_retrying_clients(operators: &OperatorLayout, spec: &mut Spec) {
     for group in
         spec.groups.iter_mut().filter(|group| group.via.is_none() && group.place != spec::ClientPlacement::Outside)
@@ -305,7 +287,6 @@ fn workload_list_schema(about: &str) -> Json {
     json!({ "type": "array", "items": { "type": "string" }, "description": about })
 }
 
-/// The JSON Schemas of the `replication` keys that list workloads: `with`, `voters` and `used_by`.
 pub(crate) fn replication_schema_properties() -> [(&'static str, Json); 3] {
     REPLICATION_LIST_KEYS_AND_HELP.map(|(key, about)| (key, workload_list_schema(about)))
 }
@@ -317,7 +298,6 @@ pub(crate) fn operator_schema_properties() -> [(&'static str, Json); 1] {
     [("fields", json!({ "type": "object", "additionalProperties": { "type": "string" }, "description": about }))]
 }
 
-/// The JSON Schema of a webhook's `evictions.of`: the workloads whose evictions the webhook acts on.
 pub(crate) fn eviction_hook_schema_properties() -> [(&'static str, Json); 1] {
     [("of", workload_list_schema("The workloads whose evictions the webhook acts on."))]
 }

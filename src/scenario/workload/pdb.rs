@@ -1,6 +1,6 @@
 //! PodDisruptionBudgets (PDBs): a workload's own `pdb`, and `[[budget]]` tables that cover several workloads.
 
-use super::app::ParsedApp;
+use super::parsed::{ParsedApp, ParsedPdb};
 use crate::base::{Collect, Id, IntOrPercent};
 use crate::config::constructors::{define_table, setting};
 use crate::config::printed::printed_value;
@@ -11,15 +11,12 @@ use crate::world::ids::AppId;
 use crate::world::spec::{PdbRule, PdbSpec, UnhealthyEviction};
 
 /// The settings of a PodDisruptionBudget (`pdb` or `[[budget]]`), except `min_available` and `max_unavailable`.
-pub(crate) static PDB_TABLE: TableDefinition = TableDefinition {
-    entry: &define_table(
-        "pdb",
-        "A PodDisruptionBudget (PDB). Set either `min_available` or `max_unavailable`.",
-        &PDB_SETTINGS,
-        &["kubernetes KEP-3017"],
-    ),
-    optionals: &[],
-};
+pub(crate) static PDB_TABLE: TableDefinition = TableDefinition::new(&define_table(
+    "pdb",
+    "A PodDisruptionBudget (PDB). Set either `min_available` or `max_unavailable`.",
+    &PDB_SETTINGS,
+    &["kubernetes KEP-3017"],
+));
 
 static PDB_SETTINGS: [Setting; 1] = [setting(
     "unhealthy_pod_eviction",
@@ -29,13 +26,6 @@ static PDB_SETTINGS: [Setting; 1] = [setting(
      when the PDB is not met.",
     "kubernetes KEP-3017",
 )];
-
-/// A PodDisruptionBudget's availability rule, unhealthy-pod eviction policy and lines in the resolved scenario.
-pub(crate) struct ParsedPdb {
-    pub(crate) rule: PdbRule,
-    pub(crate) unhealthy_eviction: UnhealthyEviction,
-    pub(crate) toml_lines: Vec<String>,
-}
 
 /// Reads a PDB's rule: exactly one of `min_available` and `max_unavailable`. Source: policy/v1,
 /// PodDisruptionBudgetSpec.
@@ -59,9 +49,9 @@ pub(crate) fn read_pdb(reader: &mut Reader<'_>) -> Option<ParsedPdb> {
 /// Collects all PodDisruptionBudgets: first each workload's own, then the `[[budget]]` tables.
 pub(crate) fn read_all_pdbs(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[ParsedApp<'_>]) -> Vec<PdbSpec> {
     let own = apps.iter().enumerate().filter_map(|(index, app)| {
-        let demand = app.pdb.as_ref()?;
+        let pdb = app.pdb.as_ref()?;
         let apps = vec![AppId::from_index(index)];
-        Some(PdbSpec { name: app.spec.name.clone(), apps, rule: demand.rule, unhealthy: demand.unhealthy_eviction })
+        Some(PdbSpec { name: app.spec.name.clone(), apps, rule: pdb.rule, unhealthy: pdb.unhealthy_eviction })
     });
     let mut budgets = own.collect_vec();
     for mut reader in item.tables() {
@@ -69,18 +59,11 @@ pub(crate) fn read_all_pdbs(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[
         let name = name_item.name().unwrap_or_default().to_owned();
         let selected = reader.required("apps");
         let known = apps.iter().map(|app| app.spec.name.as_str());
-        let chosen = selected
-            .items()
-            .iter()
-            .filter_map(|item| Some((item, item.string()?)))
-            .map(|(item, name)| {
-                (
-                    toml_string_literal(name),
-                    find_name_index_or_report(ctx.problems, item, name, "workload", known.clone()),
-                )
-            })
-            .collect_vec();
-        let demand = read_pdb(&mut reader);
+        let items = selected.items();
+        let find = |item, name| find_name_index_or_report(ctx.problems, item, name, "workload", known.clone());
+        let named = items.iter().filter_map(|item| Some((item, item.string()?)));
+        let chosen = named.map(|(item, name)| (toml_string_literal(name), find(item, name))).collect_vec();
+        let pdb = read_pdb(&mut reader);
         reader.finish();
         if !name.is_empty() && budgets.iter().any(|budget| budget.name == name) {
             let message = format!(
@@ -89,20 +72,16 @@ pub(crate) fn read_all_pdbs(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[
             ctx.problems.report(Diagnostic::error(code::DUPLICATE, message, name_item.place()));
         }
         if selected.is_given() && selected.items().is_empty() {
-            ctx.problems.report(Diagnostic::error(
-                code::VALUE,
-                "a PodDisruptionBudget must list at least one workload in `apps`",
-                selected.place(),
-            ));
+            selected.error(code::VALUE, "a PodDisruptionBudget must list at least one workload in `apps`");
         }
-        let Some(demand) = demand else { continue };
+        let Some(pdb) = pdb else { continue };
         ctx.resolved_toml.write_table_header("[[budget]]");
         ctx.resolved_toml.write_line(&format!("name = {}", toml_string_literal(&name)));
         let names = chosen.iter().map(|(name, _)| name.as_str()).collect_vec();
         ctx.resolved_toml.write_line(&format!("apps = [{}]", names.join(", ")));
-        ctx.resolved_toml.write_lines(&demand.toml_lines);
+        ctx.resolved_toml.write_lines(&pdb.toml_lines);
         let apps = chosen.iter().filter_map(|(_, index)| index.map(AppId::from_index)).collect_vec();
-        budgets.push(PdbSpec { name, apps, rule: demand.rule, unhealthy: demand.unhealthy_eviction });
+        budgets.push(PdbSpec { name, apps, rule: pdb.rule, unhealthy: pdb.unhealthy_eviction });
     }
     budgets
 }

@@ -1,15 +1,15 @@
 //! `[[rollout]]`: new workload versions deployed by a delivery tool, such as Argo Rollouts or Flagger.
 
-use super::app::ParsedApp;
-use crate::base::{Collect, Id, Time};
+use super::parsed::ParsedApp;
+use crate::base::{Id, Time};
 use crate::config::{Diagnostic, Item, Reader, code, resolved};
-use crate::scenario::context::{ReadContext, toml_string_literal};
+use crate::scenario::context::{ReadContext, toml_string_literal, unknown_name_help};
 use crate::scenario::settings::section::find_name_index_or_report;
 use crate::strategy::delivery::{CATALOG, Rollout, RolloutRequest, find};
 use crate::world::ids::AppId;
 use crate::world::spec::PodController;
 
-/// Reads all `[[rollout]]` tables, and marks the workloads whose ReplicaSets the delivery tool manages.
+/// Reads all `[[rollout]]` tables. Marks the workloads whose ReplicaSets a tool such as Argo Rollouts manages.
 pub(crate) fn read_rollouts(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &mut [ParsedApp<'_>]) -> Vec<Rollout> {
     let mut rollouts: Vec<Rollout> = Vec::new();
     for reader in item.tables() {
@@ -29,7 +29,7 @@ fn read_rollout(
     let (app_item, tool_item, at) = (reader.required("app"), reader.required("tool"), reader.required("at"));
     let tool = tool_item.string();
     let Some(entry) = tool.and_then(|name| find_delivery_tool_or_report(ctx, &tool_item, name)) else {
-        // The table's other keys cannot be validated without a known upgrade tool.
+        // Without a known `tool`, the other keys of `[[rollout]]` cannot be checked, so do not report them as unknown.
         reader.abandon();
         return None;
     };
@@ -72,19 +72,13 @@ fn find_delivery_tool_or_report(
     item: &Item<'_>,
     name: &str,
 ) -> Option<&'static crate::strategy::delivery::DeliveryEntry> {
-    find(name)
-        .map_err(|nearest| {
-            let help = match nearest {
-                Some(meant) => format!("did you mean `{meant}`?"),
-                None => {
-                    let names = CATALOG.iter().map(|tool| format!("`{}`", tool.entry.name)).collect_vec();
-                    format!("available delivery tools: {}", names.join(", "))
-                }
-            };
-            let message = format!("unknown delivery tool `{name}`");
-            ctx.problems.report(Diagnostic::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
-        })
-        .ok()
+    let found = find(name);
+    if let Err(nearest) = found {
+        let help = unknown_name_help(nearest, "delivery tools", CATALOG.iter().map(|tool| tool.entry));
+        let message = format!("unknown delivery tool `{name}`");
+        ctx.problems.report(Diagnostic::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
+    }
+    found.ok()
 }
 
 #[cfg(test)]

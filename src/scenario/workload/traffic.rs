@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::app::ParsedApp;
 use super::network::ClientAddressingItems;
+use super::parsed::ParsedApp;
 use super::traffic_records::{CLIENT_GROUP_TABLE, REQUEST_RATE_WAVE_TABLE};
-use crate::base::{Collect, Id, Ratio};
-use crate::config::printed::{printed_key, printed_value};
+use crate::base::{Collect, Id, IdVec, Ratio};
+use crate::config::printed::printed_key;
 use crate::config::quantity::is_label;
 use crate::config::{Diagnostic, Diagnostics, Item, Reader, SettingValues, code};
 use crate::scenario::context::{ReadContext, toml_string_literal};
@@ -19,7 +19,7 @@ use crate::world::spec::{
 };
 
 pub(crate) struct ClientGroups {
-    pub(crate) specs: Vec<ClientGroupSpec>,
+    pub(crate) specs: IdVec<GroupId, ClientGroupSpec>,
     /// The DNS query and address cache settings of the groups of simulated clients that have them.
     pub(crate) addressing: BTreeMap<GroupId, ClientAddressing>,
 }
@@ -30,7 +30,7 @@ pub(crate) fn read_client_groups(
     apps: &[ParsedApp<'_>],
     pools: &[ParsedPool],
 ) -> ClientGroups {
-    let mut groups = ClientGroups { specs: Vec::new(), addressing: BTreeMap::new() };
+    let mut groups = ClientGroups { specs: IdVec::new(), addressing: BTreeMap::new() };
     let ids =
         &apps.iter().enumerate().map(|(index, app)| (app.spec.name.as_str(), AppId::from_index(index))).collect_map();
     for (index, app) in apps.iter().enumerate() {
@@ -46,15 +46,15 @@ pub(crate) fn read_client_groups(
             let known = ClientGroupReadContext { app: AppId::from_index(index), apps, app_ids_by_name: ids, pools };
             let addressing = ClientAddressingItems::take_from_client_table(&mut reader);
             let group = read_client_group(ctx, key.name.clone(), reader, &known);
-            let id = GroupId::from_index(groups.specs.len());
-            groups.addressing.extend(addressing.parse_addressing(ctx, &group).map(|addressing| (id, addressing)));
-            groups.specs.push(group);
+            let addressing = addressing.parse_addressing(ctx, &group);
+            let id = groups.specs.push(group);
+            groups.addressing.extend(addressing.map(|addressing| (id, addressing)));
         }
     }
     groups
 }
 
-/// What parsing a group of clients needs: the workload they call, and the workloads and node pools to refer to.
+/// The workload that a client group calls, and all workloads and node pools that the group's keys may name.
 struct ClientGroupReadContext<'k, 'a> {
     app: AppId,
     apps: &'k [ParsedApp<'a>],
@@ -130,8 +130,8 @@ fn read_client_connection_mode(values: &SettingValues) -> Connections {
     }
 }
 
-/// The connection mode that the workload sees. A layer 7 load balancer picks a target per request, so external
-/// keep-alive clients behave like new connections. Streams stay on their pod.
+/// Returns how clients' connections appear to the pods. A layer 7 load balancer picks a pod for each request, so
+/// keep-alive connections from outside the cluster act like new ones. A stream stays with its pod.
 fn effective_connection_mode(connections: Connections, place: ClientPlacement, target_app: &AppSpec) -> Connections {
     let per_request = target_app.balancer.as_ref().is_some_and(|balancer| balancer.per_request);
     match connections {
@@ -224,14 +224,12 @@ fn read_request_rate_steps(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec<Ra
         }
         steps.push(RateStep { at: begin, rate });
     }
-    if let Some(value) = item.value() {
-        ctx.resolved_toml.write_line(&format!("steps = {}", printed_value(value)));
-    }
+    ctx.resolved_toml.write_key_if_set("steps", item);
     steps
 }
 
 fn read_request_rate_wave(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Option<Wave> {
-    if !item.is_given() || (item.is_string() && item.string() == Some("none")) {
+    if !item.is_given() || item.is_keyword("none") {
         let comment = if item.is_given() { "" } else { "  # default: rollproof's choice: a constant request rate" };
         ctx.resolved_toml.write_line(&format!("wave = \"none\"{comment}"));
         return None;
