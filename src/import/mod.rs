@@ -45,9 +45,10 @@ pub use facts::FACTS_FILE;
 pub use message::{Message, UnusableInput, UnusableInput as Unusable, code};
 pub use objects::selector::Selector;
 pub use objects::{ObjectFilter, ObjectFilter as Wanted};
+pub use sources::files::{InputFiles, InputFiles as Files, MAX_BYTES};
 pub use sources::input::Input;
 pub use sources::live::{EXPORT_COMMAND, EXPORT_COMMAND as GATHER, gather_command};
-pub use sources::read::{InputFiles, InputFiles as Files, MAX_BYTES, MAX_FILES};
+pub use sources::read::MAX_FILES;
 pub use sources::walk::{MAX_ENTRIES, MAX_LEVELS};
 pub use summary::{Imported, ValueOriginCounts, ValueOriginCounts as Counts};
 pub use syntax::pattern::{GlobPattern, GlobPattern as Pattern};
@@ -120,7 +121,7 @@ fn import_with_inspector(
         messages.push(no_objects_error(&messages, !objects.is_empty()));
         return Err(UnusableInput { messages });
     }
-    let place = |at: YamlRef<'_>| output::toml_output::format_location(at.location(), &files.file_names);
+    let place = |at: YamlRef<'_>| at.location().format(&files.file_names);
     let mut composed = compose::build_scenario(
         &objects::merge_with_generated_objects(&objects, generated),
         &plan,

@@ -11,8 +11,8 @@ use super::objects::Object;
 use super::objects::kinds::Kind;
 use super::output::gaps::{self, ReportedGap};
 use super::output::tables::{Origin, ScenarioTable};
-use super::output::toml_output::{format_location, render_scenario};
-use super::sources::read::{InputFiles, SkippedFile};
+use super::output::toml_output::render_scenario;
+use super::sources::files::{InputFiles, SkippedFile};
 use super::workload::Workload;
 use crate::base::Collect;
 
@@ -162,7 +162,7 @@ impl Imported {
         for table in &self.tables {
             for row in &table.lines {
                 let (origin, detail) = match &row.origin {
-                    Origin::Taken(spot) => ("taken", format_location(*spot, &self.file_names)),
+                    Origin::Taken(spot) => ("taken", spot.format(&self.file_names)),
                     Origin::Guessed(reason) => ("guessed", reason.clone()),
                     Origin::Asked(option) => ("asked", (*option).to_owned()),
                 };
@@ -172,7 +172,7 @@ impl Imported {
                 );
             }
             for one in &table.unsupported_fields {
-                let place = format_location(one.location, &self.file_names);
+                let place = one.location.format(&self.file_names);
                 lost.push(json!({ "table": table.header, "field": one.field, "reason": one.reason, "place": place }));
             }
         }

@@ -5,7 +5,7 @@ use super::cluster::{Cluster, UpgradeTool, strategies_share_tool_or_provider};
 use super::facts::FactsFile;
 use super::message::{Message, code};
 use super::output::tables::{Origin, ScenarioTable, Sourced, toml_string};
-use super::sources::live::ServerVersion;
+use super::sources::files::ServerVersion;
 use super::syntax::versions::{DEFAULT_START_VERSION, next_minor, parse_version_and_has_patch};
 use crate::base::Version;
 use crate::strategy::catalog;

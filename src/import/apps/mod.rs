@@ -99,6 +99,13 @@ pub(super) enum SelectedPodCount {
     All,
 }
 
+const ISTIO_PROXY_CONTAINER: &str = "istio-proxy";
+const LINKERD_PROXY_CONTAINER: &str = "linkerd-proxy";
+
+fn is_mesh_proxy(container: &YamlRef<'_>) -> bool {
+    matches!(container.text_at("name"), Some(ISTIO_PROXY_CONTAINER | LINKERD_PROXY_CONTAINER))
+}
+
 /// The name of a container's image, without registry, path, tag and digest.
 fn image_name(container: YamlRef<'_>) -> &str {
     let reference = container.text_at("image").unwrap_or_default().split('@').next().unwrap_or_default();

@@ -9,8 +9,8 @@ use crate::config::code as config_code;
 use crate::import::message::{Message, code};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
+use crate::import::sources::files::InputFiles;
 use crate::import::sources::kustomize::KustomizeRole;
-use crate::import::sources::read::InputFiles;
 use crate::import::syntax::tree::{YamlRef, YamlValue};
 
 /// Fields that change between two exports of the same live object although the object does not.

@@ -65,7 +65,8 @@ pub(crate) fn missing_kind_warnings(objects: &[Object<'_>]) -> Vec<Message> {
 mod tests {
     use super::*;
     use crate::import::objects::ObjectFilter;
-    use crate::import::sources::read::{InputFiles, filtered_sorted_objects};
+    use crate::import::sources::files::InputFiles;
+    use crate::import::sources::read::filtered_sorted_objects;
 
     const POD_MANIFEST: &str = "{apiVersion: v1, kind: Pod, metadata: {name: p}, \
                                 spec: {containers: [{name: c, image: i}]}, status: {phase: Running}}";

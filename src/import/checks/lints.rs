@@ -5,7 +5,6 @@ use crate::import::apps::operator_workloads::is_operator_workload;
 use crate::import::message::{Message, code};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
-use crate::import::output::toml_output::format_location;
 use crate::import::syntax::tree::YamlRef;
 use crate::world::behaviour::removed_apis::removed_api;
 
@@ -48,7 +47,7 @@ pub(crate) fn lint_objects(objects: &[Object<'_>], file_names: &[String], versio
                 "{name} is not served after Kubernetes 1.{}; `kubectl apply` rejects it on later versions",
                 gone.minor - 1
             );
-            let message = Message::warning(code::DOUBTFUL, format_location(object.yaml.location(), file_names), text);
+            let message = Message::warning(code::DOUBTFUL, object.yaml.location().format(file_names), text);
             found.push(message.with_help(format!("migrate the manifest to {}", gone.instead)));
         }
     }
@@ -64,7 +63,7 @@ fn warn_about_quoted_numbers(yaml: YamlRef<'_>, file_names: &[String], warnings:
         if LINTED_NUMERIC_FIELDS.contains(&key) && value.is_quoted() && value.as_int().is_some() {
             let text = format!("`{key}` is a number in quotes, which the API server rejects");
             warnings.push(
-                Message::warning(code::DOUBTFUL, format_location(value.location(), file_names), text)
+                Message::warning(code::DOUBTFUL, value.location().format(file_names), text)
                     .with_help("remove the quotes around the number"),
             );
         }

@@ -4,7 +4,7 @@ use crate::base::Collect;
 use crate::import::message::{Message, code};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
-use crate::import::sources::read::InputFiles;
+use crate::import::sources::files::InputFiles;
 
 /// Reports several cluster definitions as an error, unless the input also has Nodes, as the export of a Cluster API
 /// management cluster does. In that case it keeps the first definition and its objects, and returns a warning.

@@ -7,8 +7,8 @@ use crate::import::apps::lifecycle::termination::DEFAULT_GRACE_PERIOD_SECONDS;
 use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, is_workload_kind};
+use crate::import::sources::files::InputFiles;
 use crate::import::sources::kustomize::KustomizeRole;
-use crate::import::sources::read::InputFiles;
 
 /// Returns an error for each `sleep` hook that is longer than its pod's termination grace period.
 pub(crate) fn check_sleep_within_grace_period(objects: &[Object<'_>], files: &InputFiles) -> Vec<Message> {

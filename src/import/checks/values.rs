@@ -9,7 +9,7 @@ use crate::import::apps::operator_workloads::is_operator_workload;
 use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, is_workload_kind};
-use crate::import::sources::read::InputFiles;
+use crate::import::sources::files::InputFiles;
 use crate::import::syntax::quantity::{parse_mebibytes, parse_millicores};
 use crate::import::syntax::tree::{YamlRef, YamlValue};
 use crate::import::syntax::unrendered;

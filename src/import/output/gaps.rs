@@ -8,7 +8,6 @@ use std::fmt::Write;
 use serde::Serialize;
 
 use super::tables::{ScenarioTable, UnsupportedField, toml_string};
-use super::toml_output::format_location;
 use crate::base::Collect;
 use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
@@ -121,12 +120,8 @@ pub(crate) fn collect_unsimulated_inputs(
     // `--selector` omits workloads on purpose but keeps their Services, so do not report those as having no pods.
     let is_wanted = |gap: &&Gap| filters.selector.is_none() || !gap.id.starts_with(NO_PODS_REPORT_ID_PREFIX);
     let in_objects = tables.iter().flat_map(|table| &table.unsimulated_inputs).filter(is_wanted).cloned();
-    let located = |Gap { id, message, fix, location }| Gap {
-        id,
-        message,
-        fix,
-        location: Some(format_location(location, file_names)),
-    };
+    let located =
+        |Gap { id, message, fix, location }| Gap { id, message, fix, location: Some(location.format(file_names)) };
     let mut by_id: BTreeMap<String, (ReportedGap, usize)> = BTreeMap::new();
     for gap in messages.iter().filter_map(warning_as_unsimulated).chain(in_objects.map(located)) {
         by_id.entry(gap.id.clone()).and_modify(|(_, more)| *more += 1).or_insert((gap, 0));

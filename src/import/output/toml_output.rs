@@ -4,7 +4,6 @@ use std::fmt::Write;
 
 use super::tables::{Origin, ScenarioTable, TomlLine, UnsupportedField, toml_string};
 use crate::config::escaped;
-use crate::import::syntax::tree::Location;
 
 /// The maximum width of a TOML line with a trailing comment. If it would be wider, the comment goes above the value.
 const MAX_TOML_LINE_WIDTH: usize = 110;
@@ -46,7 +45,7 @@ pub(crate) fn render_scenario(tables: &[ScenarioTable], file_names: &[String]) -
 fn write_line_with_origin_comment(text: &mut String, row: &TomlLine, file_names: &[String]) {
     let line = format!("{} = {}", row.key, toml_value_with_unit(row));
     let origin = match &row.origin {
-        Origin::Taken(spot) => format!("read {}", format_location(*spot, file_names)),
+        Origin::Taken(spot) => format!("read {}", spot.format(file_names)),
         Origin::Guessed(reason) => format!("assumed: {}", escaped(reason)),
         Origin::Asked(option) => format!("set by {option}"),
     };
@@ -74,12 +73,7 @@ pub(crate) fn unsupported_field_comment(field: &UnsupportedField, file_names: &[
     format!(
         "not simulated: {} ({}): {}",
         escaped(&field.field),
-        format_location(field.location, file_names),
+        field.location.format(file_names),
         escaped(&field.reason)
     )
-}
-
-pub(crate) fn format_location(location: Location, file_names: &[String]) -> String {
-    let name = file_names.get(location.file as usize).map_or("", String::as_str);
-    format!("{}:{}", escaped(name), location.line)
 }

@@ -19,7 +19,7 @@ use super::message::UnusableInput;
 use super::objects::lookup::ObjectIndex;
 use super::objects::{FlattenedObjects, Object};
 use super::output::tables::ScenarioTable;
-use super::sources::read::InputFiles;
+use super::sources::files::InputFiles;
 use super::syntax::tree::{Document, YamlNode, YamlRef, YamlValue};
 use super::{Options, import_with_inspector};
 use crate::base::{Collect, DynSort, Version};

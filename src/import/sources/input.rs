@@ -5,8 +5,8 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
+use super::files::InputFiles;
 use super::live;
-use super::read::InputFiles;
 use super::render::HelmOrKustomizeDir;
 use crate::config::{Diagnostics, Sources};
 use crate::import::facts;

@@ -1,5 +1,6 @@
 //! Reads the input from files, directories, Helm, kustomize, Terraform output or a live cluster.
 
+pub(super) mod files;
 pub(super) mod input;
 pub(super) mod kustomize;
 pub(super) mod live;

@@ -1,6 +1,6 @@
 //! Reads manifests from memory, for callers that compare their fields or import them without a file system.
 
-use super::read::InputFiles;
+use super::files::InputFiles;
 use crate::base::Collect;
 use crate::config::{InputLocation, Key, Table, Value, ValueKind};
 use crate::import::message::UnusableInput;

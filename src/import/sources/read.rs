@@ -1,23 +1,20 @@
 //! Reads files, directories and standard input into documents. Each file is released once it is parsed, so a large
 //! dump is never in memory twice.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
+use super::files::{BlockYamlFileEnd, InputFiles, MAX_BYTES, SkippedFile};
 use super::kustomize::{self, Kustomization, KustomizeRole};
-use super::live::LiveClusterInfo;
 use super::terraform;
 use super::walk::{DirWalkLimitError, MAX_ENTRIES, MAX_LEVELS, WalkEntry, walk_directory};
 use crate::base::DynSort;
 use crate::config::{binary_file_error, code as config_code, utf16};
 use crate::import::checks::damaged_objects;
-use crate::import::facts::FactsFile;
 use crate::import::message::{Message, UnusableInput, code};
 use crate::import::objects::{FlattenedObjects, Object, ObjectFilter};
-use crate::import::output::toml_output;
-use crate::import::profiles::Profiles;
 use crate::import::syntax::parse::{self, EXPORT_AS_YAML_HELP_TEXT, FileParseFailure, ParsedFile};
 use crate::import::syntax::pattern::GlobPattern;
 use crate::import::syntax::sniff::{looks_like_manifest, names_a_kind};
@@ -25,51 +22,13 @@ use crate::import::syntax::tree::{Document, YamlNode, YamlRef};
 use crate::import::syntax::yaml::MAX_DOCUMENTS;
 use crate::import::syntax::{internal_format, unrendered};
 
-/// The maximum total size of the input: 1 GiB. A dump of 5,000 nodes has 300 MB.
-pub const MAX_BYTES: u64 = 1 << 30;
 /// The maximum number of files below one directory.
 pub const MAX_FILES: usize = MAX_ENTRIES;
 /// Standard input is rejected if no Kubernetes object appears within this many bytes.
 const STDIN_SNIFF_BYTES: usize = 4 << 20;
 const STDIN_NAME: &str = "<stdin>";
-
-/// A YAML or JSON file in a directory that contributes nothing to the scenario.
-#[derive(Clone, Debug)]
-pub(crate) struct SkippedFile {
-    pub(crate) name: String,
-    pub(crate) reason: &'static str,
-}
-
-/// The end of a file in YAML block style, where no syntax shows whether the file is complete.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct BlockYamlFileEnd {
-    /// The number of the file's last non-blank line.
-    pub(crate) line: u32,
-    pub(crate) has_final_newline: bool,
-}
-
 const NOT_A_MANIFEST_SKIP_REASON: &str = "not a Kubernetes manifest";
 const ADVISE_OUTPUT_SKIP_REASON: &str = "written by `rollproof advise --patch`";
-
-/// The parsed input of an import.
-#[derive(Clone, Debug, Default)]
-pub struct InputFiles {
-    pub(in crate::import) file_names: Vec<String>,
-    pub(in crate::import) documents: Vec<Document>,
-    pub(in crate::import) messages: Vec<Message>,
-    /// The server version and missing permissions, if the input includes a live cluster.
-    pub(in crate::import) live_cluster: Option<LiveClusterInfo>,
-    pub(in crate::import) skipped: Vec<SkippedFile>,
-    pub(in crate::import) facts: FactsFile,
-    pub(in crate::import) profiles: Profiles,
-    kustomizations: Vec<Kustomization>,
-    /// How the kustomizations use each input file, by file index. Known only after all files are read.
-    kustomize_roles: Vec<KustomizeRole>,
-    /// The end of each block-style YAML file, by file index. A file that ends with a closing bracket is complete and
-    /// has no entry.
-    block_yaml_ends: BTreeMap<u32, BlockYamlFileEnd>,
-    total_bytes: u64,
-}
 
 impl InputFiles {
     /// Reads files, directories and, for `-`, standard input. Directories are searched recursively for YAML and JSON
@@ -109,20 +68,6 @@ impl InputFiles {
         let mut files = InputFiles::default();
         files.parse_file_contents(name.to_owned(), text.as_bytes().to_vec(), true);
         files.run_cross_file_checks()
-    }
-
-    /// Formats the location of a value as `FILE:LINE`.
-    pub(crate) fn format_location(&self, yaml: YamlRef<'_>) -> String {
-        toml_output::format_location(yaml.location(), &self.file_names)
-    }
-
-    pub(crate) fn kustomize_role(&self, yaml: YamlRef<'_>) -> &KustomizeRole {
-        self.kustomize_roles.get(yaml.file_index as usize).unwrap_or(&KustomizeRole::Standalone)
-    }
-
-    /// The end of the file that contains a value, unless a closing bracket shows that the file is complete.
-    pub(crate) fn end_of_block_yaml_file(&self, yaml: YamlRef<'_>) -> Option<BlockYamlFileEnd> {
-        self.block_yaml_ends.get(&yaml.file_index).copied()
     }
 
     /// Runs the checks that need all files, and fails if any file had an error.

@@ -16,6 +16,14 @@ pub struct Location {
     pub line: u32,
 }
 
+impl Location {
+    /// Formats the location as `FILE:LINE`. `file_names` lists the input files in the order in which they were read.
+    pub(crate) fn format(self, file_names: &[String]) -> String {
+        let name = file_names.get(self.file as usize).map_or("", String::as_str);
+        format!("{}:{}", crate::config::escaped(name), self.line)
+    }
+}
+
 /// A YAML or JSON value and the line on which it starts.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct YamlNode {

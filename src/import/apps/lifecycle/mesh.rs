@@ -4,10 +4,9 @@
 use super::hooks::analyze_pre_stop_hook;
 use crate::base::Version;
 use crate::config::quantity::span;
-use crate::import::apps::{App, WorkloadKind};
+use crate::import::apps::{App, ISTIO_PROXY_CONTAINER, LINKERD_PROXY_CONTAINER, WorkloadKind, is_mesh_proxy};
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::output::tables::{Origin, toml_seconds};
-use crate::import::syntax::tree::YamlRef;
 use crate::import::syntax::yaml::parse_documents;
 
 /// The pod annotation that overrides Istio's proxy configuration.
@@ -30,7 +29,7 @@ const KNOWN_SERVICE_MESHES: [MeshProxyConventions; 2] = [
     // Istio. Sources: istio `pkg/envoy/agent.go` terminate (terminationDrainDuration, 5 s); upgrade notes of Istio
     // 1.27.
     MeshProxyConventions {
-        container_name: "istio-proxy",
+        container_name: ISTIO_PROXY_CONTAINER,
         injection_markers: &["sidecar.istio.io/inject", "istio-injection", "istio.io/rev"],
         native_sidecar_annotations: &["sidecar.istio.io/nativeSidecar"],
         native_since_k8s_minor: Some(33),
@@ -39,7 +38,7 @@ const KNOWN_SERVICE_MESHES: [MeshProxyConventions; 2] = [
     },
     // Linkerd's sidecar proxy. Source: linkerd.io, proxy configuration reference.
     MeshProxyConventions {
-        container_name: "linkerd-proxy",
+        container_name: LINKERD_PROXY_CONTAINER,
         injection_markers: &["linkerd.io/inject"],
         native_sidecar_annotations: &[
             "config.linkerd.io/proxy-enable-native-sidecar",
@@ -51,10 +50,6 @@ const KNOWN_SERVICE_MESHES: [MeshProxyConventions; 2] = [
         exit_delay_annotation: Some("config.alpha.linkerd.io/proxy-wait-before-exit-seconds"),
     },
 ];
-
-pub(crate) fn is_mesh_proxy(container: &YamlRef<'_>) -> bool {
-    KNOWN_SERVICE_MESHES.iter().any(|mesh| container.text_at("name") == Some(mesh.container_name))
-}
 
 /// Sets the workload's `sidecar` setting if its pods have a service mesh proxy, or the mesh will inject one.
 pub(crate) fn import_mesh_sidecar<'a>(app: &mut App<'a>, lookup: &ObjectIndex<'a>, version: Option<Version>) {

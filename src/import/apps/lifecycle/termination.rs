@@ -2,10 +2,10 @@
 
 use super::hook_events::PreStopHookEvents;
 use super::hooks::{PreStopEffect, analyze_pre_stop_hook};
-use super::{mesh, shutdown, sigterm};
+use super::{shutdown, sigterm};
 use crate::base::{Collect, Version};
-use crate::import::apps::App;
 use crate::import::apps::network::services::Service;
+use crate::import::apps::{App, is_mesh_proxy};
 use crate::import::message::{Message, code};
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::output::tables::{Origin, toml_seconds};
@@ -77,8 +77,8 @@ pub(crate) fn import_pod_termination<'a>(
 /// returned.
 pub(crate) fn serving_containers<'a>(app: &App<'a>, ports: &[&str]) -> Vec<YamlRef<'a>> {
     let mut containers = app.pod_spec.items_at("containers").collect_vec();
-    if !containers.iter().all(mesh::is_mesh_proxy) {
-        containers.retain(|container| !mesh::is_mesh_proxy(container));
+    if !containers.iter().all(is_mesh_proxy) {
+        containers.retain(|container| !is_mesh_proxy(container));
     }
     let listens = |container: &YamlRef<'_>| {
         let declared =

@@ -2,9 +2,8 @@
 
 use super::client_exemptions;
 use super::gateways::Gateway;
-use crate::import::apps::App;
-use crate::import::apps::lifecycle::mesh;
 use crate::import::apps::scheduling::live;
+use crate::import::apps::{App, ISTIO_PROXY_CONTAINER, is_mesh_proxy};
 use crate::import::objects::Object;
 use crate::import::objects::selector::Selector;
 use crate::import::profiles::Profiles;
@@ -181,9 +180,11 @@ fn detect_proxy_product(app: &App<'_>) -> Option<&'static KnownProxyProduct> {
     {
         return None;
     }
-    let Some(main) = app.pod_spec.items_at("containers").find(|container| !mesh::is_mesh_proxy(container)) else {
-        let is_istio =
-            app.pod_spec.items_at("containers").any(|container| container.text_at("name") == Some("istio-proxy"));
+    let Some(main) = app.pod_spec.items_at("containers").find(|container| !is_mesh_proxy(container)) else {
+        let is_istio = app
+            .pod_spec
+            .items_at("containers")
+            .any(|container| container.text_at("name") == Some(ISTIO_PROXY_CONTAINER));
         return PROXY_PRODUCTS
             .iter()
             .find(|product| is_istio && product.class_keyword == ISTIO_PROXY_PRODUCT.class_keyword);

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::placement;
+use super::constraints::{self, REQUIRED_AFFINITY_PATH, REQUIRED_ANTI_AFFINITY_PATH, hard_spread_constraints};
 use crate::base::Collect;
 use crate::config::selector::{HOSTNAME_LABEL, LabelRequirement, Selector, SelectorOperator, ZONE_LABEL};
 use crate::import::apps::label_index::WorkloadLabelIndex;
@@ -18,8 +18,6 @@ use crate::import::output::gaps::{Gap, UnsimulatedKind};
 use crate::import::output::tables::{Origin, ScenarioTable, toml_array, toml_string};
 use crate::import::syntax::tree::{Location, YamlRef};
 
-const REQUIRED_AFFINITY_PATH: &str = "affinity.podAffinity.requiredDuringSchedulingIgnoredDuringExecution";
-const REQUIRED_ANTI_AFFINITY_PATH: &str = "affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution";
 const PREFERRED_ANTI_AFFINITY_PATH: &str = "affinity.podAntiAffinity.preferredDuringSchedulingIgnoredDuringExecution";
 
 /// The label that the API server puts on every Namespace.
@@ -41,19 +39,6 @@ struct AffinityResolver<'r, 'a> {
     labels: WorkloadLabelIndex<'a>,
     namespaces: BTreeMap<&'a str, Labels<'a>>,
     inventory: &'r NodeInventory,
-}
-
-/// Returns the topology keys of a pod's required affinity terms and hard topology spread constraints.
-pub(crate) fn topology_keys<'a>(pod: YamlRef<'a>) -> impl Iterator<Item = &'a str> {
-    let terms = pod
-        .items_at(REQUIRED_AFFINITY_PATH)
-        .chain(pod.items_at(REQUIRED_ANTI_AFFINITY_PATH))
-        .chain(hard_spread_constraints(pod));
-    terms.filter_map(|term| term.text_at("topologyKey"))
-}
-
-fn hard_spread_constraints(pod: YamlRef<'_>) -> impl Iterator<Item = YamlRef<'_>> {
-    pod.items_at("topologySpreadConstraints").filter(|at| at.text_at("whenUnsatisfiable") != Some("ScheduleAnyway"))
 }
 
 /// Sets `spread`, `pod_affinity`, `pod_anti_affinity`, `topology_spread` and `host_ports` of every workload.
@@ -250,7 +235,7 @@ impl<'a> AffinityResolver<'_, 'a> {
 /// Whether the workload's node selector and node affinity may allow fewer zones than an assumed node pool has.
 fn may_exclude_an_assumed_zone(app: &App<'_>) -> bool {
     let mut named = BTreeSet::new();
-    for Selector { requirements: rules } in placement::workload_node_selector_terms(app) {
+    for Selector { requirements: rules } in constraints::workload_node_selector_terms(app) {
         let mut tests = rules
             .into_iter()
             .filter(|rule| rule.key.ends_with("/zone"))

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use super::constraints::{topology_keys, workload_node_selector_terms};
 use crate::base::{Collect, Version};
 use crate::config::printed::printed_key;
 use crate::config::selector::{HOSTNAME_LABEL, Selector, ZONE_LABEL};
 use crate::config::taint::{CONTROL_PLANE_TAINT_KEY, Taint, Toleration};
 use crate::import::apps::App;
-use crate::import::apps::scheduling::{affinity, placement};
 use crate::import::cluster::{Cluster, LiveNode, NodePool};
 use crate::import::output::tables::{Origin, ScenarioTable, toml_array, toml_string};
 
@@ -50,10 +50,8 @@ impl NodeInventory {
         taints.retain(Taint::blocks_scheduling);
         let mut used_keys = BTreeSet::new();
         for app in apps {
-            used_keys.extend(
-                placement::workload_node_selector_terms(app).iter().flat_map(Selector::keys).map(str::to_owned),
-            );
-            used_keys.extend(affinity::topology_keys(app.pod_spec).map(str::to_owned));
+            used_keys.extend(workload_node_selector_terms(app).iter().flat_map(Selector::keys).map(str::to_owned));
+            used_keys.extend(topology_keys(app.pod_spec).map(str::to_owned));
         }
         NodeInventory {
             has_real_labels: nodes().next().is_some()

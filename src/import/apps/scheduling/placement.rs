@@ -1,12 +1,13 @@
 //! Which nodes a workload's pods may run on: node selectors, required node affinity, `nodeName` and tolerations.
 
+use super::constraints::workload_node_selector_terms;
 use crate::base::Collect;
 use crate::config::selector::{HOSTNAME_LABEL, LabelRequirement, NODE_NAME_SELECTOR_KEY, Selector, SelectorOperator};
 use crate::config::taint::{Taint, Toleration};
 use crate::import::apps::scheduling::inventory::NodeInventory;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::kinds::Kind;
-use crate::import::objects::selector::{NODE_AFFINITY_PATH, node_selector_terms};
+use crate::import::objects::selector::NODE_AFFINITY_PATH;
 use crate::import::output::gaps::{Gap, UnsimulatedKind};
 use crate::import::output::tables::{toml_array, toml_string};
 use crate::import::syntax::tree::YamlRef;
@@ -30,15 +31,6 @@ pub(crate) fn import_node_placement(app: &mut App<'_>, inventory: &NodeInventory
     if let Some(at) = app.pod_spec.field("preemptionPolicy").filter(|at| at.text() == Some("Never")) {
         app.table.add_from_input("preempts", false, at.location());
     }
-}
-
-/// Returns a workload's node selector terms, without the node name that the DaemonSet controller adds to each live pod.
-pub(crate) fn workload_node_selector_terms(app: &App<'_>) -> Vec<Selector> {
-    let is_daemon_pod = app.object.kind == Kind::Pod && app.workload_kind == WorkloadKind::DaemonSet;
-    node_selector_terms(app.pod_spec)
-        .into_iter()
-        .map(|term| term.without_keys(|key| is_daemon_pod && key == NODE_NAME_SELECTOR_KEY))
-        .collect_vec()
 }
 
 /// Whether the key is an OS or architecture label. Selectors on those rarely exclude a node.

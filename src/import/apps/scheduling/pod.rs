@@ -1,8 +1,7 @@
 //! Imports a pod's resource requests, host networking and priority.
 
 use super::requests;
-use crate::import::apps::lifecycle::mesh;
-use crate::import::apps::{App, WorkloadKind};
+use crate::import::apps::{App, WorkloadKind, is_mesh_proxy};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
@@ -13,7 +12,7 @@ pub(crate) fn import_pod_spec_settings(app: &mut App<'_>, lookup: &ObjectIndex<'
     requests::import_resource_requests(app, lookup);
     import_host_networking(app);
     import_pod_priority(app, lookup);
-    let own = || app.containers().filter(|container| !mesh::is_mesh_proxy(container));
+    let own = || app.containers().filter(|container| !is_mesh_proxy(container));
     let others = own().count().saturating_sub(1);
     if let Some(second) = own().nth(1).filter(|_| app.workload_kind != WorkloadKind::DaemonSet) {
         let reason = format!(

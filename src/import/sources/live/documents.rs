@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::base::Collect;
-use crate::import::sources::read::InputFiles;
+use crate::import::sources::files::InputFiles;
 use crate::import::syntax::parse::parse_manifest_file;
 use crate::import::syntax::tree::{Document, YamlNode, YamlRef, YamlValue};
 

@@ -11,8 +11,8 @@ mod schema;
 
 use std::sync::atomic::AtomicBool;
 
-use super::read::InputFiles;
-use crate::base::{Collect, Version};
+use super::files::{InputFiles, LiveClusterInfo, ServerVersion};
+use crate::base::Collect;
 use crate::import::message::{Message, UnusableInput};
 use crate::import::syntax::tree::Location;
 use kubectl::{Kubectl, KubectlListResults};
@@ -25,28 +25,6 @@ const RESOURCES_PER_KUBECTL_CALL: usize = 200;
 
 /// Lists only Warning Events about pods: only they report a failed lifecycle hook, and other Events are numerous.
 const POD_WARNING_EVENT_SELECTOR_FLAG: &str = "--field-selector=type=Warning,involvedObject.kind=Pod";
-
-#[derive(Clone, Debug)]
-pub(crate) struct LiveClusterInfo {
-    pub(crate) server_version: ServerVersion,
-    /// RBAC manifests that grant the denied kinds.
-    cluster_role: Option<String>,
-}
-
-/// The version of the API server, and where that version was read from.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct ServerVersion {
-    pub(crate) version: Version,
-    pub(crate) location: Location,
-}
-
-impl InputFiles {
-    /// A ClusterRole and its binding, as YAML, that grant exactly the kinds reported with
-    /// [`code::DENIED`](crate::import::code::DENIED). `None` unless RBAC denied such a kind.
-    pub fn cluster_role(&self) -> Option<&str> {
-        self.live_cluster.as_ref()?.cluster_role.as_deref()
-    }
-}
 
 /// Adds the cluster's objects to `files`, with a warning for each kind that could not be listed.
 pub(crate) fn read_live_cluster(

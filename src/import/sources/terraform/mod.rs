@@ -11,7 +11,7 @@ mod show;
 
 use std::path::Path;
 
-use super::read::InputFiles;
+use super::files::InputFiles;
 use crate::base::Collect;
 use crate::import::message::{Message, code};
 use crate::import::syntax::tree::Document;

@@ -1,0 +1,84 @@
+//! [`InputFiles`], the parsed input to which every source adds its documents and messages.
+
+use std::collections::BTreeMap;
+
+use super::kustomize::{Kustomization, KustomizeRole};
+use crate::base::Version;
+use crate::import::facts::FactsFile;
+use crate::import::message::Message;
+use crate::import::profiles::Profiles;
+use crate::import::syntax::tree::{Document, Location, YamlRef};
+
+/// The maximum total size of the input: 1 GiB. A dump of 5,000 nodes has 300 MB.
+pub const MAX_BYTES: u64 = 1 << 30;
+
+/// The parsed input of an import.
+#[derive(Clone, Debug, Default)]
+pub struct InputFiles {
+    pub(in crate::import) file_names: Vec<String>,
+    pub(in crate::import) documents: Vec<Document>,
+    pub(in crate::import) messages: Vec<Message>,
+    /// The server version and missing permissions, if the input includes a live cluster.
+    pub(in crate::import) live_cluster: Option<LiveClusterInfo>,
+    pub(in crate::import) skipped: Vec<SkippedFile>,
+    pub(in crate::import) facts: FactsFile,
+    pub(in crate::import) profiles: Profiles,
+    pub(super) kustomizations: Vec<Kustomization>,
+    /// How the kustomizations use each input file, by file index. Known only after all files are read.
+    pub(super) kustomize_roles: Vec<KustomizeRole>,
+    /// The end of each block-style YAML file, by file index. A file that ends with a closing bracket is complete and
+    /// has no entry.
+    pub(super) block_yaml_ends: BTreeMap<u32, BlockYamlFileEnd>,
+    pub(super) total_bytes: u64,
+}
+
+impl InputFiles {
+    /// A ClusterRole and its binding, as YAML, that grant exactly the kinds reported with
+    /// [`code::DENIED`](crate::import::code::DENIED). `None` unless RBAC denied such a kind.
+    pub fn cluster_role(&self) -> Option<&str> {
+        self.live_cluster.as_ref()?.cluster_role.as_deref()
+    }
+
+    /// Formats the location of a value as `FILE:LINE`.
+    pub(crate) fn format_location(&self, yaml: YamlRef<'_>) -> String {
+        yaml.location().format(&self.file_names)
+    }
+
+    pub(crate) fn kustomize_role(&self, yaml: YamlRef<'_>) -> &KustomizeRole {
+        self.kustomize_roles.get(yaml.file_index as usize).unwrap_or(&KustomizeRole::Standalone)
+    }
+
+    /// The end of the file that contains a value, unless a closing bracket shows that the file is complete.
+    pub(crate) fn end_of_block_yaml_file(&self, yaml: YamlRef<'_>) -> Option<BlockYamlFileEnd> {
+        self.block_yaml_ends.get(&yaml.file_index).copied()
+    }
+}
+
+/// A YAML or JSON file in a directory that contributes nothing to the scenario.
+#[derive(Clone, Debug)]
+pub(crate) struct SkippedFile {
+    pub(crate) name: String,
+    pub(crate) reason: &'static str,
+}
+
+/// The end of a file in YAML block style, where no syntax shows whether the file is complete.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct BlockYamlFileEnd {
+    /// The number of the file's last non-blank line.
+    pub(crate) line: u32,
+    pub(crate) has_final_newline: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct LiveClusterInfo {
+    pub(crate) server_version: ServerVersion,
+    /// RBAC manifests that grant the denied kinds.
+    pub(super) cluster_role: Option<String>,
+}
+
+/// The version of the API server, and where that version was read from.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ServerVersion {
+    pub(crate) version: Version,
+    pub(crate) location: Location,
+}
