@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use super::apps::scheduling::node_sizing;
+use super::apps::scheduling::node_sizing::{ESTIMATED_NODE_COUNT_REASON, ESTIMATED_NODE_SIZE_REASON};
 use super::output::tables::{Origin, ScenarioTable, TomlLine, toml_string};
 use crate::base::Collect;
 use crate::config::printed::printed_value;
@@ -45,17 +45,13 @@ impl AssumedValuesByTopic {
     /// type or from an upgrade tool's defaults are not listed as assumed.
     fn add_pool_assumptions(&mut self, pool: &ScenarioTable) {
         let estimated = |key, reason| {
-            find_line_with_key(pool, key)
-                .filter(|row| row.origin == Origin::assumed(reason))
-                .map(format_toml_assignment)
+            pool.line(key).filter(|row| row.origin == Origin::assumed(reason)).map(format_toml_assignment)
         };
-        let name = find_line_with_key(pool, "name").map(|row| row.value.clone());
-        if let Some(count) = estimated("count", node_sizing::ESTIMATED_NODE_COUNT_REASON) {
+        let name = pool.line("name").map(|row| row.value.clone());
+        if let Some(count) = estimated("count", ESTIMATED_NODE_COUNT_REASON) {
             self.add_assumption("node-count", count, name.clone());
         }
-        if let [Some(cpu), Some(memory)] =
-            ["cpu", "memory"].map(|key| estimated(key, node_sizing::ESTIMATED_NODE_SIZE_REASON))
-        {
+        if let [Some(cpu), Some(memory)] = ["cpu", "memory"].map(|key| estimated(key, ESTIMATED_NODE_SIZE_REASON)) {
             self.add_assumption("node-size", format!("{cpu}, {memory}"), name);
         }
     }
@@ -116,12 +112,8 @@ pub(super) fn render_assumptions_toml(tables: &[ScenarioTable]) -> String {
     text
 }
 
-fn find_line_with_key<'t>(table: &'t ScenarioTable, key: &str) -> Option<&'t TomlLine> {
-    table.lines.iter().find(|row| row.key == key)
-}
-
 fn find_assumed_line<'t>(table: &'t ScenarioTable, key: &str) -> Option<&'t TomlLine> {
-    find_line_with_key(table, key).filter(|row| matches!(row.origin, Origin::Guessed(_)))
+    table.line(key).filter(|row| matches!(row.origin, Origin::Guessed(_)))
 }
 
 /// Formats a scenario line as `key = value`, with only the last part of a dotted key.

@@ -16,6 +16,7 @@ use super::fields;
 use super::message::{Message, code};
 use super::objects::Object;
 use super::objects::lookup::ObjectIndex;
+use super::output::naming::UniqueNameAllocator;
 use super::output::tables::{Origin, ScenarioTable, Sourced, toml_string};
 use super::patch::{ResolvedInput, ResolvedInputCallback};
 use super::profiles::Profiles;
@@ -55,7 +56,7 @@ struct ConvertedWorkloads<'p, 'a> {
 
 pub(super) fn build_scenario(
     objects: &[Object<'_>],
-    plan: &UpgradeRequest<'_>,
+    request: &UpgradeRequest<'_>,
     profiles: &Profiles,
     format_location: &dyn Fn(YamlRef<'_>) -> String,
     inspect: ResolvedInputCallback<'_>,
@@ -63,12 +64,13 @@ pub(super) fn build_scenario(
     let mut cluster = cluster::read_cluster(objects);
     let lookup = ObjectIndex::new(objects);
     let ConvertedWorkloads { mut apps, services, products, mut general, budgets, webhooks, mut messages, needs_pool } =
-        convert_workloads(objects, &lookup, &mut cluster, plan, profiles, format_location);
-    let runs_on_masters = cluster.control_plane.as_ref().is_some_and(|masters| masters.allocatable.is_some());
-    node_sizing::estimate_node_pools(&mut cluster.pools, &apps, runs_on_masters);
-    cluster::karpenter_settings(&mut cluster.pools, objects);
-    let strategy = upgrade_plan::build_strategy_table(&mut cluster, plan);
-    let version = start_version(&cluster, plan).value;
+        convert_workloads(objects, &lookup, &mut cluster, request, profiles, format_location);
+    let is_schedulable =
+        cluster.control_plane.as_ref().is_some_and(|control_plane| control_plane.allocatable.is_some());
+    node_sizing::estimate_node_pools(&mut cluster.pools, &apps, is_schedulable);
+    cluster::apply_node_pool_settings(&mut cluster.pools, objects);
+    let strategy = upgrade_plan::build_strategy_table(&mut cluster, request);
+    let version = start_version(&cluster, request).value;
     let inventory = NodeInventory::from_cluster(&cluster, &apps, version);
     let quotas = quotas::quota_tables_by_namespace(objects, &apps, &mut general.unsimulated_inputs);
     products.add_initial_leaders(&mut apps, &inventory);
@@ -80,8 +82,8 @@ pub(super) fn build_scenario(
         insert_replicas_key(app);
     }
     messages.extend(no_traffic_warning(&apps));
-    let machines = node_count(&cluster);
-    let cluster_table = build_cluster_table(&cluster, plan, &inventory, general);
+    let node_count = node_count(&cluster);
+    let cluster_table = build_cluster_table(&cluster, request, &inventory, general);
     let mut tables = vec![upgrade_plan::top_level_scenario_table(&cluster), cluster_table];
     tables.extend(
         cluster.pools.iter().map(|pool| build_node_pool_table(pool, &inventory, !cluster.actor_tables.is_empty())),
@@ -96,20 +98,20 @@ pub(super) fn build_scenario(
         shared_pdb_tables: &budgets,
         current_version: version,
     });
-    let (count, workloads) = (apps.len(), workload::summarize_workloads(&apps, &services));
-    let places = apps.iter().map(|app| (app.name.clone(), format_location(app.object.yaml))).collect_vec();
-    let names = apps.iter().map(|app| format!("{}/{}", app.object.namespace, app.object.name)).collect_vec();
+    let (workload_count, workloads) = (apps.len(), workload::summarize_workloads(&apps, &services));
+    let workload_locations = apps.iter().map(|app| (app.name.clone(), format_location(app.object.yaml))).collect_vec();
+    let workload_names = apps.iter().map(|app| format!("{}/{}", app.object.namespace, app.object.name)).collect_vec();
     tables.extend(apps.into_iter().map(|app| app.table));
     tables.extend(budgets.into_iter().chain(quotas.into_iter().map(|(_, table)| table)).chain(webhooks));
     tables.extend(std::mem::take(&mut cluster.actor_tables).into_iter().chain([strategy]));
     ScenarioDraft {
         tables,
         messages,
-        workload_count: count,
-        node_count: machines,
+        workload_count,
+        node_count,
         workloads,
-        workload_locations: places,
-        workload_names: names,
+        workload_locations,
+        workload_names,
         version,
     }
 }
@@ -119,15 +121,13 @@ fn convert_workloads<'p, 'a>(
     objects: &[Object<'a>],
     lookup: &ObjectIndex<'a>,
     cluster: &mut Cluster,
-    plan: &UpgradeRequest<'_>,
+    request: &UpgradeRequest<'_>,
     profiles: &'p Profiles,
     format_location: &dyn Fn(YamlRef<'_>) -> String,
 ) -> ConvertedWorkloads<'p, 'a> {
     let (mut apps, mut messages) = workloads::find_workloads(objects, format_location);
-    let mut general = ScenarioTable {
-        unsupported_fields: std::mem::take(&mut cluster.unsupported_fields),
-        ..ScenarioTable::new("[cluster]")
-    };
+    let mut general = ScenarioTable::new("[cluster]");
+    general.unsupported_fields = std::mem::take(&mut cluster.unsupported_fields);
     general.unsimulated_inputs = custom_resources::unsimulated_operator_reports(objects, &apps);
     let operated = operator_workloads::find_operator_workloads(objects, &apps);
     add_operator_workloads(&mut apps, operated);
@@ -141,24 +141,16 @@ fn convert_workloads<'p, 'a>(
     let mut warn = |at: YamlRef<'_>, text| messages.push(Message::warning(code::DOUBTFUL, format_location(at), text));
     let budgets =
         pdbs::import_pdbs(&mut apps, &products.pdbs_not_managed_by_operator(objects), &mut general, &mut warn);
-    let context = ClientImportContext {
-        objects,
-        object_index: lookup,
-        profiles,
-        cloud: clouds::detect_cloud(lookup, plan.strategy),
-    };
+    let cloud = clouds::detect_cloud(lookup, request.strategy);
+    let context = ClientImportContext { objects, object_index: lookup, profiles, cloud };
     let mut needs_pool = clients::import_clients_and_balancers(&mut apps, &services, &context, &mut general);
-    let facts = plan.facts.map(|facts| UserOverridesByWorkload::new(facts, &apps, &mut messages));
+    let facts = request.facts.map(|facts| UserOverridesByWorkload::new(facts, &apps, &mut messages));
     needs_pool |= facts.as_ref().is_some_and(|facts| facts.apply_client_overrides(&mut apps, &mut messages));
     fields::report_unsupported_fields(objects, &mut apps, &services, &mut general);
     apps.iter_mut().for_each(probes::import_probe_settings);
     role_evidence::add_inferred_workload_roles(&mut apps, &services, lookup);
-    let context = TerminationContext {
-        object_index: lookup,
-        profiles,
-        version: start_version(cluster, plan).value,
-        format_location,
-    };
+    let version = start_version(cluster, request).value;
+    let context = TerminationContext { object_index: lookup, profiles, version, format_location };
     messages.extend(termination::import_pod_termination(&mut apps, &services, &context));
     products.add_replication_settings(&mut apps);
     facts.iter().for_each(|facts| facts.apply_start_and_stop_overrides(&mut apps, &mut messages));
@@ -169,7 +161,7 @@ fn convert_workloads<'p, 'a>(
 
 fn node_count(cluster: &Cluster) -> u32 {
     let workers = cluster.pools.iter().filter_map(|pool| Some(pool.count.as_ref()?.value)).sum::<u32>();
-    workers + cluster.control_plane.as_ref().map_or(0, |masters| masters.count.value)
+    workers + cluster.control_plane.as_ref().map_or(0, |control_plane| control_plane.count.value)
 }
 
 /// Adds the scenario settings that each workload determines on its own, such as its requests and rollout strategy.
@@ -195,22 +187,18 @@ fn no_traffic_warning(apps: &[App<'_>]) -> Option<Message> {
 
 /// Appends the workloads that stand for operators' custom resources, and gives each a unique name.
 fn add_operator_workloads<'a>(apps: &mut Vec<App<'a>>, operator_workloads: Vec<App<'a>>) {
-    let mut names = super::output::naming::UniqueNameAllocator::with_reserved(
-        &apps.iter().map(|app| app.name.as_str()).collect_vec(),
-    );
+    let mut names = UniqueNameAllocator::with_reserved(&apps.iter().map(|app| app.name.as_str()).collect_vec());
     for mut app in operator_workloads {
-        let kind = format!("{}-{}", app.object.kind_name.to_lowercase(), app.object.name);
-        app.name = names.allocate_first_unused(&[&kind]);
-        app.table = ScenarioTable::new(format!("[app.{}]", app.name));
-        app.table.object = Some(format!("{} {}/{}", app.object.kind_name, app.object.namespace, app.object.name));
+        let name = format!("{}-{}", app.object.kind_name.to_lowercase(), app.object.name);
+        app.set_name(names.allocate_first_unused(&[&name]));
         apps.push(app);
     }
 }
 
 fn write_workload_kind(app: &mut App<'_>) {
     if app.workload_kind != WorkloadKind::Deployment {
-        let spot = app.object.yaml.get("kind").unwrap_or(app.object.yaml).location();
-        app.table.add_from_input("kind", toml_string(app.workload_kind.as_str()), spot);
+        let location = app.object.yaml.get("kind").unwrap_or(app.object.yaml).location();
+        app.table.add_from_input("kind", toml_string(app.workload_kind.as_str()), location);
     }
 }
 
@@ -233,28 +221,23 @@ fn build_cluster_table(
 ) -> ScenarioTable {
     upgrade_plan::add_version_keys(&mut table, cluster, request);
     match &cluster.control_plane {
-        Some(masters) => {
-            table.add_sourced_number(
-                "control_plane.replicas",
-                &Sourced { value: masters.count.value.clamp(1, 9), origin: masters.count.origin.clone() },
-            );
-            if let Some(zones) = &masters.zone_count {
-                table.add_sourced_number(
-                    "control_plane.zones",
-                    &Sourced { value: zones.value.clamp(1, 9), origin: zones.origin.clone() },
-                );
+        Some(control_plane) => {
+            let counts = [("replicas", Some(&control_plane.count)), ("zones", control_plane.zone_count.as_ref())];
+            for (key, number) in counts {
+                if let Some(Sourced { value, origin }) = number {
+                    table.add_line(&format!("control_plane.{key}"), (*value).clamp(1, 9), origin.clone());
+                }
             }
-            if let Some(size) = &masters.allocatable {
+            if let Some(size) = &control_plane.allocatable {
                 table.add_from_input("control_plane.schedulable", true, size.location);
                 table.add_sourced_number("control_plane.cpu", &size.millicores);
                 table.add_sourced_number("control_plane.memory", &size.memory_mib);
             }
         }
-        None => table.add_assumed(
-            "control_plane.replicas",
-            3,
-            "managed control plane (no control-plane nodes found in the input)",
-        ),
+        None => {
+            let reason = "managed control plane (no control-plane nodes found in the input)";
+            table.add_assumed("control_plane.replicas", 3, reason);
+        }
     }
     inventory.write_control_plane_node_info(cluster, &mut table);
     table.add_assumed("allow_pending_pods", true, "a pod that fits on no node stays Pending, as in Kubernetes");
@@ -264,11 +247,8 @@ fn build_cluster_table(
 
 fn build_node_pool_table(pool: &NodePool, inventory: &NodeInventory, has_autoscaler: bool) -> ScenarioTable {
     let mut table = ScenarioTable::new("[[node_pool]]");
-    table.add_line(
-        "name",
-        toml_string(&pool.name),
-        pool.defined_at.map_or_else(|| Origin::assumed("no node pool found in the input"), Origin::Taken),
-    );
+    let origin = pool.defined_at.map_or_else(|| Origin::assumed("no node pool found in the input"), Origin::Taken);
+    table.add_line("name", toml_string(&pool.name), origin);
     let rows = [
         ("count", &pool.count),
         ("zones", &pool.zone_count),
@@ -281,13 +261,13 @@ fn build_node_pool_table(pool: &NodePool, inventory: &NodeInventory, has_autosca
             table.add_sourced_number(key, known);
         }
     }
-    if let Some((least, most, spot)) = pool.autoscaling_range.filter(|_| has_autoscaler) {
-        table.add_from_input("min_size", least, spot);
-        table.add_from_input("max_size", most, spot);
+    if let Some((min, max, location)) = pool.autoscaling_range.filter(|_| has_autoscaler) {
+        table.add_from_input("min_size", min, location);
+        table.add_from_input("max_size", max, location);
     }
     inventory.add_pool_labels_taints_and_nodes(pool, &mut table);
-    if let Some(spot) = pool.lb_exclusion_location {
-        table.add_from_input("in_load_balancer", false, spot);
+    if let Some(location) = pool.lb_exclusion_location {
+        table.add_from_input("in_load_balancer", false, location);
     }
     table.lines.extend(pool.lines.iter().cloned());
     table.unsupported_fields.clone_from(&pool.unsupported_fields);

@@ -56,6 +56,8 @@ pub use syntax::sniff::{is_manifests, names_a_kind};
 pub use syntax::yaml::{MAX_ALIAS_COPIES, MAX_ALIAS_COPIES as MAX_COPIED, MAX_DEPTH, MAX_DOCUMENTS, MAX_WIDTH};
 pub use workload::Workload;
 
+use apps::operator_workloads::is_operator_workload;
+use objects::kinds::Kind;
 use sources::read::filtered_sorted_objects;
 use syntax::tree::YamlRef;
 
@@ -93,10 +95,10 @@ fn import_with_inspector(
     options: &Options,
     inspect: patch::ResolvedInputCallback<'_>,
 ) -> Result<Imported, UnusableInput> {
-    let plan = upgrade_plan::parse_upgrade_options(options.to.as_deref(), options.strategy.as_deref());
-    let mut plan = plan.map_err(|message| UnusableInput { messages: vec![message] })?;
-    plan.server_version = files.live_cluster.as_ref().map(|live| live.server_version);
-    plan.facts = Some(&files.facts);
+    let request = upgrade_plan::parse_upgrade_options(options.to.as_deref(), options.strategy.as_deref());
+    let mut request = request.map_err(|message| UnusableInput { messages: vec![message] })?;
+    request.server_version = files.live_cluster.as_ref().map(|live| live.server_version);
+    request.facts = Some(&files.facts);
     let mut objects = filtered_sorted_objects(files, &options.wanted);
     let mut messages = files.messages.clone();
     messages.extend(checks::damaged_objects::remove_incomplete_objects(&mut objects, files));
@@ -114,50 +116,36 @@ fn import_with_inspector(
     let created = files.profiles.generate_operator_objects(&mut objects);
     let (given, objects) = (&objects, profiles::merge_operator_objects(&objects, &created));
     check_workload_count_limit(&objects)?;
-    if !objects
-        .iter()
-        .any(|object| object.kind.defines_pods_or_nodes() || apps::operator_workloads::is_operator_workload(object))
-    {
+    if !objects.iter().any(|object| object.kind.defines_pods_or_nodes() || is_operator_workload(object)) {
         messages.push(no_objects_error(&messages, !objects.is_empty()));
         return Err(UnusableInput { messages });
     }
     let place = |at: YamlRef<'_>| at.location().format(&files.file_names);
-    let mut composed = compose::build_scenario(
-        &objects::merge_with_generated_objects(&objects, generated),
-        &plan,
-        &files.profiles,
-        &place,
-        inspect,
-    );
-    messages.extend(checks::lints::lint_objects(given, &files.file_names, composed.version));
+    let all_objects = objects::merge_with_generated_objects(&objects, generated);
+    let mut draft = compose::build_scenario(&all_objects, &request, &files.profiles, &place, inspect);
+    messages.extend(checks::lints::lint_objects(given, &files.file_names, draft.version));
     checks::lints::warn_if_no_workloads(&objects, &mut messages);
     if files.live_cluster.is_none() {
         messages.extend(checks::incomplete_dump::missing_kind_warnings(given));
     }
-    messages.extend(composed.messages.iter().cloned());
-    let gaps =
-        output::gaps::collect_unsimulated_inputs(&messages, &composed.tables, &files.file_names, &options.wanted);
-    if let Some(head) = composed.tables.first_mut() {
-        messages.extend(files.facts.add_accepted_issue_ids(head, &gaps, &composed.workload_names));
+    messages.extend(draft.messages.iter().cloned());
+    let gaps = output::gaps::collect_unsimulated_inputs(&messages, &draft.tables, &files.file_names, &options.wanted);
+    if let Some(head) = draft.tables.first_mut() {
+        messages.extend(files.facts.add_accepted_issue_ids(head, &gaps, &draft.workload_names));
     }
-    composed.tables.extend(files.facts.objective_toml_table());
+    draft.tables.extend(files.facts.objective_toml_table());
     // The report shows only the first few warnings, so those about unused user-supplied facts and profiles go first.
     messages.dyn_sort_by_key(|message| ![code::UNUSED_FACT, code::UNUSED_PROFILE].contains(&message.code));
     if messages.iter().any(|message| message.is_error) {
         return Err(UnusableInput { messages });
     }
-    Ok(summary::build_import_result(
-        files,
-        given,
-        composed,
-        message::merge_messages_except_unrendered_input(messages),
-        gaps,
-    ))
+    let messages = message::merge_messages_except_unrendered_input(messages);
+    Ok(summary::build_import_result(files, given, draft, messages, gaps))
 }
 
 /// Rejects input with more workloads than a scenario may have, before the expensive steps run.
 fn check_workload_count_limit(objects: &[objects::Object<'_>]) -> Result<(), UnusableInput> {
-    let kinds = [objects::kinds::Kind::Deployment, objects::kinds::Kind::StatefulSet, objects::kinds::Kind::DaemonSet];
+    let kinds = [Kind::Deployment, Kind::StatefulSet, Kind::DaemonSet];
     let workloads = objects.iter().filter(|object| kinds.contains(&object.kind)).count();
     if workloads <= MAX_WORKLOADS_PER_SPEC {
         return Ok(());
@@ -169,11 +157,8 @@ fn check_workload_count_limit(objects: &[objects::Object<'_>]) -> Result<(), Unu
 
 fn no_objects_error(earlier_messages: &[Message], has_other_objects: bool) -> Message {
     if earlier_messages.iter().any(|message| message.code == code::NOT_RENDERED) {
-        return Message::error(
-            code::NO_OBJECT,
-            "",
-            "the input contains no rendered manifests; render them first with the command shown above",
-        );
+        let text = "the input contains no rendered manifests; render them first with the command shown above";
+        return Message::error(code::NO_OBJECT, "", text);
     }
     if earlier_messages.iter().any(|message| message.code == code::DENIED) {
         return Message::error(code::NO_OBJECT, "", "no workloads or Nodes could be read from the cluster")

@@ -15,6 +15,7 @@ use super::output::toml_output::render_scenario;
 use super::sources::files::{InputFiles, SkippedFile};
 use super::workload::Workload;
 use crate::base::Collect;
+use crate::config::escaped;
 
 /// The number of values in an imported scenario, by origin.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -77,6 +78,7 @@ pub(super) fn build_import_result(
             }
         }
     }
+    let kind_counts = kinds.into_iter().map(|((kind, word), count)| (word.to_owned(), count, kind));
     Imported {
         scenario: render_scenario(&draft.tables, &files.file_names)
             + &gaps::render_unsimulated_input_toml(&gaps)
@@ -88,10 +90,7 @@ pub(super) fn build_import_result(
         objects: objects.len(),
         workloads: draft.workloads,
         places: draft.workload_locations,
-        object_counts_by_kind: kinds
-            .into_iter()
-            .map(|((kind, word), count)| (word.to_owned(), count, kind))
-            .collect_vec(),
+        object_counts_by_kind: kind_counts.collect_vec(),
         tables: draft.tables,
         file_names: files.file_names.clone(),
         skipped: files.skipped.clone(),
@@ -120,7 +119,7 @@ impl Imported {
         };
         let facts = match self.facts_file.as_str() {
             "" => String::new(),
-            file => format!("; facts from {}", crate::config::escaped(file)),
+            file => format!("; facts from {}", escaped(file)),
         };
         format!(
             "{} as {} on {}: {} read, {guessed} assumed, {lost} not simulated{gaps}{skipped}{facts}",
@@ -136,11 +135,7 @@ impl Imported {
         let widest = self.object_counts_by_kind.iter().map(|(word, ..)| word.len()).max().unwrap_or_default().min(40);
         let mut text = String::new();
         for (word, count, kind) in &self.object_counts_by_kind {
-            text.push_str(&format!(
-                "{count:>6}  {:<widest$}  {}\n",
-                crate::config::escaped(word),
-                kind.describe_how_imported()
-            ));
+            text.push_str(&format!("{count:>6}  {:<widest$}  {}\n", escaped(word), kind.describe_how_imported()));
         }
         let mut reasons: BTreeMap<&str, usize> = BTreeMap::new();
         self.skipped.iter().for_each(|file| *reasons.entry(file.reason).or_default() += 1);
@@ -162,7 +157,7 @@ impl Imported {
         for table in &self.tables {
             for row in &table.lines {
                 let (origin, detail) = match &row.origin {
-                    Origin::Taken(spot) => ("taken", spot.format(&self.file_names)),
+                    Origin::Taken(location) => ("taken", location.format(&self.file_names)),
                     Origin::Guessed(reason) => ("guessed", reason.clone()),
                     Origin::Asked(option) => ("asked", (*option).to_owned()),
                 };

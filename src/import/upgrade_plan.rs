@@ -53,10 +53,10 @@ pub(super) fn top_level_scenario_table(cluster: &Cluster) -> ScenarioTable {
 
 pub(super) fn start_version(cluster: &Cluster, request: &UpgradeRequest<'_>) -> Sourced<Version> {
     // If the control plane is already at the target, the rest of the upgrade starts from the version of the nodes.
-    let is_start = |server: &ServerVersion| {
+    let is_start_version = |server: &ServerVersion| {
         cluster.version.is_none() || request.target_version.is_none_or(|to| server.version < to)
     };
-    if let Some(server) = request.server_version.filter(is_start) {
+    if let Some(server) = request.server_version.filter(is_start_version) {
         return Sourced::from_input(server.version, server.location);
     }
     match (&cluster.version, request.target_version) {

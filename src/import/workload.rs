@@ -2,7 +2,7 @@
 
 use super::apps::lifecycle::hooks;
 use super::apps::lifecycle::termination::serving_containers;
-use super::apps::network::services::Service;
+use super::apps::network::services::{Service, client_ports_by_workload};
 use super::apps::{App, WorkloadKind};
 use crate::base::Collect;
 
@@ -33,10 +33,7 @@ pub struct Workload {
 
 /// Describes each Deployment, StatefulSet and DaemonSet whose pod template is in the input.
 pub(super) fn summarize_workloads(apps: &[App<'_>], services: &[Service<'_>]) -> Vec<Workload> {
-    let mut ports: Vec<Vec<&str>> = vec![Vec::new(); apps.len()];
-    for service in services {
-        service.apps.iter().for_each(|index| ports[*index].extend(&service.client_ports));
-    }
+    let ports = client_ports_by_workload(services, apps.len());
     apps.iter().zip(&ports).filter_map(|(app, ports)| summarize_workload(app, ports)).collect_vec()
 }
 

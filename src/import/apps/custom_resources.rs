@@ -38,12 +38,8 @@ pub(crate) fn unsimulated_operator_reports(objects: &[Object<'_>], apps: &[App<'
     let is_unknown = |it: &&Object<'_>| {
         it.kind == Kind::Other && !NODE_MACHINE_API_GROUPS.iter().any(|group| it.api_version.contains(group))
     };
-    objects
-        .iter()
-        .filter(is_unknown)
-        .filter(|object| !owners.contains(&OwnerReferenceKey::from_object(object)))
-        .filter_map(gap)
-        .collect_vec()
+    let owns_nothing = |object: &&Object<'_>| !owners.contains(&OwnerReferenceKey::from_object(object));
+    objects.iter().filter(is_unknown).filter(owns_nothing).filter_map(gap).collect_vec()
 }
 
 /// Whether the object is a Flagger Canary. Flagger scales its target to zero, and creates its own Deployment and
@@ -81,21 +77,15 @@ struct OwnerReferenceKey<'a> {
 
 impl<'a> OwnerReferenceKey<'a> {
     fn from_object(object: &Object<'a>) -> OwnerReferenceKey<'a> {
-        OwnerReferenceKey {
-            kind: object.kind_name,
-            namespace: object.yaml.text_at("metadata.namespace"),
-            name: object.name,
-        }
+        let namespace = object.yaml.text_at("metadata.namespace");
+        OwnerReferenceKey { kind: object.kind_name, namespace, name: object.name }
     }
 }
 
 /// The objects that own an imported workload or its pods, directly or through other custom resources.
 fn workload_owners<'a>(objects: &[Object<'a>], apps: &[App<'a>]) -> BTreeSet<OwnerReferenceKey<'a>> {
-    let custom = objects
-        .iter()
-        .filter(|it| it.kind == Kind::Other)
-        .map(|it| (OwnerReferenceKey::from_object(it), it.yaml))
-        .collect_map();
+    let custom = objects.iter().filter(|it| it.kind == Kind::Other);
+    let custom = custom.map(|it| (OwnerReferenceKey::from_object(it), it.yaml)).collect_map();
     let imported = apps.iter().filter(|app| app.object.kind != Kind::Other);
     let mut pending =
         imported.flat_map(|app| app.pods.first().into_iter().chain([&app.object])).map(|it| it.yaml).collect_vec();

@@ -12,18 +12,19 @@ const SAFE_TO_EVICT_ANNOTATION: &str = "cluster-autoscaler.kubernetes.io/safe-to
 /// Sets `do_not_disrupt` and `safe_to_evict`. An annotation on one live pod counts for all pods of its workload.
 pub(crate) fn import_eviction_annotations(app: &mut App<'_>) {
     // Karpenter ignores any `do-not-disrupt` value other than "true" or a positive duration.
-    let protection = |at: YamlRef<'_>| match at.text()? {
+    let valid_value = |at: YamlRef<'_>| match at.text()? {
         "true" => Some(("true".to_owned(), at.location())),
         text => span(text).ok().filter(|span| !span.is_zero()).map(|_| (toml_string(text), at.location())),
     };
-    if let Some((value, spot)) = pod_annotation_values(app, DO_NOT_DISRUPT_ANNOTATION).into_iter().find_map(protection)
+    if let Some((value, location)) =
+        pod_annotation_values(app, DO_NOT_DISRUPT_ANNOTATION).into_iter().find_map(valid_value)
     {
-        app.table.add_from_input("do_not_disrupt", value, spot);
+        app.table.add_from_input("do_not_disrupt", value, location);
     }
     let given = pod_annotation_values(app, SAFE_TO_EVICT_ANNOTATION);
     let with = |value: &'static str| given.iter().find(|at| at.text() == Some(value)).map(|at| (value, at.location()));
-    if let Some((value, spot)) = with("false").or_else(|| with("true")) {
-        app.table.add_from_input("safe_to_evict", value, spot);
+    if let Some((value, location)) = with("false").or_else(|| with("true")) {
+        app.table.add_from_input("safe_to_evict", value, location);
     }
 }
 

@@ -62,11 +62,33 @@ pub(super) struct App<'a> {
 }
 
 impl<'a> App<'a> {
+    /// Creates a workload without a name, labels or pods.
+    fn new(object: Object<'a>, workload_kind: WorkloadKind, pod_spec: YamlRef<'a>, replicas: Sourced<u32>) -> App<'a> {
+        let (name, table) = (String::new(), ScenarioTable::default());
+        App { name, object, workload_kind, pod_spec, labels: Vec::new(), replicas, pdb: None, pods: Vec::new(), table }
+    }
+
+    /// Names the workload, and starts its `[app.NAME]` table.
+    pub(super) fn set_name(&mut self, name: String) {
+        self.table = ScenarioTable::new(format!("[app.{name}]"));
+        self.table.object = Some(self.kind_and_namespaced_name());
+        self.name = name;
+    }
+
+    /// Formats the workload as `KIND NAMESPACE/NAME`.
+    pub(super) fn kind_and_namespaced_name(&self) -> String {
+        format!("{} {}/{}", self.object.kind_name, self.object.namespace, self.object.name)
+    }
+
+    fn pod_label(&self, key: &str) -> Option<&'a str> {
+        self.labels.iter().find(|(name, _)| *name == key).map(|(_, value)| *value)
+    }
+
     /// Iterates over the regular containers and native sidecars, but not the other init containers.
     pub(super) fn containers(&self) -> impl Iterator<Item = YamlRef<'a>> + Clone + use<'a> {
         // Since Kubernetes 1.29, an init container with `restartPolicy: Always` runs alongside the regular containers.
-        let sidecar = |at: &YamlRef<'a>| at.text_at("restartPolicy") == Some("Always");
-        self.pod_spec.items_at("containers").chain(self.pod_spec.items_at("initContainers").filter(sidecar))
+        let is_native_sidecar = |at: &YamlRef<'a>| at.text_at("restartPolicy") == Some("Always");
+        self.pod_spec.items_at("containers").chain(self.pod_spec.items_at("initContainers").filter(is_native_sidecar))
     }
 
     /// Which of the workload's pods a selector in `namespace` matches. Live pods can have labels that their template

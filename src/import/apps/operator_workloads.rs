@@ -6,7 +6,7 @@ use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
-use crate::import::output::tables::{ScenarioTable, Sourced};
+use crate::import::output::tables::Sourced;
 
 /// The custom resource fields that operators use for the pod count.
 const OPERATOR_POD_COUNT_PATHS: [&str; 5] =
@@ -39,7 +39,7 @@ pub(crate) fn is_operator_workload(object: &Object<'_>) -> bool {
 
 fn declared_pod_count(object: &Object<'_>) -> Option<Sourced<u32>> {
     let counts = OPERATOR_POD_COUNT_PATHS.iter().filter_map(|path| object.yaml.get(path));
-    counts.filter_map(|at| Some(Sourced::from_input(u32::try_from(at.as_int()?).ok()?, at.location()))).next()
+    counts.filter_map(|at| Some(Sourced::from_input(at.as_u32()?, at.location()))).next()
 }
 
 /// Creates a workload for each custom resource that declares pods but owns no live pod or workload in the input.
@@ -54,18 +54,7 @@ pub(crate) fn find_operator_workloads<'a>(objects: &[Object<'a>], apps: &[App<'a
         apps.iter().any(|app| owned(app) || app.object.kind_name == object.kind_name && of_it(app))
     };
     let app = |object: &Object<'a>| {
-        let (name, labels, table) = (String::new(), Vec::new(), ScenarioTable::default());
-        Some(App {
-            name,
-            object: *object,
-            workload_kind: WorkloadKind::StatefulSet,
-            pod_spec: object.yaml.field("spec")?,
-            labels,
-            replicas: declared_pod_count(object)?,
-            pdb: None,
-            pods: Vec::new(),
-            table,
-        })
+        Some(App::new(*object, WorkloadKind::StatefulSet, object.yaml.field("spec")?, declared_pod_count(object)?))
     };
     objects.iter().filter(|object| is_operator_workload(object) && !is_run(object)).filter_map(app).collect_vec()
 }

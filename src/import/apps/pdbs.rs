@@ -7,7 +7,7 @@ use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
-use crate::import::output::gaps::{Gap, UnsimulatedKind};
+use crate::import::output::gaps::Gap;
 use crate::import::output::naming::UniqueNameAllocator;
 use crate::import::output::tables::{Origin, ScenarioTable, toml_int_or_percent, toml_string};
 use crate::import::syntax::tree::YamlRef;
@@ -36,11 +36,8 @@ impl PdbLimit {
             // The API server accepts a PDB with neither `minAvailable` nor `maxUnavailable`, and then allows no
             // disruptions. Measured on Kubernetes 1.34.3.
             (None, None) => {
-                return Ok(PdbLimit {
-                    key: MAX_UNAVAILABLE_KEY,
-                    value: "0".to_owned(),
-                    origin: Origin::Taken(pdb.yaml.location()),
-                });
+                let origin = Origin::Taken(pdb.yaml.location());
+                return Ok(PdbLimit { key: MAX_UNAVAILABLE_KEY, value: "0".to_owned(), origin });
             }
         };
         let value = toml_int_or_percent(at).ok_or("has no valid minAvailable or maxUnavailable")?;
@@ -103,7 +100,7 @@ fn pdb_missing_namespace_report(pdb: &Object<'_>, apps: &[App<'_>]) -> Option<Ga
         pdb.display_name(),
         app.object.display_name()
     );
-    Some(Gap::for_object(UnsimulatedKind::Field("namespace"), pdb, message, "set `metadata.namespace` on both objects"))
+    Some(Gap::for_field("namespace", pdb, message, "set `metadata.namespace` on both objects"))
 }
 
 /// Returns the limit to simulate for a PodDisruptionBudget, or the reason why it cannot be simulated.
@@ -113,12 +110,7 @@ fn pdb_limit_to_simulate(
     apps: &[App<'_>],
 ) -> Result<PdbLimit, Gap> {
     let gap = |field, problem: &str, fix| {
-        Gap::for_object(
-            UnsimulatedKind::Field(field),
-            pdb,
-            format!("{} is not simulated: it {problem}", pdb.display_name()),
-            fix,
-        )
+        Gap::for_field(field, pdb, format!("{} is not simulated: it {problem}", pdb.display_name()), fix)
     };
     let rule = PdbLimit::from_pdb(pdb)
         .map_err(|problem| gap("minAvailable", problem, "set exactly one of minAvailable and maxUnavailable"))?;
@@ -148,7 +140,7 @@ pub(crate) fn import_pdbs<'a>(
     let (mut tables, labels) = (Vec::new(), WorkloadLabelIndex::new(apps));
     let mut names = UniqueNameAllocator::with_reserved(&apps.iter().map(|app| app.name.as_str()).collect_vec());
     for budget in objects.iter().filter(|object| object.kind == Kind::Pdb) {
-        let (chosen, spot) = (workloads_selected_by_pdb(budget, apps, &labels), budget.yaml.location());
+        let (chosen, location) = (workloads_selected_by_pdb(budget, apps, &labels), budget.yaml.location());
         if chosen.is_empty() {
             if let Some(gap) = pdb_missing_namespace_report(budget, apps) {
                 cluster.unsimulated_inputs.push(gap);
@@ -158,7 +150,7 @@ pub(crate) fn import_pdbs<'a>(
                 None => "has no selector, so it protects no pods",
                 Some(_) => "selects no pods in the input; correct its selector, or include its workload",
             };
-            cluster.add_unsupported_field("PodDisruptionBudget", format!("`{}` {problem}", budget.name), spot);
+            cluster.add_unsupported_field("PodDisruptionBudget", format!("`{}` {problem}", budget.name), location);
             warn(budget.yaml, format!("{} {problem}", budget.display_name()));
             continue;
         }
@@ -179,15 +171,12 @@ pub(crate) fn import_pdbs<'a>(
             several => {
                 let mut table = ScenarioTable::new("[[budget]]");
                 let list = several.iter().map(|(index, _)| toml_string(&apps[*index].name)).collect_vec();
-                table.add_from_input(
-                    "name",
-                    toml_string(&names.allocate_first_unused(&[budget.name, &format!("{}-budget", budget.name)])),
-                    spot,
-                );
-                table.add_from_input("apps", format!("[{}]", list.join(", ")), spot);
+                let name = names.allocate_first_unused(&[budget.name, &format!("{}-budget", budget.name)]);
+                table.add_from_input("name", toml_string(&name), location);
+                table.add_from_input("apps", format!("[{}]", list.join(", ")), location);
                 table.add_line(key, value, origin);
                 if let Some(policy) = policy {
-                    table.add_from_input("unhealthy_pod_eviction", toml_string(policy), spot);
+                    table.add_from_input("unhealthy_pod_eviction", toml_string(policy), location);
                 }
                 tables.push(table);
             }
@@ -200,12 +189,12 @@ pub(crate) fn import_pdbs<'a>(
 pub(super) fn pdb_keeps_a_pod_ready(app: &App<'_>) -> bool {
     let replicas = u64::from(app.replicas.value);
     // Kubernetes' disruption controller rounds a PodDisruptionBudget's percentage up to whole pods.
-    let pods = |at: YamlRef<'_>| match at.text()?.strip_suffix('%') {
+    let pod_count = |at: YamlRef<'_>| match at.text()?.strip_suffix('%') {
         Some(percent) => Some((percent.parse::<u64>().ok()? * replicas).div_ceil(100)),
         None => u64::try_from(at.as_int()?).ok(),
     };
     let keeps = |budget: Object<'_>| {
-        let bound = |path| budget.yaml.get(path).and_then(pods);
+        let bound = |path| budget.yaml.get(path).and_then(pod_count);
         bound("spec.minAvailable") > Some(0) || bound("spec.maxUnavailable").is_some_and(|most| most < replicas)
     };
     replicas > 1 && app.pdb.is_some_and(keeps)

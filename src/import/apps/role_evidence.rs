@@ -257,11 +257,7 @@ fn leader_election_enabled(app: &App<'_>) -> Option<bool> {
 /// The words of the containers' commands, and their environment variables as `NAME=VALUE`.
 fn args_and_env<'a>(app: &App<'a>) -> impl Iterator<Item = String> + use<'a> {
     app.containers().flat_map(|container| {
-        let words = container
-            .items_at("command")
-            .chain(container.items_at("args"))
-            .filter_map(YamlRef::text)
-            .map(str::to_owned);
+        let words = container.command_and_args().filter_map(YamlRef::text).map(str::to_owned);
         let assignment = |at: YamlRef<'_>| Some(format!("{}={}", at.text_at("name")?, at.text_at("value")?));
         words.chain(container.items_at("env").filter_map(assignment))
     })

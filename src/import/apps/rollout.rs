@@ -47,11 +47,11 @@ pub(crate) fn import_rollout_strategy(app: &mut App<'_>) {
         WorkloadKind::Job | WorkloadKind::Pod => return,
     }
     // Skip a `minReadySeconds` of 0: it is the default, and live objects include it explicitly.
-    let ready = at("minReadySeconds").filter(|at| at.as_int() != Some(0));
-    add("min_ready", time(ready), ready);
-    if let Some((_, spot)) = parts.first() {
+    let min_ready = at("minReadySeconds").filter(|at| at.as_int() != Some(0));
+    add("min_ready", time(min_ready), min_ready);
+    if let Some((_, location)) = parts.first() {
         let all = parts.iter().map(|(part, _)| part.as_str()).collect_vec();
-        app.table.add_from_input("rollout", format!("{{ {} }}", all.join(", ")), *spot);
+        app.table.add_from_input("rollout", format!("{{ {} }}", all.join(", ")), *location);
     }
     if let Some(parallel) = at("podManagementPolicy")
         .filter(|at| at.text() == Some("Parallel") && app.workload_kind == WorkloadKind::StatefulSet)

@@ -48,11 +48,7 @@ pub(crate) fn apply_autoscalers(
             None => Err(format!("the scale target of `{}` is not in the input", scaler.name)),
         };
         if let Err(reason) = simulated {
-            unsupported.push(UnsupportedField {
-                field: scaler.kind_name.to_owned(),
-                reason,
-                location: scaler.yaml.location(),
-            });
+            unsupported.push(UnsupportedField::new(scaler.kind_name, reason, scaler.yaml.location()));
         }
     }
 }
@@ -60,23 +56,23 @@ pub(crate) fn apply_autoscalers(
 fn is_scale_target(scaler: &Object<'_>, app: &App<'_>) -> bool {
     let target = |field| scaler.yaml.get("spec.scaleTargetRef")?.text_at(field);
     // Skip the kind check for a workload known only from its pods: only the kind of their direct owner is known.
-    let has_kind = app.object.kind == Kind::Pod || target("kind").unwrap_or("Deployment") == app.object.kind_name;
-    app.object.namespace == scaler.namespace && target("name") == Some(app.object.name) && has_kind
+    let is_same_kind = app.object.kind == Kind::Pod || target("kind").unwrap_or("Deployment") == app.object.kind_name;
+    app.object.namespace == scaler.namespace && target("name") == Some(app.object.name) && is_same_kind
 }
 
 /// Applies an autoscaler to its workload. The error says why later scaling is not simulated.
 fn apply_autoscaler(app: &mut App<'_>, scaler: &Object<'_>, metrics_server_name: Option<&str>) -> Result<(), String> {
     let (name, is_keda) = (scaler.name, scaler.kind == Kind::ScaledObject);
-    let count = |path: &str| scaler.yaml.u64_at(path).and_then(|count| u32::try_from(count).ok());
-    let (least, most) = match is_keda {
+    let count = |path: &str| scaler.yaml.get(path).and_then(YamlRef::as_u32);
+    let (min_path, max_path) = match is_keda {
         true => ("spec.minReplicaCount", "spec.maxReplicaCount"),
         false => ("spec.minReplicas", "spec.maxReplicas"),
     };
     // Simulate at least one replica: a workload that can scale to zero has one as soon as it has work.
-    let min = count(least).unwrap_or(1).max(1);
-    let max = count(most).unwrap_or(KEDA_DEFAULT_MAX_REPLICAS).max(min);
-    let at_min = Sourced::from_input(min, scaler.yaml.get(least).unwrap_or(scaler.yaml).location());
-    let is_live = app.object.yaml.get("metadata.uid").is_some() || app.object.yaml.get("status.replicas").is_some();
+    let min = count(min_path).unwrap_or(1).max(1);
+    let max = count(max_path).unwrap_or(KEDA_DEFAULT_MAX_REPLICAS).max(min);
+    let at_min = Sourced::from_input(min, scaler.yaml.get(min_path).unwrap_or(scaler.yaml).location());
+    let is_live = app.object.is_exported_from_cluster() || app.object.yaml.get("status.replicas").is_some();
     let target = cpu_and_rps_targets(scaler);
     let has_no_cpu = app.table.lines.iter().any(|row| row.key == "cpu" && row.value == "0");
     let lacks_requests = has_no_cpu && target.as_ref().is_some_and(|(_, rate)| rate.is_none());
@@ -95,7 +91,7 @@ fn apply_autoscaler(app: &mut App<'_>, scaler: &Object<'_>, metrics_server_name:
         }
     } else if app.object.kind != Kind::Pod && app.object.yaml.get("spec.replicas").is_none() {
         let status = app.object.yaml.get("status.replicas");
-        let current = status.and_then(|at| Some(Sourced::from_input(u32::try_from(at.as_int()?).ok()?, at.location())));
+        let current = status.and_then(|at| Some(Sourced::from_input(at.as_u32()?, at.location())));
         app.replicas = current.filter(|count| count.value >= min).unwrap_or(at_min);
     } else if app.object.kind != Kind::Pod && app.replicas.value < min {
         // The autoscaler's minimum was just raised above the live replica count, and the autoscaler enforces it at its
@@ -116,11 +112,8 @@ fn apply_autoscaler(app: &mut App<'_>, scaler: &Object<'_>, metrics_server_name:
     if !app.table.has_key("hpa") {
         let by = rate.map_or(format!("target_cpu = {cpu}"), |rate| format!("target = {rate}"));
         let served = metrics_server_name.map_or(String::new(), |name| format!(", metrics = {}", toml_string(name)));
-        app.table.add_from_input(
-            "hpa",
-            format!("{{ min = {min}, max = {max}, {by}{served} }}"),
-            scaler.yaml.location(),
-        );
+        let hpa = format!("{{ min = {min}, max = {max}, {by}{served} }}");
+        app.table.add_from_input("hpa", hpa, scaler.yaml.location());
     }
     Ok(())
 }

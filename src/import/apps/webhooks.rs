@@ -38,16 +38,14 @@ pub(crate) fn build_webhook_tables(
         let mutating = object.kind_name.starts_with("Mutating");
         for webhook in object.yaml.items_at("webhooks") {
             let name = webhook.text_at("name").unwrap_or(object.name);
-            let mut lose = |reason: &str| {
+            let mut report_unsupported = |reason: &str| {
                 let reason = format!("`{name}`: {reason}");
-                unsupported.push(UnsupportedField {
-                    field: "webhook".to_owned(),
-                    reason,
-                    location: webhook.location(),
-                });
+                unsupported.push(UnsupportedField::new("webhook", reason, webhook.location()));
             };
             if webhook.items_at("rules").next().is_none() {
-                lose("the webhook's rules are added at run time; export the object from the live cluster");
+                report_unsupported(
+                    "the webhook's rules are added at run time; export the object from the live cluster",
+                );
                 continue;
             }
             let rules = intercepted_api_operations(webhook, objects);
@@ -60,22 +58,16 @@ pub(crate) fn build_webhook_tables(
                 Some(found.object.name) == service && found.object.namespace == namespace.unwrap_or("default")
             });
             let Some(app) = behind.and_then(|found| found.apps.first()) else {
-                lose("the workload that serves this webhook is not in the input");
+                report_unsupported("the workload that serves this webhook is not in the input");
                 continue;
             };
             let mut table = ScenarioTable::new("[[webhook]]");
             table.add_from_input("name", toml_string(&names.allocate_first_unused(&[name])), webhook.location());
-            table.add_from_input(
-                "app",
-                toml_string(&apps[*app].name),
-                webhook.get("clientConfig").map_or(webhook.location(), YamlRef::location),
-            );
+            let config_location = webhook.get("clientConfig").map_or(webhook.location(), YamlRef::location);
+            table.add_from_input("app", toml_string(&apps[*app].name), config_location);
             let list = rules.iter().map(|rule| toml_string(rule)).collect_vec();
-            table.add_from_input(
-                "rules",
-                format!("[{}]", list.join(", ")),
-                webhook.get("rules").map_or(webhook.location(), YamlRef::location),
-            );
+            let rules_location = webhook.get("rules").map_or(webhook.location(), YamlRef::location);
+            table.add_from_input("rules", format!("[{}]", list.join(", ")), rules_location);
             if mutating {
                 table.add_from_input("type", "\"mutating\"", object.yaml.location());
             }
@@ -96,7 +88,7 @@ fn add_failure_policy_and_timeout(table: &mut ScenarioTable, webhook: YamlRef<'_
         Some(_) | None => {}
     }
     match webhook.get("timeoutSeconds").and_then(|at| Some((at.as_int()?, at.location()))) {
-        Some((count, spot)) => table.add_from_input("timeout", toml_seconds(count.clamp(1, 30) as u64), spot),
+        Some((count, location)) => table.add_from_input("timeout", toml_seconds(count.clamp(1, 30) as u64), location),
         None if is_v1beta1 => table.add_from_input("timeout", toml_seconds(30), webhook.location()),
         None => {}
     }
@@ -171,10 +163,8 @@ fn add_webhook_exempt_workloads(
         table.add_from_input("exempt", format!("[{}]", free.join(", ")), at.location());
     }
     if let Some(at) = webhook.get("matchConditions") {
-        table.add_unsupported_field(
-            "matchConditions",
-            "CEL expressions are not evaluated, so the simulated webhook is called more often than the real one",
-            at.location(),
-        );
+        let reason =
+            "CEL expressions are not evaluated, so the simulated webhook is called more often than the real one";
+        table.add_unsupported_field("matchConditions", reason, at.location());
     }
 }

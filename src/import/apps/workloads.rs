@@ -10,7 +10,7 @@ use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
 use crate::import::objects::{Object, labels_at, template_lacks_containers};
 use crate::import::output::naming::UniqueNameAllocator;
-use crate::import::output::tables::{ScenarioTable, Sourced};
+use crate::import::output::tables::Sourced;
 use crate::import::syntax::tree::YamlRef;
 
 /// The workloads, sorted by namespace and name, and a warning for each one that is skipped.
@@ -20,8 +20,8 @@ pub(crate) fn find_workloads<'a>(
 ) -> (Vec<App<'a>>, Vec<Message>) {
     let (mut apps, mut messages) = (Vec::new(), Vec::new());
     for object in objects {
-        let Some(shape) = kind_to_simulate(object, objects) else { continue };
-        match app_from_template(object, shape) {
+        let Some(workload_kind) = kind_to_simulate(object, objects) else { continue };
+        match app_from_template(object, workload_kind) {
             Ok(app) => apps.push(app),
             Err(why) => {
                 let text = format!("skipped {} `{}`: {why}", object.kind_name, object.name);
@@ -34,11 +34,8 @@ pub(crate) fn find_workloads<'a>(
     apps.dyn_sort_by_key(|app| (app.object.namespace, app.object.name));
     let mut names = UniqueNameAllocator::default();
     for app in &mut apps {
-        let long = format!("{}-{}", app.object.namespace, app.object.name);
-        app.name = names.allocate_first_unused(&[app.object.name, &long]);
-        app.table = ScenarioTable::new(format!("[app.{}]", app.name));
-        let full = format!("{} {}/{}", app.object.kind_name, app.object.namespace, app.object.name);
-        app.table.object = Some(full);
+        let qualified_name = format!("{}-{}", app.object.namespace, app.object.name);
+        app.set_name(names.allocate_first_unused(&[app.object.name, &qualified_name]));
     }
     (apps, messages)
 }
@@ -75,17 +72,7 @@ fn app_from_template<'a>(object: &Object<'a>, workload_kind: WorkloadKind) -> Re
         return Err("its pod template has no containers, so it may be a Kustomize patch");
     }
     let labels = template.map(|template| labels_at(template, "metadata.labels")).unwrap_or_default();
-    Ok(App {
-        name: String::new(),
-        object: *object,
-        workload_kind,
-        pod_spec: pod,
-        labels,
-        replicas: declared_replicas(object, workload_kind),
-        pdb: None,
-        pods: Vec::new(),
-        table: ScenarioTable::default(),
-    })
+    Ok(App { labels, ..App::new(*object, workload_kind, pod, declared_replicas(object, workload_kind)) })
 }
 
 fn declared_replicas(object: &Object<'_>, workload_kind: WorkloadKind) -> Sourced<u32> {
@@ -93,7 +80,7 @@ fn declared_replicas(object: &Object<'_>, workload_kind: WorkloadKind) -> Source
     let Some(given) = object.yaml.get(path) else {
         return Sourced::from_input(1, object.yaml.get("spec").unwrap_or(object.yaml).location());
     };
-    let Some(count) = given.as_int().and_then(|count| u32::try_from(count).ok()) else {
+    let Some(count) = given.as_u32() else {
         return Sourced::assumed(1, format!("`{path}` is not a number; it may be an unsubstituted variable"));
     };
     Sourced::from_input(count, given.location())
@@ -156,7 +143,7 @@ fn is_helm_hook(pod: &Object<'_>) -> bool {
 
 fn app_from_pods<'a>(owner_kind: &'a str, name: &'a str, pods: &[&Object<'a>]) -> Option<App<'a>> {
     let first = **pods.first()?;
-    let shape = match owner_kind {
+    let workload_kind = match owner_kind {
         "" => WorkloadKind::Pod,
         "ReplicaSet" | "ReplicationController" => WorkloadKind::Deployment,
         "DaemonSet" => WorkloadKind::DaemonSet,
@@ -170,19 +157,10 @@ fn app_from_pods<'a>(owner_kind: &'a str, name: &'a str, pods: &[&Object<'a>]) -
         _ => name,
     };
     let count = pods.len() as u32;
-    let word = if owner_kind.is_empty() { "Pod" } else { owner_kind };
-    let object = Object { name, kind_name: word, ..first };
+    let kind_name = if owner_kind.is_empty() { "Pod" } else { owner_kind };
+    let object = Object { name, kind_name, ..first };
     let pod = first.yaml.field("spec")?;
     let replicas = Sourced::from_input(count, first.yaml.location());
-    Some(App {
-        name: String::new(),
-        object,
-        workload_kind: shape,
-        pod_spec: pod,
-        labels: first.labels(),
-        replicas,
-        pdb: None,
-        pods: pods.iter().map(|pod| **pod).collect_vec(),
-        table: ScenarioTable::default(),
-    })
+    let pods = pods.iter().map(|pod| **pod).collect_vec();
+    Some(App { labels: first.labels(), pods, ..App::new(object, workload_kind, pod, replicas) })
 }

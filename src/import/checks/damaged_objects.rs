@@ -47,10 +47,8 @@ pub(crate) fn check_api_version_kind_and_name(file: &FlattenedObjects<'_>, files
         let place = || files.format_location(object.yaml);
         if lacks_required_name(object) {
             let text = format!("this `{}` object has no `metadata.name`", object.kind_name);
-            return Some((
-                object.yaml,
-                Message::error(code::DAMAGED, place(), text).with_help(MISSING_FIELD_HELP_TEXT),
-            ));
+            let error = Message::error(code::DAMAGED, place(), text).with_help(MISSING_FIELD_HELP_TEXT);
+            return Some((object.yaml, error));
         }
         let help = suggest_api_version_or_kind_fix(object)?;
         let text = format!("Kubernetes has no kind `{}` in `{}`", object.kind_name, object.api_version);
@@ -162,38 +160,38 @@ pub(crate) fn remove_incomplete_objects(objects: &mut Vec<Object<'_>>, files: &I
 
 /// Returns the first required field that the object lacks.
 fn first_missing_required_field(object: &Object<'_>, files: &InputFiles) -> Option<&'static str> {
-    let at = object.yaml;
+    let yaml = object.yaml;
     // An object with a `status` is complete: the API server accepted it, and kubectl prints `status` last.
-    let is_live = at.field("status").is_some_and(|status| status.map_entries().next().is_some());
+    let is_live = yaml.field("status").is_some_and(|status| status.map_entries().next().is_some());
     let needs_spec = is_workload_kind(object.kind) || CORE_KINDS.iter().any(|(kind, _)| *kind == object.kind_name);
     if is_live || !needs_spec || matches!(object.kind, Kind::Node | Kind::Other | Kind::Irrelevant) {
         return None;
     }
-    if at.field("spec").is_none() {
+    if yaml.field("spec").is_none() {
         return Some("`spec`");
     }
     // An Argo Rollout can take its pod template from a Deployment.
-    let has_pods = is_workload_kind(object.kind) && at.get("spec.workloadRef").is_none();
-    if has_pods && pod_spec_containers(object).next().is_none() {
+    let needs_containers = is_workload_kind(object.kind) && yaml.get("spec.workloadRef").is_none();
+    if needs_containers && pod_spec_containers(object).next().is_none() {
         return Some("containers");
     }
     // An object can be simulated without the fields checked below, so their absence matters only as a sign of
     // truncation.
-    let last = last_leaf_value(at);
-    let end = files.end_of_block_yaml_file(at).filter(|end| end.line <= last.node.line)?;
+    let last_value = last_leaf_value(yaml);
+    let end = files.end_of_block_yaml_file(yaml).filter(|end| end.line <= last_value.node.line)?;
     if object.kind == Kind::Pdb {
         // A PodDisruptionBudget is valid without a selector or a limit, so treat it as truncated only if the file's
         // last line is incomplete.
-        return if end.has_final_newline && !last.node.is_null() { None } else { missing_pdb_field(at) };
+        return if end.has_final_newline && !last_value.node.is_null() { None } else { missing_pdb_field(yaml) };
     }
     if object.kind == Kind::Service {
-        let is_portless = at.text_at("spec.clusterIP") == Some("None") || at.get("spec.externalName").is_some();
-        let has_port = at.items_at("spec.ports").last().is_some_and(|port| port.field("port").is_some());
+        let is_portless = yaml.text_at("spec.clusterIP") == Some("None") || yaml.get("spec.externalName").is_some();
+        let has_port = yaml.items_at("spec.ports").last().is_some_and(|port| port.field("port").is_some());
         return (!is_portless && !has_port).then_some("`port` in `spec.ports`");
     }
     let last_container = pod_spec_containers(object)
         .last()
-        .filter(|container| last_leaf_value(*container).location() == last.location())?;
+        .filter(|container| last_leaf_value(*container).location() == last_value.location())?;
     // A DeploymentConfig needs no `image`, because OpenShift fills it in from a trigger.
     (last_container.field("image").is_none() && object.kind_name != "DeploymentConfig")
         .then_some("`image` in its last container")
@@ -201,10 +199,9 @@ fn first_missing_required_field(object: &Object<'_>, files: &InputFiles) -> Opti
 
 fn missing_pdb_field(yaml: YamlRef<'_>) -> Option<&'static str> {
     let Some(selector) = yaml.get("spec.selector") else { return Some("`spec.selector`") };
-    let labels = selector.field("matchLabels").into_iter().flat_map(YamlRef::map_entries);
     let has_no_terms =
         selector.map_entries().count() > 0 && selector.map_entries().all(|(_, value)| value.node.is_null());
-    if has_no_terms || labels.into_iter().any(|(_, value)| value.node.is_null()) {
+    if has_no_terms || selector.entries_at("matchLabels").any(|(_, value)| value.node.is_null()) {
         return Some("value for a key in `spec.selector`");
     }
     let has_limit = yaml.get("spec.minAvailable").is_some() || yaml.get("spec.maxUnavailable").is_some();

@@ -81,19 +81,15 @@ mod tests {
     fn missing_kind_warning_texts(manifests: &[&str]) -> String {
         let list = format!("apiVersion: v1\nkind: List\nitems: [{}]\n", manifests.join(", "));
         let files = InputFiles::of_text("dump.yaml", &list).unwrap();
-        missing_kind_warnings(&filtered_sorted_objects(&files, &ObjectFilter::default()))
-            .into_iter()
-            .map(|warning| warning.text)
-            .collect()
+        let objects = filtered_sorted_objects(&files, &ObjectFilter::default());
+        missing_kind_warnings(&objects).into_iter().map(|warning| warning.text).collect()
     }
 
     #[test]
     fn missing_pdbs_are_reported_only_if_the_export_did_not_ask_for_them() {
         assert!(missing_kind_warning_texts(&[POD_MANIFEST]).contains("no PodDisruptionBudgets"));
-        assert_eq!(
-            missing_kind_warning_texts(&[POD_MANIFEST, PRIORITY_CLASS_MANIFEST, &api_service_manifest("apps")]),
-            ""
-        );
+        let full_export = [POD_MANIFEST, PRIORITY_CLASS_MANIFEST, &api_service_manifest("apps")];
+        assert_eq!(missing_kind_warning_texts(&full_export), "");
     }
 
     #[test]

@@ -40,7 +40,7 @@ pub(crate) fn lint_objects(objects: &[Object<'_>], file_names: &[String], versio
         }
         let name = format!("{}/{}", object.api_version, object.kind_name);
         // A live object is exported in the requested API version, which may differ from that of its manifest.
-        let is_live = object.yaml.get("metadata.uid").is_some();
+        let is_live = object.is_exported_from_cluster();
         let can_migrate = !matches!(object.kind, Kind::Pdb) || version.at_least(1, POLICY_V1_SINCE_K8S_MINOR);
         if let Some(gone) = removed_api(&name).filter(|_| !is_live && can_migrate) {
             let text = format!(
@@ -62,10 +62,8 @@ fn warn_about_quoted_numbers(yaml: YamlRef<'_>, file_names: &[String], warnings:
     for (key, value) in yaml.map_entries() {
         if LINTED_NUMERIC_FIELDS.contains(&key) && value.is_quoted() && value.as_int().is_some() {
             let text = format!("`{key}` is a number in quotes, which the API server rejects");
-            warnings.push(
-                Message::warning(code::DOUBTFUL, value.location().format(file_names), text)
-                    .with_help("remove the quotes around the number"),
-            );
+            let help = "remove the quotes around the number";
+            warnings.push(Message::warning(code::DOUBTFUL, value.location().format(file_names), text).with_help(help));
         }
         warn_about_quoted_numbers(value, file_names, warnings);
     }
@@ -77,9 +75,7 @@ pub(crate) fn warn_if_no_workloads(objects: &[Object<'_>], warnings: &mut Vec<Me
     let pods = [Kind::Deployment, Kind::ReplicaSet, Kind::StatefulSet, Kind::DaemonSet, Kind::Pod, Kind::Job];
     if !pods.into_iter().any(has) && !objects.iter().any(is_operator_workload) {
         let text = "the input contains no workloads, so the scenario covers only the control plane and the nodes";
-        warnings.push(
-            Message::warning(code::DOUBTFUL, "", text)
-                .with_help("include the manifests of your Deployments, StatefulSets and DaemonSets"),
-        );
+        let help = "include the manifests of your Deployments, StatefulSets and DaemonSets";
+        warnings.push(Message::warning(code::DOUBTFUL, "", text).with_help(help));
     }
 }

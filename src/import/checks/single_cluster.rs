@@ -17,23 +17,18 @@ pub(crate) fn ensure_single_cluster(objects: &mut Vec<Object<'_>>, files: &Input
     };
     let all = objects.iter().filter(|object| is_definition(object)).copied().collect_vec();
     let first = *all.first().filter(|_| all.len() > 1)?;
+    let problem = format!("{} clusters are defined in the input, but a scenario describes only one", all.len());
     let help = match all[1].kind == Kind::TerraformCluster {
         true => format!("leave out the other clusters, as in --exclude 'default/{}'", all[1].name),
         false => "pass the files of only one cluster".to_owned(),
     };
     if !objects.iter().any(|object| object.kind == Kind::Node) {
-        let text = format!(
-            "{} clusters are defined in the input, but a scenario describes only one; the first is at {}",
-            all.len(),
-            files.format_location(first.yaml)
-        );
+        let text = format!("{problem}; the first is at {}", files.format_location(first.yaml));
         return Some(Message::error(code::DOUBTFUL, files.format_location(all[1].yaml), text).with_help(help));
     }
     let plane = first.yaml.text_at("spec.controlPlaneRef.name");
     objects.retain(|object| match object.kind {
-        Kind::KopsCluster | Kind::CapiCluster | Kind::Eksctl | Kind::LocalKindConfig | Kind::TerraformCluster => {
-            object.yaml.location() == first.yaml.location() && object.name == first.name
-        }
+        _ if is_definition(object) => object.yaml.location() == first.yaml.location() && object.name == first.name,
         Kind::KopsInstanceGroup => {
             let own = object.labels().contains(&("kops.k8s.io/cluster", first.name));
             first.kind == Kind::KopsCluster && own
@@ -42,10 +37,6 @@ pub(crate) fn ensure_single_cluster(objects: &mut Vec<Object<'_>>, files: &Input
         Kind::CapiControlPlane => first.kind == Kind::CapiCluster && plane == Some(object.name),
         _ => true,
     });
-    let text = format!(
-        "{} clusters are defined in the input, but a scenario describes only one; using `{}`",
-        all.len(),
-        first.name
-    );
+    let text = format!("{problem}; using `{}`", first.name);
     Some(Message::warning(code::DOUBTFUL, "", text).with_help(help))
 }

@@ -14,10 +14,8 @@ use crate::import::sources::kustomize::KustomizeRole;
 pub(crate) fn check_sleep_within_grace_period(objects: &[Object<'_>], files: &InputFiles) -> Vec<Message> {
     let mut errors = Vec::new();
     // Skip files under an unbuilt kustomization, which may raise the grace period.
-    for object in objects
-        .iter()
-        .filter(|it| is_workload_kind(it.kind) && *files.kustomize_role(it.yaml) == KustomizeRole::Standalone)
-    {
+    let is_standalone = |object: &Object<'_>| *files.kustomize_role(object.yaml) == KustomizeRole::Standalone;
+    for object in objects.iter().filter(|object| is_workload_kind(object.kind) && is_standalone(object)) {
         let Some(pod) = object.yaml.get(if object.kind == Kind::Pod { "spec" } else { "spec.template.spec" }) else {
             continue;
         };

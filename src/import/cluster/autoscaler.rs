@@ -4,23 +4,18 @@
 use super::Cluster;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
-use crate::import::output::tables::ScenarioTable;
 use crate::import::syntax::tree::YamlRef;
 
 /// Adds the cluster autoscaler as an `[[actor]]` if the input has one and some node pool has a size range.
 pub(super) fn add_cluster_autoscaler(cluster: &mut Cluster, objects: &[Object<'_>]) {
-    let is_it = |object: &&Object<'_>| object.kind == Kind::Deployment && object.name.contains("cluster-autoscaler");
-    if let Some(object) = objects.iter().find(is_it) {
+    let is_autoscaler =
+        |object: &&Object<'_>| object.kind == Kind::Deployment && object.name.contains("cluster-autoscaler");
+    if let Some(object) = objects.iter().find(is_autoscaler) {
         for container in object.yaml.items_at("spec.template.spec.containers") {
-            container
-                .items_at("command")
-                .chain(container.items_at("args"))
-                .for_each(|word| apply_autoscaler_nodes_flag(cluster, word));
+            container.command_and_args().for_each(|word| apply_autoscaler_nodes_flag(cluster, word));
         }
         if cluster.actor_tables.is_empty() {
-            let mut actor = ScenarioTable::new("[[actor]]");
-            actor.add_from_input("name", "\"cluster-autoscaler\"", object.yaml.location());
-            cluster.actor_tables.push(actor);
+            cluster.add_actor("cluster-autoscaler", object.yaml.location());
         }
     }
     let scales = cluster.pools.iter().any(|pool| pool.autoscaling_range.is_some());
@@ -31,11 +26,11 @@ fn apply_autoscaler_nodes_flag(cluster: &mut Cluster, argument: YamlRef<'_>) {
     let Some(given) = argument.text().and_then(|text| text.strip_prefix("--nodes=")) else { return };
     let mut parts = given.splitn(3, ':');
     let mut number = || parts.next().and_then(|part| part.parse::<u32>().ok());
-    let (Some(least), Some(most)) = (number(), number()) else { return };
+    let (Some(min), Some(max)) = (number(), number()) else { return };
     let group = parts.next().unwrap_or_default();
     let alone = cluster.pools.len() == 1;
     let pool = cluster.pools.iter_mut().find(|pool| alone || group.contains(&pool.name));
-    if let Some(pool) = pool.filter(|_| least < most) {
-        pool.autoscaling_range = Some((least.max(1), most, argument.location()));
+    if let Some(pool) = pool.filter(|_| min < max) {
+        pool.autoscaling_range = Some((min.max(1), max, argument.location()));
     }
 }

@@ -6,7 +6,7 @@ use super::{Cluster, ControlPlaneNodes, NodePool, Taint, UpgradeTool, flags, to_
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, labels_at};
 use crate::import::output::naming::UniqueNameAllocator;
-use crate::import::output::tables::{Origin, ScenarioTable, Sourced, TomlLine, UnsupportedField, toml_int_or_percent};
+use crate::import::output::tables::{Origin, Sourced, TomlLine, UnsupportedField, toml_int_or_percent};
 use crate::import::syntax::tree::{Location, YamlRef};
 use crate::import::syntax::versions::parse_version_and_has_patch;
 
@@ -51,8 +51,8 @@ pub(super) fn read_capi_cluster(objects: &[Object<'_>]) -> Cluster {
         read_instance_type(&mut pool, group, objects);
         cluster.pools.push(pool);
     }
-    if of(Kind::MachineHealthCheck).next().is_some() {
-        cluster.actor_tables.push(machine_health_check_table(objects));
+    if let Some(check) = of(Kind::MachineHealthCheck).next() {
+        cluster.add_actor("machine-health-check", check.yaml.location());
     }
     if definition.is_some() || !cluster.pools.is_empty() {
         cluster.strategy = Some(UpgradeTool { setting_lines: rows, ..cluster_api_strategy() });
@@ -78,19 +78,14 @@ fn record_lowest_k8s_version(cluster: &mut Cluster, version_field: Option<YamlRe
 
 /// Reports a field that still holds a template variable.
 fn unsubstituted_variable_report(field: &str, location: Location) -> UnsupportedField {
-    let reason =
-        "the value looks like an unsubstituted variable; run `clusterctl generate` or `envsubst` first".to_owned();
-    UnsupportedField { field: field.to_owned(), reason, location }
+    let reason = "the value looks like an unsubstituted variable; run `clusterctl generate` or `envsubst` first";
+    UnsupportedField::new(field, reason, location)
 }
 
 fn read_control_plane_nodes(yaml: Option<YamlRef<'_>>) -> Option<ControlPlaneNodes> {
     let replicas = yaml?.field("replicas")?;
-    let count = replicas.as_int().and_then(|count| u32::try_from(count).ok())?;
-    Some(ControlPlaneNodes {
-        count: Sourced::from_input(count.clamp(1, 9), replicas.location()),
-        zone_count: None,
-        allocatable: None,
-    })
+    let count = Sourced::from_input(replicas.as_u32()?.clamp(1, 9), replicas.location());
+    Some(ControlPlaneNodes { count, zone_count: None, allocatable: None })
 }
 
 /// Builds a node pool from the `spec` of a MachineDeployment or MachinePool, or from an entry of a Cluster topology.
@@ -98,9 +93,9 @@ fn read_capi_node_pool(pool_spec: YamlRef<'_>, name: &str, names: &mut UniqueNam
     let mut pool = NodePool::from_definition(name, pool_spec.location(), cluster_api_strategy(), names);
     read_capi_rolling_update(&mut pool, pool_spec);
     pool.count = Some(match pool_spec.field("replicas").map(|given| (given.as_int(), given.location())) {
-        Some((Some(count), spot)) => Sourced::from_input(count.clamp(1, 100_000) as u32, spot),
-        Some((None, spot)) => {
-            pool.unsupported_fields.push(unsubstituted_variable_report("replicas", spot));
+        Some((Some(count), location)) => Sourced::from_input(count.clamp(1, 100_000) as u32, location),
+        Some((None, location)) => {
+            pool.unsupported_fields.push(unsubstituted_variable_report("replicas", location));
             Sourced::assumed(1, "`replicas` is an unsubstituted variable")
         }
         None => Sourced::assumed(1, "Cluster API defaults to 1 replica"),
@@ -158,19 +153,7 @@ fn read_capi_rolling_update(pool: &mut NodePool, yaml: YamlRef<'_>) {
     if let Some(kind) =
         strategy.and_then(|strategy| strategy.field("type")).filter(|yaml| yaml.text() == Some("OnDelete"))
     {
-        let reason = "with OnDelete you choose the order and pace, but a rolling update is simulated".to_owned();
-        pool.unsupported_fields.push(UnsupportedField {
-            field: "rolling update type OnDelete".to_owned(),
-            reason,
-            location: kind.location(),
-        });
+        let reason = "with OnDelete you choose the order and pace, but a rolling update is simulated";
+        pool.unsupported_fields.push(UnsupportedField::new("rolling update type OnDelete", reason, kind.location()));
     }
-}
-
-fn machine_health_check_table(objects: &[Object<'_>]) -> ScenarioTable {
-    let mut actor = ScenarioTable::new("[[actor]]");
-    if let Some(check) = objects.iter().find(|object| object.kind == Kind::MachineHealthCheck) {
-        actor.add_from_input("name", "\"machine-health-check\"", check.yaml.location());
-    }
-    actor
 }

@@ -2,14 +2,13 @@
 //! `defaults.go`.
 
 use super::upgrade_tools::{self, EKS_AUTO_STRATEGY_NAME};
-use super::{Cluster, NodePool, Taint, UpgradeTool, to_owned_pairs};
+use super::{Cluster, NodePool, Taint, UpgradeTool, read_version, to_owned_pairs};
 use crate::base::Collect;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, labels_at};
 use crate::import::output::naming::UniqueNameAllocator;
-use crate::import::output::tables::{Sourced, UnsupportedField, toml_int_or_percent, toml_string};
+use crate::import::output::tables::{Sourced, UnsupportedField, toml_int_or_percent};
 use crate::import::syntax::tree::YamlRef;
-use crate::import::syntax::versions::parse_version_and_has_patch;
 
 pub(super) fn read_eksctl_cluster(objects: &[Object<'_>]) -> Cluster {
     let mut cluster = Cluster::default();
@@ -19,10 +18,7 @@ pub(super) fn read_eksctl_cluster(objects: &[Object<'_>]) -> Cluster {
         cluster.name = Some(Sourced::from_input(object.name.to_owned(), name.location()));
     }
     if let Some(given) = at.get("metadata.version") {
-        cluster.version = given
-            .text()
-            .and_then(parse_version_and_has_patch)
-            .map(|(version, _)| Sourced::from_input(version, given.location()));
+        cluster.version = read_version(given);
     }
     let mut names = UniqueNameAllocator::with_reserved(super::nodes::RESERVED_NODE_POOL_NAMES);
     let unmanaged = UpgradeTool::assumed("eksctl", "the ClusterConfig lists the group under nodeGroups");
@@ -35,11 +31,7 @@ pub(super) fn read_eksctl_cluster(objects: &[Object<'_>]) -> Cluster {
         ("autoModeConfig", "nodes that EKS Auto Mode provisions are not included in the scenario"),
     ] {
         if let Some(given) = at.get(field).filter(|_| !(is_auto && field == "autoModeConfig")) {
-            cluster.unsupported_fields.push(UnsupportedField {
-                field: field.to_owned(),
-                reason: reason.to_owned(),
-                location: given.location(),
-            });
+            cluster.unsupported_fields.push(UnsupportedField::new(field, reason, given.location()));
         }
     }
     let without_groups = || match is_auto {
@@ -59,16 +51,12 @@ fn read_managed_node_group(
     let name = if is_minimal { "eks-managed-minimal" } else { "eks-managed" };
     let tool = UpgradeTool::assumed(name, "the ClusterConfig lists the group under managedNodeGroups");
     let mut pool = read_node_group(cluster_config, node_group, tool, names);
-    let percent = |node_group: YamlRef<'_>| {
-        node_group.as_int().filter(|it| (1..=100).contains(it)).map(|it| toml_string(&format!("{it}%")))
-    };
     match node_group.get("updateConfig.maxUnavailable") {
         Some(count) => pool.add_upgrade_tool_setting("max_unavailable", Some(count), toml_int_or_percent),
-        None => pool.add_upgrade_tool_setting(
-            "max_unavailable",
-            node_group.get("updateConfig.maxUnavailablePercentage"),
-            percent,
-        ),
+        None => {
+            let percentage = node_group.get("updateConfig.maxUnavailablePercentage");
+            pool.add_upgrade_tool_setting("max_unavailable", percentage, upgrade_tools::toml_percentage);
+        }
     }
     pool
 }
@@ -89,29 +77,21 @@ fn read_node_group(
         NodePool::from_definition(node_group.text_at("name").unwrap_or("workers"), node_group.location(), tool, names);
     if let Some(given) = find_spot_instances_field(node_group) {
         let reason = "Spot Instances can be interrupted at any time; to add such a fault, see `rollproof list faults`";
-        pool.unsupported_fields.push(UnsupportedField {
-            field: "spot".to_owned(),
-            reason: reason.to_owned(),
-            location: given.location(),
-        });
+        pool.unsupported_fields.push(UnsupportedField::new("spot", reason, given.location()));
     }
-    let size = |key: &str| {
-        node_group
-            .field(key)
-            .and_then(|node_group| Some((u32::try_from(node_group.as_int()?).ok()?, node_group.location())))
-    };
+    let size = |key: &str| node_group.field(key).and_then(|field| Some((field.as_u32()?, field.location())));
     pool.max_pods =
-        size("maxPodsPerNode").filter(|(most, _)| *most > 0).map(|(most, spot)| Sourced::from_input(most, spot));
-    let (least, most) = (size("minSize"), size("maxSize"));
-    let given = size("desiredCapacity").or(least).filter(|(count, _)| *count > 0);
+        size("maxPodsPerNode").filter(|(max, _)| *max > 0).map(|(max, location)| Sourced::from_input(max, location));
+    let (min, max) = (size("minSize"), size("maxSize"));
+    let given = size("desiredCapacity").or(min).filter(|(count, _)| *count > 0);
     pool.count = Some(given.map_or_else(
         || Sourced::assumed(2, "eksctl defaults to 2 nodes"),
-        |(count, spot)| Sourced::from_input(count, spot),
+        |(count, location)| Sourced::from_input(count, location),
     ));
-    if let (Some((least, spot)), Some((most, _))) = (least, most)
-        && least < most
+    if let (Some((min, location)), Some((max, _))) = (min, max)
+        && min < max
     {
-        pool.autoscaling_range = Some((least.max(1), most, spot));
+        pool.autoscaling_range = Some((min.max(1), max, location));
     }
     let zones = node_group
         .field("availabilityZones")
@@ -125,13 +105,10 @@ fn read_node_group(
         Some(given) => pool.set_instance_type(Some(given)),
         None => {
             // eksctl's default instance type is m5.large. Source: eksctl `defaults.go`, DefaultNodeType.
-            let size = crate::import::cluster::instance_types::allocatable_of_instance_type("m5.large");
-            pool.cpu = size.map(|size| {
-                Sourced::assumed(size.millicores, "eksctl's default instance type (m5.large), minus reserved resources")
-            });
-            pool.memory = size.map(|size| {
-                Sourced::assumed(size.memory_mib, "eksctl's default instance type (m5.large), minus reserved resources")
-            });
+            let size = super::allocatable_of_instance_type("m5.large");
+            let reason = "eksctl's default instance type (m5.large), minus reserved resources";
+            pool.cpu = size.map(|size| Sourced::assumed(size.millicores, reason));
+            pool.memory = size.map(|size| Sourced::assumed(size.memory_mib, reason));
         }
     }
     let mut all = to_owned_pairs(labels_at(node_group, "labels").into_iter());
@@ -139,7 +116,7 @@ fn read_node_group(
     pool.labels = Some(all);
     pool.taints = Taint::read_list(node_group, "taints");
     // Before v1alpha5, `taints` was a map of `key: value:effect`.
-    for (key, value) in node_group.get("taints").into_iter().flat_map(YamlRef::map_entries) {
+    for (key, value) in node_group.entries_at("taints") {
         let (value, effect) = value.text().unwrap_or_default().split_once(':').unwrap_or(("", "NoSchedule"));
         pool.taints.push(Taint { key: key.to_owned(), value: value.to_owned(), effect: effect.to_owned() });
     }

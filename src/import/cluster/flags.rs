@@ -55,7 +55,7 @@ fn record_rate_limit_flag(cluster: &mut Cluster, name: &str, value: &str, locati
         }
         None => {
             let reason = "only numbers of 1 or more are supported, so the default is simulated".to_owned();
-            cluster.unsupported_fields.push(UnsupportedField { field: format!("--{name}"), reason, location });
+            cluster.unsupported_fields.push(UnsupportedField::new(&format!("--{name}"), reason, location));
         }
     }
 }
@@ -74,7 +74,7 @@ fn record_duration_flag(cluster: &mut Cluster, name: &str, value: &str, location
 /// Reads a control-plane container's flags, in the forms `--name=value` and `--name value`.
 pub(super) fn read_control_plane_args(cluster: &mut Cluster, container: YamlRef<'_>) {
     let component = container.text_at("name").unwrap_or_default();
-    let words = container.items_at("command").chain(container.items_at("args")).collect_vec();
+    let words = container.command_and_args().collect_vec();
     for (index, word) in words.iter().enumerate() {
         let Some(text) = word.text().and_then(|text| text.strip_prefix("--")) else { continue };
         let next = || words.get(index + 1).and_then(|next| next.text()).unwrap_or_default();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::instance_types::TYPICAL_NODE_MILLICORES_AND_MIB;
+use super::instance_types::TYPICAL_NODE_SIZE;
 use super::static_pods::{api_server_nodes, has_api_server, is_static_pod, requested_millicores_and_mib};
 use super::{Cluster, ControlPlaneAllocatable, ControlPlaneNodes, LiveNode, NodePool, Taint, provider};
 use crate::base::Collect;
@@ -10,6 +10,7 @@ use crate::config::taint::CONTROL_PLANE_TAINT_KEY;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::output::tables::Sourced;
+use crate::import::syntax::quantity::CpuAndMemory;
 use crate::import::syntax::tree::{Location, YamlRef};
 
 /// The number of zones that inferred nodes are assigned to in rotation. An estimate: most regions have three.
@@ -26,8 +27,7 @@ const INFERRED_NODE_SIZING_REASON: &str = "the input has no Nodes; sized for twi
 struct InferredNode<'a> {
     name: &'a str,
     location: Location,
-    requested_millicores: u32,
-    requested_mib: u32,
+    requested: CpuAndMemory,
     pods: u32,
     /// Whether the node runs a pod that does not tolerate the control-plane taint.
     runs_pod_without_toleration: bool,
@@ -59,19 +59,18 @@ fn nodes_from_pods<'a>(objects: &[Object<'a>]) -> Vec<InferredNode<'a>> {
         let is_live = is_static || matches!(pod.yaml.text_at("status.phase"), Some("Running" | "Pending"));
         let name = pod.yaml.text_at("spec.nodeName").filter(|name| !name.is_empty() && !name.starts_with("fargate-"));
         let Some(name) = name.filter(|_| is_live) else { continue };
-        let spot = pod.yaml.get("spec.nodeName").unwrap_or(pod.yaml).location();
+        let location = pod.yaml.get("spec.nodeName").unwrap_or(pod.yaml).location();
         let empty = InferredNode {
             name,
-            location: spot,
-            requested_millicores: 0,
-            requested_mib: 0,
+            location,
+            requested: CpuAndMemory::default(),
             pods: 0,
             runs_pod_without_toleration: false,
             runs_daemon_set_pod: false,
         };
-        let (host, (cpu, memory)) = (hosts.entry(name).or_insert(empty), requested_millicores_and_mib(pod));
-        host.requested_millicores = host.requested_millicores.saturating_add(cpu);
-        host.requested_mib = host.requested_mib.saturating_add(memory);
+        let (host, requests) = (hosts.entry(name).or_insert(empty), requested_millicores_and_mib(pod));
+        host.requested.millicores = host.requested.millicores.saturating_add(requests.millicores);
+        host.requested.memory_mib = host.requested.memory_mib.saturating_add(requests.memory_mib);
         host.pods += 1;
         let tolerates =
             |at: YamlRef<'_>| at.text_at("key").is_none_or(|key| key.starts_with("node-role.kubernetes.io/"));
@@ -121,8 +120,8 @@ fn infer_worker_pool(hosts: &[InferredNode<'_>]) -> Option<NodePool> {
     Some(NodePool {
         count: is_complete.then(|| Sourced::assumed(hosts.len() as u32, reason)),
         zone_count: Some(assumed_zone_count(hosts)),
-        cpu: assumed_node_capacity(hosts, |host| host.requested_millicores, TYPICAL_NODE_MILLICORES_AND_MIB.0),
-        memory: assumed_node_capacity(hosts, |host| host.requested_mib, TYPICAL_NODE_MILLICORES_AND_MIB.1),
+        cpu: assumed_node_capacity(hosts, |host| host.requested.millicores, TYPICAL_NODE_SIZE.millicores),
+        memory: assumed_node_capacity(hosts, |host| host.requested.memory_mib, TYPICAL_NODE_SIZE.memory_mib),
         max_pods: assumed_node_capacity(hosts, |host| host.pods, KUBELET_DEFAULT_MAX_PODS),
         upgrade_tool: provider::upgrade_tool_from_node_name(first.name),
         nodes: to_live_nodes(hosts, &[]),
@@ -143,8 +142,8 @@ fn infer_control_plane(cluster: &mut Cluster, hosts: &[InferredNode<'_>]) {
     let runs_workloads = cluster.pools.is_empty() || hosts.iter().any(|host| host.runs_pod_without_toleration);
     let schedulable = runs_workloads.then(|| ControlPlaneAllocatable {
         location: first.location,
-        millicores: size(|host| host.requested_millicores, TYPICAL_NODE_MILLICORES_AND_MIB.0),
-        memory_mib: size(|host| host.requested_mib, TYPICAL_NODE_MILLICORES_AND_MIB.1),
+        millicores: size(|host| host.requested.millicores, TYPICAL_NODE_SIZE.millicores),
+        memory_mib: size(|host| host.requested.memory_mib, TYPICAL_NODE_SIZE.memory_mib),
     });
     let taint = (!runs_workloads).then(|| Taint::new(CONTROL_PLANE_TAINT_KEY, "NoSchedule"));
     cluster.control_plane_nodes = to_live_nodes(hosts, taint.as_slice());

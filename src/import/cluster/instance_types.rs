@@ -1,9 +1,10 @@
 //! Derives a node's CPU and memory from the name of its instance type, using each cloud's naming convention.
 
 use crate::base::Collect;
+use crate::import::syntax::quantity::CpuAndMemory;
 
-/// The allocatable millicores and MiB of a typical node with 4 cores and 16 GiB.
-pub(crate) const TYPICAL_NODE_MILLICORES_AND_MIB: (u32, u32) = (3_900, 14_000);
+/// The allocatable resources of a typical node with 4 cores and 16 GiB.
+pub(crate) const TYPICAL_NODE_SIZE: CpuAndMemory = CpuAndMemory { millicores: 3_900, memory_mib: 14_000 };
 
 /// The CPU and memory of an instance type before any is reserved for the system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -12,31 +13,24 @@ struct InstanceCapacity {
     memory_mib: u32,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct AllocatableSize {
-    pub(crate) millicores: u32,
-    pub(crate) memory_mib: u32,
+/// Returns the allocatable resources of an instance type, or `None` if its name follows no known convention.
+pub(crate) fn allocatable_of_instance_type(name: &str) -> Option<CpuAndMemory> {
+    let name = name.trim();
+    let (capacity, reserved_mib) = match ec2_instance_capacity(name) {
+        Some(capacity) => (capacity, eks_reserved_mib(capacity.memory_mib)),
+        None => {
+            let capacity = non_ec2_instance_capacity(name)?;
+            (capacity, gke_aks_reserved_mib(capacity.memory_mib))
+        }
+    };
+    Some(CpuAndMemory {
+        millicores: capacity.cores * 1000 - node_reserved_millicores(capacity.cores),
+        memory_mib: capacity.memory_mib.saturating_sub(reserved_mib + MEMORY_EVICTION_THRESHOLD_MIB).max(256),
+    })
 }
 
-/// Returns the allocatable resources of an instance type, or `None` if its name follows no known convention.
-pub(crate) fn allocatable_of_instance_type(name: &str) -> Option<AllocatableSize> {
-    let name = name.trim();
-    let by_pods = |capacity: InstanceCapacity| eks_reserved_mib(capacity.memory_mib);
-    let by_tiers = |capacity: InstanceCapacity| gke_aks_reserved_mib(capacity.memory_mib);
-    let (capacity, kept) = if let Some(found) = ec2_instance_capacity(name) {
-        (found, by_pods(found))
-    } else if let Some(found) =
-        azure_vm_capacity(name).or_else(|| gce_machine_capacity(name)).or_else(|| capacity_from_vcpu_gb_name(name))
-    {
-        (found, by_tiers(found))
-    } else {
-        return None;
-    };
-    let cpu = capacity.cores * 1000 - node_reserved_millicores(capacity.cores);
-    Some(AllocatableSize {
-        millicores: cpu,
-        memory_mib: capacity.memory_mib.saturating_sub(kept + MEMORY_EVICTION_THRESHOLD_MIB).max(256),
-    })
+fn non_ec2_instance_capacity(name: &str) -> Option<InstanceCapacity> {
+    azure_vm_capacity(name).or_else(|| gce_machine_capacity(name)).or_else(|| capacity_from_vcpu_gb_name(name))
 }
 
 /// The kubelet's default `memory.available` eviction threshold, in MiB. Source: kubernetes
@@ -52,10 +46,9 @@ fn node_reserved_millicores(cores: u32) -> u32 {
 
 /// MiB reserved on an EKS node: 255, plus 11 for each of the usual 110 pods. Source: awslabs/amazon-eks-ami
 /// `files/bootstrap.sh`.
-const fn eks_reserved_mib(memory_mib: u32) -> u32 {
-    let kept = 255 + 11 * 110;
+fn eks_reserved_mib(memory_mib: u32) -> u32 {
     // Cap reserved memory at 20%: small instances have few IP addresses, so they run fewer pods and reserve less.
-    if kept > memory_mib / 5 { memory_mib / 5 } else { kept }
+    (255 + 11 * 110).min(memory_mib / 5)
 }
 
 /// MiB reserved on a GKE or AKS node: 25% of the first 4 GiB, 20% of the next 4, 10% of the next 8, 6% up to 128 GiB
@@ -102,36 +95,20 @@ fn ec2_instance_capacity(name: &str) -> Option<InstanceCapacity> {
             _ => ec2_size_vcpus(size).and_then(|cores| plausible_instance_capacity(cores, f64::from(cores) * 4.0)),
         };
     }
-    // GiB of memory per vCPU.
-    let per_core = match series {
-        "c" | "hpc" => {
-            if generation <= 4 {
-                1.875
-            } else {
-                2.0
-            }
-        }
-        "m" | "a" => {
-            if generation <= 3 {
-                3.75
-            } else {
-                4.0
-            }
-        }
-        "r" | "z" | "i" | "d" | "im" | "is" => {
-            if generation <= 3 {
-                7.5
-            } else {
-                8.0
-            }
-        }
+    let gib_per_vcpu = match series {
+        "c" | "hpc" if generation <= 4 => 1.875,
+        "c" | "hpc" => 2.0,
+        "m" | "a" if generation <= 3 => 3.75,
+        "m" | "a" => 4.0,
+        "r" | "z" | "i" | "d" | "im" | "is" if generation <= 3 => 7.5,
+        "r" | "z" | "i" | "d" | "im" | "is" => 8.0,
         "x" => 16.0,
         "g" | "inf" | "trn" | "vt" | "f" => 4.0,
         "p" => 7.5,
         _ => return None,
     };
     let cores = if size == "medium" { 1 } else { ec2_size_vcpus(size)? };
-    plausible_instance_capacity(cores, f64::from(cores) * per_core)
+    plausible_instance_capacity(cores, f64::from(cores) * gib_per_vcpu)
 }
 
 /// Returns the vCPU count of an EC2 size such as `large`, `xlarge` or `8xlarge`.
@@ -152,23 +129,13 @@ fn azure_vm_capacity(name: &str) -> Option<InstanceCapacity> {
     let (cores, features) = split_leading_number(&rest[letters..])?;
     let old = !features.contains("_v") || features.ends_with("_v2");
     let few = features.split('_').next().is_some_and(|features| features.contains('l'));
-    let per_core = match family.as_str() {
+    let gib_per_vcpu = match family.as_str() {
         // In the Dv2 series the number is a size index, not a vCPU count: D1 to D5, and D11 to D15 with more memory.
         "D" | "DS" if old && features.contains("_v2") => return azure_dv2_capacity(cores),
-        "B" if features.starts_with("ms") => {
-            if cores == 1 {
-                2.0
-            } else {
-                4.0
-            }
-        }
-        "B" if old && !features.contains("_v") => {
-            if cores == 1 {
-                1.0
-            } else {
-                2.0
-            }
-        }
+        "B" if features.starts_with("ms") && cores == 1 => 2.0,
+        "B" if features.starts_with("ms") => 4.0,
+        "B" if old && !features.contains("_v") && cores == 1 => 1.0,
+        "B" if old && !features.contains("_v") => 2.0,
         "A" => 2.0,
         "F" | "FX" => 2.0,
         "E" | "L" | "EC" => 8.0,
@@ -178,7 +145,7 @@ fn azure_vm_capacity(name: &str) -> Option<InstanceCapacity> {
         _ if family.starts_with('N') => 7.0,
         _ => return None,
     };
-    plausible_instance_capacity(cores, f64::from(cores) * per_core)
+    plausible_instance_capacity(cores, f64::from(cores) * gib_per_vcpu)
 }
 
 fn azure_dv2_capacity(size: u32) -> Option<InstanceCapacity> {
@@ -204,7 +171,7 @@ fn gce_machine_capacity(name: &str) -> Option<InstanceCapacity> {
         ["custom", ..] => plausible_instance_capacity(at(1)?, f64::from(at(2)?) / 1024.0),
         [_, "custom", ..] => plausible_instance_capacity(at(2)?, f64::from(at(3)?) / 1024.0),
         [family, kind, _, ..] if family.len() <= 4 => {
-            let per_core = match (*family, *kind) {
+            let gib_per_vcpu = match (*family, *kind) {
                 ("n1", "standard") => 3.75,
                 ("n1", "highmem") => 6.5,
                 ("n1", "highcpu") => 0.9,
@@ -216,7 +183,7 @@ fn gce_machine_capacity(name: &str) -> Option<InstanceCapacity> {
                 (_, "ultramem") => 24.0,
                 _ => return None,
             };
-            plausible_instance_capacity(at(2)?, f64::from(at(2)?) * per_core)
+            plausible_instance_capacity(at(2)?, f64::from(at(2)?) * gib_per_vcpu)
         }
         _ => None,
     }
@@ -240,12 +207,7 @@ mod tests {
 
     #[test]
     fn instance_type_names_of_each_cloud_give_cpu_and_memory() {
-        let found = |name: &str| {
-            ec2_instance_capacity(name)
-                .or_else(|| azure_vm_capacity(name))
-                .or_else(|| gce_machine_capacity(name))
-                .or_else(|| capacity_from_vcpu_gb_name(name))
-        };
+        let found = |name: &str| ec2_instance_capacity(name).or_else(|| non_ec2_instance_capacity(name));
         for (name, cores, gibibytes) in [
             ("r6i.2xlarge", 8, 64.0),
             ("m5.large", 2, 8.0),

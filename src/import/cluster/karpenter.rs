@@ -12,7 +12,7 @@ use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, labels_at};
 use crate::import::output::naming::UniqueNameAllocator;
 use crate::import::output::tables::UnsupportedField;
-use crate::import::syntax::quantity::parse_millicores_and_mib;
+use crate::import::syntax::quantity::{CpuAndMemory, parse_millicores_and_mib};
 use crate::import::syntax::tree::YamlRef;
 
 /// Adds a node pool for each NodePool, unless the pools were already derived from live Nodes.
@@ -66,27 +66,19 @@ pub(crate) fn apply_node_pool_settings(pools: &mut [NodePool], objects: &[Object
             pool.add_upgrade_tool_setting("termination_grace_period", grace, toml_duration);
         }
         let Some(first) = parts.first_mut() else { continue };
-        for lost in budgets.unsupported_fields {
-            first.report_unsimulated_setting(
-                lost,
-                "check that the budget lets Karpenter replace nodes during the upgrade",
-            );
+        for setting in budgets.unsupported_fields {
+            let fix = "check that the budget lets Karpenter replace nodes during the upgrade";
+            first.report_unsimulated_setting(setting, fix);
         }
         let reason = "NodePool limits are ignored; a real upgrade waits if it needs more capacity than they allow";
-        match limits.map(|at| UnsupportedField {
-            field: "spec.limits".to_owned(),
-            reason: reason.to_owned(),
-            location: at.location(),
-        }) {
+        match limits.map(|at| UnsupportedField::new("spec.limits", reason, at.location())) {
             // Treat the NodePool's `limits` as a possible upgrade failure only if the input has its Nodes. Otherwise
             // the pool's size is a guess, so the limits are only listed as not simulated.
-            Some(lost) if !first.nodes.is_empty() => {
-                first.report_unsimulated_setting(
-                    lost,
-                    "raise the limits, or check that they leave room for replacement nodes",
-                );
+            Some(setting) if !first.nodes.is_empty() => {
+                let fix = "raise the limits, or check that they leave room for replacement nodes";
+                first.report_unsimulated_setting(setting, fix);
             }
-            lost => first.unsupported_fields.extend(lost),
+            setting => first.unsupported_fields.extend(setting),
         }
     }
 }
@@ -94,7 +86,7 @@ pub(crate) fn apply_node_pool_settings(pools: &mut [NodePool], objects: &[Object
 /// Whether a NodePool's limits could block a replacement node. CPU and memory limits cannot block one if they allow
 /// twice the current nodes.
 fn limits_may_block_replacement_node(limits: YamlRef<'_>, derived_pools: &[&mut NodePool]) -> bool {
-    let (cpu, memory) = parse_millicores_and_mib(Some(limits));
+    let CpuAndMemory { millicores: cpu, memory_mib: memory } = parse_millicores_and_mib(Some(limits));
     let needed = |size: fn(&NodePool) -> Option<u32>| -> u64 {
         let of_pool = |pool: &NodePool| Some(2 * u64::from(pool.count.as_ref()?.value) * u64::from(size(pool)?));
         derived_pools.iter().filter_map(|pool| of_pool(pool)).sum()

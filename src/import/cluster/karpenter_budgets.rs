@@ -83,11 +83,7 @@ impl DisruptionSettings {
 
     fn report_ignored_budget(&mut self, why: &str, location: Location) {
         let reason = format!("this NodePool disruption budget is ignored: {why}");
-        self.unsupported_fields.push(UnsupportedField {
-            field: "spec.disruption.budgets".to_owned(),
-            reason,
-            location,
-        });
+        self.unsupported_fields.push(UnsupportedField::new("spec.disruption.budgets", reason, location));
     }
 }
 

@@ -19,22 +19,18 @@ pub(super) fn read_kind_cluster(objects: &[Object<'_>]) -> Cluster {
     let of =
         |role: &str| nodes.iter().filter(|node| node.text_at("role").unwrap_or("control-plane") == role).count() as u32;
     let (masters, workers) = (of("control-plane").max(1), of("worker"));
-    let spot = object.yaml.get("nodes").unwrap_or(object.yaml).location();
+    let location = object.yaml.get("nodes").unwrap_or(object.yaml).location();
     let reason = "kind nodes share one host, whose size is not in the input";
-    let (cpu, memory) = (
-        Sourced::assumed(KIND_CLUSTER_NODE_MILLICORES, reason),
-        Sourced::assumed(KIND_CLUSTER_NODE_MEMORY_MIB, reason),
-    );
-    let schedulable =
-        (workers == 0).then_some(ControlPlaneAllocatable { location: spot, millicores: cpu, memory_mib: memory });
-    cluster.control_plane = Some(ControlPlaneNodes {
-        count: Sourced::from_input(masters, spot),
-        zone_count: None,
-        allocatable: schedulable,
+    let allocatable = (workers == 0).then(|| ControlPlaneAllocatable {
+        location,
+        millicores: Sourced::assumed(KIND_CLUSTER_NODE_MILLICORES, reason),
+        memory_mib: Sourced::assumed(KIND_CLUSTER_NODE_MEMORY_MIB, reason),
     });
+    let count = Sourced::from_input(masters, location);
+    cluster.control_plane = Some(ControlPlaneNodes { count, zone_count: None, allocatable });
     if workers > 0 {
-        let mut pool = NodePool::new("workers", Some(spot));
-        pool.count = Some(Sourced::from_input(workers, spot));
+        let mut pool = NodePool::new("workers", Some(location));
+        pool.count = Some(Sourced::from_input(workers, location));
         cluster.pools.push(pool);
     }
     let image = nodes.iter().find_map(|node| node.field("image"));

@@ -3,15 +3,13 @@
 use std::collections::BTreeSet;
 
 use super::upgrade_tools::KARPENTER_STRATEGY_NAME;
-use super::{Cluster, ControlPlaneNodes, NodePool, Taint, UpgradeTool, flags, to_owned_pairs};
+use super::{Cluster, ControlPlaneNodes, NodePool, Taint, UpgradeTool, flags, read_version, to_owned_pairs};
 use crate::base::Collect;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, labels_at};
 use crate::import::output::naming::UniqueNameAllocator;
-use crate::import::output::tables::{
-    Origin, ScenarioTable, Sourced, TomlLine, UnsupportedField, toml_int_or_percent, toml_string,
-};
-use crate::import::syntax::tree::{Location, YamlRef};
+use crate::import::output::tables::{Origin, Sourced, TomlLine, UnsupportedField, toml_int_or_percent, toml_string};
+use crate::import::syntax::tree::YamlRef;
 use crate::import::syntax::versions::parse_version_and_has_patch;
 
 /// The node label that names an instance group.
@@ -30,60 +28,51 @@ pub(super) fn read_kops_cluster(objects: &[Object<'_>]) -> Cluster {
         };
         if objects.iter().any(is_kops_node) {
             let tool = UpgradeTool::assumed("kops", "the nodes have kOps instance group labels");
-            cluster.strategy = Some(UpgradeTool {
-                setting_lines: zero_surge_line_if_not_aws(None, objects).into_iter().collect_vec(),
-                ..tool
-            });
+            let setting_lines = zero_surge_line_if_not_aws(None, objects).into_iter().collect_vec();
+            cluster.strategy = Some(UpgradeTool { setting_lines, ..tool });
         }
         return cluster;
     }
     let tool =
         UpgradeTool::assumed(kops_strategy_for_version(&cluster), "the input contains a kOps Cluster or InstanceGroup");
-    let mut masters: Vec<&Object<'_>> = Vec::new();
+    let mut control_plane_groups: Vec<&Object<'_>> = Vec::new();
     let mut names = UniqueNameAllocator::with_reserved(super::nodes::RESERVED_NODE_POOL_NAMES);
     for group in groups {
         match group.yaml.text_at("spec.role") {
-            Some("Master" | "ControlPlane") => masters.push(group),
+            Some("Master" | "ControlPlane") => control_plane_groups.push(group),
             Some("Bastion") => {}
-            Some("APIServer") => report_unsupported_field(
-                &mut cluster,
-                "role: APIServer",
-                "dedicated API server nodes are not supported",
-                group.yaml.location(),
-            ),
+            Some("APIServer") => {
+                let reason = "dedicated API server nodes are not supported";
+                cluster.unsupported_fields.push(UnsupportedField::new(
+                    "role: APIServer",
+                    reason,
+                    group.yaml.location(),
+                ));
+            }
             Some(_) | None => cluster.pools.push(read_instance_group(group, &tool, &mut names)),
         }
     }
-    cluster.control_plane = kops_control_plane_nodes(&masters).or(cluster.control_plane);
-    cluster.strategy = Some(UpgradeTool {
-        setting_lines: kops_rolling_update_defaults(&mut cluster, &tool, definition, objects),
-        ..tool
-    });
+    cluster.control_plane = kops_control_plane_nodes(&control_plane_groups).or(cluster.control_plane);
+    let setting_lines = kops_rolling_update_defaults(&mut cluster, &tool, definition, objects);
+    cluster.strategy = Some(UpgradeTool { setting_lines, ..tool });
     cluster
-}
-
-fn report_unsupported_field(cluster: &mut Cluster, field: &str, reason: &str, location: Location) {
-    cluster.unsupported_fields.push(UnsupportedField { field: field.to_owned(), reason: reason.to_owned(), location });
 }
 
 fn read_kops_cluster_spec(cluster: &mut Cluster, object: &Object<'_>) {
     let at = object.yaml;
     cluster.name = Some(Sourced::from_input(object.name.to_owned(), at.get("metadata.name").unwrap_or(at).location()));
     if let Some(given) = at.get("spec.kubernetesVersion") {
-        cluster.version = given
-            .text()
-            .and_then(parse_version_and_has_patch)
-            .map(|(version, _)| Sourced::from_input(version, given.location()));
+        cluster.version = read_version(given);
     }
     let main = at.items_at("spec.etcdClusters").find(|etcd| etcd.text_at("name") == Some("main"));
     if let Some(etcd) = main {
         let members = etcd.items_at("etcdMembers").count() as u32;
         let count = Sourced::from_input(members.clamp(1, 9), etcd.location());
         cluster.control_plane = Some(ControlPlaneNodes { count, zone_count: None, allocatable: None });
-        if let Some((found, spot)) =
+        if let Some((found, location)) =
             etcd.get("version").and_then(|at| Some((parse_version_and_has_patch(at.text()?)?.0, at.location())))
         {
-            cluster.add_cluster_table_key("etcd.version.from", toml_string(&found.to_string()), spot);
+            cluster.add_cluster_table_key("etcd.version.from", toml_string(&found.to_string()), location);
         }
         flags::read_kops_component_flags(cluster, "etcd", Some(etcd));
     }
@@ -94,19 +83,14 @@ fn read_kops_cluster_spec(cluster: &mut Cluster, object: &Object<'_>) {
         // Without an API server load balancer, API clients find the control-plane nodes through DNS.
         None => "\"none\"",
     };
-    cluster.add_cluster_table_key(
-        "control_plane.load_balancer",
-        preset,
-        balancer.or(at.get("spec")).unwrap_or(at).location(),
-    );
+    let location = balancer.or(at.get("spec")).unwrap_or(at).location();
+    cluster.add_cluster_table_key("control_plane.load_balancer", preset, location);
     for component in ["kubeControllerManager", "kubeAPIServer"] {
         flags::read_kops_component_flags(cluster, component, at.get("spec").and_then(|spec| spec.field(component)));
     }
     if at.is_true_at("spec.clusterAutoscaler.enabled") {
-        let mut actor = ScenarioTable::new("[[actor]]");
-        let spot = at.get("spec.clusterAutoscaler").map_or(at.location(), YamlRef::location);
-        actor.add_from_input("name", "\"cluster-autoscaler\"", spot);
-        cluster.actor_tables.push(actor);
+        let location = at.get("spec.clusterAutoscaler").map_or(at.location(), YamlRef::location);
+        cluster.add_actor("cluster-autoscaler", location);
     }
 }
 
@@ -135,20 +119,18 @@ fn read_instance_group(group: &Object<'_>, tool: &UpgradeTool, names: &mut Uniqu
         pool.upgrade_tool =
             Some(UpgradeTool::assumed(KARPENTER_STRATEGY_NAME, "the instance group is managed by Karpenter"));
     }
-    let size = |key: &str| at.get(key).and_then(|at| Some((u32::try_from(at.as_int()?).ok()?, at.location())));
-    let (least, most) = (size("spec.minSize"), size("spec.maxSize"));
-    pool.count = match least {
+    let size = |key: &str| at.get(key).and_then(|at| Some((at.as_u32()?, at.location())));
+    let (min, max) = (size("spec.minSize"), size("spec.maxSize"));
+    pool.count = match min {
         _ if at.text_at("spec.manager") == Some("Karpenter") => None,
-        Some((least, spot)) if least > 0 => Some(Sourced::from_input(least, spot)),
-        Some((_, spot)) => {
-            most.filter(|(most, _)| *most > 0).map(|_| Sourced { value: 1, origin: Origin::Taken(spot) })
-        }
+        Some((min, location)) if min > 0 => Some(Sourced::from_input(min, location)),
+        Some((_, location)) => max.filter(|(max, _)| *max > 0).map(|_| Sourced::from_input(1, location)),
         None => Some(Sourced::assumed(2, "kOps defaults to 2 nodes")),
     };
-    if let (Some((least, spot)), Some((most, _))) = (least, most)
-        && least < most
+    if let (Some((min, location)), Some((max, _))) = (min, max)
+        && min < max
     {
-        pool.autoscaling_range = Some((least.max(1), most, spot));
+        pool.autoscaling_range = Some((min.max(1), max, location));
     }
     let given = at.get("spec.zones").or(at.get("spec.subnets"));
     pool.zone_count =
@@ -158,17 +140,13 @@ fn read_instance_group(group: &Object<'_>, tool: &UpgradeTool, names: &mut Uniqu
     all.push((INSTANCE_GROUP_LABEL.to_owned(), group.name.to_owned()));
     pool.labels = Some(all);
     pool.taints = Taint::read_list(at, "spec.taints");
-    let mut lose = |field: &str, reason: &str| {
+    let mut report_if_set = |field: &str, reason: &str| {
         if let Some(at) = at.get(field) {
-            pool.unsupported_fields.push(UnsupportedField {
-                field: field.to_owned(),
-                reason: reason.to_owned(),
-                location: at.location(),
-            });
+            pool.unsupported_fields.push(UnsupportedField::new(field, reason, at.location()));
         }
     };
-    lose("spec.warmPool", "instances from a warm pool start faster than the simulated ones");
-    lose(
+    report_if_set("spec.warmPool", "instances from a warm pool start faster than the simulated ones");
+    report_if_set(
         "spec.mixedInstancesPolicy",
         "Spot Instances can be interrupted at any time; to add such a fault, see `rollproof list faults`",
     );
@@ -220,9 +198,10 @@ fn kops_rolling_update_defaults(
 fn zero_surge_line_if_not_aws(definition: Option<&Object<'_>>, objects: &[Object<'_>]) -> Option<TomlLine> {
     let of_node =
         || objects.iter().filter(|object| object.kind == Kind::Node).find_map(|node| node.yaml.get("spec.providerID"));
-    let at = definition.and_then(|object| object.yaml.get("spec.cloudProvider")).or_else(of_node)?;
+    let provider = definition.and_then(|object| object.yaml.get("spec.cloudProvider")).or_else(of_node)?;
     // From kOps API version v1alpha3, `cloudProvider` is a map with one key instead of a string.
-    let cloud = at.text().or_else(|| at.map_entries().next().map(|(name, _)| name))?;
-    let row = TomlLine { key: "max_surge".to_owned(), value: "0".to_owned(), origin: Origin::Taken(at.location()) };
+    let cloud = provider.text().or_else(|| provider.map_entries().next().map(|(name, _)| name))?;
+    let row =
+        TomlLine { key: "max_surge".to_owned(), value: "0".to_owned(), origin: Origin::Taken(provider.location()) };
     (!cloud.starts_with("aws")).then_some(row)
 }

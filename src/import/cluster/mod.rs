@@ -20,7 +20,7 @@ mod subnets;
 mod terraform;
 mod upgrade_tools;
 
-pub(super) use karpenter::apply_node_pool_settings as karpenter_settings;
+pub(super) use karpenter::apply_node_pool_settings;
 pub(super) use nodes::LiveNode;
 pub(super) use static_pods::is_static_pod;
 pub(super) use subnets::build_subnet_toml_tables;
@@ -29,7 +29,7 @@ pub(super) use upgrade_tools::strategies_share_tool_or_provider;
 use super::objects::Object;
 use super::output::gaps::Gap;
 use super::output::naming::UniqueNameAllocator;
-use super::output::tables::{ScenarioTable, Sourced, TomlLine, UnsupportedField};
+use super::output::tables::{Origin, ScenarioTable, Sourced, TomlLine, UnsupportedField, toml_string};
 use super::syntax::tree::{Location, YamlRef};
 use crate::base::{Collect, Version};
 pub(super) use crate::config::taint::Taint;
@@ -71,7 +71,7 @@ pub(super) struct ControlPlaneAllocatable {
     pub(super) memory_mib: Sourced<u32>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct NodePool {
     pub(super) name: String,
     /// The location of the object that the pool was derived from. `None` for an assumed pool.
@@ -122,25 +122,7 @@ impl NodePool {
     }
 
     pub(super) fn new(name: &str, name_location: Option<Location>) -> NodePool {
-        NodePool {
-            name: name.to_owned(),
-            defined_at: name_location,
-            node_group_name: None,
-            upgrade_tool: None,
-            lines: Vec::new(),
-            count: None,
-            zone_count: None,
-            cpu: None,
-            memory: None,
-            max_pods: None,
-            autoscaling_range: None,
-            labels: None,
-            taints: Vec::new(),
-            nodes: Vec::new(),
-            lb_exclusion_location: None,
-            unsupported_fields: Vec::new(),
-            unsimulated_inputs: Vec::new(),
-        }
+        NodePool { name: name.to_owned(), defined_at: name_location, ..NodePool::default() }
     }
 
     /// Creates a node pool from the definition of the node group named `node_group_name`.
@@ -166,12 +148,11 @@ impl NodePool {
                 self.cpu = Some(Sourced::assumed(size.millicores, reason.clone()));
                 self.memory = Some(Sourced::assumed(size.memory_mib, reason));
             }
-            None => self.unsupported_fields.push(UnsupportedField {
-                field: "instance type".to_owned(),
-                reason: "cannot derive CPU and memory from the type's name; set `cpu` and `memory` for this node pool"
-                    .to_owned(),
-                location: yaml.location(),
-            }),
+            None => {
+                let reason =
+                    "cannot derive CPU and memory from the type's name; set `cpu` and `memory` for this node pool";
+                self.unsupported_fields.push(UnsupportedField::new("instance type", reason, yaml.location()));
+            }
         }
     }
 
@@ -186,8 +167,8 @@ impl Taint {
         let text = |taint: YamlRef<'_>, key: &str| taint.text_at(key).unwrap_or_default().to_owned();
         let taint = |yaml: YamlRef<'a>| match yaml.text() {
             // A taint in the string form `key=value:effect`, which kOps and the kubelet use.
-            Some(written) => {
-                let (rest, effect) = written.rsplit_once(':').unwrap_or((written, "NoSchedule"));
+            Some(taint_text) => {
+                let (rest, effect) = taint_text.rsplit_once(':').unwrap_or((taint_text, "NoSchedule"));
                 let (key, value) = rest.split_once('=').unwrap_or((rest, ""));
                 Taint { key: key.to_owned(), value: value.to_owned(), effect: effect.to_owned() }
             }
@@ -235,13 +216,15 @@ impl Cluster {
             .take()
             .or_else(|| other.strategy.as_ref().and(upgrade_tools::strategy_of_largest_pool(&self.pools)));
         self.strategy = match (known, other.strategy) {
-            (Some(known), Some(found))
-                if upgrade_tools::strategies_share_tool_or_provider(known.name.value, found.name.value) =>
+            (Some(known), Some(other_tool))
+                if upgrade_tools::strategies_share_tool_or_provider(known.name.value, other_tool.name.value) =>
             {
-                Some(found)
+                Some(other_tool)
             }
-            (Some(known), Some(found)) if known.name.value == upgrade_tools::KARPENTER_STRATEGY_NAME => Some(found),
-            (known, found) => known.or(found),
+            (Some(known), Some(other_tool)) if known.name.value == upgrade_tools::KARPENTER_STRATEGY_NAME => {
+                Some(other_tool)
+            }
+            (known, other_tool) => known.or(other_tool),
         };
         if self.pools.is_empty() {
             self.pools = other.pools;
@@ -258,13 +241,20 @@ impl Cluster {
         self
     }
 
-    fn add_cluster_table_key(&mut self, key: &str, value: impl std::fmt::Display, location: Location) {
-        self.settings.push(TomlLine {
-            key: key.to_owned(),
-            value: value.to_string(),
-            origin: super::output::tables::Origin::Taken(location),
-        });
+    fn add_actor(&mut self, name: &str, location: Location) {
+        let mut actor = ScenarioTable::new("[[actor]]");
+        actor.add_from_input("name", toml_string(name), location);
+        self.actor_tables.push(actor);
     }
+
+    fn add_cluster_table_key(&mut self, key: &str, value: impl std::fmt::Display, location: Location) {
+        self.settings.push(TomlLine { key: key.to_owned(), value: value.to_string(), origin: Origin::Taken(location) });
+    }
+}
+
+/// Reads a Kubernetes or etcd version from a field.
+fn read_version(field: YamlRef<'_>) -> Option<Sourced<Version>> {
+    Some(Sourced::from_input(super::version(field.text()?)?, field.location()))
 }
 
 fn to_owned_pairs(all: impl Iterator<Item = (impl AsRef<str>, impl AsRef<str>)>) -> Vec<(String, String)> {

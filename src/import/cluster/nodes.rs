@@ -13,9 +13,8 @@ use crate::import::objects::selector::node_selector_terms;
 use crate::import::objects::{Labels, Object};
 use crate::import::output::naming::UniqueNameAllocator;
 use crate::import::output::tables::Sourced;
-use crate::import::syntax::quantity::parse_millicores_and_mib;
+use crate::import::syntax::quantity::{CpuAndMemory, parse_millicores_and_mib};
 use crate::import::syntax::tree::{Location, YamlRef};
-use crate::import::syntax::versions::parse_version_and_has_patch;
 
 const CONTROL_PLANE_LABELS: [&str; 4] = [
     "node-role.kubernetes.io/control-plane",
@@ -53,8 +52,7 @@ const NOT_READY_TAINTS: [&str; 2] = ["node.kubernetes.io/not-ready", "node.kuber
 struct NodeObject<'a> {
     labels: Labels<'a>,
     taints: Vec<Taint>,
-    /// The millicores and MiB that each of the node's static pods requests.
-    static_pod_requests: Vec<(u32, u32)>,
+    static_pod_requests: Vec<CpuAndMemory>,
     object: Object<'a>,
 }
 
@@ -76,20 +74,23 @@ impl<'a> NodeObject<'a> {
         self.object.yaml.location()
     }
     /// Returns the node's allocatable millicores and MiB, minus the requests of its static pods.
-    fn allocatable_cpu_and_memory(&self) -> (Option<u32>, Option<u32>) {
+    fn allocatable_cpu_and_memory(&self) -> CpuAndMemory<Option<u32>> {
         let at = |path: &str| parse_millicores_and_mib(self.object.yaml.get(path));
         let (allocatable, capacity) = (at("status.allocatable"), at("status.capacity"));
-        let less = |all: Option<u32>, used: fn(&(u32, u32)) -> u32| {
+        let remaining = |all: Option<u32>, used: fn(&CpuAndMemory) -> u32| {
             all.map(|all| self.static_pod_requests.iter().map(used).fold(all, u32::saturating_sub).max(1))
         };
-        (less(allocatable.0.or(capacity.0), |pod| pod.0), less(allocatable.1.or(capacity.1), |pod| pod.1))
+        CpuAndMemory {
+            millicores: remaining(allocatable.millicores.or(capacity.millicores), |pod| pod.millicores),
+            memory_mib: remaining(allocatable.memory_mib.or(capacity.memory_mib), |pod| pod.memory_mib),
+        }
     }
     fn max_pods(&self) -> Option<u32> {
         let most = u32::try_from(self.object.yaml.u64_at("status.allocatable.pods")?).ok().filter(|most| *most > 0)?;
         Some(most.saturating_sub(self.static_pod_requests.len() as u32).max(1))
     }
     fn to_live_node(&self) -> LiveNode {
-        let (cpu, memory) = self.allocatable_cpu_and_memory();
+        let CpuAndMemory { millicores: cpu, memory_mib: memory } = self.allocatable_cpu_and_memory();
         LiveNode {
             name: self.object.name.to_owned(),
             has_node_object: true,
@@ -109,8 +110,8 @@ impl<'a> NodeObject<'a> {
 
 pub(super) fn read_cluster_from_nodes(objects: &[Object<'_>]) -> Cluster {
     // Skip Fargate nodes: each runs one pod, and no upgrade tool replaces it.
-    let fargate = ("eks.amazonaws.com/compute-type", "fargate");
-    let is_machine = |object: &&Object<'_>| object.kind == Kind::Node && !object.labels().contains(&fargate);
+    let fargate_label = ("eks.amazonaws.com/compute-type", "fargate");
+    let is_machine = |object: &&Object<'_>| object.kind == Kind::Node && !object.labels().contains(&fargate_label);
     let mut static_pods = static_pod_requests(objects);
     let nodes = objects
         .iter()
@@ -150,18 +151,15 @@ fn node_taints(node: &Object<'_>) -> Vec<Taint> {
 }
 
 fn kubelet_version(node: &NodeObject<'_>) -> Option<Sourced<Version>> {
-    let at = node.object.yaml.get("status.nodeInfo.kubeletVersion")?;
-    Some(Sourced::from_input(parse_version_and_has_patch(at.text()?)?.0, at.location()))
+    super::read_version(node.object.yaml.get("status.nodeInfo.kubeletVersion")?)
 }
 
 /// The millicores and MiB that each static pod requests, by node name.
-fn static_pod_requests<'a>(objects: &[Object<'a>]) -> BTreeMap<&'a str, Vec<(u32, u32)>> {
-    let mut by_node: BTreeMap<&str, Vec<(u32, u32)>> = BTreeMap::new();
+fn static_pod_requests<'a>(objects: &[Object<'a>]) -> BTreeMap<&'a str, Vec<CpuAndMemory>> {
+    let mut by_node: BTreeMap<&str, Vec<CpuAndMemory>> = BTreeMap::new();
     for pod in objects.iter().filter(|object| object.kind == Kind::Pod && is_static_pod(object)) {
-        by_node
-            .entry(pod.yaml.text_at("spec.nodeName").unwrap_or_default())
-            .or_default()
-            .push(requested_millicores_and_mib(pod));
+        let node = pod.yaml.text_at("spec.nodeName").unwrap_or_default();
+        by_node.entry(node).or_default().push(requested_millicores_and_mib(pod));
     }
     by_node
 }
@@ -181,31 +179,22 @@ fn node_labels_selected_by_pods(objects: &[Object<'_>]) -> BTreeSet<String> {
 fn control_plane_nodes(nodes: &[NodeObject<'_>]) -> Option<ControlPlaneNodes> {
     let first = nodes.first()?;
     // Old clusters cordoned their control-plane nodes instead of tainting them, so check for both.
-    let is_open = |node: &&NodeObject<'_>| {
+    let is_schedulable = |node: &&NodeObject<'_>| {
         !node.taints.iter().any(Taint::blocks_scheduling) && !node.object.yaml.is_true_at("spec.unschedulable")
     };
-    let open = nodes.iter().find(is_open);
-    let room = nodes.iter().map(NodeObject::allocatable_cpu_and_memory).fold((None, None), min_cpu_and_memory);
+    let sizes = || nodes.iter().map(NodeObject::allocatable_cpu_and_memory);
     Some(ControlPlaneNodes {
         count: Sourced::from_input(nodes.len() as u32, first.location()),
         zone_count: Some(zone_count(nodes)),
-        allocatable: open.and_then(|node| {
-            let spot = node.location();
+        allocatable: nodes.iter().find(is_schedulable).and_then(|node| {
+            let location = node.location();
             Some(ControlPlaneAllocatable {
-                location: spot,
-                millicores: Sourced::from_input(room.0?, spot),
-                memory_mib: Sourced::from_input(room.1?, spot),
+                location,
+                millicores: Sourced::from_input(sizes().filter_map(|size| size.millicores).min()?, location),
+                memory_mib: Sourced::from_input(sizes().filter_map(|size| size.memory_mib).min()?, location),
             })
         }),
     })
-}
-
-fn min_cpu_and_memory(
-    (cpu, memory): (Option<u32>, Option<u32>),
-    other: (Option<u32>, Option<u32>),
-) -> (Option<u32>, Option<u32>) {
-    let min = |a: Option<u32>, b: Option<u32>| a.into_iter().chain(b).min();
-    (min(cpu, other.0), min(memory, other.1))
 }
 
 fn zone_count(nodes: &[NodeObject<'_>]) -> Sourced<u32> {
@@ -272,10 +261,10 @@ fn pool_from_nodes(name: &str, nodes: &[&NodeObject<'_>]) -> NodePool {
     });
     pool.nodes = nodes.iter().map(|node| node.to_live_node()).collect_vec();
     // A replacement node is as small as the pool's smallest, except that Karpenter sizes nodes to fit the pods.
-    let at = first.object.yaml.get("status.allocatable").map_or(first.location(), YamlRef::location);
+    let location = first.object.yaml.get("status.allocatable").map_or(first.location(), YamlRef::location);
     let size = |of: fn(&LiveNode) -> Option<u32>| {
         let sizes = pool.nodes.iter().filter_map(of);
-        if is_karpenter_node(first) { sizes.max() } else { sizes.min() }.map(|size| Sourced::from_input(size, at))
+        if is_karpenter_node(first) { sizes.max() } else { sizes.min() }.map(|size| Sourced::from_input(size, location))
     };
     (pool.cpu, pool.memory, pool.max_pods) = (size(|it| it.cpu), size(|it| it.memory), size(|it| it.max_pods));
     let shared = first.labels.iter().filter(|(key, value)| nodes.iter().all(|node| node.label(key) == Some(value)));

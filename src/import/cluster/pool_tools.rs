@@ -58,11 +58,11 @@ fn with_strategy_key_prefix(row: TomlLine) -> TomlLine {
 /// Returns the node pool's upgrade tool if it differs from the cluster's. If the two tools cannot be simulated
 /// together, reports the pool's tool as not simulated and returns `None`.
 fn pool_specific_upgrade_tool(pool: &mut NodePool, tools: DetectedAndChosenStrategy<'_>) -> Option<&'static str> {
-    let is_era_of_kops =
+    let is_other_kops_release =
         |name: &str| name.starts_with("kops") && strategies_share_tool_or_provider(name, tools.detected);
     let own = pool
         .upgrade_tool_name()
-        .filter(|own| *own != tools.detected && *own != tools.chosen && !is_era_of_kops(own))?;
+        .filter(|own| *own != tools.detected && *own != tools.chosen && !is_other_kops_release(own))?;
     if can_combine_strategies(tools.chosen, own) {
         return Some(own);
     }
@@ -71,9 +71,9 @@ fn pool_specific_upgrade_tool(pool: &mut NodePool, tools: DetectedAndChosenStrat
          latter for every pool",
         pool.name, tools.chosen
     );
-    if let Some(spot) = pool.defined_at {
-        let lost = UnsupportedField { field: "upgrade tool".to_owned(), reason, location: spot };
-        pool.report_unsimulated_setting(lost, &format!("run again with `--strategy {own}`"));
+    if let Some(location) = pool.defined_at {
+        let setting = UnsupportedField::new("upgrade tool", reason, location);
+        pool.report_unsimulated_setting(setting, &format!("run again with `--strategy {own}`"));
     }
     None
 }
@@ -88,14 +88,10 @@ fn settings_supported_by_strategy(pool: &mut NodePool, strategy_name: &str) -> V
     let keys = PerPoolUpgradeTool::find(strategy_name).map_or(&[][..], |tool| tool.per_pool_setting_keys);
     let (known, unknown): (Vec<TomlLine>, Vec<TomlLine>) =
         tool.setting_lines.iter().cloned().partition(|row| keys.contains(&row.key.as_str()));
-    if let Some(spot) = pool.defined_at.filter(|_| tool.name.value == strategy_name && !unknown.is_empty()) {
+    if let Some(location) = pool.defined_at.filter(|_| tool.name.value == strategy_name && !unknown.is_empty()) {
         let keys = unknown.iter().map(|row| row.key.as_str()).collect_vec();
         let reason = format!("strategy `{strategy_name}` has no setting for {}", keys.join(", "));
-        pool.unsupported_fields.push(UnsupportedField {
-            field: "rolling update settings".to_owned(),
-            reason,
-            location: spot,
-        });
+        pool.unsupported_fields.push(UnsupportedField::new("rolling update settings", reason, location));
     }
     known
 }

@@ -49,6 +49,10 @@ const UPGRADE_TOOL_BY_NODE_NAME_PREFIX: [(&str, &str, &str); 3] = [
     ("aks-", "aks-rolling", "the node names are those of AKS"),
 ];
 
+fn tool_by_prefix(table: &[(&str, &'static str, &str)], has_prefix: &dyn Fn(&str) -> bool) -> Option<UpgradeTool> {
+    table.iter().find(|(prefix, ..)| has_prefix(prefix)).map(|(_, name, reason)| UpgradeTool::assumed(name, reason))
+}
+
 fn node_label_value<'a>(node: &Object<'a>, key: &str) -> Option<&'a str> {
     node.yaml.get("metadata.labels")?.field(key)?.text()
 }
@@ -84,16 +88,10 @@ pub(super) fn detect_upgrade_tool(node: &Object<'_>) -> Option<UpgradeTool> {
     } else if kubelet.contains("-eks-") {
         Some(UpgradeTool::assumed("eks-managed", "the kubelet version indicates EKS"))
     } else {
-        UPGRADE_TOOL_BY_LABEL_PREFIX
-            .iter()
-            .find(|(prefix, ..)| has(prefix))
-            .map(|(_, name, reason)| UpgradeTool::assumed(name, reason))
+        tool_by_prefix(&UPGRADE_TOOL_BY_LABEL_PREFIX, &has)
     }
 }
 
 pub(super) fn upgrade_tool_from_node_name(node: &str) -> Option<UpgradeTool> {
-    UPGRADE_TOOL_BY_NODE_NAME_PREFIX
-        .iter()
-        .find(|(prefix, ..)| node.starts_with(prefix))
-        .map(|(_, name, reason)| UpgradeTool::assumed(name, reason))
+    tool_by_prefix(&UPGRADE_TOOL_BY_NODE_NAME_PREFIX, &|prefix| node.starts_with(prefix))
 }

@@ -7,7 +7,7 @@ use crate::base::{Collect, DynSort};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::output::tables::{Sourced, toml_string};
-use crate::import::syntax::quantity::parse_millicores_and_mib;
+use crate::import::syntax::quantity::{CpuAndMemory, parse_millicores_and_mib};
 use crate::import::syntax::tree::YamlRef;
 use crate::import::syntax::versions::version_from_image_tag;
 
@@ -25,11 +25,8 @@ pub(super) fn read_cluster_from_static_pods(objects: &[Object<'_>]) -> Cluster {
                     if version.major >= MIN_PLAUSIBLE_ETCD_MAJOR
                         && !cluster.settings.iter().any(|row| row.key == "etcd.version.from") =>
                 {
-                    cluster.add_cluster_table_key(
-                        "etcd.version.from",
-                        toml_string(&version.to_string()),
-                        at.location(),
-                    );
+                    let version = toml_string(&version.to_string());
+                    cluster.add_cluster_table_key("etcd.version.from", version, at.location());
                 }
                 _ => {}
             }
@@ -73,11 +70,8 @@ pub(super) fn has_api_server(objects: &[Object<'_>]) -> bool {
 }
 
 pub(super) fn api_server_nodes<'a>(objects: &[Object<'a>]) -> BTreeSet<&'a str> {
-    objects
-        .iter()
-        .filter(|object| is_api_server(object))
-        .filter_map(|pod| pod.yaml.text_at("spec.nodeName"))
-        .collect_set()
+    let api_servers = objects.iter().filter(|object| is_api_server(object));
+    api_servers.filter_map(|pod| pod.yaml.text_at("spec.nodeName")).collect_set()
 }
 
 /// Whether a kubelet runs a pod from a file: the object is a mirror pod, or the manifest of a well-known static pod.
@@ -92,13 +86,13 @@ pub(crate) fn is_static_pod(pod: &Object<'_>) -> bool {
     pod.annotation("kubernetes.io/config.mirror").is_some() || is_from_file || by_owner
 }
 
-/// The millicores and MiB that a pod's containers request.
-pub(super) fn requested_millicores_and_mib(pod: &Object<'_>) -> (u32, u32) {
-    let all = pod
-        .yaml
-        .items_at("spec.containers")
-        .map(|container| parse_millicores_and_mib(container.get("resources.requests")));
-    all.fold((0, 0), |(cpu, memory): (u32, u32), (more_cpu, more_memory)| {
-        (cpu.saturating_add(more_cpu.unwrap_or(0)), memory.saturating_add(more_memory.unwrap_or(0)))
-    })
+/// The sum of the requests of a pod's containers.
+pub(super) fn requested_millicores_and_mib(pod: &Object<'_>) -> CpuAndMemory {
+    let mut total = CpuAndMemory { millicores: 0_u32, memory_mib: 0 };
+    for container in pod.yaml.items_at("spec.containers") {
+        let requests = parse_millicores_and_mib(container.get("resources.requests"));
+        total.millicores = total.millicores.saturating_add(requests.millicores.unwrap_or(0));
+        total.memory_mib = total.memory_mib.saturating_add(requests.memory_mib.unwrap_or(0));
+    }
+    total
 }

@@ -45,10 +45,8 @@ impl AddressRange {
     /// Reads an Azure subnet, in which some addresses are reserved.
     pub(super) fn from_azure_subnet(name: Option<&str>, cidr_field: YamlRef<'_>) -> Option<AddressRange> {
         let range = AddressRange::from_cidr_blocks(name.unwrap_or("nodes"), cidr_field)?;
-        Some(AddressRange {
-            usable_addresses: range.usable_addresses.saturating_sub(AZURE_RESERVED_ADDRESSES),
-            ..range
-        })
+        let usable_addresses = range.usable_addresses.saturating_sub(AZURE_RESERVED_ADDRESSES);
+        Some(AddressRange { usable_addresses, ..range })
     }
 }
 
@@ -109,16 +107,11 @@ pub(super) fn read_capz_managed_subnet(objects: &[Object<'_>]) -> Cluster {
     let pods_share_subnet = plane.yaml.text_at("spec.networkPlugin").is_none_or(|plugin| plugin == "azure")
         && plane.yaml.text_at("spec.networkPluginMode") != Some("overlay");
     let subnet_use = |pool: &Object<'_>| {
-        let max_pods = pool.yaml.u64_at("spec.maxPods").and_then(|count| u32::try_from(count).ok());
-        NodeGroupSubnet {
-            range: range.clone(),
-            group: pool.yaml.text_at("spec.name").unwrap_or(pool.name).to_owned(),
-            per_node: if pods_share_subnet {
-                AddressesPerNode::NodeAndPods(max_pods)
-            } else {
-                AddressesPerNode::Fixed(1)
-            },
-        }
+        let max_pods = pool.yaml.get("spec.maxPods").and_then(YamlRef::as_u32);
+        let group = pool.yaml.text_at("spec.name").unwrap_or(pool.name).to_owned();
+        let per_node =
+            if pods_share_subnet { AddressesPerNode::NodeAndPods(max_pods) } else { AddressesPerNode::Fixed(1) };
+        NodeGroupSubnet { range: range.clone(), group, per_node }
     };
     let is_in_subnet = |pool: &&Object<'_>| pool.yaml.text_at("spec.subnetName").is_none_or(|own| Some(own) == name);
     let subnet_uses = of_kind("AzureManagedMachinePool").filter(is_in_subnet).map(subnet_use).collect_vec();

@@ -31,13 +31,11 @@ impl NodePool {
             Some(value) => {
                 tool.setting_lines.push(TomlLine { key: key.to_owned(), value, origin: Origin::Taken(yaml.location()) })
             }
-            None => self.unsupported_fields.push(UnsupportedField {
-                field: format!("rolling update setting for `{key}`"),
-                reason: format!(
-                    "the value is invalid or too large, so the default is used; set this pool's `strategy.{key}`"
-                ),
-                location: yaml.location(),
-            }),
+            None => self.unsupported_fields.push(UnsupportedField::new(
+                &format!("rolling update setting for `{key}`"),
+                format!("the value is invalid or too large, so the default is used; set this pool's `strategy.{key}`"),
+                yaml.location(),
+            )),
         }
     }
 }
@@ -47,6 +45,11 @@ pub(super) fn toml_duration(yaml: YamlRef<'_>) -> Option<String> {
     let text = yaml.text()?;
     let written = if text.bytes().all(|byte| byte.is_ascii_digit()) { format!("{text}s") } else { text.to_owned() };
     span(&written).ok().filter(|span| *span <= MAX_STRATEGY_SETTING_DURATION).map(|_| toml_string(&written))
+}
+
+/// Formats a number from 1 to 100 as a TOML percentage, such as `"25%"`.
+pub(super) fn toml_percentage(yaml: YamlRef<'_>) -> Option<String> {
+    yaml.as_int().filter(|number| (1..=100).contains(number)).map(|number| toml_string(&format!("{number}%")))
 }
 
 /// Whether two strategies are variants of one tool or belong to one provider.
@@ -88,16 +91,12 @@ pub(super) fn apply_pool_definitions(cluster: &mut Cluster, definitions: &[NodeP
     for (definition, _) in definitions.iter().zip(is_adopted).filter(|(_, is_adopted)| !is_adopted) {
         let has_settings = definition.upgrade_tool.as_ref().is_some_and(|tool| !tool.setting_lines.is_empty());
         let may_have_nodes = has_settings && undefined.iter().any(|live| fits(&cluster.pools[*live], definition));
-        if let Some(spot) = definition.defined_at.filter(|_| may_have_nodes) {
+        if let Some(location) = definition.defined_at.filter(|_| may_have_nodes) {
             let reason = format!(
                 "no Node is labelled as a member of node group {}; set `strategy` for its node pool",
                 definition.name
             );
-            cluster.unsupported_fields.push(UnsupportedField {
-                field: "rolling update settings".to_owned(),
-                reason,
-                location: spot,
-            });
+            cluster.unsupported_fields.push(UnsupportedField::new("rolling update settings", reason, location));
         }
     }
 }

@@ -23,7 +23,7 @@ impl FactsFile {
     ) -> Vec<Message> {
         let Some(first) = self.accepted_issues.first() else { return Vec::new() };
         let findings =
-            workloads.iter().flat_map(|name| ACCEPTABLE_FINDING_ID_PREFIXES.map(|kind| format!("{kind}:{name}")));
+            workloads.iter().flat_map(|name| ACCEPTABLE_FINDING_ID_PREFIXES.map(|prefix| format!("{prefix}:{name}")));
         let known = gaps.iter().map(|gap| gap.id.clone()).chain(findings).collect_set();
         let (mut lines, mut warnings) = (String::new(), Vec::new());
         for entry in &self.accepted_issues {
@@ -33,10 +33,11 @@ impl FactsFile {
             }
             // For an unmatched `[accept]` id, suggest only problem ids with the same prefix. An id with another prefix
             // may name unsimulated input that has since been fixed.
-            let kind = entry.id.split(':').next();
+            let prefix = entry.id.split(':').next();
             let is_finding =
-                |id: &str| ACCEPTABLE_FINDING_ID_PREFIXES.iter().any(|kind| id.split(':').next() == Some(kind));
-            let similar = known.iter().map(String::as_str).filter(|id| id.split(':').next() == kind || !is_finding(id));
+                |id: &str| ACCEPTABLE_FINDING_ID_PREFIXES.iter().any(|prefix| id.split(':').next() == Some(prefix));
+            let similar =
+                known.iter().map(String::as_str).filter(|id| id.split(':').next() == prefix || !is_finding(id));
             let help = did_you_mean_hint(&entry.id, similar).unwrap_or_else(|| {
                 format!(
                     "remove the entry, or use the id of a gap or of a finding (KIND:NAMESPACE/NAME, where KIND is one \

@@ -1,6 +1,6 @@
 //! Applies user-supplied request rates and connection handling (from the facts file) to a workload's simulated clients.
 
-use super::workloads::{ResolvedWorkloadOverrides, UserOverridesByWorkload, kind_and_namespaced_name};
+use super::workloads::{ResolvedWorkloadOverrides, UserOverridesByWorkload};
 use crate::base::Collect;
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Sources, ValueKind, parse};
@@ -26,11 +26,7 @@ impl ClientGroup {
     fn new(name: String, client_location: &str, origin: Origin) -> ClientGroup {
         let mut group = ClientGroup { name, lines: Vec::new() };
         group.set_toml_key("from", toml_string(client_location), origin);
-        group.set_toml_key(
-            "rps",
-            clients::ASSUMED_CLIENT_RPS.to_string(),
-            Origin::assumed("the facts file gives no request rate"),
-        );
+        group.set_assumed("rps", clients::ASSUMED_CLIENT_RPS.to_string(), "the facts file gives no request rate");
         group
     }
 
@@ -43,10 +39,9 @@ impl ClientGroup {
             return None;
         };
         let mut group = ClientGroup { name, lines: Vec::new() };
-        table
-            .entries
-            .iter()
-            .for_each(|(key, value)| group.set_toml_key(&key.name, printed_value(value), row.origin.clone()));
+        for (key, value) in &table.entries {
+            group.set_toml_key(&key.name, printed_value(value), row.origin.clone());
+        }
         Some(group)
     }
 
@@ -57,6 +52,10 @@ impl ClientGroup {
     fn set_toml_key(&mut self, key: &str, value: String, origin: Origin) {
         self.lines.retain(|row| row.key != key);
         self.lines.push(TomlLine { key: key.to_owned(), value, origin });
+    }
+
+    fn set_assumed(&mut self, key: &str, value: String, reason: &str) {
+        self.set_toml_key(key, value, Origin::assumed(reason));
     }
 
     fn override_with_line(&mut self, line: &TomlLine) {
@@ -71,26 +70,14 @@ impl ClientGroup {
     fn into_toml_lines(mut self) -> impl Iterator<Item = TomlLine> {
         match self.line_with_key("connections").cloned() {
             None if self.line_with_key("dns_queries").is_some() => {}
-            None => self.set_toml_key(
-                "connections",
-                toml_string("new"),
-                Origin::assumed("the facts file gives no client type"),
-            ),
+            None => self.set_assumed("connections", toml_string("new"), "the facts file gives no client type"),
             Some(row) if row.value == toml_string("new") => {}
             Some(row) => {
                 self.lines.retain(|row| row.key != "dns_queries");
                 self.set_toml_key("connections", toml_string("kept-alive"), row.origin);
-                self.set_toml_key(
-                    "pool",
-                    toml_string("last-used"),
-                    Origin::assumed("the connection pool of most HTTP clients"),
-                );
+                self.set_assumed("pool", toml_string("last-used"), "the connection pool of most HTTP clients");
                 if self.line_with_key("idempotent").is_none() {
-                    self.set_toml_key(
-                        "idempotent",
-                        false.to_string(),
-                        Origin::assumed("some requests, such as POST, are not resent"),
-                    );
+                    self.set_assumed("idempotent", false.to_string(), "some requests, such as POST, are not resent");
                 }
             }
         }
@@ -114,16 +101,12 @@ impl UserOverridesByWorkload<'_> {
                 messages.push(self.facts.unused_entry_warning(entry.overrides.name.location, text, help))
             };
             if let Some(app) = involved.find(|app| !live::has_ready_pod(app)) {
-                let text = format!(
-                    "{} has no Ready pod before the upgrade, so it has no requests",
-                    kind_and_namespaced_name(app)
-                );
+                let name = app.kind_and_namespaced_name();
+                let text = format!("{name} has no Ready pod before the upgrade, so it has no requests");
                 warn(text, "the facts about its requests apply again once it runs");
             } else if groups.is_empty() {
-                let text = format!(
-                    "{} has no clients, so the facts about them are not used",
-                    kind_and_namespaced_name(&apps[*index])
-                );
+                let name = apps[*index].kind_and_namespaced_name();
+                let text = format!("{name} has no clients, so the facts about them are not used");
                 warn(text, "add clients with `rps` or `callers`");
             }
             let app = &mut apps[*index];
@@ -157,25 +140,18 @@ fn client_groups_with_overrides(
         entry.overrides.client_settings.iter().partition(|row| row.key == "rps");
     if let Some(rate) = rate.first() {
         if groups.iter().all(|group| group.calling_workload_name().is_some()) {
-            groups.push(ClientGroup::new(
-                names.allocate_first_unused(&["users"]),
-                IN_CLUSTER_CLIENT_POOL_REF,
-                stated.clone(),
-            ));
+            let name = names.allocate_first_unused(&["users"]);
+            groups.push(ClientGroup::new(name, IN_CLUSTER_CLIENT_POOL_REF, stated.clone()));
         }
-        split_request_rate_evenly(
-            rate,
-            groups.iter_mut().filter(|group| group.calling_workload_name().is_none()).collect_vec(),
-        );
+        let non_workload_groups =
+            groups.iter_mut().filter(|group| group.calling_workload_name().is_none()).collect_vec();
+        split_request_rate_evenly(rate, non_workload_groups);
     }
     let callers = || entry.callers.iter().map(|(index, rows)| (&apps[*index], *rows));
     for (caller, _) in callers().filter(|(caller, _)| live::has_ready_pod(caller)) {
         if groups.iter().all(|group| group.calling_workload_name() != Some(&caller.name)) {
-            groups.push(ClientGroup::new(
-                names.allocate_first_unused(&[&caller.name]),
-                &format!("app:{}", caller.name),
-                stated.clone(),
-            ));
+            let name = names.allocate_first_unused(&[&caller.name]);
+            groups.push(ClientGroup::new(name, &format!("app:{}", caller.name), stated.clone()));
         }
     }
     for group in &mut groups {

@@ -45,7 +45,7 @@ impl WorkloadNameResolver<'_> {
         let message = match self.indexes.get(&name.text).map_or(&[][..], Vec::as_slice) {
             [index] if !taken.contains_key(index) => return Some(*index),
             [index] => error(
-                format!("{} already has an entry here", kind_and_namespaced_name(&apps[*index])),
+                format!("{} already has an entry here", apps[*index].kind_and_namespaced_name()),
                 "merge the two tables".to_owned(),
             ),
             [] => {
@@ -57,18 +57,13 @@ impl WorkloadNameResolver<'_> {
             }
             several => {
                 let names =
-                    several.iter().map(|it| format!("\"{}\"", kind_and_namespaced_name(&apps[*it]))).collect_vec();
+                    several.iter().map(|it| format!("\"{}\"", apps[*it].kind_and_namespaced_name())).collect_vec();
                 error(format!("\"{}\" names several workloads", name.text), format!("write {}", names.join(" or ")))
             }
         };
         self.messages.push(message);
         None
     }
-}
-
-/// Formats a workload as `KIND NAMESPACE/NAME`.
-pub(super) fn kind_and_namespaced_name(app: &App<'_>) -> String {
-    format!("{} {}/{}", app.object.kind_name, app.object.namespace, app.object.name)
 }
 
 impl<'f> UserOverridesByWorkload<'f> {
@@ -79,7 +74,7 @@ impl<'f> UserOverridesByWorkload<'f> {
     ) -> UserOverridesByWorkload<'f> {
         let mut resolver = WorkloadNameResolver { facts, indexes: BTreeMap::new(), messages };
         for (index, app) in apps.iter().enumerate() {
-            for name in [format!("{}/{}", app.object.namespace, app.object.name), kind_and_namespaced_name(app)] {
+            for name in [format!("{}/{}", app.object.namespace, app.object.name), app.kind_and_namespaced_name()] {
                 resolver.indexes.entry(name).or_default().push(index);
             }
         }
@@ -109,7 +104,7 @@ impl<'f> UserOverridesByWorkload<'f> {
                     _ if fact.key == "pre_stop" && !is_assumed => {
                         let text = format!(
                             "`pre_stop` is not used, because {} has no preStop hook of unknown duration",
-                            kind_and_namespaced_name(app)
+                            app.kind_and_namespaced_name()
                         );
                         let help = "remove `pre_stop`; to change the delay, edit the hook in the manifest";
                         messages.push(self.facts.unused_entry_warning(entry.overrides.name.location, text, help));

@@ -20,7 +20,7 @@ use super::apps::{App, WorkloadKind};
 use super::cluster::is_static_pod;
 use super::objects::kinds::Kind;
 use super::objects::{Object, is_workload_kind};
-use super::output::gaps::{Gap, UnsimulatedKind};
+use super::output::gaps::Gap;
 use super::output::tables::ScenarioTable;
 use super::syntax::tree::{Location, YamlRef, YamlValue};
 use crate::base::Collect;
@@ -61,8 +61,9 @@ pub(super) fn report_unsupported_fields<'a>(
     let backends = services.iter().map(|it| ((it.object.namespace, it.object.name), &it.apps)).collect_map();
     let drained = nodes_with_pods_to_evict(objects);
     // Also check Argo Rollouts with `workloadRef`. They have no pod template, so they are not among `apps`.
-    let is_left = |it: &&Object<'_>| it.yaml.get("spec.workloadRef").is_some() && it.kind == Kind::Deployment;
-    for object in objects.iter().filter(|object| !is_workload_kind(object.kind) || is_left(object)) {
+    let is_rollout_by_reference =
+        |it: &&Object<'_>| it.yaml.get("spec.workloadRef").is_some() && it.kind == Kind::Deployment;
+    for object in objects.iter().filter(|object| !is_workload_kind(object.kind) || is_rollout_by_reference(object)) {
         let selected = backends.get(&(object.namespace, object.name)).filter(|_| object.kind == Kind::Service);
         let selected = selected.map_or(&[][..], |indexes| indexes);
         let usage = ObjectUsageFlags {
@@ -200,9 +201,7 @@ fn record_unsupported_fields(
         match field.fix {
             Some(fix) if seen.insert(key.to_owned()) => {
                 let message = format!("`{name}` of {} is not simulated: {}", object.display_name(), field.effect);
-                table.unsimulated_inputs.push(
-                    Gap::for_object(UnsimulatedKind::Field(key), object, message, fix).with_location(field.location),
-                );
+                table.unsimulated_inputs.push(Gap::for_field(key, object, message, fix).with_location(field.location));
             }
             None if seen.insert(name.clone()) => table.add_unsupported_field(&name, field.effect, field.location),
             Some(_) | None => {}

@@ -61,6 +61,10 @@ impl<'a> Object<'a> {
         }
     }
 
+    pub(super) fn is_exported_from_cluster(&self) -> bool {
+        self.yaml.get("metadata.uid").is_some()
+    }
+
     pub(super) fn labels(&self) -> Labels<'a> {
         labels_at(self.yaml, "metadata.labels")
     }
@@ -90,8 +94,7 @@ pub(super) struct ObjectId<'a> {
 pub(super) type Labels<'a> = Vec<(&'a str, &'a str)>;
 
 pub(super) fn labels_at<'a>(yaml: YamlRef<'a>, path: &str) -> Labels<'a> {
-    let all = yaml.get(path).into_iter().flat_map(YamlRef::map_entries);
-    all.map(|(key, value)| (key, value.text().unwrap_or_default())).collect_vec()
+    yaml.entries_at(path).map(|(key, value)| (key, value.text().unwrap_or_default())).collect_vec()
 }
 
 /// Filters that select the objects to import.
@@ -180,31 +183,34 @@ impl<'a> FlattenedObjects<'a> {
                 .filter(|item| item.text().is_none())
                 .for_each(|item| self.add_object_or_list(item, list_item_type));
         }
-        let (api, word) = (yaml.text_at("apiVersion"), yaml.text_at("kind"));
-        if let Some(item_kind) = word.and_then(|word| word.strip_suffix("List"))
+        let (api_version, kind_name) = (yaml.text_at("apiVersion"), yaml.text_at("kind"));
+        if let Some(item_kind) = kind_name.and_then(|kind_name| kind_name.strip_suffix("List"))
             && yaml.node.child("items").is_some()
         {
             self.has_list = true;
-            let list_item_type = api.filter(|_| !item_kind.is_empty()).map(|api| (api, item_kind));
+            let list_item_type =
+                api_version.filter(|_| !item_kind.is_empty()).map(|api_version| (api_version, item_kind));
             return yaml.items_at("items").for_each(|item| self.add_object_or_list(item, list_item_type));
         }
-        let header = api.or(list_item_type.map(|(api, _)| api)).zip(word.or(list_item_type.map(|(_, word)| word)));
-        let Some((api, word)) = header.or_else(|| type_from_self_link(yaml)) else {
+        let header = api_version
+            .or(list_item_type.map(|(api_version, _)| api_version))
+            .zip(kind_name.or(list_item_type.map(|(_, kind_name)| kind_name)));
+        let Some((api_version, kind_name)) = header.or_else(|| type_from_self_link(yaml)) else {
             // Treat `items` without `apiVersion` and `kind` as a list, as old kubectl versions print it. A list that
             // lacks only `kind` is truncated, because kubectl prints `kind: List` last.
-            match api.is_none() && word.is_none() && yaml.field("items").is_some() {
+            match api_version.is_none() && kind_name.is_none() && yaml.field("items").is_some() {
                 true => yaml.items_at("items").for_each(|item| self.add_object_or_list(item, None)),
                 false => self.untyped_documents.push(yaml),
             }
             return;
         };
-        let group = api.rsplit_once('/').map_or("", |(group, _)| group);
+        let group = api_version.rsplit_once('/').map_or("", |(group, _)| group);
         let name = yaml.text_at("metadata.name").unwrap_or_default();
         let namespace = yaml.text_at("metadata.namespace").unwrap_or("default");
         self.objects.push(Object {
-            kind: Kind::classify(group, word),
-            api_version: api,
-            kind_name: word,
+            kind: Kind::classify(group, kind_name),
+            api_version,
+            kind_name,
             name,
             namespace,
             yaml,
@@ -236,7 +242,8 @@ fn type_from_self_link<'a>(yaml: YamlRef<'a>) -> Option<(&'a str, &'a str)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::import::sources::read::{InputFiles, filtered_sorted_objects};
+    use crate::import::sources::files::InputFiles;
+    use crate::import::sources::read::filtered_sorted_objects;
 
     fn summarize_parsed_objects(yaml: &str) -> Vec<String> {
         let files = InputFiles::of_text("all.yaml", yaml).expect("it is YAML");

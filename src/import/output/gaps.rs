@@ -65,6 +65,11 @@ impl Gap {
         Gap { id: replace_shell_special_chars(&id), message, fix: fix.to_owned(), location: object.yaml.location() }
     }
 
+    /// Creates a gap (unsimulated input) for `field` of `object`, located at the start of the object.
+    pub(crate) fn for_field(field: &str, object: &Object<'_>, message: String, fix: &str) -> Gap {
+        Gap::for_object(UnsimulatedKind::Field(field), object, message, fix)
+    }
+
     /// Creates a gap (unsimulated input) for an unsupported upgrade setting of a node pool.
     pub(crate) fn for_node_pool_setting(pool: &str, setting: &UnsupportedField, fix: &str) -> Gap {
         let id = replace_shell_special_chars(&format!("pool:{pool}:{}", setting.field.replace(' ', "-")));
@@ -88,13 +93,9 @@ pub(crate) fn unsimulated_warning_id_prefix(message: &Message) -> Option<&'stati
 }
 
 fn warning_as_unsimulated(message: &Message) -> Option<ReportedGap> {
-    let subject = strip_line_and_column(&message.place);
+    let subject = strip_line_and_column(&message.place).trim_start_matches("./").trim_end_matches('/');
     Some(Gap {
-        id: replace_shell_special_chars(&format!(
-            "{}:{}",
-            unsimulated_warning_id_prefix(message)?,
-            subject.trim_start_matches("./").trim_end_matches('/')
-        )),
+        id: replace_shell_special_chars(&format!("{}:{subject}", unsimulated_warning_id_prefix(message)?)),
         message: message.text.clone(),
         fix: message.help.clone().unwrap_or_default(),
         // For a kind that RBAC denied, `place` holds the kind instead of a file location.
@@ -121,7 +122,7 @@ pub(crate) fn collect_unsimulated_inputs(
     let is_wanted = |gap: &&Gap| filters.selector.is_none() || !gap.id.starts_with(NO_PODS_REPORT_ID_PREFIX);
     let in_objects = tables.iter().flat_map(|table| &table.unsimulated_inputs).filter(is_wanted).cloned();
     let located =
-        |Gap { id, message, fix, location }| Gap { id, message, fix, location: Some(location.format(file_names)) };
+        |Gap { id, message, fix, location }: Gap| Gap { id, message, fix, location: Some(location.format(file_names)) };
     let mut by_id: BTreeMap<String, (ReportedGap, usize)> = BTreeMap::new();
     for gap in messages.iter().filter_map(warning_as_unsimulated).chain(in_objects.map(located)) {
         by_id.entry(gap.id.clone()).and_modify(|(_, more)| *more += 1).or_insert((gap, 0));

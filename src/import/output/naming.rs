@@ -44,8 +44,7 @@ pub(crate) fn to_dns_label(text: &str) -> String {
         }
     }
     label.truncate(MAX_DNS_LABEL_LENGTH);
-    let kept = label.trim_end_matches('-').len();
-    label.truncate(kept);
+    label.truncate(label.trim_end_matches('-').len());
     if label.is_empty() { "x".to_owned() } else { label }
 }
 
@@ -62,10 +61,8 @@ mod tests {
         assert_eq!(names.allocate_first_unused(&["masters"]), "masters-2");
         assert_eq!(names.allocate_first_unused(&["Größe.v1_x-"]), "gr-e-v1-x");
         let long = "a".repeat(90);
-        assert_eq!(
-            (names.allocate_first_unused(&[&long]).len(), names.allocate_first_unused(&[&long]).len()),
-            (63, 63)
-        );
+        let lengths = [(); 2].map(|()| names.allocate_first_unused(&[&long]).len());
+        assert_eq!(lengths, [63, 63]);
         assert_eq!(to_dns_label("${NAME}"), "name");
         assert_eq!(to_dns_label("--"), "x");
     }

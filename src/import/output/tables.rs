@@ -59,6 +59,12 @@ pub(crate) struct UnsupportedField {
     pub(crate) location: Location,
 }
 
+impl UnsupportedField {
+    pub(crate) fn new(field: &str, reason: impl Into<String>, location: Location) -> UnsupportedField {
+        UnsupportedField { field: field.to_owned(), reason: reason.into(), location }
+    }
+}
+
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ScenarioTable {
     /// The header, such as `[cluster]` or `[[node_pool]]`. Empty for the top-level table.
@@ -96,11 +102,15 @@ impl ScenarioTable {
     }
 
     pub(crate) fn add_unsupported_field(&mut self, field: &str, reason: impl Into<String>, location: Location) {
-        self.unsupported_fields.push(UnsupportedField { field: field.to_owned(), reason: reason.into(), location });
+        self.unsupported_fields.push(UnsupportedField::new(field, reason, location));
+    }
+
+    pub(crate) fn line(&self, key: &str) -> Option<&TomlLine> {
+        self.lines.iter().find(|line| line.key == key)
     }
 
     pub(crate) fn has_key(&self, key: &str) -> bool {
-        self.lines.iter().any(|row| row.key == key)
+        self.line(key).is_some()
     }
 }
 

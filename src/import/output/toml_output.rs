@@ -45,7 +45,7 @@ pub(crate) fn render_scenario(tables: &[ScenarioTable], file_names: &[String]) -
 fn write_line_with_origin_comment(text: &mut String, row: &TomlLine, file_names: &[String]) {
     let line = format!("{} = {}", row.key, toml_value_with_unit(row));
     let origin = match &row.origin {
-        Origin::Taken(spot) => format!("read {}", spot.format(file_names)),
+        Origin::Taken(location) => format!("read {}", location.format(file_names)),
         Origin::Guessed(reason) => format!("assumed: {}", escaped(reason)),
         Origin::Asked(option) => format!("set by {option}"),
     };

@@ -2,11 +2,11 @@
 
 use super::change::{FieldValues, SpreadTopology};
 use super::edit::{Edit, FieldPath};
-use super::is_exported_from_cluster;
-use super::planner::{ManualChangeReason, NewPdb, PatchPlanner, PlannedEdits, check_template_patchable};
+use super::planner::{ManualChangeReason, NewPdb, PatchPlanner, PlanResult, PlannedEdits, check_template_patchable};
 use super::yaml::{CommentedEntry, Yaml};
 use crate::base::Collect;
 use crate::config::selector::{HOSTNAME_LABEL, ZONE_LABEL};
+use crate::import::apps::scheduling::constraints::{REQUIRED_ANTI_AFFINITY_PATH, is_hard_spread_constraint};
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::checks::lints::POLICY_V1_SINCE_K8S_MINOR;
 use crate::import::objects::Object;
@@ -67,47 +67,32 @@ impl<'a> PatchPlanner<'_, 'a> {
     pub(super) fn plan_replica_increase(&self, app: &App<'a>, count: u64) -> PlannedEdits<'a> {
         let reason = "Another replica keeps serving while a pod is evicted.";
         let Some(autoscaler) = self.find_autoscaler(app) else {
-            return PlannedEdits::for_object(
-                app.object,
-                self.edit_raising_replica_count(&app.object, "spec.replicas", count, reason),
-            );
+            let edit = self.edit_raising_replica_count(&app.object, "spec.replicas", count, reason);
+            return PlannedEdits::for_object(app.object, edit);
         };
         let [min, max] = min_max_replicas_paths(&autoscaler);
         let max = autoscaler
             .yaml
             .get(max)
             .and_then(|_| self.edit_raising_replica_count(&autoscaler, max, count, "Must not be below the minimum."));
-        let resets = !is_exported_from_cluster(&app.object)
+        let resets = !app.object.is_exported_from_cluster()
             && app.object.yaml.u64_at("spec.replicas").is_some_and(|it| it < count);
         let note = "remove spec.replicas from the manifest. Each `kubectl apply` scales the workload down to it until \
                     the autoscaler reacts.";
-        PlannedEdits::for_object(
-            autoscaler,
-            self.edit_raising_replica_count(&autoscaler, min, count, reason).into_iter().chain(max),
-        )
-        .with_note(resets.then_some(note))
+        let edits = self.edit_raising_replica_count(&autoscaler, min, count, reason).into_iter().chain(max);
+        PlannedEdits::for_object(autoscaler, edits).with_note(resets.then_some(note))
     }
 
-    pub(super) fn plan_max_replicas_increase(
-        &self,
-        app: &App<'a>,
-        count: u64,
-    ) -> Result<PlannedEdits<'a>, ManualChangeReason> {
+    pub(super) fn plan_max_replicas_increase(&self, app: &App<'a>, count: u64) -> PlanResult<'a> {
         let autoscaler = self.find_autoscaler(app).ok_or("The autoscaler is not in the input.")?;
         let [_, max] = min_max_replicas_paths(&autoscaler);
-        Ok(PlannedEdits::for_object(
-            autoscaler,
-            self.edit_raising_replica_count(&autoscaler, max, count, "Leaves room for another replica."),
-        ))
+        let edit = self.edit_raising_replica_count(&autoscaler, max, count, "Leaves room for another replica.");
+        Ok(PlannedEdits::for_object(autoscaler, edit))
     }
 
     /// Changes the workload's own PodDisruptionBudget, or adds one. The API server refuses to evict a pod that has two
     /// PDBs.
-    pub(super) fn plan_pdb_add_or_update(
-        &self,
-        app: &App<'a>,
-        fields: &FieldValues,
-    ) -> Result<PlannedEdits<'a>, ManualChangeReason> {
+    pub(super) fn plan_pdb_add_or_update(&self, app: &App<'a>, fields: &FieldValues) -> PlanResult<'a> {
         if let Some(own) = app.pdb {
             return self.plan_pdb_update(own, fields);
         }
@@ -155,11 +140,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         Ok(PlannedEdits { new_pdb: Some(NewPdb { workload: app.object, name, manifest }), ..PlannedEdits::default() })
     }
 
-    pub(super) fn plan_pdb_update(
-        &self,
-        pdb: Object<'a>,
-        fields: &FieldValues,
-    ) -> Result<PlannedEdits<'a>, ManualChangeReason> {
+    pub(super) fn plan_pdb_update(&self, pdb: Object<'a>, fields: &FieldValues) -> PlanResult<'a> {
         self.check_cluster_supports_fields(fields)?;
         let mut edits = Vec::new();
         for (field, value) in fields {
@@ -188,19 +169,14 @@ impl<'a> PatchPlanner<'_, 'a> {
     }
 
     pub(super) fn require_minor_version(&self, minor: u16) -> Result<(), ManualChangeReason> {
-        if self.oldest_version.at_least(1, minor) {
-            Ok(())
-        } else {
-            Err(format!("That needs Kubernetes 1.{minor} or later."))
+        match self.oldest_version.at_least(1, minor) {
+            true => Ok(()),
+            false => Err(format!("That needs Kubernetes 1.{minor} or later.")),
         }
     }
 
     /// Adds a hard topology spread constraint, or tightens the one that the workload has for this topology.
-    pub(super) fn plan_topology_spread(
-        &self,
-        app: &App<'a>,
-        topology: SpreadTopology,
-    ) -> Result<PlannedEdits<'a>, ManualChangeReason> {
+    pub(super) fn plan_topology_spread(&self, app: &App<'a>, topology: SpreadTopology) -> PlanResult<'a> {
         self.require_minor_version(TOPOLOGY_SPREAD_SINCE_K8S_MINOR)?;
         let (key, reason) = match topology {
             SpreadTopology::Hosts => {
@@ -216,38 +192,26 @@ impl<'a> PatchPlanner<'_, 'a> {
             CommentedEntry::new("whenUnsatisfiable", "DoNotSchedule"),
         ];
         if self.oldest_version.at_least(1, TAINTS_POLICY_SINCE_K8S_MINOR) {
-            fields.push(CommentedEntry {
-                comment: TAINTS_POLICY_PATCH_COMMENT.to_owned(),
-                ..CommentedEntry::new("nodeTaintsPolicy", "Honor")
-            });
+            fields.push(CommentedEntry::new("nodeTaintsPolicy", "Honor").with_comment(TAINTS_POLICY_PATCH_COMMENT));
         }
         let revisions = self.match_label_keys_entry(app, SPREAD_LABEL_KEYS_SINCE_K8S_MINOR);
         let path = FieldPath::in_pod_spec("topologySpreadConstraints");
-        let same_key = app
-            .pod_spec
-            .items_at("topologySpreadConstraints")
-            .enumerate()
-            .filter(|(_, it)| it.text_at("topologyKey") == Some(key));
+        let constraints = app.pod_spec.items_at("topologySpreadConstraints").enumerate();
+        let same_key = constraints.filter(|(_, it)| it.text_at("topologyKey") == Some(key));
         let is_own = |it: YamlRef<'_>| {
             it.field("labelSelector").is_some_and(|selector| Selector::from_label_selector(selector).fits(&app.labels))
         };
         // The API server allows one hard spread constraint per topology key, so look for an existing one to edit.
-        let edits = match same_key
-            .clone()
-            .find(|(_, it)| is_hard_spread_constraint(*it))
-            .or(same_key.clone().find(|(_, it)| is_own(*it)))
-        {
+        let hard_constraint = same_key.clone().find(|(_, it)| is_hard_spread_constraint(*it));
+        let edits = match hard_constraint.or(same_key.clone().find(|(_, it)| is_own(*it))) {
             Some((_, foreign)) if !is_own(foreign) => {
                 return Err(format!("Correct the labelSelector of its constraint for {key}, which counts other pods."));
             }
             Some((index, own)) => {
                 fields.extend(revisions.filter(|_| own.field("matchLabelKeys").is_none()));
                 let edit = |CommentedEntry { key, value, comment }| {
-                    Edit::set(
-                        path.with_index_appended(index).with_key_appended(&key),
-                        value,
-                        if comment.is_empty() { reason } else { &comment },
-                    )
+                    let reason = if comment.is_empty() { reason } else { &comment };
+                    Edit::set(path.with_index_appended(index).with_key_appended(&key), value, reason)
                 };
                 fields.into_iter().map(edit).collect_vec()
             }
@@ -264,18 +228,11 @@ impl<'a> PatchPlanner<'_, 'a> {
     }
 
     /// Sets fields of all hard topology spread constraints.
-    pub(super) fn plan_spread_constraint_fields(
-        &self,
-        app: &App<'a>,
-        fields: &FieldValues,
-    ) -> Result<PlannedEdits<'a>, ManualChangeReason> {
+    pub(super) fn plan_spread_constraint_fields(&self, app: &App<'a>, fields: &FieldValues) -> PlanResult<'a> {
         self.check_cluster_supports_fields(fields)?;
         let path = FieldPath::in_pod_spec("topologySpreadConstraints");
-        let constraints = path
-            .find_value_in(self.object_with_planned_edits(&app.object))
-            .into_iter()
-            .flat_map(YamlRef::list_items)
-            .enumerate();
+        let list = path.find_value_in(self.object_with_planned_edits(&app.object));
+        let constraints = list.into_iter().flat_map(YamlRef::list_items).enumerate();
         let mut edits = Vec::new();
         for (index, _) in constraints.filter(|(_, it)| is_hard_spread_constraint(*it)) {
             for (field, value) in fields {
@@ -284,11 +241,8 @@ impl<'a> PatchPlanner<'_, 'a> {
                 } else {
                     TAINTS_POLICY_PATCH_COMMENT
                 };
-                edits.push(Edit::set(
-                    path.with_index_appended(index).with_key_appended(field),
-                    value.to_yaml(),
-                    reason,
-                ));
+                let field_path = path.with_index_appended(index).with_key_appended(field);
+                edits.push(Edit::set(field_path, value.to_yaml(), reason));
             }
         }
         match edits.is_empty() {
@@ -297,7 +251,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         }
     }
 
-    pub(super) fn plan_host_anti_affinity(&self, app: &App<'a>) -> Result<PlannedEdits<'a>, ManualChangeReason> {
+    pub(super) fn plan_host_anti_affinity(&self, app: &App<'a>) -> PlanResult<'a> {
         let mut term = vec![
             CommentedEntry::new("topologyKey", HOSTNAME_LABEL),
             CommentedEntry::new("labelSelector", self.selector_for_only_this_workload(app)?),
@@ -305,36 +259,25 @@ impl<'a> PatchPlanner<'_, 'a> {
         let revisions = self.match_label_keys_entry(app, AFFINITY_LABEL_KEYS_SINCE_K8S_MINOR);
         let note = (revisions.is_none() && revision_hash_label_key(app).is_some())
             .then_some("with this podAntiAffinity, a rolling update needs a spare node or maxUnavailable above 0.");
-        term.extend(
-            revisions.map(|it| CommentedEntry { comment: "A rolling update needs no spare node.".to_owned(), ..it }),
-        );
-        let path = FieldPath::in_pod_spec("affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution");
+        term.extend(revisions.map(|it| it.with_comment("A rolling update needs no spare node.")));
+        let path = FieldPath::in_pod_spec(REQUIRED_ANTI_AFFINITY_PATH);
         let reason = "Keeps the replicas on different nodes, so that a drain evicts only one.";
-        Ok(PlannedEdits::for_object(
-            app.object,
-            [Edit::append_to_list(self.object_with_planned_edits(&app.object), path, Yaml::Map(term), reason)],
-        )
-        .with_note(note))
+        let edits = [Edit::append_to_list(self.object_with_planned_edits(&app.object), path, Yaml::Map(term), reason)];
+        Ok(PlannedEdits::for_object(app.object, edits).with_note(note))
     }
 
     fn match_label_keys_entry(&self, app: &App<'a>, since_minor_version: u16) -> Option<CommentedEntry> {
         let label = revision_hash_label_key(app).filter(|_| self.oldest_version.at_least(1, since_minor_version))?;
-        Some(CommentedEntry {
-            comment: MATCH_LABEL_KEYS_PATCH_COMMENT.to_owned(),
-            ..CommentedEntry::new("matchLabelKeys", Yaml::string_list([label]))
-        })
+        Some(
+            CommentedEntry::new("matchLabelKeys", Yaml::string_list([label]))
+                .with_comment(MATCH_LABEL_KEYS_PATCH_COMMENT),
+        )
     }
 
     pub(super) fn plan_do_not_disrupt_removal(&self, app: &App<'a>) -> PlannedEdits<'a> {
         let path =
             FieldPath::new("spec.template.metadata.annotations").with_key_appended("karpenter.sh/do-not-disrupt");
-        PlannedEdits::for_object(
-            app.object,
-            [Edit::remove(path, "Karpenter does not replace a node that runs a pod with this annotation.")],
-        )
+        let reason = "Karpenter does not replace a node that runs a pod with this annotation.";
+        PlannedEdits::for_object(app.object, [Edit::remove(path, reason)])
     }
-}
-
-fn is_hard_spread_constraint(constraint: YamlRef<'_>) -> bool {
-    constraint.text_at("whenUnsatisfiable") != Some("ScheduleAnyway")
 }

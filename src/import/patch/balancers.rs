@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::change::BalancerChange;
 use super::edit::{Edit, FieldPath};
-use super::planner::{ManualChangeReason, PatchPlanner, PlannedEdits, WorkloadWithServices};
+use super::planner::{PatchPlanner, PlanResult, PlannedEdits, WorkloadWithServices};
 use crate::base::Collect;
 use crate::import::apps::network::balancers::{
     ALB_ANNOTATION_PREFIX, ALB_HEALTH_CHECK_ANNOTATIONS, AWS_HEALTH_CHECK_ANNOTATIONS, AWS_LB_ANNOTATION_PREFIX,
@@ -32,13 +32,17 @@ fn annotation_path(prefix: &str, name: &str) -> FieldPath {
     FieldPath::new("metadata.annotations").with_key_appended(&format!("{prefix}{name}"))
 }
 
+fn health_check_edits(prefix: &str, annotation: &str, value: u64) -> Vec<Edit> {
+    vec![Edit::set(annotation_path(prefix, annotation), value.to_string(), HEALTH_CHECK_PATCH_COMMENT)]
+}
+
 impl<'a> PatchPlanner<'_, 'a> {
     pub(super) fn plan_load_balancer(
         &self,
         subject: &WorkloadWithServices<'_, 'a>,
         change: &BalancerChange,
-    ) -> Result<PlannedEdits<'a>, ManualChangeReason> {
-        let row = subject.app.table.lines.iter().find(|row| row.key == "load_balancer.preset");
+    ) -> PlanResult<'a> {
+        let row = subject.app.table.line("load_balancer.preset");
         let preset = row.map_or("", |row| row.value.trim_matches('"'));
         match change {
             BalancerChange::TrafficPolicy(policy) => return plan_external_traffic_policy(subject, policy),
@@ -54,7 +58,7 @@ impl<'a> PatchPlanner<'_, 'a> {
             | BalancerChange::KeepUnhealthyConnections
             | BalancerChange::HealthCheck { .. } => {}
         }
-        let mut steps = PlannedEdits::default();
+        let mut plan = PlannedEdits::default();
         for backend in self.load_balanced_services(subject, matches!(preset, "alb" | "alb-ip" | "google-http")) {
             let on_service = |edits: Option<Vec<Edit>>| Some(PlannedEdits::for_object(backend.service, edits?));
             let planned = match preset {
@@ -66,9 +70,9 @@ impl<'a> PatchPlanner<'_, 'a> {
                 "google-http" => Some(self.plan_gke_backend_config(backend, change)?),
                 _ => None,
             };
-            steps.edits.extend(planned.ok_or(NO_BALANCER_FIELD_MESSAGE)?.edits);
+            plan.edits.extend(planned.ok_or(NO_BALANCER_FIELD_MESSAGE)?.edits);
         }
-        if steps.edits.is_empty() { Err(NO_BALANCER_FIELD_MESSAGE.to_owned()) } else { Ok(steps) }
+        if plan.edits.is_empty() { Err(NO_BALANCER_FIELD_MESSAGE.to_owned()) } else { Ok(plan) }
     }
 
     /// The workload's Services behind the load balancer that the scenario simulates.
@@ -82,7 +86,7 @@ impl<'a> PatchPlanner<'_, 'a> {
             let exposed = services.filter(|service| service.service_type() == "LoadBalancer");
             return exposed.map(|service| BalancerBackend { service: service.object, ingress: None }).collect_vec();
         }
-        let origin = subject.app.table.lines.iter().find(|row| row.key == "service").map(|row| &row.origin);
+        let origin = subject.app.table.line("service").map(|row| &row.origin);
         let mut backends = Vec::new();
         for ingress in self.objects_of_kind(Kind::Ingress, subject.app.object.namespace) {
             let mut names = BTreeSet::new();
@@ -98,11 +102,8 @@ impl<'a> PatchPlanner<'_, 'a> {
     }
 
     /// Configures an NLB, or an ALB. An annotation on the Service overrides the Ingress's for this backend only.
-    fn target_group_edits(
-        &self,
-        BalancerBackend { service, ingress }: BalancerBackend<'a>,
-        change: &BalancerChange,
-    ) -> Option<Vec<Edit>> {
+    fn target_group_edits(&self, backend: BalancerBackend<'a>, change: &BalancerChange) -> Option<Vec<Edit>> {
+        let BalancerBackend { service, ingress } = backend;
         let (prefix, checks) = if ingress.is_some() {
             (ALB_ANNOTATION_PREFIX, ALB_HEALTH_CHECK_ANNOTATIONS)
         } else {
@@ -110,11 +111,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         };
         let (name, value) = match change {
             BalancerChange::HealthCheck { index, value } => {
-                return Some(vec![Edit::set(
-                    annotation_path(prefix, checks[*index]),
-                    value.to_string(),
-                    HEALTH_CHECK_PATCH_COMMENT,
-                )]);
+                return Some(health_check_edits(prefix, checks[*index], *value));
             }
             BalancerChange::DrainingTimeout(seconds) => ("deregistration_delay.timeout_seconds", seconds.to_string()),
             BalancerChange::CloseOnDeregistration(cut) if ingress.is_none() => {
@@ -131,8 +128,8 @@ impl<'a> PatchPlanner<'_, 'a> {
         };
         // The load balancer type `nlb` selects the cloud provider's legacy controller, which does not set target group
         // attributes.
-        let is_legacy = service.annotation(&format!("{AWS_LB_ANNOTATION_PREFIX}type")) == Some("nlb");
-        if is_legacy && ingress.is_none() && service.yaml.get("spec.loadBalancerClass").is_none() {
+        let uses_legacy_controller = service.annotation(&format!("{AWS_LB_ANNOTATION_PREFIX}type")) == Some("nlb");
+        if uses_legacy_controller && ingress.is_none() && service.yaml.get("spec.loadBalancerClass").is_none() {
             return None;
         }
         let path = annotation_path(prefix, "target-group-attributes");
@@ -146,11 +143,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         Some(vec![Edit::set(path, attributes.join(","), CONNECTION_DRAINING_PATCH_COMMENT)])
     }
 
-    fn plan_gke_backend_config(
-        &self,
-        backend: BalancerBackend<'a>,
-        change: &BalancerChange,
-    ) -> Result<PlannedEdits<'a>, ManualChangeReason> {
+    fn plan_gke_backend_config(&self, backend: BalancerBackend<'a>, change: &BalancerChange) -> PlanResult<'a> {
         let (field, value, reason) = match change {
             BalancerChange::DrainingTimeout(seconds) => {
                 ("connectionDraining.drainingTimeoutSec".to_owned(), *seconds, CONNECTION_DRAINING_PATCH_COMMENT)
@@ -176,10 +169,7 @@ impl<'a> PatchPlanner<'_, 'a> {
 
     /// Labels the workload's Namespace to enable AWS readiness gates. A patch never adds the Namespace, because
     /// deleting the kustomization would then delete everything in the Namespace.
-    fn plan_readiness_gate(
-        &self,
-        subject: &WorkloadWithServices<'_, 'a>,
-    ) -> Result<PlannedEdits<'a>, ManualChangeReason> {
+    fn plan_readiness_gate(&self, subject: &WorkloadWithServices<'_, 'a>) -> PlanResult<'a> {
         let (workload, [controller_label, auto_mode_label]) = (subject.app.object, AWS_READINESS_GATE_LABELS);
         let is_auto_mode = |object: &Object<'_>| {
             let class = object.yaml.text_at("spec.loadBalancerClass").or(object.yaml.text_at("spec.controller"));
@@ -197,20 +187,15 @@ impl<'a> PatchPlanner<'_, 'a> {
             format!("Run `kubectl label namespace {name} {label}=enabled`, and then restart the pods.")
         })?;
         let reason = "A new pod becomes Ready only once the load balancer sends requests to it.";
-        let steps = PlannedEdits::for_object(
-            *namespace,
-            [Edit::set(FieldPath::new("metadata.labels").with_key_appended(label), "enabled", reason)],
-        );
-        Ok(steps.with_note(Some("only pods that are created after the Namespace is labeled get a readiness gate.")))
+        let path = FieldPath::new("metadata.labels").with_key_appended(label);
+        let plan = PlannedEdits::for_object(*namespace, [Edit::set(path, "enabled", reason)]);
+        Ok(plan.with_note(Some("only pods that are created after the Namespace is labeled get a readiness gate.")))
     }
 }
 
-fn plan_external_traffic_policy<'a>(
-    subject: &WorkloadWithServices<'_, 'a>,
-    policy: &str,
-) -> Result<PlannedEdits<'a>, ManualChangeReason> {
+fn plan_external_traffic_policy<'a>(subject: &WorkloadWithServices<'_, 'a>, policy: &str) -> PlanResult<'a> {
     let is_cluster = policy == "Cluster";
-    let mut steps = PlannedEdits::default();
+    let mut plan = PlannedEdits::default();
     for service in subject.services.iter().filter(|service| service.service_type() != "ClusterIP") {
         if service.object.yaml.text_at("spec.externalTrafficPolicy").unwrap_or("Cluster") == policy {
             continue;
@@ -219,38 +204,28 @@ fn plan_external_traffic_policy<'a>(
             true => "Lets every node forward requests, even one whose own pod was evicted.",
             false => "Sends requests only to nodes that run one of the pods.",
         };
-        steps.edits.push((service.object, Edit::set(FieldPath::new("spec.externalTrafficPolicy"), policy, reason)));
+        plan.edits.push((service.object, Edit::set(FieldPath::new("spec.externalTrafficPolicy"), policy, reason)));
         let port = Edit::remove(FieldPath::new("spec.healthCheckNodePort"), "Valid only with the policy Local.");
-        steps.edits.push((service.object, port));
+        plan.edits.push((service.object, port));
     }
-    match steps.edits.is_empty() {
+    match plan.edits.is_empty() {
         true => Err("The input contains no Service of type LoadBalancer or NodePort with another policy.".to_owned()),
-        false => Ok(steps
+        false => Ok(plan
             .with_note(is_cluster.then_some("with externalTrafficPolicy Cluster, the pods no longer see client IPs."))),
     }
 }
 
 fn classic_elb_edits(change: &BalancerChange) -> Option<Vec<Edit>> {
-    let enable = Edit::set(
-        annotation_path(AWS_LB_ANNOTATION_PREFIX, "connection-draining-enabled"),
-        "true",
-        CONNECTION_DRAINING_PATCH_COMMENT,
-    );
+    let path = |name| annotation_path(AWS_LB_ANNOTATION_PREFIX, name);
+    let enable = Edit::set(path("connection-draining-enabled"), "true", CONNECTION_DRAINING_PATCH_COMMENT);
     match change {
-        BalancerChange::DrainingTimeout(seconds) => Some(vec![
-            enable,
-            Edit::set(
-                annotation_path(AWS_LB_ANNOTATION_PREFIX, "connection-draining-timeout"),
-                seconds.to_string(),
-                "In seconds.",
-            ),
-        ]),
+        BalancerChange::DrainingTimeout(seconds) => {
+            Some(vec![enable, Edit::set(path("connection-draining-timeout"), seconds.to_string(), "In seconds.")])
+        }
         BalancerChange::KeepUnhealthyConnections => Some(vec![enable]),
-        BalancerChange::HealthCheck { index, value } => Some(vec![Edit::set(
-            annotation_path(AWS_LB_ANNOTATION_PREFIX, AWS_HEALTH_CHECK_ANNOTATIONS[*index]),
-            value.to_string(),
-            HEALTH_CHECK_PATCH_COMMENT,
-        )]),
+        BalancerChange::HealthCheck { index, value } => {
+            Some(health_check_edits(AWS_LB_ANNOTATION_PREFIX, AWS_HEALTH_CHECK_ANNOTATIONS[*index], *value))
+        }
         BalancerChange::CloseOnDeregistration(_)
         | BalancerChange::TrafficPolicy(_)
         | BalancerChange::ReadinessGate
@@ -263,9 +238,5 @@ fn azure_probe_edits(change: &BalancerChange) -> Option<Vec<Edit>> {
     const AZURE_HEALTH_PROBE_ANNOTATIONS: [Option<&str>; 4] =
         [Some("health-probe-interval"), None, Some("health-probe-num-of-probe"), Some("health-probe-num-of-probe")];
     let BalancerChange::HealthCheck { index, value } = change else { return None };
-    Some(vec![Edit::set(
-        annotation_path(AZURE_LB_ANNOTATION_PREFIX, AZURE_HEALTH_PROBE_ANNOTATIONS[*index]?),
-        value.to_string(),
-        HEALTH_CHECK_PATCH_COMMENT,
-    )])
+    Some(health_check_edits(AZURE_LB_ANNOTATION_PREFIX, AZURE_HEALTH_PROBE_ANNOTATIONS[*index]?, *value))
 }

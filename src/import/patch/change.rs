@@ -5,6 +5,7 @@ use toml::{Table, Value};
 use super::yaml::Yaml;
 use crate::base::Collect;
 use crate::config::quantity::span;
+use crate::import::apps::network::balancers::HEALTH_CHECK_SETTING_KEYS;
 
 /// A request to change one setting of an imported scenario, for which a Kubernetes patch should be planned.
 #[derive(Clone, Debug)]
@@ -78,8 +79,7 @@ pub(super) enum BalancerChange {
     CloseOnDeregistration(bool),
     KeepUnhealthyConnections,
     ReadinessGate,
-    /// Changes a health check setting. `index` is its position in
-    /// [`HEALTH_CHECK_SETTING_KEYS`](crate::import::apps::network::balancers::HEALTH_CHECK_SETTING_KEYS).
+    /// Changes a health check setting. `index` is its position in [`HEALTH_CHECK_SETTING_KEYS`].
     HealthCheck {
         index: usize,
         value: u64,
@@ -194,9 +194,7 @@ impl BalancerChange {
             "to_pods" if value.as_bool()? => BalancerChange::PodTargets,
             "preset" if value.as_str()?.ends_with("-ip") => BalancerChange::PodTargets,
             _ => BalancerChange::HealthCheck {
-                index: crate::import::apps::network::balancers::HEALTH_CHECK_SETTING_KEYS
-                    .iter()
-                    .position(|known| *known == key)?,
+                index: HEALTH_CHECK_SETTING_KEYS.iter().position(|known| *known == key)?,
                 value: toml_value_as_u64(value).or_else(|| duration_to_ceil_seconds(value))?,
             },
         })

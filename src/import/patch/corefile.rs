@@ -1,7 +1,7 @@
 //! Changes to CoreDNS's configuration file.
 
 use super::edit::{Edit, FieldPath};
-use super::planner::{ManualChangeReason, PatchPlanner, PlannedEdits};
+use super::planner::{PatchPlanner, PlanResult, PlannedEdits};
 use super::pods::may_hold_secret;
 use crate::base::Collect;
 use crate::import::apps::App;
@@ -9,7 +9,7 @@ use crate::import::apps::lifecycle::shutdown::mounted_config_maps;
 
 impl<'a> PatchPlanner<'_, 'a> {
     /// Sets the `lameduck` period in the Corefile that the workload's pods mount.
-    pub(super) fn plan_lameduck(&self, app: &App<'a>, seconds: u64) -> Result<PlannedEdits<'a>, ManualChangeReason> {
+    pub(super) fn plan_lameduck(&self, app: &App<'a>, seconds: u64) -> PlanResult<'a> {
         let mut configs = mounted_config_maps(app, self.input.object_index);
         let (config, corefile) = configs
             .find_map(|config| Some((config, config.yaml.text_at("data.Corefile")?)))
@@ -56,10 +56,8 @@ mod tests {
     fn lameduck_is_added_to_or_replaced_in_the_health_plugin() {
         let expected = ".:53 {\n  health :8080 {\n      lameduck 10s\n  }\n  ready\n}\n";
         for health in ["health :8080", "health :8080 {\n  }", "health :8080 {\n    lameduck 1s # short\n  }"] {
-            assert_eq!(
-                corefile_with_lameduck(&format!(".:53 {{\n  {health}\n  ready\n}}\n"), 10).as_deref(),
-                Some(expected)
-            );
+            let corefile = format!(".:53 {{\n  {health}\n  ready\n}}\n");
+            assert_eq!(corefile_with_lameduck(&corefile, 10).as_deref(), Some(expected));
         }
         for corefile in
             [".:53 {\n  ready\n}", ".:53 {\n  health { lameduck 1s }\n}", "a {\n health\n}\nb {\n health\n}"]

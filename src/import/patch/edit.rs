@@ -104,12 +104,8 @@ impl Edit {
     /// Rewrites the edit to set the first field on its path that `object` lacks, because a JSON patch does not create
     /// missing parents.
     fn rebase_to_first_missing_field(&self, object: YamlRef<'_>) -> Edit {
-        let existing = self
-            .path
-            .0
-            .iter()
-            .scan(object, |at, step| yaml_child_at_step(*at, step).inspect(|next| *at = *next))
-            .count();
+        let steps = self.path.0.iter();
+        let existing = steps.scan(object, |at, step| yaml_child_at_step(*at, step).inspect(|next| *at = *next)).count();
         let (path, missing) = self.path.0.split_at((existing + 1).min(self.path.0.len()));
         let wrap = |value, step: &PathStep| match step {
             PathStep::Key(key) => Yaml::map([(key.as_str(), value)]),
@@ -120,13 +116,9 @@ impl Edit {
     }
 
     pub(super) fn apply(&self, object: &mut YamlNode) {
-        let Edit { path, value, .. } = self.rebase_to_first_missing_field(root_yaml_ref(object));
+        let Edit { path, value, .. } = self.rebase_to_first_missing_field(object.root());
         set_yaml_at_path(object, &path.0, &value);
     }
-}
-
-fn root_yaml_ref(node: &YamlNode) -> YamlRef<'_> {
-    YamlRef { file_index: 0, node }
 }
 
 /// Sets the field at `steps` to `value`. All steps but the last must exist in `node`.
@@ -195,20 +187,16 @@ impl<'a> EditedObject<'a> {
     pub(super) fn to_json_patch(&self) -> Yaml {
         let (mut node, mut operations, mut tested) = (self.object.yaml.node.clone(), Vec::new(), Vec::new());
         for edit in &self.edits {
-            let Edit { path, value, reason } = edit.rebase_to_first_missing_field(root_yaml_ref(&node));
+            let Edit { path, value, reason } = edit.rebase_to_first_missing_field(node.root());
             if let Some(end) = path.0.iter().position(|step| matches!(step, PathStep::Container(_))) {
                 let name = FieldPath(path.0[..=end].to_vec()).with_key_appended("name");
-                if let Some(at) = name.find_value_in(root_yaml_ref(&node)).filter(|_| !tested.contains(&name)) {
-                    operations.push(json_patch_operation(
-                        "test",
-                        &name,
-                        Yaml::from_parsed(at),
-                        "Fails if the containers were reordered.",
-                    ));
+                if let Some(at) = name.find_value_in(node.root()).filter(|_| !tested.contains(&name)) {
+                    let test_reason = "Fails if the containers were reordered.";
+                    operations.push(json_patch_operation("test", &name, Yaml::from_parsed(at), test_reason));
                     tested.push(name);
                 }
             }
-            let verb = match path.find_value_in(root_yaml_ref(&node)) {
+            let verb = match path.find_value_in(node.root()) {
                 Some(_) if value == Yaml::Null => "remove",
                 Some(_) => "replace",
                 None => "add",
@@ -226,17 +214,14 @@ fn add_to_merge_patch(patch: &mut Yaml, original: Option<YamlRef<'_>>, steps: &[
     let below = original.and_then(|at| yaml_child_at_step(at, step));
     match (patch, step) {
         (Yaml::Map(entries), PathStep::Key(key)) if rest.is_empty() => {
-            entries
-                .push(CommentedEntry { comment: edit.reason.clone(), ..CommentedEntry::new(key, edit.value.clone()) });
+            entries.push(CommentedEntry::new(key, edit.value.clone()).with_comment(&edit.reason));
             Some(())
         }
         (Yaml::Map(entries), PathStep::Key(key)) => {
             let index = entries.iter().position(|entry| entry.key == *key).unwrap_or_else(|| {
                 let is_list = !matches!(rest[0], PathStep::Key(_));
-                entries.push(CommentedEntry::new(
-                    key,
-                    if is_list { Yaml::List(Vec::new()) } else { Yaml::Map(Vec::new()) },
-                ));
+                let empty = if is_list { Yaml::List(Vec::new()) } else { Yaml::Map(Vec::new()) };
+                entries.push(CommentedEntry::new(key, empty));
                 entries.len() - 1
             });
             add_to_merge_patch(&mut entries[index].value, below, rest, edit)
@@ -259,7 +244,7 @@ fn json_patch_operation(verb: &str, path: &FieldPath, value: Yaml, reason: &str)
         PathStep::Append => "/-".to_owned(),
     };
     let mut entries = vec![
-        CommentedEntry { comment: reason.to_owned(), ..CommentedEntry::new("op", verb) },
+        CommentedEntry::new("op", verb).with_comment(reason),
         CommentedEntry::new("path", path.0.iter().map(token).collect::<String>()),
     ];
     entries.extend((value != Yaml::Null).then(|| CommentedEntry::new("value", value)));

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use super::edit::EditedObject;
-use super::is_exported_from_cluster;
 use super::planner::{NewPdb, PatchPlanner};
 use super::yaml::{CommentedEntry, Yaml, format_yaml_comment};
 use crate::base::{Collect, DynSort};
@@ -38,11 +37,10 @@ pub(super) fn patch_files_in_apply_order(planner: &PatchPlanner<'_, '_>) -> Vec<
     edited.dyn_sort_by_key(|edited| is_workload_kind(edited.object.kind));
     let mut names = UniqueNameAllocator::with_reserved(&["kustomization"]);
     let mut files = planner.new_pdbs.iter().map(|it| new_pdb_file(it, &mut names)).collect_vec();
-    files.extend(
-        edited
-            .into_iter()
-            .map(|it| build_patch_file(it, namesakes[&(it.object.kind_name, it.object.name)] == 1, &mut names)),
-    );
+    for edited in edited {
+        let name_is_unique = namesakes[&(edited.object.kind_name, edited.object.name)] == 1;
+        files.push(build_patch_file(edited, name_is_unique, &mut names));
+    }
     files
 }
 
@@ -77,7 +75,7 @@ fn build_patch_file(edited: &EditedObject<'_>, name_is_unique: bool, names: &mut
     let merge_patch = edited.to_strategic_merge_patch();
     let mut entry = vec![CommentedEntry::new("path", name.as_str())];
     // Use a `target`: a kustomization sets `namespace` after applying components, so the object may not have it yet.
-    if merge_patch.is_none() || name_is_unique && namespace.is_some() && !is_exported_from_cluster(object) {
+    if merge_patch.is_none() || name_is_unique && namespace.is_some() && !object.is_exported_from_cluster() {
         entry.push(CommentedEntry::new("target", kustomize_patch_target(object, name_is_unique)));
     }
     let mut kubectl = vec!["patch".to_owned(), format!("{}/{}", kubectl_resource_type(edited), object.name)];

@@ -20,9 +20,9 @@ use super::objects::lookup::ObjectIndex;
 use super::objects::{FlattenedObjects, Object};
 use super::output::tables::ScenarioTable;
 use super::sources::files::InputFiles;
-use super::syntax::tree::{Document, YamlNode, YamlRef, YamlValue};
+use super::syntax::tree::{Document, YamlNode, YamlValue};
 use super::{Options, import_with_inspector};
-use crate::base::{Collect, DynSort, Version};
+use crate::base::{Collect, Version};
 pub(crate) use change::SettingChangeRequest;
 use edit::{Edit, EditedObject, FieldPath};
 pub(crate) use folder::{APPLY_SCRIPT_FILE_NAME, PatchFile, patch_folder_files};
@@ -82,14 +82,12 @@ pub(crate) fn plan_patches(
     import_with_inspector(files, options, &mut |input| {
         let mut planner = PatchPlanner::new(input, version);
         let outcomes = planner.plan_all_requests(requests);
-        let objects = folder::patch_files_in_apply_order(&planner);
-        let (patched, sources) = (apply_patches_to_input(files, &planner), source_file_names(files, input.objects));
         draft = PatchDraft {
             outcomes,
-            files: objects,
+            files: folder::patch_files_in_apply_order(&planner),
+            patched_input: apply_patches_to_input(files, &planner),
+            source_files: source_file_names(files, input.objects),
             objects_by_review_note: planner.objects_by_review_note,
-            patched_input: patched,
-            source_files: sources,
         };
     })?;
     Ok(draft)
@@ -108,9 +106,8 @@ fn apply_patches_to_input(files: &InputFiles, planner: &PatchPlanner<'_, '_>) ->
         replace_yaml_objects(&original.node, &mut copy.node, &replacements);
     }
     for budget in &planner.new_pdbs {
-        patched
-            .documents
-            .push(Document { file_index: patched.file_names.len() as u32, node: budget.manifest.to_node(1) });
+        let file_index = patched.file_names.len() as u32;
+        patched.documents.push(Document { file_index, node: budget.manifest.to_node(1) });
         patched.file_names.push(format!("<patch>/PodDisruptionBudget/{}", budget.name));
     }
     patched
@@ -120,7 +117,7 @@ fn apply_patches_to_input(files: &InputFiles, planner: &PatchPlanner<'_, '_>) ->
 /// because the import would treat the missing pods as pods that cannot be created.
 fn object_after_rollout(edited: &EditedObject<'_>) -> YamlNode {
     let mut node = edited.node.clone();
-    let (before, after) = (edited.object.yaml, YamlRef { file_index: 0, node: &edited.node });
+    let (before, after) = (edited.object.yaml, edited.node.root());
     let replicas = before.u64_at("spec.replicas");
     if after.u64_at("spec.replicas") > replicas && before.u64_at("status.readyReplicas") >= replicas {
         Edit::remove(FieldPath::new("status"), "").apply(&mut node);
@@ -133,7 +130,7 @@ fn replace_yaml_objects(original: &YamlNode, copy: &mut YamlNode, replacements: 
     if let Some(replacement) = replacements.get(&std::ptr::from_ref(original)) {
         return copy.clone_from(replacement);
     }
-    let original = YamlRef { file_index: 0, node: original };
+    let original = original.root();
     match &mut copy.value {
         YamlValue::List(items) => {
             original.list_items().zip(items).for_each(|(at, item)| replace_yaml_objects(at.node, item, replacements))
@@ -147,15 +144,9 @@ fn replace_yaml_objects(original: &YamlNode, copy: &mut YamlNode, replacements: 
 }
 
 fn source_file_names(files: &InputFiles, objects: &[Object<'_>]) -> Vec<String> {
-    if files.live_cluster.is_some() || objects.iter().any(is_exported_from_cluster) {
+    if files.live_cluster.is_some() || objects.iter().any(Object::is_exported_from_cluster) {
         return Vec::new();
     }
-    let mut indexes = objects.iter().map(|object| object.yaml.file_index).collect_vec();
-    indexes.dyn_sort();
-    indexes.dedup();
+    let indexes = objects.iter().map(|object| object.yaml.file_index).collect_set();
     indexes.into_iter().map(|index| files.file_names[index as usize].clone()).collect_vec()
-}
-
-fn is_exported_from_cluster(object: &Object<'_>) -> bool {
-    object.yaml.get("metadata.uid").is_some()
 }

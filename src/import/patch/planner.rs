@@ -30,6 +30,9 @@ const DEPLOY_TOOL_MARKERS: [(&[&str], &str); 2] = [
 /// Why a patch cannot make a change, as one or more sentences.
 pub(super) type ManualChangeReason = String;
 
+/// The edits that make one change, or the reason why the user has to make it by hand.
+pub(super) type PlanResult<'a> = Result<PlannedEdits<'a>, ManualChangeReason>;
+
 /// The manifest edits, new PDB and review notes for one recommended change. All are applied, or none.
 #[derive(Debug, Default)]
 pub(super) struct PlannedEdits<'a> {
@@ -132,17 +135,13 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
         changes.dyn_sort();
         for (change, index, name) in changes {
             let Some(subject) = by_name.get(name) else { continue };
-            let steps = self.plan_change(subject, &change);
-            outcomes[index] = self.commit_edits(&subject.app.object, &change, steps);
+            let plan = self.plan_change(subject, &change);
+            outcomes[index] = self.commit_edits(&subject.app.object, &change, plan);
         }
         outcomes
     }
 
-    fn plan_change(
-        &self,
-        subject: &WorkloadWithServices<'r, 'a>,
-        change: &WorkloadChange,
-    ) -> Result<PlannedEdits<'a>, ManualChangeReason> {
+    fn plan_change(&self, subject: &WorkloadWithServices<'r, 'a>, change: &WorkloadChange) -> PlanResult<'a> {
         let app = subject.app;
         if !matches!(change, WorkloadChange::Pdb(_) | WorkloadChange::Balancer(_) | WorkloadChange::CoreDnsLameduck(_))
         {
@@ -180,16 +179,11 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
         let budget = *self.pdbs.iter().find(is_source)?;
         let change = WorkloadChange::from_setting(&format!("pdb.{key}"), value)?;
         let WorkloadChange::Pdb(fields) = &change else { return None };
-        let steps = self.plan_pdb_update(budget, fields);
-        Some(self.commit_edits(&budget, &change, steps))
+        let plan = self.plan_pdb_update(budget, fields);
+        Some(self.commit_edits(&budget, &change, plan))
     }
 
-    fn commit_edits(
-        &mut self,
-        subject: &Object<'a>,
-        change: &WorkloadChange,
-        planned: Result<PlannedEdits<'a>, ManualChangeReason>,
-    ) -> PatchOutcome {
+    fn commit_edits(&mut self, subject: &Object<'a>, change: &WorkloadChange, planned: PlanResult<'a>) -> PatchOutcome {
         let planned = planned.and_then(|mut planned| {
             planned
                 .edits
@@ -200,11 +194,8 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
         let planned = match planned {
             Ok(planned) => planned,
             Err(obstacle) => {
-                return PatchOutcome::Manual(format!(
-                    "{}: {}. {obstacle}",
-                    subject.display_name(),
-                    change.manual_instruction_text()
-                ));
+                let instruction = change.manual_instruction_text();
+                return PatchOutcome::Manual(format!("{}: {instruction}. {obstacle}", subject.display_name()));
             }
         };
         planned.review_notes.iter().for_each(|note| self.add_note(subject, note));

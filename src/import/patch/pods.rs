@@ -2,12 +2,12 @@
 
 use super::change::FieldValues;
 use super::edit::{Edit, FieldPath};
-use super::planner::{ManualChangeReason, PatchPlanner, PlannedEdits, WorkloadWithServices};
+use super::planner::{ManualChangeReason, PatchPlanner, PlanResult, PlannedEdits, WorkloadWithServices};
 use super::yaml::{CommentedEntry, Yaml};
 use crate::base::{Collect, DynSort};
 use crate::import::apps::App;
 use crate::import::apps::lifecycle::hooks::{self, PreStopEffect};
-use crate::import::apps::lifecycle::mesh;
+use crate::import::apps::lifecycle::mesh::{self, ISTIO_PROXY_CONFIG_ANNOTATION};
 use crate::import::apps::lifecycle::termination::{
     DEFAULT_GRACE_PERIOD_SECONDS, SLEEP_ACTION_SINCE_K8S_MINOR, serving_containers,
 };
@@ -44,12 +44,8 @@ impl<'a> WorkloadWithServices<'_, 'a> {
 
     fn serving_containers(&self) -> Vec<ServingContainer<'a>> {
         let serving = serving_containers(self.app, &self.client_facing_ports());
-        let all = self
-            .app
-            .pod_spec
-            .items_at("containers")
-            .enumerate()
-            .map(|(index, at)| ServingContainer { index, yaml: at });
+        let containers = self.app.pod_spec.items_at("containers").enumerate();
+        let all = containers.map(|(index, yaml)| ServingContainer { index, yaml });
         all.filter(|server| serving.iter().any(|it| std::ptr::eq(it.node, server.yaml.node))).collect_vec()
     }
 
@@ -104,11 +100,7 @@ impl<'a> PatchPlanner<'_, 'a> {
 
     /// Makes the serving containers' preStop hooks sleep for `seconds`. Also raises the grace period if necessary,
     /// because the API server rejects a `sleep` action that exceeds it.
-    pub(super) fn plan_pre_stop_sleep(
-        &self,
-        subject: &WorkloadWithServices<'_, 'a>,
-        seconds: u64,
-    ) -> Result<PlannedEdits<'a>, ManualChangeReason> {
+    pub(super) fn plan_pre_stop_sleep(&self, subject: &WorkloadWithServices<'_, 'a>, seconds: u64) -> PlanResult<'a> {
         let app = subject.app;
         let hooks = subject.serving_containers().into_iter().map(|server| self.pre_stop_sleep_edits(server, seconds));
         let hooks: Vec<PreStopHookEdits> = hooks.collect::<Result<_, _>>()?;
@@ -126,10 +118,7 @@ impl<'a> PatchPlanner<'_, 'a> {
 
     /// Plans a change of the preStop handler type. [`PatchPlanner::plan_pre_stop_sleep`] chooses the handler, so this
     /// only checks that the hooks were written.
-    pub(super) fn plan_pre_stop_handler_type(
-        &self,
-        subject: &WorkloadWithServices<'_, 'a>,
-    ) -> Result<PlannedEdits<'a>, ManualChangeReason> {
+    pub(super) fn plan_pre_stop_handler_type(&self, subject: &WorkloadWithServices<'_, 'a>) -> PlanResult<'a> {
         let (before, after) = (subject.app.object.yaml, self.object_with_planned_edits(&subject.app.object));
         let hook = |server: &ServingContainer<'_>, at| {
             FieldPath::in_container(server.index, "lifecycle.preStop").find_value_in(at).map(Yaml::from_parsed)
@@ -190,27 +179,26 @@ impl<'a> PatchPlanner<'_, 'a> {
         &self,
         subject: &WorkloadWithServices<'_, 'a>,
         timing: &FieldValues,
-    ) -> Result<PlannedEdits<'a>, ManualChangeReason> {
+    ) -> PlanResult<'a> {
         let (object, servers) = (subject.app.object, subject.serving_containers());
         let path = |server: &ServingContainer<'_>| FieldPath::in_container(server.index, "readinessProbe");
         if let Some(probed) =
             servers.iter().find(|server| path(server).find_value_in(self.object_with_planned_edits(&object)).is_some())
         {
             let reason = "Changes how quickly the pod becomes Ready or not Ready.";
-            let edits = timing
-                .iter()
-                .map(|(field, value)| Edit::set(path(probed).with_key_appended(field), value.to_yaml(), reason));
-            return Ok(PlannedEdits::for_object(object, edits));
+            return Ok(PlannedEdits::for_object(object, probe_timing_edits(&path(probed), timing, reason)));
         }
         // A pod is Ready only once all its containers are, so a readiness probe on one container is enough.
-        let reused = servers.iter().find_map(|server| Some((server, probe_from_health_endpoint(server.yaml)?)));
+        let health_probe = servers.iter().find_map(|server| Some((server, probe_from_health_endpoint(server.yaml)?)));
         let tcp =
             || servers.iter().find_map(|server| Some((server, tcp_probe(subject.serving_tcp_port(server.yaml)?))));
-        let (server, NewReadinessProbe { mut fields, caveat, review_note: note }) =
-            reused.or_else(tcp).ok_or("The manifests show no TCP port or health endpoint to probe.")?;
-        fields.retain(|entry| timing.iter().all(|(field, _)| entry.key != *field));
-        fields.extend(timing.iter().map(|(field, value)| CommentedEntry::new(field, value.to_yaml())));
-        let edit = Edit::set(path(server), Yaml::Map(fields), &format!("{READINESS_PROBE_PATCH_COMMENT} {caveat}"));
+        let (server, NewReadinessProbe { fields, caveat, review_note: note }) =
+            health_probe.or_else(tcp).ok_or("The manifests show no TCP port or health endpoint to probe.")?;
+        let edit = Edit::set(
+            path(server),
+            probe_with_timing(fields, timing),
+            &format!("{READINESS_PROBE_PATCH_COMMENT} {caveat}"),
+        );
         Ok(PlannedEdits::for_object(object, [edit]).with_note(note))
     }
 
@@ -219,23 +207,17 @@ impl<'a> PatchPlanner<'_, 'a> {
         &self,
         subject: &WorkloadWithServices<'_, 'a>,
         timing: &FieldValues,
-    ) -> Result<PlannedEdits<'a>, ManualChangeReason> {
+    ) -> PlanResult<'a> {
         let reason = "Suspends the liveness probe, which would kill a container that starts slowly on a new node.";
         let mut edits = Vec::new();
         for server in subject.serving_containers() {
             let path = FieldPath::in_container(server.index, "startupProbe");
             if server.yaml.field("startupProbe").is_some() {
-                edits.extend(
-                    timing
-                        .iter()
-                        .map(|(field, value)| Edit::set(path.with_key_appended(field), value.to_yaml(), reason)),
-                );
+                edits.extend(probe_timing_edits(&path, timing, reason));
             } else if let Some(liveness) = server.yaml.field("livenessProbe") {
-                let mut fields = copy_probe_handler(liveness, &["httpGet", "grpc", "tcpSocket", "exec"])
+                let fields = copy_probe_handler(liveness, &["httpGet", "grpc", "tcpSocket", "exec"])
                     .ok_or("Copy the check of its livenessProbe, which may contain a credential.")?;
-                fields.retain(|entry| timing.iter().all(|(field, _)| entry.key != *field));
-                fields.extend(timing.iter().map(|(field, value)| CommentedEntry::new(field, value.to_yaml())));
-                edits.push(Edit::set(path, Yaml::Map(fields), reason));
+                edits.push(Edit::set(path, probe_with_timing(fields, timing), reason));
             }
         }
         match edits.is_empty() {
@@ -249,7 +231,7 @@ impl<'a> PatchPlanner<'_, 'a> {
             .ok_or_else(|| "No service mesh injects the proxy into these pods.".to_owned())
     }
 
-    pub(super) fn plan_native_sidecar(&self, app: &App<'a>) -> Result<PlannedEdits<'a>, ManualChangeReason> {
+    pub(super) fn plan_native_sidecar(&self, app: &App<'a>) -> PlanResult<'a> {
         self.require_minor_version(NATIVE_SIDECAR_SINCE_K8S_MINOR)?;
         let reason = "Makes the proxy a native sidecar, which stops only after the application has exited.";
         let edit = Edit::set(pod_annotation_path(self.mesh_proxy_annotations(app)?.native_sidecar), "true", reason);
@@ -257,34 +239,31 @@ impl<'a> PatchPlanner<'_, 'a> {
             .with_note(Some("check that your version of the mesh supports native sidecars.")))
     }
 
-    pub(super) fn plan_sidecar_drain(
-        &self,
-        app: &App<'a>,
-        seconds: u64,
-    ) -> Result<PlannedEdits<'a>, ManualChangeReason> {
+    pub(super) fn plan_sidecar_drain(&self, app: &App<'a>, seconds: u64) -> PlanResult<'a> {
         let reason = "Keeps the proxy forwarding requests until the application has stopped serving.";
+        let istio_config = pod_annotation_path(ISTIO_PROXY_CONFIG_ANNOTATION);
         let edit = match self.mesh_proxy_annotations(app)?.exit_delay {
             Some(annotation) => Edit::set(pod_annotation_path(annotation), seconds.to_string(), reason),
-            None if pod_annotation_path(mesh::ISTIO_PROXY_CONFIG_ANNOTATION)
-                .find_value_in(app.object.yaml)
-                .is_some() =>
-            {
+            None if istio_config.find_value_in(app.object.yaml).is_some() => {
                 return Err(format!(
-                    "Set terminationDrainDuration in its pod annotation {}.",
-                    mesh::ISTIO_PROXY_CONFIG_ANNOTATION
+                    "Set terminationDrainDuration in its pod annotation {ISTIO_PROXY_CONFIG_ANNOTATION}."
                 ));
             }
-            None => Edit::set(
-                pod_annotation_path(mesh::ISTIO_PROXY_CONFIG_ANNOTATION),
-                format!("terminationDrainDuration: {seconds}s"),
-                reason,
-            ),
+            None => Edit::set(istio_config, format!("terminationDrainDuration: {seconds}s"), reason),
         };
-        Ok(PlannedEdits::for_object(
-            app.object,
-            self.raise_grace_period(app, seconds + SHUTDOWN_AFTER_PRE_STOP_SECONDS).into_iter().chain([edit]),
-        ))
+        let edits = self.raise_grace_period(app, seconds + SHUTDOWN_AFTER_PRE_STOP_SECONDS).into_iter().chain([edit]);
+        Ok(PlannedEdits::for_object(app.object, edits))
     }
+}
+
+fn probe_timing_edits(probe: &FieldPath, timing: &FieldValues, reason: &str) -> Vec<Edit> {
+    timing.iter().map(|(field, value)| Edit::set(probe.with_key_appended(field), value.to_yaml(), reason)).collect_vec()
+}
+
+fn probe_with_timing(mut fields: Vec<CommentedEntry>, timing: &FieldValues) -> Yaml {
+    fields.retain(|entry| timing.iter().all(|(field, _)| entry.key != *field));
+    fields.extend(timing.iter().map(|(field, value)| CommentedEntry::new(field, value.to_yaml())));
+    Yaml::Map(fields)
 }
 
 fn pod_annotation_path(name: &str) -> FieldPath {
@@ -319,11 +298,8 @@ fn prepend_sleep_to_hook(server: ServingContainer<'_>, hook: YamlRef<'_>, second
         None => format!("sleep {inserted}{}{script}", if script.contains('\n') { "\n" } else { "; " }),
     };
     let path = FieldPath::in_container(server.index, "lifecycle.preStop.exec.command");
-    let edit = Edit::set(
-        path,
-        Yaml::string_list([shell, flag, &script]),
-        &format!("{PRE_STOP_PATCH_COMMENT} The rest of the hook is unchanged."),
-    );
+    let reason = format!("{PRE_STOP_PATCH_COMMENT} The rest of the hook is unchanged.");
+    let edit = Edit::set(path, Yaml::string_list([shell, flag, &script]), &reason);
     Some(PreStopHookEdits { edits: vec![edit], inserted_sleep_seconds: inserted, needs_sleep_binary: false })
 }
 

@@ -7,7 +7,6 @@ use crate::import::apps::App;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
 use crate::import::objects::{Labels, Object, labels_at};
-use crate::import::syntax::tree::YamlRef;
 
 /// Parts of the names of labels whose values change with each release or rollout; an estimate.
 const PER_RELEASE_LABEL_KEY_PARTS: [&str; 8] =
@@ -47,7 +46,7 @@ impl<'a> SelectorBuilder<'a> {
     }
 
     fn to_selector(&self) -> Selector {
-        Selector::from_label_selector(YamlRef { file_index: 0, node: &self.to_yaml().to_node(1) })
+        Selector::from_label_selector(self.to_yaml().to_node(1).root())
     }
 
     /// Adds a requirement that matches pods with the labels `own_labels` but not those with `other_labels`. `None` if

@@ -33,6 +33,10 @@ impl CommentedEntry {
     pub(super) fn new(key: &str, value: impl Into<Yaml>) -> CommentedEntry {
         CommentedEntry { key: key.to_owned(), value: value.into(), comment: String::new() }
     }
+
+    pub(super) fn with_comment(self, comment: &str) -> CommentedEntry {
+        CommentedEntry { comment: comment.to_owned(), ..self }
+    }
 }
 
 impl From<&str> for Yaml {
@@ -205,17 +209,14 @@ mod tests {
             let parsed = parse_documents(
                 &text, 1, &mut Vec::new()
             ).map_err(|it| TestCaseError::fail(format!("{it:?}\n{text}")))?;
-            let read = |node: &YamlNode| Yaml::from_parsed(YamlRef { file_index: 0, node });
+            let read = |node: &YamlNode| Yaml::from_parsed(node.root());
             prop_assert_eq!(parsed.iter().map(read).collect::<Vec<_>>(), [read(&value.to_node(1))], "{}", text);
         }
     }
 
     #[test]
     fn text_that_yaml_1_1_would_convert_is_quoted_and_a_comment_precedes_its_list_item() {
-        let first = CommentedEntry {
-            comment: "Why.\n".to_owned(),
-            ..CommentedEntry::new("a", Yaml::string_list(["on", "10", "web"]))
-        };
+        let first = CommentedEntry::new("a", Yaml::string_list(["on", "10", "web"])).with_comment("Why.\n");
         let value = Yaml::List(vec![Yaml::Map(vec![first, CommentedEntry::new("b", 10)])]);
         assert_eq!(value.render(), "# Why.\\n\n- a:\n    - \"on\"\n    - \"10\"\n    - web\n  b: 10\n");
     }

@@ -38,11 +38,8 @@ impl OperatorCreationRule {
         let manifest = manifest::parse_manifest_template(text.string().unwrap_or_default(), &names, &mut mistakes);
         for mistake in mistakes {
             let place = locate_line_in_toml_string(&text, mistake.line, sources);
-            reader.problems().report(Diagnostic::error(
-                code::VALUE,
-                format!("`{}`: {}", text.path(), mistake.message),
-                place,
-            ));
+            let message = format!("`{}`: {}", text.path(), mistake.message);
+            reader.problems().report(Diagnostic::error(code::VALUE, message, place));
         }
         reader.finish();
         OperatorCreationRule { owner_queries: from, for_each_item: each, lookups, manifest }
@@ -61,14 +58,9 @@ impl OperatorCreationRule {
         let mut documents = Vec::new();
         for item in items {
             scope.define_variable("item", item);
-            let nodes =
-                self.manifest.iter().filter_map(|blueprint| blueprint.instantiate(&scope, owner.yaml.location()));
-            documents.extend(
-                nodes.map(|node| Document {
-                    file_index: owner.yaml.file_index,
-                    node: with_owner_reference(node, owner),
-                }),
-            );
+            let nodes = self.manifest.iter().filter_map(|template| template.instantiate(&scope, owner.yaml.location()));
+            let file_index = owner.yaml.file_index;
+            documents.extend(nodes.map(|node| Document { file_index, node: with_owner_reference(node, owner) }));
         }
         documents
     }
@@ -80,8 +72,9 @@ fn locate_line_in_toml_string(text: &Item<'_>, line: u32, sources: &Sources) -> 
     let InputLocation::At(source, span) = text.place() else { return text.place() };
     let written = sources.text(source).get(span.start..span.end).unwrap_or_default();
     // TOML drops a line break that directly follows the opening quotes.
-    let skipped = usize::from(written.lines().next().is_some_and(|first| first.len() == "'''".len()));
-    let start = (line as usize + skipped).checked_sub(2).and_then(|breaks| written.match_indices('\n').nth(breaks));
+    let dropped_line_breaks = usize::from(written.lines().next().is_some_and(|first| first.len() == "'''".len()));
+    let start =
+        (line as usize + dropped_line_breaks).checked_sub(2).and_then(|breaks| written.match_indices('\n').nth(breaks));
     start.map_or(text.place(), |(at, _)| {
         InputLocation::At(source, TextSpan::new(span.start + at + 1, span.start + at + 1))
     })
@@ -90,7 +83,7 @@ fn locate_line_in_toml_string(text: &Item<'_>, line: u32, sources: &Sources) -> 
 /// Puts an object into its owner's namespace and adds the owner reference, as the operator does.
 fn with_owner_reference(mut node: YamlNode, owner: &Object<'_>) -> YamlNode {
     let line = node.line;
-    let text = |text: &str| YamlNode { line, value: YamlValue::Scalar { text: text.into(), quoted: true } };
+    let text = |text: &str| YamlNode::string(text, line);
     let reference = [("apiVersion", owner.api_version), ("kind", owner.kind_name), ("name", owner.name)];
     let reference = YamlValue::Map(reference.iter().map(|(key, value)| ((*key).into(), text(value))).collect_vec());
     let references = YamlNode { line, value: YamlValue::List(vec![YamlNode { line, value: reference }]) };
@@ -153,15 +146,13 @@ impl Profiles {
         // An export of a live cluster already shows everything that the operator has created.
         let is_exported = |owner: &Object<'_>| {
             owner.kind == Kind::KnownCustomResource
-                && owner.yaml.get("metadata.uid").is_some()
+                && owner.is_exported_from_cluster()
                 && with_pods.contains(owner.namespace)
         };
         let mut documents = Vec::new();
         for rule in self.iter().flat_map(|profile| &profile.creation_rules) {
-            let owners = rule
-                .owner_queries
-                .iter()
-                .flat_map(|query| query.find_matching_objects(&index, None, &ExprVariables::default()));
+            let queries = rule.owner_queries.iter();
+            let owners = queries.flat_map(|query| query.find_matching_objects(&index, None, &ExprVariables::default()));
             documents.extend(
                 owners.filter(|owner| !is_exported(owner)).flat_map(|owner| rule.build_owned_objects(&owner, &index)),
             );

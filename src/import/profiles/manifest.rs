@@ -44,7 +44,7 @@ pub(super) fn parse_manifest_template(
             Vec::new()
         });
     let parse = |node: &YamlNode| {
-        let at = YamlRef { file_index: 0, node };
+        let at = node.root();
         if let Some(field) = ["apiVersion", "kind", "metadata.name"].into_iter().find(|it| at.text_at(it).is_none()) {
             errors.push(ManifestError { line: node.line, message: format!("this object has no `{field}`") });
         }
@@ -88,7 +88,11 @@ impl YamlTemplate {
         let value = match self {
             YamlTemplate::Scalar(template) => match template.evaluate(scope)? {
                 ExprValue::Node(at) if at.file_index == origin.file => return Some(at.node.clone()),
-                ExprValue::Node(at) => return Some(copy_with_line_number(at.node, origin.line)),
+                ExprValue::Node(at) => {
+                    let mut copy = at.node.clone();
+                    copy.edit_recursively(&|node| node.line = origin.line);
+                    return Some(copy);
+                }
                 ExprValue::Text { text, .. } => YamlValue::Scalar { text: text.into(), quoted: false },
             },
             YamlTemplate::List(items) => {
@@ -107,17 +111,4 @@ impl YamlTemplate {
         };
         Some(YamlNode { line: origin.line, value })
     }
-}
-
-fn copy_with_line_number(node: &YamlNode, line: u32) -> YamlNode {
-    let value = match &node.value {
-        YamlValue::Scalar { .. } => node.value.clone(),
-        YamlValue::List(items) => {
-            YamlValue::List(items.iter().map(|item| copy_with_line_number(item, line)).collect_vec())
-        }
-        YamlValue::Map(entries) => YamlValue::Map(
-            entries.iter().map(|(key, value)| (key.clone(), copy_with_line_number(value, line))).collect_vec(),
-        ),
-    };
-    YamlNode { line, value }
 }

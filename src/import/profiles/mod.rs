@@ -87,10 +87,15 @@ pub(super) struct Profile {
 /// A product profile's `[[workload]]` table: the workloads that it matches, and their operator and network settings.
 #[derive(Clone, Debug)]
 pub(super) struct WorkloadRule {
-    /// The product profile's rule applies to a workload that satisfies any of these matchers.
     matchers: Vec<WorkloadMatcher>,
     operator: Option<OperatorRule>,
     network: network::NetworkRule,
+}
+
+impl WorkloadRule {
+    fn matches(&self, app: &App<'_>) -> bool {
+        self.matchers.iter().any(|matcher| matcher.matches(app))
+    }
 }
 
 /// The built-in and user-supplied product profiles (TOML descriptions of operators and other products).
@@ -106,30 +111,22 @@ impl Profiles {
         self.user_profiles.iter().chain(BUILT_IN_PROFILES.iter().filter(move |shipped| !is_replaced(shipped)))
     }
 
-    /// Iterates over the product profile rules that match a workload, in order of precedence. Callers use the first
-    /// rule that has the section they need.
-    pub(super) fn rules_matching_workload<'p>(
-        &'p self,
-        app: &App<'_>,
-    ) -> impl Iterator<Item = (&'p Profile, &'p WorkloadRule)> {
-        let rules = self.iter().flat_map(|profile| profile.workload_rules.iter().map(move |rule| (profile, rule)));
-        rules.filter(|(_, rule)| rule.matchers.iter().any(|matcher| matcher.matches(app)))
+    /// Iterates over the `[[workload]]` tables of all profiles, in order of precedence. Callers use the first table that
+    /// matches their workload and has the section that they need.
+    fn workload_rules(&self) -> impl Iterator<Item = (&Profile, &WorkloadRule)> {
+        self.iter().flat_map(|profile| profile.workload_rules.iter().map(move |rule| (profile, rule)))
     }
 
     /// Returns a warning for each of the user's profiles that applies to no workload.
     pub(super) fn unused_profile_warnings(&self, apps: &[App<'_>]) -> Vec<Message> {
         let is_used = |profile: &Profile| {
-            let matchers = || profile.workload_rules.iter().flat_map(|rule| &rule.matchers);
             let is_created = |app: &App<'_>| {
                 let owner = app.object.owner_kind_and_name().map(|(kind, _)| kind);
-                profile
-                    .creation_rules
-                    .iter()
-                    .flat_map(|rule| &rule.owner_queries)
-                    .any(|query| Some(&*query.kind) == owner)
+                let mut owner_queries = profile.creation_rules.iter().flat_map(|rule| &rule.owner_queries);
+                owner_queries.any(|query| Some(&*query.kind) == owner)
             };
             !profile.network.is_empty()
-                || apps.iter().any(|app| is_created(app) || matchers().any(|matcher| matcher.matches(app)))
+                || apps.iter().any(|app| is_created(app) || profile.workload_rules.iter().any(|rule| rule.matches(app)))
         };
         let warning = |profile: &Profile| {
             let text = format!("the profile `{}` matches no workload of the input, so it is not used", profile.name);

@@ -1,7 +1,7 @@
 //! The sections of a profile that describe DNS servers, proxies, Gateway API controllers and layer 2 announcers.
 //! `docs/networking.md` describes their keys.
 
-use super::matcher::{WorkloadMatcher, parse_glob_patterns};
+use super::matcher::parse_glob_patterns;
 use super::{Profile, Profiles};
 use crate::base::{Collect, Span, Version};
 use crate::config::{Item, Reader, code};
@@ -98,8 +98,15 @@ pub(crate) struct L2Announcer {
 #[derive(Clone, Debug)]
 pub(crate) struct LeaseSettings {
     pub(crate) config_map: String,
-    pub(crate) duration: (String, Span),
-    pub(crate) renew_deadline: (String, Span),
+    pub(crate) duration: LeaseTiming,
+    pub(crate) renew_deadline: LeaseTiming,
+}
+
+/// A ConfigMap key that holds a duration, and the duration that applies without the key.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct LeaseTiming {
+    pub(crate) key: String,
+    pub(crate) default: Span,
 }
 
 /// `[[gateway]]`: the data plane that a Gateway API controller gives each Gateway.
@@ -206,8 +213,9 @@ impl L2AndGatewaySettings {
 
 impl L2Announcer {
     fn parse(reader: &mut Reader<'_>) -> L2Announcer {
-        let timing = |reader: &mut Reader<'_>| {
-            (read_required_string(reader, "key"), reader.required("default").span().unwrap_or_default())
+        let timing = |reader: &mut Reader<'_>| LeaseTiming {
+            key: read_required_string(reader, "key"),
+            default: reader.required("default").span().unwrap_or_default(),
         };
         let lease = |reader: &mut Reader<'_>| LeaseSettings {
             config_map: read_required_string(reader, "config_map"),
@@ -289,8 +297,7 @@ fn parse_manifests(item: &Item<'_>) -> Vec<YamlNode> {
 impl Profile {
     /// Whether the workload matches a rule of this profile whose network settings satisfy `is_wanted`.
     pub(crate) fn has_network_rule_for(&self, app: &App<'_>, is_wanted: impl Fn(&NetworkRule) -> bool) -> bool {
-        let matches = |matchers: &[WorkloadMatcher]| matchers.iter().any(|matcher| matcher.matches(app));
-        self.workload_rules.iter().any(|rule| is_wanted(&rule.network) && matches(&rule.matchers))
+        self.workload_rules.iter().any(|rule| is_wanted(&rule.network) && rule.matches(app))
     }
 
     /// Returns the first workload to which the profile assigns the network role `role`, such as DNS cache.
@@ -311,10 +318,8 @@ impl Profiles {
         app: &App<'_>,
         pick: impl Fn(&'p NetworkRule) -> Option<T>,
     ) -> Option<(&'p Profile, T)> {
-        let rules = self.iter().flat_map(|profile| profile.workload_rules.iter().map(move |rule| (profile, rule)));
-        let mut offered = rules.filter_map(|(profile, rule)| Some((profile, rule, pick(&rule.network)?)));
-        let (profile, _, value) = offered.find(|(_, rule, _)| rule.matchers.iter().any(|it| it.matches(app)))?;
-        Some((profile, value))
+        self.workload_rules()
+            .find_map(|(profile, rule)| Some((profile, pick(&rule.network).filter(|_| rule.matches(app))?)))
     }
 
     pub(crate) fn l2_announcers(&self) -> impl Iterator<Item = (&Profile, &L2Announcer)> {

@@ -121,11 +121,8 @@ impl OperatorRule {
     pub(super) fn parse(reader: &mut Reader<'_>) -> Option<OperatorRule> {
         let [replicates, evicts] = ["replication", "evictions"].map(|key| reader.optional(key).is_given());
         if !replicates && !evicts {
-            for item in KEYS_NEEDING_REPLICATION_OR_EVICTIONS
-                .map(|key| reader.optional(key))
-                .iter()
-                .filter(|item| item.is_given())
-            {
+            let items = KEYS_NEEDING_REPLICATION_OR_EVICTIONS.map(|key| reader.optional(key));
+            for item in items.iter().filter(|item| item.is_given()) {
                 item.error(code::MISSING, format!("`{}` needs a `replication` or `evictions` table", item.path()));
             }
             return None;
@@ -231,22 +228,17 @@ impl ConditionalProfileSettings {
             }
             assignments.extend(parse_assignments(&EVICTION_WEBHOOK_SCHEMA, table, variables));
         }
-        let known = parse_string_or_list(&reader.optional("known"), |key| {
+        let certain_replication_keys = parse_string_or_list(&reader.optional("known"), |key| {
             let is_setting = REPLICATION_SETTINGS_SCHEMA.settings.iter().any(|setting| setting.key == key);
             is_setting.then(|| format!("replication.{key}")).ok_or_else(|| format!("`replication` has no key `{key}`"))
         });
-        let gap = reader.optional("gap").table().map(|mut table| {
+        let unsimulated_feature = reader.optional("gap").table().map(|mut table| {
             let texts = ["field", "message", "fix"].map(|key| table.required(key).string().unwrap_or_default());
             table.finish();
             let [field, message, fix] = texts.map(str::to_owned);
             UnsimulatedFeatureNote { field, message, fix }
         });
-        ConditionalProfileSettings {
-            conditions,
-            assignments,
-            certain_replication_keys: known,
-            unsimulated_feature: gap,
-        }
+        ConditionalProfileSettings { conditions, assignments, certain_replication_keys, unsimulated_feature }
     }
 }
 

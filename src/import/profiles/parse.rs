@@ -21,12 +21,8 @@ pub(super) fn parse_profile(sources: &Sources, id: SourceId, problems: &Diagnost
     // `version` and `sources` only document what the profile was checked against, so their values are discarded.
     let _ = (reader.optional("version").string(), reader.optional("sources").names());
     let reads = ObjectQuery::parse_all(&reader.optional("reads"));
-    let creates = reader
-        .optional("creates")
-        .tables()
-        .into_iter()
-        .map(|it| OperatorCreationRule::parse(it, sources))
-        .collect_vec();
+    let creates = reader.optional("creates").tables();
+    let creates = creates.into_iter().map(|it| OperatorCreationRule::parse(it, sources)).collect_vec();
     let network = L2AndGatewaySettings::parse(&mut reader);
     let needs_workload = creates.is_empty() && network.is_empty();
     let workloads = if needs_workload { reader.required("workload") } else { reader.optional("workload") };

@@ -10,13 +10,14 @@ use super::roles::ServicesByLabel;
 use super::scenario_keys::ProductSettings;
 use super::{Profile, Profiles};
 use crate::base::Collect;
+use crate::import::apps::lifecycle::shutdown::mounted_config_maps;
 use crate::import::apps::scheduling::inventory::NodeInventory;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::objects::{Object, ObjectId};
-use crate::import::output::gaps::{Gap, UnsimulatedKind};
+use crate::import::output::gaps::Gap;
 use crate::import::output::tables::{Origin, ScenarioTable, toml_array, toml_string};
 use crate::import::syntax::pattern::GlobPattern;
 use crate::import::syntax::tree::YamlRef;
@@ -65,10 +66,11 @@ impl Profiles {
         let mut all: Vec<ProductInstance<'_>> = Vec::new();
         let mut groups: BTreeMap<(&str, &str), Vec<usize>> = BTreeMap::new();
         for (index, app) in apps.iter().enumerate() {
-            let mut rules = self
-                .rules_matching_workload(app)
-                .filter_map(|(profile, rule)| Some((profile, rule.operator.as_ref()?)));
-            let Some((profile, rule)) = rules.next() else { continue };
+            let mut matching = self.workload_rules().filter(|(_, rule)| rule.matches(app));
+            let Some((profile, rule)) = matching.find_map(|(profile, rule)| Some((profile, rule.operator.as_ref()?)))
+            else {
+                continue;
+            };
             let label = app.labels.iter().find(|(key, _)| Some(*key) == rule.group_by_label.as_deref());
             let instance = label.map_or(app.object.name, |(_, value)| value);
             let known = groups.entry((app.object.namespace, instance)).or_default();
@@ -76,12 +78,8 @@ impl Profiles {
                 Some(at) => all[*at].workload_indices.push(index),
                 None => {
                     known.push(all.len());
-                    all.push(ProductInstance {
-                        profile,
-                        rule,
-                        instance: instance.to_owned(),
-                        workload_indices: vec![index],
-                    });
+                    let instance = instance.to_owned();
+                    all.push(ProductInstance { profile, rule, instance, workload_indices: vec![index] });
                 }
             }
         }
@@ -115,11 +113,8 @@ impl ProductInstance<'_> {
     /// Returns the indices of the product's workloads whose pod labels match `labels`, or of all of them if it is
     /// `None`.
     fn workloads_with_labels(&self, labels: Option<&LabelPatterns>, apps: &[App<'_>]) -> Vec<usize> {
-        self.workload_indices
-            .iter()
-            .copied()
-            .filter(|at| labels.is_none_or(|labels| labels.matches_labels(&apps[*at].labels)))
-            .collect_vec()
+        let matches = |index: &usize| labels.is_none_or(|labels| labels.matches_labels(&apps[*index].labels));
+        self.workload_indices.iter().copied().filter(matches).collect_vec()
     }
 
     fn meets_rule_preconditions(&self, context: &ProfileMatchInput<'_, '_>) -> bool {
@@ -140,8 +135,7 @@ impl ProductInstance<'_> {
         context: &ProfileMatchInput<'_, 'a>,
     ) -> ExprVariables<'a> {
         let (app, mut scope) = (&context.apps[self.workload_indices[0]], ExprVariables::default());
-        let names = app.pod_spec.items_at("volumes").filter_map(|volume| volume.text_at("configMap.name"));
-        let mounted = names.filter_map(|name| context.index.get("ConfigMap", app.object.namespace, name));
+        let mounted = mounted_config_maps(app, context.index);
         let files = mounted.filter_map(|map| map.yaml.field("data")).flat_map(YamlRef::map_entries);
         scope.define_variable("instance", [ExprValue::literal(&self.instance)]);
         scope.define_variable("pod", [ExprValue::Node(app.pod_spec)]);
@@ -152,27 +146,31 @@ impl ProductInstance<'_> {
 
     /// Sets `replication.with` (the application's other data-holding workloads) and `replication.voters` (its quorum
     /// members), if the application has several workloads.
-    fn set_member_and_voter_lists(&self, keys: &mut ProductSettings, apps: &[App<'_>]) {
-        let (first, spot) = (self.workload_indices[0], apps[self.workload_indices[0]].object.yaml.location());
+    fn set_member_and_voter_lists(&self, settings: &mut ProductSettings, apps: &[App<'_>]) {
+        let (first, location) = (self.workload_indices[0], apps[self.workload_indices[0]].object.yaml.location());
         let members = self.workloads_with_labels(self.rule.members.as_ref(), apps);
         let with = members.iter().copied().filter(|index| *index != first).collect_vec();
         if !with.is_empty() {
-            keys.set_from_input("replication.with", workload_names_as_toml(&with, apps), spot);
+            settings.set_from_input("replication.with", workload_names_as_toml(&with, apps), location);
         }
         let voters = self.rule.voters.as_ref().map(|labels| self.workloads_with_labels(Some(labels), apps));
-        match voters.filter(|_| keys.value("replication.quorum") == Some("\"majority\"")) {
+        match voters.filter(|_| settings.value("replication.quorum") == Some("\"majority\"")) {
             // Having no voting workloads can be valid: Kafka's quorum may be a separate ZooKeeper ensemble.
             Some(voters) if voters.is_empty() => {
-                keys.remove("replication.quorum");
-                if keys.value("replication.min_in_sync").is_none() {
+                settings.remove("replication.quorum");
+                if settings.value("replication.min_in_sync").is_none() {
                     let message = format!("`voters` of the profile `{}` matches no workload", self.profile.name);
-                    let (subject, fix) =
-                        (UnsimulatedKind::Field("replication.voters"), "correct `voters`, or add the voting workloads");
-                    keys.unsimulated_inputs.push(Gap::for_object(subject, &apps[first].object, message, fix));
+                    let fix = "correct `voters`, or add the voting workloads";
+                    settings.unsimulated_inputs.push(Gap::for_field(
+                        "replication.voters",
+                        &apps[first].object,
+                        message,
+                        fix,
+                    ));
                 }
             }
             Some(voters) if voters != members => {
-                keys.set_from_input("replication.voters", workload_names_as_toml(&voters, apps), spot)
+                settings.set_from_input("replication.voters", workload_names_as_toml(&voters, apps), location)
             }
             Some(_) | None => {}
         }
@@ -190,32 +188,30 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
         context: &ProfileMatchInput<'_, 'a>,
     ) {
         let (rule, apps) = (installation.rule, context.apps);
-        let object = apps[installation.workload_indices[0]].object;
-        let claims = rule
-            .storage_provisioner
-            .as_ref()
-            .map(|it| StorageSystemPvcs::find_by_provisioner(it, apps, context.index))
-            .unwrap_or_default();
+        let App { object, workload_kind, .. } = apps[installation.workload_indices[0]];
+        let find_claims = |provisioner| StorageSystemPvcs::find_by_provisioner(provisioner, apps, context.index);
+        let claims = rule.storage_provisioner.as_ref().map(find_claims).unwrap_or_default();
         let mut scope = installation.expression_variables(&claims, context);
         let resource = self.bind_custom_resource(&installation, &mut scope, context);
         rule.lookups.bind_results_as_variables(&mut scope, context.index, object.namespace);
-        let mut keys = ProductSettings::from_matching_cases(installation.profile, rule, &scope, &object);
-        if let Some(resource) = resource.filter(|_| keys.value("operator.resource").is_none()) {
-            keys.set_from_input("operator.resource", toml_string(&resource), object.yaml.location());
+        let mut settings = ProductSettings::from_matching_cases(installation.profile, rule, &scope, &object);
+        if let Some(resource) = resource.filter(|_| settings.value("operator.resource").is_none()) {
+            settings.set_from_input("operator.resource", toml_string(&resource), object.yaml.location());
         }
-        if let Some(spot) = claims
-            .example_location
-            .filter(|_| apps[installation.workload_indices[0]].workload_kind == WorkloadKind::DaemonSet)
-        {
-            keys.set_from_input("replication.volumes", claims.count.clamp(1, MAX_DATA_COPIES_OR_VOLUMES), spot);
-            keys.set_from_input("replication.used_by", workload_names_as_toml(&claims.mounting_workloads, apps), spot);
+        if let Some(location) = claims.example_location.filter(|_| workload_kind == WorkloadKind::DaemonSet) {
+            settings.set_from_input("replication.volumes", claims.count.clamp(1, MAX_DATA_COPIES_OR_VOLUMES), location);
+            settings.set_from_input(
+                "replication.used_by",
+                workload_names_as_toml(&claims.mounting_workloads, apps),
+                location,
+            );
         }
         if rule.is_replicated {
-            installation.set_member_and_voter_lists(&mut keys, apps);
-            self.record_leader_follower_services(&installation, &mut keys, context);
-            self.record_operator_managed_pdbs(&installation, &mut keys, &scope, context);
+            installation.set_member_and_voter_lists(&mut settings, apps);
+            self.record_leader_follower_services(&installation, &mut settings, context);
+            self.record_operator_managed_pdbs(&installation, &mut settings, &scope, context);
         }
-        self.products.push(ConfiguredProduct { installation, settings: keys });
+        self.products.push(ConfiguredProduct { installation, settings });
     }
 
     /// Finds the custom resource that configures the product, binds it in `scope` for expressions to read, and returns
@@ -250,7 +246,7 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
     fn record_leader_follower_services(
         &mut self,
         installation: &ProductInstance<'_>,
-        keys: &mut ProductSettings,
+        settings: &mut ProductSettings,
         context: &ProfileMatchInput<'_, 'a>,
     ) {
         let rule = installation.rule;
@@ -258,8 +254,10 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
             for index in &installation.workload_indices {
                 for service in context.services.services_selecting_role(labels, &context.apps[*index], context.apps) {
                     self.workloads_by_role_service.entry(service.identity()).or_default().insert(*index);
-                    if keys.value("replication.service").is_none() && keys.value("replication.leader") == Some("true") {
-                        keys.set_from_input("replication.service", role, service.yaml.location());
+                    if settings.value("replication.service").is_none()
+                        && settings.value("replication.leader") == Some("true")
+                    {
+                        settings.set_from_input("replication.service", role, service.yaml.location());
                     }
                 }
             }
@@ -271,12 +269,12 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
     fn record_operator_managed_pdbs(
         &mut self,
         installation: &ProductInstance<'_>,
-        keys: &mut ProductSettings,
+        settings: &mut ProductSettings,
         scope: &ExprVariables<'_>,
         context: &ProfileMatchInput<'_, 'a>,
     ) {
         let rule = installation.rule;
-        if rule.pdb_name_patterns.is_empty() || keys.value("operator.pdb").is_none_or(|pdb| pdb == "\"none\"") {
+        if rule.pdb_name_patterns.is_empty() || settings.value("operator.pdb").is_none_or(|pdb| pdb == "\"none\"") {
             return;
         }
         let names = rule
@@ -294,7 +292,7 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
         };
         let own = context.index.all_of_kind("PodDisruptionBudget").filter(is_own).collect_vec();
         if own.is_empty() {
-            keys.remove("operator.pdb");
+            settings.remove("operator.pdb");
         }
         self.operator_pdbs.extend(own.iter().map(Object::identity));
     }
@@ -308,9 +306,9 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
 
     /// Adds each detected product's replication and operator settings to its workloads. Apply autoscalers first.
     pub(crate) fn add_replication_settings(&self, apps: &mut [App<'_>]) {
-        for ConfiguredProduct { installation, settings: keys } in &self.products {
+        for ConfiguredProduct { installation, settings } in &self.products {
             let first = installation.workload_indices[0];
-            apps[first].table.unsimulated_inputs.extend(keys.unsimulated_inputs.iter().cloned());
+            apps[first].table.unsimulated_inputs.extend(settings.unsimulated_inputs.iter().cloned());
             if !installation.rule.is_replicated {
                 continue;
             }
@@ -318,17 +316,12 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
                 let object = apps[first].object;
                 let message = format!("{} is autoscaled, so its replication is not simulated", object.display_name());
                 let fix = "remove its autoscaler from the input, to simulate a fixed number of members";
-                apps[first].table.unsimulated_inputs.push(Gap::for_object(
-                    UnsimulatedKind::Field("replication"),
-                    &object,
-                    message,
-                    fix,
-                ));
+                apps[first].table.unsimulated_inputs.push(Gap::for_field("replication", &object, message, fix));
                 continue;
             }
             for &index in &installation.workload_indices {
                 let app = &mut apps[index];
-                app.table.lines.extend(keys.workload_toml_lines(index == first));
+                app.table.lines.extend(settings.workload_toml_lines(index == first));
                 if app.object.kind == Kind::Pod
                     && app.workload_kind == WorkloadKind::StatefulSet
                     && !app.table.has_key("pod_management")
@@ -341,14 +334,14 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
 
     /// Sets `leader_node` for each application whose leader is labelled in a live cluster.
     pub(crate) fn add_initial_leaders(&self, apps: &mut [App<'_>], inventory: &NodeInventory) {
-        for ConfiguredProduct { installation, settings: keys } in
+        for ConfiguredProduct { installation, settings } in
             self.products.iter().filter(|it| it.installation.rule.is_replicated)
         {
             let leader =
                 installation.workload_indices.iter().find_map(|index| installation.rule.leader_pod(&apps[*index]));
             let node = leader.and_then(|pod| pod.yaml.get("spec.nodeName"));
             let table = &mut apps[installation.workload_indices[0]].table;
-            let is_open = keys.value("replication.leader") == Some("true")
+            let is_open = settings.value("replication.leader") == Some("true")
                 && table.has_key("replication.leader")
                 && !table.has_key("replication.leader_node");
             if let Some((at, name)) = node
@@ -368,10 +361,8 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
         apps: &mut [App<'_>],
         cluster: &mut ScenarioTable,
     ) {
-        let value = |table: &ScenarioTable, key: &str| {
-            table.lines.iter().find(|row| row.key == key).map(|row| row.value.clone()).unwrap_or_default()
-        };
-        for ConfiguredProduct { installation, settings: keys } in &self.products {
+        let value = |table: &ScenarioTable, key: &str| table.line(key).map(|row| row.value.clone()).unwrap_or_default();
+        for ConfiguredProduct { installation, settings } in &self.products {
             let Some(labels) = &installation.rule.eviction_webhook_pods else { continue };
             let of = (0..apps.len()).filter(|index| labels.matches_labels(&apps[*index].labels)).collect_vec();
             let (list, server) = (workload_names_as_toml(&of, apps), &mut apps[installation.workload_indices[0]]);
@@ -383,15 +374,10 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
             if own.is_empty() && !of.is_empty() {
                 let message = format!("the eviction webhook of {} is not in the input", server.object.display_name());
                 let fix = "add its ValidatingWebhookConfiguration and Service";
-                server.table.unsimulated_inputs.push(Gap::for_object(
-                    UnsimulatedKind::Field("evictions"),
-                    &server.object,
-                    message,
-                    fix,
-                ));
+                server.table.unsimulated_inputs.push(Gap::for_field("evictions", &server.object, message, fix));
             }
             for table in own {
-                let rules = table.lines.iter().find(|row| row.key == "rules").map(|row| &row.origin);
+                let rules = table.line("rules").map(|row| &row.origin);
                 if let Some(Origin::Taken(rules)) = rules {
                     let is_about_rules = |gap: &Gap| {
                         gap.id.ends_with(":resources")
@@ -404,7 +390,7 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
                     }
                 }
                 table.add_from_input("evictions.of", &list, server.object.yaml.location());
-                table.lines.extend(keys.eviction_webhook_lines());
+                table.lines.extend(settings.eviction_webhook_lines());
             }
         }
     }

@@ -1,11 +1,11 @@
 //! Computes the scenario settings that a product profile gives to one installation of the product.
 
 use super::Profile;
-use super::expression::{ExprValue, ExprVariables};
+use super::expression::{ExprValue, ExprVariables, Expression};
 use super::operator_rule::{AssignedValue, KeyAssignment, OperatorRule};
 use crate::config::{CatalogEntry, Diagnostics, Reader, Setting, SettingKind, SettingValues, Sources, parse};
 use crate::import::objects::Object;
-use crate::import::output::gaps::{Gap, UnsimulatedKind};
+use crate::import::output::gaps::Gap;
 use crate::import::output::tables::{Origin, TomlLine, toml_string};
 use crate::import::syntax::tree::Location;
 use crate::world::spec::REPLICATION_SETTINGS_SCHEMA;
@@ -28,13 +28,10 @@ impl ProductSettings {
         scope: &ExprVariables<'_>,
         workload: &Object<'_>,
     ) -> ProductSettings {
-        let (mut keys, assumed) =
+        let (mut settings, assumed) =
             (ProductSettings::default(), Origin::assumed(format!("profile of {}", profile.product_name)));
-        for case in rule
-            .conditional_settings
-            .iter()
-            .filter(|case| case.conditions.iter().all(|condition| condition.evaluates_to_true(scope)))
-        {
+        let holds = |condition: &Expression| condition.evaluates_to_true(scope);
+        for case in rule.conditional_settings.iter().filter(|case| case.conditions.iter().all(holds)) {
             for KeyAssignment { key, value } in &case.assignments {
                 let origin = if case.certain_replication_keys.contains(key) {
                     Origin::Taken(workload.yaml.location())
@@ -42,27 +39,29 @@ impl ProductSettings {
                     assumed.clone()
                 };
                 match value {
-                    AssignedValue::Literal(value) => keys.set(key, value.clone(), origin),
+                    AssignedValue::Literal(value) => settings.set(key, value.clone(), origin),
                     AssignedValue::Computed(entry, setting, template) => {
                         let Some(found) = template.evaluate(scope) else { continue };
                         match setting_value_as_toml_if_valid(entry, setting, &found) {
-                            Some(value) => keys.set(key, value, found.input_location().map_or(origin, Origin::Taken)),
-                            None => {
-                                keys.unsimulated_inputs.push(unreadable_value_report(key, &found, profile, workload))
+                            Some(value) => {
+                                settings.set(key, value, found.input_location().map_or(origin, Origin::Taken))
                             }
+                            None => settings
+                                .unsimulated_inputs
+                                .push(unreadable_value_report(key, &found, profile, workload)),
                         }
                     }
                 }
             }
-            keys.unsimulated_inputs.extend(case.unsimulated_feature.iter().map(|gap| {
+            settings.unsimulated_inputs.extend(case.unsimulated_feature.iter().map(|gap| {
                 let message = format!("{}: {}", workload.display_name(), gap.message);
-                Gap::for_object(UnsimulatedKind::Field(&gap.field), workload, message, &gap.fix)
+                Gap::for_field(&gap.field, workload, message, &gap.fix)
             }));
         }
         if rule.is_replicated {
-            keys.add_default_timings(&assumed);
+            settings.add_default_timings(&assumed);
         }
-        keys
+        settings
     }
 
     /// Writes out the defaults of unset replication timings, such as the failover time. They are then checked like
@@ -141,11 +140,6 @@ fn setting_value_as_toml_if_valid(
 
 fn unreadable_value_report(key: &str, found: &ExprValue<'_>, profile: &Profile, workload: &Object<'_>) -> Gap {
     let message = format!("the value that the profile `{}` reads for `{key}` is not valid", profile.name);
-    let gap = Gap::for_object(
-        UnsimulatedKind::Field(key),
-        workload,
-        message,
-        "correct the value, or the profile's expression",
-    );
+    let gap = Gap::for_field(key, workload, message, "correct the value, or the profile's expression");
     gap.with_location(found.input_location().unwrap_or(workload.yaml.location()))
 }

@@ -1,34 +1,21 @@
-//! Reads manifests from memory, for callers that compare their fields or import them without a file system.
+//! Converts the parsed objects to one TOML table, so that the fields of two inputs can be compared.
 
 use super::files::InputFiles;
 use crate::base::Collect;
 use crate::config::{InputLocation, Key, Table, Value, ValueKind};
-use crate::import::message::UnusableInput;
 use crate::import::syntax::tree::{YamlNode, YamlValue};
 
 impl InputFiles {
-    /// Parses several texts in memory, by file name.
-    pub(crate) fn from_named_texts<'a>(
-        texts: impl Iterator<Item = (String, &'a str)>,
-    ) -> Result<InputFiles, UnusableInput> {
-        let mut files = InputFiles::default();
-        texts.for_each(|(name, text)| files.parse_file_contents(name, text.as_bytes().to_vec(), true));
-        files.run_cross_file_checks()
-    }
-
     /// Returns all objects as one table, in which each is at the path `KIND.NAME`. Scalars become strings, and null
     /// fields are omitted. A kind appears once for each of its objects.
     pub(crate) fn objects_as_toml_table(&self) -> Table {
         let entry = |object: &YamlNode| {
-            let kind = object.child("kind").and_then(YamlNode::text);
-            let name = object.child("metadata").and_then(|metadata| metadata.child("name")?.text());
-            let named = vec![(toml_key_without_location(name.unwrap_or_default()), yaml_to_toml_value(object))];
-            (toml_key_without_location(kind.unwrap_or_default()), toml_table_from_entries(named))
+            let [kind, name] = ["kind", "metadata.name"].map(|path| object.root().text_at(path).unwrap_or_default());
+            let named = vec![(toml_key_without_location(name), yaml_to_toml_value(object))];
+            (toml_key_without_location(kind), toml_table_from_entries(named))
         };
-        Table {
-            entries: self.documents.iter().map(|document| entry(&document.node)).collect_vec(),
-            place: InputLocation::Nowhere,
-        }
+        let entries = self.documents.iter().map(|document| entry(&document.node)).collect_vec();
+        Table { entries, place: InputLocation::Nowhere }
     }
 }
 

@@ -18,7 +18,7 @@ use crate::import::objects::{FlattenedObjects, Object, ObjectFilter};
 use crate::import::syntax::parse::{self, EXPORT_AS_YAML_HELP_TEXT, FileParseFailure, ParsedFile};
 use crate::import::syntax::pattern::GlobPattern;
 use crate::import::syntax::sniff::{looks_like_manifest, names_a_kind};
-use crate::import::syntax::tree::{Document, YamlNode, YamlRef};
+use crate::import::syntax::tree::{Document, YamlNode};
 use crate::import::syntax::yaml::MAX_DOCUMENTS;
 use crate::import::syntax::{internal_format, unrendered};
 
@@ -27,7 +27,6 @@ pub const MAX_FILES: usize = MAX_ENTRIES;
 /// Standard input is rejected if no Kubernetes object appears within this many bytes.
 const STDIN_SNIFF_BYTES: usize = 4 << 20;
 const STDIN_NAME: &str = "<stdin>";
-const NOT_A_MANIFEST_SKIP_REASON: &str = "not a Kubernetes manifest";
 const ADVISE_OUTPUT_SKIP_REASON: &str = "written by `rollproof advise --patch`";
 
 impl InputFiles {
@@ -65,8 +64,15 @@ impl InputFiles {
     /// # Errors
     /// Lists every problem that makes the text unreadable.
     pub fn of_text(name: &str, text: &str) -> Result<InputFiles, UnusableInput> {
+        InputFiles::from_named_texts([(name.to_owned(), text)].into_iter())
+    }
+
+    /// Parses several texts in memory, by file name.
+    pub(crate) fn from_named_texts<'a>(
+        texts: impl Iterator<Item = (String, &'a str)>,
+    ) -> Result<InputFiles, UnusableInput> {
         let mut files = InputFiles::default();
-        files.parse_file_contents(name.to_owned(), text.as_bytes().to_vec(), true);
+        texts.for_each(|(name, text)| files.parse_file_contents(name, text.as_bytes().to_vec(), true));
         files.run_cross_file_checks()
     }
 
@@ -75,10 +81,8 @@ impl InputFiles {
         self.remove_kustomize_patches();
         let mut errors = Vec::new();
         for documents in self.documents.chunk_by(|a, b| a.file_index == b.file_index) {
-            errors.extend(damaged_objects::check_api_version_kind_and_name(
-                &FlattenedObjects::from_documents(documents),
-                &self,
-            ));
+            let objects = FlattenedObjects::from_documents(documents);
+            errors.extend(damaged_objects::check_api_version_kind_and_name(&objects, &self));
         }
         self.messages.extend(errors);
         if self.documents.is_empty() {
@@ -104,6 +108,10 @@ impl InputFiles {
         self.kustomize_roles = roles;
     }
 
+    fn skip_non_manifest(&mut self, name: String) {
+        self.skipped.push(SkippedFile { name, reason: "not a Kubernetes manifest" });
+    }
+
     fn push_error(&mut self, code: &'static str, place: &str, text: impl Into<String>, help: &str) {
         let message = Message::error(code, place, text);
         self.messages.push(if help.is_empty() { message } else { message.with_help(help) });
@@ -114,7 +122,7 @@ impl InputFiles {
         let name = folder.display().to_string();
         let entries = match walk_directory(folder, exclude) {
             Ok(entries) => entries,
-            Err(far) => return self.report_directory_limit_exceeded(&name, &far),
+            Err(error) => return self.report_directory_limit_exceeded(&name, &error),
         };
         let size = |entry: &WalkEntry| if let WalkEntry::File(_, size) = entry { *size } else { 0 };
         if entries.iter().map(size).fold(self.total_bytes, u64::saturating_add) > MAX_BYTES {
@@ -134,22 +142,13 @@ impl InputFiles {
                     self.messages.push(Message { is_error: *is_manifest, ..message });
                 }
                 WalkEntry::DirectorySymlink(path) => {
-                    let message = Message::warning(
-                        config_code::UNREADABLE,
-                        place(path),
-                        "skipped this symbolic link to a directory",
-                    );
-                    self.messages.push(
-                        message.with_help("if the linked directory contains manifests, pass it as a separate argument"),
-                    );
+                    let text = "skipped this symbolic link to a directory";
+                    let help = "if the linked directory contains manifests, pass it as a separate argument";
+                    self.messages.push(Message::warning(config_code::UNREADABLE, place(path), text).with_help(help));
                 }
                 WalkEntry::UnreadableDirectory(path, error) => {
-                    self.push_error(
-                        config_code::UNREADABLE,
-                        &place(path),
-                        format!("cannot read the directory: {error}"),
-                        "",
-                    );
+                    let text = format!("cannot read the directory: {error}");
+                    self.push_error(config_code::UNREADABLE, &place(path), text, "");
                 }
             }
         }
@@ -214,12 +213,11 @@ impl InputFiles {
             Err(error) => {
                 self.push_error(config_code::UNREADABLE, STDIN_NAME, format!("cannot read standard input: {error}"), "")
             }
-            Ok(false) => self.push_error(
-                code::NO_OBJECT,
-                STDIN_NAME,
-                format!("no Kubernetes objects found in the first {} MiB of the input", STDIN_SNIFF_BYTES >> 20),
-                EXPORT_AS_YAML_HELP_TEXT,
-            ),
+            Ok(false) => {
+                let text =
+                    format!("no Kubernetes objects found in the first {} MiB of the input", STDIN_SNIFF_BYTES >> 20);
+                self.push_error(code::NO_OBJECT, STDIN_NAME, text, EXPORT_AS_YAML_HELP_TEXT);
+            }
             Ok(true) if bytes.len() as u64 > left => self.report_file_too_large(STDIN_NAME),
             Ok(true) => self.parse_file_contents(STDIN_NAME.to_owned(), bytes, true),
         }
@@ -231,19 +229,19 @@ impl InputFiles {
         self.file_names.push(name.clone());
         let text = match decode_text(&name, bytes, named_by_user) {
             Ok(Some(text)) => text,
-            Ok(None) => return self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST_SKIP_REASON }),
+            Ok(None) => return self.skip_non_manifest(name),
             Err(error) => return self.messages.push(error),
         };
         if terraform::is_terraform_file(&name, &text) {
             if !self.add_terraform_file(&name, &text) {
-                self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST_SKIP_REASON });
+                self.skip_non_manifest(name);
             }
             return;
         }
         if !named_by_user && unrendered::has_template_file_extension(&name) {
             return match looks_like_manifest(&text) {
                 true => self.messages.push(unrendered::template_file_warning(&name)),
-                false => self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST_SKIP_REASON }),
+                false => self.skip_non_manifest(name),
             };
         }
         let is_expected = || {
@@ -263,7 +261,7 @@ impl InputFiles {
             }
             Err(FileParseFailure::Invalid(error)) if is_expected() => self.messages.push(error),
             Err(FileParseFailure::UnrenderedTemplate { .. } | FileParseFailure::Invalid(_)) => {
-                self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST_SKIP_REASON });
+                self.skip_non_manifest(name);
             }
         }
     }
@@ -273,15 +271,11 @@ impl InputFiles {
         let file = self.file_names.len() as u32 - 1;
         let (first, known_kustomizations) = (self.documents.len(), self.kustomizations.len());
         let is_empty = parsed.documents.iter().all(YamlNode::is_null);
-        for node in parsed.documents.into_iter().filter(|node| !node.is_null()) {
-            let node = if internal_format::is_k8s_internal_format(&node) {
-                internal_format::to_api_format(node)
-            } else {
-                node
-            };
-            if let Some(kustomization) =
-                Kustomization::from_document(YamlRef { file_index: file, node: &node }, &name, text)
-            {
+        for mut node in parsed.documents.into_iter().filter(|node| !node.is_null()) {
+            if internal_format::is_k8s_internal_format(&node) {
+                node = internal_format::to_api_format(node);
+            }
+            if let Some(kustomization) = Kustomization::from_document(node.root(), &name, text) {
                 self.kustomizations.push(kustomization);
                 continue;
             }
@@ -293,7 +287,7 @@ impl InputFiles {
             && known_kustomizations == self.kustomizations.len()
         {
             if !named_by_user && !is_empty {
-                return self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST_SKIP_REASON });
+                return self.skip_non_manifest(name);
             }
             let compose = documents.iter().find_map(|document| unrendered::compose_file_warning(&document.node, &name));
             let empty = || Message::warning(code::NO_OBJECT, &name, "the file contains no Kubernetes objects");

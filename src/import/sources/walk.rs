@@ -95,11 +95,8 @@ impl DirectoryWalker<'_> {
             let metadata = match fs::metadata(&path) {
                 Ok(metadata) => metadata,
                 Err(error) => {
-                    self.entries.push(WalkEntry::UnreadablePath {
-                        is_manifest: has_manifest_file_name(&path),
-                        path,
-                        error,
-                    });
+                    let is_manifest = has_manifest_file_name(&path);
+                    self.entries.push(WalkEntry::UnreadablePath { path, error, is_manifest });
                     continue;
                 }
             };
@@ -141,15 +138,13 @@ mod tests {
         let nested = |levels: usize| (1..levels).fold(home.path().to_owned(), |path, _| path.join("in"));
         fs::create_dir_all(nested(MAX_LEVELS)).expect("there is room");
         fs::write(nested(MAX_LEVELS).join("a.yaml"), "").expect("there is room");
-        assert!(matches!(
-            &walk_directory(home.path(), &[]).expect("it is near")[..],
+        let entries = walk_directory(home.path(), &[]).expect("the depth is within the limit");
+        assert!(matches!(&entries[..],
             [WalkEntry::File(path, 0)] if path.ends_with("a.yaml")
         ));
         fs::create_dir_all(nested(MAX_LEVELS + 1)).expect("there is room");
-        assert_eq!(
-            walk_directory(home.path(), &[]).expect_err("it is far"),
-            DirWalkLimitError::TooDeep(nested(MAX_LEVELS + 1))
-        );
+        let error = walk_directory(home.path(), &[]).expect_err("the depth exceeds the limit");
+        assert_eq!(error, DirWalkLimitError::TooDeep(nested(MAX_LEVELS + 1)));
     }
 
     #[test]
@@ -171,8 +166,8 @@ mod tests {
         let home = tempfile::tempdir().expect("there is room");
         std::os::unix::fs::symlink(home.path(), home.path().join("back")).expect("links work");
         std::os::unix::fs::symlink("/dev/zero", home.path().join("endless.yaml")).expect("links work");
-        assert!(matches!(
-            &walk_directory(home.path(), &[]).expect("it ends")[..],
+        let entries = walk_directory(home.path(), &[]).expect("the link is not followed");
+        assert!(matches!(&entries[..],
             [WalkEntry::DirectorySymlink(path)] if path.ends_with("back")
         ));
     }

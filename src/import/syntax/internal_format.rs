@@ -20,8 +20,8 @@ pub(crate) fn to_api_format(node: YamlNode) -> YamlNode {
                 entries.into_iter().partition(|(key, _)| is_object && OBJECT_META_FIELD_NAMES.contains(&&**key));
             let one = |(key, node): (Box<str>, YamlNode)| {
                 // Label keys are user-defined, so they keep their case.
-                let labels = LABEL_MAP_FIELD_NAMES.contains(&&*key) && node.child("matchLabels").is_none();
-                (json_field_name(&key), if labels { node } else { to_api_format(node) })
+                let is_label_map = LABEL_MAP_FIELD_NAMES.contains(&&*key) && node.child("matchLabels").is_none();
+                (json_field_name(&key), if is_label_map { node } else { to_api_format(node) })
             };
             let mut all = own.into_iter().map(one).collect_vec();
             if is_object {

@@ -31,8 +31,8 @@ pub(crate) enum FileParseFailure {
 
 /// Parses all YAML and JSON documents in `text`. `file_name` identifies the file in messages.
 pub(crate) fn parse_manifest_file(file_name: &str, text: &str) -> Result<ParsedFile, FileParseFailure> {
-    let pieces = split_yaml_and_json_segments(text);
-    if pieces.len() > MAX_DOCUMENTS {
+    let segments = split_yaml_and_json_segments(text);
+    if segments.len() > MAX_DOCUMENTS {
         return Err(FileParseFailure::Invalid(too_many_documents_error(file_name)));
     }
     if unrendered::is_kubectl_table(text) && !looks_like_manifest(text) {
@@ -42,13 +42,13 @@ pub(crate) fn parse_manifest_file(file_name: &str, text: &str) -> Result<ParsedF
         ));
     }
     // Check for conflict markers and kubectl errors first, because in some positions they are valid YAML.
-    if let Some(error) = pieces.iter().find_map(|piece| find_conflict_or_kubectl_error(file_name, *piece)) {
+    if let Some(error) = segments.iter().find_map(|segment| find_conflict_or_kubectl_error(file_name, *segment)) {
         return Err(FileParseFailure::Invalid(error));
     }
     let mut parsed = ParsedFile::default();
-    for piece in pieces {
-        let more = parse_segment(piece)
-            .map_err(|fault| describe_parse_error(file_name, text, piece.byte_offset + fault.offset(), &fault))?;
+    for segment in segments {
+        let more = parse_segment(segment)
+            .map_err(|fault| describe_parse_error(file_name, text, segment.byte_offset + fault.offset(), &fault))?;
         parsed.documents.extend(more.documents);
         parsed.duplicate_keys.extend(more.duplicate_keys);
     }
@@ -91,11 +91,11 @@ fn parse_segment(segment: FileSegment<'_>) -> Result<ParsedFile, YamlParseError>
         yaml::parse_documents(text, segment.first_line, &mut duplicate_keys)
             .map(|documents| ParsedFile { documents, duplicate_keys })
     };
-    parse_yaml(segment.text).or_else(|fault| {
+    parse_yaml(segment.text).or_else(|error| {
         // `kubectl get 2>&1` mixes warnings with the objects, so blank them out after a syntax error.
-        let cleaned =
-            matches!(fault, YamlParseError::Syntax { .. }).then(|| blank_out_log_lines(segment.text)).flatten();
-        cleaned.map_or(Err(fault), |text| parse_yaml(&text))
+        let without_logs =
+            matches!(error, YamlParseError::Syntax { .. }).then(|| blank_out_log_lines(segment.text)).flatten();
+        without_logs.map_or(Err(error), |text| parse_yaml(&text))
     })
 }
 

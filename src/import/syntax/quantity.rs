@@ -14,8 +14,14 @@ pub(crate) fn parse_mebibytes(text: &str) -> Option<u32> {
     Resource::Memory.read(text).map(|amount| amount.min(MAX_MILLICORES_OR_MIB) as u32)
 }
 
-/// Reads millicores and MiB from a resource list such as `requests`. Each is `None` if it is missing or invalid.
-pub(crate) fn parse_millicores_and_mib(resource_list: Option<YamlRef<'_>>) -> (Option<u32>, Option<u32>) {
-    let text = |key: &str| resource_list.and_then(|resource_list| resource_list.field(key)).and_then(YamlRef::text);
-    (text("cpu").and_then(parse_millicores), text("memory").and_then(parse_mebibytes))
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct CpuAndMemory<T = u32> {
+    pub(crate) millicores: T,
+    pub(crate) memory_mib: T,
+}
+
+/// Reads CPU and memory from a resource list such as `requests`. Each is `None` if it is missing or invalid.
+pub(crate) fn parse_millicores_and_mib(resource_list: Option<YamlRef<'_>>) -> CpuAndMemory<Option<u32>> {
+    let amount = |name: &str, parse: fn(&str) -> Option<u32>| parse(resource_list?.field(name)?.text()?);
+    CpuAndMemory { millicores: amount("cpu", parse_millicores), memory_mib: amount("memory", parse_mebibytes) }
 }

@@ -51,6 +51,25 @@ impl YamlNode {
         ))
     }
 
+    pub(crate) fn string(text: &str, line: u32) -> YamlNode {
+        YamlNode { line, value: YamlValue::Scalar { text: text.into(), quoted: true } }
+    }
+
+    /// Refers to a tree whose file is irrelevant, so that paths can be looked up in it.
+    pub(crate) fn root(&self) -> YamlRef<'_> {
+        YamlRef { file_index: 0, node: self }
+    }
+
+    /// Calls `edit` on this value and on every value below it.
+    pub(crate) fn edit_recursively(&mut self, edit: &dyn Fn(&mut YamlNode)) {
+        edit(self);
+        match &mut self.value {
+            YamlValue::Scalar { .. } => {}
+            YamlValue::List(items) => items.iter_mut().for_each(|item| item.edit_recursively(edit)),
+            YamlValue::Map(entries) => entries.iter_mut().for_each(|(_, value)| value.edit_recursively(edit)),
+        }
+    }
+
     pub(crate) fn child(&self, key: &str) -> Option<&YamlNode> {
         let YamlValue::Map(entries) = &self.value else { return None };
         entries.iter().find(|(name, _)| &**name == key).map(|(_, node)| node)
@@ -109,6 +128,15 @@ impl<'a> YamlRef<'a> {
         entries.iter().map(move |(key, node)| (&**key, YamlRef { file_index: self.file_index, node }))
     }
 
+    pub(crate) fn entries_at(self, path: &str) -> impl Iterator<Item = (&'a str, YamlRef<'a>)> + Clone + use<'a> {
+        self.get(path).into_iter().flat_map(YamlRef::map_entries)
+    }
+
+    /// Iterates over the `command` and then the `args` of a container.
+    pub(crate) fn command_and_args(self) -> impl Iterator<Item = YamlRef<'a>> {
+        self.items_at("command").chain(self.items_at("args"))
+    }
+
     /// Returns the text of a scalar that is not null, whether or not it is quoted.
     pub(crate) fn text(self) -> Option<&'a str> {
         self.node.text()
@@ -121,6 +149,10 @@ impl<'a> YamlRef<'a> {
     /// Parses an integer in any YAML 1.1 notation, as kubectl does. Unlike kubectl, it also accepts a quoted one.
     pub(crate) fn as_int(self) -> Option<i64> {
         parse_yaml_int(self.text()?.trim())
+    }
+
+    pub(crate) fn as_u32(self) -> Option<u32> {
+        u32::try_from(self.as_int()?).ok()
     }
 
     pub(crate) fn u64_at(self, path: &str) -> Option<u64> {

@@ -346,7 +346,7 @@ impl<'t> YamlTreeBuilder<'t> {
         let mut places: BTreeMap<Box<str>, usize> = BTreeMap::new();
         let mut merged: Vec<(Box<str>, YamlNode)> = Vec::new();
         // Search a small mapping linearly, and index a large one.
-        let indexed = entries.len() > 16;
+        let uses_index = entries.len() > 16;
         for (key, node) in entries {
             if &*key == "<<" {
                 match node.value {
@@ -359,7 +359,7 @@ impl<'t> YamlTreeBuilder<'t> {
                 }
                 continue;
             }
-            let first = match indexed {
+            let first = match uses_index {
                 true => places.get(&key).copied(),
                 false => kept.iter().position(|(name, _)| *name == key),
             };
@@ -370,7 +370,7 @@ impl<'t> YamlTreeBuilder<'t> {
                     kept[first].1 = node;
                 }
                 None => {
-                    if indexed {
+                    if uses_index {
                         places.insert(key.clone(), kept.len());
                     }
                     kept.push((key, node));
@@ -430,24 +430,22 @@ mod tests {
         parse_documents(text, 1, &mut Vec::new())
     }
 
-    fn text_at_path<'a>(node: &'a YamlNode, path: &str) -> Option<&'a str> {
-        path.split('.').try_fold(node, YamlNode::child)?.text()
+    fn parse_error(text: &str) -> YamlParseError {
+        parse_yaml_text(text).expect_err("the text is invalid")
     }
 
     #[test]
     fn aliases_are_expanded_and_explicit_keys_override_merge_keys() {
         let all = parse_yaml_text("p: &p {period: 5, path: /}\nq: {<<: *p, period: 6}\nr: *p\n").expect("it is YAML");
-        assert_eq!(
-            ["q.period", "q.path", "r.period"].map(|path| text_at_path(&all[0], path)),
-            [Some("6"), Some("/"), Some("5")]
-        );
+        let values = ["q.period", "q.path", "r.period"].map(|path| all[0].root().text_at(path));
+        assert_eq!(values, [Some("6"), Some("/"), Some("5")]);
     }
 
     #[test]
     fn duplicate_key_uses_the_last_value_and_reports_its_line() {
         let mut duplicate_keys = Vec::new();
         let all = parse_documents("a: 1\nb: 2\na: 3\n", 10, &mut duplicate_keys).expect("it is YAML");
-        assert_eq!(text_at_path(&all[0], "a"), Some("3"));
+        assert_eq!(all[0].root().text_at("a"), Some("3"));
         assert_eq!(duplicate_keys, [DuplicateKey { key: Some("a".to_owned()), line: 12 }]);
     }
 
@@ -458,48 +456,35 @@ mod tests {
             let below = format!("*a{}", level - 1);
             bomb.push_str(&format!("a{level}: &a{level} [{}]\n", vec![below; 10].join(", ")));
         }
-        assert!(matches!(parse_yaml_text(&bomb), Err(YamlParseError::TooManyAliasCopies { .. })));
+        assert!(matches!(parse_error(&bomb), YamlParseError::TooManyAliasCopies { .. }));
         let within = bomb.replace('\n', "\n  ");
-        assert!(matches!(
-            parse_yaml_text(&format!("spec:\n  {within}")),
-            Err(YamlParseError::TooManyAliasCopies { .. })
-        ));
+        assert!(matches!(parse_error(&format!("spec:\n  {within}")), YamlParseError::TooManyAliasCopies { .. }));
     }
 
     #[test]
     fn oversized_lists_mappings_and_document_streams_are_rejected() {
         assert!(matches!(
-            parse_yaml_text(&format!("a: [{}]", "1, ".repeat(MAX_WIDTH + 1))),
-            Err(YamlParseError::TooManyEntries { .. })
+            parse_error(&format!("a: [{}]", "1, ".repeat(MAX_WIDTH + 1))),
+            YamlParseError::TooManyEntries { .. }
         ));
         let keys: String = (0..=MAX_WIDTH).map(|key| format!("k{key}: 1\n")).collect();
-        assert!(matches!(parse_yaml_text(&keys), Err(YamlParseError::TooManyEntries { .. })));
-        assert!(matches!(
-            parse_yaml_text(&"--- a\n".repeat(MAX_DOCUMENTS + 1)),
-            Err(YamlParseError::TooManyDocuments { .. })
-        ));
+        assert!(matches!(parse_error(&keys), YamlParseError::TooManyEntries { .. }));
+        assert!(matches!(parse_error(&"--- a\n".repeat(MAX_DOCUMENTS + 1)), YamlParseError::TooManyDocuments { .. }));
     }
 
     #[test]
     fn templates_are_distinguished_from_syntax_errors_and_depth_is_limited() {
-        assert!(matches!(
-            parse_yaml_text("replicas: {{ .Values.replicas }}\n"),
-            Err(YamlParseError::UnrenderedTemplate { .. })
-        ));
-        assert!(matches!(parse_yaml_text("a:\n\t- b\n"), Err(YamlParseError::Syntax { .. })));
-        assert!(matches!(parse_yaml_text(&"[".repeat(100_000)), Err(YamlParseError::Syntax { .. })));
+        assert!(matches!(parse_error("replicas: {{ .Values.replicas }}\n"), YamlParseError::UnrenderedTemplate { .. }));
+        assert!(matches!(parse_error("a:\n\t- b\n"), YamlParseError::Syntax { .. }));
+        assert!(matches!(parse_error(&"[".repeat(100_000)), YamlParseError::Syntax { .. }));
     }
 
     #[test]
     fn managed_fields_are_dropped_and_later_keys_are_kept() {
         let all =
             parse_yaml_text("metadata:\n  managedFields: [{a: {b: 1}}]\n  labels: {images: x}\n").expect("it is YAML");
-        assert_eq!(text_at_path(&all[0], "metadata.labels.images"), Some("x"));
-        assert!(
-            all[0]
-                .child("metadata")
-                .and_then(|data| data.child("managedFields"))
-                .is_some_and(|node| node.child("a").is_none())
-        );
+        assert_eq!(all[0].root().text_at("metadata.labels.images"), Some("x"));
+        let managed_fields = all[0].child("metadata").and_then(|data| data.child("managedFields"));
+        assert!(managed_fields.is_some_and(|node| node.child("a").is_none()));
     }
 }

@@ -208,15 +208,19 @@ pub(crate) fn path_base_name(path: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::import::syntax::tree::YamlNode;
     use crate::import::syntax::yaml::parse_documents;
 
-    fn with_parsed_yaml<T>(text: &str, interpret: impl Fn(YamlRef<'_>) -> T) -> T {
-        let node = parse_documents(text, 1, &mut Vec::new()).expect("it is YAML").remove(0);
-        interpret(YamlRef { file_index: 0, node: &node })
+    fn parse_hook(text: &str) -> YamlNode {
+        parse_documents(text, 1, &mut Vec::new()).expect("it is YAML").remove(0)
+    }
+
+    fn analyze_hook(text: &str) -> PreStopEffect {
+        analyze_pre_stop_hook(parse_hook(text).root())
     }
 
     fn analyze_exec_hook(command: &str) -> PreStopEffect {
-        with_parsed_yaml(&format!("exec: {{command: [{command}]}}"), analyze_pre_stop_hook)
+        analyze_hook(&format!("exec: {{command: [{command}]}}"))
     }
 
     #[test]
@@ -231,14 +235,11 @@ mod tests {
             ("sh, -c, 'sleep 10 & wait'", 10_000),
             ("python, -c, 'import time; time.sleep(12)'", 12_000),
         ] {
-            assert_eq!(
-                analyze_exec_hook(command),
-                PreStopEffect::Sleeps { millis, is_sleep_action: false },
-                "{command}"
-            );
+            let expected = PreStopEffect::Sleeps { millis, is_sleep_action: false };
+            assert_eq!(analyze_exec_hook(command), expected, "{command}");
         }
         assert_eq!(
-            with_parsed_yaml("sleep: {seconds: 20}", analyze_pre_stop_hook),
+            analyze_hook("sleep: {seconds: 20}"),
             PreStopEffect::Sleeps { millis: 20_000, is_sleep_action: true }
         );
     }
@@ -257,25 +258,20 @@ mod tests {
         ] {
             assert!(matches!(analyze_exec_hook(command), PreStopEffect::NoDelay { .. }), "{command}");
         }
-        assert!(matches!(
-            with_parsed_yaml("tcpSocket: {port: 80}", analyze_pre_stop_hook),
-            PreStopEffect::NoDelay { .. }
-        ));
+        assert!(matches!(analyze_hook("tcpSocket: {port: 80}"), PreStopEffect::NoDelay { .. }));
     }
 
     #[test]
     fn a_pre_stop_hook_of_unknown_duration_gets_an_estimated_delay() {
         assert_eq!(analyze_exec_hook("/opt/leave.sh, '--token=secret'"), UNKNOWN_DURATION_HOOK);
         assert_eq!(analyze_exec_hook("sh, -c, 'sleep $DELAY'"), UNKNOWN_DURATION_HOOK);
-        assert!(matches!(
-            analyze_exec_hook("sh, -c, 'while true; do sleep 1; done'"),
-            PreStopEffect::Estimated { millis: 1_000, .. }
-        ));
+        let in_loop = analyze_exec_hook("sh, -c, 'while true; do sleep 1; done'");
+        assert!(matches!(in_loop, PreStopEffect::Estimated { millis: 1_000, .. }));
     }
 
     #[test]
     fn sleep_only_hooks_are_distinguished_from_hooks_that_do_other_work() {
-        let waits = |text: &str| with_parsed_yaml(text, hook_only_sleeps);
+        let waits = |text: &str| hook_only_sleeps(parse_hook(text).root());
         let hooks =
             ["sleep: {seconds: 5}", "exec: {command: [/bin/sh, -c, sleep 5s]}", "exec: {command: [sleep, '15']}"];
         assert!(hooks.into_iter().all(waits));

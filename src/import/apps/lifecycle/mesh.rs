@@ -53,10 +53,12 @@ const KNOWN_SERVICE_MESHES: [MeshProxyConventions; 2] = [
 
 /// Sets the workload's `sidecar` setting if its pods have a service mesh proxy, or the mesh will inject one.
 pub(crate) fn import_mesh_sidecar<'a>(app: &mut App<'a>, lookup: &ObjectIndex<'a>, version: Option<Version>) {
-    let serves =
+    let is_long_running =
         matches!(app.workload_kind, WorkloadKind::Deployment | WorkloadKind::StatefulSet | WorkloadKind::DaemonSet);
     // A mesh gateway consists only of the proxy, and pods on the host network get no sidecar.
-    if !serves || app.containers().all(|container| is_mesh_proxy(&container)) || app.pod_spec.is_true_at("hostNetwork")
+    if !is_long_running
+        || app.containers().all(|container| is_mesh_proxy(&container))
+        || app.pod_spec.is_true_at("hostNetwork")
     {
         return;
     }
@@ -102,11 +104,10 @@ fn sidecar_injection_marker<'a>(
     lookup: &ObjectIndex<'a>,
     mesh: &MeshProxyConventions,
 ) -> Option<&'static str> {
-    let (mark, word) = mesh
-        .injection_markers
-        .iter()
-        .find_map(|name| Some((*name, pod_or_namespace_metadata_value(app, lookup, name)?)))?;
-    (!matches!(word, "false" | "disabled")).then_some(mark)
+    let mut markers = mesh.injection_markers.iter();
+    let (marker, value) =
+        markers.find_map(|name| Some((*name, pod_or_namespace_metadata_value(app, lookup, name)?)))?;
+    (!matches!(value, "false" | "disabled")).then_some(marker)
 }
 
 /// Returns the scenario's `sidecar` setting for a proxy that the service mesh injects into each new pod.
@@ -160,10 +161,7 @@ pub(crate) fn mesh_proxy_annotation_names<'a>(
     })?;
     // Unless the pods already use one, pick the last native-sidecar annotation: it is the oldest, so most versions of
     // the mesh support it.
-    let native = mesh
-        .native_sidecar_annotations
-        .iter()
-        .find(|name| pod_or_namespace_metadata_value(app, lookup, name).is_some())
-        .or(mesh.native_sidecar_annotations.last())?;
-    Some(MeshProxyAnnotationNames { native_sidecar: native, exit_delay: mesh.exit_delay_annotation })
+    let names = mesh.native_sidecar_annotations;
+    let in_use = names.iter().find(|name| pod_or_namespace_metadata_value(app, lookup, name).is_some());
+    Some(MeshProxyAnnotationNames { native_sidecar: in_use.or(names.last())?, exit_delay: mesh.exit_delay_annotation })
 }

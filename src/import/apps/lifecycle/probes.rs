@@ -3,7 +3,7 @@
 use crate::base::{Collect, DynSort};
 use crate::import::apps::{App, parse_timestamp_to_unix_seconds};
 use crate::import::objects::Object;
-use crate::import::output::gaps::{Gap, UnsimulatedKind};
+use crate::import::output::gaps::Gap;
 use crate::import::output::tables::toml_seconds;
 use crate::import::syntax::tree::{Location, YamlRef};
 
@@ -86,12 +86,12 @@ pub(crate) fn import_probe_settings(app: &mut App<'_>) {
     app.table.unsimulated_inputs.extend(undefined_probe_port_report(app));
     let measured = estimate_start_up_from_pods(&app.pods, readiness, startup);
     // A startup probe suspends the liveness probe until the container has started.
-    let restarts = if startup.is_some() { "startup" } else { "liveness" };
+    let killing_probe = if startup.is_some() { "startup" } else { "liveness" };
     for (key, probe) in [("readiness", readiness), ("liveness", liveness), ("startup", startup)] {
         let Some(probe) = probe else { continue };
         // If the live pods start so slowly that this probe would restart the simulated container, raise its initial
         // delay. The real container was not restarted.
-        match measured.filter(|start_up| key == restarts && start_up.max_seconds > probe.seconds_until_failure()) {
+        match measured.filter(|start_up| key == killing_probe && start_up.max_seconds > probe.seconds_until_failure()) {
             Some(start_up) => app.table.add_assumed(
                 key,
                 Probe { initial_delay_seconds: start_up.max_seconds, ..probe }.to_toml(),
@@ -101,12 +101,9 @@ pub(crate) fn import_probe_settings(app: &mut App<'_>) {
         }
     }
     match measured {
-        Some(StartUpTimeBounds { min_seconds: least, max_seconds: most, location: spot }) => {
-            app.table.add_from_input(
-                "start_up",
-                format!("{{ uniform = [{}, {}] }}", toml_seconds(least), toml_seconds(most)),
-                spot,
-            );
+        Some(StartUpTimeBounds { min_seconds, max_seconds, location }) => {
+            let range = format!("{{ uniform = [{}, {}] }}", toml_seconds(min_seconds), toml_seconds(max_seconds));
+            app.table.add_from_input("start_up", range, location);
         }
         None if app.has_clients() => {
             let reason = "manifests do not specify start-up times; live pods with a readiness probe show them";
@@ -144,7 +141,7 @@ fn undefined_probe_port_report(app: &App<'_>) -> Option<Gap> {
         port.text()?
     );
     let fix = "give one of the container's `ports` that name, or use the port number in the probe";
-    Some(Gap::for_object(UnsimulatedKind::Field("port"), &app.object, message, fix).with_location(port.location()))
+    Some(Gap::for_field("port", &app.object, message, fix).with_location(port.location()))
 }
 
 /// Estimates the start-up time from the median live pod. `None` without a readiness or startup probe, because the pod
@@ -154,32 +151,26 @@ fn estimate_start_up_from_pods(
     readiness: Option<Probe<'_>>,
     startup: Option<Probe<'_>>,
 ) -> Option<StartUpTimeBounds> {
-    let last = readiness.or(startup)?;
-    let allowed = last.initial_delay_seconds + startup.map_or(0, Probe::seconds_until_failure);
-    let mut samples = pods
-        .iter()
-        .filter(|pod| !pod_lacks_readiness_and_startup_probes(pod))
-        .filter_map(seconds_to_ready)
-        .collect_vec();
+    let probe = readiness.or(startup)?;
+    let allowed = probe.initial_delay_seconds + startup.map_or(0, Probe::seconds_until_failure);
+    let probed_pods = pods.iter().filter(|pod| !pod_lacks_readiness_and_startup_probes(pod));
+    let mut samples = probed_pods.filter_map(seconds_to_ready).collect_vec();
     samples.retain(|(time, _)| *time <= MAX_START_UP_SAMPLE_SECONDS + allowed);
     samples.dyn_sort();
-    let (time, spot) = *samples.get(samples.len() / 2)?;
+    let (time, location) = *samples.get(samples.len() / 2)?;
     // Upper bound on the start-up time: the time until Ready, minus the probe periods of the extra required successes.
     // Use at least 1 s, because timestamps have whole seconds.
-    let most = time.saturating_sub(last.period_seconds * (last.success_threshold - 1)).max(1);
-    let least = most.saturating_sub(last.period_seconds);
+    let max_seconds = time.saturating_sub(probe.period_seconds * (probe.success_threshold - 1)).max(1);
+    let previous_probe_time = max_seconds.saturating_sub(probe.period_seconds);
     // If the first probe passed, the container may have been serving at any earlier time, so the lower bound is 0.
-    Some(StartUpTimeBounds {
-        min_seconds: if least < last.initial_delay_seconds { 0 } else { least },
-        max_seconds: most,
-        location: spot,
-    })
+    let min_seconds = if previous_probe_time < probe.initial_delay_seconds { 0 } else { previous_probe_time };
+    Some(StartUpTimeBounds { min_seconds, max_seconds, location })
 }
 
 /// Whether the pod comes from an earlier template that had no readiness or startup probe.
 fn pod_lacks_readiness_and_startup_probes(pod: &Object<'_>) -> bool {
     let mut containers = pod.yaml.items_at("spec.containers").chain(pod.yaml.items_at("spec.initContainers"));
-    pod.yaml.get("metadata.uid").is_some()
+    pod.is_exported_from_cluster()
         && containers.all(|it| it.field("readinessProbe").or(it.field("startupProbe")).is_none())
 }
 

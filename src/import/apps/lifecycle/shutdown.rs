@@ -20,7 +20,7 @@ pub(crate) fn import_shutdown_from_profile<'a>(
     let Some((profile, shutdown)) = profiles.find_network_setting(app, |rule| rule.shutdown.as_ref()) else {
         return false;
     };
-    let spot = app.containers().next().unwrap_or(app.pod_spec).location();
+    let location = app.containers().next().unwrap_or(app.pod_spec).location();
     // Ignore optional ConfigMaps, such as AKS's coredns-custom, because they only extend the configuration.
     let lacks_config = || {
         let required = app.pod_spec.items_at("volumes").filter(|volume| !volume.is_true_at("configMap.optional"));
@@ -30,7 +30,7 @@ pub(crate) fn import_shutdown_from_profile<'a>(
     };
     let (duration, origin) =
         match (configured_shutdown_duration(app, shutdown, lookup), shutdown.duration_without_config_map) {
-            (Some((duration, spot)), _) => (duration, Origin::Taken(spot)),
+            (Some((duration, location)), _) => (duration, Origin::Taken(location)),
             (None, Some(assumed)) if lacks_config() => {
                 let reason = format!(
                     "{}'s configuration is not in the input, and this is the usual value",
@@ -38,7 +38,7 @@ pub(crate) fn import_shutdown_from_profile<'a>(
                 );
                 (assumed, Origin::assumed(reason))
             }
-            (None, _) => (shutdown.default_duration, Origin::Taken(spot)),
+            (None, _) => (shutdown.default_duration, Origin::Taken(location)),
         };
     if duration.is_zero() {
         return false;
@@ -50,9 +50,9 @@ pub(crate) fn import_shutdown_from_profile<'a>(
         false => ["lameduck", "lameduck_fails_readiness"],
     };
     app.table.add_line(key, toml_string(&duration.to_string()), origin);
-    app.table.add_from_input(readiness_key, fails_readiness, spot);
+    app.table.add_from_input(readiness_key, fails_readiness, location);
     if shutdown.drains_connections {
-        app.table.add_from_input("on_sigterm", toml_string("drain"), spot);
+        app.table.add_from_input("on_sigterm", toml_string("drain"), location);
     }
     shutdown.is_in_pre_stop
 }
@@ -64,7 +64,7 @@ pub(crate) fn mounted_config_maps<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -
 
 /// The values of a ConfigMap, except those that were too long to keep.
 fn nonempty_config_map_values<'a>(config: &Object<'a>) -> impl Iterator<Item = YamlRef<'a>> + use<'a> {
-    let values = config.yaml.field("data").into_iter().flat_map(YamlRef::map_entries).map(|(_, value)| value);
+    let values = config.yaml.entries_at("data").map(|(_, value)| value);
     values.filter(|value| value.text().is_some_and(|text| !text.is_empty()))
 }
 
@@ -81,7 +81,7 @@ fn configured_shutdown_duration<'a>(
         texts.extend(words.into_iter().flatten().map(|word| ("", word)));
         texts.extend(container.items_at("env").filter_map(|it| Some((it.text_at("name")?, it.field("value")?))));
     }
-    texts.extend(app.object.yaml.get("spec.template.metadata.annotations").into_iter().flat_map(YamlRef::map_entries));
+    texts.extend(app.object.yaml.entries_at("spec.template.metadata.annotations"));
     texts.extend(
         mounted_config_maps(app, lookup).flat_map(|config| nonempty_config_map_values(&config)).map(|text| ("", text)),
     );

@@ -23,10 +23,14 @@ enum SigtermReaction {
 #[derive(Clone, Copy, Debug)]
 struct AssumedSigtermReaction(SigtermReaction, &'static str);
 
-const DEFAULT_SIGTERM_REACTION: AssumedSigtermReaction = AssumedSigtermReaction(
-    SigtermReaction::Unknown,
-    "manifests do not specify SIGTERM handling; see `rollproof guide facts`",
-);
+impl SigtermReaction {
+    const fn because(self, reason: &'static str) -> AssumedSigtermReaction {
+        AssumedSigtermReaction(self, reason)
+    }
+}
+
+const DEFAULT_SIGTERM_REACTION: AssumedSigtermReaction =
+    SigtermReaction::Unknown.because("manifests do not specify SIGTERM handling; see `rollproof guide facts`");
 
 /// A server that shuts down gracefully on only one specific signal.
 struct GracefulShutdownServer {
@@ -62,22 +66,18 @@ pub(crate) fn import_sigterm_reaction(app: &mut App<'_>, serving_containers: &[Y
     let is_pid_1 = !app.pod_spec.is_true_at("shareProcessNamespace") && !app.pod_spec.is_true_at("hostPID");
     let of_container = |container: &YamlRef<'_>| {
         // Without `command`, the image's entrypoint gets the arguments; official images execute them.
-        let words =
-            container.items_at("command").chain(container.items_at("args")).filter_map(YamlRef::text).collect_vec();
-        ContainerProcess { container: *container, is_pid_1 }.infer_sigterm_reaction(&words)
+        let command = container.command_and_args().filter_map(YamlRef::text).collect_vec();
+        ContainerProcess { container: *container, is_pid_1 }.infer_sigterm_reaction(&command)
     };
-    let AssumedSigtermReaction(reaction, reason) = match app.table.has_key("router") {
-        true => AssumedSigtermReaction(
-            SigtermReaction::CloseIdle,
-            "ingress controllers finish their requests when they stop",
-        ),
-        false => {
-            serving_containers.iter().map(of_container).min_by_key(|guess| guess.0).unwrap_or(DEFAULT_SIGTERM_REACTION)
+    let worst = serving_containers.iter().map(of_container).min_by_key(|guess| guess.0);
+    let (reaction, reason) = match worst.unwrap_or(DEFAULT_SIGTERM_REACTION) {
+        _ if app.table.has_key("router") => {
+            (SigtermReaction::CloseIdle, "ingress controllers finish their requests when they stop")
         }
-    };
-    let (reaction, reason) = match reaction == SigtermReaction::Unknown && clients::has_grpc_clients(app) {
-        true => (SigtermReaction::Drain, "gRPC servers usually send GOAWAY and finish their calls on SIGTERM"),
-        false => (reaction, reason),
+        AssumedSigtermReaction(SigtermReaction::Unknown, _) if clients::has_grpc_clients(app) => {
+            (SigtermReaction::Drain, "gRPC servers usually send GOAWAY and finish their calls on SIGTERM")
+        }
+        AssumedSigtermReaction(reaction, reason) => (reaction, reason),
     };
     let name = match reaction {
         SigtermReaction::Exit | SigtermReaction::Unknown => "exit",
@@ -93,7 +93,7 @@ impl ContainerProcess<'_> {
     fn infer_sigterm_reaction(mut self, mut command: &[&str]) -> AssumedSigtermReaction {
         let stop_signal = self.container.text_at("lifecycle.stopSignal");
         if stop_signal == Some("SIGKILL") {
-            return AssumedSigtermReaction(SigtermReaction::Exit, "`lifecycle.stopSignal` is SIGKILL");
+            return SigtermReaction::Exit.because("`lifecycle.stopSignal` is SIGKILL");
         }
         while let [first, rest @ ..] = command {
             let (is_init, is_option) =
@@ -112,19 +112,16 @@ impl ContainerProcess<'_> {
         let is_sigterm = stop_signal.is_none_or(|signal| signal == SIGTERM);
         match program {
             shell if SHELLS.contains(&shell) => self.shell_sigterm_reaction(shell, arguments),
-            "node" | "nodejs" if self.is_pid_1 && is_sigterm => AssumedSigtermReaction(
-                SigtermReaction::Ignore,
-                "Node.js as PID 1 ignores SIGTERM unless the program handles it",
-            ),
-            "npm" | "npx" | "yarn" | "pnpm" => {
-                AssumedSigtermReaction(SigtermReaction::Exit, "a package manager exits without waiting for its script")
+            "node" | "nodejs" if self.is_pid_1 && is_sigterm => {
+                SigtermReaction::Ignore.because("Node.js as PID 1 ignores SIGTERM unless the program handles it")
             }
-            "gunicorn" if is_sigterm && uses_gthread_workers(arguments) => AssumedSigtermReaction(
-                SigtermReaction::Drain,
-                "gunicorn's threaded workers answer with `Connection: close` after SIGTERM",
-            ),
+            "npm" | "npx" | "yarn" | "pnpm" => {
+                SigtermReaction::Exit.because("a package manager exits without waiting for its script")
+            }
+            "gunicorn" if is_sigterm && uses_gthread_workers(arguments) => SigtermReaction::Drain
+                .because("gunicorn's threaded workers answer with `Connection: close` after SIGTERM"),
             "gunicorn" | "uvicorn" if is_sigterm => {
-                AssumedSigtermReaction(SigtermReaction::CloseIdle, "this server finishes its requests on SIGTERM")
+                SigtermReaction::CloseIdle.because("this server finishes its requests on SIGTERM")
             }
             program => self.known_server_sigterm_reaction(program, stop_signal),
         }
@@ -136,18 +133,14 @@ impl ContainerProcess<'_> {
         let image = find(image_name(self.container));
         let Some(server) = find(program).or(image) else { return DEFAULT_SIGTERM_REACTION };
         match stop_signal.or(image.map(|image| image.signal)) {
-            signal if signal.unwrap_or(SIGTERM) == server.signal => AssumedSigtermReaction(
-                SigtermReaction::CloseIdle,
-                "this server finishes its requests on the container's stop signal",
-            ),
-            Some(_) => AssumedSigtermReaction(
-                SigtermReaction::Exit,
-                "this server does not finish its requests on the container's stop signal",
-            ),
-            None => AssumedSigtermReaction(
-                SigtermReaction::Exit,
-                "this server exits at once on SIGTERM, and the image's STOPSIGNAL is unknown",
-            ),
+            signal if signal.unwrap_or(SIGTERM) == server.signal => {
+                SigtermReaction::CloseIdle.because("this server finishes its requests on the container's stop signal")
+            }
+            Some(_) => {
+                SigtermReaction::Exit.because("this server does not finish its requests on the container's stop signal")
+            }
+            None => SigtermReaction::Exit
+                .because("this server exits at once on SIGTERM, and the image's STOPSIGNAL is unknown"),
         }
     }
 
@@ -173,16 +166,13 @@ impl ContainerProcess<'_> {
         let is_simple = !last.iter().any(|word| word.contains(['|', '&']) || matches!(*word, "wait" | "done"));
         let mentions = |name: &str| commands.iter().flatten().any(|word| *word == name);
         // Detect a nested shell in the script's last command. It is not analyzed, which bounds the recursion.
-        let is_nested = last.iter().any(|word| SHELLS.contains(&path_base_name(word)));
-        if mentions("trap") || is_nested {
+        let has_nested_shell = last.iter().any(|word| SHELLS.contains(&path_base_name(word)));
+        if mentions("trap") || has_nested_shell {
             DEFAULT_SIGTERM_REACTION
         } else if is_simple && (last[0] == "exec" || !is_dash) {
             self.infer_sigterm_reaction(last)
         } else if self.is_pid_1 && !mentions("exec") {
-            AssumedSigtermReaction(
-                SigtermReaction::Ignore,
-                "a shell without `exec` stays PID 1 and does not pass the stop signal on",
-            )
+            SigtermReaction::Ignore.because("a shell without `exec` stays PID 1 and does not pass the stop signal on")
         } else {
             DEFAULT_SIGTERM_REACTION
         }

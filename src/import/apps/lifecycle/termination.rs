@@ -4,7 +4,7 @@ use super::hook_events::PreStopHookEvents;
 use super::hooks::{PreStopEffect, analyze_pre_stop_hook};
 use super::{shutdown, sigterm};
 use crate::base::{Collect, Version};
-use crate::import::apps::network::services::Service;
+use crate::import::apps::network::services::{Service, client_ports_by_workload};
 use crate::import::apps::{App, is_mesh_proxy};
 use crate::import::message::{Message, code};
 use crate::import::objects::lookup::ObjectIndex;
@@ -42,10 +42,7 @@ pub(crate) fn import_pod_termination<'a>(
     context: &TerminationContext<'_, 'a>,
 ) -> Vec<Message> {
     let events = PreStopHookEvents::new(context.object_index);
-    let mut ports: Vec<Vec<&str>> = vec![Vec::new(); apps.len()];
-    for service in services {
-        service.apps.iter().for_each(|index| ports[*index].extend(&service.client_ports));
-    }
+    let ports = client_ports_by_workload(services, apps.len());
     let mut warnings = Vec::new();
     for (app, ports) in apps.iter_mut().zip(ports) {
         let servers = serving_containers(app, &ports);
@@ -55,10 +52,10 @@ pub(crate) fn import_pod_termination<'a>(
         };
         // With clients, use the shortest preStop hook: requests fail once the first container stops. Without clients,
         // use the longest hook, which delays the pod's deletion.
-        let decisive = if app.has_clients() { hooks.min_by_key(delay) } else { hooks.max_by_key(delay) };
+        let chosen_hook = if app.has_clients() { hooks.min_by_key(delay) } else { hooks.max_by_key(delay) };
         let grace = app.pod_spec.u64_at("terminationGracePeriodSeconds");
         let is_hook_known = shutdown::import_shutdown_from_profile(app, context.object_index, context.profiles);
-        if let Some((_, Some(pre_stop))) = decisive.filter(|_| !is_hook_known) {
+        if let Some((_, Some(pre_stop))) = chosen_hook.filter(|_| !is_hook_known) {
             write_pre_stop_settings(app, pre_stop, grace);
             warnings.extend(ineffective_hook_warning(app, pre_stop, context));
         }
@@ -100,7 +97,7 @@ fn effective_pre_stop<'a>(
     let at = container.get("lifecycle.preStop")?;
     // The API server stores the `sleep` action only if its feature gate is enabled.
     let supports_sleep =
-        context.version.at_least(1, SLEEP_ACTION_SINCE_K8S_MINOR) || app.object.yaml.get("metadata.uid").is_some();
+        context.version.at_least(1, SLEEP_ACTION_SINCE_K8S_MINOR) || app.object.is_exported_from_cluster();
     let no_delay = |reason, at| PreStopHook { effect: PreStopEffect::NoDelay { reason }, yaml: at };
     Some(match analyze_pre_stop_hook(at) {
         PreStopEffect::Sleeps { is_sleep_action: true, .. } if !supports_sleep => {
@@ -130,11 +127,8 @@ fn hook_needs_missing_shell_or_sleep(container: YamlRef<'_>, hook: YamlRef<'_>) 
 }
 
 /// Writes the preStop hook's duration and type to the workload's table. `grace_seconds` is the pod's grace period.
-fn write_pre_stop_settings(
-    app: &mut App<'_>,
-    PreStopHook { effect: hook, yaml: at }: PreStopHook<'_>,
-    grace_seconds: Option<u64>,
-) {
+fn write_pre_stop_settings(app: &mut App<'_>, pre_stop: PreStopHook<'_>, grace_seconds: Option<u64>) {
+    let PreStopHook { effect: hook, yaml: at } = pre_stop;
     if grace_seconds == Some(0) {
         let reason = "terminationGracePeriodSeconds is 0, so the hook has no time to run";
         return app.table.add_unsupported_field("lifecycle.preStop", reason, at.location());
@@ -162,11 +156,8 @@ fn ineffective_hook_warning(
     context: &TerminationContext<'_, '_>,
 ) -> Option<Message> {
     let PreStopEffect::NoDelay { reason } = pre_stop.effect else { return None };
-    let object = &app.object;
-    let text = format!(
-        "the preStop hook of {} {}/{} does not keep the pod serving: it {reason}",
-        object.kind_name, object.namespace, object.name
-    );
+    let workload = app.kind_and_namespaced_name();
+    let text = format!("the preStop hook of {workload} does not keep the pod serving: it {reason}");
     let help = "sleep first: use `sleep: {seconds: 10}` on Kubernetes 1.30 or later, or `exec: {command: [sleep, \
         \"10\"]}` if the image contains `sleep`";
     let is_harmful = app.has_clients() && !app.table.has_key("lameduck");

@@ -38,17 +38,14 @@ pub(crate) fn mark_network_addon_workloads<'a>(
         .iter()
         .position(|app| is_cni_plugin(app) && kube_proxy_replacement_setting(app, lookup, profiles).is_some());
     for (index, app) in apps.iter_mut().enumerate() {
-        let spot = app.object.yaml.get("metadata.name").unwrap_or(app.object.yaml).location();
+        let location = app.object.yaml.get("metadata.name").unwrap_or(app.object.yaml).location();
         if replacement == Some(index) {
-            app.table.add_from_input(
-                "addon",
-                "\"cni-proxy\"",
-                kube_proxy_replacement_setting(app, lookup, profiles).unwrap_or(spot),
-            );
+            let setting = kube_proxy_replacement_setting(app, lookup, profiles);
+            app.table.add_from_input("addon", "\"cni-proxy\"", setting.unwrap_or(location));
         } else if is_cni_plugin(app) {
-            app.table.add_from_input("addon", "\"cni\"", spot);
+            app.table.add_from_input("addon", "\"cni\"", location);
         } else if is_host_network_daemon_set(app) && app.object.name == "kube-proxy" && replacement.is_none() {
-            app.table.add_from_input("addon", "\"kube-proxy\"", spot);
+            app.table.add_from_input("addon", "\"kube-proxy\"", location);
         }
     }
     for service in services.iter().filter(|service| is_cluster_dns(service)) {
@@ -76,11 +73,8 @@ fn kube_proxy_replacement_setting(app: &App<'_>, lookup: &ObjectIndex<'_>, profi
     let (_, switch) = profiles.find_network_setting(app, |rule| rule.replaces_kube_proxy.as_ref())?;
     let at =
         lookup.get("ConfigMap", app.object.namespace, &switch.config_map)?.yaml.field("data")?.field(&switch.key)?;
-    switch
-        .enabling_values
-        .iter()
-        .any(|pattern| at.text().is_some_and(|value| pattern.fits(value)))
-        .then(|| at.location())
+    let value = at.text()?;
+    switch.enabling_values.iter().any(|pattern| pattern.fits(value)).then(|| at.location())
 }
 
 /// Whether this is the Service whose address pods have as their name server.

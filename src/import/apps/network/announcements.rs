@@ -1,13 +1,13 @@
 //! Finds the LoadBalancer Services whose address one node announces on the local network.
 
-use crate::base::{Collect, Span, Version};
+use crate::base::{Collect, Version};
 use crate::config::quantity::span;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::objects::selector::Selector;
 use crate::import::output::tables::{ScenarioTable, toml_string};
-use crate::import::profiles::network::{L2Announcer, LeaseSettings, NetworkRole};
+use crate::import::profiles::network::{L2Announcer, LeaseSettings, LeaseTiming, NetworkRole};
 use crate::import::profiles::{Profile, Profiles};
 use crate::import::syntax::tree::{Location, YamlRef};
 
@@ -39,33 +39,27 @@ impl<'p, 'a> L2Announcers<'p, 'a> {
             policies.extend(
                 speaker.filter(|_| policies.is_empty()).and_then(|it| config_map_enabling_l2(announcer, it, lookup)),
             );
-            let mut keys = ScenarioTable::default();
-            keys.add_from_input(
-                "l2_announcement.preset",
-                toml_string(&announcer.preset),
-                policies.first()?.yaml.location(),
-            );
-            speaker.iter().for_each(|speaker| add_l2_speaker_settings(&mut keys, announcer, speaker));
-            announcer.lease.iter().for_each(|lease| add_l2_failover_time_setting(&mut keys, lease, lookup));
-            Some(ActiveL2Announcer { announcer, policies, shared_settings: keys })
+            let mut table = ScenarioTable::default();
+            let location = policies.first()?.yaml.location();
+            table.add_from_input("l2_announcement.preset", toml_string(&announcer.preset), location);
+            speaker.iter().for_each(|speaker| add_l2_speaker_settings(&mut table, announcer, speaker));
+            announcer.lease.iter().for_each(|lease| add_l2_failover_time_setting(&mut table, lease, lookup));
+            Some(ActiveL2Announcer { announcer, policies, shared_settings: table })
         };
         L2Announcers(profiles.l2_announcers().filter_map(activate).collect_vec())
     }
 
     /// Returns the scenario's layer 2 announcement settings for a LoadBalancer Service, if its address is announced.
     pub(crate) fn l2_settings_for_service(&self, service: &Object<'_>) -> Option<ScenarioTable> {
-        self.0.iter().find_map(|ActiveL2Announcer { announcer, policies, shared_settings: keys }| {
+        self.0.iter().find_map(|ActiveL2Announcer { announcer, policies, shared_settings: table }| {
             let policy = policies.iter().find(|policy| policy_announces_service(announcer, policy, service))?;
-            let mut keys = keys.clone();
+            let mut table = table.clone();
             if let Some(at) = announcer.node_selector_path.as_ref().and_then(|path| policy.yaml.get(path)) {
                 let reason = "any node that runs workloads and a speaker is simulated as able to announce the address";
-                keys.add_unsupported_field(
-                    &format!("node selector of {}", policy.display_name()),
-                    reason,
-                    at.location(),
-                );
+                let field = format!("node selector of {}", policy.display_name());
+                table.add_unsupported_field(&field, reason, at.location());
             }
-            Some(keys)
+            Some(table)
         })
     }
 }
@@ -79,7 +73,7 @@ fn config_map_enabling_l2<'a>(
     let wanted = announcer.enabling_config_text.as_deref()?;
     let mut configs = lookup.all_of_kind("ConfigMap").filter(|config| config.namespace == speaker.object.namespace);
     configs.find(|config| {
-        let mut values = config.yaml.field("data").into_iter().flat_map(YamlRef::map_entries);
+        let mut values = config.yaml.entries_at("data");
         values.any(|(_, value)| value.text().is_some_and(|text| text.contains(wanted)))
     })
 }
@@ -88,16 +82,10 @@ fn policy_announces_service(announcer: &L2Announcer, policy: &Object<'_>, servic
     let field = |path: &Option<String>| policy.yaml.get(path.as_ref()?);
     let class = service.yaml.text_at("spec.loadBalancerClass");
     let pool = announcer.pool_annotations.iter().find_map(|name| service.annotation(name));
-    let pools = field(&announcer.address_pools_path)
-        .into_iter()
-        .flat_map(YamlRef::list_items)
-        .filter_map(YamlRef::text)
-        .collect_vec();
-    let labels = [
-        service.labels(),
-        vec![(CILIUM_SERVICE_NAMESPACE_LABEL, service.namespace), (CILIUM_SERVICE_NAME_LABEL, service.name)],
-    ]
-    .concat();
+    let pools = field(&announcer.address_pools_path).into_iter().flat_map(YamlRef::list_items);
+    let pools = pools.filter_map(YamlRef::text).collect_vec();
+    let mut labels = service.labels();
+    labels.extend([(CILIUM_SERVICE_NAMESPACE_LABEL, service.namespace), (CILIUM_SERVICE_NAME_LABEL, service.name)]);
     class.is_none_or(|class| announcer.load_balancer_classes.iter().any(|pattern| pattern.fits(class)))
         && pool.is_none_or(|pool| pools.is_empty() || pools.contains(&pool))
         && field(&announcer.service_selector_path).is_none_or(|at| Selector::from_label_selector(at).fits(&labels))
@@ -105,11 +93,11 @@ fn policy_announces_service(announcer: &L2Announcer, policy: &Object<'_>, servic
 
 /// Sets `l2_speaker` to the workload that announces Service addresses, and adds the settings that depend on its image
 /// version.
-fn add_l2_speaker_settings(keys: &mut ScenarioTable, announcer: &L2Announcer, speaker: &App<'_>) {
-    keys.add_from_input("l2_speaker", toml_string(&speaker.name), speaker.object.yaml.location());
-    let Some((version, spot)) = speaker.containers().find_map(image_version) else { return };
+fn add_l2_speaker_settings(table: &mut ScenarioTable, announcer: &L2Announcer, speaker: &App<'_>) {
+    table.add_from_input("l2_speaker", toml_string(&speaker.name), speaker.object.yaml.location());
+    let Some((version, location)) = speaker.containers().find_map(image_version) else { return };
     for (key, since) in &announcer.feature_min_versions {
-        keys.add_from_input(&format!("l2_announcement.{key}"), version >= *since, spot);
+        table.add_from_input(&format!("l2_announcement.{key}"), version >= *since, location);
     }
 }
 
@@ -123,13 +111,13 @@ fn image_version(container: YamlRef<'_>) -> Option<(Version, Location)> {
 
 /// Sets the layer 2 failover time if the leader election lease is configured: the lease duration, plus or minus the
 /// renew deadline.
-fn add_l2_failover_time_setting(keys: &mut ScenarioTable, lease: &LeaseSettings, lookup: &ObjectIndex<'_>) {
+fn add_l2_failover_time_setting(table: &mut ScenarioTable, lease: &LeaseSettings, lookup: &ObjectIndex<'_>) {
     let config = lookup.get_cluster_scoped("ConfigMap", &lease.config_map).and_then(|config| config.yaml.field("data"));
-    let given = |(key, _): &(String, Span)| config?.field(key);
-    let value = |it: &(String, Span)| given(it).and_then(|at| span(at.text()?).ok()).unwrap_or(it.1);
+    let given = |timing: &LeaseTiming| config?.field(&timing.key);
+    let value = |timing: &LeaseTiming| given(timing).and_then(|at| span(at.text()?).ok()).unwrap_or(timing.default);
     if let Some(at) = given(&lease.duration).or_else(|| given(&lease.renew_deadline)) {
         let (duration, renewal) = (value(&lease.duration), value(&lease.renew_deadline));
         let range = format!("{{ uniform = [\"{}\", \"{}\"] }}", duration.saturating_sub(renewal), duration + renewal);
-        keys.add_from_input("l2_announcement.failover", range, at.location());
+        table.add_from_input("l2_announcement.failover", range, at.location());
     }
 }

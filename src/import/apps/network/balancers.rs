@@ -80,35 +80,28 @@ impl LoadBalancer {
 
     pub(crate) fn for_service(service: &Service<'_>, cloud: Option<&Sourced<Cloud>>) -> LoadBalancer {
         let object = &service.object;
-        let spot = object.yaml.get("spec.type").unwrap_or(object.yaml).location();
-        let is_local = local_traffic_policy(service).is_some();
+        let location = object.yaml.get("spec.type").unwrap_or(object.yaml).location();
         let mut balancer = match cloud_of_service(object, cloud) {
             _ if service.service_type() == "NodePort" => LoadBalancer::assumed_of_unknown_type(
                 "external clients reach this NodePort Service through a load balancer",
-                spot,
+                location,
             ),
             None => LoadBalancer::assumed_of_unknown_type(
                 "the input does not show which load balancer implements this Service",
-                spot,
+                location,
             ),
             Some(cloud @ Sourced { value: Cloud::Aws | Cloud::AwsAutoMode, .. }) => {
-                LoadBalancer::aws_for_service(service, cloud, spot)
+                LoadBalancer::aws_for_service(service, cloud, location)
             }
-            Some(Sourced { value: Cloud::Google, origin }) => LoadBalancer::new(
-                if is_local { "google-local" } else { "google" },
-                BalancerTargetType::Nodes,
-                origin,
-                spot,
-            ),
+            Some(Sourced { value: Cloud::Google, origin }) => {
+                let preset = if local_traffic_policy(service).is_some() { "google-local" } else { "google" };
+                LoadBalancer::new(preset, BalancerTargetType::Nodes, origin, location)
+            }
             Some(Sourced { value: Cloud::Azure, origin }) => {
-                let mut balancer = LoadBalancer::new("azure", BalancerTargetType::Nodes, origin, spot);
+                let mut balancer = LoadBalancer::new("azure", BalancerTargetType::Nodes, origin, location);
                 let probes = prefixed_annotation(object, AZURE_LB_ANNOTATION_PREFIX, "health-probe-num-of-probe");
-                balancer.set_health_check_settings([
-                    prefixed_annotation(object, AZURE_LB_ANNOTATION_PREFIX, "health-probe-interval"),
-                    None,
-                    probes,
-                    probes,
-                ]);
+                let interval = prefixed_annotation(object, AZURE_LB_ANNOTATION_PREFIX, "health-probe-interval");
+                balancer.set_health_check_settings([interval, None, probes, probes]);
                 balancer
             }
         };
@@ -154,13 +147,13 @@ impl LoadBalancer {
         balancer
     }
 
-    /// Creates the load balancer of a Service whose address one node announces on layer 2. `keys` holds the
+    /// Creates the load balancer of a Service whose address one node announces on layer 2. `table` holds the
     /// announcement settings.
-    pub(crate) fn for_l2_announced_service(service: &Service<'_>, mut keys: ScenarioTable) -> LoadBalancer {
-        let spot = service.object.yaml.get("spec.type").unwrap_or(service.object.yaml).location();
-        keys.add_from_input("service", toml_string("LoadBalancer"), spot);
+    pub(crate) fn for_l2_announced_service(service: &Service<'_>, mut table: ScenarioTable) -> LoadBalancer {
+        let location = service.object.yaml.get("spec.type").unwrap_or(service.object.yaml).location();
+        table.add_from_input("service", toml_string("LoadBalancer"), location);
         let mut balancer =
-            LoadBalancer { preset: "l2_announcement", targets: BalancerTargetType::Nodes, location: spot, table: keys };
+            LoadBalancer { preset: "l2_announcement", targets: BalancerTargetType::Nodes, location, table };
         balancer.apply_traffic_policy(service);
         balancer
     }
@@ -173,10 +166,10 @@ impl LoadBalancer {
 
     /// The NLB of a Gateway. A ClusterIP Service has no node port, so it can only work with pod targets.
     pub(crate) fn gateway_nlb(route: &Object<'_>, backend: &Service<'_>) -> LoadBalancer {
-        let (spot, to_pods) = (route.yaml.location(), backend.service_type() == "ClusterIP");
+        let (location, to_pods) = (route.yaml.location(), backend.service_type() == "ClusterIP");
         let (preset, targets) =
             if to_pods { ("nlb-ip", BalancerTargetType::Pods) } else { ("nlb", BalancerTargetType::Nodes) };
-        let mut balancer = LoadBalancer::new(preset, targets, Origin::Taken(spot), spot);
+        let mut balancer = LoadBalancer::new(preset, targets, Origin::Taken(location), location);
         balancer.apply_traffic_policy(backend);
         balancer
     }
@@ -206,8 +199,9 @@ impl LoadBalancer {
         backend: &Service<'_>,
         lookup: &ObjectIndex<'_>,
     ) -> LoadBalancer {
-        let (spot, service) = (route.yaml.location(), &backend.object);
-        let mut balancer = LoadBalancer::new("google-http", BalancerTargetType::Pods, Origin::Taken(spot), spot);
+        let (location, service) = (route.yaml.location(), &backend.object);
+        let mut balancer =
+            LoadBalancer::new("google-http", BalancerTargetType::Pods, Origin::Taken(location), location);
         let config = if route.kind_name == "Ingress" {
             find_gke_backend_config(service, lookup).and_then(|config| config.yaml.field("spec"))
         } else {
@@ -239,11 +233,10 @@ impl LoadBalancer {
         };
         match value {
             Some(value) => self.set_setting_from_manifest(key, value, location),
-            None => self.table.add_unsupported_field(
-                key,
-                "the value is not valid, so the load balancer's default applies",
-                location,
-            ),
+            None => {
+                let reason = "the value is not valid, so the load balancer's default applies";
+                self.table.add_unsupported_field(key, reason, location);
+            }
         }
     }
 
@@ -263,17 +256,17 @@ impl LoadBalancer {
     /// Applies the `target-group-attributes` annotation. Source: aws-load-balancer-controller
     /// `docs/guide/service/annotations.md`.
     fn apply_target_group_attributes(&mut self, attributes: Option<YamlRef<'_>>) {
-        let Some((text, spot)) = attributes.and_then(|at| Some((at.text()?, at.location()))) else { return };
+        let Some((text, location)) = attributes.and_then(|at| Some((at.text()?, at.location()))) else { return };
         for (name, value) in text.split(',').filter_map(|attribute| attribute.split_once('=')) {
             match (name.trim(), value.trim()) {
                 ("deregistration_delay.timeout_seconds", value) => {
-                    self.set_integer_setting("draining", Some(value), spot)
+                    self.set_integer_setting("draining", Some(value), location)
                 }
                 ("deregistration_delay.connection_termination.enabled", "true") => {
-                    self.set_setting_from_manifest("on_deregistered", toml_string("cut"), spot);
+                    self.set_setting_from_manifest("on_deregistered", toml_string("cut"), location);
                 }
                 ("target_health_state.unhealthy.connection_termination.enabled", "false") => {
-                    self.set_setting_from_manifest("on_down", toml_string("keep"), spot);
+                    self.set_setting_from_manifest("on_down", toml_string("keep"), location);
                 }
                 _ => {}
             }

@@ -41,11 +41,8 @@ struct LoadBalancerResolver<'c, 'a> {
 
 impl LoadBalancerResolver<'_, '_> {
     fn load_balancer_for(&self, service: &Service<'_>) -> LoadBalancer {
-        match self
-            .announcers
-            .l2_settings_for_service(&service.object)
-            .filter(|_| service.service_type() == "LoadBalancer")
-        {
+        let l2_settings = self.announcers.l2_settings_for_service(&service.object);
+        match l2_settings.filter(|_| service.service_type() == "LoadBalancer") {
             Some(keys) => LoadBalancer::for_l2_announced_service(service, keys),
             None => LoadBalancer::for_service(service, self.context.cloud.as_ref()),
         }
@@ -113,10 +110,10 @@ pub(crate) fn import_clients_and_balancers<'a>(
         .collect_vec();
     // Add simulated clients in order of Service type. A NodePort Service counts only if the workload has no external
     // clients yet, and a ClusterIP Service only if it has no clients at all.
-    for kind in ["LoadBalancer", "NodePort", "ClusterIP"] {
-        for &(service, index) in served.iter().filter(|(service, _)| service.service_type() == kind) {
+    for service_type in ["LoadBalancer", "NodePort", "ClusterIP"] {
+        for &(service, index) in served.iter().filter(|(service, _)| service.service_type() == service_type) {
             let own = &mut entries[index];
-            match kind {
+            match service_type {
                 "ClusterIP" if !own.has_clients() => own.internal_rps = Some(rps_per_workload(service)),
                 "LoadBalancer" => own.add_load_balancer(chooser.load_balancer_for(service), service),
                 "NodePort" if !own.has_external_clients() => {
@@ -151,10 +148,8 @@ fn add_dns_clients(apps: &[App<'_>], services: &[Service<'_>], profiles: &Profil
 }
 
 pub(crate) fn has_grpc_clients(app: &App<'_>) -> bool {
-    app.table
-        .lines
-        .iter()
-        .any(|row| row.key.ends_with(".address_cache") || row.value.contains(GRPC_CLIENT_SETTINGS_TOML))
+    let mut lines = app.table.lines.iter();
+    lines.any(|row| row.key.ends_with(".address_cache") || row.value.contains(GRPC_CLIENT_SETTINGS_TOML))
 }
 
 /// Adds simulated clients to the backend of an Ingress or route. Even a workload that would otherwise get no clients
@@ -165,14 +160,13 @@ fn add_clients_for_route(
     chooser: &LoadBalancerResolver<'_, '_>,
     traffic_sources: &mut [TrafficSources],
 ) {
-    let ExternalRoute { object, frontend: carrier, backend } = route;
+    let ExternalRoute { object, frontend, backend } = route;
     for &index in backend.apps.iter().filter(|index| live::has_ready_pod(&apps[**index])) {
-        let balancer = match *carrier {
+        let balancer = match *frontend {
             RouteFrontend::Proxy(router) if router.app_index != index => {
                 traffic_sources[router.app_index].proxy_workload = Some(router);
-                traffic_sources[index]
-                    .rps_by_proxy
-                    .insert(apps[router.app_index].name.clone(), rps_per_workload(backend));
+                let proxy_name = apps[router.app_index].name.clone();
+                traffic_sources[index].rps_by_proxy.insert(proxy_name, rps_per_workload(backend));
                 continue;
             }
             RouteFrontend::Alb { auto_mode } => LoadBalancer::alb_for_ingress(object, backend, auto_mode),
@@ -185,13 +179,11 @@ fn add_clients_for_route(
                     Service { object, apps: Vec::new(), purpose: PortPurpose::Clients, client_ports: Vec::new() };
                 chooser.load_balancer_for(&service).with_proxy_on_every_node()
             }
-            RouteFrontend::Proxy(_) | RouteFrontend::Unknown => LoadBalancer::assumed_of_unknown_type(
-                &format!(
-                    "the input does not show which load balancer or proxy serves {} {}",
-                    object.kind_name, object.name
-                ),
-                object.yaml.location(),
-            ),
+            RouteFrontend::Proxy(_) | RouteFrontend::Unknown => {
+                let Object { kind_name, name, .. } = object;
+                let reason = format!("the input does not show which load balancer or proxy serves {kind_name} {name}");
+                LoadBalancer::assumed_of_unknown_type(&reason, object.yaml.location())
+            }
         };
         traffic_sources[index].add_load_balancer(balancer, backend);
     }

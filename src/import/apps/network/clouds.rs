@@ -4,7 +4,6 @@ use crate::import::objects::Object;
 use crate::import::objects::kinds::{AKS_CLUSTER_TF_TYPE, EKS_NODE_GROUP_TF_TYPE, GKE_CLUSTER_TF_TYPE};
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::output::tables::{Origin, Sourced};
-use crate::import::syntax::tree::YamlRef;
 
 /// A cloud provider for whose load balancers the simulator has built-in models.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,10 +44,8 @@ pub(crate) fn detect_cloud(lookup: &ObjectIndex<'_>, strategy: Option<&str>) -> 
         lookup.all_of_kind(kind).next().map(|it| Sourced::from_input(cloud, it.yaml.location()))
     };
     let of_strategy = || {
-        Some(Sourced {
-            value: cloud_by_prefix(&CLOUD_BY_STRATEGY_PREFIX, strategy?)?,
-            origin: Origin::Asked("--strategy"),
-        })
+        let value = cloud_by_prefix(&CLOUD_BY_STRATEGY_PREFIX, strategy?)?;
+        Some(Sourced { value, origin: Origin::Asked("--strategy") })
     };
     let nodes = lookup.all_of_kind("Node").filter_map(cloud_of_node);
     nodes
@@ -60,7 +57,7 @@ pub(crate) fn detect_cloud(lookup: &ObjectIndex<'_>, strategy: Option<&str>) -> 
 }
 
 fn cloud_of_node(node: Object<'_>) -> Option<Sourced<Cloud>> {
-    let mut labels = node.yaml.get("metadata.labels").into_iter().flat_map(YamlRef::map_entries);
+    let mut labels = node.yaml.entries_at("metadata.labels");
     if let Some((_, at)) =
         labels.clone().find(|it| it.0 == "eks.amazonaws.com/compute-type" && it.1.text() == Some("auto"))
     {

@@ -40,12 +40,8 @@ impl<'p, 'a> Gateway<'p, 'a> {
         let is_gateway = matches!(parent.text_at("kind"), None | Some("Gateway"));
         let object = lookup.get_in_group(GATEWAY_API_GROUP, "Gateway", namespace, name).filter(|_| is_gateway)?;
         let class_name = object.yaml.text_at("spec.gatewayClassName").unwrap_or_default();
-        let mut gateway = Gateway {
-            object,
-            class_name,
-            class: lookup.get_cluster_scoped("GatewayClass", class_name),
-            controller: None,
-        };
+        let class = lookup.get_cluster_scoped("GatewayClass", class_name);
+        let mut gateway = Gateway { object, class_name, class, controller: None };
         let controller_name = gateway.controller_name();
         gateway.controller = profiles.gateway_controllers().find(|(_, controller)| match controller_name {
             Some(name) => controller.controller_names.iter().any(|pattern| pattern.fits(name)),
@@ -106,19 +102,18 @@ impl<'p, 'a> Gateway<'p, 'a> {
         let (_, controller) = self.controller?;
         let parameters = self.data_plane_config_objects(controller, lookup)?;
         let mut nodes = controller.manifests.clone();
-        nodes
-            .iter_mut()
-            .for_each(|node| edit_yaml_scalars(node, &|text| self.fill_placeholders(text, controller_namespace)));
+        let fill = |node: &mut YamlNode| {
+            if let YamlValue::Scalar { text, .. } = &mut node.value {
+                *text = self.fill_placeholders(text, controller_namespace).into();
+            }
+        };
+        nodes.iter_mut().for_each(|node| node.edit_recursively(&fill));
         let mut configured = BTreeSet::new();
         for source in [self.object].iter().chain(&parameters) {
             let value_at =
                 |path: &str| field_at_dotted_path(source.yaml, path.strip_prefix(source.kind_name)?.strip_prefix('.')?);
-            if controller
-                .unsupported_fields
-                .iter()
-                .filter_map(|path| value_at(path))
-                .any(|it| it.as_bool() != Some(false))
-            {
+            let mut unsupported = controller.unsupported_fields.iter().filter_map(|path| value_at(path));
+            if unsupported.any(|it| it.as_bool() != Some(false)) {
                 return None;
             }
             for (value, target) in
@@ -139,7 +134,7 @@ impl<'p, 'a> Gateway<'p, 'a> {
             let reference = yaml_map_of_strings([("kind", owner.kind_name), ("name", owner.name)]);
             *yaml_field_mut(node, "metadata.ownerReferences")? =
                 YamlNode { line: 0, value: YamlValue::List(vec![reference]) };
-            set_source_line_recursively(node, self.object.yaml.node.line);
+            node.edit_recursively(&|node| node.line = self.object.yaml.node.line);
         }
         Some(nodes)
     }
@@ -162,9 +157,9 @@ pub(crate) fn generate_data_planes(objects: &[Object<'_>], profiles: &Profiles) 
         let (Some((profile, controller)), at) = (gateway.controller, gateway.object.yaml) else { continue };
         // Generate no proxies for a live Gateway, whose proxies may differ from the defaults, or for a Gateway with a
         // host name, which uses an existing proxy.
-        let is_managed = at.get("metadata.uid").is_none()
+        let gets_new_proxies = at.get("metadata.uid").is_none()
             && at.items_at("spec.addresses").all(|address| address.text_at("type") != Some("Hostname"));
-        if !is_managed || routers.find_gateway_proxy(&gateway).is_some() {
+        if !gets_new_proxies || routers.find_gateway_proxy(&gateway).is_some() {
             continue;
         }
         let own =
@@ -173,7 +168,7 @@ pub(crate) fn generate_data_planes(objects: &[Object<'_>], profiles: &Profiles) 
             .generate_data_plane_manifests(own.unwrap_or(&controller.default_namespace), &lookup)
             .unwrap_or_default();
         let is_new = |document: &Document| {
-            let at = YamlRef { file_index: document.file_index, node: &document.node };
+            let at = document.node.root();
             let [namespace, name] =
                 ["metadata.namespace", "metadata.name"].map(|it| at.text_at(it).unwrap_or_default());
             lookup.get(manifest_kind(at.node), namespace, name).is_none()
@@ -188,8 +183,10 @@ fn manifest_kind(node: &YamlNode) -> &str {
 }
 
 fn yaml_map_of_strings<const N: usize>(entries: [(&str, &str); N]) -> YamlNode {
-    let scalar = |text: &str| YamlNode { line: 0, value: YamlValue::Scalar { text: text.into(), quoted: true } };
-    YamlNode { line: 0, value: YamlValue::Map(entries.map(|(key, text)| (key.into(), scalar(text))).into()) }
+    YamlNode {
+        line: 0,
+        value: YamlValue::Map(entries.map(|(key, text)| (key.into(), YamlNode::string(text, 0))).into()),
+    }
 }
 
 /// Looks up a dotted path whose last key may itself contain dots, as the names of annotations do.
@@ -240,22 +237,5 @@ fn strategic_merge(node: &mut YamlNode, patch: YamlNode) {
             }
         }
         (value, change) => *value = change,
-    }
-}
-
-fn edit_yaml_scalars(node: &mut YamlNode, edit: &dyn Fn(&str) -> String) {
-    match &mut node.value {
-        YamlValue::Scalar { text, .. } => *text = edit(text).into(),
-        YamlValue::List(items) => items.iter_mut().for_each(|item| edit_yaml_scalars(item, edit)),
-        YamlValue::Map(entries) => entries.iter_mut().for_each(|(_, value)| edit_yaml_scalars(value, edit)),
-    }
-}
-
-fn set_source_line_recursively(node: &mut YamlNode, line: u32) {
-    node.line = line;
-    match &mut node.value {
-        YamlValue::Scalar { .. } => {}
-        YamlValue::List(items) => items.iter_mut().for_each(|item| set_source_line_recursively(item, line)),
-        YamlValue::Map(entries) => entries.iter_mut().for_each(|(_, value)| set_source_line_recursively(value, line)),
     }
 }

@@ -51,7 +51,7 @@ impl<'a> PodlessServiceReporter<'a> {
     /// Whether the object comes from a live cluster export that includes pods. If so, a Service that selects no pods
     /// already had no endpoints before the upgrade.
     fn is_from_export_with_pods(&self, object: &Object<'_>) -> bool {
-        self.has_live_pods && object.yaml.get("metadata.uid").is_some()
+        self.has_live_pods && object.is_exported_from_cluster()
     }
 
     /// Reports a backend of an Ingress or route that reaches no pod.
@@ -70,22 +70,15 @@ impl<'a> PodlessServiceReporter<'a> {
         };
         if !is_unknown || !is_exposed {
             let reason = format!("the backend Service `{name}` {problem}");
-            cluster.add_unsupported_field(
-                &format!("{} {}", route.kind_name, route.name),
-                reason,
-                route.yaml.location(),
-            );
+            let field = format!("{} {}", route.kind_name, route.name);
+            cluster.add_unsupported_field(&field, reason, route.yaml.location());
         } else if self.reported_services.insert((namespace, name)) {
             let message = format!(
                 "{} reaches no pod through Service {name}, which {problem}; its requests are not simulated",
                 route.display_name()
             );
-            cluster.unsimulated_inputs.push(Gap::for_object(
-                UnsimulatedKind::PodlessService { namespace, service: name },
-                route,
-                message,
-                MISSING_PODS_FIX_HINT,
-            ));
+            let subject = UnsimulatedKind::PodlessService { namespace, service: name };
+            cluster.unsimulated_inputs.push(Gap::for_object(subject, route, message, MISSING_PODS_FIX_HINT));
         }
     }
 
@@ -101,11 +94,8 @@ impl<'a> PodlessServiceReporter<'a> {
                 continue;
             }
             if self.is_from_export_with_pods(object) {
-                cluster.add_unsupported_field(
-                    &object.display_name(),
-                    "it selects no pod, so it has no endpoints",
-                    object.yaml.location(),
-                );
+                let reason = "it selects no pod, so it has no endpoints";
+                cluster.add_unsupported_field(&object.display_name(), reason, object.yaml.location());
             } else {
                 let message =
                     format!("{} selects no pod in the input, so its requests are not simulated", object.display_name());

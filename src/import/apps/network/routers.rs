@@ -60,6 +60,10 @@ pub(crate) struct ProxyWorkload {
 }
 
 impl ProxyWorkload {
+    fn is_istio_or_envoy(self) -> bool {
+        [ISTIO_PROXY_PRODUCT.class_keyword, ENVOY_PROXY_PRODUCT.class_keyword].contains(&self.product.class_keyword)
+    }
+
     /// Sets `router` in the workload's table to the preset for this proxy.
     pub(crate) fn write_router_preset(self, app: &mut App<'_>) {
         let reason = match self.product.preset == "envoy" || self.product.class_keyword == "nginx" {
@@ -97,32 +101,24 @@ impl<'r, 'a> ProxyWorkloads<'r, 'a> {
             word.split_once('=').is_some_and(|(flag, value)| flag.contains("class") && class_names.contains(&value))
         };
         let has_flag = |router: &&ProxyWorkload| {
-            let words = self.apps[router.app_index]
-                .containers()
-                .flat_map(|it| it.items_at("args").chain(it.items_at("command")));
+            let words = self.apps[router.app_index].containers().flat_map(YamlRef::command_and_args);
             words.filter_map(YamlRef::text).any(is_class_flag)
         };
         let is_named =
             |product: &KnownProxyProduct| class_names.iter().any(|name| name.contains(product.class_keyword));
         // An ingress class that names no product is probably served by whichever ingress controller is installed.
-        let serves_any = |router: &&ProxyWorkload| {
-            !PROXY_PRODUCTS.iter().any(is_named)
-                && ![ISTIO_PROXY_PRODUCT.class_keyword, ENVOY_PROXY_PRODUCT.class_keyword]
-                    .contains(&router.product.class_keyword)
-        };
+        let serves_any_class =
+            |router: &&ProxyWorkload| !PROXY_PRODUCTS.iter().any(is_named) && !router.is_istio_or_envoy();
         let all = || self.recognized.iter();
-        all()
-            .find(has_flag)
-            .or_else(|| all().find(|it| is_named(it.product)))
-            .or_else(|| all().find(serves_any))
-            .copied()
+        let by_class = all().find(has_flag).or_else(|| all().find(|it| is_named(it.product)));
+        by_class.or_else(|| all().find(serves_any_class)).copied()
     }
 
     pub(crate) fn find_proxy_created_for_gateway(&self, namespace: &str, name: &str) -> Option<ProxyWorkload> {
         let is_for_it = |router: &&ProxyWorkload| {
             let app = &self.apps[router.app_index];
             gateway_name(app) == Some(name)
-                && pod_label_value(app, GATEWAY_NAMESPACE_LABEL).unwrap_or(app.object.namespace) == namespace
+                && app.pod_label(GATEWAY_NAMESPACE_LABEL).unwrap_or(app.object.namespace) == namespace
         };
         self.profile_defined.iter().chain(&self.recognized).find(is_for_it).copied()
     }
@@ -132,23 +128,19 @@ impl<'r, 'a> ProxyWorkloads<'r, 'a> {
         let is_shared_by_profile = |router: &&ProxyWorkload| {
             let app = &self.apps[router.app_index];
             gateway_name(app).is_none()
-                && pod_label_value(app, GATEWAY_CLASS_LABEL).is_none_or(|class| class == gateway.class_name)
+                && app.pod_label(GATEWAY_CLASS_LABEL).is_none_or(|class| class == gateway.class_name)
                 && gateway.controller.is_some_and(|(it, _)| it.has_network_rule_for(app, |rule| rule.router.is_some()))
         };
         // Match a shared proxy by the Gateway's class or controller name. Istio and Envoy Gateway do not share proxies.
         let is_shared_by_name = |router: &&ProxyWorkload| {
             let (class, names) = (router.product.class_keyword, [Some(gateway.class_name), gateway.controller_name()]);
             gateway.data_plane() != Some(DataPlane::Deployment)
-                && ![ISTIO_PROXY_PRODUCT.class_keyword, ENVOY_PROXY_PRODUCT.class_keyword].contains(&class)
+                && !router.is_istio_or_envoy()
                 && names.iter().flatten().any(|name| name.contains(class))
         };
-        let shared = || {
-            self.profile_defined
-                .iter()
-                .find(is_shared_by_profile)
-                .or_else(|| self.recognized.iter().find(is_shared_by_name))
-        };
-        self.find_proxy_created_for_gateway(gateway.object.namespace, gateway.object.name).or_else(|| shared().copied())
+        self.find_proxy_created_for_gateway(gateway.object.namespace, gateway.object.name)
+            .or_else(|| self.profile_defined.iter().find(is_shared_by_profile).copied())
+            .or_else(|| self.recognized.iter().find(is_shared_by_name).copied())
     }
 
     /// The proxy that an Istio Gateway selects, or any Istio gateway if that object is not in the input.
@@ -162,12 +154,8 @@ impl<'r, 'a> ProxyWorkloads<'r, 'a> {
     }
 }
 
-fn pod_label_value<'a>(app: &App<'a>, name: &str) -> Option<&'a str> {
-    app.labels.iter().find(|(key, _)| *key == name).map(|(_, value)| *value)
-}
-
 fn gateway_name<'a>(app: &App<'a>) -> Option<&'a str> {
-    GATEWAY_NAME_POD_LABELS.iter().find_map(|name| pod_label_value(app, name))
+    GATEWAY_NAME_POD_LABELS.iter().find_map(|name| app.pod_label(name))
 }
 
 /// Identifies the proxy that a workload runs. Only the main container counts: an application with an Envoy sidecar is

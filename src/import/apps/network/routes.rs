@@ -60,28 +60,27 @@ impl<'a> RouteResolver<'_, 'a> {
         cluster: &mut ScenarioTable,
     ) -> Vec<ExternalRoute<'s, 'a>> {
         let by_name = services.iter().map(|it| ((it.object.namespace, it.object.name), it)).collect_map();
-        let (mut routes, mut unreached, mut gateways) =
+        let (mut routes, mut podless, mut gateways) =
             (Vec::new(), PodlessServiceReporter::new(objects), BTreeMap::new());
         for object in objects.iter().filter(|object| matches!(object.kind, Kind::Ingress | Kind::Route)) {
             let mut backends = BTreeSet::new();
-            object
-                .yaml
-                .field("spec")
-                .into_iter()
-                .for_each(|spec| collect_backend_service_names(spec, object.namespace, &mut backends));
-            let carriers = self.frontends_serving_route(object);
+            if let Some(spec) = object.yaml.field("spec") {
+                collect_backend_service_names(spec, object.namespace, &mut backends);
+            }
+            let frontends = self.frontends_serving_route(object);
             gateways.extend(self.gateways_without_proxies(object).into_iter().map(|it| ((it.namespace, it.name), it)));
             for (namespace, name) in backends {
                 if let Some(backend) = by_name.get(&(namespace, name)).filter(|it| !it.apps.is_empty()) {
-                    routes.extend(carriers.iter().map(|it| ExternalRoute { object: *object, frontend: *it, backend }));
+                    routes.extend(frontends.iter().map(|it| ExternalRoute { object: *object, frontend: *it, backend }));
                 } else {
                     let service = self.object_index.get("Service", namespace, name);
-                    let backend = PodlessBackend { namespace, name, object: service, is_exposed: !carriers.is_empty() };
-                    unreached.report_podless_backend(object, backend, cluster);
+                    let backend =
+                        PodlessBackend { namespace, name, object: service, is_exposed: !frontends.is_empty() };
+                    podless.report_podless_backend(object, backend, cluster);
                 }
             }
         }
-        unreached.report_podless_services(services, cluster);
+        podless.report_podless_services(services, cluster);
         cluster.unsimulated_inputs.extend(gateways.values().map(missing_gateway_proxy_report));
         routes
     }
@@ -93,13 +92,13 @@ impl<'a> RouteResolver<'_, 'a> {
         } else if route.kind_name == "VirtualService" {
             let gateways =
                 route.yaml.items_at("spec.gateways").filter_map(YamlRef::text).filter(|name| *name != "mesh");
-            let carrier = |reference: &str| {
+            let frontend = |reference: &str| {
                 let (namespace, name) = reference.split_once('/').unwrap_or((route.namespace, reference));
                 self.proxies
                     .find_istio_gateway_proxy(self.object_index.get("Gateway", namespace, name))
                     .map_or(RouteFrontend::Unknown, RouteFrontend::Proxy)
             };
-            gateways.map(carrier).collect_vec()
+            gateways.map(frontend).collect_vec()
         } else {
             let parents =
                 route.yaml.items_at("spec.parentRefs").filter(|parent| parent.text_at("kind") != Some("Service"));
@@ -115,14 +114,8 @@ impl<'a> RouteResolver<'_, 'a> {
         };
         let name = named.or(class.map(|class| class.name));
         let controller = class.and_then(|class| class.yaml.text_at("spec.controller"));
-        let is_annotated = |prefix: &str| {
-            ingress
-                .yaml
-                .get("metadata.annotations")
-                .into_iter()
-                .flat_map(YamlRef::map_entries)
-                .any(|it| it.0.starts_with(prefix))
-        };
+        let is_annotated =
+            |prefix: &str| ingress.yaml.entries_at("metadata.annotations").any(|(key, _)| key.starts_with(prefix));
         let auto_mode = self.cloud == Some(Cloud::AwsAutoMode);
         match (controller, name) {
             (Some("eks.amazonaws.com/alb"), _) => RouteFrontend::Alb { auto_mode: true },

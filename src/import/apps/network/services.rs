@@ -9,7 +9,7 @@ use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::objects::selector::Selector;
 use crate::import::objects::{Object, ObjectId};
-use crate::import::output::gaps::{Gap, UnsimulatedKind};
+use crate::import::output::gaps::Gap;
 use crate::import::syntax::tree::YamlRef;
 
 /// The port on which the API server calls a Service by default. Source: kubernetes/api `ServiceReference`.
@@ -47,11 +47,8 @@ pub(crate) struct Service<'a> {
 impl<'a> Service<'a> {
     /// `spec.type`: `LoadBalancer`, `NodePort` or `ClusterIP`.
     pub(crate) fn service_type(&self) -> &'a str {
-        self.object
-            .yaml
-            .text_at("spec.type")
-            .filter(|it| matches!(*it, "LoadBalancer" | "NodePort"))
-            .unwrap_or("ClusterIP")
+        let declared = self.object.yaml.text_at("spec.type");
+        declared.filter(|it| matches!(*it, "LoadBalancer" | "NodePort")).unwrap_or("ClusterIP")
     }
 
     pub(crate) fn is_headless(&self) -> bool {
@@ -98,16 +95,20 @@ pub(crate) fn resolve_services<'a>(
             }
             selected.push(index);
         }
-        services.push(Service {
-            object: *object,
-            apps: selected,
-            purpose,
-            client_ports: for_clients
-                .filter_map(|(_, it)| it.text_at("targetPort").or(it.text_at("port")))
-                .collect_vec(),
-        });
+        let client_ports =
+            for_clients.filter_map(|(_, it)| it.text_at("targetPort").or(it.text_at("port"))).collect_vec();
+        services.push(Service { object: *object, apps: selected, purpose, client_ports });
     }
     services
+}
+
+/// Returns the target ports that clients use on each workload, by workload index.
+pub(crate) fn client_ports_by_workload<'a>(services: &[Service<'a>], workload_count: usize) -> Vec<Vec<&'a str>> {
+    let mut ports = vec![Vec::new(); workload_count];
+    for service in services {
+        service.apps.iter().for_each(|index| ports[*index].extend(&service.client_ports));
+    }
+    ports
 }
 
 /// Reports as not simulated a Service that selects only `selected_pod_count` of a workload's pods, such as its leader.
@@ -117,7 +118,7 @@ fn partial_pod_selection_report(service: &Object<'_>, selected_pod_count: usize)
         service.display_name()
     );
     let fix = "check that the clients tolerate a failover when a selected pod is evicted";
-    Gap::for_object(UnsimulatedKind::Field("selector"), service, message, fix)
+    Gap::for_field("selector", service, message, fix)
 }
 
 #[derive(Clone, Copy, Debug)]

@@ -7,14 +7,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::constraints::{self, REQUIRED_AFFINITY_PATH, REQUIRED_ANTI_AFFINITY_PATH, hard_spread_constraints};
 use crate::base::Collect;
-use crate::config::selector::{HOSTNAME_LABEL, LabelRequirement, Selector, SelectorOperator, ZONE_LABEL};
+use crate::config::selector::{HOSTNAME_LABEL, Selector, SelectorOperator, ZONE_LABEL};
 use crate::import::apps::label_index::WorkloadLabelIndex;
 use crate::import::apps::scheduling::inventory::NodeInventory;
 use crate::import::apps::scheduling::node_sizing::ASSUMED_POOL_ZONE_COUNT;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Labels, Object};
-use crate::import::output::gaps::{Gap, UnsimulatedKind};
+use crate::import::output::gaps::Gap;
 use crate::import::output::tables::{Origin, ScenarioTable, toml_array, toml_string};
 use crate::import::syntax::tree::{Location, YamlRef};
 
@@ -72,27 +72,19 @@ impl<'a> AffinityResolver<'_, 'a> {
         if let Some(term) = affinity.iter().find(|term| term.matched_workloads.is_empty()) {
             let message =
                 format!("the required pod affinity of {} matches no pod in the input", app.object.display_name());
-            let gap = Gap::for_object(
-                UnsimulatedKind::Field("podAffinity"),
-                &app.object,
-                message,
-                "add the workload that it refers to",
-            );
+            let fix = "add the workload that it refers to";
+            let gap = Gap::for_field("podAffinity", &app.object, message, fix);
             table.unsimulated_inputs.push(gap.with_location(term.yaml.location()));
             affinity.clear();
         }
         if let Some(term) = anti.iter().find(|term| term.matched_workloads.is_empty()) {
-            table.add_unsupported_field(
-                "podAntiAffinity",
-                "the pods that it avoids are not in the input",
-                term.yaml.location(),
-            );
+            let reason = "the pods that it avoids are not in the input";
+            table.add_unsupported_field("podAntiAffinity", reason, term.yaml.location());
         }
         anti.retain(|term| !term.matched_workloads.is_empty());
         let counts_domains = spreads.iter().filter(|term| term.yaml.u64_at("minDomains") > Some(1));
-        table
-            .unsimulated_inputs
-            .extend(anti.iter().chain(counts_domains).find_map(|term| self.unknown_topology_domains_report(app, term)));
+        let gap = anti.iter().chain(counts_domains).find_map(|term| self.unknown_topology_domains_report(app, term));
+        table.unsimulated_inputs.extend(gap);
         let is_own = |term: &TopologyTerm<'_>| {
             term.matched_workloads == [workload_index] && term.replaced_topology_key.is_none()
         };
@@ -140,12 +132,8 @@ impl<'a> AffinityResolver<'_, 'a> {
         };
         let message =
             format!("{} may have too few topology domains for its pods: {problem}", app.object.display_name());
-        let gap = Gap::for_object(
-            UnsimulatedKind::Field("topologyKey"),
-            &app.object,
-            message,
-            "add the Node objects to the input",
-        );
+        let fix = "add the Node objects to the input";
+        let gap = Gap::for_field("topologyKey", &app.object, message, fix);
         Some(gap.with_location(term.yaml.location()))
     }
 
@@ -186,25 +174,20 @@ impl<'a> AffinityResolver<'_, 'a> {
             None if names.is_empty() => names.extend([app.object.namespace]),
             None => {}
         }
-        let value =
-            |app: &App<'a>, key: &str| app.labels.iter().find(|(name, _)| *name == key).map(|(_, value)| *value);
         // The controllers add these revision labels, so only pods of the same workload can share their value.
-        let is_same = |other: &App<'a>, key: &str| match key {
+        let shares_label = |other: &App<'a>, key: &str| match key {
             "pod-template-hash" | "controller-revision-hash" => Some(other.name == app.name),
-            _ => value(app, key).map(|own| value(other, key) == Some(own)),
+            _ => app.pod_label(key).map(|own| other.pod_label(key) == Some(own)),
         };
         let keys = |path: &'static str| term_yaml.items_at(path).filter_map(YamlRef::text);
         let matches = |index: &usize| {
             let other = &self.apps[*index];
             selector.fits(&other.labels)
-                && keys("matchLabelKeys").all(|key| is_same(other, key) != Some(false))
-                && keys("mismatchLabelKeys").all(|key| is_same(other, key) != Some(true))
+                && keys("matchLabelKeys").all(|key| shares_label(other, key) != Some(false))
+                && keys("mismatchLabelKeys").all(|key| shares_label(other, key) != Some(true))
         };
-        names
-            .iter()
-            .flat_map(|name| self.labels.candidate_workload_indices(name, &selector))
-            .filter(matches)
-            .collect_vec()
+        let candidates = names.iter().flat_map(|name| self.labels.candidate_workload_indices(name, &selector));
+        candidates.filter(matches).collect_vec()
     }
 
     fn add_affinity_terms(&self, table: &mut ScenarioTable, key: &str, terms: &[TopologyTerm<'_>]) {
@@ -236,11 +219,8 @@ impl<'a> AffinityResolver<'_, 'a> {
 fn may_exclude_an_assumed_zone(app: &App<'_>) -> bool {
     let mut named = BTreeSet::new();
     for Selector { requirements: rules } in constraints::workload_node_selector_terms(app) {
-        let mut tests = rules
-            .into_iter()
-            .filter(|rule| rule.key.ends_with("/zone"))
-            .map(|LabelRequirement { operator: test, .. }| test);
-        match tests.find(|test| *test != SelectorOperator::Exists) {
+        let mut operators = rules.into_iter().filter(|rule| rule.key.ends_with("/zone")).map(|rule| rule.operator);
+        match operators.find(|operator| *operator != SelectorOperator::Exists) {
             Some(SelectorOperator::In(zones)) => named.extend(zones),
             Some(_) => return true,
             None => return false,
@@ -250,9 +230,13 @@ fn may_exclude_an_assumed_zone(app: &App<'_>) -> bool {
 }
 
 fn add_topology_spread_settings(table: &mut ScenarioTable, term: &TopologyTerm<'_>) {
-    let spot = term.yaml.location();
-    table.add_from_input("spread", if term.topology_key == HOSTNAME_LABEL { "\"hosts\"" } else { "\"zones\"" }, spot);
-    table.add_from_input("max_skew", term.yaml.u64_at("maxSkew").unwrap_or(1).max(1), spot);
+    let location = term.yaml.location();
+    table.add_from_input(
+        "spread",
+        if term.topology_key == HOSTNAME_LABEL { "\"hosts\"" } else { "\"zones\"" },
+        location,
+    );
+    table.add_from_input("max_skew", term.yaml.u64_at("maxSkew").unwrap_or(1).max(1), location);
     if let Some(at) = term.yaml.field("nodeTaintsPolicy").filter(|at| at.text() == Some("Honor")) {
         table.add_from_input("node_taints_policy", "\"Honor\"", at.location());
     }
@@ -274,8 +258,8 @@ fn add_shared_host_ports(apps: &mut [App<'_>]) {
     for app in apps {
         let mut ports = ports_of(app);
         ports.retain(|port, _| users[port] > 1);
-        if let Some(spot) = ports.values().next() {
-            app.table.add_from_input("host_ports", toml_array(ports.keys().map(|port| toml_string(port))), *spot);
+        if let Some(location) = ports.values().next() {
+            app.table.add_from_input("host_ports", toml_array(ports.keys().map(|port| toml_string(port))), *location);
         }
     }
 }

@@ -30,5 +30,9 @@ pub(crate) fn topology_keys<'a>(pod: YamlRef<'a>) -> impl Iterator<Item = &'a st
 }
 
 pub(crate) fn hard_spread_constraints(pod: YamlRef<'_>) -> impl Iterator<Item = YamlRef<'_>> {
-    pod.items_at("topologySpreadConstraints").filter(|at| at.text_at("whenUnsatisfiable") != Some("ScheduleAnyway"))
+    pod.items_at("topologySpreadConstraints").filter(|at| is_hard_spread_constraint(*at))
+}
+
+pub(crate) fn is_hard_spread_constraint(constraint: YamlRef<'_>) -> bool {
+    constraint.text_at("whenUnsatisfiable") != Some("ScheduleAnyway")
 }

@@ -53,6 +53,10 @@ impl NodeInventory {
             used_keys.extend(workload_node_selector_terms(app).iter().flat_map(Selector::keys).map(str::to_owned));
             used_keys.extend(topology_keys(app.pod_spec).map(str::to_owned));
         }
+        let labels_and_taints = |pool: &NodePool| PoolLabelsAndTaints {
+            labels: pool.labels.clone().unwrap_or_default(),
+            taints: pool.taints.clone(),
+        };
         NodeInventory {
             has_real_labels: nodes().next().is_some()
                 && nodes().all(|node| node.has_node_object)
@@ -61,14 +65,7 @@ impl NodeInventory {
             names: nodes().map(|node| node.name.clone()).collect_set(),
             taints,
             used_keys,
-            pools: cluster
-                .pools
-                .iter()
-                .map(|it| PoolLabelsAndTaints {
-                    labels: it.labels.clone().unwrap_or_default(),
-                    taints: it.taints.clone(),
-                })
-                .collect_vec(),
+            pools: cluster.pools.iter().map(labels_and_taints).collect_vec(),
             version,
         }
     }
@@ -101,11 +98,8 @@ impl NodeInventory {
             .into_iter()
             .for_each(|taints| table.add_line("taints", taints, origin()));
         if let Some(first) = pool.nodes.first() {
-            table.add_from_input(
-                "nodes",
-                toml_array(pool.nodes.iter().map(|node| self.node_to_inline_toml(node, Some(pool)))),
-                first.location,
-            );
+            let nodes = toml_array(pool.nodes.iter().map(|node| self.node_to_inline_toml(node, Some(pool))));
+            table.add_from_input("nodes", nodes, first.location);
         }
     }
 
@@ -118,11 +112,8 @@ impl NodeInventory {
         let Some(first) = nodes.first() else { return };
         let mut shared = first.taints.clone();
         shared.retain(|taint| nodes.iter().all(|node| node.taints.contains(taint)));
-        table.add_from_input(
-            "control_plane.taints",
-            extra_taints_to_toml_array(&shared, &[]).unwrap_or_else(|| "[]".to_owned()),
-            first.location,
-        );
+        let taints = extra_taints_to_toml_array(&shared, &[]).unwrap_or_else(|| "[]".to_owned());
+        table.add_from_input("control_plane.taints", taints, first.location);
         let without_shared = |node: &LiveNode| {
             let taints = node.taints.iter().filter(|taint| !shared.contains(taint)).cloned().collect_vec();
             self.node_to_inline_toml(&LiveNode { taints, version: None, ..node.clone() }, None)

@@ -16,12 +16,16 @@ pub(crate) struct RequestAndLimit {
     pub(crate) limit: Option<u32>,
 }
 
-fn millicores_or_mib_at(yaml: YamlRef<'_>, path: &str, resource: &str) -> Option<u32> {
+/// Reads the amount of `resource`, which is `cpu` or `memory`, from the resource list at `path`.
+pub(super) fn millicores_or_mib_at(yaml: YamlRef<'_>, path: &str, resource: &str) -> Option<u32> {
     let text = yaml.get(path)?.field(resource)?.text()?;
     if resource == "cpu" { parse_millicores(text) } else { parse_mebibytes(text) }
 }
 
-fn limit_range_items<'a>(limit_range: &Object<'a>, kind: &'static str) -> impl Iterator<Item = YamlRef<'a>> {
+pub(super) fn limit_range_items<'a>(
+    limit_range: &Object<'a>,
+    kind: &'static str,
+) -> impl Iterator<Item = YamlRef<'a>> + use<'a> {
     limit_range.yaml.items_at("spec.limits").filter(move |item| item.text_at("type") == Some(kind))
 }
 
@@ -66,18 +70,13 @@ pub(crate) fn limit_range_rejects_pod(
     })
 }
 
-fn violates_limit_range(
-    RequestAndLimit { request, limit }: RequestAndLimit,
-    limit_range_item: YamlRef<'_>,
-    resource: &str,
-) -> bool {
+fn violates_limit_range(amounts: RequestAndLimit, limit_range_item: YamlRef<'_>, resource: &str) -> bool {
+    let RequestAndLimit { request, limit } = amounts;
     let below = |min: u32| request.is_none_or(|request| request < min) || limit.is_some_and(|limit| limit < min);
     let above = |max: u32| limit.is_none_or(|limit| limit > max) || request.is_some_and(|request| request > max);
     // Parse `maxLimitRequestRatio` as a CPU quantity to get the ratio in thousandths.
-    let ratio = limit_range_item
-        .get("maxLimitRequestRatio")
-        .and_then(|at| at.field(resource)?.text())
-        .and_then(parse_millicores);
+    let ratio_text = limit_range_item.get("maxLimitRequestRatio").and_then(|at| at.field(resource)?.text());
+    let ratio = ratio_text.and_then(parse_millicores);
     let too_far_apart = |thousandths: u32| {
         let both = request.filter(|request| *request > 0).zip(limit);
         both.is_none_or(|(request, limit)| u64::from(limit) * 1000 > u64::from(request) * u64::from(thousandths))

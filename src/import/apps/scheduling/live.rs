@@ -52,8 +52,9 @@ pub(crate) fn add_initial_pods(app: &mut App<'_>, inventory: &NodeInventory, has
     let is_live = app.object.yaml.get("status.observedGeneration").is_some();
     let mut pods = app.pods.iter().map(|pod| initial_pod_from_live_pod(pod, inventory)).collect_vec();
     // Pods that a live workload failed to create must not count as healthy for its PodDisruptionBudget.
-    let has_failed = is_live && !has_quota && !all_replicas_available(app);
-    let missing = InitialPod { node: None, state: if has_failed { PodState::NotStarting } else { PodState::Ready } };
+    let creation_failed = is_live && !has_quota && !all_replicas_available(app);
+    let missing =
+        InitialPod { node: None, state: if creation_failed { PodState::NotStarting } else { PodState::Ready } };
     if let Some(by_ordinal) = order_pods_by_ordinal(app, &pods, missing) {
         pods = by_ordinal;
     } else {
@@ -63,10 +64,8 @@ pub(crate) fn add_initial_pods(app: &mut App<'_>, inventory: &NodeInventory, has
     if pods.is_empty() && is_live {
         let count = |path: &str| app.object.yaml.u64_at(path).unwrap_or(0) as usize;
         pods = vec![InitialPod { node: None, state: PodState::Ready }; count("status.readyReplicas").min(wanted)];
-        pods.resize(
-            count("status.replicas").clamp(pods.len(), wanted),
-            InitialPod { node: None, state: PodState::Unready },
-        );
+        let existing_count = count("status.replicas").clamp(pods.len(), wanted);
+        pods.resize(existing_count, InitialPod { node: None, state: PodState::Unready });
     }
     let waits_in_order = app.workload_kind == WorkloadKind::StatefulSet
         && app.object.yaml.text_at("spec.podManagementPolicy") != Some("Parallel")

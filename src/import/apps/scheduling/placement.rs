@@ -8,25 +8,22 @@ use crate::import::apps::scheduling::inventory::NodeInventory;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::NODE_AFFINITY_PATH;
-use crate::import::output::gaps::{Gap, UnsimulatedKind};
+use crate::import::output::gaps::Gap;
 use crate::import::output::tables::{toml_array, toml_string};
 use crate::import::syntax::tree::YamlRef;
 
 /// Sets the workload's `node_selector`, `tolerations` and `preempts` scenario keys from its pod spec.
 pub(crate) fn import_node_placement(app: &mut App<'_>, inventory: &NodeInventory) {
     // A live Pod has a `nodeName` because it is scheduled, not because it is pinned.
-    let pinned = app.pod_spec.field("nodeName").filter(|at| app.object.kind != Kind::Pod && at.text() != Some(""));
-    let tolerations = effective_tolerations(app, pinned.is_some());
-    import_node_selector(app, pinned, &tolerations, inventory);
-    let spot = pinned.or(app.pod_spec.field("tolerations")).unwrap_or(app.pod_spec).location();
+    let pinned_node = app.pod_spec.field("nodeName").filter(|at| app.object.kind != Kind::Pod && at.text() != Some(""));
+    let tolerations = effective_tolerations(app, pinned_node.is_some());
+    import_node_selector(app, pinned_node, &tolerations, inventory);
+    let location = pinned_node.or(app.pod_spec.field("tolerations")).unwrap_or(app.pod_spec).location();
     if app.table.has_key("addon") && tolerations.iter().any(|it| it.key.is_none()) {
-        app.table.add_from_input("tolerate_all", true, spot);
+        app.table.add_from_input("tolerate_all", true, location);
     } else if tolerations_have_effect(&tolerations, app.workload_kind, inventory) {
-        app.table.add_from_input(
-            "tolerations",
-            toml_array(tolerations.iter().map(|it| toml_string(&it.to_string()))),
-            spot,
-        );
+        let value = toml_array(tolerations.iter().map(|it| toml_string(&it.to_string())));
+        app.table.add_from_input("tolerations", value, location);
     }
     if let Some(at) = app.pod_spec.field("preemptionPolicy").filter(|at| at.text() == Some("Never")) {
         app.table.add_from_input("preempts", false, at.location());
@@ -46,14 +43,11 @@ fn import_node_selector(
 ) {
     let mut terms = workload_node_selector_terms(app);
     if let Some(name) = pinned_node_name.and_then(YamlRef::text) {
-        terms = vec![Selector {
-            requirements: vec![LabelRequirement {
-                key: NODE_NAME_SELECTOR_KEY.to_owned(),
-                operator: SelectorOperator::In(vec![name.to_owned()]),
-            }],
-        }];
+        let operator = SelectorOperator::In(vec![name.to_owned()]);
+        let requirement = LabelRequirement { key: NODE_NAME_SELECTOR_KEY.to_owned(), operator };
+        terms = vec![Selector { requirements: vec![requirement] }];
     }
-    let spot = pinned_node_name
+    let location = pinned_node_name
         .or(app.pod_spec.field("nodeSelector"))
         .or(app.pod_spec.get(NODE_AFFINITY_PATH))
         .unwrap_or(app.pod_spec)
@@ -82,25 +76,18 @@ fn import_node_selector(
         };
         // A drain does not move a DaemonSet's pods, so their placement cannot block it.
         if app.workload_kind == WorkloadKind::DaemonSet {
-            app.table.add_unsupported_field("nodeSelector, affinity, tolerations", problem, spot);
+            app.table.add_unsupported_field("nodeSelector, affinity, tolerations", problem, location);
         } else {
             let message = format!("{} is simulated as fitting any node: {problem}", app.object.display_name());
-            let gap = Gap::for_object(
-                UnsimulatedKind::Field("nodeSelector"),
-                &app.object,
-                message,
-                "add the Node objects to the input",
-            );
-            app.table.unsimulated_inputs.push(gap.with_location(spot));
+            let fix = "add the Node objects to the input";
+            let gap = Gap::for_field("nodeSelector", &app.object, message, fix);
+            app.table.unsimulated_inputs.push(gap.with_location(location));
         }
     } else if let Some(key) = unknown {
-        app.table.add_assumed(
-            "node_selector",
-            value,
-            format!("the input has no Nodes, so the selector on `{key}` is ignored"),
-        );
+        let reason = format!("the input has no Nodes, so the selector on `{key}` is ignored");
+        app.table.add_assumed("node_selector", value, reason);
     } else if !terms.is_empty() {
-        app.table.add_from_input("node_selector", value, spot);
+        app.table.add_from_input("node_selector", value, location);
     }
 }
 

@@ -40,18 +40,19 @@ fn import_host_networking(app: &mut App<'_>) {
 fn import_pod_priority(app: &mut App<'_>, lookup: &ObjectIndex<'_>) {
     let classes = || lookup.all_of_kind("PriorityClass").filter(|object| object.kind == Kind::PriorityClass);
     let value = |class: &Object<'_>| class.yaml.get("value").and_then(YamlRef::as_int).unwrap_or(0);
-    let put = |app: &mut App<'_>, value: i64, spot: Location| match u32::try_from(value) {
+    let set_priority = |app: &mut App<'_>, value: i64, location: Location| match u32::try_from(value) {
         Ok(0) => {}
-        Ok(value) => app.table.add_from_input("priority", value.min(2_000_001_000), spot),
+        Ok(value) => app.table.add_from_input("priority", value.min(2_000_001_000), location),
         Err(_) => app.table.add_unsupported_field(
             "priorityClassName",
             "negative priorities are not supported, so the pods get priority 0",
-            spot,
+            location,
         ),
     };
     // Admission copies the PriorityClass's `preemptionPolicy` to a pod that sets none.
-    let named = app.pod_spec.text_at("priorityClassName").filter(|name| !name.is_empty());
-    let class = classes().find(|class| named.map_or(class.yaml.is_true_at("globalDefault"), |name| class.name == name));
+    let class_name = app.pod_spec.text_at("priorityClassName").filter(|name| !name.is_empty());
+    let class =
+        classes().find(|class| class_name.map_or(class.yaml.is_true_at("globalDefault"), |name| class.name == name));
     let policy = class
         .and_then(|it| it.yaml.field("preemptionPolicy"))
         .filter(|_| app.pod_spec.field("preemptionPolicy").is_none());
@@ -60,7 +61,7 @@ fn import_pod_priority(app: &mut App<'_>, lookup: &ObjectIndex<'_>) {
     }
     let Some(at) = app.pod_spec.get("priorityClassName").filter(|at| at.text() != Some("")) else {
         if let Some(class) = class {
-            put(app, value(&class), class.yaml.location());
+            set_priority(app, value(&class), class.yaml.location());
         }
         return;
     };
@@ -68,7 +69,7 @@ fn import_pod_priority(app: &mut App<'_>, lookup: &ObjectIndex<'_>) {
         Some("system-cluster-critical") => app.table.add_from_input("critical", true, at.location()),
         Some("system-node-critical") => app.table.add_from_input("priority", 2_000_001_000, at.location()),
         Some(_) => match class {
-            Some(class) => put(app, value(&class), at.location()),
+            Some(class) => set_priority(app, value(&class), at.location()),
             None => app.table.add_unsupported_field(
                 "priorityClassName",
                 "the PriorityClass is not in the input, so the pods get priority 0",

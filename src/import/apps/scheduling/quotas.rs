@@ -6,7 +6,7 @@ use crate::import::apps::App;
 use crate::import::apps::label_index::WorkloadLabelIndex;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
-use crate::import::output::gaps::{Gap, UnsimulatedKind};
+use crate::import::output::gaps::Gap;
 use crate::import::output::tables::{ScenarioTable, toml_string};
 use crate::import::syntax::quantity::{parse_mebibytes, parse_millicores};
 use crate::import::syntax::tree::YamlRef;
@@ -56,7 +56,7 @@ impl QuotaResource {
         match self {
             QuotaResource::Pods => Some(1),
             QuotaResource::Requests(resource) => {
-                let row = app.table.lines.iter().find(|row| row.key == resource);
+                let row = app.table.line(resource);
                 let is_declared =
                     app.pod_spec.field("resources").is_some() || containers(resource).all(|it| it.request.is_some());
                 is_declared.then(|| row.and_then(|row| row.value.parse().ok()).unwrap_or(0))
@@ -114,7 +114,7 @@ impl NamespaceWorkloadsAndLimits<'_, '_> {
         let mut tables = Vec::new();
         let is_scoped =
             quota.yaml.items_at("spec.scopes").next().is_some() || quota.yaml.get("spec.scopeSelector").is_some();
-        for (key, at) in quota.yaml.get("spec.hard").into_iter().flat_map(YamlRef::map_entries) {
+        for (key, at) in quota.yaml.entries_at("spec.hard") {
             let Some((counted, hard)) = QuotaResource::from_key(key).and_then(|it| Some((it, it.parse_amount(at)?)))
             else {
                 continue;
@@ -126,18 +126,12 @@ impl NamespaceWorkloadsAndLimits<'_, '_> {
                     .apps
                     .iter()
                     .map(|app| (*app, counted.usage_per_pod(app, &self.limit_ranges).unwrap_or(hard + 1)));
-                tables.extend(build_quota_table(
-                    quota,
-                    &format!("{}/{} ({key})", quota.namespace, quota.name),
-                    hard,
-                    per_pod,
-                ));
+                let name = format!("{}/{} ({key})", quota.namespace, quota.name);
+                tables.extend(build_quota_table(quota, &name, hard, per_pod));
             } else if hard > 0 && used.is_some_and(|used| used >= hard) {
                 let message = format!("{} is used up, and quotas with scopes are not simulated", quota.display_name());
                 let fix = "raise the quota, so that a replacement pod fits while the evicted pod terminates";
-                gaps.push(
-                    Gap::for_object(UnsimulatedKind::Field("scopes"), quota, message, fix).with_location(at.location()),
-                );
+                gaps.push(Gap::for_field("scopes", quota, message, fix).with_location(at.location()));
             }
         }
         tables
@@ -152,9 +146,9 @@ fn build_quota_table<'n>(
     usage_per_pod: impl Iterator<Item = (&'n App<'n>, u64)>,
 ) -> Option<ScenarioTable> {
     let usage_per_pod = usage_per_pod.map(|(app, amount)| format!("{} = {amount}", app.name)).collect_vec();
-    let (mut table, spot) = (ScenarioTable::new("[[resource_quota]]"), object.yaml.location());
-    table.add_from_input("name", toml_string(name), spot);
-    table.add_from_input("hard", hard_limit, spot);
-    table.add_from_input("per_pod", format!("{{ {} }}", usage_per_pod.join(", ")), spot);
+    let (mut table, location) = (ScenarioTable::new("[[resource_quota]]"), object.yaml.location());
+    table.add_from_input("name", toml_string(name), location);
+    table.add_from_input("hard", hard_limit, location);
+    table.add_from_input("per_pod", format!("{{ {} }}", usage_per_pod.join(", ")), location);
     (!usage_per_pod.is_empty()).then_some(table)
 }

@@ -1,49 +1,23 @@
 //! The CPU and memory that the scheduler reserves for a pod.
 
+use super::limit_ranges::{limit_range_items, millicores_or_mib_at};
 use crate::import::apps::App;
 use crate::import::objects::lookup::ObjectIndex;
-use crate::import::syntax::quantity::{parse_mebibytes, parse_millicores};
 use crate::import::syntax::tree::YamlRef;
 
-#[derive(Clone, Copy, Debug)]
-enum Resource {
-    Cpu,
-    Memory,
-}
-
-impl Resource {
-    /// The resource's key, which is the same in a manifest and in a scenario.
-    const fn resource_name(self) -> &'static str {
-        match self {
-            Resource::Cpu => "cpu",
-            Resource::Memory => "memory",
-        }
-    }
-
-    /// Reads the resource's amount from the resource list at `path`, in millicores or MiB.
-    fn millicores_or_mib_at(self, yaml: YamlRef<'_>, path: &str) -> Option<u32> {
-        let text = yaml.get(path)?.field(self.resource_name())?.text()?;
-        match self {
-            Resource::Cpu => parse_millicores(text),
-            Resource::Memory => parse_mebibytes(text),
-        }
-    }
-
-    /// The request for this resource in the `resources` field of `owner`. A missing request defaults to the limit.
-    fn request_or_limit_of(self, owner: YamlRef<'_>) -> Option<u32> {
-        self.millicores_or_mib_at(owner, "resources.requests")
-            .or_else(|| self.millicores_or_mib_at(owner, "resources.limits"))
-    }
+/// The request for `resource` in the `resources` field of `owner`. A missing request defaults to the limit.
+fn request_or_limit_of(owner: YamlRef<'_>, resource: &str) -> Option<u32> {
+    ["resources.requests", "resources.limits"].iter().find_map(|path| millicores_or_mib_at(owner, path, resource))
 }
 
 /// Sets the workload's `cpu` and `memory` requests.
 pub(crate) fn import_resource_requests(app: &mut App<'_>, lookup: &ObjectIndex<'_>) {
-    for resource in [Resource::Cpu, Resource::Memory] {
+    for resource in ["cpu", "memory"] {
         if app.containers().next().is_none() {
             // A custom resource has no containers; operators read its top-level `resources`.
-            if let Some((amount, at)) = resource.request_or_limit_of(app.pod_spec).zip(app.pod_spec.field("resources"))
+            if let Some((amount, at)) = request_or_limit_of(app.pod_spec, resource).zip(app.pod_spec.field("resources"))
             {
-                app.table.add_from_input(resource.resource_name(), amount, at.location());
+                app.table.add_from_input(resource, amount, at.location());
             }
             continue;
         }
@@ -58,7 +32,7 @@ pub(crate) fn import_resource_requests(app: &mut App<'_>, lookup: &ObjectIndex<'
             });
         let declared =
             pod.field("resources").or_else(|| pod.items_at("containers").find_map(|it| it.field("resources")));
-        app.table.add_from_input(resource.resource_name(), amount, declared.unwrap_or(pod).location());
+        app.table.add_from_input(resource, amount, declared.unwrap_or(pod).location());
     }
 }
 
@@ -66,38 +40,35 @@ pub(crate) fn import_resource_requests(app: &mut App<'_>, lookup: &ObjectIndex<'
 ///
 /// Sources: kubernetes `staging/src/k8s.io/component-helpers/resource/helpers.go`, `PodRequests`;
 /// `pkg/apis/core/v1/defaults.go`, `defaultPodRequests`.
-fn effective_pod_request(resource: Resource, pod: YamlRef<'_>, container_default: Option<u32>) -> u32 {
-    let request = |container: YamlRef<'_>| resource.request_or_limit_of(container).or(container_default).unwrap_or(0);
+fn effective_pod_request(resource: &str, pod: YamlRef<'_>, container_default: Option<u32>) -> u32 {
+    let request = |container: YamlRef<'_>| request_or_limit_of(container, resource).or(container_default).unwrap_or(0);
     // An init container runs beside the native sidecars that are declared before it.
-    let (mut sidecars, mut initializing) = (0_u32, 0_u32);
+    let (mut sidecar_requests, mut init_peak) = (0_u32, 0_u32);
     for container in pod.items_at("initContainers") {
-        let total = sidecars.saturating_add(request(container));
-        initializing = initializing.max(total);
+        let total = sidecar_requests.saturating_add(request(container));
+        init_peak = init_peak.max(total);
         if container.text_at("restartPolicy") == Some("Always") {
-            sidecars = total;
+            sidecar_requests = total;
         }
     }
-    let running = pod.items_at("containers").map(request).fold(sidecars, u32::saturating_add);
+    let running = pod.items_at("containers").map(request).fold(sidecar_requests, u32::saturating_add);
     let mut containers = pod.items_at("containers").chain(pod.items_at("initContainers"));
-    let pod_level = match containers.any(|container| resource.request_or_limit_of(container).is_some()) {
-        true => resource.millicores_or_mib_at(pod, "resources.requests"),
-        false => resource.request_or_limit_of(pod),
+    let pod_level = match containers.any(|container| request_or_limit_of(container, resource).is_some()) {
+        true => millicores_or_mib_at(pod, "resources.requests", resource),
+        false => request_or_limit_of(pod, resource),
     };
-    let overhead = resource.millicores_or_mib_at(pod, "overhead").unwrap_or(0);
-    pod_level.unwrap_or(running.max(initializing)).saturating_add(overhead)
+    let overhead = millicores_or_mib_at(pod, "overhead", resource).unwrap_or(0);
+    pod_level.unwrap_or(running.max(init_peak)).saturating_add(overhead)
 }
 
 /// The request that a LimitRange gives to a container without one. Kubernetes does not define which of several
 /// LimitRanges applies, so this returns the largest request.
 ///
 /// Source: kubernetes `pkg/apis/core/v1/defaults.go`, `SetDefaults_LimitRangeItem`.
-fn limit_range_default_request(resource: Resource, namespace: &str, lookup: &ObjectIndex<'_>) -> Option<u32> {
+fn limit_range_default_request(resource: &str, namespace: &str, lookup: &ObjectIndex<'_>) -> Option<u32> {
     let ranges = lookup.all_of_kind("LimitRange").filter(|range| range.namespace == namespace);
-    ranges
-        .flat_map(|range| range.yaml.items_at("spec.limits"))
-        .filter(|item| item.text_at("type") == Some("Container"))
-        .filter_map(|item| {
-            ["defaultRequest", "default", "max", "min"].iter().find_map(|it| resource.millicores_or_mib_at(item, it))
-        })
-        .max()
+    let default_request = |item| {
+        ["defaultRequest", "default", "max", "min"].iter().find_map(|field| millicores_or_mib_at(item, field, resource))
+    };
+    ranges.flat_map(|range| limit_range_items(&range, "Container")).filter_map(default_request).max()
 }

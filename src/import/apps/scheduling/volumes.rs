@@ -55,11 +55,8 @@ pub(crate) fn import_volume_placement(app: &mut App<'_>, lookup: &ObjectIndex<'_
         app.table.add_from_input("local_data", true, at.location());
     }
     if let Some(at) = app.pod_spec.items_at("volumes").find(|volume| volume.field("hostPath").is_some()) {
-        app.table.add_unsupported_field(
-            "hostPath",
-            "data in a hostPath volume stays on the old node when the pod is rescheduled",
-            at.location(),
-        );
+        let reason = "data in a hostPath volume stays on the old node when the pod is rescheduled";
+        app.table.add_unsupported_field("hostPath", reason, at.location());
     }
 }
 

@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use super::{NodePoolReader, NodePoolSize, Resource};
 use crate::import::cluster::subnets::{AZURE_CNI_MAX_PODS, AddressRange, AddressesPerNode, NodeGroupSubnet};
-use crate::import::cluster::{Cluster, NodePool, Taint, UpgradeTool};
+use crate::import::cluster::{Cluster, NodePool, Taint};
 use crate::import::output::tables::{Origin, Sourced, TomlLine, toml_int_or_percent, toml_string};
 use crate::import::syntax::tree::YamlRef;
 
@@ -18,10 +18,7 @@ const AKS_DRAIN_TIMEOUT_MINUTES_RANGE: RangeInclusive<i64> = 5..=1440;
 const NODE_SOAK_MINUTES_RANGE: RangeInclusive<i64> = 0..=30;
 
 pub(super) fn read_terraform_aks_cluster(cluster: &mut Cluster, resource: Resource<'_>) {
-    let strategy = cluster.strategy.get_or_insert(UpgradeTool {
-        name: resource.with_source_location(AKS_UPGRADE_STRATEGY_NAME),
-        setting_lines: Vec::new(),
-    });
+    let strategy = cluster.strategy.get_or_insert(resource.upgrade_tool(AKS_UPGRADE_STRATEGY_NAME));
     if resource.is_true_at("upgrade_override.force_upgrade_enabled") {
         let origin = Origin::Taken(resource.0.yaml.location());
         strategy.setting_lines.push(TomlLine { key: "force_upgrade".to_owned(), value: "true".to_owned(), origin });
@@ -53,8 +50,8 @@ pub(super) fn read_aks_node_pool(reader: &mut NodePoolReader<'_>, resource: Reso
 }
 
 fn read_aks_upgrade_settings(pool: &mut NodePool, resource: Resource<'_>) {
-    // Terraform state stores 0 for a number that is not set.
     let setting = |key: &str| resource.attribute(&format!("upgrade_settings.{key}"));
+    // Terraform state stores 0 for a number that is not set.
     let unless_zero = |key: &str| setting(key).filter(|at| !matches!(at.text(), Some("0" | "0%")));
     match (unless_zero("max_surge"), unless_zero("max_unavailable")) {
         (None, Some(unavailable)) => {
@@ -66,16 +63,10 @@ fn read_aks_upgrade_settings(pool: &mut NodePool, resource: Resource<'_>) {
     let minutes = |range: RangeInclusive<i64>| {
         move |at: YamlRef<'_>| at.as_int().filter(|it| range.contains(it)).map(|it| toml_string(&format!("{it}m")))
     };
-    pool.add_upgrade_tool_setting(
-        "drain_timeout",
-        unless_zero("drain_timeout_in_minutes"),
-        minutes(AKS_DRAIN_TIMEOUT_MINUTES_RANGE),
-    );
-    pool.add_upgrade_tool_setting(
-        "node_soak_duration",
-        unless_zero("node_soak_duration_in_minutes"),
-        minutes(NODE_SOAK_MINUTES_RANGE),
-    );
+    let timeout = unless_zero("drain_timeout_in_minutes");
+    pool.add_upgrade_tool_setting("drain_timeout", timeout, minutes(AKS_DRAIN_TIMEOUT_MINUTES_RANGE));
+    let soak = unless_zero("node_soak_duration_in_minutes");
+    pool.add_upgrade_tool_setting("node_soak_duration", soak, minutes(NODE_SOAK_MINUTES_RANGE));
     let behavior = |at: YamlRef<'_>| at.text().filter(|it| matches!(*it, "Cordon" | "Schedule")).map(toml_string);
     pool.add_upgrade_tool_setting("undrainable_node_behavior", setting("undrainable_node_behavior"), behavior);
 }

@@ -4,7 +4,7 @@ use super::{NodePoolReader, NodePoolSize, Resource};
 use crate::base::DynSort;
 use crate::import::cluster::subnets::{AddressRange, AddressesPerNode, NodeGroupSubnet};
 use crate::import::cluster::upgrade_tools::toml_duration;
-use crate::import::cluster::{Cluster, NodePool, UpgradeTool};
+use crate::import::cluster::{Cluster, NodePool};
 use crate::import::output::tables::{Sourced, toml_int_or_percent, toml_string};
 use crate::import::syntax::tree::YamlRef;
 
@@ -15,12 +15,8 @@ const GKE_DEFAULT_MAX_PODS: u32 = 110;
 const BLUE_GREEN_SETTINGS_PATH: &str = "upgrade_settings.blue_green_settings";
 
 pub(super) fn read_terraform_gke_cluster(cluster: &mut Cluster, resource: Resource<'_>) {
-    let name = resource.with_source_location(if resource.is_true_at("enable_autopilot") {
-        "gke-autopilot"
-    } else {
-        "gke-surge"
-    });
-    cluster.strategy.get_or_insert(UpgradeTool { name, setting_lines: Vec::new() });
+    let name = if resource.is_true_at("enable_autopilot") { "gke-autopilot" } else { "gke-surge" };
+    cluster.strategy.get_or_insert(resource.upgrade_tool(name));
 }
 
 pub(super) fn read_gke_node_pool(reader: &mut NodePoolReader<'_>, resource: Resource<'_>) -> NodePool {
@@ -132,9 +128,6 @@ fn read_pod_ip_range(pool: Resource<'_>, cluster: Option<Resource<'_>>, max_pods
         || is_set(policy("pod_cidr_overprovision_config.disabled"));
     let addresses = (u64::from(max_pods) * if is_exact { 1 } else { 2 }).next_power_of_two();
     let range = AddressRange::from_cidr_blocks("pods", block)?;
-    Some(NodeGroupSubnet {
-        range,
-        group: pool.name_or_terraform_name("name").to_owned(),
-        per_node: AddressesPerNode::Fixed(addresses),
-    })
+    let group = pool.name_or_terraform_name("name").to_owned();
+    Some(NodeGroupSubnet { range, group, per_node: AddressesPerNode::Fixed(addresses) })
 }

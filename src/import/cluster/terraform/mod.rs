@@ -38,7 +38,7 @@ impl<'a> Resource<'a> {
     }
 
     fn u32_at(self, path: &str) -> Option<u32> {
-        u32::try_from(self.attribute(path)?.as_int()?).ok()
+        self.attribute(path)?.as_u32()
     }
 
     fn positive_u32_at(self, path: &str) -> Option<u32> {
@@ -62,6 +62,10 @@ impl<'a> Resource<'a> {
         Sourced::from_input(value, self.0.yaml.location())
     }
 
+    fn upgrade_tool(self, name: &'static str) -> UpgradeTool {
+        UpgradeTool { name: self.with_source_location(name), setting_lines: Vec::new() }
+    }
+
     fn max_pods(self, path: &str) -> Option<Sourced<u32>> {
         self.positive_u32_at(path).map(|count| self.with_source_location(count.min(MAX_PODS_PER_NODE_LIMIT)))
     }
@@ -72,7 +76,7 @@ impl<'a> Resource<'a> {
     }
 
     fn unsupported_field(self, field: &str, reason: &str) -> UnsupportedField {
-        UnsupportedField { field: field.to_owned(), reason: reason.to_owned(), location: self.0.yaml.location() }
+        UnsupportedField::new(field, reason, self.0.yaml.location())
     }
 
     fn unsupported_spot_field(self) -> UnsupportedField {
@@ -130,8 +134,12 @@ struct NodePoolReader<'a> {
 
 impl NodePoolReader<'_> {
     fn new_pool(&mut self, resource: Resource<'_>, group: &str, upgrade_tool: &'static str) -> NodePool {
-        let upgrade_tool = UpgradeTool { name: resource.with_source_location(upgrade_tool), setting_lines: Vec::new() };
-        NodePool::from_definition(group, resource.0.yaml.location(), upgrade_tool, &mut self.names)
+        NodePool::from_definition(
+            group,
+            resource.0.yaml.location(),
+            resource.upgrade_tool(upgrade_tool),
+            &mut self.names,
+        )
     }
 }
 

@@ -25,21 +25,17 @@ pub(super) fn add_list_items(files: &mut InputFiles, kubectl_outputs: Vec<Vec<u8
     for list in kubectl_outputs {
         objects.extend(parse_list_items(list).ok_or(NotAKubernetesList)?);
     }
-    let own_cluster = objects.iter().find_map(|node| CapiClusterId::from_node_annotations(root_yaml_ref(node)));
-    objects.retain(|node| !describes_another_cluster(root_yaml_ref(node), own_cluster.as_ref()));
+    let own_cluster = objects.iter().find_map(|node| CapiClusterId::from_node_annotations(node.root()));
+    objects.retain(|node| !describes_another_cluster(node.root(), own_cluster.as_ref()));
     for mut node in objects {
-        let parts = ["kind", "metadata.namespace", "metadata.name"].map(|path| root_yaml_ref(&node).text_at(path));
+        let parts = ["kind", "metadata.namespace", "metadata.name"].map(|path| node.root().text_at(path));
         let name = std::iter::once(LIVE_CLUSTER_FILE_LABEL).chain(parts.into_iter().flatten()).collect_vec().join("/");
         let lines_before = node.line.saturating_sub(1);
-        shift_line_numbers(&mut node, lines_before);
+        node.edit_recursively(&|node| node.line = node.line.saturating_sub(lines_before));
         files.documents.push(Document { file_index: files.file_names.len() as u32, node });
         files.file_names.push(name);
     }
     Ok(())
-}
-
-fn root_yaml_ref(node: &YamlNode) -> YamlRef<'_> {
-    YamlRef { file_index: 0, node }
 }
 
 fn parse_list_items(output: Vec<u8>) -> Option<Vec<YamlNode>> {
@@ -48,15 +44,6 @@ fn parse_list_items(output: Vec<u8>) -> Option<Vec<YamlNode>> {
     let YamlValue::Map(entries) = list.value else { return None };
     let YamlValue::List(items) = entries.into_iter().find(|(key, _)| &**key == "items")?.1.value else { return None };
     Some(items)
-}
-
-fn shift_line_numbers(node: &mut YamlNode, lines_before: u32) {
-    node.line = node.line.saturating_sub(lines_before);
-    match &mut node.value {
-        YamlValue::Scalar { .. } => {}
-        YamlValue::List(items) => items.iter_mut().for_each(|item| shift_line_numbers(item, lines_before)),
-        YamlValue::Map(entries) => entries.iter_mut().for_each(|(_, value)| shift_line_numbers(value, lines_before)),
-    }
 }
 
 fn api_group(object: YamlRef<'_>) -> &str {
@@ -98,7 +85,7 @@ fn describes_another_cluster(object: YamlRef<'_>, imported_cluster: Option<&Capi
 pub(super) fn workload_owner_kinds(documents: &[Document]) -> BTreeSet<String> {
     let is_owned_kind =
         |object: &YamlRef<'_>| object.text_at("kind") == Some("Pod") || matches!(api_group(*object), "apps" | "policy");
-    let objects = documents.iter().map(|document| root_yaml_ref(&document.node)).filter(is_owned_kind);
+    let objects = documents.iter().map(|document| document.node.root()).filter(is_owned_kind);
     let owners = objects.flat_map(|object| object.items_at("metadata.ownerReferences"));
     owners.filter_map(|owner| Some(format!("{}.{}", owner.text_at("kind")?, api_group(owner)))).collect_set()
 }
@@ -125,7 +112,7 @@ mod tests {
         let pod = |name| json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": name, "namespace": "x" } });
         let files = files_from_items(&[pod("a"), pod("b")]);
         assert_eq!(document_names(&files), ["<cluster>/Pod/x/a", "<cluster>/Pod/x/b"]);
-        assert_eq!(root_yaml_ref(&files.documents[1].node).get("metadata.name").unwrap().location().line, 5);
+        assert_eq!(files.documents[1].node.root().get("metadata.name").unwrap().location().line, 5);
     }
 
     #[test]

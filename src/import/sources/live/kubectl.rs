@@ -86,11 +86,9 @@ impl<'a> Kubectl<'a> {
         }
         let group_versions = incomplete.unwrap_or_default().split(", ").filter_map(|part| part.split_once(": "));
         let groups = group_versions.filter_map(|(group_version, _)| Some(group_version.trim().split_once('/')?.0));
-        DiscoveredResources::parse_api_resources_output(
-            &String::from_utf8_lossy(&output.stdout),
-            groups.filter(|group| !group.contains(' ')),
-        )
-        .ok_or_else(|| self.unexpected_output_error("api-resources"))
+        let rows = String::from_utf8_lossy(&output.stdout);
+        DiscoveredResources::parse_api_resources_output(&rows, groups.filter(|group| !group.contains(' ')))
+            .ok_or_else(|| self.unexpected_output_error("api-resources"))
     }
 
     /// Lists the resources in all namespaces. That takes one call, unless the server fails without naming the
@@ -105,10 +103,8 @@ impl<'a> Kubectl<'a> {
             return Ok(());
         }
         let names = resources::kubectl_get_argument(resources);
-        let output = self.run_with_context(
-            &[&["get", &names, "--all-namespaces", "--output=json"], flags].concat(),
-            KUBECTL_CALL_TIMEOUT,
-        )?;
+        let arguments = [&["get", &names, "--all-namespaces", "--output=json"], flags].concat();
+        let output = self.run_with_context(&arguments, KUBECTL_CALL_TIMEOUT)?;
         let errors: Vec<&str> =
             if output.succeeded { Vec::new() } else { self.stderr_failure_lines(&output).collect_vec() };
         let denied: Option<Vec<UnlistedResource<'r>>> =
@@ -158,11 +154,8 @@ impl<'a> Kubectl<'a> {
     /// is never mistaken for a complete one.
     fn stderr_failure_lines<'o>(&self, output: &'o ProgramOutput) -> impl Iterator<Item = &'o str> {
         let is_harmless = |line: &str| line.is_empty() || line.starts_with("Warning:") || is_klog_line(line);
-        output
-            .stderr
-            .lines()
-            .map(str::trim)
-            .filter(move |line| !is_harmless(line) && !self.harmless_stderr_lines.contains(*line))
+        let lines = output.stderr.lines().map(str::trim);
+        lines.filter(move |line| !is_harmless(line) && !self.harmless_stderr_lines.contains(*line))
     }
 
     /// Builds the error for a failed kubectl call that reads no objects. Such a call's stderr is safe to show.
@@ -183,14 +176,10 @@ impl<'a> Kubectl<'a> {
         let status = || errors.iter().rfind(|line| line.starts_with(API_SERVER_ERROR_PREFIX))?.split(':').next();
         let is_status_enough = errors.iter().all(|line| line.starts_with(API_SERVER_ERROR_PREFIX));
         let cause = connection.copied().or_else(|| status().filter(|_| is_status_enough));
-        self.error_message(format!(
-            "kubectl cannot list the cluster's objects: {}",
-            cause.unwrap_or("the request broke off")
-        ))
-        .with_help(format!(
-            "see the full error with `kubectl --context {} get {resource_names} -A -o name`",
-            self.context
-        ))
+        let cause = cause.unwrap_or("the request broke off");
+        let help =
+            format!("see the full error with `kubectl --context {} get {resource_names} -A -o name`", self.context);
+        self.error_message(format!("kubectl cannot list the cluster's objects: {cause}")).with_help(help)
     }
 
     fn error_message(&self, text: String) -> Message {

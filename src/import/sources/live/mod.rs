@@ -16,7 +16,6 @@ use crate::base::Collect;
 use crate::import::message::{Message, UnusableInput};
 use crate::import::syntax::tree::Location;
 use kubectl::{Kubectl, KubectlListResults};
-use resources::ApiResource;
 pub use resources::EXPORT_COMMAND;
 
 /// The maximum number of custom resources in one `kubectl get`. An estimate that keeps the command line below Windows'
@@ -34,16 +33,15 @@ pub(crate) fn read_live_cluster(
 ) -> Result<(), Message> {
     let (kubectl, version) = Kubectl::connect(context, cancel_flag)?;
     let discovery = kubectl.discover_api_resources()?;
-    let (built_in, custom): (Vec<&ApiResource>, Vec<&ApiResource>) =
+    let (built_in, custom): (Vec<_>, Vec<_>) =
         discovery.resources_to_list().partition(|resource| resource.is_built_in());
-    let (events, built_in): (Vec<&ApiResource>, Vec<&ApiResource>) =
-        built_in.into_iter().partition(|resource| resource.kind == "Event");
+    let (events, built_in): (Vec<_>, Vec<_>) = built_in.into_iter().partition(|resource| resource.kind == "Event");
     let mut listing = KubectlListResults::default();
     kubectl.list_in_all_namespaces(&built_in, &[], &mut listing)?;
     kubectl.list_in_all_namespaces(&events, &[POD_WARNING_EVENT_SELECTOR_FLAG], &mut listing)?;
-    custom
-        .chunks(RESOURCES_PER_KUBECTL_CALL)
-        .try_for_each(|chunk| kubectl.list_in_all_namespaces(chunk, &[], &mut listing))?;
+    for chunk in custom.chunks(RESOURCES_PER_KUBECTL_CALL) {
+        kubectl.list_in_all_namespaces(chunk, &[], &mut listing)?;
+    }
 
     let first = files.documents.len();
     documents::add_list_items(files, listing.lists)
@@ -51,16 +49,13 @@ pub(crate) fn read_live_cluster(
     let owners = documents::workload_owner_kinds(&files.documents[first..]);
     let report = denied::report_unlisted_resources(&listing.unlisted, &owners, || kubectl.fetch_openapi());
     files.messages.extend(report.warnings);
-    files
-        .messages
-        .extend(discovery.unavailable_groups.iter().map(|group| denied::unavailable_api_group_warning(group)));
+    let unavailable = discovery.unavailable_groups.iter();
+    files.messages.extend(unavailable.map(|group| denied::unavailable_api_group_warning(group)));
 
-    let spot = Location { file: files.file_names.len() as u32, line: 1 };
+    let location = Location { file: files.file_names.len() as u32, line: 1 };
     files.file_names.push(format!("{}/version", documents::LIVE_CLUSTER_FILE_LABEL));
-    files.live_cluster = Some(LiveClusterInfo {
-        server_version: ServerVersion { version, location: spot },
-        cluster_role: report.cluster_role,
-    });
+    let server_version = ServerVersion { version, location };
+    files.live_cluster = Some(LiveClusterInfo { server_version, cluster_role: report.cluster_role });
     Ok(())
 }
 

@@ -82,13 +82,8 @@ pub(super) fn parse_show_json(name: &str, text: &str) -> Result<ParsedTerraformS
         return Err(Message::error(code::TERRAFORM, name, text).with_help(help));
     }
     let (resources, secrets) = resources_and_secrets(&root);
-    let mut reader = TerraformShowReader {
-        file_name: name,
-        text,
-        resources: &resources,
-        secrets,
-        output: ParsedTerraformShowOutput::default(),
-    };
+    let output = ParsedTerraformShowOutput::default();
+    let mut reader = TerraformShowReader { file_name: name, text, resources: &resources, secrets, output };
     for service in &MANAGED_KUBERNETES_SERVICES {
         reader.read_clusters_and_pools(service);
         reader.warn_about_planned_deletions(&root, service);
@@ -184,8 +179,8 @@ fn pools_defined_in_cluster<'j>(
         !is_removed && !standalone_pools.iter().any(|other| name.is_some() && other.unredacted_text("name") == name)
     });
     // A GKE cluster that does not exist yet describes its default pool with its own attributes.
-    let is_new = cluster.resource_type == GKE_CLUSTER_TF_TYPE && cluster.attribute(block).is_none();
-    if is_new && !cluster.is_true_at("remove_default_node_pool") {
+    let is_planned_gke_cluster = cluster.resource_type == GKE_CLUSTER_TF_TYPE && cluster.attribute(block).is_none();
+    if is_planned_gke_cluster && !cluster.is_true_at("remove_default_node_pool") {
         let address = format!("{}.{GKE_DEFAULT_POOL_NAME}", cluster.address);
         pools.push(TerraformResource { address, resource_type: service.pool_type, ..cluster.clone() });
     }
@@ -246,12 +241,8 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
         }
         self.warn_if_pools_span_clusters(service, &pools, clusters.len());
         for pool in &pools {
-            self.add_resource_as_document(
-                pool,
-                service.pool_attributes,
-                owner(pool),
-                self.first_line_mentioning(&pool.address),
-            );
+            let line = self.first_line_mentioning(&pool.address);
+            self.add_resource_as_document(pool, service.pool_attributes, owner(pool), line);
         }
     }
 
@@ -262,7 +253,7 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
         cluster: Option<&str>,
         line: u32,
     ) {
-        let text = |text: &str| YamlNode { line, value: YamlValue::Scalar { text: text.into(), quoted: true } };
+        let text = |text: &str| YamlNode::string(text, line);
         let map = |entries: YamlMapEntries| YamlNode { line, value: YamlValue::Map(entries) };
         let mut entries: YamlMapEntries = vec![
             ("apiVersion".into(), text(&format!("{TERRAFORM_PSEUDO_API_GROUP}/v1"))),
@@ -325,10 +316,9 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
             let new = text_at(&resource.values, path)?;
             text_at(old, path).is_none_or(|old| old.raw != new.raw).then_some((path, new))
         };
+        let target = REQUESTED_VERSION_ATTRIBUTES.split(' ').find_map(changed);
         let mut entries = YamlMapEntries::new();
-        for (key, found) in
-            [("version", running), ("target", REQUESTED_VERSION_ATTRIBUTES.split(' ').find_map(changed))]
-        {
+        for (key, found) in [("version", running), ("target", target)] {
             let Some((path, value)) = found else { continue };
             match self.secrets.redacted_copy(&value, line).node {
                 Some(node) => entries.push((key.into(), node)),
