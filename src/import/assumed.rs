@@ -1,4 +1,5 @@
-//! Writes the scenario's `[assumed]` table: guessed values that are later retested with more pessimistic ones.
+//! Writes the scenario's `[assumed]` table, which lists the values that the import had to guess. The upgrade is later
+//! simulated again with worse values for them.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -32,7 +33,8 @@ const ASSUMPTION_CATEGORY_AND_KEY_PAIRS: [(&str, &str); 10] = [
     ("start-up", "start_up"),
 ];
 
-/// The values that the import had to assume: by topic and then by value, the quoted workload or node pool names.
+/// The values that the import had to assume. Maps a topic, such as `start-up`, and an assumed value to the quoted names
+/// of the workloads or node pools that have that value.
 #[derive(Default)]
 struct AssumedValuesByTopic(BTreeMap<&'static str, BTreeMap<String, Vec<String>>>);
 
@@ -41,8 +43,8 @@ impl AssumedValuesByTopic {
         self.0.entry(topic).or_default().entry(values).or_default().extend(workload_or_pool);
     }
 
-    /// Adds a node pool's count and size if they were estimated from pod requests. Values that follow from an instance
-    /// type or from an upgrade tool's defaults are not listed as assumed.
+    /// Records a node pool's node count and node size as assumptions if they were estimated from pod requests. Values
+    /// that follow from an instance type or from an upgrade tool's defaults are not recorded.
     fn add_pool_assumptions(&mut self, pool: &ScenarioTable) {
         let estimated = |key, reason| {
             pool.line(key).filter(|row| row.origin == Origin::assumed(reason)).map(format_toml_assignment)
@@ -65,7 +67,8 @@ impl AssumedValuesByTopic {
         let mut has_clients = app.has_key("router");
         for row in app.lines.iter().filter(|row| matches!(row.origin, Origin::Guessed(_))) {
             let Some(path) = row.key.strip_prefix("traffic.") else { continue };
-            // A group of simulated clients is one inline table, unless the user's facts file has set some of its keys.
+            // The key is `traffic.GROUP` for a whole group of clients, or `traffic.GROUP.SETTING` if the user overrode
+            // some of the group's settings.
             let (group, key) = path.split_once('.').unwrap_or((path, ""));
             let (rps, assumes_connections) = match key {
                 "" => (

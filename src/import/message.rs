@@ -18,8 +18,8 @@ pub mod code {
     pub const DOUBTFUL: &str = "E0303";
     /// An option is invalid or does not match the input.
     pub const OPTION: &str = "E0304";
-    /// A live cluster did not list a kind that could change the verdict. The message's `place` is the kind, such as
-    /// `Node` or `Cluster.postgresql.cnpg.io`.
+    /// A kind that could change the simulation's result could not be listed from a live cluster. The message's `place`
+    /// is the kind, such as `Node` or `Cluster.postgresql.cnpg.io`.
     pub const DENIED: &str = "E0320";
     /// A custom resource kind could not be listed from a live cluster. The kind cannot affect the simulation's result.
     pub const NOT_LISTED: &str = "E0321";
@@ -80,7 +80,8 @@ impl fmt::Display for Message {
     }
 }
 
-/// Merges messages with the same text. Those about unrendered templates stay separate, so that each is reported.
+/// Merges messages with the same text, except warnings about unrendered Helm or kustomize templates, each of which must
+/// be reported on its own.
 pub(super) fn merge_messages_except_unrendered_input(messages: Vec<Message>) -> Vec<Message> {
     let (mut unrendered, others): (Vec<_>, Vec<_>) =
         messages.into_iter().partition(|message| message.code == code::NOT_RENDERED);
@@ -119,7 +120,7 @@ pub struct UnusableInput {
 }
 
 impl UnusableInput {
-    /// Converts the parse errors of a user's TOML file, such as a product profile, into an import error.
+    /// Converts the errors found in one of the user's TOML files into an import error.
     pub(super) fn from_diagnostics(sources: &Sources, problems: &Diagnostics) -> UnusableInput {
         let message = |record: DiagnosticRecord| {
             let line = record.line.map(|line| format!(":{line}")).unwrap_or_default();

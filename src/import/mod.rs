@@ -1,7 +1,7 @@
 //! Converts Kubernetes manifests and cluster exports into a scenario in TOML.
 //!
-//! Files are parsed into documents ([`InputFiles`]), documents into Kubernetes objects, and objects into the tables of a
-//! scenario. Each value records the file and line that it was read from, or the reason for assuming it. Parsing and
+//! Files are parsed into documents ([`InputFiles`]), documents into Kubernetes objects, and objects into the tables of
+//! a scenario. Each value records the file and line that it was read from, or the reason for assuming it. Parsing and
 //! validating the resulting TOML is left to the `scenario` module.
 //!
 //! ```
@@ -134,7 +134,8 @@ fn import_with_inspector(
         messages.extend(files.facts.add_accepted_issue_ids(head, &gaps, &draft.workload_names));
     }
     draft.tables.extend(files.facts.objective_toml_table());
-    // The report shows only the first few warnings, so those about unused user-supplied facts and profiles go first.
+    // Only the first few warnings are shown to the user, so put those about unused `--facts` and `--profile` files
+    // first.
     messages.dyn_sort_by_key(|message| ![code::UNUSED_FACT, code::UNUSED_PROFILE].contains(&message.code));
     if messages.iter().any(|message| message.is_error) {
         return Err(UnusableInput { messages });

@@ -20,11 +20,11 @@ use crate::config::escaped;
 /// The number of values in an imported scenario, by origin.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct ValueOriginCounts {
-    /// Values that were read from the input.
+    /// The number of scenario values that were read from the input files or the cluster.
     pub taken: usize,
-    /// Values that were assumed because the input does not specify them.
+    /// The number of scenario values that were assumed because the input does not specify them.
     pub guessed: usize,
-    /// Fields of the input that are not simulated.
+    /// The number of manifest fields that are not simulated.
     pub lost: usize,
 }
 
@@ -35,7 +35,7 @@ pub struct Imported {
     pub scenario: String,
     /// Warnings about suspicious or skipped input.
     pub messages: Vec<Message>,
-    /// The number of read, assumed and unsupported values.
+    /// How many scenario values were read or assumed, and how many manifest fields are not simulated.
     pub counts: ValueOriginCounts,
     /// The number of workloads in the scenario.
     pub apps: usize,
@@ -100,7 +100,7 @@ pub(super) fn build_import_result(
 }
 
 impl Imported {
-    /// The messages that the scenario does not repeat in a `[[gap]]` table of unsimulated input.
+    /// The warnings, except those that the scenario file already lists as unsimulated input (`[[gap]]` tables).
     pub fn warnings(&self) -> impl Iterator<Item = &Message> {
         self.messages.iter().filter(|message| gaps::unsimulated_warning_id_prefix(message).is_none())
     }

@@ -10,7 +10,7 @@ use super::syntax::versions::{DEFAULT_START_VERSION, next_minor, parse_version_a
 use crate::base::Version;
 use crate::strategy::catalog;
 
-/// The requested upgrade, with the inputs that do not come from Kubernetes objects.
+/// The upgrade that the user asked for, and the other inputs that do not come from Kubernetes objects.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct UpgradeRequest<'o> {
     pub(super) target_version: Option<Version>,
@@ -52,7 +52,8 @@ pub(super) fn top_level_scenario_table(cluster: &Cluster) -> ScenarioTable {
 }
 
 pub(super) fn start_version(cluster: &Cluster, request: &UpgradeRequest<'_>) -> Sourced<Version> {
-    // If the control plane is already at the target, the rest of the upgrade starts from the version of the nodes.
+    // The upgrade starts from the API server's version, unless that is already the target. It then starts from the
+    // version of the nodes.
     let is_start_version = |server: &ServerVersion| {
         cluster.version.is_none() || request.target_version.is_none_or(|to| server.version < to)
     };

@@ -11,9 +11,9 @@ use crate::base::Collect;
 pub struct Workload {
     /// The workload's name in the scenario.
     pub app: String,
-    /// The object's `apiVersion`.
+    /// The workload's `apiVersion`, such as `apps/v1`.
     pub api: String,
-    /// The object's `kind`.
+    /// The workload's Kubernetes `kind`, such as `Deployment`.
     pub kind: String,
     /// `metadata.namespace`, or `default` if the manifest has none.
     pub namespace: String,
@@ -21,9 +21,9 @@ pub struct Workload {
     pub name: String,
     /// The name of the first container that serves the workload's Services.
     pub container: String,
-    /// Whether the container has a preStop hook that does more than wait.
+    /// Whether the container named in `container` has a preStop hook that does more than sleep.
     pub hook: bool,
-    /// The first port that the container declares, if any.
+    /// The first port that the container named in `container` declares, if any.
     pub port: Option<String>,
     /// The labels of the workload's pods.
     pub labels: Vec<(String, String)>,

@@ -56,7 +56,8 @@ fn find_field_declaring_pods(yaml: YamlRef<'_>, max_depth: usize) -> Option<Yaml
         yaml.map_entries().any(|(key, value)| OPERATOR_POD_COUNT_FIELDS.contains(&key) && value.as_int() == Some(0));
     fields
         .find_map(|(key, value)| {
-            // Also treat `count` as a pod count at the depth where Rook puts it, next to each component's pod settings.
+            // A field named `count` is a pod count only directly below a field of `spec`, as in Rook's
+            // `spec.mon.count`.
             let is_count = OPERATOR_POD_COUNT_FIELDS.contains(&key)
                 || key == "count" && max_depth == MAX_POD_FIELD_SEARCH_DEPTH - 2;
             let declares = is_count && value.as_int() > Some(0)

@@ -97,7 +97,8 @@ impl<'a> App<'a> {
         if self.object.namespace != namespace {
             return SelectedPodCount::None;
         }
-        // The labels of a workload that is known only by its pods are those of the first pod.
+        // Skip this shortcut for a workload that is known only from its pods: its `labels` are those of the first pod
+        // only.
         if self.object.kind != Kind::Pod && selector.fits(&self.labels) {
             return SelectedPodCount::All;
         }

@@ -115,7 +115,8 @@ fn pdb_limit_to_simulate(
     let rule = PdbLimit::from_pdb(pdb)
         .map_err(|problem| gap("minAvailable", problem, "set exactly one of minAvailable and maxUnavailable"))?;
     match selected_workloads {
-        // Convert a PDB for some pods into one for the whole workload. Skip owned PDBs: operators may relabel pods.
+        // The PDB selects only some pods of one workload, so convert its limit to one for the whole workload. That is
+        // not done for a PDB with an owner, because an operator may relabel the pods.
         [(index, SelectedPodCount::Some(count))]
             if pdb.owner_kind_and_name().is_none() && !apps[*index].table.has_key("pdb") =>
         {

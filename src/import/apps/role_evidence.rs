@@ -14,13 +14,13 @@ use crate::world::spec::WorkloadRole;
 
 struct StatefulProductMarkers {
     role: WorkloadRole,
-    /// A description such as "a data store", for the comment in the scenario.
+    /// A phrase such as "a data store", which explains the inferred role in the generated scenario file.
     description: &'static str,
-    /// Space-separated words that identify these stateful products in an image, program or workload name.
+    /// Space-separated words, such as `postgres`, that identify such software in an image, program or workload name.
     name_keywords: &'static str,
-    /// Default ports of these stateful products that other servers rarely use. Source: their default configurations.
+    /// Default ports of such software that other servers rarely use. Source: the default configurations.
     ports: &'static [u64],
-    /// Environment variables that only the servers of these stateful products need, not their clients.
+    /// Environment variables, such as `PGDATA`, that only the servers of such software need, not their clients.
     env_vars: &'static [&'static str],
 }
 
@@ -45,7 +45,7 @@ const STATEFUL_PRODUCTS: [StatefulProductMarkers; 2] = [
         env_vars: &["PGDATA", "POSTGRES_INITDB_ARGS", "MYSQL_ROOT_PASSWORD", "MARIADB_ROOT_PASSWORD"],
     },
 ];
-/// Words in the names of programs that accompany a stateful product and keep none of its data.
+/// Words in the names of programs that accompany a database or message broker but keep none of its data.
 const STATELESS_HELPER_NAME_KEYWORDS: &str = "exporter proxy sqlproxy cloudsql pgbouncer pgpool pgcat proxysql haproxy \
     twemproxy mcrouter envoy router mongos gateway operator controller adapter admin ui console dashboard dashboards \
     express commander insight client cli agent injector webhook csi k8s template dataplane reloader connect connector \
@@ -112,7 +112,8 @@ fn infer_role(app: &App<'_>, purposes: &[PortPurpose], lookup: &ObjectIndex<'_>)
         .or_else(infrastructure)
 }
 
-/// Finds a stateful product in any container, or else in the workload's name. Images are the strongest evidence.
+/// Infers a role if a container or the workload's name indicates known stateful software, such as a database. Images
+/// are the strongest evidence.
 fn role_from_stateful_product(app: &App<'_>) -> Option<InferredWorkloadRole> {
     let is_own = |container: &YamlRef<'_>| {
         !name_contains_listed_word(image_name(*container), STATELESS_HELPER_NAME_KEYWORDS)
@@ -243,7 +244,8 @@ fn writes_host_path(app: &App<'_>) -> bool {
     app.pod_spec.items_at("volumes").any(|volume| volume.field("hostPath").is_some() && !is_read_only(&volume))
 }
 
-/// Whether the flags and variables turn leader election on or off. `None` if they do not mention it.
+/// Whether the containers' arguments and environment variables turn leader election on or off. `None` if they do not
+/// mention it.
 fn leader_election_enabled(app: &App<'_>) -> Option<bool> {
     let mentions =
         args_and_env(app).map(|setting| setting.to_ascii_lowercase().replace('_', "-")).filter_map(|setting| {

@@ -55,7 +55,8 @@ pub(crate) fn apply_autoscalers(
 
 fn is_scale_target(scaler: &Object<'_>, app: &App<'_>) -> bool {
     let target = |field| scaler.yaml.get("spec.scaleTargetRef")?.text_at(field);
-    // Skip the kind check for a workload known only from its pods: only the kind of their direct owner is known.
+    // A workload that is known only from its pods matches any kind, because only the kind of their direct owner is
+    // known.
     let is_same_kind = app.object.kind == Kind::Pod || target("kind").unwrap_or("Deployment") == app.object.kind_name;
     app.object.namespace == scaler.namespace && target("name") == Some(app.object.name) && is_same_kind
 }
@@ -80,12 +81,14 @@ fn apply_autoscaler(app: &mut App<'_>, scaler: &Object<'_>, metrics_server_name:
     if let Some(count) = paused_at.filter(|_| !is_live) {
         app.replicas = Sourced::from_input(count, scaler.yaml.location());
     }
-    // Unlike KEDA, an HPA does not scale a workload that has zero replicas.
+    // The autoscaler is inactive if it is paused or the workload has zero replicas. Only a ScaledObject in a manifest
+    // is assumed to scale up from zero, which an HPA never does.
     if paused_at.is_some() || app.replicas.value == 0 && (is_live || !is_keda) {
         return Err(format!("`{name}` is not scaling; the replica count stays at {}", app.replicas.value));
     }
     if !is_live {
-        // Start at the autoscaler's minimum. Without CPU requests it never scales down, so keep a higher replica count.
+        // Start the workload at the autoscaler's minimum. If the pods have no CPU requests, the autoscaler never scales
+        // down, so keep a higher replica count.
         if !lacks_requests || app.replicas.value < min {
             app.replicas = at_min;
         }
@@ -94,8 +97,7 @@ fn apply_autoscaler(app: &mut App<'_>, scaler: &Object<'_>, metrics_server_name:
         let current = status.and_then(|at| Some(Sourced::from_input(at.as_u32()?, at.location())));
         app.replicas = current.filter(|count| count.value >= min).unwrap_or(at_min);
     } else if app.object.kind != Kind::Pod && app.replicas.value < min {
-        // The autoscaler's minimum was just raised above the live replica count, and the autoscaler enforces it at its
-        // next sync.
+        // The live replica count is below the autoscaler's minimum, so the autoscaler will raise it at its next sync.
         app.replicas = at_min;
     }
     let stays = format!("the replica count stays at {}", app.replicas.value);
@@ -108,7 +110,8 @@ fn apply_autoscaler(app: &mut App<'_>, scaler: &Object<'_>, metrics_server_name:
     if app.replicas.value > min {
         return Err(format!("`{name}` has already scaled up under an unknown load; {stays}"));
     }
-    // KEDA creates an HPA for each ScaledObject, so a dump has both objects.
+    // Use only the first autoscaler of a workload: an export from a cluster with KEDA has both a ScaledObject and its
+    // HPA.
     if !app.table.has_key("hpa") {
         let by = rate.map_or(format!("target_cpu = {cpu}"), |rate| format!("target = {rate}"));
         let served = metrics_server_name.map_or(String::new(), |name| format!(", metrics = {}", toml_string(name)));

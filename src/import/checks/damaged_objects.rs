@@ -68,8 +68,8 @@ fn truncated_document_problem(yaml: YamlRef<'_>, file_has_objects: bool) -> Opti
     let has = |wanted: &str| yaml.map_entries().any(|(key, _)| key.eq_ignore_ascii_case(wanted));
     let has_body = has("metadata") || has("spec") || has("items");
     let is_alone = yaml.map_entries().count() == 1;
-    // Other tools also use `apiVersion` and `kind` (Grafana's `apiVersion: 1`, Drone's `kind: pipeline`), so check the
-    // values.
+    // Check the values of `apiVersion` and `kind`, because other tools use these keys too: Grafana has `apiVersion: 1`,
+    // and Drone has `kind: pipeline`.
     let has_api = yaml.node.child("apiVersion").is_some_and(|api| !api.text().is_some_and(starts_with_digit));
     let has_kind = yaml.node.child("kind").is_some_and(|kind| !kind.text().is_some_and(starts_with_lowercase));
     if has_api && (has_body || is_alone || has("kind")) {
@@ -170,17 +170,17 @@ fn first_missing_required_field(object: &Object<'_>, files: &InputFiles) -> Opti
     if yaml.field("spec").is_none() {
         return Some("`spec`");
     }
-    // An Argo Rollout can take its pod template from a Deployment.
+    // An Argo Rollout with `workloadRef` needs no containers, because it uses a Deployment's pod template.
     let needs_containers = is_workload_kind(object.kind) && yaml.get("spec.workloadRef").is_none();
     if needs_containers && pod_spec_containers(object).next().is_none() {
         return Some("containers");
     }
-    // An object can be simulated without the fields checked below, so their absence matters only as a sign of
-    // truncation.
+    // The remaining fields are optional for the simulation. Check them only if the object ends its file, where a
+    // missing field suggests truncation.
     let last_value = last_leaf_value(yaml);
     let end = files.end_of_block_yaml_file(yaml).filter(|end| end.line <= last_value.node.line)?;
     if object.kind == Kind::Pdb {
-        // A PodDisruptionBudget is valid without a selector or a limit, so treat it as truncated only if the file's
+        // A PodDisruptionBudget is valid without a selector or a limit, so report a missing field only if the file's
         // last line is incomplete.
         return if end.has_final_newline && !last_value.node.is_null() { None } else { missing_pdb_field(yaml) };
     }

@@ -1,5 +1,5 @@
 //! Objects that the input defines more than once. Identical copies are merged. Different definitions are an error,
-//! because the verdict would depend on which one is deployed.
+//! because the simulation's result would depend on which one is deployed.
 
 use std::collections::BTreeMap;
 use std::path::Path;

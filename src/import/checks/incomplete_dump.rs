@@ -25,8 +25,8 @@ pub(crate) fn missing_kind_warnings(objects: &[Object<'_>]) -> Vec<Message> {
     let warning = |text: String, help: &str| Message::warning(code::DOUBTFUL, "", text).with_help(help);
     let mut found = Vec::new();
 
-    // Only the export from `--print-command` has APIServices and PriorityClasses along with pods. That export always
-    // asks for PDBs, so if it contains none, the cluster has none.
+    // Recognize an export made with `rollproof import --print-command`: only that has APIServices and PriorityClasses
+    // along with pods. It always asks for PDBs, so if it contains none, the cluster has none.
     let is_full_export = [Kind::ApiService, Kind::PriorityClass].iter().all(|kind| kinds.contains(kind));
     let has_live_pods = of_kind(Kind::Pod).any(|pod| pod.yaml.get("status.phase").is_some());
     if has_live_pods && !kinds.contains(&Kind::Pdb) && !is_full_export {
@@ -50,7 +50,8 @@ pub(crate) fn missing_kind_warnings(objects: &[Object<'_>]) -> Vec<Message> {
         found.push(warning(text.to_owned(), MISSING_CUSTOM_RESOURCES_HELP));
     }
 
-    // The API server registers an APIService per custom resource group, which reveals groups that the export omits.
+    // The API server registers an APIService for each custom resource group. Warn if the export has the APIService but
+    // no object of its group.
     for (group, missing) in IMPORTED_CUSTOM_API_GROUPS {
         let is_served = of_kind(Kind::ApiService).any(|service| service.yaml.text_at("spec.group") == Some(group));
         if is_served && !objects.iter().any(|object| object.api_version.split('/').next() == Some(group)) {

@@ -39,7 +39,8 @@ pub(crate) fn lint_objects(objects: &[Object<'_>], file_names: &[String], versio
             warn_about_quoted_numbers(object.yaml, file_names, &mut found);
         }
         let name = format!("{}/{}", object.api_version, object.kind_name);
-        // A live object is exported in the requested API version, which may differ from that of its manifest.
+        // Do not warn about an object from a live cluster: it is exported in the API version that the client requested,
+        // which may differ from that of its manifest.
         let is_live = object.is_exported_from_cluster();
         let can_migrate = !matches!(object.kind, Kind::Pdb) || version.at_least(1, POLICY_V1_SINCE_K8S_MINOR);
         if let Some(gone) = removed_api(&name).filter(|_| !is_live && can_migrate) {

@@ -201,7 +201,7 @@ fn find_invalid_values<'a>(object: &Object<'a>) -> Vec<InvalidValue<'a>> {
     let root =
         if is_built_in || is_node_group || is_keda { Some(object.yaml) } else { object.yaml.get("spec.resources") };
     for (key, at) in root.into_iter().flat_map(YamlRef::map_entries) {
-        // Only Nodes have quantities in `status` that the import reads.
+        // Skip `metadata`, and skip `status` except in a Node, whose allocatable resources the import reads.
         if key != "metadata" && (key != "status" || object.kind == Kind::Node) {
             collect_invalid_values(key, at, field_type, &mut found);
         }

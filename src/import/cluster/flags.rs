@@ -38,7 +38,7 @@ const COMPONENT_DURATION_FLAGS: [(&str, &str, &str); 11] = [
 
 /// Copies one flag of a control-plane component into the cluster's settings, if the simulator models that flag.
 fn record_control_plane_flag(cluster: &mut Cluster, component: &str, name: &str, value: &str, location: Location) {
-    // Check the component, because kube-scheduler has rate limit flags with the same names as the controller manager.
+    // Read rate limit flags only from the controller manager: kube-scheduler has flags with the same names.
     if CONTROLLER_MANAGER_ALIASES.contains(&component) && CONTROLLER_LIMIT_FLAGS.contains(&name) {
         record_rate_limit_flag(cluster, name, value.trim(), location);
     } else {

@@ -72,8 +72,8 @@ pub(crate) fn apply_node_pool_settings(pools: &mut [NodePool], objects: &[Object
         }
         let reason = "NodePool limits are ignored; a real upgrade waits if it needs more capacity than they allow";
         match limits.map(|at| UnsupportedField::new("spec.limits", reason, at.location())) {
-            // Treat the NodePool's `limits` as a possible upgrade failure only if the input has its Nodes. Otherwise
-            // the pool's size is a guess, so the limits are only listed as not simulated.
+            // If the input has the NodePool's Nodes, report that its `limits` could stall the upgrade. Otherwise the
+            // node count is a guess, so only list `limits` as not simulated.
             Some(setting) if !first.nodes.is_empty() => {
                 let fix = "raise the limits, or check that they leave room for replacement nodes";
                 first.report_unsimulated_setting(setting, fix);

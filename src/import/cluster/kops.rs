@@ -80,7 +80,7 @@ fn read_kops_cluster_spec(cluster: &mut Cluster, object: &Object<'_>) {
     let preset = match balancer {
         Some(balancer) if balancer.text_at("class") == Some("Network") => "\"nlb\"",
         Some(_) => "\"elb-classic\"",
-        // Without an API server load balancer, API clients find the control-plane nodes through DNS.
+        // The kOps Cluster has no API server load balancer, so API clients find the control-plane nodes through DNS.
         None => "\"none\"",
     };
     let location = balancer.or(at.get("spec")).unwrap_or(at).location();

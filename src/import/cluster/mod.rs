@@ -65,7 +65,7 @@ pub(super) struct ControlPlaneNodes {
 
 #[derive(Clone, Debug)]
 pub(super) struct ControlPlaneAllocatable {
-    /// The location in the input that shows that the node runs workloads.
+    /// The location of the Node, pod or cluster configuration which shows that control-plane nodes run workloads.
     pub(super) location: Location,
     pub(super) millicores: Sourced<u32>,
     pub(super) memory_mib: Sourced<u32>,
@@ -114,8 +114,8 @@ impl UpgradeTool {
 }
 
 impl NodePool {
-    /// Reports a node pool's setting as not simulated, in a way that prevents a HOLDS (passing) verdict, because the
-    /// setting could hide a stalled or harmful upgrade.
+    /// Reports a node pool's setting as not simulated. The setting could hide a stalled or harmful upgrade, so the
+    /// upgrade is then not reported as safe.
     pub(super) fn report_unsimulated_setting(&mut self, setting: UnsupportedField, fix: &str) {
         self.unsimulated_inputs.push(Gap::for_node_pool_setting(&self.name, &setting, fix));
         self.unsupported_fields.push(setting);
@@ -210,7 +210,8 @@ impl Cluster {
         self.subnet_uses.extend(other.subnet_uses);
         self.control_plane = self.control_plane.or(other.control_plane);
         self.control_plane_nodes.extend(other.control_plane_nodes);
-        // Live nodes determine which pools exist. A cluster definition then adds only how they are upgraded.
+        // If this cluster has node pools but no strategy yet, weigh the strategy of `other` against that of the largest
+        // pool. Live Nodes determine which pools exist, and a cluster definition adds only how they are upgraded.
         let known = self
             .strategy
             .take()

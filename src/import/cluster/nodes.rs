@@ -260,7 +260,8 @@ fn pool_from_nodes(name: &str, nodes: &[&NodeObject<'_>]) -> NodePool {
         count => Sourced::from_input(count as u32, first.location()),
     });
     pool.nodes = nodes.iter().map(|node| node.to_live_node()).collect_vec();
-    // A replacement node is as small as the pool's smallest, except that Karpenter sizes nodes to fit the pods.
+    // Replacement nodes get the size of the pool's smallest node. In a Karpenter pool they get that of the largest,
+    // because Karpenter sizes nodes to fit the pods.
     let location = first.object.yaml.get("status.allocatable").map_or(first.location(), YamlRef::location);
     let size = |of: fn(&LiveNode) -> Option<u32>| {
         let sizes = pool.nodes.iter().filter_map(of);

@@ -11,8 +11,8 @@ const PER_POOL_ONLY_SETTINGS: [&str; 2] = ["drain_and_terminate", "node_drain_ti
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct DetectedAndChosenStrategy<'o> {
     pub(crate) detected: &'static str,
-    /// The upgrade strategy to simulate. `--strategy` overrides the detected one, except for node pools that use a
-    /// different tool.
+    /// The name of the upgrade strategy to simulate: the value of `--strategy`, or else `detected`. A node pool with a
+    /// different upgrade tool keeps its own tool.
     pub(crate) chosen: &'o str,
 }
 

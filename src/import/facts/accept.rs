@@ -1,4 +1,4 @@
-//! Converts the facts file's `[accept]` table (accepted findings and unsimulated input) into the `accept` list.
+//! Copies the problems that the user accepts (`[accept]` in `rollproof-facts.toml`) to the scenario's `accept` list.
 
 use super::{FactsFile, did_you_mean_hint};
 use crate::base::Collect;
@@ -31,8 +31,8 @@ impl FactsFile {
                 lines += &format!("  {},  # {}\n", toml_string(&entry.id), escaped(&entry.reason));
                 continue;
             }
-            // For an unmatched `[accept]` id, suggest only problem ids with the same prefix. An id with another prefix
-            // may name unsimulated input that has since been fixed.
+            // Do not suggest the id of a finding with a different prefix: the unmatched id may refer to unsimulated
+            // input that has since been fixed.
             let prefix = entry.id.split(':').next();
             let is_finding =
                 |id: &str| ACCEPTABLE_FINDING_ID_PREFIXES.iter().any(|prefix| id.split(':').next() == Some(prefix));

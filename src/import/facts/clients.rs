@@ -22,7 +22,7 @@ struct ClientGroup {
 }
 
 impl ClientGroup {
-    /// Creates a group of simulated clients that only the user's facts file mentions.
+    /// Creates a group of simulated clients that the user asked for and the manifests do not show.
     fn new(name: String, client_location: &str, origin: Origin) -> ClientGroup {
         let mut group = ClientGroup { name, lines: Vec::new() };
         group.set_toml_key("from", toml_string(client_location), origin);

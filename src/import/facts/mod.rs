@@ -67,7 +67,7 @@ struct AcceptedIssueEntry {
 }
 
 impl FactsFile {
-    /// Returns the `[objective]` table (the limits that the upgrade must meet), if the user's facts file has one.
+    /// Returns the scenario's `[objective]` table (the limits that the upgrade must meet), if the user set any limits.
     pub(super) fn objective_toml_table(&self) -> Option<ScenarioTable> {
         (!self.objective.is_empty())
             .then(|| ScenarioTable { lines: self.objective.clone(), ..ScenarioTable::new("[objective]") })
@@ -77,7 +77,7 @@ impl FactsFile {
         format!("{}:{}", self.file, location.line)
     }
 
-    /// Builds the warning for a user-supplied value (an entry of the facts file) that has no effect.
+    /// Builds the warning for an entry of `rollproof-facts.toml` (user-supplied settings) that has no effect.
     fn unused_entry_warning(&self, location: Location, text: String, help: impl Into<String>) -> Message {
         Message::warning(code::UNUSED_FACT, self.format_location(location), text).with_help(help)
     }

@@ -13,7 +13,7 @@ use crate::world::spec::{REPLICATION_SETTINGS_SCHEMA, WorkloadRole};
 
 /// The format version of the facts file (user-supplied values that manifests lack).
 const FACTS_SCHEMA_VERSION: u32 = 1;
-/// The value that disables a limit, such as the maximum upgrade duration, in the facts file's `[objective]` table.
+/// The value with which a user disables a limit on the upgrade, such as its maximum duration.
 const NO_LIMIT_KEYWORD: &str = "any";
 
 /// The type of value that a key accepts in the facts file (user-supplied workload settings).
@@ -64,7 +64,8 @@ const OBJECTIVE_SETTING_TYPES: &[(&str, ValueType)] = &[
     ("max_api_degraded", ValueType::OrUnlimited(&DURATION_VALUE_TYPE)),
     ("laws", ValueType::Invariants),
 ];
-/// The limits on an upgrade that users may set only in `[objective]`, not in its `[objective.faults.N]` tables.
+/// The limits on an upgrade that users may set only in the `[objective]` table itself, and not separately for each
+/// number of faults in `[objective.faults.N]`.
 const TOP_LEVEL_OBJECTIVE_KEYS: &[(&str, ValueType)] =
     &[("max_duration", ValueType::OrUnlimited(&POSITIVE_DURATION_VALUE_TYPE))];
 

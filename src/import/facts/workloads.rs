@@ -12,11 +12,11 @@ use crate::import::output::tables::{Origin, TomlLine};
 /// The entries of a facts file (user-supplied values) that name a workload of the input.
 pub(crate) struct UserOverridesByWorkload<'f> {
     pub(super) facts: &'f FactsFile,
-    /// The user-supplied values (facts) for each workload, by workload index.
+    /// The settings that the user supplied for each workload, by workload index.
     pub(super) entries: BTreeMap<usize, ResolvedWorkloadOverrides<'f>>,
 }
 
-/// The values that the user's facts file gives for one workload.
+/// The settings that the user supplied for one workload, with its callers resolved to workload indexes.
 pub(super) struct ResolvedWorkloadOverrides<'f> {
     pub(super) overrides: &'f WorkloadOverrides,
     /// The scenario keys and values for each caller, by the index of the calling workload.

@@ -46,8 +46,8 @@ pub(super) fn report_unsupported_fields<'a>(
         found.extend(app.pods.first().into_iter().flat_map(|pod| find_unsupported_fields(pod, usage)));
         record_unsupported_fields(found, &app.object, &mut app.table);
     }
-    // Finished and terminating pods belong to no imported workload, but a drain waits until their finalizers are
-    // removed.
+    // Also check finished and terminating pods. They belong to no imported workload, but a drain waits until their
+    // finalizers are removed.
     for pod in
         objects.iter().filter(|it| it.kind == Kind::Pod && is_finished_or_terminating(it) && is_removed_by_drain(it))
     {

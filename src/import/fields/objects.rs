@@ -237,7 +237,8 @@ const SERVICE_SPEC_FIELD_RULES: FieldRuleSet = &[
         "use the `Cluster` policy, or run the pods as a DaemonSet",
     )
     .report_only_when(|field| field.belongs_to_pod_moved_by_drain() && !field.is_one_of(&["Cluster"])),
-    // Do not report a headless Service: it publishes unready pods so that StatefulSet members find each other.
+    // Report `publishNotReadyAddresses` except on a headless Service, where it lets StatefulSet members find each
+    // other.
     unsupported_risky_fields(
         "publishNotReadyAddresses",
         "the Service sends requests to pods that are still starting or already stopping",
@@ -293,7 +294,8 @@ const WEBHOOK_CONFIGURATION_FIELD_RULES: FieldRuleSet = &[
         "webhooks",
         &[
             simulated_fields("clientConfig failurePolicy name namespaceSelector objectSelector timeoutSeconds"),
-            // The webhook importer reports `matchConditions` itself, and only for a webhook that is simulated.
+            // `matchConditions` is not evaluated, but `apps::webhooks` reports that, and only for webhooks that are
+            // simulated.
             simulated_fields("matchConditions"),
             nested_fields("rules", WEBHOOK_RULE_FIELD_RULES),
             irrelevant_fields(
@@ -306,8 +308,8 @@ const WEBHOOK_CONFIGURATION_FIELD_RULES: FieldRuleSet = &[
 
 const WEBHOOK_RULE_FIELD_RULES: FieldRuleSet = &[
     simulated_fields("apiGroups operations scope"),
-    // Report only a webhook that matches nothing but evictions. A general policy engine lists evictions among many
-    // other resources.
+    // Report a webhook's `resources` only if they match nothing but evictions. A general policy engine lists evictions
+    // among many other resources.
     unsupported_risky_fields(
         "resources",
         "this webhook exists to refuse or delay evictions, but the simulated one allows them all",
@@ -363,7 +365,7 @@ const NODE_FIELD_RULES: FieldRuleSet = &[
             irrelevant_fields("podCIDR podCIDRs", "addresses"),
         ],
     ),
-    // A Node's status configures nothing, so a field that a later version adds cannot change an upgrade.
+    // Ignore unknown fields in a Node's `status`: it configures nothing, so they cannot change an upgrade.
     nested_fields(
         "status",
         &[

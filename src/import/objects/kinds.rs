@@ -114,7 +114,7 @@ impl Kind {
         }
     }
 
-    /// Classifies the kinds that define clusters and node groups, and all remaining kinds.
+    /// Continues [`Kind::classify`] with the kinds that define clusters and node groups, and any remaining kind.
     fn classify_infrastructure(group: &str, kind: &str) -> Kind {
         match (group, kind) {
             ("kops.k8s.io" | "kops", "Cluster") => Kind::KopsCluster,
@@ -242,7 +242,7 @@ impl Kind {
 /// The kinds that cannot change the outcome of an upgrade: an API group, and its kinds or `*` for every kind in the
 /// group.
 const IRRELEVANT_KINDS: [(&str, &str); 35] = [
-    // Identity, secrets and access control.
+    // Kinds for identity, secrets and access control.
     ("", "Secret ServiceAccount"),
     ("authentication.k8s.io", "*"),
     ("authorization.k8s.io", "*"),
@@ -260,7 +260,7 @@ const IRRELEVANT_KINDS: [(&str, &str); 35] = [
     ("coordination.k8s.io", "*"),
     ("discovery.k8s.io", "*"),
     ("events.k8s.io", "*"),
-    // Network policy and configuration, which apply equally to all pods.
+    // Network policy and network configuration apply equally to all pods, so they do not affect an upgrade.
     ("cilium.io", "*"),
     ("gateway.networking.k8s.io", "BackendTLSPolicy ReferenceGrant"),
     ("metallb.io", "IPAddressPool ServiceL2Status"),
@@ -278,7 +278,7 @@ const IRRELEVANT_KINDS: [(&str, &str); 35] = [
     ("kops.k8s.io", "Keyset SSHCredential"),
     ("snapshot.storage.k8s.io", "*"),
     ("storage.k8s.io", "CSIDriver CSINode CSIStorageCapacity VolumeAttachment VolumeAttributesClass"),
-    // CRDs, GitOps sources and API server settings.
+    // CRDs, GitOps sources and API server settings do not affect an upgrade.
     ("apiextensions.k8s.io", "*"),
     ("flowcontrol.apiserver.k8s.io", "*"),
     ("internal.apiserver.k8s.io", "*"),

@@ -131,7 +131,8 @@ impl ObjectFilter {
     pub(super) fn includes_object(&self, object: &Object<'_>, file: &str) -> bool {
         let named = format!("{}/{}", object.namespace, object.name);
         let excluded = |pattern: &GlobPattern| [file, object.namespace, &named].iter().any(|text| pattern.fits(text));
-        // An object without `spec` may be truncated before its namespace. Keep it, so that the truncation is reported.
+        // An object without `spec` may be truncated before its namespace. Do not filter it out by namespace, so that
+        // the truncation is reported.
         let has_default_namespace = is_namespaced(object.kind) && object.yaml.field("spec").is_some();
         let namespace = object.yaml.text_at("metadata.namespace").is_none() && !has_default_namespace
             || self.namespaces.is_empty()
@@ -196,8 +197,8 @@ impl<'a> FlattenedObjects<'a> {
             .or(list_item_type.map(|(api_version, _)| api_version))
             .zip(kind_name.or(list_item_type.map(|(_, kind_name)| kind_name)));
         let Some((api_version, kind_name)) = header.or_else(|| type_from_self_link(yaml)) else {
-            // Treat `items` without `apiVersion` and `kind` as a list, as old kubectl versions print it. A list that
-            // lacks only `kind` is truncated, because kubectl prints `kind: List` last.
+            // Old kubectl versions print a list as `items` without `apiVersion` and `kind`. A list that lacks only
+            // `kind` is truncated, because kubectl prints `kind: List` last.
             match api_version.is_none() && kind_name.is_none() && yaml.field("items").is_some() {
                 true => yaml.items_at("items").for_each(|item| self.add_object_or_list(item, None)),
                 false => self.untyped_documents.push(yaml),

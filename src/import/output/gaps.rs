@@ -14,7 +14,7 @@ use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, ObjectFilter};
 use crate::import::syntax::tree::Location;
 
-/// The part of a Kubernetes object that is not simulated. Determines the id prefix of the report about it.
+/// The part of a Kubernetes object that the simulator cannot model. Determines the prefix of the [`Gap`]'s id.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum UnsimulatedKind<'a> {
     Field(&'a str),
@@ -98,7 +98,7 @@ fn warning_as_unsimulated(message: &Message) -> Option<ReportedGap> {
         id: replace_shell_special_chars(&format!("{}:{subject}", unsimulated_warning_id_prefix(message)?)),
         message: message.text.clone(),
         fix: message.help.clone().unwrap_or_default(),
-        // For a kind that RBAC denied, `place` holds the kind instead of a file location.
+        // A warning about a kind that RBAC denied has no file location: its `place` is the name of the kind.
         location: (message.code != code::DENIED).then(|| message.place.clone()),
     })
 }

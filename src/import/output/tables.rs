@@ -75,7 +75,7 @@ pub(crate) struct ScenarioTable {
     pub(crate) unsupported_fields: Vec<UnsupportedField>,
     /// Input that is not simulated and could hide an upgrade failure. It is listed at the end of the scenario file.
     pub(crate) unsimulated_inputs: Vec<Gap>,
-    /// An explanation and a suggested TOML line, both written as comments.
+    /// Advice that is written as comments at the end of the table: a sentence, and a TOML line that the user could add.
     pub(crate) hint: Option<(String, String)>,
 }
 

@@ -55,8 +55,8 @@ fn write_line_with_origin_comment(text: &mut String, row: &TomlLine, file_names:
     };
 }
 
-/// The value of a scenario line as TOML. Small amounts of CPU and memory get a unit, without which a scenario gets a
-/// warning.
+/// Returns the TOML value of a scenario line. Adds a unit to a small amount of CPU or memory, because loading the
+/// scenario would otherwise warn about a missing unit.
 fn toml_value_with_unit(row: &TomlLine) -> String {
     let unit = match row.key.rsplit('.').next() {
         Some("cpu") => "m",

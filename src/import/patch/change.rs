@@ -25,7 +25,8 @@ pub(super) enum WorkloadChange {
     GracePeriod(u64),
     PreStopSleep(u64),
     CoreDnsLameduck(u64),
-    /// Changes the preStop handler type (`sleep` or `exec`). The patch chooses the type by Kubernetes version.
+    /// Changes the preStop handler type (`sleep` or `exec`). The cluster's Kubernetes version decides which one is
+    /// written.
     PreStopHandlerType,
     /// Adds a readiness probe, or sets these timing fields on the existing one.
     ReadinessProbe(FieldValues),

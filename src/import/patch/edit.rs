@@ -135,7 +135,7 @@ fn set_yaml_at_path(node: &mut YamlNode, steps: &[PathStep], value: &Yaml) {
             set_yaml_at_path(&mut items[*index], rest, value);
         }
         (YamlValue::List(items), PathStep::Append) => items.push(value.to_node(node.line)),
-        // Skip the edit: the manifest has a value of the wrong type at this path, which the API server rejects.
+        // The manifest has a value of the wrong type at this path, which the API server rejects. Leave it unchanged.
         (YamlValue::Scalar { .. } | YamlValue::List(_) | YamlValue::Map(_), _) => {}
     }
 }
@@ -227,7 +227,8 @@ fn add_to_merge_patch(patch: &mut Yaml, original: Option<YamlRef<'_>>, steps: &[
             add_to_merge_patch(&mut entries[index].value, below, rest, edit)
         }
         (Yaml::List(items), PathStep::Container(index)) => {
-            // kustomize moves the containers of a patch to the front, so naming the earlier ones keeps the order.
+            // List every container up to the edited one by name. kustomize moves the containers of a patch to the
+            // front, which would otherwise reorder them.
             for container in original?.list_items().take(index + 1).skip(items.len()) {
                 items.push(Yaml::map([("name", container.text_at("name")?.into())]));
             }

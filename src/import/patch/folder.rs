@@ -74,7 +74,8 @@ fn build_patch_file(edited: &EditedObject<'_>, name_is_unique: bool, names: &mut
     let namespace = object.yaml.text_at("metadata.namespace");
     let merge_patch = edited.to_strategic_merge_patch();
     let mut entry = vec![CommentedEntry::new("path", name.as_str())];
-    // Use a `target`: a kustomization sets `namespace` after applying components, so the object may not have it yet.
+    // Give the patch a `target` if kustomize cannot find the object otherwise: a JSON patch does not name it, and a
+    // kustomization sets `namespace` only after it has applied its components.
     if merge_patch.is_none() || name_is_unique && namespace.is_some() && !object.is_exported_from_cluster() {
         entry.push(CommentedEntry::new("target", kustomize_patch_target(object, name_is_unique)));
     }
@@ -134,8 +135,8 @@ fn with_object_identity(object: &Object<'_>, fields: Vec<CommentedEntry>) -> Yam
     Yaml::Map(header.into_iter().chain(rest).collect_vec())
 }
 
-/// Returns the name and contents of each file in the patch folder. `manual_instructions` are instructions for the
-/// changes that must be made by hand.
+/// Returns the name and contents of each file in the directory that `advise --patch` writes. `manual_instructions`
+/// describe the changes that the user must make by hand.
 pub(crate) fn patch_folder_files(objects: &[PatchFile], manual_instructions: &[&str]) -> Vec<(String, String)> {
     let mut files = vec![("kustomization.yaml".to_owned(), render_kustomize_component(objects, manual_instructions))];
     files.extend(objects.iter().map(|file| (file.name.clone(), file.text.clone())));
@@ -150,7 +151,7 @@ fn render_kustomize_component(objects: &[PatchFile], manual_instructions: &[&str
         CommentedEntry::new("apiVersion", "kustomize.config.k8s.io/v1alpha1"),
         CommentedEntry::new("kind", "Component"),
     ];
-    // kustomize rejects a component that has neither `resources` nor `patches`.
+    // Write `resources` even if it is empty when there are no patches: kustomize rejects a component that has neither.
     if patches.is_empty() || patches.len() < objects.len() {
         fields.push(CommentedEntry::new("resources", Yaml::string_list(resources)));
     }
@@ -168,7 +169,7 @@ fn render_apply_script(objects: &[PatchFile]) -> String {
     let mut text = format!("#!/bin/sh\n{}set -eu\nfolder=$(dirname -- \"$0\")\n\n", format_yaml_comment(about, 0));
     for file in objects {
         let words = file.kubectl_args.iter().map(|word| shell_quote(word)).collect_vec();
-        // kubectl splits the value of -f at commas, which the folder's path may contain.
+        // Pass the file on standard input: kubectl splits the value of `-f` at commas, which a path may contain.
         let redirect = if words.last().is_some_and(|flag| flag == "-f") { "- <" } else { "" };
         text += &format!("kubectl {} {redirect}\"$folder/{}\" \"$@\"\n", words.join(" "), file.name);
     }

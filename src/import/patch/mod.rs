@@ -50,7 +50,7 @@ pub(crate) enum PatchOutcome {
     Patched,
     /// A patch cannot make the change safely. The text says what to do, and why.
     Manual(String),
-    /// The key corresponds to no field of a workload, Service, autoscaler or PodDisruptionBudget.
+    /// The scenario setting corresponds to no field of a workload, Service, autoscaler or PodDisruptionBudget.
     NoMatchingField,
 }
 
@@ -64,7 +64,8 @@ pub(crate) struct PatchDraft {
     /// Notes on what the user should check before applying the patches, each with the objects that it concerns.
     pub(crate) objects_by_review_note: BTreeMap<String, Vec<String>>,
     pub(crate) patched_input: InputFiles,
-    /// The files that contain objects. Empty if an object was exported from a cluster, which is not how it is deployed.
+    /// The names of the manifest files that the objects came from. Empty if any object was exported from a cluster,
+    /// because the files from which it is deployed are then unknown.
     pub(crate) source_files: Vec<String>,
 }
 

@@ -240,7 +240,8 @@ fn check_not_controller_managed(object: &Object<'_>) -> Result<(), ManualChangeR
     if let Some((kind, name)) = object.owner_kind_and_name() {
         return Err(format!("An operator manages this {}, so make the change in {kind} {name}.", object.kind_name));
     }
-    // The add-on manager reverts changes in this mode. Source: kubernetes `cluster/addons/addon-manager/README.md`.
+    // The add-on manager reverts changes to objects in `Reconcile` mode. Source: kubernetes
+    // `cluster/addons/addon-manager/README.md`.
     match object.labels().contains(&("addonmanager.kubernetes.io/mode", "Reconcile")) {
         true => Err(format!("The add-on manager reverts changes to this {}, so ask your provider.", object.kind_name)),
         false => Ok(()),

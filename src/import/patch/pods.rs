@@ -137,7 +137,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         let path = FieldPath::in_container(server.index, "lifecycle.preStop");
         let name = server.yaml.text_at("name").unwrap_or_default();
         let existing = server.yaml.get("lifecycle.preStop").filter(|at| at.map_entries().next().is_some());
-        // A tcpSocket preStop handler always fails, so nothing is lost by replacing it.
+        // Keep an existing hook that does more than sleep, unless it is a `tcpSocket` hook, which always fails.
         if let Some(at) = existing.filter(|at| !hooks::hook_only_sleeps(*at) && at.field("tcpSocket").is_none()) {
             if at.text_at("httpGet.path") == Some(ENVOY_GATEWAY_SHUTDOWN_PATH) {
                 return Err(format!(
@@ -279,7 +279,8 @@ fn prepend_sleep_to_hook(server: ServingContainer<'_>, hook: YamlRef<'_>, second
     };
     let command: Vec<&str> = hook.items_at("exec.command").map(YamlRef::text).collect::<Option<_>>()?;
     let [shell, flag, script] = command[..] else { return (slept >= seconds).then(PreStopHookEdits::default) };
-    // An empty script may be a very long one that the YAML parser dropped, so it cannot be edited.
+    // Give up unless the hook is a shell script that can be copied and can run `sleep`. An empty script may be a very
+    // long one that the YAML parser dropped.
     if !hooks::is_shell_script_flag(shell, flag)
         || script.is_empty()
         || may_hold_secret(script)
@@ -313,8 +314,8 @@ struct NewReadinessProbe {
 /// Copies a probe's handler and timeout, if the handler is one of `handlers` and can be copied.
 fn copy_probe_handler(probe: YamlRef<'_>, handlers: &[&str]) -> Option<Vec<CommentedEntry>> {
     let (key, handler) = handlers.iter().find_map(|key| Some((key, probe.field(key)?)))?;
-    // Command arguments stay strings even if they look like numbers. An empty argument was too long for the parser to
-    // keep.
+    // Copy an `exec` probe's arguments as strings, even those that look like numbers. Give up on an empty argument,
+    // which may be one that was too long for the YAML parser to keep.
     let command: Vec<&str> =
         handler.items_at("command").map(|word| word.text().filter(|it| !it.is_empty())).collect::<Option<_>>()?;
     let handler = if command.is_empty() {

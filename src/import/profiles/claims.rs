@@ -13,9 +13,9 @@ use crate::import::syntax::tree::{Location, YamlRef};
 pub(super) struct StorageSystemPvcs<'a> {
     pub(super) count: u64,
     pub(super) mounting_workloads: BTreeSet<usize>,
-    /// The StorageClasses of the storage system's PersistentVolumeClaims, except those missing from the input.
+    /// The StorageClasses of the matching PersistentVolumeClaims, except those that are not in the input.
     pub(super) classes: Vec<Object<'a>>,
-    /// The location of one of the PersistentVolumeClaims in the input.
+    /// The location of the first matching PersistentVolumeClaim or claim template, if any.
     pub(super) example_location: Option<Location>,
 }
 

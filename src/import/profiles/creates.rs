@@ -1,4 +1,4 @@
-//! `[[creates]]`: the objects that an operator creates for a custom resource, which manifests do not contain.
+//! Generates the objects that an operator would create for a custom resource, because a user's manifests lack them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ use crate::import::objects::selector::Selector;
 use crate::import::objects::{FlattenedObjects, Labels, Object, is_workload_kind, labels_at};
 use crate::import::syntax::tree::{Document, YamlNode, YamlValue};
 
-/// A product profile's `[[creates]]` table: the objects that an operator creates for a custom resource.
+/// The objects that an operator creates for a custom resource: a `[[creates]]` table of a profile file.
 #[derive(Clone, Debug)]
 pub(super) struct OperatorCreationRule {
     /// Queries for the owner objects, such as custom resources, for which the operator creates objects.
@@ -71,7 +71,7 @@ impl OperatorCreationRule {
 fn locate_line_in_toml_string(text: &Item<'_>, line: u32, sources: &Sources) -> InputLocation {
     let InputLocation::At(source, span) = text.place() else { return text.place() };
     let written = sources.text(source).get(span.start..span.end).unwrap_or_default();
-    // TOML drops a line break that directly follows the opening quotes.
+    // If the string starts on the line after its opening quotes, TOML drops that line break, so count one more line.
     let dropped_line_breaks = usize::from(written.lines().next().is_some_and(|first| first.len() == "'''".len()));
     let start =
         (line as usize + dropped_line_breaks).checked_sub(2).and_then(|breaks| written.match_indices('\n').nth(breaks));
@@ -111,8 +111,8 @@ impl<'a> InputPodsByNamespace<'a> {
         InputPodsByNamespace(all)
     }
 
-    /// Whether the input already has pods that the operator-created workload `created` selects. For a DaemonSet, bare
-    /// Pods do not count, because it must also run pods on future nodes.
+    /// Whether the input already has pods that match the selector of `created`, a workload that an operator would
+    /// create. If `created` is a DaemonSet, Pod objects do not count, because it must also run pods on future nodes.
     fn has_pods_of_workload(&self, created: &Object<'_>) -> bool {
         let Some(selector) = created.yaml.get("spec.selector").filter(|_| is_workload_kind(created.kind)) else {
             return false;
@@ -124,7 +124,8 @@ impl<'a> InputPodsByNamespace<'a> {
 }
 
 impl Profile {
-    /// Whether the product profile reads objects of this kind, or declares that they have no pods of their own.
+    /// Whether the object is of a kind that this profile describes: its operator creates objects for it, or it has no
+    /// pods of its own.
     fn recognizes_object_kind(&self, object: &Object<'_>) -> bool {
         let mut sources =
             self.creation_rules.iter().flat_map(|rule| &rule.owner_queries).chain(&self.extra_resource_queries);
@@ -133,8 +134,8 @@ impl Profile {
 }
 
 impl Profiles {
-    /// Builds the objects that operators create for `objects`, and marks custom resources that a product profile
-    /// covers.
+    /// Builds the objects that known operators would create for the custom resources in `objects`, and changes the
+    /// `kind` of each recognized custom resource to [`Kind::KnownCustomResource`].
     pub(crate) fn generate_operator_objects(&self, objects: &mut [Object<'_>]) -> Vec<Document> {
         for object in objects.iter_mut().filter(|object| object.kind == Kind::Other) {
             if self.iter().any(|profile| profile.recognizes_object_kind(object)) {
@@ -143,7 +144,7 @@ impl Profiles {
         }
         let index = ObjectIndex::new(objects);
         let with_pods = objects.iter().filter(|it| it.kind == Kind::Pod).map(|it| it.namespace).collect_set();
-        // An export of a live cluster already shows everything that the operator has created.
+        // Generate nothing for a custom resource from a live cluster: the export already has what its operator created.
         let is_exported = |owner: &Object<'_>| {
             owner.kind == Kind::KnownCustomResource
                 && owner.is_exported_from_cluster()
@@ -174,8 +175,8 @@ pub(crate) fn merge_operator_objects<'a>(objects: &[Object<'a>], created: &'a [D
         if object.name.is_empty() || pods.has_pods_of_workload(&object) || !known.insert(object.identity()) {
             continue;
         }
-        // A generated workload that is named after its owner represents operator-managed pods, so report it under the
-        // owner's kind.
+        // If a generated workload is named after its owner, messages call it by the owner's kind, because that is the
+        // object which the user wrote.
         if let Some((kind, _)) =
             object.owner_kind_and_name().filter(|(_, name)| *name == object.name && is_workload_kind(object.kind))
         {

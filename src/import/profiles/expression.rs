@@ -1,4 +1,5 @@
-//! The `$(...)` expressions with which a product profile reads values from Kubernetes objects.
+//! The `$(...)` expressions with which a profile (a TOML description of third-party software) reads values from
+//! Kubernetes objects.
 //!
 //! An expression is `[not] VALUE [OPERATOR VALUE]`. A value is one or more terms separated by `|`, of which the first
 //! that exists counts. A term is a dotted path, a literal, or `min` or `max` followed by paths.
@@ -10,12 +11,12 @@ use crate::import::syntax::tree::{Location, YamlRef, YamlValue};
 /// from [`ExprVariables`].
 const OBJECT_TOP_LEVEL_FIELDS: [&str; 4] = ["metadata", "spec", "status", "data"];
 
-/// The result of evaluating a product profile's `$(...)` expression.
+/// The result of evaluating a `$(...)` expression against Kubernetes objects.
 #[derive(Clone, Debug)]
 pub(super) enum ExprValue<'a> {
     /// A YAML node of any type from the input files.
     Node(YamlRef<'a>),
-    /// A literal, or text that was computed from the input at `source`.
+    /// A literal or a computed text. `source` is the location of the manifest value that it was computed from, if any.
     Text { text: String, source: Option<Location> },
 }
 
@@ -32,7 +33,7 @@ impl ExprValue<'_> {
         }
     }
 
-    /// The value's location in the input files. `None` for a literal written in the product profile.
+    /// The value's location in the input files. `None` for a literal.
     pub(super) fn input_location(&self) -> Option<Location> {
         match self {
             ExprValue::Node(at) => Some(at.location()),
@@ -177,7 +178,7 @@ const BINARY_OPERATOR_BY_KEYWORD: [(&str, BinaryOperator); 4] = [
     ("+", BinaryOperator::Plus),
 ];
 
-/// A parsed `$(...)` expression of a product profile: `[not] VALUE [OPERATOR VALUE]`.
+/// A parsed `$(...)` expression, which reads values from Kubernetes objects: `[not] VALUE [OPERATOR VALUE]`.
 #[derive(Clone, Debug)]
 pub(super) struct Expression {
     is_negated: bool,
@@ -185,7 +186,7 @@ pub(super) struct Expression {
     operation: Option<(BinaryOperator, Vec<Operand>)>,
 }
 
-/// Splits a product profile's `$(...)` expression at spaces, except within single quotes.
+/// Splits a `$(...)` expression at spaces, except within single quotes.
 fn split_expr_words(text: &str) -> Result<Vec<&str>, String> {
     let (mut words, mut rest) = (Vec::new(), text.trim());
     while !rest.is_empty() {

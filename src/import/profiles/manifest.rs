@@ -1,4 +1,4 @@
-//! Manifest templates in a product profile's `[[creates]]` table: YAML whose values may be `$(...)` expressions.
+//! Templates of the objects that an operator creates: YAML whose values may be `$(...)` expressions.
 
 use super::expression::{ExprValue, ExprVariables, Expression, ExpressionTemplate};
 use crate::base::Collect;
@@ -23,7 +23,7 @@ pub(super) struct ManifestError {
     pub(super) message: String,
 }
 
-/// Parses a product profile's manifest template, whose expressions may use `variables`. Appends problems to `errors`.
+/// Parses YAML manifests that contain `$(...)` expressions, which may use `variables`. Appends problems to `errors`.
 pub(super) fn parse_manifest_template(
     text: &str,
     variables: &[&str],

@@ -1,4 +1,4 @@
-//! The `match` table of a product profile's rule, which recognizes workloads by kind, name, image and labels.
+//! Recognizes workloads by kind, name, image and labels, as specified by a `match` table in a profile file.
 
 use crate::base::Collect;
 use crate::config::selector::{Selector, SelectorOperator};
@@ -21,7 +21,7 @@ pub(super) struct WorkloadMatcher {
 }
 
 impl WorkloadMatcher {
-    /// Parses one `match` table of a product profile, or an array of them that are alternatives.
+    /// Parses a `match` table, or an array of such tables of which a workload must satisfy one.
     pub(super) fn parse_alternatives(item: &Item<'_>) -> Vec<WorkloadMatcher> {
         let tables = if item.is_table() { item.table().into_iter().collect_vec() } else { item.tables() };
         tables.into_iter().map(WorkloadMatcher::parse).collect_vec()

@@ -31,13 +31,13 @@ use query::ObjectQuery;
 
 pub(super) use creates::merge_operator_objects;
 
-/// Pairs the name of each built-in product profile in `shipped/` with its contents.
+/// Pairs the name of each file in `shipped/` with its contents.
 macro_rules! embedded {
     ($($name:literal,)*) => { &[$(($name, include_str!(concat!("shipped/", $name)))),*] };
 }
 
-/// The file name and text of each shipped profile. If several profiles describe the same aspect of a workload, the
-/// first one applies.
+/// The file name and text of each built-in description of third-party software. If several files describe the same
+/// aspect of a workload, the first one applies.
 const BUILT_IN_PROFILE_FILES: &[(&str, &str)] = embedded! {
     "cloudnative-pg.toml",
     "strimzi-kafka.toml",
@@ -62,7 +62,7 @@ const BUILT_IN_PROFILE_FILES: &[(&str, &str)] = embedded! {
     "traefik.toml",
 };
 
-/// The built-in product profiles. A test ensures that none is dropped here for being invalid.
+/// The parsed files of `shipped/`. An invalid file would be dropped here, but a test ensures that there is none.
 static BUILT_IN_PROFILES: LazyLock<Vec<Profile>> = LazyLock::new(|| {
     BUILT_IN_PROFILE_FILES.iter().filter_map(|(name, text)| parse_profile_text(name, text).ok()).collect_vec()
 });
@@ -70,21 +70,21 @@ static BUILT_IN_PROFILES: LazyLock<Vec<Profile>> = LazyLock::new(|| {
 /// A parsed product profile: a TOML description of how an operator or other product behaves.
 #[derive(Clone, Debug)]
 pub(super) struct Profile {
-    /// The profile file's path as the user wrote it, or the file name of a built-in profile.
+    /// The path of the TOML file as the user wrote it, or the file name of a built-in profile.
     file: String,
-    /// The product profile's identifier, such as `cloudnative-pg`. A user's profile replaces a built-in one of that
+    /// The profile's identifier, such as `cloudnative-pg`. A profile from `--profile` replaces the built-in one of that
     /// name.
     pub(super) name: String,
     /// The product's name in messages, such as `CloudNativePG`.
     pub(super) product_name: String,
-    /// Additional custom resource kinds that the product profile reads, and for which no operator runs pods.
+    /// Additional custom resource kinds that this profile reads, and for which no operator runs pods.
     extra_resource_queries: Vec<ObjectQuery>,
     creation_rules: Vec<OperatorCreationRule>,
     workload_rules: Vec<WorkloadRule>,
     network: network::L2AndGatewaySettings,
 }
 
-/// A product profile's `[[workload]]` table: the workloads that it matches, and their operator and network settings.
+/// A `[[workload]]` table of a profile file: which workloads it matches, and their operator and network settings.
 #[derive(Clone, Debug)]
 pub(super) struct WorkloadRule {
     matchers: Vec<WorkloadMatcher>,
@@ -105,19 +105,19 @@ pub(super) struct Profiles {
 }
 
 impl Profiles {
-    /// Iterates over the user's product profiles, and then over the built-in ones that they do not replace.
+    /// Iterates over the profiles from `--profile`, and then over the built-in profiles that they do not replace.
     fn iter(&self) -> impl Iterator<Item = &Profile> {
         let is_replaced = |shipped: &Profile| self.user_profiles.iter().any(|added| added.name == shipped.name);
         self.user_profiles.iter().chain(BUILT_IN_PROFILES.iter().filter(move |shipped| !is_replaced(shipped)))
     }
 
-    /// Iterates over the `[[workload]]` tables of all profiles, in order of precedence. Callers use the first table that
-    /// matches their workload and has the section that they need.
+    /// Iterates over the `[[workload]]` tables of all profiles, in order of precedence. Callers use the first table
+    /// that matches their workload and has the section that they need.
     fn workload_rules(&self) -> impl Iterator<Item = (&Profile, &WorkloadRule)> {
         self.iter().flat_map(|profile| profile.workload_rules.iter().map(move |rule| (profile, rule)))
     }
 
-    /// Returns a warning for each of the user's profiles that applies to no workload.
+    /// Returns a warning for each `--profile` file that applies to no workload.
     pub(super) fn unused_profile_warnings(&self, apps: &[App<'_>]) -> Vec<Message> {
         let is_used = |profile: &Profile| {
             let is_created = |app: &App<'_>| {
@@ -155,7 +155,8 @@ pub(super) fn parse_profile_text(name: &str, text: &str) -> Result<Profile, Unus
     parse_profile_source(&sources, Some(id), &Diagnostics::new())
 }
 
-/// Parses the product profile in the source file `id`, which is `None` if the file could not be read.
+/// Parses a profile (a TOML description of third-party software) from the file `id`, which is `None` if the file could
+/// not be read.
 pub(super) fn parse_profile_source(
     sources: &Sources,
     id: Option<SourceId>,

@@ -1,5 +1,5 @@
-//! The sections of a profile that describe DNS servers, proxies, Gateway API controllers and layer 2 announcers.
-//! `docs/networking.md` describes their keys.
+//! The tables of a profile (a TOML description of third-party software) that describe DNS servers, proxies, Gateway API
+//! controllers and layer 2 announcers. `docs/networking.md` describes their keys.
 
 use super::matcher::parse_glob_patterns;
 use super::{Profile, Profiles};
@@ -10,7 +10,7 @@ use crate::import::syntax::parse::{self, FileParseFailure};
 use crate::import::syntax::pattern::GlobPattern;
 use crate::import::syntax::tree::YamlNode;
 
-/// The networking settings in a product profile's `[[workload]]` table.
+/// The networking settings in a `[[workload]]` table of a profile (a TOML description of third-party software).
 #[derive(Clone, Debug, Default)]
 pub(crate) struct NetworkRule {
     pub(crate) shutdown: Option<GracefulShutdownRule>,
@@ -37,20 +37,20 @@ pub(crate) enum NetworkRole {
     GatewayController,
 }
 
-/// How a product keeps serving after its pod starts to terminate.
+/// How a server, such as CoreDNS, keeps serving after its pod starts to terminate.
 #[derive(Clone, Debug)]
 pub(crate) struct GracefulShutdownRule {
-    /// Whether the product waits in its preStop hook. Otherwise it waits after SIGTERM.
+    /// Whether the server waits in its preStop hook. Otherwise it waits after SIGTERM.
     pub(crate) is_in_pre_stop: bool,
     /// The name of the setting that holds the shutdown duration in the pods' arguments, environment, annotations or
     /// mounted ConfigMaps.
     pub(crate) duration_setting_name: Option<String>,
     pub(crate) default_duration: Span,
-    /// The shutdown duration to assume if none of the pods' ConfigMaps is in the input.
+    /// The shutdown duration to assume if none of the ConfigMaps that the workload mounts is in the input.
     pub(crate) duration_without_config_map: Option<Span>,
-    /// The HTTP probe path that fails while the product delays its shutdown.
+    /// The HTTP probe path that fails while the server delays its shutdown.
     pub(crate) failing_probe_path: Option<String>,
-    /// Whether the product drains connections, telling each client that its connection is closing, before it exits.
+    /// Whether the server drains connections before it exits, by telling each client that its connection is closing.
     pub(crate) drains_connections: bool,
 }
 
@@ -62,31 +62,34 @@ pub(crate) struct ConfigMapFeatureFlag {
     pub(crate) enabling_values: Vec<GlobPattern>,
 }
 
-/// The `[l2]` (layer 2 announcement) and `[[gateway]]` tables of a product profile.
+/// The `[l2]` (layer 2 announcement) and `[[gateway]]` (Gateway API controller) tables of a profile file.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct L2AndGatewaySettings {
     pub(crate) l2: Option<L2Announcer>,
     pub(crate) gateways: Vec<GatewayController>,
 }
 
-/// `[l2]`: how a product announces the addresses of LoadBalancer Services. Paths are dotted field paths in a policy.
+/// How software such as MetalLB announces the addresses of LoadBalancer Services on the local network: the `[l2]` table
+/// of a profile file.
 #[derive(Clone, Debug)]
 pub(crate) struct L2Announcer {
     /// The name of the built-in model of layer 2 announcements to simulate (scenario key `l2_announcement`).
     pub(crate) preset: String,
     /// The kind of the policy objects that enable layer 2 announcements.
     pub(crate) policy_kind: String,
-    /// The field path, in an announcement policy, of a flag that must be true for the policy to apply.
+    /// The dotted path, in an object of kind `policy_kind`, of a boolean that must be true for that object to apply.
     pub(crate) enabled_field_path: Option<String>,
-    /// The field path, in an announcement policy, of the label selector (or list of selectors) that chooses Services.
+    /// The dotted path, in an object of kind `policy_kind`, of the label selector that chooses the Services to
+    /// announce.
     pub(crate) service_selector_path: Option<String>,
     pub(crate) node_selector_path: Option<String>,
-    /// The field path, in an announcement policy, of the list of IP address pools that the policy covers.
+    /// The dotted path, in an object of kind `policy_kind`, of the list of IP address pools to announce.
     pub(crate) address_pools_path: Option<String>,
     pub(crate) pool_annotations: Vec<String>,
     /// Text that enables layer 2 announcements if a ConfigMap in the namespace of the announcing pods contains it.
     pub(crate) enabling_config_text: Option<String>,
-    /// The `loadBalancerClass` values that the product serves, in addition to Services that set no class.
+    /// The `loadBalancerClass` values of the Services whose addresses are announced. Services without a class count
+    /// too.
     pub(crate) load_balancer_classes: Vec<GlobPattern>,
     pub(crate) lease: Option<LeaseSettings>,
     /// For each boolean key of `l2_announcement`, the first version of the announcing product for which the key is
@@ -109,12 +112,13 @@ pub(crate) struct LeaseTiming {
     pub(crate) default: Span,
 }
 
-/// `[[gateway]]`: the data plane that a Gateway API controller gives each Gateway.
+/// A Gateway API controller, and the proxies or load balancer that it provides for each Gateway.
 #[derive(Clone, Debug)]
 pub(crate) struct GatewayController {
     /// Patterns for a GatewayClass's `controllerName`.
     pub(crate) controller_names: Vec<GlobPattern>,
-    /// Name patterns of the GatewayClasses that the product installs itself, and that the input therefore often lacks.
+    /// Name patterns of the GatewayClasses that the controller installs itself, and that the input therefore often
+    /// lacks.
     pub(crate) gateway_classes: Vec<GlobPattern>,
     pub(crate) data_plane: DataPlane,
     /// Templates of the objects that the Gateway controller creates for each Gateway, with placeholders in their
@@ -295,12 +299,13 @@ fn parse_manifests(item: &Item<'_>) -> Vec<YamlNode> {
 }
 
 impl Profile {
-    /// Whether the workload matches a rule of this profile whose network settings satisfy `is_wanted`.
+    /// Whether one of this profile's `[[workload]]` tables matches `app` and has network settings that satisfy
+    /// `is_wanted`.
     pub(crate) fn has_network_rule_for(&self, app: &App<'_>, is_wanted: impl Fn(&NetworkRule) -> bool) -> bool {
         self.workload_rules.iter().any(|rule| is_wanted(&rule.network) && rule.matches(app))
     }
 
-    /// Returns the first workload to which the profile assigns the network role `role`, such as DNS cache.
+    /// Returns the first of `apps` that this profile recognizes as having the network role `role`, such as DNS cache.
     pub(crate) fn find_workload_with_role<'r, 'a>(
         &self,
         apps: &'r [App<'a>],
@@ -311,8 +316,8 @@ impl Profile {
 }
 
 impl Profiles {
-    /// Returns the first setting that `pick` extracts from a network rule matching the workload, with the profile that
-    /// has the rule.
+    /// Finds the first `[[workload]]` table that matches `app` and for whose network settings `pick` returns a value.
+    /// Returns that value and the profile that contains the table.
     pub(crate) fn find_network_setting<'p, T>(
         &'p self,
         app: &App<'_>,

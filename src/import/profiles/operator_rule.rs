@@ -1,4 +1,5 @@
-//! The settings in a product profile's `[[workload]]` table for replication, operators and eviction webhooks.
+//! The settings for replication, operators and eviction webhooks in a profile (a TOML description of third-party
+//! software).
 
 use super::expression::{Expression, ExpressionTemplate};
 use super::matcher::{LabelPatterns, parse_glob_patterns};
@@ -10,9 +11,11 @@ use crate::import::output::tables::toml_string;
 use crate::import::syntax::pattern::GlobPattern;
 use crate::world::spec::{EVICTION_WEBHOOK_SCHEMA, OPERATOR_SETTINGS_SCHEMA, REPLICATION_SETTINGS_SCHEMA};
 
-/// Variables that every `$(...)` expression in a `[[workload]]` table may use, besides those from its `lookup` table.
+/// The variables that every `$(...)` expression in a `[[workload]]` table of a profile file may use. The table's
+/// `lookup` can define more.
 const PREDEFINED_EXPRESSION_VARIABLES: [&str; 4] = ["instance", "pod", "config", "classes"];
-/// The keys of a profile's `[[workload]]` table that are valid only together with a `replication` or `evictions` table.
+/// The keys that a `[[workload]]` table of a profile file may have only if it also has a `replication` or `evictions`
+/// table.
 const KEYS_NEEDING_REPLICATION_OR_EVICTIONS: [&str; 15] = [
     "group_by",
     "min_members",
@@ -31,27 +34,27 @@ const KEYS_NEEDING_REPLICATION_OR_EVICTIONS: [&str; 15] = [
     "when",
 ];
 
-/// The part of a product profile's `[[workload]]` table that describes replication, operator behaviour and eviction
-/// webhooks.
+/// How the workloads that a profile's `[[workload]]` table matches replicate data, and how their operator or eviction
+/// webhook behaves during a drain.
 #[derive(Clone, Debug)]
 pub(super) struct OperatorRule {
     /// Whether the workloads are a replicated application.
     pub(super) is_replicated: bool,
-    /// The label that groups workloads into one application by its value. If `None`, each workload is a separate
-    /// application.
+    /// Workloads with the same value of this label form one installation, such as one database cluster. If `None`, each
+    /// workload is a separate installation.
     pub(super) group_by_label: Option<String>,
-    /// The minimum pod count that an application needs for the product profile's rule to apply.
+    /// The minimum number of pods that the matched workloads must have in total to count as an installation.
     pub(super) min_members: u32,
-    /// Label patterns of the application's workloads that hold data. `None` means all of them.
+    /// Label patterns that select which of the matched workloads hold data. `None` means all of them.
     pub(super) members: Option<LabelPatterns>,
-    /// Label patterns of the workloads that vote in the application's quorum. Defaults to the workloads that hold data.
+    /// Label patterns that select which of the matched workloads vote in a quorum. Defaults to those that hold data.
     pub(super) voters: Option<LabelPatterns>,
     /// The labels that the leader's pod gets at run time. A pod with any one of them is the leader.
     pub(super) leader_labels: Vec<RoleLabel>,
     pub(super) follower_labels: Vec<RoleLabel>,
-    /// Whether the product profile's rule applies only if a Service selects the application's leader pod.
+    /// If true, a replicated application is recognized only if a Service selects its leader pod.
     pub(super) needs_leader_service: bool,
-    /// The custom resource that configures the application.
+    /// Finds the custom resource from which an operator creates the matched workloads.
     pub(super) custom_resource: Option<ObjectQuery>,
     pub(super) lookups: NamedObjectQueries,
     /// Name patterns of the PodDisruptionBudgets that the operator manages, which the `operator.pdb` setting models.
@@ -59,8 +62,8 @@ pub(super) struct OperatorRule {
     pub(super) storage_provisioner: Option<StorageProvisioner>,
     /// If the workload is an eviction webhook, the label patterns of the pods whose evictions it handles.
     pub(super) eviction_webhook_pods: Option<LabelPatterns>,
-    /// The rule's unconditional settings, followed by its conditional `[[workload.when]]` tables. Later entries
-    /// override earlier ones.
+    /// The scenario settings to apply: first the unconditional ones, then those of each `[[workload.when]]` table.
+    /// Later entries override earlier ones.
     pub(super) conditional_settings: Vec<ConditionalProfileSettings>,
 }
 
@@ -79,18 +82,17 @@ pub(super) struct StorageProvisioner {
     pub(super) storage_classes: Vec<GlobPattern>,
 }
 
-/// Scenario settings of a product profile that apply if all conditions hold.
+/// Scenario settings for a workload that apply only if all of `conditions` are true.
 #[derive(Clone, Debug)]
 pub(super) struct ConditionalProfileSettings {
     pub(super) conditions: Vec<Expression>,
     pub(super) assignments: Vec<KeyAssignment>,
-    /// Keys of `replication` whose values follow from the product's design, so they are not treated as uncertain
-    /// assumptions.
+    /// The `replication` keys whose values follow from the software's design. They are not marked as assumptions.
     pub(super) certain_replication_keys: Vec<String>,
     pub(super) unsimulated_feature: Option<UnsimulatedFeatureNote>,
 }
 
-/// A scenario key that a product profile sets, and its value.
+/// A scenario key to set for a matched workload, and its value.
 #[derive(Clone, Debug)]
 pub(super) struct KeyAssignment {
     /// The dotted name of the scenario setting to assign, such as `replication.copies`.
@@ -102,12 +104,12 @@ pub(super) struct KeyAssignment {
 pub(super) enum AssignedValue {
     /// A validated literal value, formatted as TOML.
     Literal(String),
-    /// A template that computes the setting's value from the input, with the table and setting definitions that
-    /// validate it.
+    /// A template that computes the value from Kubernetes objects. The table and setting definitions are used to
+    /// validate the result.
     Computed(&'static CatalogEntry, &'static Setting, ExpressionTemplate),
 }
 
-/// A product feature that is not simulated, with the message and the suggested fix to report.
+/// A feature of third-party software that is not simulated, with the message and the suggested fix to report.
 #[derive(Clone, Debug)]
 pub(super) struct UnsimulatedFeatureNote {
     pub(super) field: String,
@@ -116,8 +118,8 @@ pub(super) struct UnsimulatedFeatureNote {
 }
 
 impl OperatorRule {
-    /// Parses the replication and operator settings of a `[[workload]]` table. `None` if it has neither `replication`
-    /// nor `evictions`.
+    /// Parses the replication and operator settings in a `[[workload]]` table of a profile file. `None` if the table
+    /// has neither `replication` nor `evictions`.
     pub(super) fn parse(reader: &mut Reader<'_>) -> Option<OperatorRule> {
         let [replicates, evicts] = ["replication", "evictions"].map(|key| reader.optional(key).is_given());
         if !replicates && !evicts {
@@ -159,8 +161,7 @@ impl OperatorRule {
         Some(rule)
     }
 
-    /// Reports an error if the rule uses settings that need a leader, such as `switchover`, but never sets `leader =
-    /// true`.
+    /// Reports an error if settings that need a leader, such as `switchover`, are used without `leader = true`.
     fn report_keys_that_require_a_leader(&self, reader: &Reader<'_>) {
         let sets = |key: &str, is_wanted: &dyn Fn(&str) -> bool| {
             let mut all =
@@ -203,8 +204,9 @@ impl StorageProvisioner {
 }
 
 impl ConditionalProfileSettings {
-    /// Parses the scenario settings in a profile's `[[workload]]` table or in one of its conditional `when` tables.
-    /// `evictions_of` receives `evictions.of`, which a `when` table cannot have.
+    /// Parses the scenario settings in a `[[workload]]` or `[[workload.when]]` table of a profile file. If
+    /// `evictions_of` is given, it receives the label patterns in `evictions.of`, a key that only `[[workload]]` may
+    /// have.
     fn parse(
         reader: &mut Reader<'_>,
         conditions: Vec<Expression>,
@@ -242,8 +244,8 @@ impl ConditionalProfileSettings {
     }
 }
 
-/// Parses a product profile's `table` of scenario settings, whose valid keys are in `entry`. Literals are validated
-/// now, and `$(...)` expressions when they are evaluated.
+/// Parses a TOML `table` of scenario settings, whose valid keys are in `entry`. Literals are validated now, and
+/// `$(...)` expressions when they are evaluated.
 fn parse_assignments(entry: &'static CatalogEntry, mut table: Reader<'_>, variables: &[&str]) -> Vec<KeyAssignment> {
     let (mut assignments, mut literals) = (Vec::new(), Vec::new());
     for setting in entry.settings {

@@ -11,14 +11,15 @@ use crate::config::{Diagnostics, Reader, SourceId, Sources, parse};
 
 const PROFILE_SCHEMA_VERSION: u32 = 1;
 
-/// Parses the product profile in source file `id`. The result is valid only if no error was reported to `problems`.
+/// Parses a profile (a TOML description of third-party software) from the file `id`. The result is valid only if no
+/// error was reported to `problems`.
 pub(super) fn parse_profile(sources: &Sources, id: SourceId, problems: &Diagnostics) -> Profile {
     let root = parse(sources, id, problems);
     let mut reader = Reader::new(&root, problems);
     let _ = reader.optional("schema").u32(PROFILE_SCHEMA_VERSION..=PROFILE_SCHEMA_VERSION);
     let name = reader.required("name").name().unwrap_or_default();
     let product = reader.optional("product").string().unwrap_or(name);
-    // `version` and `sources` only document what the profile was checked against, so their values are discarded.
+    // The keys `version` and `sources` are notes for readers of the TOML file, so check their types and discard them.
     let _ = (reader.optional("version").string(), reader.optional("sources").names());
     let reads = ObjectQuery::parse_all(&reader.optional("reads"));
     let creates = reader.optional("creates").tables();

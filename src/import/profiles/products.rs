@@ -1,4 +1,5 @@
-//! Matches product profiles against the imported workloads, and writes the scenario settings that they define.
+//! Recognizes installations of known software, such as databases and operators, among the imported workloads, and adds
+//! their scenario settings.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,24 +24,25 @@ use crate::import::syntax::pattern::GlobPattern;
 use crate::import::syntax::tree::YamlRef;
 use crate::world::spec::MAX_DATA_COPIES_OR_VOLUMES;
 
-/// The workloads that form one installation of a product, according to one rule of its product profile.
+/// The workloads that form one installation of known software, such as a database cluster, and the `[[workload]]` table
+/// that matched them.
 struct ProductInstance<'p> {
     profile: &'p Profile,
     rule: &'p OperatorRule,
-    /// The installation's name: the value of the label that groups its workloads (`group_by`), or else the workload's
-    /// name.
+    /// The name of this installation, such as a database cluster's name: the value of the label that groups its
+    /// workloads (`group_by`), or else the name of its only workload.
     instance: String,
-    /// The indexes of the product's workloads. The first is the main workload.
+    /// The indexes of the installation's workloads among all imported workloads. The first is the main workload.
     workload_indices: Vec<usize>,
 }
 
-/// An installed product, such as a database cluster, with the scenario settings derived from its profile.
+/// An installation of known software, such as a database cluster, with its scenario settings.
 struct ConfiguredProduct<'p> {
     installation: ProductInstance<'p>,
     settings: ProductSettings,
 }
 
-/// The products, such as operators and databases, that the product profiles recognize among the imported workloads.
+/// The installations of known software, such as operators and databases, among the imported workloads.
 #[derive(Default)]
 pub(crate) struct DetectedProducts<'p, 'a> {
     products: Vec<ConfiguredProduct<'p>>,
@@ -51,7 +53,7 @@ pub(crate) struct DetectedProducts<'p, 'a> {
     pub(crate) warnings: Vec<Message>,
 }
 
-/// The imported workloads and objects that the rules of product profiles are matched against.
+/// The imported workloads and objects among which installations of known software are detected.
 struct ProfileMatchInput<'c, 'a> {
     apps: &'c [App<'a>],
     index: &'c ObjectIndex<'a>,
@@ -60,8 +62,8 @@ struct ProfileMatchInput<'c, 'a> {
 }
 
 impl Profiles {
-    /// Groups the workloads into product installations. Each workload follows the first matching profile rule with
-    /// operator or replication settings.
+    /// Groups the workloads into installations, such as one database cluster. Each workload uses the first matching
+    /// `[[workload]]` table that has `replication` or `evictions` settings.
     fn group_into_product_instances(&self, apps: &[App<'_>]) -> Vec<ProductInstance<'_>> {
         let mut all: Vec<ProductInstance<'_>> = Vec::new();
         let mut groups: BTreeMap<(&str, &str), Vec<usize>> = BTreeMap::new();
@@ -86,7 +88,8 @@ impl Profiles {
         all
     }
 
-    /// Matches the product profiles' rules against the workloads. `format_location` formats a location as `FILE:LINE`.
+    /// Finds the installations of known software, such as databases and operators, among the workloads.
+    /// `format_location` formats a location as `FILE:LINE`.
     pub(crate) fn detect_installed_products<'p, 'a>(
         &'p self,
         objects: &[Object<'a>],
@@ -97,7 +100,7 @@ impl Profiles {
         let context = ProfileMatchInput { apps, index, services: ServicesByLabel::new(objects), format_location };
         let mut products = DetectedProducts::default();
         for mut installation in self.group_into_product_instances(apps) {
-            // Make a workload that holds data the application's main (first) workload.
+            // Move a workload that holds data to the front, because the first workload gets the replication settings.
             let members = installation.workloads_with_labels(installation.rule.members.as_ref(), apps);
             let first = installation.workload_indices.iter().position(|index| members.contains(index));
             installation.workload_indices.swap(0, first.unwrap_or(0));
@@ -110,7 +113,7 @@ impl Profiles {
 }
 
 impl ProductInstance<'_> {
-    /// Returns the indices of the product's workloads whose pod labels match `labels`, or of all of them if it is
+    /// Returns the indices of this installation's workloads whose pod labels match `labels`, or all indices if it is
     /// `None`.
     fn workloads_with_labels(&self, labels: Option<&LabelPatterns>, apps: &[App<'_>]) -> Vec<usize> {
         let matches = |index: &usize| labels.is_none_or(|labels| labels.matches_labels(&apps[*index].labels));
@@ -128,7 +131,8 @@ impl ProductInstance<'_> {
             && (!self.rule.needs_leader_service || apps().any(has_leader_service))
     }
 
-    /// Builds the predefined variables of a profile's expressions: `instance`, `pod`, `config` and `classes`.
+    /// Binds the variables that every `$(...)` expression may use: `instance` (the installation's name), `pod` (the pod
+    /// spec), `config` (the files of mounted ConfigMaps) and `classes` (StorageClasses).
     fn expression_variables<'a>(
         &self,
         claims: &StorageSystemPvcs<'a>,
@@ -144,8 +148,8 @@ impl ProductInstance<'_> {
         scope
     }
 
-    /// Sets `replication.with` (the application's other data-holding workloads) and `replication.voters` (its quorum
-    /// members), if the application has several workloads.
+    /// If the installation has several workloads, sets `replication.with` to the other workloads that hold data, and
+    /// `replication.voters` to those that form the quorum.
     fn set_member_and_voter_lists(&self, settings: &mut ProductSettings, apps: &[App<'_>]) {
         let (first, location) = (self.workload_indices[0], apps[self.workload_indices[0]].object.yaml.location());
         let members = self.workloads_with_labels(self.rule.members.as_ref(), apps);
@@ -155,7 +159,7 @@ impl ProductInstance<'_> {
         }
         let voters = self.rule.voters.as_ref().map(|labels| self.workloads_with_labels(Some(labels), apps));
         match voters.filter(|_| settings.value("replication.quorum") == Some("\"majority\"")) {
-            // Having no voting workloads can be valid: Kafka's quorum may be a separate ZooKeeper ensemble.
+            // No workload votes in the quorum. That can be valid: Kafka's quorum may be a separate ZooKeeper ensemble.
             Some(voters) if voters.is_empty() => {
                 settings.remove("replication.quorum");
                 if settings.value("replication.min_in_sync").is_none() {
@@ -214,8 +218,8 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
         self.products.push(ConfiguredProduct { installation, settings });
     }
 
-    /// Finds the custom resource that configures the product, binds it in `scope` for expressions to read, and returns
-    /// its name. Warns if it is not in the input.
+    /// Finds the custom resource from which an operator creates the installation, makes it the object that expressions
+    /// in `scope` read, and returns its name. Warns if it is not in the input.
     fn bind_custom_resource(
         &mut self,
         installation: &ProductInstance<'_>,
@@ -304,7 +308,8 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
         objects.iter().filter(is_plain).copied().collect_vec()
     }
 
-    /// Adds each detected product's replication and operator settings to its workloads. Apply autoscalers first.
+    /// Adds the replication and operator settings of each detected installation to its workloads. Call this after
+    /// autoscalers have been applied.
     pub(crate) fn add_replication_settings(&self, apps: &mut [App<'_>]) {
         for ConfiguredProduct { installation, settings } in &self.products {
             let first = installation.workload_indices[0];
@@ -332,7 +337,8 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
         }
     }
 
-    /// Sets `leader_node` for each application whose leader is labelled in a live cluster.
+    /// Sets `replication.leader_node` for each replicated installation whose leader pod is in the input and has a
+    /// leader label.
     pub(crate) fn add_initial_leaders(&self, apps: &mut [App<'_>], inventory: &NodeInventory) {
         for ConfiguredProduct { installation, settings } in
             self.products.iter().filter(|it| it.installation.rule.is_replicated)
@@ -353,8 +359,9 @@ impl<'p, 'a> DetectedProducts<'p, 'a> {
         }
     }
 
-    /// Adds each product's eviction webhook settings to its `[[webhook]]` table, and stops reporting that webhook in
-    /// `cluster` as not simulated. Reports a product's webhook that is missing from the input.
+    /// For each detected workload that serves an eviction webhook, adds the `evictions` settings to its table in
+    /// `webhooks`, and removes the entry in `cluster` that reports the webhook as not simulated. Reports the webhook if
+    /// its configuration is not in the input.
     pub(crate) fn add_eviction_webhook_settings(
         &self,
         webhooks: &mut [ScenarioTable],

@@ -1,4 +1,4 @@
-//! Queries with which a product profile finds input objects, such as `Cluster.postgresql.cnpg.io $(instance)`.
+//! Queries that select Kubernetes objects by kind and name or label, such as `Cluster.postgresql.cnpg.io $(instance)`.
 
 use super::expression::{ExprValue, ExprVariables, ExpressionTemplate};
 use crate::base::Collect;
@@ -71,12 +71,13 @@ impl ObjectQuery {
     }
 }
 
-/// A product profile's `lookup` table: named queries that let expressions refer to other objects in the same namespace.
+/// Named queries that let `$(...)` expressions refer to other Kubernetes objects in the same namespace: the `lookup`
+/// table of a profile file.
 #[derive(Clone, Debug, Default)]
 pub(super) struct NamedObjectQueries(Vec<(String, ObjectQuery)>);
 
 impl NamedObjectQueries {
-    /// Parses a profile's `lookup` table, and adds the variable names that it defines to `variables`.
+    /// Parses a `lookup` table, which maps variable names to object queries. Appends those names to `variables`.
     pub(super) fn parse<'t>(item: &Item<'t>, variables: &mut Vec<&'t str>) -> NamedObjectQueries {
         let mut lookups = Vec::new();
         for (key, item) in item.entries() {

@@ -1,4 +1,5 @@
-//! Finds the Services and PodDisruptionBudgets that select an application's pods by labels set at run time.
+//! Finds the Services and PodDisruptionBudgets that select pods by leader or follower labels, which are set at run
+//! time.
 
 use std::collections::BTreeMap;
 

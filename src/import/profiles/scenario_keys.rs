@@ -1,4 +1,4 @@
-//! Computes the scenario settings that a product profile gives to one installation of the product.
+//! Computes the scenario settings of one installation of known software, such as a database cluster.
 
 use super::Profile;
 use super::expression::{ExprValue, ExprVariables, Expression};
@@ -10,10 +10,12 @@ use crate::import::output::tables::{Origin, TomlLine, toml_string};
 use crate::import::syntax::tree::Location;
 use crate::world::spec::REPLICATION_SETTINGS_SCHEMA;
 
-/// Prefixes of the operator settings that are copied to every workload of an application, not only its main one.
+/// Prefixes of the operator settings that every workload of an installation gets. The other settings go only to its
+/// main workload.
 const SHARED_OPERATOR_KEY_PREFIXES: [&str; 2] = ["operator.resource", "operator.fields."];
 
-/// The `replication`, `operator` and `evictions` settings of one installed product, and its unsimulated features.
+/// The `replication`, `operator` and `evictions` settings of one installation, such as a database cluster, and the
+/// features of it that are not simulated.
 #[derive(Debug, Default)]
 pub(super) struct ProductSettings {
     lines: Vec<TomlLine>,
@@ -21,7 +23,8 @@ pub(super) struct ProductSettings {
 }
 
 impl ProductSettings {
-    /// Collects the settings of the product profile's `rule` whose conditions hold. `workload` is the main workload.
+    /// Collects the settings in `rule` whose conditions are true in `scope`. `workload` is the installation's main
+    /// workload.
     pub(super) fn from_matching_cases(
         profile: &Profile,
         rule: &OperatorRule,
@@ -64,8 +67,8 @@ impl ProductSettings {
         settings
     }
 
-    /// Writes out the defaults of unset replication timings, such as the failover time. They are then checked like
-    /// other assumed values, to see whether worse values change the simulation's result.
+    /// Sets each unset replication timing, such as the failover time, to its default. Writing a default out marks it as
+    /// an assumption, which is later tested with worse values.
     fn add_default_timings(&mut self, origin: &Origin) {
         let has_leader = self.value("replication.leader") == Some("true");
         let switches = self.value("replication.switchover").is_some_and(|value| value != "\"never\"");
@@ -95,7 +98,7 @@ impl ProductSettings {
         self.lines.retain(|row| row.key != key);
     }
 
-    /// Returns the TOML value of a product setting with a dotted key such as `replication.leader`.
+    /// Returns the TOML value of the setting with a dotted key such as `replication.leader`.
     pub(super) fn value(&self, key: &str) -> Option<&str> {
         self.lines.iter().find(|row| row.key == key).map(|row| row.value.as_str())
     }
@@ -104,8 +107,8 @@ impl ProductSettings {
         self.lines.iter().filter(move |row| row.key.starts_with(prefix)).cloned()
     }
 
-    /// The keys that a product profile adds to a workload's `[app.NAME]` table. If an application has several
-    /// workloads, only the main one gets all `replication` and `operator` keys.
+    /// The lines to add to a workload's `[app.NAME]` table. If an installation has several workloads, only the main one
+    /// gets all `replication` and `operator` keys.
     pub(super) fn workload_toml_lines(&self, is_main_workload: bool) -> impl Iterator<Item = TomlLine> {
         let prefixes = if is_main_workload { ["replication.", "operator."] } else { SHARED_OPERATOR_KEY_PREFIXES };
         prefixes.into_iter().flat_map(|prefix| self.rows_with_prefix(prefix))

@@ -33,8 +33,9 @@ pub struct InputFiles {
 }
 
 impl InputFiles {
-    /// A ClusterRole and its binding, as YAML, that grant exactly the kinds reported with
-    /// [`code::DENIED`](crate::import::code::DENIED). `None` unless RBAC denied such a kind.
+    /// A ClusterRole and its binding, as YAML, that allow listing the kinds that RBAC denied while a live cluster was
+    /// read. Covers only the kinds that have a [`code::DENIED`](crate::import::code::DENIED) warning; `None` if there
+    /// are none.
     pub fn cluster_role(&self) -> Option<&str> {
         self.live_cluster.as_ref()?.cluster_role.as_deref()
     }
@@ -72,7 +73,7 @@ pub(crate) struct BlockYamlFileEnd {
 #[derive(Clone, Debug)]
 pub(crate) struct LiveClusterInfo {
     pub(crate) server_version: ServerVersion,
-    /// RBAC manifests that grant the denied kinds.
+    /// A ClusterRole and its binding that allow listing the kinds that RBAC denied, as YAML.
     pub(super) cluster_role: Option<String>,
 }
 

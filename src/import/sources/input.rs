@@ -119,7 +119,8 @@ fn read_facts_file(files: Result<InputFiles, UnusableInput>, path: &Path) -> Res
     }
 }
 
-/// Adds the product profile at `path` to `files`, and reports its errors together with those of earlier files.
+/// Adds the profile (a TOML description of third-party software) at `path` to `files`. Its errors are reported together
+/// with those already in `files`.
 fn read_profile_file(files: Result<InputFiles, UnusableInput>, path: &Path) -> Result<InputFiles, UnusableInput> {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let id = sources.read(path, &problems);

@@ -85,11 +85,12 @@ impl Kustomization {
 pub(crate) enum KustomizeRole {
     /// The file is not part of any kustomization that still needs `kustomize build`.
     Standalone,
-    /// The file belongs to a directory whose objects an unbuilt kustomization may rename or change.
+    /// The input file is in the directory of a kustomization that was not built, which may rename or change its
+    /// objects.
     Overlaid {
-        /// The innermost directory that contains the file and has an unbuilt kustomization.
+        /// The innermost of the file's parent directories that has a kustomization which still needs a build.
         folder: PathBuf,
-        /// Whether a kustomization lists the file as a resource, so that it cannot be a patch.
+        /// Whether a kustomization lists the input file under `resources`, so that the file cannot be a patch.
         is_resource: bool,
     },
     Patch,

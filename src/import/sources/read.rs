@@ -86,7 +86,7 @@ impl InputFiles {
         }
         self.messages.extend(errors);
         if self.documents.is_empty() {
-            // There is nothing else to import, so turn the warnings about unrendered templates into errors.
+            // The input has no usable objects, so turn the warnings about unrendered templates into errors.
             let unrendered = self.messages.iter_mut().filter(|message| message.code == code::NOT_RENDERED);
             unrendered.for_each(|message| message.is_error = true);
         }
@@ -322,7 +322,7 @@ fn decode_text(name: &str, bytes: Vec<u8>, named_by_user: bool) -> Result<Option
             Err(_) => return Ok(None),
         },
     };
-    // Concatenated files keep their byte order marks, each at the start of a line.
+    // Remove byte order marks. Concatenated files can have one at the start of any line.
     Ok(Some(match text.contains('\u{feff}') {
         true => text.trim_start_matches('\u{feff}').replace("\n\u{feff}", "\n"),
         false => text,

@@ -21,8 +21,8 @@ const RENDER_TOOL_BY_MARKER_FILE: [(&str, RenderTool); 4] = [
     ("Chart.yaml", RenderTool::Helm),
 ];
 
-/// Phrases in the tools' errors, and the cause that each indicates. The errors themselves are never shown, because
-/// they quote patches and values.
+/// Phrases in the errors of kustomize and helm, each with the cause that it indicates. The errors themselves are never
+/// shown, because they quote patches and values.
 const KNOWN_RENDER_ERROR_CAUSES: [(&str, &str); 6] = [
     ("--enable-helm", "the kustomization inflates a Helm chart, which rollproof does not enable"),
     ("external plugins disabled", "the kustomization needs a plugin or function, which rollproof does not enable"),
@@ -56,7 +56,7 @@ impl HelmOrKustomizeDir {
         })
     }
 
-    /// The name of the rendered text in messages. Line numbers refer to the tool's output.
+    /// The file name that messages use for the output of kustomize or helm.
     pub(crate) fn rendered_output_label(&self) -> String {
         format!("{} (rendered)", self.directory.display())
     }
@@ -65,7 +65,7 @@ impl HelmOrKustomizeDir {
     pub(crate) fn render_manifests(&self, cancel_flag: &AtomicBool) -> Result<Vec<u8>, Message> {
         let place = self.directory.display().to_string();
         let attempt = |mut command: Command, arguments: &[&str]| {
-            // The leading `./` keeps the tool from taking the directory for a flag or a repository URL.
+            // The leading `./` keeps kustomize and helm from taking the directory for a flag or a repository URL.
             command.args(arguments).arg(Path::new(".").join(&self.directory));
             let shown = format!("{} {} {place}", command.get_program().display(), arguments.join(" "));
             subprocess::run_with_timeout(&mut command, MANIFEST_RENDER_TIMEOUT, cancel_flag)

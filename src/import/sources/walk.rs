@@ -91,7 +91,8 @@ impl DirectoryWalker<'_> {
             return Ok(());
         }
         for path in inside.into_iter().filter(|path| !is_hidden(path)) {
-            // Follow symbolic links here: the files of a mounted ConfigMap are links.
+            // `fs::metadata` follows symbolic links, which is needed because the files of a mounted ConfigMap are
+            // links.
             let metadata = match fs::metadata(&path) {
                 Ok(metadata) => metadata,
                 Err(error) => {

@@ -19,7 +19,7 @@ pub(crate) fn to_api_format(node: YamlNode) -> YamlNode {
             let (data, own): (Vec<_>, Vec<_>) =
                 entries.into_iter().partition(|(key, _)| is_object && OBJECT_META_FIELD_NAMES.contains(&&**key));
             let one = |(key, node): (Box<str>, YamlNode)| {
-                // Label keys are user-defined, so they keep their case.
+                // Leave a map of labels unchanged, because its keys are user-defined and not Go field names.
                 let is_label_map = LABEL_MAP_FIELD_NAMES.contains(&&*key) && node.child("matchLabels").is_none();
                 (json_field_name(&key), if is_label_map { node } else { to_api_format(node) })
             };

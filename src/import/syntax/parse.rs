@@ -92,7 +92,7 @@ fn parse_segment(segment: FileSegment<'_>) -> Result<ParsedFile, YamlParseError>
             .map(|documents| ParsedFile { documents, duplicate_keys })
     };
     parse_yaml(segment.text).or_else(|error| {
-        // `kubectl get 2>&1` mixes warnings with the objects, so blank them out after a syntax error.
+        // `kubectl get 2>&1` mixes warnings with the objects. After a syntax error, retry without such log lines.
         let without_logs =
             matches!(error, YamlParseError::Syntax { .. }).then(|| blank_out_log_lines(segment.text)).flatten();
         without_logs.map_or(Err(error), |text| parse_yaml(&text))

@@ -40,7 +40,7 @@ impl SegmentSplitter<'_> {
         let rest = &self.text[self.offset..];
         let content = rest.trim_start();
         let blank = &rest[..rest.len() - content.len()];
-        // Indentation is significant in YAML, so the first line keeps it.
+        // Skip leading whitespace, but keep the indentation of the first YAML line, because it is significant.
         let is_yaml = !content.is_empty() && !content.starts_with(['{', '[']);
         let skipped = if is_yaml { blank.rfind('\n').map_or(0, |newline| newline + 1) } else { blank.len() };
         if skipped > 0 {
@@ -124,8 +124,8 @@ fn end_of_json_string(bytes: &[u8], mut offset: usize) -> usize {
     bytes.len()
 }
 
-/// Returns the offset of the first line that starts JSON, logs, Helm notes, or another object without a `---` before
-/// it, as in the output of `cat *.yaml`.
+/// Returns the offset at which a YAML stream ends: the first line that starts JSON, container logs or Helm notes, or
+/// that starts a second object without `---`, as in the output of `cat *.yaml`.
 fn end_of_yaml(text: &str) -> usize {
     const MANIFEST_HEADER_KEYS: [&str; 2] = ["apiVersion:", "kind:"];
     let (mut at, mut seen) = (0, [false; 2]);
@@ -163,7 +163,7 @@ pub(crate) fn blank_out_log_lines(text: &str) -> Option<String> {
     })
 }
 
-/// Whether a line is a program's log message. A line of under three words may be damaged YAML, so it is not.
+/// Whether a line is a program's log message. A line of under three words never counts, because it may be damaged YAML.
 fn is_log_message(line: &str) -> bool {
     const MIN_WORDS_IN_LOG_MESSAGE: usize = 3;
     if !line.starts_with(char::is_alphabetic) || line.split_whitespace().count() < MIN_WORDS_IN_LOG_MESSAGE {

@@ -103,7 +103,7 @@ impl<'a> YamlRef<'a> {
 
     /// Looks up a dotted path such as `spec.template.spec`.
     pub(crate) fn get(self, path: &str) -> Option<YamlRef<'a>> {
-        // On such short strings, a byte loop is faster than `str::split`.
+        // Field paths are short, so a byte loop is faster than `str::split`.
         match path.bytes().position(|byte| byte == b'.') {
             Some(dot) => self.field(&path[..dot])?.get(&path[dot + 1..]),
             None => self.field(path),

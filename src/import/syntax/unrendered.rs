@@ -80,7 +80,8 @@ pub(crate) fn gitops_resource_warning(document: &YamlNode, place: &str) -> Optio
             "Argo CD Application",
             "render the objects with `argocd app manifests NAME`, or read the live cluster with --context",
         ),
-        // Warn only if the resource has no `uid`. One exported from a cluster has deployed its objects, or never will.
+        // Warn only about an installer resource without a `uid`. A resource with one comes from a live cluster, where
+        // it has already deployed its objects or never will.
         (group, kind)
             if is_chart_or_template_installer(group, kind) && document.child("metadata")?.child("uid").is_none() =>
         {
@@ -109,7 +110,8 @@ pub(crate) fn is_chart_or_template_installer(group: &str, kind: &str) -> bool {
 /// Braces elsewhere prove nothing: rendered manifests contain braces in alert rules and other embedded files.
 pub(crate) fn template_explains_syntax_error(text: &str, line_start: usize) -> bool {
     let line = text[line_start..].lines().next().unwrap_or_default();
-    // If a `{{ }}` template action is on a line of its own, the YAML parser fails only at the next key.
+    // Also look at the previous line: if a `{{ }}` action is on a line of its own, the YAML parser fails only at the
+    // next key.
     let previous = text[..line_start].lines().rev().find(|line| !line.trim().is_empty()).unwrap_or_default();
     let is_indented_by_tab = line.trim_start_matches(' ').starts_with('\t');
     let is_near = line.contains("{{") || previous.trim_start().starts_with("{{");

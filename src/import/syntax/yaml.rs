@@ -20,7 +20,8 @@ const ALIAS_COPY_BYTES_PER_INPUT_BYTE: usize = 200;
 const MIN_ALIAS_COPY_BUDGET_BYTES: usize = 256 << 10;
 /// The upper limit on bytes that YAML aliases may copy, however long the text is (estimate).
 const MAX_ALIAS_COPY_BYTES: usize = 128 << 20;
-/// The limit on YAML bytes that are reparsed to skip comments with no leading space: seconds of work (estimate).
+/// The most bytes of YAML to parse again while skipping comments that have no space before the `#`. Parsing that much
+/// takes a few seconds (estimate).
 const MAX_REPARSED_YAML_BYTES: usize = 128 << 20;
 
 /// The maximum number of entries in one list or mapping, not counting objects in a list. Real manifests have a few
@@ -90,7 +91,7 @@ pub(crate) fn parse_documents(
     let (mut text, known) = (Cow::Borrowed(text), duplicate_keys.len());
     let mut retries = MAX_REPARSED_YAML_BYTES / text.len().max(1);
     // Kubernetes accepts a comment directly after a quote or bracket, which YAML 1.2 forbids. Only the parser can tell
-    // such a comment from a `#` inside a string, so each one costs a retry.
+    // such a comment from a `#` inside a string, so blank out each one that it rejects and parse again.
     loop {
         let error = match parse_without_retry(&text, first_line, duplicate_keys)? {
             Ok(documents) => return Ok(documents),
@@ -127,8 +128,8 @@ fn parse_without_retry(
             Err(error) => return Ok(Err(error)),
         };
         let at = span.start.byte_offset().unwrap_or_default();
-        // The parser tolerates a tab before the first key of a block mapping and counts only the spaces before the tab,
-        // which can move the key to another level. Kubernetes rejects it.
+        // Reject a tab before the first key of a block mapping, as Kubernetes does. The YAML parser would count only
+        // the spaces before the tab, which can move the key to another level.
         if matches!(event, Event::MappingStart { style: StructureStyle::Block, .. }) && follows_tab_indent(text, at) {
             return Err(YamlParseError::Syntax { message: "a tab is used for indentation".to_owned(), offset: at });
         }
@@ -202,7 +203,8 @@ impl<'t> YamlTreeBuilder<'t> {
             Event::MappingStart { anchor_id, .. } => self.begin_collection(true, line, *anchor_id, offset),
             Event::SequenceEnd { .. } | Event::MappingEnd { .. } => self.end_collection(offset),
             Event::Alias { anchor_id, .. } if self.skipped_depth == 0 => {
-                // An anchor inside a skipped collection was not recorded, so its alias becomes an empty mapping.
+                // An unknown anchor was inside a field that the parser drops, such as `managedFields`. Its alias
+                // becomes an empty mapping.
                 let value = match self.anchors.get(anchor_id) {
                     Some(node) => {
                         self.alias_budget
@@ -213,7 +215,7 @@ impl<'t> YamlTreeBuilder<'t> {
                     None => YamlValue::Map(Vec::new()),
                 };
                 match value {
-                    // Call `add_scalar`, because an alias can also be a mapping key.
+                    // Pass an aliased scalar through `add_scalar`, because it may be a mapping key rather than a value.
                     YamlValue::Scalar { text, quoted } => return self.add_scalar(&text, quoted, line, 0, offset),
                     YamlValue::List(_) | YamlValue::Map(_) => self.append_value(YamlNode { line, value }),
                 }
@@ -345,7 +347,7 @@ impl<'t> YamlTreeBuilder<'t> {
         let mut kept: Vec<(Box<str>, YamlNode)> = Vec::with_capacity(entries.len());
         let mut places: BTreeMap<Box<str>, usize> = BTreeMap::new();
         let mut merged: Vec<(Box<str>, YamlNode)> = Vec::new();
-        // Search a small mapping linearly, and index a large one.
+        // Find duplicate keys with an index if the mapping is large, and by linear search otherwise.
         let uses_index = entries.len() > 16;
         for (key, node) in entries {
             if &*key == "<<" {

@@ -55,7 +55,8 @@ const KNOWN_SERVICE_MESHES: [MeshProxyConventions; 2] = [
 pub(crate) fn import_mesh_sidecar<'a>(app: &mut App<'a>, lookup: &ObjectIndex<'a>, version: Option<Version>) {
     let is_long_running =
         matches!(app.workload_kind, WorkloadKind::Deployment | WorkloadKind::StatefulSet | WorkloadKind::DaemonSet);
-    // A mesh gateway consists only of the proxy, and pods on the host network get no sidecar.
+    // Skip workloads that have no sidecar: a mesh gateway consists only of the proxy, and pods on the host network get
+    // no proxy.
     if !is_long_running
         || app.containers().all(|container| is_mesh_proxy(&container))
         || app.pod_spec.is_true_at("hostNetwork")
@@ -159,8 +160,8 @@ pub(crate) fn mesh_proxy_annotation_names<'a>(
     let mesh = KNOWN_SERVICE_MESHES.iter().find(|mesh| {
         existing_sidecar_toml_value(app, mesh).is_none() && sidecar_injection_marker(app, lookup, mesh).is_some()
     })?;
-    // Unless the pods already use one, pick the last native-sidecar annotation: it is the oldest, so most versions of
-    // the mesh support it.
+    // Prefer the native-sidecar annotation that the pods already use. Otherwise use the last in the list, which is the
+    // oldest, so that most versions of the mesh support it.
     let names = mesh.native_sidecar_annotations;
     let in_use = names.iter().find(|name| pod_or_namespace_metadata_value(app, lookup, name).is_some());
     Some(MeshProxyAnnotationNames { native_sidecar: in_use.or(names.last())?, exit_delay: mesh.exit_delay_annotation })

@@ -89,8 +89,8 @@ pub(crate) fn import_probe_settings(app: &mut App<'_>) {
     let killing_probe = if startup.is_some() { "startup" } else { "liveness" };
     for (key, probe) in [("readiness", readiness), ("liveness", liveness), ("startup", startup)] {
         let Some(probe) = probe else { continue };
-        // If the live pods start so slowly that this probe would restart the simulated container, raise its initial
-        // delay. The real container was not restarted.
+        // The live pods were not restarted while starting. If the simulated probe would restart a container that starts
+        // as slowly as they did, raise the probe's initial delay.
         match measured.filter(|start_up| key == killing_probe && start_up.max_seconds > probe.seconds_until_failure()) {
             Some(start_up) => app.table.add_assumed(
                 key,
@@ -176,7 +176,7 @@ fn pod_lacks_readiness_and_startup_probes(pod: &Object<'_>) -> bool {
 
 /// Seconds from the start of a pod's containers until all containers were ready, and the location of that condition.
 fn seconds_to_ready(pod: &Object<'_>) -> Option<(u64, Location)> {
-    // Unlike `Ready`, `ContainersReady` does not wait for readiness gates.
+    // Prefer the `ContainersReady` condition, because `Ready` also waits for readiness gates.
     let condition = |kind| pod.yaml.items_at("status.conditions").find(|it| it.text_at("type") == Some(kind));
     let ready = condition("ContainersReady").or_else(|| condition("Ready"));
     let ready = ready.filter(|it| it.text_at("status") == Some("True"))?.field("lastTransitionTime")?;

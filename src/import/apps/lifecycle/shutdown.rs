@@ -1,4 +1,4 @@
-//! Imports how long a known product keeps serving once its pod is terminating, such as CoreDNS's `lameduck` period.
+//! Imports how long known software keeps serving once its pod is terminating, such as CoreDNS's `lameduck` period.
 
 use crate::base::Span;
 use crate::config::quantity::span;
@@ -10,8 +10,8 @@ use crate::import::profiles::Profiles;
 use crate::import::profiles::network::GracefulShutdownRule;
 use crate::import::syntax::tree::{Location, YamlRef};
 
-/// Adds the shutdown settings from the workload's product profile. Returns whether those settings describe its preStop
-/// hook.
+/// Adds the shutdown settings of known software, such as CoreDNS's `lameduck` period. Returns whether those settings
+/// describe the workload's preStop hook.
 pub(crate) fn import_shutdown_from_profile<'a>(
     app: &mut App<'a>,
     lookup: &ObjectIndex<'a>,
@@ -21,7 +21,8 @@ pub(crate) fn import_shutdown_from_profile<'a>(
         return false;
     };
     let location = app.containers().next().unwrap_or(app.pod_spec).location();
-    // Ignore optional ConfigMaps, such as AKS's coredns-custom, because they only extend the configuration.
+    // Whether the input lacks the contents of all required ConfigMaps. Optional ones, such as AKS's coredns-custom,
+    // only extend the configuration.
     let lacks_config = || {
         let required = app.pod_spec.items_at("volumes").filter(|volume| !volume.is_true_at("configMap.optional"));
         required

@@ -65,7 +65,7 @@ struct ContainerProcess<'a> {
 pub(crate) fn import_sigterm_reaction(app: &mut App<'_>, serving_containers: &[YamlRef<'_>]) {
     let is_pid_1 = !app.pod_spec.is_true_at("shareProcessNamespace") && !app.pod_spec.is_true_at("hostPID");
     let of_container = |container: &YamlRef<'_>| {
-        // Without `command`, the image's entrypoint gets the arguments; official images execute them.
+        // Without `command`, treat `args` as the command: the entrypoints of official images execute their arguments.
         let command = container.command_and_args().filter_map(YamlRef::text).collect_vec();
         ContainerProcess { container: *container, is_pid_1 }.infer_sigterm_reaction(&command)
     };
@@ -148,7 +148,8 @@ impl ContainerProcess<'_> {
     fn shell_sigterm_reaction(self, shell: &str, arguments: &[&str]) -> AssumedSigtermReaction {
         let takes_script = |flag: &&str| flag.starts_with('-') && !flag.starts_with("--") && flag.contains('c');
         let script = arguments.iter().skip_while(|word| !takes_script(word)).find(|word| !word.starts_with('-'));
-        // The semicolon in nginx's `daemon off;` is quoted, and does not end a command.
+        // Normalize the script so that it can be split at semicolons. The one in nginx's quoted `daemon off;` ends no
+        // command.
         let Some(script) =
             script.map(|it| it.replace("\\\n", " ").replace("&&", ";").replace(">&", ">").replace("off;", "off"))
         else {
@@ -160,7 +161,8 @@ impl ContainerProcess<'_> {
             .filter(|words| !words.is_empty())
             .collect_vec();
         let Some(last) = commands.last() else { return DEFAULT_SIGTERM_REACTION };
-        // bash and BusyBox replace themselves with a script's last command, and dash, Debian's `sh`, does not.
+        // Guess from the image whether `sh` is dash, as in Debian. Unlike bash and BusyBox, dash does not `exec` a
+        // script's last command.
         let image = self.container.text_at("image").unwrap_or_default();
         let is_dash = matches!(shell, "sh" | "dash") && !image.contains("alpine") && !image.contains("busybox");
         let is_simple = !last.iter().any(|word| word.contains(['|', '&']) || matches!(*word, "wait" | "done"));

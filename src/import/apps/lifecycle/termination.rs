@@ -30,7 +30,7 @@ pub(crate) struct TerminationContext<'c, 'a> {
 #[derive(Clone, Copy)]
 struct PreStopHook<'a> {
     effect: PreStopEffect,
-    /// The hook in the manifest, or the Event that shows it failing.
+    /// The `preStop` field in the manifest, or the Kubernetes Event that shows the hook failing.
     yaml: YamlRef<'a>,
 }
 
@@ -95,7 +95,8 @@ fn effective_pre_stop<'a>(
     context: &TerminationContext<'_, 'a>,
 ) -> Option<PreStopHook<'a>> {
     let at = container.get("lifecycle.preStop")?;
-    // The API server stores the `sleep` action only if its feature gate is enabled.
+    // An object from a live cluster proves that the `sleep` action is enabled: otherwise the API server drops the
+    // field.
     let supports_sleep =
         context.version.at_least(1, SLEEP_ACTION_SINCE_K8S_MINOR) || app.object.is_exported_from_cluster();
     let no_delay = |reason, at| PreStopHook { effect: PreStopEffect::NoDelay { reason }, yaml: at };

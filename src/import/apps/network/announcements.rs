@@ -20,7 +20,7 @@ struct ActiveL2Announcer<'p, 'a> {
     announcer: &'p L2Announcer,
     /// The policy objects that enable layer 2 announcements, or else the ConfigMap that enables them.
     policies: Vec<Object<'a>>,
-    /// The scenario settings shared by all Services whose addresses this product announces.
+    /// The scenario settings shared by all Services whose addresses this announcer handles.
     shared_settings: ScenarioTable,
 }
 

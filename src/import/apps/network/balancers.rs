@@ -127,8 +127,8 @@ impl LoadBalancer {
         };
         let origin = class.or(kind).map_or(cloud.origin, |at| Origin::Taken(at.location()));
         let mut balancer = LoadBalancer::new(preset, targets, origin, source_location);
-        // The NLB presets have the AWS cloud provider's health check defaults. Override the values for which the AWS
-        // Load Balancer Controller has a different default.
+        // The NLB presets have the health check defaults of the legacy AWS cloud provider. For an NLB of the AWS Load
+        // Balancer Controller, override the defaults that differ.
         match preset {
             "nlb" if by_controller => balancer.set_setting_from_manifest("interval", toml_seconds(10), source_location),
             "nlb-local" if by_controller => {

@@ -1,7 +1,7 @@
-//! Which workloads get simulated clients.
+//! Decides which workloads get no simulated clients.
 //!
-//! Every workload behind a Service gets clients, unless its role shows that no request to it can be lost. An exempt
-//! workload must still be available after the upgrade, and webhooks are called by the simulated API server.
+//! Every workload behind a Service gets clients, unless no request to it can be lost, as with a metrics exporter. An
+//! exempt workload must still be available after the upgrade, and webhooks are called by the simulated API server.
 
 use super::services::{PortPurpose, Service};
 use crate::import::apps::scheduling::live;
@@ -85,11 +85,13 @@ pub(crate) fn is_proxy_control_plane(app: &App<'_>) -> bool {
         let image = container.text_at("image").unwrap_or_default();
         PROXY_CONTROL_PLANE_IMAGES.iter().any(|name| image.contains(&format!("{name}:")) || image.ends_with(name))
     };
-    // Exclude Envoy pods: the proxies of Contour and Envoy Gateway have a helper with the control plane's image.
+    // A pod with an Envoy container is a proxy, even if it has a helper container with the control plane's image, as in
+    // Contour and Envoy Gateway.
     app.containers().any(is_known) && !app.containers().any(|container| image_name(container) == "envoy")
 }
 
-/// Whether the workload is a DaemonSet that serves only pods on its own node, which a drain evicts before it stops.
+/// Whether the workload is a DaemonSet that serves only the pods on its own node. A drain evicts those pods before the
+/// DaemonSet's pod stops.
 fn is_node_agent(app: &App<'_>, service: &Service<'_>) -> bool {
     let is_local = service.object.yaml.text_at("spec.internalTrafficPolicy") == Some("Local");
     let uses_host = app.pod_spec.is_true_at("hostNetwork")

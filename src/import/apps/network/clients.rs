@@ -20,8 +20,8 @@ use crate::import::output::naming::UniqueNameAllocator;
 use crate::import::output::tables::{ScenarioTable, Sourced, toml_string};
 use crate::import::profiles::Profiles;
 
-/// The assumed request rate of a client group, per second. The rate does not affect how long requests are at risk of
-/// being dropped.
+/// The assumed requests per second of a group of simulated clients. The rate does not change the length of the periods
+/// in which requests are dropped.
 pub(crate) const ASSUMED_CLIENT_RPS: u32 = 10;
 
 pub(crate) struct ClientImportContext<'c, 'a> {
@@ -55,7 +55,7 @@ struct TrafficSources {
     balancers: Vec<LoadBalancer>,
     /// The requests per second of external clients that come through one of the workload's load balancers.
     external_rps: Option<u32>,
-    /// The requests per second of external clients that come through a proxy, by the proxy's name.
+    /// Maps each ingress proxy's name to the requests per second that external clients send through that proxy.
     rps_by_proxy: BTreeMap<String, u32>,
     callers: Vec<(String, CalleeAddressing)>,
     /// The requests per second of the simulated in-cluster clients that represent unknown callers.

@@ -1,6 +1,6 @@
 //! Finds the controller of each Gateway, and generates the objects that it would create if they are not in the input.
 //!
-//! A generated object has the location of its Gateway, and is owned by the object in which its settings are made.
+//! A generated object gets the source location of its Gateway. Its owner reference names the object that configures it.
 
 use std::collections::BTreeSet;
 
@@ -155,8 +155,8 @@ pub(crate) fn generate_data_planes(objects: &[Object<'_>], profiles: &Profiles) 
     let (mut seen, mut documents) = (BTreeSet::new(), Vec::new());
     for gateway in parents.filter(|gateway| seen.insert((gateway.object.namespace, gateway.object.name))) {
         let (Some((profile, controller)), at) = (gateway.controller, gateway.object.yaml) else { continue };
-        // Generate no proxies for a live Gateway, whose proxies may differ from the defaults, or for a Gateway with a
-        // host name, which uses an existing proxy.
+        // Generate no proxies for a Gateway from a live cluster, whose proxies may differ from the defaults. A Gateway
+        // with a `Hostname` address uses an existing proxy, so it gets none either.
         let gets_new_proxies = at.get("metadata.uid").is_none()
             && at.items_at("spec.addresses").all(|address| address.text_at("type") != Some("Hostname"));
         if !gets_new_proxies || routers.find_gateway_proxy(&gateway).is_some() {

@@ -12,7 +12,7 @@ use crate::import::output::tables::ScenarioTable;
 const MISSING_PODS_FIX_HINT: &str = "add the missing manifests or, if the pods get their labels at run time, read the \
                    cluster with --context NAME";
 
-/// Reports each Service whose requests reach no pod, once.
+/// Reports the Services whose requests reach no pod. Each Service is reported only once.
 #[derive(Debug)]
 pub(crate) struct PodlessServiceReporter<'a> {
     has_live_pods: bool,
@@ -27,7 +27,8 @@ pub(crate) struct PodlessBackend<'a> {
     pub(crate) name: &'a str,
     /// The Service object, or `None` if it is not in the input.
     pub(crate) object: Option<Object<'a>>,
-    /// False if the route applies only inside a service mesh, where its hosts need not be Services.
+    /// Whether the route receives requests from outside the cluster. The hosts of a mesh-internal route need not be
+    /// Services.
     pub(crate) is_exposed: bool,
 }
 

@@ -15,9 +15,9 @@ use crate::import::syntax::tree::YamlRef;
 struct KnownProxyProduct {
     /// Substrings of a workload's name or main container image that identify the proxy product.
     name_keywords: &'static [&'static str],
-    /// The word that identifies the product in an ingress class, gateway class or controller name.
+    /// The word that identifies the proxy in an ingress class, gateway class or controller name.
     class_keyword: &'static str,
-    /// The name of the built-in ingress controller preset (scenario key `router`) that is closest to this product.
+    /// The name of the simulator's ingress controller model (scenario key `router`) that is closest to this proxy.
     preset: &'static str,
 }
 
@@ -41,7 +41,7 @@ static PROXY_PRODUCTS: [KnownProxyProduct; 7] = [
 /// Parts of the names of workloads that are installed with a controller but proxy no requests.
 const NON_PROXY_NAME_KEYWORDS: [&str; 8] =
     ["admission", "default", "operator", "cert", "patch", "forward-auth", "migrations", "postgres"];
-/// The proxy product for workloads whose product profile sets `router` to `nginx`. Such proxies serve only Gateways.
+/// Describes a Gateway API proxy that a profile file declares to behave like nginx (`router = "nginx"`).
 static PROFILE_DEFINED_NGINX_PROXY: KnownProxyProduct =
     KnownProxyProduct { name_keywords: &[], class_keyword: "nginx", preset: "nginx" };
 static PROFILE_DEFINED_ENVOY_PROXY: KnownProxyProduct = ENVOY_PROXY_PRODUCT;
@@ -77,7 +77,7 @@ impl ProxyWorkload {
 pub(crate) struct ProxyWorkloads<'r, 'a> {
     apps: &'r [App<'a>],
     recognized: Vec<ProxyWorkload>,
-    /// The proxies that are recognized by a product profile instead of the built-in list of proxy products.
+    /// The proxies that a profile file declares with its `router` key, as opposed to those in [`PROXY_PRODUCTS`].
     profile_defined: Vec<ProxyWorkload>,
 }
 
@@ -106,7 +106,7 @@ impl<'r, 'a> ProxyWorkloads<'r, 'a> {
         };
         let is_named =
             |product: &KnownProxyProduct| class_names.iter().any(|name| name.contains(product.class_keyword));
-        // An ingress class that names no product is probably served by whichever ingress controller is installed.
+        // If the ingress class names no known proxy, assume that any installed ingress controller serves it.
         let serves_any_class =
             |router: &&ProxyWorkload| !PROXY_PRODUCTS.iter().any(is_named) && !router.is_istio_or_envoy();
         let all = || self.recognized.iter();
@@ -131,7 +131,8 @@ impl<'r, 'a> ProxyWorkloads<'r, 'a> {
                 && app.pod_label(GATEWAY_CLASS_LABEL).is_none_or(|class| class == gateway.class_name)
                 && gateway.controller.is_some_and(|(it, _)| it.has_network_rule_for(app, |rule| rule.router.is_some()))
         };
-        // Match a shared proxy by the Gateway's class or controller name. Istio and Envoy Gateway do not share proxies.
+        // Whether the Gateway's class or controller name contains the proxy's keyword. Istio and Envoy Gateway are
+        // excluded, because they create a proxy for each Gateway.
         let is_shared_by_name = |router: &&ProxyWorkload| {
             let (class, names) = (router.product.class_keyword, [Some(gateway.class_name), gateway.controller_name()]);
             gateway.data_plane() != Some(DataPlane::Deployment)
@@ -162,7 +163,8 @@ fn gateway_name<'a>(app: &App<'a>) -> Option<&'a str> {
 /// not an ingress controller.
 fn detect_proxy_product(app: &App<'_>) -> Option<&'static KnownProxyProduct> {
     let name = app.object.name;
-    // Ignore non-proxy keywords in the name of a Gateway's own proxy: it can contain any word, such as `default`.
+    // Rule out control planes and helper workloads. A proxy that was created for a Gateway is never a helper, although
+    // its name may contain a keyword such as `default`.
     if client_exemptions::is_proxy_control_plane(app)
         || gateway_name(app).is_none() && NON_PROXY_NAME_KEYWORDS.iter().any(|word| name.contains(word))
     {

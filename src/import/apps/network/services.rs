@@ -25,7 +25,8 @@ const APPLICATION_PORT_NAME_SUFFIXES: [&str; 3] = ["-api", "-ui", "-web"];
 /// Endings of the names of Services that only monitoring systems connect to.
 const MONITORING_SERVICE_NAME_SUFFIXES: [&str; 3] = ["-metrics", "-metrics-service", "-exporter"];
 
-/// The kind of client that connects to a Service port. A Service with several ports gets the first matching variant.
+/// The kind of client that connects to a Service port. If a Service's ports differ, the Service as a whole gets the
+/// variant that is declared first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum PortPurpose {
     Clients,

@@ -174,7 +174,8 @@ impl<'a> AffinityResolver<'_, 'a> {
             None if names.is_empty() => names.extend([app.object.namespace]),
             None => {}
         }
-        // The controllers add these revision labels, so only pods of the same workload can share their value.
+        // Whether `other` has the same value for a label. Controllers add the two revision hash labels, so only pods of
+        // the same workload share those.
         let shares_label = |other: &App<'a>, key: &str| match key {
             "pod-template-hash" | "controller-revision-hash" => Some(other.name == app.name),
             _ => app.pod_label(key).map(|own| other.pod_label(key) == Some(own)),

@@ -51,7 +51,8 @@ pub(crate) fn add_initial_pods(app: &mut App<'_>, inventory: &NodeInventory, has
     let wanted = app.replicas.value as usize;
     let is_live = app.object.yaml.get("status.observedGeneration").is_some();
     let mut pods = app.pods.iter().map(|pod| initial_pod_from_live_pod(pod, inventory)).collect_vec();
-    // Pods that a live workload failed to create must not count as healthy for its PodDisruptionBudget.
+    // A live workload may lack pods because their creation failed. Such pods must not count as healthy for its
+    // PodDisruptionBudget.
     let creation_failed = is_live && !has_quota && !all_replicas_available(app);
     let missing =
         InitialPod { node: None, state: if creation_failed { PodState::NotStarting } else { PodState::Ready } };

@@ -49,7 +49,7 @@ fn import_pod_priority(app: &mut App<'_>, lookup: &ObjectIndex<'_>) {
             location,
         ),
     };
-    // Admission copies the PriorityClass's `preemptionPolicy` to a pod that sets none.
+    // Find the pod's PriorityClass, because admission copies its `preemptionPolicy` to a pod that sets none.
     let class_name = app.pod_spec.text_at("priorityClassName").filter(|name| !name.is_empty());
     let class =
         classes().find(|class| class_name.map_or(class.yaml.is_true_at("globalDefault"), |name| class.name == name));

@@ -34,7 +34,8 @@ impl QuotaResource {
     /// Parses a quantity into pods, millicores or MiB.
     fn parse_amount(self, yaml: YamlRef<'_>) -> Option<u64> {
         match self {
-            // A count may have a suffix, such as `5k`. Parsing it as a CPU quantity gives it in thousandths.
+            // A pod count may have a suffix, such as `5k`. In that case parse it like a CPU quantity, which gives
+            // thousandths.
             QuotaResource::Pods => yaml
                 .as_int()
                 .and_then(|count| u64::try_from(count).ok())
@@ -121,7 +122,8 @@ impl NamespaceWorkloadsAndLimits<'_, '_> {
             };
             let used = quota.yaml.get("status.used").and_then(|used| counted.parse_amount(used.field(key)?));
             if !is_scoped {
-                // A pod that does not declare the resource is rejected, so model it as exceeding the quota by itself.
+                // A quota rejects a pod that declares no amount for the limited resource, so give such a pod a usage
+                // above the limit.
                 let per_pod = self
                     .apps
                     .iter()

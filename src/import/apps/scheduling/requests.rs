@@ -42,7 +42,7 @@ pub(crate) fn import_resource_requests(app: &mut App<'_>, lookup: &ObjectIndex<'
 /// `pkg/apis/core/v1/defaults.go`, `defaultPodRequests`.
 fn effective_pod_request(resource: &str, pod: YamlRef<'_>, container_default: Option<u32>) -> u32 {
     let request = |container: YamlRef<'_>| request_or_limit_of(container, resource).or(container_default).unwrap_or(0);
-    // An init container runs beside the native sidecars that are declared before it.
+    // Each init container runs beside the native sidecars that are declared before it, so their requests add up.
     let (mut sidecar_requests, mut init_peak) = (0_u32, 0_u32);
     for container in pod.items_at("initContainers") {
         let total = sidecar_requests.saturating_add(request(container));

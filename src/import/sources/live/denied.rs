@@ -1,7 +1,7 @@
-//! Reports the kinds that a cluster did not list, and writes the ClusterRole that grants them.
+//! Reports the kinds that could not be listed from a live cluster, and writes a ClusterRole that allows listing them.
 //!
 //! The `view` role cannot list most custom resources, and most of those (certificates, DNS records, policies) have no
-//! effect on an upgrade. So a kind is reported with [`code::DENIED`] only if it could change the verdict.
+//! effect on an upgrade. So a kind is reported with [`code::DENIED`] only if it could change the simulation's result.
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +20,7 @@ const CLUSTER_ROLE_NAME_HASH_DIGITS: usize = 6;
 
 pub(super) struct UnlistedResourcesReport {
     pub(super) warnings: Vec<Message>,
-    /// A ClusterRole and binding that grant the denied kinds, as YAML for `kubectl apply`.
+    /// A ClusterRole and its binding that allow listing the kinds that RBAC denied, as YAML for `kubectl apply`.
     pub(super) cluster_role: Option<String>,
 }
 
@@ -65,7 +65,7 @@ fn unlisted_resource_warning(unlisted: &UnlistedResource<'_>, role: &ClusterRole
     Message::warning(code::DENIED, kind, text).with_help(help)
 }
 
-/// The warning for an aggregated API that is down. Its kinds are unknown, so the group stands in for them.
+/// The warning for an aggregated API that is down. It names the API group, because the group's kinds are unknown.
 pub(super) fn unavailable_api_group_warning(group: &str) -> Message {
     Message::warning(code::DENIED, group, format!("the API group {group} is unavailable, so its objects were not read"))
         .with_help("run `kubectl get apiservices` to find the unavailable APIService, and repair or delete it")

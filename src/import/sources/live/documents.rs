@@ -1,4 +1,5 @@
-//! Splits kubectl's Lists into one document per object. The Lists are never saved, so locations must name the object.
+//! Splits the Lists that kubectl prints into one document per object. kubectl's output is not saved to a file, so each
+//! document is named after its object, for use in messages.
 
 use std::collections::BTreeSet;
 

@@ -47,7 +47,7 @@ pub(super) enum ResourceListFailure {
 
 #[derive(Debug, Default)]
 pub(super) struct KubectlListResults<'r> {
-    /// The JSON List that each call printed.
+    /// The JSON `List` that each `kubectl get` printed.
     pub(super) lists: Vec<Vec<u8>>,
     pub(super) unlisted: Vec<UnlistedResource<'r>>,
 }
@@ -169,7 +169,7 @@ impl<'a> Kubectl<'a> {
         self.error_message(format!("kubectl cannot read the cluster: {cause}")).with_help(help)
     }
 
-    /// Builds the error for a failed list, with only the parts of stderr that cannot quote an object.
+    /// Builds the error for a failed `kubectl get`. Shows only those parts of stderr that cannot contain object data.
     fn list_failed_error(&self, resource_names: &str, errors: &[&str]) -> Message {
         let connection =
             errors.iter().find(|line| CONNECTION_ERROR_PREFIXES.iter().any(|start| line.starts_with(start)));

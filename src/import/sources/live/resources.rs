@@ -94,7 +94,7 @@ impl ApiResource {
         if self.group.is_empty() { self.name.clone() } else { format!("{}.{}", self.name, self.group) }
     }
 
-    /// The kind, with its group if it is a custom one: many projects have a `Cluster`.
+    /// The kind, as `Kind.group` if it is a custom resource, because many API groups define a kind such as `Cluster`.
     pub(super) fn qualified_kind(&self) -> String {
         if self.is_built_in() { self.kind.clone() } else { format!("{}.{}", self.kind, self.group) }
     }
@@ -108,7 +108,8 @@ impl ApiResource {
             let is_read = built_in_resources!().split(',').any(|name| name == self.name);
             return is_read && !DUPLICATE_ALIAS_API_GROUPS.contains(&self.group.as_str());
         }
-        // The objects that an Argo CD or Flux resource deploys are in the cluster, and its Helm values may be secret.
+        // Do not list Argo CD and Flux resources: the objects that they deploy are listed anyway, and their Helm values
+        // may be secret.
         if self.classify_kind() == Kind::ManifestGenerator {
             return false;
         }

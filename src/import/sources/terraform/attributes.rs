@@ -1,4 +1,4 @@
-//! The attributes of Terraform resources that the import reads. No other attribute leaves the file.
+//! The attributes of Terraform resources that the import reads. No other attribute is copied from a state or plan.
 //!
 //! Source: the resource documentation of the Terraform providers `aws`, `google` and `azurerm`.
 
@@ -62,7 +62,7 @@ pub(super) static MANAGED_KUBERNETES_SERVICES: [ManagedServiceSchema; 3] = [
     },
 ];
 
-/// The attributes of an `azurerm_subnet`.
+/// The space-separated attributes that the import reads from an `azurerm_subnet` Terraform resource.
 pub(super) const AZURE_SUBNET_ATTRIBUTES: &str = "name address_prefixes";
 
 /// The attributes that hold the Kubernetes version that a cluster or node pool runs, most exact first.

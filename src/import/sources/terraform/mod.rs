@@ -49,7 +49,7 @@ pub(crate) fn has_terraform_extension(path: &Path) -> bool {
 
 /// Whether a file is a Terraform configuration, a state file or the output of `terraform show -json`.
 pub(crate) fn is_terraform_file(file_name: &str, text: &str) -> bool {
-    /// The JSON output has its `terraform_version` within this many characters; an estimate.
+    /// `terraform show -json` prints `terraform_version` within this many characters of the start; an estimate.
     const TERRAFORM_VERSION_SEARCH_CHARS: usize = 100;
     let header: String = text.chars().take(TERRAFORM_VERSION_SEARCH_CHARS).collect();
     has_terraform_extension(Path::new(file_name))
@@ -58,7 +58,8 @@ pub(crate) fn is_terraform_file(file_name: &str, text: &str) -> bool {
 }
 
 fn is_terraform_show_json(text: &str) -> bool {
-    // A Terraform wrapper may print a log line before the JSON. Such a file must be reported as an error, not skipped.
+    // Also accept JSON after a log line, which a Terraform wrapper may print. Such a file is then reported as invalid
+    // instead of being skipped.
     let has_json = text.trim_start().starts_with('{') || text.contains("\n{\"format_version\"");
     has_json && ["\"root_module\"", "\"format_version\""].iter().all(|key| text.contains(key))
 }

@@ -10,8 +10,8 @@ use serde_json::Value;
 use crate::base::Collect;
 use crate::import::syntax::tree::{YamlNode, YamlValue};
 
-/// The shortest sensitive text, in bytes, that is also withheld where it is not marked. Shorter ones, such as "1" or
-/// "10%", equal unrelated settings by chance. Estimate.
+/// The minimum length in bytes at which a Terraform secret is also redacted from attributes that are not marked as
+/// sensitive. Shorter texts, such as "1" or "10%", equal unrelated settings by chance. Estimate.
 const MIN_SECRET_BYTES_FOR_EXACT_MATCH: usize = 4;
 /// The minimum length in bytes at which a Terraform secret is also redacted inside longer strings. Estimate.
 const MIN_SECRET_BYTES_FOR_SUBSTRING_MATCH: usize = 8;
@@ -19,8 +19,8 @@ const MIN_SECRET_BYTES_FOR_SUBSTRING_MATCH: usize = 8;
 /// A JSON value with the masks that mark its sensitive parts.
 #[derive(Clone, Debug)]
 pub(super) struct MaskedJson<'j> {
-    /// The value, including its sensitive parts. Only for comparisons; [`SensitiveStrings::redacted_copy`] is the way
-    /// to the output.
+    /// The value, including its sensitive parts. Use it only for comparisons, and [`SensitiveStrings::redacted_copy`]
+    /// for anything that is written out.
     pub(super) raw: &'j Value,
     masks: Vec<&'j Value>,
 }

@@ -135,7 +135,7 @@ fn resources_and_secrets(root: &Value) -> (Vec<TerraformResource<'_>>, Sensitive
         let declared = &root["configuration"]["root_module"]["variables"][name];
         secrets.add_sensitive_strings_of(&MaskedJson::new(&variable["value"], [&declared["sensitive"]]));
     }
-    // A plan lists the data sources that it has already read only in its prior state.
+    // Take data sources from the prior state: a Terraform plan lists those that it has already read nowhere else.
     let data_sources = old_resources.into_iter().filter(|resource| resource["mode"] == "data");
     let mut resources = Vec::new();
     for resource in module_resources(&current["root_module"]).into_iter().chain(data_sources) {
@@ -178,7 +178,8 @@ fn pools_defined_in_cluster<'j>(
         let is_removed = cluster.is_true_at("remove_default_node_pool") && name == Some(GKE_DEFAULT_POOL_NAME);
         !is_removed && !standalone_pools.iter().any(|other| name.is_some() && other.unredacted_text("name") == name)
     });
-    // A GKE cluster that does not exist yet describes its default pool with its own attributes.
+    // A GKE cluster that is only planned has no `node_pool` block yet. The cluster's own attributes describe its
+    // default node pool.
     let is_planned_gke_cluster = cluster.resource_type == GKE_CLUSTER_TF_TYPE && cluster.attribute(block).is_none();
     if is_planned_gke_cluster && !cluster.is_true_at("remove_default_node_pool") {
         let address = format!("{}.{GKE_DEFAULT_POOL_NAME}", cluster.address);
@@ -295,7 +296,8 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
     /// Copies the attributes that are set, and warns about those that matter but are sensitive.
     fn copy_attributes(&mut self, resource: &TerraformResource<'j>, attributes: &str, line: u32) -> YamlMapEntries {
         let (mut entries, mut withheld) = (YamlMapEntries::new(), Vec::new());
-        // A node pool's name is needed to match its settings to its Nodes. Other resources' names are only for display.
+        // Warn about a sensitive name only for a node pool, whose name is needed to match it to its Nodes. Other names
+        // are only for display.
         let is_pool = MANAGED_KUBERNETES_SERVICES.iter().any(|service| service.pool_type == resource.resource_type);
         for path in attributes.split_whitespace() {
             let Some(value) = resource.attribute(path).filter(|value| *value.raw != "") else { continue };
