@@ -1,9 +1,10 @@
-//! Writes the scenario's `[assumed]` table: guessed values that are later retested with more pessimistic ones.
+//! Writes the scenario's `[assumed]` table, which lists the values that the import had to guess. The upgrade is later
+//! simulated again with worse values for them.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use super::apps::scheduling::node_sizing;
+use super::apps::scheduling::node_sizing::{ESTIMATED_NODE_COUNT_REASON, ESTIMATED_NODE_SIZE_REASON};
 use super::output::tables::{Origin, ScenarioTable, TomlLine, toml_string};
 use crate::base::Collect;
 use crate::config::printed::printed_value;
@@ -32,7 +33,8 @@ const ASSUMPTION_CATEGORY_AND_KEY_PAIRS: [(&str, &str); 10] = [
     ("start-up", "start_up"),
 ];
 
-/// The values that the import had to assume: by topic and then by value, the quoted workload or node pool names.
+/// The values that the import had to assume. Maps a topic, such as `start-up`, and an assumed value to the quoted names
+/// of the workloads or node pools that have that value.
 #[derive(Default)]
 struct AssumedValuesByTopic(BTreeMap<&'static str, BTreeMap<String, Vec<String>>>);
 
@@ -41,21 +43,17 @@ impl AssumedValuesByTopic {
         self.0.entry(topic).or_default().entry(values).or_default().extend(workload_or_pool);
     }
 
-    /// Adds a node pool's count and size if they were estimated from pod requests. Values that follow from an instance
-    /// type or from an upgrade tool's defaults are not listed as assumed.
+    /// Records a node pool's node count and node size as assumptions if they were estimated from pod requests. Values
+    /// that follow from an instance type or from an upgrade tool's defaults are not recorded.
     fn add_pool_assumptions(&mut self, pool: &ScenarioTable) {
         let estimated = |key, reason| {
-            find_line_with_key(pool, key)
-                .filter(|row| row.origin == Origin::assumed(reason))
-                .map(format_toml_assignment)
+            pool.line(key).filter(|row| row.origin == Origin::assumed(reason)).map(format_toml_assignment)
         };
-        let name = find_line_with_key(pool, "name").map(|row| row.value.clone());
-        if let Some(count) = estimated("count", node_sizing::ESTIMATED_NODE_COUNT_REASON) {
+        let name = pool.line("name").map(|row| row.value.clone());
+        if let Some(count) = estimated("count", ESTIMATED_NODE_COUNT_REASON) {
             self.add_assumption("node-count", count, name.clone());
         }
-        if let [Some(cpu), Some(memory)] =
-            ["cpu", "memory"].map(|key| estimated(key, node_sizing::ESTIMATED_NODE_SIZE_REASON))
-        {
+        if let [Some(cpu), Some(memory)] = ["cpu", "memory"].map(|key| estimated(key, ESTIMATED_NODE_SIZE_REASON)) {
             self.add_assumption("node-size", format!("{cpu}, {memory}"), name);
         }
     }
@@ -69,7 +67,8 @@ impl AssumedValuesByTopic {
         let mut has_clients = app.has_key("router");
         for row in app.lines.iter().filter(|row| matches!(row.origin, Origin::Guessed(_))) {
             let Some(path) = row.key.strip_prefix("traffic.") else { continue };
-            // A group of simulated clients is one inline table, unless the user's facts file has set some of its keys.
+            // The key is `traffic.GROUP` for a whole group of clients, or `traffic.GROUP.SETTING` if the user overrode
+            // some of the group's settings.
             let (group, key) = path.split_once('.').unwrap_or((path, ""));
             let (rps, assumes_connections) = match key {
                 "" => (
@@ -116,12 +115,8 @@ pub(super) fn render_assumptions_toml(tables: &[ScenarioTable]) -> String {
     text
 }
 
-fn find_line_with_key<'t>(table: &'t ScenarioTable, key: &str) -> Option<&'t TomlLine> {
-    table.lines.iter().find(|row| row.key == key)
-}
-
 fn find_assumed_line<'t>(table: &'t ScenarioTable, key: &str) -> Option<&'t TomlLine> {
-    find_line_with_key(table, key).filter(|row| matches!(row.origin, Origin::Guessed(_)))
+    table.line(key).filter(|row| matches!(row.origin, Origin::Guessed(_)))
 }
 
 /// Formats a scenario line as `key = value`, with only the last part of a dotted key.

@@ -1,7 +1,7 @@
 //! Converts Kubernetes manifests and cluster exports into a scenario in TOML.
 //!
-//! Files are parsed into documents ([`InputFiles`]), documents into Kubernetes objects, and objects into the tables of a
-//! scenario. Each value records the file and line that it was read from, or the reason for assuming it. Parsing and
+//! Files are parsed into documents ([`InputFiles`]), documents into Kubernetes objects, and objects into the tables of
+//! a scenario. Each value records the file and line that it was read from, or the reason for assuming it. Parsing and
 //! validating the resulting TOML is left to the `scenario` module.
 //!
 //! ```
@@ -45,9 +45,10 @@ pub use facts::FACTS_FILE;
 pub use message::{Message, UnusableInput, UnusableInput as Unusable, code};
 pub use objects::selector::Selector;
 pub use objects::{ObjectFilter, ObjectFilter as Wanted};
+pub use sources::files::{InputFiles, InputFiles as Files, MAX_BYTES};
 pub use sources::input::Input;
 pub use sources::live::{EXPORT_COMMAND, EXPORT_COMMAND as GATHER, gather_command};
-pub use sources::read::{InputFiles, InputFiles as Files, MAX_BYTES, MAX_FILES};
+pub use sources::read::MAX_FILES;
 pub use sources::walk::{MAX_ENTRIES, MAX_LEVELS};
 pub use summary::{Imported, ValueOriginCounts, ValueOriginCounts as Counts};
 pub use syntax::pattern::{GlobPattern, GlobPattern as Pattern};
@@ -55,6 +56,8 @@ pub use syntax::sniff::{is_manifests, names_a_kind};
 pub use syntax::yaml::{MAX_ALIAS_COPIES, MAX_ALIAS_COPIES as MAX_COPIED, MAX_DEPTH, MAX_DOCUMENTS, MAX_WIDTH};
 pub use workload::Workload;
 
+use apps::operator_workloads::is_operator_workload;
+use objects::kinds::Kind;
 use sources::read::filtered_sorted_objects;
 use syntax::tree::YamlRef;
 
@@ -92,10 +95,10 @@ fn import_with_inspector(
     options: &Options,
     inspect: patch::ResolvedInputCallback<'_>,
 ) -> Result<Imported, UnusableInput> {
-    let plan = upgrade_plan::parse_upgrade_options(options.to.as_deref(), options.strategy.as_deref());
-    let mut plan = plan.map_err(|message| UnusableInput { messages: vec![message] })?;
-    plan.server_version = files.live_cluster.as_ref().map(|live| live.server_version);
-    plan.facts = Some(&files.facts);
+    let request = upgrade_plan::parse_upgrade_options(options.to.as_deref(), options.strategy.as_deref());
+    let mut request = request.map_err(|message| UnusableInput { messages: vec![message] })?;
+    request.server_version = files.live_cluster.as_ref().map(|live| live.server_version);
+    request.facts = Some(&files.facts);
     let mut objects = filtered_sorted_objects(files, &options.wanted);
     let mut messages = files.messages.clone();
     messages.extend(checks::damaged_objects::remove_incomplete_objects(&mut objects, files));
@@ -113,50 +116,37 @@ fn import_with_inspector(
     let created = files.profiles.generate_operator_objects(&mut objects);
     let (given, objects) = (&objects, profiles::merge_operator_objects(&objects, &created));
     check_workload_count_limit(&objects)?;
-    if !objects
-        .iter()
-        .any(|object| object.kind.defines_pods_or_nodes() || apps::operator_workloads::is_operator_workload(object))
-    {
+    if !objects.iter().any(|object| object.kind.defines_pods_or_nodes() || is_operator_workload(object)) {
         messages.push(no_objects_error(&messages, !objects.is_empty()));
         return Err(UnusableInput { messages });
     }
-    let place = |at: YamlRef<'_>| output::toml_output::format_location(at.location(), &files.file_names);
-    let mut composed = compose::build_scenario(
-        &objects::merge_with_generated_objects(&objects, generated),
-        &plan,
-        &files.profiles,
-        &place,
-        inspect,
-    );
-    messages.extend(checks::lints::lint_objects(given, &files.file_names, composed.version));
+    let place = |at: YamlRef<'_>| at.location().format(&files.file_names);
+    let all_objects = objects::merge_with_generated_objects(&objects, generated);
+    let mut draft = compose::build_scenario(&all_objects, &request, &files.profiles, &place, inspect);
+    messages.extend(checks::lints::lint_objects(given, &files.file_names, draft.version));
     checks::lints::warn_if_no_workloads(&objects, &mut messages);
     if files.live_cluster.is_none() {
         messages.extend(checks::incomplete_dump::missing_kind_warnings(given));
     }
-    messages.extend(composed.messages.iter().cloned());
-    let gaps =
-        output::gaps::collect_unsimulated_inputs(&messages, &composed.tables, &files.file_names, &options.wanted);
-    if let Some(head) = composed.tables.first_mut() {
-        messages.extend(files.facts.add_accepted_issue_ids(head, &gaps, &composed.workload_names));
+    messages.extend(draft.messages.iter().cloned());
+    let gaps = output::gaps::collect_unsimulated_inputs(&messages, &draft.tables, &files.file_names, &options.wanted);
+    if let Some(head) = draft.tables.first_mut() {
+        messages.extend(files.facts.add_accepted_issue_ids(head, &gaps, &draft.workload_names));
     }
-    composed.tables.extend(files.facts.objective_toml_table());
-    // The report shows only the first few warnings, so those about unused user-supplied facts and profiles go first.
+    draft.tables.extend(files.facts.objective_toml_table());
+    // Only the first few warnings are shown to the user, so put those about unused `--facts` and `--profile` files
+    // first.
     messages.dyn_sort_by_key(|message| ![code::UNUSED_FACT, code::UNUSED_PROFILE].contains(&message.code));
     if messages.iter().any(|message| message.is_error) {
         return Err(UnusableInput { messages });
     }
-    Ok(summary::build_import_result(
-        files,
-        given,
-        composed,
-        message::merge_messages_except_unrendered_input(messages),
-        gaps,
-    ))
+    let messages = message::merge_messages_except_unrendered_input(messages);
+    Ok(summary::build_import_result(files, given, draft, messages, gaps))
 }
 
 /// Rejects input with more workloads than a scenario may have, before the expensive steps run.
 fn check_workload_count_limit(objects: &[objects::Object<'_>]) -> Result<(), UnusableInput> {
-    let kinds = [objects::kinds::Kind::Deployment, objects::kinds::Kind::StatefulSet, objects::kinds::Kind::DaemonSet];
+    let kinds = [Kind::Deployment, Kind::StatefulSet, Kind::DaemonSet];
     let workloads = objects.iter().filter(|object| kinds.contains(&object.kind)).count();
     if workloads <= MAX_WORKLOADS_PER_SPEC {
         return Ok(());
@@ -168,11 +158,8 @@ fn check_workload_count_limit(objects: &[objects::Object<'_>]) -> Result<(), Unu
 
 fn no_objects_error(earlier_messages: &[Message], has_other_objects: bool) -> Message {
     if earlier_messages.iter().any(|message| message.code == code::NOT_RENDERED) {
-        return Message::error(
-            code::NO_OBJECT,
-            "",
-            "the input contains no rendered manifests; render them first with the command shown above",
-        );
+        let text = "the input contains no rendered manifests; render them first with the command shown above";
+        return Message::error(code::NO_OBJECT, "", text);
     }
     if earlier_messages.iter().any(|message| message.code == code::DENIED) {
         return Message::error(code::NO_OBJECT, "", "no workloads or Nodes could be read from the cluster")

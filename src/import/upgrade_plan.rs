@@ -5,12 +5,12 @@ use super::cluster::{Cluster, UpgradeTool, strategies_share_tool_or_provider};
 use super::facts::FactsFile;
 use super::message::{Message, code};
 use super::output::tables::{Origin, ScenarioTable, Sourced, toml_string};
-use super::sources::live::ServerVersion;
+use super::sources::files::ServerVersion;
 use super::syntax::versions::{DEFAULT_START_VERSION, next_minor, parse_version_and_has_patch};
 use crate::base::Version;
 use crate::strategy::catalog;
 
-/// The requested upgrade, with the inputs that do not come from Kubernetes objects.
+/// The upgrade that the user asked for, and the other inputs that do not come from Kubernetes objects.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct UpgradeRequest<'o> {
     pub(super) target_version: Option<Version>,
@@ -52,11 +52,12 @@ pub(super) fn top_level_scenario_table(cluster: &Cluster) -> ScenarioTable {
 }
 
 pub(super) fn start_version(cluster: &Cluster, request: &UpgradeRequest<'_>) -> Sourced<Version> {
-    // If the control plane is already at the target, the rest of the upgrade starts from the version of the nodes.
-    let is_start = |server: &ServerVersion| {
+    // The upgrade starts from the API server's version, unless that is already the target. It then starts from the
+    // version of the nodes.
+    let is_start_version = |server: &ServerVersion| {
         cluster.version.is_none() || request.target_version.is_none_or(|to| server.version < to)
     };
-    if let Some(server) = request.server_version.filter(is_start) {
+    if let Some(server) = request.server_version.filter(is_start_version) {
         return Sourced::from_input(server.version, server.location);
     }
     match (&cluster.version, request.target_version) {

@@ -2,7 +2,7 @@
 
 use super::apps::lifecycle::hooks;
 use super::apps::lifecycle::termination::serving_containers;
-use super::apps::network::services::Service;
+use super::apps::network::services::{Service, client_ports_by_workload};
 use super::apps::{App, WorkloadKind};
 use crate::base::Collect;
 
@@ -11,9 +11,9 @@ use crate::base::Collect;
 pub struct Workload {
     /// The workload's name in the scenario.
     pub app: String,
-    /// The object's `apiVersion`.
+    /// The workload's `apiVersion`, such as `apps/v1`.
     pub api: String,
-    /// The object's `kind`.
+    /// The workload's Kubernetes `kind`, such as `Deployment`.
     pub kind: String,
     /// `metadata.namespace`, or `default` if the manifest has none.
     pub namespace: String,
@@ -21,9 +21,9 @@ pub struct Workload {
     pub name: String,
     /// The name of the first container that serves the workload's Services.
     pub container: String,
-    /// Whether the container has a preStop hook that does more than wait.
+    /// Whether the container named in `container` has a preStop hook that does more than sleep.
     pub hook: bool,
-    /// The first port that the container declares, if any.
+    /// The first port that the container named in `container` declares, if any.
     pub port: Option<String>,
     /// The labels of the workload's pods.
     pub labels: Vec<(String, String)>,
@@ -33,10 +33,7 @@ pub struct Workload {
 
 /// Describes each Deployment, StatefulSet and DaemonSet whose pod template is in the input.
 pub(super) fn summarize_workloads(apps: &[App<'_>], services: &[Service<'_>]) -> Vec<Workload> {
-    let mut ports: Vec<Vec<&str>> = vec![Vec::new(); apps.len()];
-    for service in services {
-        service.apps.iter().for_each(|index| ports[*index].extend(&service.client_ports));
-    }
+    let ports = client_ports_by_workload(services, apps.len());
     apps.iter().zip(&ports).filter_map(|(app, ports)| summarize_workload(app, ports)).collect_vec()
 }
 

@@ -1,5 +1,5 @@
 //! Objects that the input defines more than once. Identical copies are merged. Different definitions are an error,
-//! because the verdict would depend on which one is deployed.
+//! because the simulation's result would depend on which one is deployed.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -9,8 +9,8 @@ use crate::config::code as config_code;
 use crate::import::message::{Message, code};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
+use crate::import::sources::files::InputFiles;
 use crate::import::sources::kustomize::KustomizeRole;
-use crate::import::sources::read::InputFiles;
 use crate::import::syntax::tree::{YamlRef, YamlValue};
 
 /// Fields that change between two exports of the same live object although the object does not.

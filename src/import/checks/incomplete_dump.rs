@@ -25,8 +25,8 @@ pub(crate) fn missing_kind_warnings(objects: &[Object<'_>]) -> Vec<Message> {
     let warning = |text: String, help: &str| Message::warning(code::DOUBTFUL, "", text).with_help(help);
     let mut found = Vec::new();
 
-    // Only the export from `--print-command` has APIServices and PriorityClasses along with pods. That export always
-    // asks for PDBs, so if it contains none, the cluster has none.
+    // Recognize an export made with `rollproof import --print-command`: only that has APIServices and PriorityClasses
+    // along with pods. It always asks for PDBs, so if it contains none, the cluster has none.
     let is_full_export = [Kind::ApiService, Kind::PriorityClass].iter().all(|kind| kinds.contains(kind));
     let has_live_pods = of_kind(Kind::Pod).any(|pod| pod.yaml.get("status.phase").is_some());
     if has_live_pods && !kinds.contains(&Kind::Pdb) && !is_full_export {
@@ -50,7 +50,8 @@ pub(crate) fn missing_kind_warnings(objects: &[Object<'_>]) -> Vec<Message> {
         found.push(warning(text.to_owned(), MISSING_CUSTOM_RESOURCES_HELP));
     }
 
-    // The API server registers an APIService per custom resource group, which reveals groups that the export omits.
+    // The API server registers an APIService for each custom resource group. Warn if the export has the APIService but
+    // no object of its group.
     for (group, missing) in IMPORTED_CUSTOM_API_GROUPS {
         let is_served = of_kind(Kind::ApiService).any(|service| service.yaml.text_at("spec.group") == Some(group));
         if is_served && !objects.iter().any(|object| object.api_version.split('/').next() == Some(group)) {
@@ -65,7 +66,8 @@ pub(crate) fn missing_kind_warnings(objects: &[Object<'_>]) -> Vec<Message> {
 mod tests {
     use super::*;
     use crate::import::objects::ObjectFilter;
-    use crate::import::sources::read::{InputFiles, filtered_sorted_objects};
+    use crate::import::sources::files::InputFiles;
+    use crate::import::sources::read::filtered_sorted_objects;
 
     const POD_MANIFEST: &str = "{apiVersion: v1, kind: Pod, metadata: {name: p}, \
                                 spec: {containers: [{name: c, image: i}]}, status: {phase: Running}}";
@@ -80,19 +82,15 @@ mod tests {
     fn missing_kind_warning_texts(manifests: &[&str]) -> String {
         let list = format!("apiVersion: v1\nkind: List\nitems: [{}]\n", manifests.join(", "));
         let files = InputFiles::of_text("dump.yaml", &list).unwrap();
-        missing_kind_warnings(&filtered_sorted_objects(&files, &ObjectFilter::default()))
-            .into_iter()
-            .map(|warning| warning.text)
-            .collect()
+        let objects = filtered_sorted_objects(&files, &ObjectFilter::default());
+        missing_kind_warnings(&objects).into_iter().map(|warning| warning.text).collect()
     }
 
     #[test]
     fn missing_pdbs_are_reported_only_if_the_export_did_not_ask_for_them() {
         assert!(missing_kind_warning_texts(&[POD_MANIFEST]).contains("no PodDisruptionBudgets"));
-        assert_eq!(
-            missing_kind_warning_texts(&[POD_MANIFEST, PRIORITY_CLASS_MANIFEST, &api_service_manifest("apps")]),
-            ""
-        );
+        let full_export = [POD_MANIFEST, PRIORITY_CLASS_MANIFEST, &api_service_manifest("apps")];
+        assert_eq!(missing_kind_warning_texts(&full_export), "");
     }
 
     #[test]

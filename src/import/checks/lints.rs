@@ -5,7 +5,6 @@ use crate::import::apps::operator_workloads::is_operator_workload;
 use crate::import::message::{Message, code};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
-use crate::import::output::toml_output::format_location;
 use crate::import::syntax::tree::YamlRef;
 use crate::world::behaviour::removed_apis::removed_api;
 
@@ -40,15 +39,16 @@ pub(crate) fn lint_objects(objects: &[Object<'_>], file_names: &[String], versio
             warn_about_quoted_numbers(object.yaml, file_names, &mut found);
         }
         let name = format!("{}/{}", object.api_version, object.kind_name);
-        // A live object is exported in the requested API version, which may differ from that of its manifest.
-        let is_live = object.yaml.get("metadata.uid").is_some();
+        // Do not warn about an object from a live cluster: it is exported in the API version that the client requested,
+        // which may differ from that of its manifest.
+        let is_live = object.is_exported_from_cluster();
         let can_migrate = !matches!(object.kind, Kind::Pdb) || version.at_least(1, POLICY_V1_SINCE_K8S_MINOR);
         if let Some(gone) = removed_api(&name).filter(|_| !is_live && can_migrate) {
             let text = format!(
                 "{name} is not served after Kubernetes 1.{}; `kubectl apply` rejects it on later versions",
                 gone.minor - 1
             );
-            let message = Message::warning(code::DOUBTFUL, format_location(object.yaml.location(), file_names), text);
+            let message = Message::warning(code::DOUBTFUL, object.yaml.location().format(file_names), text);
             found.push(message.with_help(format!("migrate the manifest to {}", gone.instead)));
         }
     }
@@ -63,10 +63,8 @@ fn warn_about_quoted_numbers(yaml: YamlRef<'_>, file_names: &[String], warnings:
     for (key, value) in yaml.map_entries() {
         if LINTED_NUMERIC_FIELDS.contains(&key) && value.is_quoted() && value.as_int().is_some() {
             let text = format!("`{key}` is a number in quotes, which the API server rejects");
-            warnings.push(
-                Message::warning(code::DOUBTFUL, format_location(value.location(), file_names), text)
-                    .with_help("remove the quotes around the number"),
-            );
+            let help = "remove the quotes around the number";
+            warnings.push(Message::warning(code::DOUBTFUL, value.location().format(file_names), text).with_help(help));
         }
         warn_about_quoted_numbers(value, file_names, warnings);
     }
@@ -78,9 +76,7 @@ pub(crate) fn warn_if_no_workloads(objects: &[Object<'_>], warnings: &mut Vec<Me
     let pods = [Kind::Deployment, Kind::ReplicaSet, Kind::StatefulSet, Kind::DaemonSet, Kind::Pod, Kind::Job];
     if !pods.into_iter().any(has) && !objects.iter().any(is_operator_workload) {
         let text = "the input contains no workloads, so the scenario covers only the control plane and the nodes";
-        warnings.push(
-            Message::warning(code::DOUBTFUL, "", text)
-                .with_help("include the manifests of your Deployments, StatefulSets and DaemonSets"),
-        );
+        let help = "include the manifests of your Deployments, StatefulSets and DaemonSets";
+        warnings.push(Message::warning(code::DOUBTFUL, "", text).with_help(help));
     }
 }

@@ -7,17 +7,15 @@ use crate::import::apps::lifecycle::termination::DEFAULT_GRACE_PERIOD_SECONDS;
 use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, is_workload_kind};
+use crate::import::sources::files::InputFiles;
 use crate::import::sources::kustomize::KustomizeRole;
-use crate::import::sources::read::InputFiles;
 
 /// Returns an error for each `sleep` hook that is longer than its pod's termination grace period.
 pub(crate) fn check_sleep_within_grace_period(objects: &[Object<'_>], files: &InputFiles) -> Vec<Message> {
     let mut errors = Vec::new();
     // Skip files under an unbuilt kustomization, which may raise the grace period.
-    for object in objects
-        .iter()
-        .filter(|it| is_workload_kind(it.kind) && *files.kustomize_role(it.yaml) == KustomizeRole::Standalone)
-    {
+    let is_standalone = |object: &Object<'_>| *files.kustomize_role(object.yaml) == KustomizeRole::Standalone;
+    for object in objects.iter().filter(|object| is_workload_kind(object.kind) && is_standalone(object)) {
         let Some(pod) = object.yaml.get(if object.kind == Kind::Pod { "spec" } else { "spec.template.spec" }) else {
             continue;
         };

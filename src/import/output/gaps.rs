@@ -8,14 +8,13 @@ use std::fmt::Write;
 use serde::Serialize;
 
 use super::tables::{ScenarioTable, UnsupportedField, toml_string};
-use super::toml_output::format_location;
 use crate::base::Collect;
 use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, ObjectFilter};
 use crate::import::syntax::tree::Location;
 
-/// The part of a Kubernetes object that is not simulated. Determines the id prefix of the report about it.
+/// The part of a Kubernetes object that the simulator cannot model. Determines the prefix of the [`Gap`]'s id.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum UnsimulatedKind<'a> {
     Field(&'a str),
@@ -66,6 +65,11 @@ impl Gap {
         Gap { id: replace_shell_special_chars(&id), message, fix: fix.to_owned(), location: object.yaml.location() }
     }
 
+    /// Creates a gap (unsimulated input) for `field` of `object`, located at the start of the object.
+    pub(crate) fn for_field(field: &str, object: &Object<'_>, message: String, fix: &str) -> Gap {
+        Gap::for_object(UnsimulatedKind::Field(field), object, message, fix)
+    }
+
     /// Creates a gap (unsimulated input) for an unsupported upgrade setting of a node pool.
     pub(crate) fn for_node_pool_setting(pool: &str, setting: &UnsupportedField, fix: &str) -> Gap {
         let id = replace_shell_special_chars(&format!("pool:{pool}:{}", setting.field.replace(' ', "-")));
@@ -89,16 +93,12 @@ pub(crate) fn unsimulated_warning_id_prefix(message: &Message) -> Option<&'stati
 }
 
 fn warning_as_unsimulated(message: &Message) -> Option<ReportedGap> {
-    let subject = strip_line_and_column(&message.place);
+    let subject = strip_line_and_column(&message.place).trim_start_matches("./").trim_end_matches('/');
     Some(Gap {
-        id: replace_shell_special_chars(&format!(
-            "{}:{}",
-            unsimulated_warning_id_prefix(message)?,
-            subject.trim_start_matches("./").trim_end_matches('/')
-        )),
+        id: replace_shell_special_chars(&format!("{}:{subject}", unsimulated_warning_id_prefix(message)?)),
         message: message.text.clone(),
         fix: message.help.clone().unwrap_or_default(),
-        // For a kind that RBAC denied, `place` holds the kind instead of a file location.
+        // A warning about a kind that RBAC denied has no file location: its `place` is the name of the kind.
         location: (message.code != code::DENIED).then(|| message.place.clone()),
     })
 }
@@ -121,12 +121,8 @@ pub(crate) fn collect_unsimulated_inputs(
     // `--selector` omits workloads on purpose but keeps their Services, so do not report those as having no pods.
     let is_wanted = |gap: &&Gap| filters.selector.is_none() || !gap.id.starts_with(NO_PODS_REPORT_ID_PREFIX);
     let in_objects = tables.iter().flat_map(|table| &table.unsimulated_inputs).filter(is_wanted).cloned();
-    let located = |Gap { id, message, fix, location }| Gap {
-        id,
-        message,
-        fix,
-        location: Some(format_location(location, file_names)),
-    };
+    let located =
+        |Gap { id, message, fix, location }: Gap| Gap { id, message, fix, location: Some(location.format(file_names)) };
     let mut by_id: BTreeMap<String, (ReportedGap, usize)> = BTreeMap::new();
     for gap in messages.iter().filter_map(warning_as_unsimulated).chain(in_objects.map(located)) {
         by_id.entry(gap.id.clone()).and_modify(|(_, more)| *more += 1).or_insert((gap, 0));

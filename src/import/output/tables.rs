@@ -59,6 +59,12 @@ pub(crate) struct UnsupportedField {
     pub(crate) location: Location,
 }
 
+impl UnsupportedField {
+    pub(crate) fn new(field: &str, reason: impl Into<String>, location: Location) -> UnsupportedField {
+        UnsupportedField { field: field.to_owned(), reason: reason.into(), location }
+    }
+}
+
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ScenarioTable {
     /// The header, such as `[cluster]` or `[[node_pool]]`. Empty for the top-level table.
@@ -69,7 +75,7 @@ pub(crate) struct ScenarioTable {
     pub(crate) unsupported_fields: Vec<UnsupportedField>,
     /// Input that is not simulated and could hide an upgrade failure. It is listed at the end of the scenario file.
     pub(crate) unsimulated_inputs: Vec<Gap>,
-    /// An explanation and a suggested TOML line, both written as comments.
+    /// Advice that is written as comments at the end of the table: a sentence, and a TOML line that the user could add.
     pub(crate) hint: Option<(String, String)>,
 }
 
@@ -96,11 +102,15 @@ impl ScenarioTable {
     }
 
     pub(crate) fn add_unsupported_field(&mut self, field: &str, reason: impl Into<String>, location: Location) {
-        self.unsupported_fields.push(UnsupportedField { field: field.to_owned(), reason: reason.into(), location });
+        self.unsupported_fields.push(UnsupportedField::new(field, reason, location));
+    }
+
+    pub(crate) fn line(&self, key: &str) -> Option<&TomlLine> {
+        self.lines.iter().find(|line| line.key == key)
     }
 
     pub(crate) fn has_key(&self, key: &str) -> bool {
-        self.lines.iter().any(|row| row.key == key)
+        self.line(key).is_some()
     }
 }
 

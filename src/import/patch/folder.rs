@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use super::edit::EditedObject;
-use super::is_exported_from_cluster;
 use super::planner::{NewPdb, PatchPlanner};
 use super::yaml::{CommentedEntry, Yaml, format_yaml_comment};
 use crate::base::{Collect, DynSort};
@@ -38,11 +37,10 @@ pub(super) fn patch_files_in_apply_order(planner: &PatchPlanner<'_, '_>) -> Vec<
     edited.dyn_sort_by_key(|edited| is_workload_kind(edited.object.kind));
     let mut names = UniqueNameAllocator::with_reserved(&["kustomization"]);
     let mut files = planner.new_pdbs.iter().map(|it| new_pdb_file(it, &mut names)).collect_vec();
-    files.extend(
-        edited
-            .into_iter()
-            .map(|it| build_patch_file(it, namesakes[&(it.object.kind_name, it.object.name)] == 1, &mut names)),
-    );
+    for edited in edited {
+        let name_is_unique = namesakes[&(edited.object.kind_name, edited.object.name)] == 1;
+        files.push(build_patch_file(edited, name_is_unique, &mut names));
+    }
     files
 }
 
@@ -76,8 +74,9 @@ fn build_patch_file(edited: &EditedObject<'_>, name_is_unique: bool, names: &mut
     let namespace = object.yaml.text_at("metadata.namespace");
     let merge_patch = edited.to_strategic_merge_patch();
     let mut entry = vec![CommentedEntry::new("path", name.as_str())];
-    // Use a `target`: a kustomization sets `namespace` after applying components, so the object may not have it yet.
-    if merge_patch.is_none() || name_is_unique && namespace.is_some() && !is_exported_from_cluster(object) {
+    // Give the patch a `target` if kustomize cannot find the object otherwise: a JSON patch does not name it, and a
+    // kustomization sets `namespace` only after it has applied its components.
+    if merge_patch.is_none() || name_is_unique && namespace.is_some() && !object.is_exported_from_cluster() {
         entry.push(CommentedEntry::new("target", kustomize_patch_target(object, name_is_unique)));
     }
     let mut kubectl = vec!["patch".to_owned(), format!("{}/{}", kubectl_resource_type(edited), object.name)];
@@ -136,8 +135,8 @@ fn with_object_identity(object: &Object<'_>, fields: Vec<CommentedEntry>) -> Yam
     Yaml::Map(header.into_iter().chain(rest).collect_vec())
 }
 
-/// Returns the name and contents of each file in the patch folder. `manual_instructions` are instructions for the
-/// changes that must be made by hand.
+/// Returns the name and contents of each file in the directory that `advise --patch` writes. `manual_instructions`
+/// describe the changes that the user must make by hand.
 pub(crate) fn patch_folder_files(objects: &[PatchFile], manual_instructions: &[&str]) -> Vec<(String, String)> {
     let mut files = vec![("kustomization.yaml".to_owned(), render_kustomize_component(objects, manual_instructions))];
     files.extend(objects.iter().map(|file| (file.name.clone(), file.text.clone())));
@@ -152,7 +151,7 @@ fn render_kustomize_component(objects: &[PatchFile], manual_instructions: &[&str
         CommentedEntry::new("apiVersion", "kustomize.config.k8s.io/v1alpha1"),
         CommentedEntry::new("kind", "Component"),
     ];
-    // kustomize rejects a component that has neither `resources` nor `patches`.
+    // Write `resources` even if it is empty when there are no patches: kustomize rejects a component that has neither.
     if patches.is_empty() || patches.len() < objects.len() {
         fields.push(CommentedEntry::new("resources", Yaml::string_list(resources)));
     }
@@ -170,7 +169,7 @@ fn render_apply_script(objects: &[PatchFile]) -> String {
     let mut text = format!("#!/bin/sh\n{}set -eu\nfolder=$(dirname -- \"$0\")\n\n", format_yaml_comment(about, 0));
     for file in objects {
         let words = file.kubectl_args.iter().map(|word| shell_quote(word)).collect_vec();
-        // kubectl splits the value of -f at commas, which the folder's path may contain.
+        // Pass the file on standard input: kubectl splits the value of `-f` at commas, which a path may contain.
         let redirect = if words.last().is_some_and(|flag| flag == "-f") { "- <" } else { "" };
         text += &format!("kubectl {} {redirect}\"$folder/{}\" \"$@\"\n", words.join(" "), file.name);
     }

@@ -1,19 +1,21 @@
-//! Computes the scenario settings that a product profile gives to one installation of the product.
+//! Computes the scenario settings of one installation of known software, such as a database cluster.
 
 use super::Profile;
-use super::expression::{ExprValue, ExprVariables};
+use super::expression::{ExprValue, ExprVariables, Expression};
 use super::operator_rule::{AssignedValue, KeyAssignment, OperatorRule};
 use crate::config::{CatalogEntry, Diagnostics, Reader, Setting, SettingKind, SettingValues, Sources, parse};
 use crate::import::objects::Object;
-use crate::import::output::gaps::{Gap, UnsimulatedKind};
+use crate::import::output::gaps::Gap;
 use crate::import::output::tables::{Origin, TomlLine, toml_string};
 use crate::import::syntax::tree::Location;
 use crate::world::spec::REPLICATION_SETTINGS_SCHEMA;
 
-/// Prefixes of the operator settings that are copied to every workload of an application, not only its main one.
+/// Prefixes of the operator settings that every workload of an installation gets. The other settings go only to its
+/// main workload.
 const SHARED_OPERATOR_KEY_PREFIXES: [&str; 2] = ["operator.resource", "operator.fields."];
 
-/// The `replication`, `operator` and `evictions` settings of one installed product, and its unsimulated features.
+/// The `replication`, `operator` and `evictions` settings of one installation, such as a database cluster, and the
+/// features of it that are not simulated.
 #[derive(Debug, Default)]
 pub(super) struct ProductSettings {
     lines: Vec<TomlLine>,
@@ -21,20 +23,18 @@ pub(super) struct ProductSettings {
 }
 
 impl ProductSettings {
-    /// Collects the settings of the product profile's `rule` whose conditions hold. `workload` is the main workload.
+    /// Collects the settings in `rule` whose conditions are true in `scope`. `workload` is the installation's main
+    /// workload.
     pub(super) fn from_matching_cases(
         profile: &Profile,
         rule: &OperatorRule,
         scope: &ExprVariables<'_>,
         workload: &Object<'_>,
     ) -> ProductSettings {
-        let (mut keys, assumed) =
+        let (mut settings, assumed) =
             (ProductSettings::default(), Origin::assumed(format!("profile of {}", profile.product_name)));
-        for case in rule
-            .conditional_settings
-            .iter()
-            .filter(|case| case.conditions.iter().all(|condition| condition.evaluates_to_true(scope)))
-        {
+        let holds = |condition: &Expression| condition.evaluates_to_true(scope);
+        for case in rule.conditional_settings.iter().filter(|case| case.conditions.iter().all(holds)) {
             for KeyAssignment { key, value } in &case.assignments {
                 let origin = if case.certain_replication_keys.contains(key) {
                     Origin::Taken(workload.yaml.location())
@@ -42,31 +42,33 @@ impl ProductSettings {
                     assumed.clone()
                 };
                 match value {
-                    AssignedValue::Literal(value) => keys.set(key, value.clone(), origin),
+                    AssignedValue::Literal(value) => settings.set(key, value.clone(), origin),
                     AssignedValue::Computed(entry, setting, template) => {
                         let Some(found) = template.evaluate(scope) else { continue };
                         match setting_value_as_toml_if_valid(entry, setting, &found) {
-                            Some(value) => keys.set(key, value, found.input_location().map_or(origin, Origin::Taken)),
-                            None => {
-                                keys.unsimulated_inputs.push(unreadable_value_report(key, &found, profile, workload))
+                            Some(value) => {
+                                settings.set(key, value, found.input_location().map_or(origin, Origin::Taken))
                             }
+                            None => settings
+                                .unsimulated_inputs
+                                .push(unreadable_value_report(key, &found, profile, workload)),
                         }
                     }
                 }
             }
-            keys.unsimulated_inputs.extend(case.unsimulated_feature.iter().map(|gap| {
+            settings.unsimulated_inputs.extend(case.unsimulated_feature.iter().map(|gap| {
                 let message = format!("{}: {}", workload.display_name(), gap.message);
-                Gap::for_object(UnsimulatedKind::Field(&gap.field), workload, message, &gap.fix)
+                Gap::for_field(&gap.field, workload, message, &gap.fix)
             }));
         }
         if rule.is_replicated {
-            keys.add_default_timings(&assumed);
+            settings.add_default_timings(&assumed);
         }
-        keys
+        settings
     }
 
-    /// Writes out the defaults of unset replication timings, such as the failover time. They are then checked like
-    /// other assumed values, to see whether worse values change the simulation's result.
+    /// Sets each unset replication timing, such as the failover time, to its default. Writing a default out marks it as
+    /// an assumption, which is later tested with worse values.
     fn add_default_timings(&mut self, origin: &Origin) {
         let has_leader = self.value("replication.leader") == Some("true");
         let switches = self.value("replication.switchover").is_some_and(|value| value != "\"never\"");
@@ -96,7 +98,7 @@ impl ProductSettings {
         self.lines.retain(|row| row.key != key);
     }
 
-    /// Returns the TOML value of a product setting with a dotted key such as `replication.leader`.
+    /// Returns the TOML value of the setting with a dotted key such as `replication.leader`.
     pub(super) fn value(&self, key: &str) -> Option<&str> {
         self.lines.iter().find(|row| row.key == key).map(|row| row.value.as_str())
     }
@@ -105,8 +107,8 @@ impl ProductSettings {
         self.lines.iter().filter(move |row| row.key.starts_with(prefix)).cloned()
     }
 
-    /// The keys that a product profile adds to a workload's `[app.NAME]` table. If an application has several
-    /// workloads, only the main one gets all `replication` and `operator` keys.
+    /// The lines to add to a workload's `[app.NAME]` table. If an installation has several workloads, only the main one
+    /// gets all `replication` and `operator` keys.
     pub(super) fn workload_toml_lines(&self, is_main_workload: bool) -> impl Iterator<Item = TomlLine> {
         let prefixes = if is_main_workload { ["replication.", "operator."] } else { SHARED_OPERATOR_KEY_PREFIXES };
         prefixes.into_iter().flat_map(|prefix| self.rows_with_prefix(prefix))
@@ -141,11 +143,6 @@ fn setting_value_as_toml_if_valid(
 
 fn unreadable_value_report(key: &str, found: &ExprValue<'_>, profile: &Profile, workload: &Object<'_>) -> Gap {
     let message = format!("the value that the profile `{}` reads for `{key}` is not valid", profile.name);
-    let gap = Gap::for_object(
-        UnsimulatedKind::Field(key),
-        workload,
-        message,
-        "correct the value, or the profile's expression",
-    );
+    let gap = Gap::for_field(key, workload, message, "correct the value, or the profile's expression");
     gap.with_location(found.input_location().unwrap_or(workload.yaml.location()))
 }

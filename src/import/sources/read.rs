@@ -1,75 +1,33 @@
 //! Reads files, directories and standard input into documents. Each file is released once it is parsed, so a large
 //! dump is never in memory twice.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
+use super::files::{BlockYamlFileEnd, InputFiles, MAX_BYTES, SkippedFile};
 use super::kustomize::{self, Kustomization, KustomizeRole};
-use super::live::LiveClusterInfo;
 use super::terraform;
 use super::walk::{DirWalkLimitError, MAX_ENTRIES, MAX_LEVELS, WalkEntry, walk_directory};
 use crate::base::DynSort;
 use crate::config::{binary_file_error, code as config_code, utf16};
 use crate::import::checks::damaged_objects;
-use crate::import::facts::FactsFile;
 use crate::import::message::{Message, UnusableInput, code};
 use crate::import::objects::{FlattenedObjects, Object, ObjectFilter};
-use crate::import::output::toml_output;
-use crate::import::profiles::Profiles;
 use crate::import::syntax::parse::{self, EXPORT_AS_YAML_HELP_TEXT, FileParseFailure, ParsedFile};
 use crate::import::syntax::pattern::GlobPattern;
 use crate::import::syntax::sniff::{looks_like_manifest, names_a_kind};
-use crate::import::syntax::tree::{Document, YamlNode, YamlRef};
+use crate::import::syntax::tree::{Document, YamlNode};
 use crate::import::syntax::yaml::MAX_DOCUMENTS;
 use crate::import::syntax::{internal_format, unrendered};
 
-/// The maximum total size of the input: 1 GiB. A dump of 5,000 nodes has 300 MB.
-pub const MAX_BYTES: u64 = 1 << 30;
 /// The maximum number of files below one directory.
 pub const MAX_FILES: usize = MAX_ENTRIES;
 /// Standard input is rejected if no Kubernetes object appears within this many bytes.
 const STDIN_SNIFF_BYTES: usize = 4 << 20;
 const STDIN_NAME: &str = "<stdin>";
-
-/// A YAML or JSON file in a directory that contributes nothing to the scenario.
-#[derive(Clone, Debug)]
-pub(crate) struct SkippedFile {
-    pub(crate) name: String,
-    pub(crate) reason: &'static str,
-}
-
-/// The end of a file in YAML block style, where no syntax shows whether the file is complete.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct BlockYamlFileEnd {
-    /// The number of the file's last non-blank line.
-    pub(crate) line: u32,
-    pub(crate) has_final_newline: bool,
-}
-
-const NOT_A_MANIFEST_SKIP_REASON: &str = "not a Kubernetes manifest";
 const ADVISE_OUTPUT_SKIP_REASON: &str = "written by `rollproof advise --patch`";
-
-/// The parsed input of an import.
-#[derive(Clone, Debug, Default)]
-pub struct InputFiles {
-    pub(in crate::import) file_names: Vec<String>,
-    pub(in crate::import) documents: Vec<Document>,
-    pub(in crate::import) messages: Vec<Message>,
-    /// The server version and missing permissions, if the input includes a live cluster.
-    pub(in crate::import) live_cluster: Option<LiveClusterInfo>,
-    pub(in crate::import) skipped: Vec<SkippedFile>,
-    pub(in crate::import) facts: FactsFile,
-    pub(in crate::import) profiles: Profiles,
-    kustomizations: Vec<Kustomization>,
-    /// How the kustomizations use each input file, by file index. Known only after all files are read.
-    kustomize_roles: Vec<KustomizeRole>,
-    /// The end of each block-style YAML file, by file index. A file that ends with a closing bracket is complete and
-    /// has no entry.
-    block_yaml_ends: BTreeMap<u32, BlockYamlFileEnd>,
-    total_bytes: u64,
-}
 
 impl InputFiles {
     /// Reads files, directories and, for `-`, standard input. Directories are searched recursively for YAML and JSON
@@ -106,23 +64,16 @@ impl InputFiles {
     /// # Errors
     /// Lists every problem that makes the text unreadable.
     pub fn of_text(name: &str, text: &str) -> Result<InputFiles, UnusableInput> {
+        InputFiles::from_named_texts([(name.to_owned(), text)].into_iter())
+    }
+
+    /// Parses several texts in memory, by file name.
+    pub(crate) fn from_named_texts<'a>(
+        texts: impl Iterator<Item = (String, &'a str)>,
+    ) -> Result<InputFiles, UnusableInput> {
         let mut files = InputFiles::default();
-        files.parse_file_contents(name.to_owned(), text.as_bytes().to_vec(), true);
+        texts.for_each(|(name, text)| files.parse_file_contents(name, text.as_bytes().to_vec(), true));
         files.run_cross_file_checks()
-    }
-
-    /// Formats the location of a value as `FILE:LINE`.
-    pub(crate) fn format_location(&self, yaml: YamlRef<'_>) -> String {
-        toml_output::format_location(yaml.location(), &self.file_names)
-    }
-
-    pub(crate) fn kustomize_role(&self, yaml: YamlRef<'_>) -> &KustomizeRole {
-        self.kustomize_roles.get(yaml.file_index as usize).unwrap_or(&KustomizeRole::Standalone)
-    }
-
-    /// The end of the file that contains a value, unless a closing bracket shows that the file is complete.
-    pub(crate) fn end_of_block_yaml_file(&self, yaml: YamlRef<'_>) -> Option<BlockYamlFileEnd> {
-        self.block_yaml_ends.get(&yaml.file_index).copied()
     }
 
     /// Runs the checks that need all files, and fails if any file had an error.
@@ -130,14 +81,12 @@ impl InputFiles {
         self.remove_kustomize_patches();
         let mut errors = Vec::new();
         for documents in self.documents.chunk_by(|a, b| a.file_index == b.file_index) {
-            errors.extend(damaged_objects::check_api_version_kind_and_name(
-                &FlattenedObjects::from_documents(documents),
-                &self,
-            ));
+            let objects = FlattenedObjects::from_documents(documents);
+            errors.extend(damaged_objects::check_api_version_kind_and_name(&objects, &self));
         }
         self.messages.extend(errors);
         if self.documents.is_empty() {
-            // There is nothing else to import, so turn the warnings about unrendered templates into errors.
+            // The input has no usable objects, so turn the warnings about unrendered templates into errors.
             let unrendered = self.messages.iter_mut().filter(|message| message.code == code::NOT_RENDERED);
             unrendered.for_each(|message| message.is_error = true);
         }
@@ -159,6 +108,10 @@ impl InputFiles {
         self.kustomize_roles = roles;
     }
 
+    fn skip_non_manifest(&mut self, name: String) {
+        self.skipped.push(SkippedFile { name, reason: "not a Kubernetes manifest" });
+    }
+
     fn push_error(&mut self, code: &'static str, place: &str, text: impl Into<String>, help: &str) {
         let message = Message::error(code, place, text);
         self.messages.push(if help.is_empty() { message } else { message.with_help(help) });
@@ -169,7 +122,7 @@ impl InputFiles {
         let name = folder.display().to_string();
         let entries = match walk_directory(folder, exclude) {
             Ok(entries) => entries,
-            Err(far) => return self.report_directory_limit_exceeded(&name, &far),
+            Err(error) => return self.report_directory_limit_exceeded(&name, &error),
         };
         let size = |entry: &WalkEntry| if let WalkEntry::File(_, size) = entry { *size } else { 0 };
         if entries.iter().map(size).fold(self.total_bytes, u64::saturating_add) > MAX_BYTES {
@@ -189,22 +142,13 @@ impl InputFiles {
                     self.messages.push(Message { is_error: *is_manifest, ..message });
                 }
                 WalkEntry::DirectorySymlink(path) => {
-                    let message = Message::warning(
-                        config_code::UNREADABLE,
-                        place(path),
-                        "skipped this symbolic link to a directory",
-                    );
-                    self.messages.push(
-                        message.with_help("if the linked directory contains manifests, pass it as a separate argument"),
-                    );
+                    let text = "skipped this symbolic link to a directory";
+                    let help = "if the linked directory contains manifests, pass it as a separate argument";
+                    self.messages.push(Message::warning(config_code::UNREADABLE, place(path), text).with_help(help));
                 }
                 WalkEntry::UnreadableDirectory(path, error) => {
-                    self.push_error(
-                        config_code::UNREADABLE,
-                        &place(path),
-                        format!("cannot read the directory: {error}"),
-                        "",
-                    );
+                    let text = format!("cannot read the directory: {error}");
+                    self.push_error(config_code::UNREADABLE, &place(path), text, "");
                 }
             }
         }
@@ -269,12 +213,11 @@ impl InputFiles {
             Err(error) => {
                 self.push_error(config_code::UNREADABLE, STDIN_NAME, format!("cannot read standard input: {error}"), "")
             }
-            Ok(false) => self.push_error(
-                code::NO_OBJECT,
-                STDIN_NAME,
-                format!("no Kubernetes objects found in the first {} MiB of the input", STDIN_SNIFF_BYTES >> 20),
-                EXPORT_AS_YAML_HELP_TEXT,
-            ),
+            Ok(false) => {
+                let text =
+                    format!("no Kubernetes objects found in the first {} MiB of the input", STDIN_SNIFF_BYTES >> 20);
+                self.push_error(code::NO_OBJECT, STDIN_NAME, text, EXPORT_AS_YAML_HELP_TEXT);
+            }
             Ok(true) if bytes.len() as u64 > left => self.report_file_too_large(STDIN_NAME),
             Ok(true) => self.parse_file_contents(STDIN_NAME.to_owned(), bytes, true),
         }
@@ -286,19 +229,19 @@ impl InputFiles {
         self.file_names.push(name.clone());
         let text = match decode_text(&name, bytes, named_by_user) {
             Ok(Some(text)) => text,
-            Ok(None) => return self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST_SKIP_REASON }),
+            Ok(None) => return self.skip_non_manifest(name),
             Err(error) => return self.messages.push(error),
         };
         if terraform::is_terraform_file(&name, &text) {
             if !self.add_terraform_file(&name, &text) {
-                self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST_SKIP_REASON });
+                self.skip_non_manifest(name);
             }
             return;
         }
         if !named_by_user && unrendered::has_template_file_extension(&name) {
             return match looks_like_manifest(&text) {
                 true => self.messages.push(unrendered::template_file_warning(&name)),
-                false => self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST_SKIP_REASON }),
+                false => self.skip_non_manifest(name),
             };
         }
         let is_expected = || {
@@ -318,7 +261,7 @@ impl InputFiles {
             }
             Err(FileParseFailure::Invalid(error)) if is_expected() => self.messages.push(error),
             Err(FileParseFailure::UnrenderedTemplate { .. } | FileParseFailure::Invalid(_)) => {
-                self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST_SKIP_REASON });
+                self.skip_non_manifest(name);
             }
         }
     }
@@ -328,15 +271,11 @@ impl InputFiles {
         let file = self.file_names.len() as u32 - 1;
         let (first, known_kustomizations) = (self.documents.len(), self.kustomizations.len());
         let is_empty = parsed.documents.iter().all(YamlNode::is_null);
-        for node in parsed.documents.into_iter().filter(|node| !node.is_null()) {
-            let node = if internal_format::is_k8s_internal_format(&node) {
-                internal_format::to_api_format(node)
-            } else {
-                node
-            };
-            if let Some(kustomization) =
-                Kustomization::from_document(YamlRef { file_index: file, node: &node }, &name, text)
-            {
+        for mut node in parsed.documents.into_iter().filter(|node| !node.is_null()) {
+            if internal_format::is_k8s_internal_format(&node) {
+                node = internal_format::to_api_format(node);
+            }
+            if let Some(kustomization) = Kustomization::from_document(node.root(), &name, text) {
                 self.kustomizations.push(kustomization);
                 continue;
             }
@@ -348,7 +287,7 @@ impl InputFiles {
             && known_kustomizations == self.kustomizations.len()
         {
             if !named_by_user && !is_empty {
-                return self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST_SKIP_REASON });
+                return self.skip_non_manifest(name);
             }
             let compose = documents.iter().find_map(|document| unrendered::compose_file_warning(&document.node, &name));
             let empty = || Message::warning(code::NO_OBJECT, &name, "the file contains no Kubernetes objects");
@@ -383,7 +322,7 @@ fn decode_text(name: &str, bytes: Vec<u8>, named_by_user: bool) -> Result<Option
             Err(_) => return Ok(None),
         },
     };
-    // Concatenated files keep their byte order marks, each at the start of a line.
+    // Remove byte order marks. Concatenated files can have one at the start of any line.
     Ok(Some(match text.contains('\u{feff}') {
         true => text.trim_start_matches('\u{feff}').replace("\n\u{feff}", "\n"),
         false => text,

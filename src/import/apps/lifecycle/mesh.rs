@@ -4,10 +4,9 @@
 use super::hooks::analyze_pre_stop_hook;
 use crate::base::Version;
 use crate::config::quantity::span;
-use crate::import::apps::{App, WorkloadKind};
+use crate::import::apps::{App, ISTIO_PROXY_CONTAINER, LINKERD_PROXY_CONTAINER, WorkloadKind, is_mesh_proxy};
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::output::tables::{Origin, toml_seconds};
-use crate::import::syntax::tree::YamlRef;
 use crate::import::syntax::yaml::parse_documents;
 
 /// The pod annotation that overrides Istio's proxy configuration.
@@ -30,7 +29,7 @@ const KNOWN_SERVICE_MESHES: [MeshProxyConventions; 2] = [
     // Istio. Sources: istio `pkg/envoy/agent.go` terminate (terminationDrainDuration, 5 s); upgrade notes of Istio
     // 1.27.
     MeshProxyConventions {
-        container_name: "istio-proxy",
+        container_name: ISTIO_PROXY_CONTAINER,
         injection_markers: &["sidecar.istio.io/inject", "istio-injection", "istio.io/rev"],
         native_sidecar_annotations: &["sidecar.istio.io/nativeSidecar"],
         native_since_k8s_minor: Some(33),
@@ -39,7 +38,7 @@ const KNOWN_SERVICE_MESHES: [MeshProxyConventions; 2] = [
     },
     // Linkerd's sidecar proxy. Source: linkerd.io, proxy configuration reference.
     MeshProxyConventions {
-        container_name: "linkerd-proxy",
+        container_name: LINKERD_PROXY_CONTAINER,
         injection_markers: &["linkerd.io/inject"],
         native_sidecar_annotations: &[
             "config.linkerd.io/proxy-enable-native-sidecar",
@@ -52,16 +51,15 @@ const KNOWN_SERVICE_MESHES: [MeshProxyConventions; 2] = [
     },
 ];
 
-pub(crate) fn is_mesh_proxy(container: &YamlRef<'_>) -> bool {
-    KNOWN_SERVICE_MESHES.iter().any(|mesh| container.text_at("name") == Some(mesh.container_name))
-}
-
 /// Sets the workload's `sidecar` setting if its pods have a service mesh proxy, or the mesh will inject one.
 pub(crate) fn import_mesh_sidecar<'a>(app: &mut App<'a>, lookup: &ObjectIndex<'a>, version: Option<Version>) {
-    let serves =
+    let is_long_running =
         matches!(app.workload_kind, WorkloadKind::Deployment | WorkloadKind::StatefulSet | WorkloadKind::DaemonSet);
-    // A mesh gateway consists only of the proxy, and pods on the host network get no sidecar.
-    if !serves || app.containers().all(|container| is_mesh_proxy(&container)) || app.pod_spec.is_true_at("hostNetwork")
+    // Skip workloads that have no sidecar: a mesh gateway consists only of the proxy, and pods on the host network get
+    // no proxy.
+    if !is_long_running
+        || app.containers().all(|container| is_mesh_proxy(&container))
+        || app.pod_spec.is_true_at("hostNetwork")
     {
         return;
     }
@@ -107,11 +105,10 @@ fn sidecar_injection_marker<'a>(
     lookup: &ObjectIndex<'a>,
     mesh: &MeshProxyConventions,
 ) -> Option<&'static str> {
-    let (mark, word) = mesh
-        .injection_markers
-        .iter()
-        .find_map(|name| Some((*name, pod_or_namespace_metadata_value(app, lookup, name)?)))?;
-    (!matches!(word, "false" | "disabled")).then_some(mark)
+    let mut markers = mesh.injection_markers.iter();
+    let (marker, value) =
+        markers.find_map(|name| Some((*name, pod_or_namespace_metadata_value(app, lookup, name)?)))?;
+    (!matches!(value, "false" | "disabled")).then_some(marker)
 }
 
 /// Returns the scenario's `sidecar` setting for a proxy that the service mesh injects into each new pod.
@@ -163,12 +160,9 @@ pub(crate) fn mesh_proxy_annotation_names<'a>(
     let mesh = KNOWN_SERVICE_MESHES.iter().find(|mesh| {
         existing_sidecar_toml_value(app, mesh).is_none() && sidecar_injection_marker(app, lookup, mesh).is_some()
     })?;
-    // Unless the pods already use one, pick the last native-sidecar annotation: it is the oldest, so most versions of
-    // the mesh support it.
-    let native = mesh
-        .native_sidecar_annotations
-        .iter()
-        .find(|name| pod_or_namespace_metadata_value(app, lookup, name).is_some())
-        .or(mesh.native_sidecar_annotations.last())?;
-    Some(MeshProxyAnnotationNames { native_sidecar: native, exit_delay: mesh.exit_delay_annotation })
+    // Prefer the native-sidecar annotation that the pods already use. Otherwise use the last in the list, which is the
+    // oldest, so that most versions of the mesh support it.
+    let names = mesh.native_sidecar_annotations;
+    let in_use = names.iter().find(|name| pod_or_namespace_metadata_value(app, lookup, name).is_some());
+    Some(MeshProxyAnnotationNames { native_sidecar: in_use.or(names.last())?, exit_delay: mesh.exit_delay_annotation })
 }

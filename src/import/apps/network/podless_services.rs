@@ -12,7 +12,7 @@ use crate::import::output::tables::ScenarioTable;
 const MISSING_PODS_FIX_HINT: &str = "add the missing manifests or, if the pods get their labels at run time, read the \
                    cluster with --context NAME";
 
-/// Reports each Service whose requests reach no pod, once.
+/// Reports the Services whose requests reach no pod. Each Service is reported only once.
 #[derive(Debug)]
 pub(crate) struct PodlessServiceReporter<'a> {
     has_live_pods: bool,
@@ -27,7 +27,8 @@ pub(crate) struct PodlessBackend<'a> {
     pub(crate) name: &'a str,
     /// The Service object, or `None` if it is not in the input.
     pub(crate) object: Option<Object<'a>>,
-    /// False if the route applies only inside a service mesh, where its hosts need not be Services.
+    /// Whether the route receives requests from outside the cluster. The hosts of a mesh-internal route need not be
+    /// Services.
     pub(crate) is_exposed: bool,
 }
 
@@ -51,7 +52,7 @@ impl<'a> PodlessServiceReporter<'a> {
     /// Whether the object comes from a live cluster export that includes pods. If so, a Service that selects no pods
     /// already had no endpoints before the upgrade.
     fn is_from_export_with_pods(&self, object: &Object<'_>) -> bool {
-        self.has_live_pods && object.yaml.get("metadata.uid").is_some()
+        self.has_live_pods && object.is_exported_from_cluster()
     }
 
     /// Reports a backend of an Ingress or route that reaches no pod.
@@ -70,22 +71,15 @@ impl<'a> PodlessServiceReporter<'a> {
         };
         if !is_unknown || !is_exposed {
             let reason = format!("the backend Service `{name}` {problem}");
-            cluster.add_unsupported_field(
-                &format!("{} {}", route.kind_name, route.name),
-                reason,
-                route.yaml.location(),
-            );
+            let field = format!("{} {}", route.kind_name, route.name);
+            cluster.add_unsupported_field(&field, reason, route.yaml.location());
         } else if self.reported_services.insert((namespace, name)) {
             let message = format!(
                 "{} reaches no pod through Service {name}, which {problem}; its requests are not simulated",
                 route.display_name()
             );
-            cluster.unsimulated_inputs.push(Gap::for_object(
-                UnsimulatedKind::PodlessService { namespace, service: name },
-                route,
-                message,
-                MISSING_PODS_FIX_HINT,
-            ));
+            let subject = UnsimulatedKind::PodlessService { namespace, service: name };
+            cluster.unsimulated_inputs.push(Gap::for_object(subject, route, message, MISSING_PODS_FIX_HINT));
         }
     }
 
@@ -101,11 +95,8 @@ impl<'a> PodlessServiceReporter<'a> {
                 continue;
             }
             if self.is_from_export_with_pods(object) {
-                cluster.add_unsupported_field(
-                    &object.display_name(),
-                    "it selects no pod, so it has no endpoints",
-                    object.yaml.location(),
-                );
+                let reason = "it selects no pod, so it has no endpoints";
+                cluster.add_unsupported_field(&object.display_name(), reason, object.yaml.location());
             } else {
                 let message =
                     format!("{} selects no pod in the input, so its requests are not simulated", object.display_name());

@@ -2,9 +2,8 @@
 
 use super::client_exemptions;
 use super::gateways::Gateway;
-use crate::import::apps::App;
-use crate::import::apps::lifecycle::mesh;
 use crate::import::apps::scheduling::live;
+use crate::import::apps::{App, ISTIO_PROXY_CONTAINER, is_mesh_proxy};
 use crate::import::objects::Object;
 use crate::import::objects::selector::Selector;
 use crate::import::profiles::Profiles;
@@ -16,9 +15,9 @@ use crate::import::syntax::tree::YamlRef;
 struct KnownProxyProduct {
     /// Substrings of a workload's name or main container image that identify the proxy product.
     name_keywords: &'static [&'static str],
-    /// The word that identifies the product in an ingress class, gateway class or controller name.
+    /// The word that identifies the proxy in an ingress class, gateway class or controller name.
     class_keyword: &'static str,
-    /// The name of the built-in ingress controller preset (scenario key `router`) that is closest to this product.
+    /// The name of the simulator's ingress controller model (scenario key `router`) that is closest to this proxy.
     preset: &'static str,
 }
 
@@ -42,7 +41,7 @@ static PROXY_PRODUCTS: [KnownProxyProduct; 7] = [
 /// Parts of the names of workloads that are installed with a controller but proxy no requests.
 const NON_PROXY_NAME_KEYWORDS: [&str; 8] =
     ["admission", "default", "operator", "cert", "patch", "forward-auth", "migrations", "postgres"];
-/// The proxy product for workloads whose product profile sets `router` to `nginx`. Such proxies serve only Gateways.
+/// Describes a Gateway API proxy that a profile file declares to behave like nginx (`router = "nginx"`).
 static PROFILE_DEFINED_NGINX_PROXY: KnownProxyProduct =
     KnownProxyProduct { name_keywords: &[], class_keyword: "nginx", preset: "nginx" };
 static PROFILE_DEFINED_ENVOY_PROXY: KnownProxyProduct = ENVOY_PROXY_PRODUCT;
@@ -61,6 +60,10 @@ pub(crate) struct ProxyWorkload {
 }
 
 impl ProxyWorkload {
+    fn is_istio_or_envoy(self) -> bool {
+        [ISTIO_PROXY_PRODUCT.class_keyword, ENVOY_PROXY_PRODUCT.class_keyword].contains(&self.product.class_keyword)
+    }
+
     /// Sets `router` in the workload's table to the preset for this proxy.
     pub(crate) fn write_router_preset(self, app: &mut App<'_>) {
         let reason = match self.product.preset == "envoy" || self.product.class_keyword == "nginx" {
@@ -74,7 +77,7 @@ impl ProxyWorkload {
 pub(crate) struct ProxyWorkloads<'r, 'a> {
     apps: &'r [App<'a>],
     recognized: Vec<ProxyWorkload>,
-    /// The proxies that are recognized by a product profile instead of the built-in list of proxy products.
+    /// The proxies that a profile file declares with its `router` key, as opposed to those in [`PROXY_PRODUCTS`].
     profile_defined: Vec<ProxyWorkload>,
 }
 
@@ -98,32 +101,24 @@ impl<'r, 'a> ProxyWorkloads<'r, 'a> {
             word.split_once('=').is_some_and(|(flag, value)| flag.contains("class") && class_names.contains(&value))
         };
         let has_flag = |router: &&ProxyWorkload| {
-            let words = self.apps[router.app_index]
-                .containers()
-                .flat_map(|it| it.items_at("args").chain(it.items_at("command")));
+            let words = self.apps[router.app_index].containers().flat_map(YamlRef::command_and_args);
             words.filter_map(YamlRef::text).any(is_class_flag)
         };
         let is_named =
             |product: &KnownProxyProduct| class_names.iter().any(|name| name.contains(product.class_keyword));
-        // An ingress class that names no product is probably served by whichever ingress controller is installed.
-        let serves_any = |router: &&ProxyWorkload| {
-            !PROXY_PRODUCTS.iter().any(is_named)
-                && ![ISTIO_PROXY_PRODUCT.class_keyword, ENVOY_PROXY_PRODUCT.class_keyword]
-                    .contains(&router.product.class_keyword)
-        };
+        // If the ingress class names no known proxy, assume that any installed ingress controller serves it.
+        let serves_any_class =
+            |router: &&ProxyWorkload| !PROXY_PRODUCTS.iter().any(is_named) && !router.is_istio_or_envoy();
         let all = || self.recognized.iter();
-        all()
-            .find(has_flag)
-            .or_else(|| all().find(|it| is_named(it.product)))
-            .or_else(|| all().find(serves_any))
-            .copied()
+        let by_class = all().find(has_flag).or_else(|| all().find(|it| is_named(it.product)));
+        by_class.or_else(|| all().find(serves_any_class)).copied()
     }
 
     pub(crate) fn find_proxy_created_for_gateway(&self, namespace: &str, name: &str) -> Option<ProxyWorkload> {
         let is_for_it = |router: &&ProxyWorkload| {
             let app = &self.apps[router.app_index];
             gateway_name(app) == Some(name)
-                && pod_label_value(app, GATEWAY_NAMESPACE_LABEL).unwrap_or(app.object.namespace) == namespace
+                && app.pod_label(GATEWAY_NAMESPACE_LABEL).unwrap_or(app.object.namespace) == namespace
         };
         self.profile_defined.iter().chain(&self.recognized).find(is_for_it).copied()
     }
@@ -133,23 +128,20 @@ impl<'r, 'a> ProxyWorkloads<'r, 'a> {
         let is_shared_by_profile = |router: &&ProxyWorkload| {
             let app = &self.apps[router.app_index];
             gateway_name(app).is_none()
-                && pod_label_value(app, GATEWAY_CLASS_LABEL).is_none_or(|class| class == gateway.class_name)
+                && app.pod_label(GATEWAY_CLASS_LABEL).is_none_or(|class| class == gateway.class_name)
                 && gateway.controller.is_some_and(|(it, _)| it.has_network_rule_for(app, |rule| rule.router.is_some()))
         };
-        // Match a shared proxy by the Gateway's class or controller name. Istio and Envoy Gateway do not share proxies.
+        // Whether the Gateway's class or controller name contains the proxy's keyword. Istio and Envoy Gateway are
+        // excluded, because they create a proxy for each Gateway.
         let is_shared_by_name = |router: &&ProxyWorkload| {
             let (class, names) = (router.product.class_keyword, [Some(gateway.class_name), gateway.controller_name()]);
             gateway.data_plane() != Some(DataPlane::Deployment)
-                && ![ISTIO_PROXY_PRODUCT.class_keyword, ENVOY_PROXY_PRODUCT.class_keyword].contains(&class)
+                && !router.is_istio_or_envoy()
                 && names.iter().flatten().any(|name| name.contains(class))
         };
-        let shared = || {
-            self.profile_defined
-                .iter()
-                .find(is_shared_by_profile)
-                .or_else(|| self.recognized.iter().find(is_shared_by_name))
-        };
-        self.find_proxy_created_for_gateway(gateway.object.namespace, gateway.object.name).or_else(|| shared().copied())
+        self.find_proxy_created_for_gateway(gateway.object.namespace, gateway.object.name)
+            .or_else(|| self.profile_defined.iter().find(is_shared_by_profile).copied())
+            .or_else(|| self.recognized.iter().find(is_shared_by_name).copied())
     }
 
     /// The proxy that an Istio Gateway selects, or any Istio gateway if that object is not in the input.
@@ -163,27 +155,26 @@ impl<'r, 'a> ProxyWorkloads<'r, 'a> {
     }
 }
 
-fn pod_label_value<'a>(app: &App<'a>, name: &str) -> Option<&'a str> {
-    app.labels.iter().find(|(key, _)| *key == name).map(|(_, value)| *value)
-}
-
 fn gateway_name<'a>(app: &App<'a>) -> Option<&'a str> {
-    GATEWAY_NAME_POD_LABELS.iter().find_map(|name| pod_label_value(app, name))
+    GATEWAY_NAME_POD_LABELS.iter().find_map(|name| app.pod_label(name))
 }
 
 /// Identifies the proxy that a workload runs. Only the main container counts: an application with an Envoy sidecar is
 /// not an ingress controller.
 fn detect_proxy_product(app: &App<'_>) -> Option<&'static KnownProxyProduct> {
     let name = app.object.name;
-    // Ignore non-proxy keywords in the name of a Gateway's own proxy: it can contain any word, such as `default`.
+    // Rule out control planes and helper workloads. A proxy that was created for a Gateway is never a helper, although
+    // its name may contain a keyword such as `default`.
     if client_exemptions::is_proxy_control_plane(app)
         || gateway_name(app).is_none() && NON_PROXY_NAME_KEYWORDS.iter().any(|word| name.contains(word))
     {
         return None;
     }
-    let Some(main) = app.pod_spec.items_at("containers").find(|container| !mesh::is_mesh_proxy(container)) else {
-        let is_istio =
-            app.pod_spec.items_at("containers").any(|container| container.text_at("name") == Some("istio-proxy"));
+    let Some(main) = app.pod_spec.items_at("containers").find(|container| !is_mesh_proxy(container)) else {
+        let is_istio = app
+            .pod_spec
+            .items_at("containers")
+            .any(|container| container.text_at("name") == Some(ISTIO_PROXY_CONTAINER));
         return PROXY_PRODUCTS
             .iter()
             .find(|product| is_istio && product.class_keyword == ISTIO_PROXY_PRODUCT.class_keyword);

@@ -6,7 +6,7 @@ use crate::import::apps::App;
 use crate::import::apps::label_index::WorkloadLabelIndex;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
-use crate::import::output::gaps::{Gap, UnsimulatedKind};
+use crate::import::output::gaps::Gap;
 use crate::import::output::tables::{ScenarioTable, toml_string};
 use crate::import::syntax::quantity::{parse_mebibytes, parse_millicores};
 use crate::import::syntax::tree::YamlRef;
@@ -34,7 +34,8 @@ impl QuotaResource {
     /// Parses a quantity into pods, millicores or MiB.
     fn parse_amount(self, yaml: YamlRef<'_>) -> Option<u64> {
         match self {
-            // A count may have a suffix, such as `5k`. Parsing it as a CPU quantity gives it in thousandths.
+            // A pod count may have a suffix, such as `5k`. In that case parse it like a CPU quantity, which gives
+            // thousandths.
             QuotaResource::Pods => yaml
                 .as_int()
                 .and_then(|count| u64::try_from(count).ok())
@@ -56,7 +57,7 @@ impl QuotaResource {
         match self {
             QuotaResource::Pods => Some(1),
             QuotaResource::Requests(resource) => {
-                let row = app.table.lines.iter().find(|row| row.key == resource);
+                let row = app.table.line(resource);
                 let is_declared =
                     app.pod_spec.field("resources").is_some() || containers(resource).all(|it| it.request.is_some());
                 is_declared.then(|| row.and_then(|row| row.value.parse().ok()).unwrap_or(0))
@@ -114,30 +115,25 @@ impl NamespaceWorkloadsAndLimits<'_, '_> {
         let mut tables = Vec::new();
         let is_scoped =
             quota.yaml.items_at("spec.scopes").next().is_some() || quota.yaml.get("spec.scopeSelector").is_some();
-        for (key, at) in quota.yaml.get("spec.hard").into_iter().flat_map(YamlRef::map_entries) {
+        for (key, at) in quota.yaml.entries_at("spec.hard") {
             let Some((counted, hard)) = QuotaResource::from_key(key).and_then(|it| Some((it, it.parse_amount(at)?)))
             else {
                 continue;
             };
             let used = quota.yaml.get("status.used").and_then(|used| counted.parse_amount(used.field(key)?));
             if !is_scoped {
-                // A pod that does not declare the resource is rejected, so model it as exceeding the quota by itself.
+                // A quota rejects a pod that declares no amount for the limited resource, so give such a pod a usage
+                // above the limit.
                 let per_pod = self
                     .apps
                     .iter()
                     .map(|app| (*app, counted.usage_per_pod(app, &self.limit_ranges).unwrap_or(hard + 1)));
-                tables.extend(build_quota_table(
-                    quota,
-                    &format!("{}/{} ({key})", quota.namespace, quota.name),
-                    hard,
-                    per_pod,
-                ));
+                let name = format!("{}/{} ({key})", quota.namespace, quota.name);
+                tables.extend(build_quota_table(quota, &name, hard, per_pod));
             } else if hard > 0 && used.is_some_and(|used| used >= hard) {
                 let message = format!("{} is used up, and quotas with scopes are not simulated", quota.display_name());
                 let fix = "raise the quota, so that a replacement pod fits while the evicted pod terminates";
-                gaps.push(
-                    Gap::for_object(UnsimulatedKind::Field("scopes"), quota, message, fix).with_location(at.location()),
-                );
+                gaps.push(Gap::for_field("scopes", quota, message, fix).with_location(at.location()));
             }
         }
         tables
@@ -152,9 +148,9 @@ fn build_quota_table<'n>(
     usage_per_pod: impl Iterator<Item = (&'n App<'n>, u64)>,
 ) -> Option<ScenarioTable> {
     let usage_per_pod = usage_per_pod.map(|(app, amount)| format!("{} = {amount}", app.name)).collect_vec();
-    let (mut table, spot) = (ScenarioTable::new("[[resource_quota]]"), object.yaml.location());
-    table.add_from_input("name", toml_string(name), spot);
-    table.add_from_input("hard", hard_limit, spot);
-    table.add_from_input("per_pod", format!("{{ {} }}", usage_per_pod.join(", ")), spot);
+    let (mut table, location) = (ScenarioTable::new("[[resource_quota]]"), object.yaml.location());
+    table.add_from_input("name", toml_string(name), location);
+    table.add_from_input("hard", hard_limit, location);
+    table.add_from_input("per_pod", format!("{{ {} }}", usage_per_pod.join(", ")), location);
     (!usage_per_pod.is_empty()).then_some(table)
 }
