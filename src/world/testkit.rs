@@ -2,11 +2,12 @@
 
 use crate::base::{IdVec, IntOrPercent, Rate, Span, Time, Version};
 use crate::engine::{Dist, Draws};
-use crate::world::ids::{AppId, PoolId};
-use crate::world::messages::effects::{Ctx, Effects};
+use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId};
+use crate::world::messages::effects::{ApiResult, Ctx, Effects, ReplyPolicy, ReplyTo, Request};
+use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
 use crate::world::spec::*;
-use crate::world::store::Store;
+use crate::world::store::{ApiError, Change, Component, NodeObject, NodeReady, Phase, Store};
 use crate::world::tables::network::Network;
 use crate::world::tables::pulse::Heartbeats;
 use crate::world::tables::rules::ProxyRules;
@@ -64,6 +65,55 @@ impl FakeCluster {
             runtimes: &self.runtimes,
             targets: &self.targets,
             out: &mut self.effects,
+        }
+    }
+
+    /// Applies a write directly to the store, which must accept it.
+    pub(crate) fn apply(&mut self, change: Change) {
+        self.store.apply(&change, self.now).expect("the test's own write is admitted");
+    }
+    /// Adds a registered, Ready and untainted node to the store.
+    pub(crate) fn add_ready_node(&mut self, version: Version) -> NodeId {
+        let node = self.store.add_machine(NodeObject::unregistered());
+        self.apply(Change::RegisterNode { node, version });
+        self.apply(Change::NodeStatus { node, ready: NodeReady::True });
+        self.apply(Change::NodeTaints { node, no_schedule: false, no_execute: false });
+        node
+    }
+    /// Creates a Pending pod in the workload's first ReplicaSet.
+    pub(crate) fn create_pod(&mut self, app: AppId) -> PodId {
+        self.apply(Change::CreatePod { set: self.store.deployments().now(app).sets[0] });
+        *self.store.pods_of(app).last().expect("just created")
+    }
+    /// Binds a pod to `node` and marks it Running and Ready.
+    pub(crate) fn start_pod(&mut self, pod: PodId, node: NodeId) {
+        self.apply(Change::Bind { pod, node });
+        self.apply(Change::PodStatus { pod, phase: Phase::Running, ready: true });
+    }
+    /// Gives the component's leader-election Lease to its first process on control-plane node `leader`.
+    pub(crate) fn grant_lease(&mut self, component: Component, leader: MasterId) {
+        self.apply(Change::Lease { component, holder: Some((leader, 0)), known: self.store.lease(component).1 });
+    }
+    /// Advances the clock to the next scheduled event and returns that event. If no event is due by `end`, advances
+    /// the clock to `end` and returns `None`.
+    pub(crate) fn next_event_by(&mut self, end: Time) -> Option<Event> {
+        self.now = end;
+        self.effects.queue.next_time().filter(|at| *at <= end)?;
+        let next = self.effects.queue.pop()?;
+        self.now = next.at;
+        Some(next.event)
+    }
+    /// Applies an API request to the store, or fails it with `injected_error`. Returns the response and its recipient,
+    /// if the sender asked for one.
+    pub(crate) fn serve(
+        &mut self,
+        request: &Request,
+        injected_error: Option<ApiError>,
+    ) -> Option<(ReplyTo, ApiResult)> {
+        let result = injected_error.map_or_else(|| self.store.apply(&request.change, self.now).map(|_| ()), Err);
+        match (request.reply, result) {
+            (ReplyPolicy::Always(to), _) | (ReplyPolicy::OnFailure(to), Err(_)) => Some((to, result)),
+            (ReplyPolicy::Never, _) | (ReplyPolicy::OnFailure(_), Ok(())) => None,
         }
     }
 }

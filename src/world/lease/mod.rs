@@ -67,6 +67,42 @@ pub(crate) enum LeadershipChange {
     StoppedLeading(MasterId),
 }
 
+/// One process of a leader-elected component, from its start to its exit.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ElectedProcess {
+    component: Component,
+    pub(crate) master: MasterId,
+    pub(crate) client: ClientId,
+    /// How many times the component has been started on this control-plane node since the run began.
+    pub(crate) incarnation: u32,
+    pub(crate) version: Version,
+}
+
+impl ElectedProcess {
+    /// Returns a stand-in process for computing the cluster's initial state. It must not send API requests.
+    pub(crate) fn placeholder(component: Component, version: Version) -> ElectedProcess {
+        ElectedProcess { component, master: MasterId(0), client: ClientId(0), incarnation: 0, version }
+    }
+
+    /// Returns the reply address for a write by this process. [`Election::route_response`] recovers the request's
+    /// `kind` and object `index` from the response.
+    pub(crate) fn reply_to(&self, kind: u32, index: usize) -> ReplyTo {
+        let token = pack_reply_token(kind, self.incarnation, index);
+        match self.component {
+            Component::ControllerManager => ReplyTo::Controllers { master: self.master, token },
+            Component::Scheduler => ReplyTo::Scheduler { master: self.master, token },
+        }
+    }
+}
+
+/// What a leader-elected component must do about an API response.
+pub(crate) enum RoutedResponse {
+    /// The election has consumed the response. The component applies the leadership change, if there is one.
+    Election(Option<LeadershipChange>),
+    /// The response is to one of the component's own writes, sent with this request kind and object index.
+    ComponentWrite { kind: u32, index: usize },
+}
+
 /// The leader-election Lease's state: its revision when acquired, who renews it, and when it was last renewed.
 #[derive(Clone, Copy, Debug)]
 struct LeaseRecord {
@@ -152,13 +188,10 @@ impl Election {
     pub(crate) fn is_running(&self, replica: MasterId) -> bool {
         self.candidates[replica].running
     }
-    /// Returns how many times the process on this control-plane node has been started since the run began.
-    pub(crate) fn incarnation(&self, replica: MasterId) -> u32 {
-        self.candidates[replica].incarnation
-    }
-    /// Returns the Kubernetes version of the process on this control-plane node.
-    pub(crate) fn version(&self, replica: MasterId) -> Version {
-        self.candidates[replica].version
+    /// Returns the current process on this control-plane node, or the last one if none is running.
+    pub(crate) fn process(&self, master: MasterId) -> ElectedProcess {
+        let LeaseCandidate { incarnation, version, .. } = self.candidates[master];
+        ElectedProcess { component: self.component, master, client: self.clients[master.index()], incarnation, version }
     }
     /// Returns the name that seeds the random samples of this node's process. It differs for each restart.
     pub(crate) fn random_stream_name(&self, replica: MasterId) -> Name {
@@ -243,8 +276,24 @@ impl Election {
         }
     }
 
+    /// Routes an API response to the process on this control-plane node. The election handles responses to Lease
+    /// writes, and drops responses that are addressed to an earlier process.
+    pub(crate) fn route_response(
+        &mut self,
+        replica: MasterId,
+        token: u32,
+        result: ApiResult,
+        ctx: &mut Ctx<'_>,
+    ) -> RoutedResponse {
+        match unpack_reply_token(token, self.candidates[replica].incarnation) {
+            (_, false, _) => RoutedResponse::Election(None),
+            (LEASE_REQUEST_KIND, true, _) => RoutedResponse::Election(self.on_acquire_response(replica, result, ctx)),
+            (kind, true, index) => RoutedResponse::ComponentWrite { kind, index },
+        }
+    }
+
     /// Handles the API server's response to the current process's attempt to acquire the Lease.
-    pub(crate) fn on_acquire_response(
+    fn on_acquire_response(
         &mut self,
         replica: MasterId,
         result: ApiResult,
@@ -278,7 +327,7 @@ impl Election {
             candidate.acquiring = true;
             let holder = Some((replica, candidate.incarnation));
             let change = Change::Lease { component: self.component, holder, known: since };
-            let to = lease_reply_to(self.component, replica, candidate.incarnation);
+            let to = self.process(replica).reply_to(LEASE_REQUEST_KIND, 0);
             ctx.write(self.clients[replica.index()], change, ReplyPolicy::Always(to));
         } else {
             self.schedule_lease_poll(replica, later, ctx);
@@ -502,6 +551,7 @@ fn event_for_component(component: Component, event: LeaseEvent) -> Event {
     }
 }
 
+const LEASE_REQUEST_KIND: u32 = 0;
 /// Bit offset of the request kind in the token that matches an API reply to its request.
 const REPLY_TOKEN_KIND_SHIFT: u32 = 28;
 const REPLY_TOKEN_INCARNATION_SHIFT: u32 = 23;
@@ -509,7 +559,7 @@ const REPLY_TOKEN_INCARNATION_MASK: u32 = 31;
 
 /// Packs the reply token that matches an API response to a write by a leader-elected process. It holds `kind` (below
 /// 16; 0 is the election's own Lease write), the incarnation modulo 32, and an object index below 8 million.
-pub(crate) fn pack_reply_token(kind: u32, incarnation: u32, index: usize) -> u32 {
+fn pack_reply_token(kind: u32, incarnation: u32, index: usize) -> u32 {
     debug_assert!(
         index < 1 << REPLY_TOKEN_INCARNATION_SHIFT,
         "too many Lease objects: the index does not fit in its bit field"
@@ -520,16 +570,8 @@ pub(crate) fn pack_reply_token(kind: u32, incarnation: u32, index: usize) -> u32
 }
 
 /// Unpacks an API reply's token into the request kind, whether process `incarnation` sent it, and the object index.
-pub(crate) fn unpack_reply_token(token: u32, incarnation: u32) -> (u32, bool, usize) {
+fn unpack_reply_token(token: u32, incarnation: u32) -> (u32, bool, usize) {
     let same = token >> REPLY_TOKEN_INCARNATION_SHIFT & REPLY_TOKEN_INCARNATION_MASK
         == incarnation & REPLY_TOKEN_INCARNATION_MASK;
     (token >> REPLY_TOKEN_KIND_SHIFT, same, (token & ((1 << REPLY_TOKEN_INCARNATION_SHIFT) - 1)) as usize)
-}
-
-fn lease_reply_to(component: Component, replica: MasterId, incarnation: u32) -> ReplyTo {
-    let token = pack_reply_token(0, incarnation, 0);
-    match component {
-        Component::ControllerManager => ReplyTo::Controllers { master: replica, token },
-        Component::Scheduler => ReplyTo::Scheduler { master: replica, token },
-    }
 }

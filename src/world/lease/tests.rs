@@ -17,9 +17,7 @@ impl Harness {
         let mut election = Election::new(component, clients);
         election.schedules_every_poll = eager;
         let leader = MasterId(masters - 1);
-        let known = fake.store.lease(component).1;
-        let opening = Change::Lease { component, holder: Some((leader, 0)), known };
-        fake.store.apply(&opening, Time::ZERO).expect("the lease is free at first");
+        fake.grant_lease(component, leader);
         election.init_with_leader(leader, &mut fake.ctx());
         Harness { fake, election }
     }
@@ -37,21 +35,18 @@ impl Harness {
     /// Processes events until a candidate becomes leader, and returns it and the time. Returns `None` if none does by
     /// `end`.
     fn run_until_elected(&mut self, end: Time) -> Option<(MasterId, Time)> {
-        while self.fake.effects.queue.next_time().is_some_and(|at| at <= end) {
-            let popped = self.fake.effects.queue.pop().expect("one is pending");
-            self.fake.now = popped.at;
+        while let Some(event) = self.fake.next_event_by(end) {
             let (Event::Controllers(ControllersEvent::Lease(event)) | Event::Scheduler(SchedulerEvent::Lease(event))) =
-                popped.event
+                event
             else {
                 continue;
             };
             let turn = self.election.handle_event(event, &mut self.fake.ctx());
             let turn = self.answer_api_requests().or(turn);
             if let Some(LeadershipChange::StartedLeading(master)) = turn {
-                return Some((master, popped.at));
+                return Some((master, self.fake.now));
             }
         }
-        self.fake.now = end;
         None
     }
     fn answer_api_requests(&mut self) -> Option<LeadershipChange> {

@@ -113,7 +113,7 @@ impl HpaController {
         let scaler = &mut self.scalers[hpa_index];
         if tick < scaler.next_sync_at {
             scaler.next_sync_at = tick;
-            let event = ControllersEvent::Autoscale { master: manager.control_plane_node, app: scaler.app };
+            let event = ControllersEvent::Autoscale { master: manager.process.master, app: scaler.app };
             ctx.at(tick, Event::Controllers(event));
         }
     }
@@ -164,7 +164,7 @@ impl HpaController {
             self.schedule_sync(at, until, manager, ctx);
         }
         if next != current {
-            ctx.write(manager.client, Change::Scale { app, replicas: next }, ReplyPolicy::Never);
+            ctx.write(manager.process.client, Change::Scale { app, replicas: next }, ReplyPolicy::Never);
             // The next HPA sync checks whether the scale request succeeded and whether more scaling is needed.
             self.schedule_sync(at, ctx.now + HPA_SYNC_PERIOD, manager, ctx);
         }

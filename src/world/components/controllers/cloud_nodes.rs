@@ -32,7 +32,7 @@ impl CloudNodeLifecycle {
     ) {
         if should_delete_node(node, manager, ctx) {
             let period = ctx.spec.control_plane.controllers.node_monitor_period;
-            let check = ControllersEvent::InstanceCheck { master: manager.control_plane_node, node };
+            let check = ControllersEvent::InstanceCheck { master: manager.process.master, node };
             ctx.at(from.next_tick(self.check_offset, period), Event::Controllers(check));
         }
     }

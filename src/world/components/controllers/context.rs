@@ -1,10 +1,10 @@
 //! The context in which controllers reconcile: their process, its API client and the last revision it watched.
 
-use crate::base::{Id, IdVec, Name, Version};
+use crate::base::{Id, IdVec, Name};
 use crate::world::behaviour::Behaviour;
-use crate::world::ids::{ClientId, MasterId, NodeId, PodId, PoolId, ZoneId};
-use crate::world::lease::pack_reply_token;
-use crate::world::messages::effects::{Ctx, ReplyPolicy, ReplyTo};
+use crate::world::ids::{NodeId, PodId, PoolId, ZoneId};
+use crate::world::lease::ElectedProcess;
+use crate::world::messages::effects::{Ctx, ReplyPolicy};
 use crate::world::store::{Change, NodeObject, PodObject, Revision};
 
 use super::ReconcileKey;
@@ -49,10 +49,7 @@ pub(super) enum ApiWriteOrigin {
 /// Context passed to controllers: the controller manager process, its API client and its view of the cluster.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ControllerContext<'a> {
-    pub(super) control_plane_node: MasterId,
-    pub(super) client: ClientId,
-    pub(super) incarnation: u32,
-    pub(super) version: Version,
+    pub(super) process: ElectedProcess,
     /// The last revision that the process has observed through its watch.
     pub(super) watch_revision: Revision,
     pub(super) instances: &'a IdVec<NodeId, InstanceInfo>,
@@ -68,7 +65,7 @@ impl ControllerContext<'_> {
     }
     /// Whether the node has the `out-of-service` taint and this controller manager version honors it.
     pub(super) fn is_out_of_service(&self, node: NodeId, ctx: &Ctx<'_>) -> bool {
-        Behaviour::of(self.version).out_of_service
+        Behaviour::of(self.process.version).out_of_service
             && self.cached_node(node, ctx).is_some_and(|node| node.out_of_service)
     }
     /// Whether the Node object exists and is not out of service.
@@ -85,12 +82,7 @@ impl ControllerContext<'_> {
             ReconcileKey::Budget(budget) => (4, budget.index()),
             ReconcileKey::Taints(node) => (5, node.index()),
         };
-        let token = pack_reply_token(kind, self.incarnation, index);
-        ctx.write(
-            self.client,
-            change,
-            ReplyPolicy::Always(ReplyTo::Controllers { master: self.control_plane_node, token }),
-        );
+        ctx.write(self.process.client, change, ReplyPolicy::Always(self.process.reply_to(kind, index)));
     }
     /// Sends a write outside the work queues. Only a failure produces a response, which is decoded as
     /// [`ApiWriteOrigin::Unqueued`].
@@ -104,12 +96,7 @@ impl ControllerContext<'_> {
             NonWorkqueueWrite::PodEviction => 11,
             NonWorkqueueWrite::VolumeAttachDetach => 12,
         };
-        let token = pack_reply_token(kind, self.incarnation, node.index());
-        ctx.write(
-            self.client,
-            change,
-            ReplyPolicy::OnFailure(ReplyTo::Controllers { master: self.control_plane_node, token }),
-        );
+        ctx.write(self.process.client, change, ReplyPolicy::OnFailure(self.process.reply_to(kind, node.index())));
     }
 }
 

@@ -276,7 +276,7 @@ impl DaemonRolloutSnapshot {
             if object.set == newest { pair.new = entry } else { pair.old = entry }
         }
         if next != Time::NEVER {
-            let recheck = ControllersEvent::RolloutRecheck { master: manager.control_plane_node, app };
+            let recheck = ControllersEvent::RolloutRecheck { master: manager.process.master, app };
             ctx.at(next, Event::Controllers(recheck));
         }
         let wanted = |node: &NodeId| {

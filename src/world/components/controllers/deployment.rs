@@ -176,7 +176,7 @@ impl DeploymentController {
             }
         }
         if next != Time::NEVER {
-            let recheck = super::ControllersEvent::RolloutRecheck { master: manager.control_plane_node, app };
+            let recheck = super::ControllersEvent::RolloutRecheck { master: manager.process.master, app };
             ctx.at(next, Event::Controllers(recheck));
         }
         available

@@ -125,7 +125,7 @@ pub(super) fn reconcile_pdb(
         let at = at + Span::nanos(1);
         ctx.at(
             at,
-            Event::Controllers(ControllersEvent::BudgetRecheck { master: manager.control_plane_node, budget: pdb_id }),
+            Event::Controllers(ControllersEvent::BudgetRecheck { master: manager.process.master, budget: pdb_id }),
         );
     }
     if ctx.store.budgets().at(pdb_id, manager.watch_revision) == Some(&status) {

@@ -150,7 +150,7 @@ impl EndpointSliceController {
             return;
         }
         outcome.dirty |= !self.apps[app].changed.is_empty();
-        let awaits_echo = Behaviour::of(manager.version).slices_wait_for_their_echo;
+        let awaits_echo = Behaviour::of(manager.process.version).slices_wait_for_their_echo;
         outcome.failed = awaits_echo
             && outcome.dirty
             && under_way.iter().any(|pod| heard(*pod) != *self.last_written_endpoint_mut(*pod));

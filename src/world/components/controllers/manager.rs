@@ -17,22 +17,19 @@ use super::workqueue::Workqueue;
 use super::{ControllersEvent, ReconcileKey, disruption, stateful_sets};
 use crate::base::{Id, IdSet, IdVec, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
-use crate::world::ids::{AppId, BudgetId, ClientId, MasterId, NodeId, PodId, VolumeId};
-use crate::world::lease::Election;
+use crate::world::ids::{AppId, BudgetId, MasterId, NodeId, PodId, VolumeId};
+use crate::world::lease::{ElectedProcess, Election};
 use crate::world::messages::effects::{ApiResult, Ctx};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{RolloutKind, WorkloadKind};
-use crate::world::store::{ApiError, Change, ModifiedObject, PdbObject, Revision};
+use crate::world::store::{ApiError, Change, Component, ModifiedObject, PdbObject, Revision};
 
 /// The longest period of any controller's timer. The timers' random start offset is below this value.
 const MAX_CONTROLLER_TIMER_PERIOD: Span = Span::secs(20);
 
 #[derive(Clone, Debug)]
 pub(super) struct ControllerManager {
-    control_plane_node: MasterId,
-    client: ClientId,
-    incarnation: u32,
-    version: Version,
+    process: ElectedProcess,
     watch_revision: Revision,
     /// Whether the informer caches are synced, so that the controllers are running.
     controllers_started: bool,
@@ -55,34 +52,17 @@ pub(super) struct ControllerManager {
     autoscaling: HpaController,
 }
 
-/// Builds a `ControllerContext` that borrows only the instance list, so the manager can still be borrowed mutably.
-macro_rules! controller_context {
-    ($manager:expr, $machines:expr) => {
-        ControllerContext {
-            control_plane_node: $manager.control_plane_node,
-            client: $manager.client,
-            incarnation: $manager.incarnation,
-            version: $manager.version,
-            watch_revision: $manager.watch_revision,
-            instances: $machines,
-        }
-    };
-}
-
 impl ControllerManager {
     /// Creates the state of a newly elected controller manager, with a random start offset for its periodic timers.
-    pub(super) fn new(master: MasterId, client: ClientId, election: &Election, ctx: &Ctx<'_>) -> ControllerManager {
-        let version = election.version(master);
+    pub(super) fn new(master: MasterId, election: &Election, ctx: &Ctx<'_>) -> ControllerManager {
+        let process = election.process(master);
         let apps = ctx.spec.apps.len();
         let phase =
             ctx.draw(Purpose::Phase, election.random_stream_name(master), 0).span_below(MAX_CONTROLLER_TIMER_PERIOD);
         let within = |period: Span| Time::from_nanos(phase.as_nanos() % period.as_nanos().max(1));
         let monitor = within(ctx.spec.control_plane.controllers.node_monitor_period);
         ControllerManager {
-            control_plane_node: master,
-            client,
-            incarnation: election.incarnation(master),
-            version,
+            process,
             watch_revision: Revision(0),
             controllers_started: false,
             cache_sync_time_elapsed: false,
@@ -94,13 +74,17 @@ impl ControllerManager {
             daemon_sets: DaemonSetController::new(ctx),
             replica_sets: ReplicaSetController::default(),
             endpoints: EndpointSliceController::new(apps),
-            nodes: NodeLifecycle::new(monitor, &Behaviour::of(version)),
+            nodes: NodeLifecycle::new(monitor, &Behaviour::of(process.version)),
             taints: TaintEviction::default(),
             gc: PodGc::new(within(MAX_CONTROLLER_TIMER_PERIOD)),
             volumes: AttachDetachController::default(),
             cloud: CloudNodeLifecycle::new(monitor),
             autoscaling: HpaController::new(within(MAX_CONTROLLER_TIMER_PERIOD), ctx),
         }
+    }
+
+    fn context<'a>(&self, instances: &'a IdVec<NodeId, InstanceInfo>) -> ControllerContext<'a> {
+        ControllerContext { process: self.process, watch_revision: self.watch_revision, instances }
     }
 
     /// Sets up the leading controller manager at simulation start, with synced caches and empty work queues.
@@ -113,20 +97,20 @@ impl ControllerManager {
     /// Starts a newly elected controller manager's controllers once its informer caches have had time to sync and its
     /// watch is connected. Restarts every node's monitor grace period and checks every object once.
     pub(super) fn try_start_controllers(&mut self, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
-        if self.controllers_started || !self.cache_sync_time_elapsed || !ctx.watches.is_connected(self.client) {
+        if self.controllers_started || !self.cache_sync_time_elapsed || !ctx.watches.is_connected(self.process.client) {
             return;
         }
         self.controllers_started = true;
-        self.watch_revision = ctx.cursor(self.client);
+        self.watch_revision = ctx.cursor(self.process.client);
         let phase = ctx.now;
-        self.nodes = NodeLifecycle::new(phase, &Behaviour::of(self.version));
+        self.nodes = NodeLifecycle::new(phase, &Behaviour::of(self.process.version));
         (self.gc, self.cloud) = (PodGc::new(phase), CloudNodeLifecycle::new(phase));
         self.fill_informer_caches(phase, instances, ctx);
         self.requeue_all_objects(instances, ctx);
     }
 
     fn fill_informer_caches(&mut self, grace_start: Time, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
-        let manager = controller_context!(self, instances);
+        let manager = self.context(instances);
         for pod in ctx.store.pods().ids() {
             if let Some(object) = ctx.store.pods().at(pod, manager.watch_revision) {
                 let change = self.cache.update_pod(pod, &object);
@@ -150,7 +134,7 @@ impl ControllerManager {
     }
 
     fn requeue_all_objects(&mut self, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
-        let manager = controller_context!(self, instances);
+        let manager = self.context(instances);
         for app in ctx.spec.apps.ids() {
             self.queue.add(ReconcileKey::Deployment(app), &manager, ctx);
         }
@@ -169,7 +153,7 @@ impl ControllerManager {
         for node in instances.ids() {
             self.on_node_changed(node, instances, ctx);
         }
-        self.nodes.schedule_health_check_from(ctx.now, &controller_context!(self, instances), ctx);
+        self.nodes.schedule_health_check_from(ctx.now, &self.context(instances), ctx);
     }
 
     /// Processes the watch events between revisions `from` and `to`, or relists if they are no longer available.
@@ -209,7 +193,7 @@ impl ControllerManager {
         instances: &IdVec<NodeId, InstanceInfo>,
         ctx: &mut Ctx<'_>,
     ) {
-        let manager = controller_context!(self, instances);
+        let manager = self.context(instances);
         match touched {
             ModifiedObject::Pod(pod) => self.on_pod_changed(pod, instances, ctx),
             ModifiedObject::Node(node) => self.on_node_changed(node, instances, ctx),
@@ -246,7 +230,7 @@ impl ControllerManager {
     }
 
     fn on_pod_changed(&mut self, pod: PodId, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
-        let manager = controller_context!(self, instances);
+        let manager = self.context(instances);
         let Some(object) = ctx.store.pods().at(pod, manager.watch_revision) else { return };
         let change = self.cache.update_pod(pod, &object);
         let (old, new) = (change.old, change.new);
@@ -294,7 +278,7 @@ impl ControllerManager {
     }
 
     fn on_node_changed(&mut self, node: NodeId, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
-        let manager = controller_context!(self, instances);
+        let manager = self.context(instances);
         self.in_service_nodes.set_membership(node, manager.is_node_in_service(node, ctx));
         self.nodes.on_node_changed(node, &mut self.queue, &manager, ctx);
         self.taints.on_node_changed(node, &manager, ctx);
@@ -310,7 +294,7 @@ impl ControllerManager {
         ctx: &mut Ctx<'_>,
     ) {
         if self.controllers_started {
-            self.nodes.on_heartbeat_stopped(node, &controller_context!(self, instances), ctx);
+            self.nodes.on_heartbeat_stopped(node, &self.context(instances), ctx);
         }
     }
     pub(super) fn on_instance_removed(
@@ -320,7 +304,7 @@ impl ControllerManager {
         ctx: &mut Ctx<'_>,
     ) {
         if self.controllers_started {
-            self.cloud.schedule_instance_check(node, ctx.now, &controller_context!(self, instances), ctx);
+            self.cloud.schedule_instance_check(node, ctx.now, &self.context(instances), ctx);
         }
     }
 
@@ -330,12 +314,12 @@ impl ControllerManager {
         instances: &IdVec<NodeId, InstanceInfo>,
         ctx: &mut Ctx<'_>,
     ) {
-        self.volumes.resume_detaches(node, &controller_context!(self, instances), ctx);
+        self.volumes.resume_detaches(node, &self.context(instances), ctx);
     }
 
     #[cfg(test)]
     pub(super) fn schedule_node_health_check(&mut self, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
-        self.nodes.schedule_health_check_from(ctx.now, &controller_context!(self, instances), ctx);
+        self.nodes.schedule_health_check_from(ctx.now, &self.context(instances), ctx);
     }
 
     pub(super) fn handle_event(
@@ -345,7 +329,7 @@ impl ControllerManager {
         ctx: &mut Ctx<'_>,
     ) {
         if let ControllersEvent::CachesFilled { incarnation, .. } = event
-            && incarnation == self.incarnation
+            && incarnation == self.process.incarnation
         {
             self.cache_sync_time_elapsed = true;
             return self.try_start_controllers(instances, ctx);
@@ -353,7 +337,7 @@ impl ControllerManager {
         if !self.controllers_started {
             return;
         }
-        let manager = controller_context!(self, instances);
+        let manager = self.context(instances);
         match event {
             ControllersEvent::Reconcile { key, .. } => {
                 if self.queue.try_start_sync(key, ctx) {
@@ -433,7 +417,7 @@ impl ControllerManager {
         instances: &IdVec<NodeId, InstanceInfo>,
         ctx: &mut Ctx<'_>,
     ) {
-        let manager = controller_context!(self, instances);
+        let manager = self.context(instances);
         match decode_write_token(kind, index) {
             Some(ApiWriteOrigin::Reconcile(key)) => self.on_write_result(key, result, &manager, ctx),
             // No retry is needed if the write succeeded or the object no longer exists.
@@ -489,16 +473,8 @@ impl ControllerManager {
 /// Returns the writes that set each PodDisruptionBudget's status from the pods and Deployments in the store.
 pub(super) fn initial_pdb_statuses(ctx: &Ctx<'_>) -> Vec<Change> {
     let mut cache = PodCache::new(ctx.spec.apps.len());
-    let machines = IdVec::new();
-    let now = ctx.store.revision();
-    let manager = ControllerContext {
-        control_plane_node: MasterId(0),
-        client: ClientId(0),
-        incarnation: 0,
-        version: Version::default(),
-        watch_revision: now,
-        instances: &machines,
-    };
+    let process = ElectedProcess::placeholder(Component::ControllerManager, Version::default());
+    let manager = ControllerContext { process, watch_revision: ctx.store.revision(), instances: &IdVec::new() };
     for pod in ctx.store.pods().ids() {
         cache.update_pod(pod, &ctx.store.pods().now(pod));
     }

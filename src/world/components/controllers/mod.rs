@@ -30,7 +30,7 @@ mod zones;
 
 use crate::base::{Id, IdVec, Name};
 use crate::world::ids::{AppId, BudgetId, ClientId, MasterId, NodeId, PoolId, SetId, VolumeId, ZoneId};
-use crate::world::lease::{Election, LeadershipChange, LeaseEvent, unpack_reply_token};
+use crate::world::lease::{Election, LeadershipChange, LeaseEvent, RoutedResponse};
 use crate::world::messages::disturbance::Signal;
 use crate::world::messages::effects::{ApiResult, Ctx};
 use crate::world::purpose::Purpose;
@@ -165,7 +165,6 @@ pub enum ControllersEvent {
 #[derive(Clone, Debug)]
 pub struct Controllers {
     election: Election,
-    clients: Vec<ClientId>,
     instances: IdVec<NodeId, InstanceInfo>,
     managers: IdVec<MasterId, Option<Box<ControllerManager>>>,
 }
@@ -174,16 +173,14 @@ impl Controllers {
     /// Creates one stopped controller manager per control-plane node. `clients` are their API clients, indexed by node.
     pub fn new(clients: Vec<ClientId>) -> Controllers {
         Controllers {
-            election: Election::new(Component::ControllerManager, clients.clone()),
             managers: clients.iter().map(|_| None).collect(),
-            clients,
+            election: Election::new(Component::ControllerManager, clients),
             instances: IdVec::new(),
         }
     }
 
     /// Adds a stopped controller manager for a new control-plane node.
     pub fn add_master(&mut self, client: ClientId) {
-        self.clients.push(client);
         self.managers.push(None);
         self.election.add_candidate(client);
     }
@@ -220,11 +217,9 @@ impl Controllers {
     /// synced caches and empty queues. Its first process (incarnation 0) must already hold the Lease.
     pub fn begin(&mut self, leader: MasterId, ctx: &mut Ctx<'_>) {
         self.election.init_with_leader(leader, ctx);
-        let manager = ControllerManager::new(leader, self.clients[leader.index()], &self.election, ctx);
+        let mut manager = ControllerManager::new(leader, &self.election, ctx);
+        manager.start_as_synced_leader(&self.instances, ctx);
         self.managers[leader] = Some(Box::new(manager));
-        if let Some((manager, machines)) = self.active_manager(leader) {
-            manager.start_as_synced_leader(machines, ctx);
-        }
     }
 
     /// Returns the control-plane node of the leading controller manager, if there is one.
@@ -240,12 +235,13 @@ impl Controllers {
                 return self.apply_leadership_change(turn, ctx);
             }
             ControllersEvent::Answer { master, token, result } => {
-                let (kind, same, index) = unpack_reply_token(token, self.election.incarnation(master));
-                if same && kind == 0 {
-                    let turn = self.election.on_acquire_response(master, result, ctx);
-                    self.apply_leadership_change(turn, ctx);
-                } else if same && let Some((manager, machines)) = self.active_manager(master) {
-                    manager.on_response(kind, index, result, machines, ctx);
+                match self.election.route_response(master, token, result, ctx) {
+                    RoutedResponse::Election(change) => self.apply_leadership_change(change, ctx),
+                    RoutedResponse::ComponentWrite { kind, index } => {
+                        if let Some(manager) = &mut self.managers[master] {
+                            manager.on_response(kind, index, result, &self.instances, ctx);
+                        }
+                    }
                 }
                 return;
             }
@@ -263,40 +259,37 @@ impl Controllers {
             | ControllersEvent::Autoscale { master, .. }
             | ControllersEvent::InstanceCheck { master, .. } => master,
         };
-        if let Some((manager, machines)) = self.active_manager(master) {
-            manager.handle_event(event, machines, ctx);
+        if let Some(manager) = &mut self.managers[master] {
+            manager.handle_event(event, &self.instances, ctx);
         }
     }
 
     /// Processes the watch events that a controller manager receives between revisions `from` and `to`. Does nothing
     /// unless it is the leader.
     pub fn heard(&mut self, master: MasterId, from: Revision, to: Revision, ctx: &mut Ctx<'_>) {
-        if let Some((manager, machines)) = self.active_manager(master) {
-            manager.on_watch_events(from, to, machines, ctx);
+        if let Some(manager) = &mut self.managers[master] {
+            manager.on_watch_events(from, to, &self.instances, ctx);
         }
     }
     /// Makes the controller manager on `master` relist all API objects at revision `at`, if it is the leader.
     pub fn listed(&mut self, master: MasterId, at: Revision, ctx: &mut Ctx<'_>) {
-        if let Some((manager, machines)) = self.active_manager(master) {
-            manager.relist(at, machines, ctx);
+        if let Some(manager) = &mut self.managers[master] {
+            manager.relist(at, &self.instances, ctx);
         }
     }
     /// Tells a controller manager whether its API writes currently succeed.
     pub fn served(&mut self, master: MasterId, served: bool, ctx: &mut Ctx<'_>) {
         self.election.set_api_access(master, served, ctx);
-        if served && let Some((manager, machines)) = self.active_manager(master) {
-            manager.try_start_controllers(machines, ctx);
+        if served && let Some(manager) = &mut self.managers[master] {
+            manager.try_start_controllers(&self.instances, ctx);
         }
     }
     /// Reports that a node started or stopped renewing its Lease (`beating`). A stop schedules the health check that
     /// will detect it.
     pub fn pulse(&mut self, node: NodeId, beating: bool, ctx: &mut Ctx<'_>) {
-        if beating {
-            return;
-        }
-        for master in self.managers.ids() {
-            if let Some((manager, machines)) = self.active_manager(master) {
-                manager.on_heartbeat_stopped(node, machines, ctx);
+        if !beating {
+            for manager in self.managers.iter_mut().flatten() {
+                manager.on_heartbeat_stopped(node, &self.instances, ctx);
             }
         }
     }
@@ -304,19 +297,15 @@ impl Controllers {
     /// Ready.
     pub fn machine_gone(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         self.instances[node].is_removed = true;
-        for master in self.managers.ids() {
-            if let Some((manager, machines)) = self.active_manager(master) {
-                manager.on_instance_removed(node, machines, ctx);
-            }
+        for manager in self.managers.iter_mut().flatten() {
+            manager.on_instance_removed(node, &self.instances, ctx);
         }
     }
     /// Sets whether the cloud provider's volume detach operations hang for this node.
     pub fn volumes_hang(&mut self, node: NodeId, hang: bool, ctx: &mut Ctx<'_>) {
         self.instances[node].volume_detach_hangs = hang;
-        for master in self.managers.ids().filter(|_| !hang) {
-            if let Some((manager, machines)) = self.active_manager(master) {
-                manager.resume_volume_detaches(node, machines, ctx);
-            }
+        for manager in self.managers.iter_mut().flatten().filter(|_| !hang) {
+            manager.resume_volume_detaches(node, &self.instances, ctx);
         }
     }
     /// Sets the clock speed of a control-plane node for leader election, as a percentage of normal speed.
@@ -333,19 +322,13 @@ impl Controllers {
         self.election.start_candidate(master, version, ctx);
     }
 
-    fn active_manager(&mut self, replica: MasterId) -> Option<(&mut ControllerManager, &IdVec<NodeId, InstanceInfo>)> {
-        let manager = self.managers[replica].as_deref_mut()?;
-        Some((manager, &self.instances))
-    }
-
     /// Applies a leadership change: a new leader begins to sync its caches, and a former leader drops all controller
     /// state.
     fn apply_leadership_change(&mut self, change: Option<LeadershipChange>, ctx: &mut Ctx<'_>) {
         match change {
             Some(LeadershipChange::StartedLeading(master)) => {
-                let manager = ControllerManager::new(master, self.clients[master.index()], &self.election, ctx);
-                self.managers[master] = Some(Box::new(manager));
-                let incarnation = self.election.incarnation(master);
+                self.managers[master] = Some(Box::new(ControllerManager::new(master, &self.election, ctx)));
+                let incarnation = self.election.process(master).incarnation;
                 let mut draw = ctx.draw(Purpose::CacheSync, self.election.random_stream_name(master), 0);
                 let sync = ctx.spec.control_plane.controllers.cache_sync.sample(&mut draw);
                 let filled = ControllersEvent::CachesFilled { master, incarnation };

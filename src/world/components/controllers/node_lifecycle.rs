@@ -352,7 +352,7 @@ impl NodeLifecycle {
             if at < zone.next_queue_run_at {
                 zone.next_queue_run_at = at;
                 let pass =
-                    ControllersEvent::ZonePass { master: manager.control_plane_node, zone: ZoneId::from_index(index) };
+                    ControllersEvent::ZonePass { master: manager.process.master, zone: ZoneId::from_index(index) };
                 ctx.at(at, Event::Controllers(pass));
             }
         }
@@ -390,7 +390,7 @@ impl NodeLifecycle {
         let at = at.max(ctx.now).next_tick(self.monitor_offset, ctx.spec.control_plane.controllers.node_monitor_period);
         if at < self.next_check_at {
             self.next_check_at = at;
-            ctx.at(at, Event::Controllers(ControllersEvent::MonitorTick { master: manager.control_plane_node }));
+            ctx.at(at, Event::Controllers(ControllersEvent::MonitorTick { master: manager.process.master }));
         }
     }
 

@@ -39,7 +39,7 @@ impl PodGc {
         let found = ctx.now.next_tick(self.gc_offset, POD_GC_PERIOD);
         match (!orphaned_pods(node, manager, ctx).is_empty(), *self.orphan_gc_time_mut(node)) {
             (true, None) => {
-                let quarantine = missing && Behaviour::of(manager.version).orphan_quarantine;
+                let quarantine = missing && Behaviour::of(manager.process.version).orphan_quarantine;
                 self.schedule_collection(
                     node,
                     found + if quarantine { ORPHANED_POD_QUARANTINE } else { Span::ZERO },
@@ -70,7 +70,7 @@ impl PodGc {
     }
     fn schedule_collection(&mut self, node: NodeId, at: Time, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         *self.orphan_gc_time_mut(node) = Some(at);
-        ctx.at(at, Event::Controllers(ControllersEvent::Orphans { master: manager.control_plane_node, node }));
+        ctx.at(at, Event::Controllers(ControllersEvent::Orphans { master: manager.process.master, node }));
     }
     fn orphan_gc_time_mut(&mut self, node: NodeId) -> &mut Option<Time> {
         if self.collection_time_by_node.len() <= node.index() {

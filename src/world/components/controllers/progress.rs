@@ -72,7 +72,7 @@ impl RolloutProgressTracker {
                 let deadline = ctx.spec.apps[app].rollout.progress_deadline;
                 ctx.after(
                     deadline,
-                    Event::Controllers(ControllersEvent::ProgressDeadline { master: manager.control_plane_node, app }),
+                    Event::Controllers(ControllersEvent::ProgressDeadline { master: manager.process.master, app }),
                 );
             }
         }
@@ -91,10 +91,7 @@ impl RolloutProgressTracker {
         let due = self.rollouts[place].last_progress_at + ctx.spec.apps[app].rollout.progress_deadline;
         let (_, _, complete) = rollout_status(app, cache, manager, ctx)?;
         if !complete && due > ctx.now {
-            ctx.at(
-                due,
-                Event::Controllers(ControllersEvent::ProgressDeadline { master: manager.control_plane_node, app }),
-            );
+            ctx.at(due, Event::Controllers(ControllersEvent::ProgressDeadline { master: manager.process.master, app }));
             return None;
         }
         self.rollouts.swap_remove(place);

@@ -179,7 +179,7 @@ impl ReplicaSetState {
             ctx.now + doubled.unwrap_or(JOB_BACKOFF_BASE_AND_MAX.1).min(JOB_BACKOFF_BASE_AND_MAX.1);
         ctx.at(
             self.job_backoff_until,
-            Event::Controllers(ControllersEvent::JobGoesOn { master: manager.control_plane_node, set }),
+            Event::Controllers(ControllersEvent::JobGoesOn { master: manager.process.master, set }),
         );
     }
 

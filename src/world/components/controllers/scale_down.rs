@@ -37,7 +37,7 @@ pub(super) fn pods_to_scale_down(
         }
         None => 0,
     };
-    let logarithmic = Behaviour::of(manager.version).logarithmic_scale_down;
+    let logarithmic = Behaviour::of(manager.process.version).logarithmic_scale_down;
     let mut ranked: Vec<(PodDeletionRank, PodId)> = pods
         .iter()
         .filter(|(_, pod)| pod.set == set)

@@ -139,9 +139,9 @@ impl StatefulSetSync<'_, '_, '_> {
         if rollout.kind == RolloutKind::OnDelete {
             return;
         }
-        let behaviour = Behaviour::of(self.manager.version);
+        let behaviour = Behaviour::of(self.manager.process.version);
         let from = (rollout.partition as usize).min(by_ordinal.pods.len());
-        if behaviour.broken_pods_hold_sets || stateful_sets_replace_broken_pods_first(self.manager.version) {
+        if behaviour.broken_pods_hold_sets || stateful_sets_replace_broken_pods_first(self.manager.process.version) {
             let limit = rollout.max_unavailable.of_rounding_down(by_ordinal.pods.len() as u32).max(1);
             return self.delete_outdated_pods(by_ordinal, from, limit as usize);
         }
@@ -164,7 +164,8 @@ impl StatefulSetSync<'_, '_, '_> {
     /// Deletes outdated pods from the highest ordinal down to `from`, until `limit` pods are unavailable. Source:
     /// `updateStatefulSetAfterInvariantEstablished`, used while the gate MaxUnavailableStatefulSet is on.
     fn delete_outdated_pods(&mut self, by_ordinal: &PodsByOrdinal, from: usize, limit: usize) {
-        let broken_first = self.is_parallel_policy() && stateful_sets_replace_broken_pods_first(self.manager.version);
+        let broken_first =
+            self.is_parallel_policy() && stateful_sets_replace_broken_pods_first(self.manager.process.version);
         let available: Vec<bool> = (by_ordinal.pods.iter())
             .map(|place| place.as_ref().is_some_and(|(_, object)| self.is_available(object)))
             .collect();
@@ -190,7 +191,7 @@ impl StatefulSetSync<'_, '_, '_> {
             return false;
         }
         if at > self.ctx.now {
-            let recheck = ControllersEvent::RolloutRecheck { master: self.manager.control_plane_node, app: self.app };
+            let recheck = ControllersEvent::RolloutRecheck { master: self.manager.process.master, app: self.app };
             self.ctx.at(at, Event::Controllers(recheck));
         }
         at <= self.ctx.now

@@ -70,7 +70,7 @@ impl TaintEviction {
     }
     fn schedule_eviction(&mut self, node: NodeId, at: Time, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         *self.eviction_time_mut(node) = Some(at);
-        ctx.at(at, Event::Controllers(ControllersEvent::EvictFrom { master: manager.control_plane_node, node }));
+        ctx.at(at, Event::Controllers(ControllersEvent::EvictFrom { master: manager.process.master, node }));
     }
     fn eviction_time_mut(&mut self, node: NodeId) -> &mut Option<Time> {
         if self.eviction_time_by_node.len() <= node.index() {

@@ -1,10 +1,10 @@
 use super::*;
 use crate::base::{IntOrPercent, Span, Time, Version};
 use crate::world::ids::PodId;
-use crate::world::messages::effects::{ReplyPolicy, ReplyTo};
+use crate::world::messages::effects::ReplyTo;
 use crate::world::messages::event::Event;
 use crate::world::spec::{PdbRule, PdbSpec, Spec, UnhealthyEviction};
-use crate::world::store::{ApiError, Endpoint, NodeObject, NodeReady, Phase};
+use crate::world::store::{ApiError, Endpoint, NodeObject, NodeReady};
 use crate::world::testkit::{FakeCluster, small_spec};
 
 /// Test harness: the controllers with an API server that has no latency, and kubelets that start and stop pods
@@ -17,8 +17,10 @@ struct Harness {
     /// If set, every controller write fails with this error.
     injected_write_error: Option<ApiError>,
     writes: Vec<(Time, Change)>,
-    /// The minimum number of Ready pods and the maximum number of non-terminating pods that the first workload has had.
-    min_ready_and_max_pods: (usize, usize),
+    /// The fewest Ready, non-terminating pods that the first workload has had.
+    min_ready_pods: usize,
+    /// The most non-terminating pods that the first workload has had.
+    max_live_pods: usize,
 }
 
 const INITIAL_KUBERNETES_VERSION: Version = Version::new(1, 20, 2);
@@ -40,49 +42,38 @@ impl Harness {
             kubelets_enabled: true,
             injected_write_error: None,
             writes: Vec::new(),
-            min_ready_and_max_pods: (usize::MAX, 0),
+            min_ready_pods: usize::MAX,
+            max_live_pods: 0,
         };
         for node in 0..nodes {
             play.add_node(ZoneId(node % zones));
         }
         for app in play.fake.spec.apps.ids() {
             for i in 0..play.fake.spec.apps[app].replicas {
-                let set = play.fake.store.deployments().now(app).sets[0];
-                play.apply_to_store(Change::CreatePod { set });
-                let pod = *play.fake.store.pods_of(app).last().expect("just created");
-                play.apply_to_store(Change::Bind { pod, node: NodeId(i % nodes) });
-                play.apply_to_store(Change::PodStatus { pod, phase: Phase::Running, ready: true });
+                let pod = play.fake.create_pod(app);
+                play.fake.start_pod(pod, NodeId(i % nodes));
             }
         }
         for app in play.fake.spec.apps.ids() {
             let pods = play.fake.store.pods_of(app).iter().map(|pod| (*pod, Endpoint::Ready)).collect();
-            play.apply_to_store(Change::Endpoints { app, pods });
+            play.fake.apply(Change::Endpoints { app, pods });
         }
-        let component = Component::ControllerManager;
-        let known = play.fake.store.lease(component).1;
-        play.apply_to_store(Change::Lease { component, holder: Some((MasterId(0), 0)), known });
+        play.fake.grant_lease(Component::ControllerManager, MasterId(0));
         for change in play.controllers.first_budgets(&mut play.fake.ctx()) {
-            play.apply_to_store(change);
+            play.fake.apply(change);
         }
         play.controllers.begin(MasterId(0), &mut play.fake.ctx());
         play.delivered_revision = play.fake.store.revision();
         play
     }
-    fn add_node(&mut self, zone: ZoneId) -> NodeId {
-        let node = self.fake.store.add_machine(NodeObject::unregistered());
+    fn add_node(&mut self, zone: ZoneId) {
+        let node = self.fake.add_ready_node(INITIAL_KUBERNETES_VERSION);
         self.fake.net.add(true);
         let phase = Span::millis(700 * u64::from(node.0 % 14));
         self.fake.node_heartbeats.add(Time::ZERO + phase);
         self.fake.node_heartbeats.set(node, true, self.fake.now);
         let name = Name::new("node").part(u64::from(node.0));
         self.controllers.add_node(node, name, Some(PoolId(0)), zone.0, &mut self.fake.ctx());
-        self.apply_to_store(Change::RegisterNode { node, version: INITIAL_KUBERNETES_VERSION });
-        self.apply_to_store(Change::NodeStatus { node, ready: NodeReady::True });
-        self.apply_to_store(Change::NodeTaints { node, no_schedule: false, no_execute: false });
-        node
-    }
-    fn apply_to_store(&mut self, change: Change) {
-        self.fake.store.apply(&change, self.fake.now).expect("the test's own write is admitted");
     }
     /// Applies a write from another client and delivers it to the controllers immediately.
     fn write(&mut self, change: Change) -> Result<(), ApiError> {
@@ -95,57 +86,38 @@ impl Harness {
         self.controllers.pulse(node, false, &mut self.fake.ctx());
     }
     fn run_until(&mut self, end_secs: u64) {
-        let end_secs = Time::ZERO + Span::secs(end_secs);
         self.flush_writes();
-        while self.fake.effects.queue.next_time().is_some_and(|at| at <= end_secs) {
-            let popped = self.fake.effects.queue.pop().expect("one is pending");
-            self.fake.now = popped.at;
-            if let Event::Controllers(event) = popped.event {
+        while let Some(event) = self.fake.next_event_by(Time::ZERO + Span::secs(end_secs)) {
+            if let Event::Controllers(event) = event {
                 self.controllers.step(event, &mut self.fake.ctx());
             }
             self.flush_writes();
         }
-        self.fake.now = end_secs;
     }
     /// Applies and answers pending writes and delivers their watch events, until nothing more happens at the current
     /// time.
     fn flush_writes(&mut self) {
         loop {
             let requests = std::mem::take(&mut self.fake.effects.requests);
-            let news = self.fake.store.revision();
-            if requests.is_empty() && news == self.delivered_revision {
+            if requests.is_empty() && self.fake.store.revision() == self.delivered_revision {
                 break;
             }
             for request in requests {
-                let result = match self.injected_write_error {
-                    Some(error) => Err(error),
-                    None => self.fake.store.apply(&request.change, self.fake.now).map(|_| ()),
-                };
+                let response = self.fake.serve(&request, self.injected_write_error);
                 self.writes.push((self.fake.now, request.change));
-                let to = match (request.reply, result) {
-                    (ReplyPolicy::Always(to), _) | (ReplyPolicy::OnFailure(to), Err(_)) => to,
-                    (ReplyPolicy::Never, _) | (ReplyPolicy::OnFailure(_), Ok(())) => continue,
-                };
-                if let ReplyTo::Controllers { master, token } = to {
+                if let Some((ReplyTo::Controllers { master, token }, result)) = response {
                     let answer = ControllersEvent::Answer { master, token, result };
                     self.controllers.step(answer, &mut self.fake.ctx());
                 }
             }
-            let live = self
-                .first_workload_pods()
-                .into_iter()
-                .map(|pod| self.fake.store.pods().now(pod))
-                .filter(|pod| pod.is_live());
-            let (live, healthy) = live.fold((0, 0), |sum, pod| (sum.0 + 1, sum.1 + usize::from(pod.ready)));
-            self.min_ready_and_max_pods =
-                (self.min_ready_and_max_pods.0.min(healthy), self.min_ready_and_max_pods.1.max(live));
+            let pods = || self.fake.store.pods_of(AppId(0)).iter().map(|pod| self.fake.store.pods().now(*pod));
+            self.min_ready_pods = self.min_ready_pods.min(pods().filter(|pod| pod.is_healthy()).count());
+            self.max_live_pods = self.max_live_pods.max(pods().filter(|pod| pod.is_live()).count());
             if self.kubelets_enabled {
                 self.simulate_kubelets();
             }
-            let (from, to) = (
-                std::mem::replace(&mut self.delivered_revision, self.fake.store.revision()),
-                self.fake.store.revision(),
-            );
+            let to = self.fake.store.revision();
+            let from = std::mem::replace(&mut self.delivered_revision, to);
             for master in 0..2 {
                 self.fake.watches.cursor_mut(ClientId(master)).revision = to;
                 self.controllers.heard(MasterId(master), from, to, &mut self.fake.ctx());
@@ -157,16 +129,14 @@ impl Harness {
             for pod in self.fake.store.pods_of(app).to_vec() {
                 let object = self.fake.store.pods().now(pod);
                 if object.deleting.is_some() {
-                    self.apply_to_store(Change::RemovePod { pod });
+                    self.fake.apply(Change::RemovePod { pod });
                 } else if object.node.is_none() {
                     let fits = |node: &NodeId| {
                         let object = self.fake.store.nodes().now(*node);
                         object.exists && object.ready == NodeReady::True && !object.unschedulable
                     };
-                    let node = self.fake.store.nodes().ids().find(fits);
-                    if let Some(node) = node {
-                        self.apply_to_store(Change::Bind { pod, node });
-                        self.apply_to_store(Change::PodStatus { pod, phase: Phase::Running, ready: true });
+                    if let Some(node) = self.fake.store.nodes().ids().find(fits) {
+                        self.fake.start_pod(pod, node);
                     }
                 }
             }
@@ -191,10 +161,6 @@ fn spec_with_replicas(replicas: u32) -> Spec {
     spec.control_plane.from = INITIAL_KUBERNETES_VERSION;
     spec.apps.iter_mut().for_each(|app| app.replicas = replicas);
     spec
-}
-
-fn time_as_secs(at: Time) -> f64 {
-    at.secs_f64()
 }
 
 #[test]
@@ -294,8 +260,8 @@ fn a_dead_node_is_detected_in_30_to_45_s_and_its_pods_are_marked_not_ready() {
         play.stop_heartbeats(NodeId(1));
         play.run_until(200);
         assert_eq!(play.node(1).ready, NodeReady::Unknown);
-        let found = time_as_secs(play.write_times(|change| matches!(change, Change::NodeStatus { .. }))[0])
-            - time_as_secs(struck);
+        let marked_at = play.write_times(|change| matches!(change, Change::NodeStatus { .. }))[0];
+        let found = marked_at.secs_f64() - struck.secs_f64();
         (first, last, sum) = (first.min(found), last.max(found), sum + found);
         for pod in play.fake.store.pods_on(NodeId(1)) {
             assert_eq!(play.endpoint(*pod), Endpoint::Absent);
@@ -314,8 +280,7 @@ fn simulating_every_node_health_check_gives_the_same_detection_time() {
             let manager = play.controllers.managers[MasterId(0)].as_deref_mut().expect("it leads");
             manager.nodes.runs_every_check = eager;
             if eager {
-                let (manager, machines) = play.controllers.active_manager(MasterId(0)).expect("it leads");
-                manager.schedule_node_health_check(machines, &mut play.fake.ctx());
+                manager.schedule_node_health_check(&play.controllers.instances, &mut play.fake.ctx());
             }
             play.run_until(50);
             play.stop_heartbeats(NodeId(1));
@@ -445,16 +410,8 @@ fn a_rollout_replaces_every_pod_and_respects_max_unavailable() {
         play.run_until(100);
         let after = play.first_workload_pods();
         assert_eq!(after.len(), before.len());
-        assert!(
-            play.min_ready_and_max_pods.0 >= before.len() - unavailable,
-            "{:?} of {replicas}",
-            play.min_ready_and_max_pods
-        );
-        assert!(
-            play.min_ready_and_max_pods.1 <= before.len() + surge,
-            "{:?} of {replicas}",
-            play.min_ready_and_max_pods
-        );
+        assert!(play.min_ready_pods >= before.len() - unavailable, "{} of {replicas}", play.min_ready_pods);
+        assert!(play.max_live_pods <= before.len() + surge, "{} of {replicas}", play.max_live_pods);
         assert!(after.iter().all(|pod| !before.contains(pod)));
         assert!(after.iter().all(|pod| play.endpoint(*pod) == Endpoint::Ready));
         play.run_until(800);
@@ -470,7 +427,7 @@ fn failed_writes_are_retried_with_backoff_until_the_api_recovers() {
     play.run_until(10);
     play.injected_write_error = Some(ApiError::Unavailable);
     for pod in play.first_workload_pods().into_iter().take(8) {
-        play.apply_to_store(Change::RemovePod { pod });
+        play.fake.apply(Change::RemovePod { pod });
     }
     play.run_until(12);
     let tries = play.write_times(|change| matches!(change, Change::CreatePod { .. }));
@@ -536,7 +493,7 @@ fn a_relist_makes_up_for_missed_watch_events() {
     let mut play = Harness::new(spec_with_replicas(6), 3, 1, 5);
     play.run_until(10);
     for pod in play.first_workload_pods().into_iter().take(3) {
-        play.apply_to_store(Change::RemovePod { pod });
+        play.fake.apply(Change::RemovePod { pod });
     }
     let now = play.fake.store.revision();
     play.delivered_revision = now;

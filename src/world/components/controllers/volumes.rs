@@ -155,7 +155,7 @@ impl AttachDetachController {
         self.current_operations[volume.index()] = operation;
         use VolumeOperation::{Attaching, AwaitingUnmount, Detaching};
         let (Attaching(_, at) | Detaching(at) | AwaitingUnmount(at)) = operation else { return };
-        ctx.at(at, Event::Controllers(ControllersEvent::Volume { master: manager.control_plane_node, volume }));
+        ctx.at(at, Event::Controllers(ControllersEvent::Volume { master: manager.process.master, volume }));
     }
 
     fn sample_operation_duration(&mut self, volume: VolumeId, is_attach: bool, ctx: &Ctx<'_>) -> Span {

@@ -175,8 +175,8 @@ impl Workqueue {
     }
 
     fn retry_with_backoff(&mut self, key: ReconcileKey, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        let of_slices =
-            matches!(key, ReconcileKey::Endpoints(_)) && Behaviour::of(manager.version).slices_wait_for_their_echo;
+        let of_slices = matches!(key, ReconcileKey::Endpoints(_))
+            && Behaviour::of(manager.process.version).slices_wait_for_their_echo;
         let first = if of_slices { ENDPOINT_SLICE_RETRY_BASE_DELAY } else { WORKQUEUE_RETRY_BASE_DELAY };
         let slot = self.item_mut(key);
         let delay = (first * (1 << slot.failures.min(20))).min(WORKQUEUE_RETRY_MAX_DELAY);
@@ -194,7 +194,7 @@ impl Workqueue {
         let slot = self.item_mut(key);
         if due < slot.reconcile_at {
             (slot.reconcile_at, slot.backing_off) = (due, backing_off);
-            ctx.at(due, Event::Controllers(ControllersEvent::Reconcile { master: manager.control_plane_node, key }));
+            ctx.at(due, Event::Controllers(ControllersEvent::Reconcile { master: manager.process.master, key }));
         }
     }
     fn item_mut(&mut self, key: ReconcileKey) -> &mut WorkqueueItemState {

@@ -10,17 +10,17 @@ use super::queue::SchedulingQueue;
 use super::unschedulable::Unschedulable;
 use super::volume_affinity::VolumeAffinity;
 use super::{SchedulerEvent, preemption};
-use crate::base::{Id, IdVec, Time, Version};
+use crate::base::{Id, IdVec, Time};
 use crate::world::behaviour::Behaviour;
-use crate::world::ids::{ClientId, MasterId, NodeId, PodId};
-use crate::world::lease::pack_reply_token;
-use crate::world::messages::effects::{ApiResult, Ctx, ReplyPolicy, ReplyTo};
+use crate::world::ids::{NodeId, PodId};
+use crate::world::lease::ElectedProcess;
+use crate::world::messages::effects::{ApiResult, Ctx, ReplyPolicy};
 use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
 use crate::world::store::{Change, ModifiedObject, PodObject, Revision};
 
 /// The request kind that identifies an API response as the reply to a pod binding.
-pub(super) const BIND_REQUEST_KIND: u32 = 1;
+const BIND_REQUEST_KIND: u32 = 1;
 /// The first Kubernetes minor version in which a Node update retries only the unschedulable pods that may fit that
 /// node. Source: `pkg/scheduler/eventhandlers.go`, `preCheckForNode`; queueing hints replace it from 1.32.
 const NODE_UPDATE_PRECHECK_SINCE_MINOR: u16 = 22;
@@ -28,9 +28,7 @@ const NODE_UPDATE_PRECHECK_SINCE_MINOR: u16 = 22;
 /// A scheduler that is the leader, or the one that places the initial pods before a run.
 #[derive(Clone, Debug)]
 pub(super) struct Scheduler {
-    replica: MasterId,
-    client: ClientId,
-    incarnation: u32,
+    process: ElectedProcess,
     behaviour: Behaviour,
     /// Whether a Node update retries only the unschedulable pods that may fit that node, instead of all of them.
     filters_node_events: bool,
@@ -48,20 +46,12 @@ pub(super) struct Scheduler {
 
 impl Scheduler {
     /// Creates a scheduler with an empty cache and queue.
-    pub(super) fn new(
-        master: MasterId,
-        client: ClientId,
-        incarnation: u32,
-        version: Version,
-        ctx: &Ctx<'_>,
-    ) -> Scheduler {
-        let behaviour = Behaviour::of(version);
+    pub(super) fn new(process: ElectedProcess, ctx: &Ctx<'_>) -> Scheduler {
+        let behaviour = Behaviour::of(process.version);
         Scheduler {
-            replica: master,
-            client,
-            incarnation,
+            process,
             behaviour,
-            filters_node_events: version.minor >= NODE_UPDATE_PRECHECK_SINCE_MINOR,
+            filters_node_events: process.version.minor >= NODE_UPDATE_PRECHECK_SINCE_MINOR,
             watch_cursor: Revision(0),
             cache: SchedulerCache::new(ctx, behaviour.taint_weight),
             node_picker: NodePicker::default(),
@@ -225,9 +215,8 @@ impl Scheduler {
         if self.queue.contains(pod) && self.cache.node_of(pod).is_none() {
             match self.place_pod(pod, attempt, node_infos, ctx) {
                 Ok(node) => {
-                    let token = pack_reply_token(BIND_REQUEST_KIND, self.incarnation, pod.index());
-                    let reply = ReplyPolicy::OnFailure(ReplyTo::Scheduler { master: self.replica, token });
-                    ctx.write(self.client, Change::Bind { pod, node }, reply);
+                    let reply = ReplyPolicy::OnFailure(self.process.reply_to(BIND_REQUEST_KIND, pod.index()));
+                    ctx.write(self.process.client, Change::Bind { pod, node }, reply);
                 }
                 Err(why) => {
                     self.unschedulable_reasons.insert(pod, why);
@@ -280,7 +269,7 @@ impl Scheduler {
         self.nominated.push((pod, found.node));
         for victim in found.victims {
             if ctx.store.pods().at(victim, self.watch_cursor).is_some_and(PodObject::is_live) {
-                ctx.write(self.client, Change::Preempt { pod: victim, by: pod }, ReplyPolicy::Never);
+                ctx.write(self.process.client, Change::Preempt { pod: victim, by: pod }, ReplyPolicy::Never);
             }
         }
     }
@@ -299,7 +288,7 @@ impl Scheduler {
 
     fn requeue(&mut self, pod: PodId, after_error: bool, ctx: &mut Ctx<'_>) {
         if let Some(at) = self.queue.requeue(pod, after_error, ctx.now, self.behaviour.unschedulable_flush) {
-            ctx.at(at, Event::Scheduler(SchedulerEvent::Flush { master: self.replica, pod }));
+            ctx.at(at, Event::Scheduler(SchedulerEvent::Flush { master: self.process.master, pod }));
         }
     }
 
@@ -323,7 +312,7 @@ impl Scheduler {
                 || layout.pod_rules(spec, app).spreads.iter().any(|spread| spread.honors_taints)
         };
         for (pod, at) in self.queue.retry_unschedulable(ctx.now, may_help) {
-            ctx.at(at, Event::Scheduler(SchedulerEvent::Flush { master: self.replica, pod }));
+            ctx.at(at, Event::Scheduler(SchedulerEvent::Flush { master: self.process.master, pod }));
         }
     }
 
@@ -338,6 +327,6 @@ impl Scheduler {
         let mut draw = ctx.draw(Purpose::SchedulingCycle, name, u64::from(attempt));
         let at = ctx.now + ctx.spec.timings.scheduling.sample(&mut draw);
         self.current_cycle = Some((pod, attempt, at));
-        ctx.at(at, Event::Scheduler(SchedulerEvent::CycleEnds { master: self.replica }));
+        ctx.at(at, Event::Scheduler(SchedulerEvent::CycleEnds { master: self.process.master }));
     }
 }

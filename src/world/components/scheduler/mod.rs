@@ -20,13 +20,13 @@ mod volume_affinity;
 
 use crate::base::{Id, IdVec, Name};
 use crate::world::ids::{ClientId, MasterId, NodeId, PodId, PoolId, ZoneId};
-use crate::world::lease::{Election, LeadershipChange, LeaseEvent, unpack_reply_token};
+use crate::world::lease::{ElectedProcess, Election, LeadershipChange, LeaseEvent, RoutedResponse};
 use crate::world::messages::disturbance::Signal;
 use crate::world::messages::effects::{ApiResult, Ctx};
 use crate::world::spec::NodeLocation;
 use crate::world::store::{Component, Revision};
 use cached_node::StaticNodeInfo;
-use leader::{BIND_REQUEST_KIND, Scheduler};
+use leader::Scheduler;
 pub use unschedulable::{Filter, Unschedulable};
 
 /// A scheduler event.
@@ -61,7 +61,6 @@ pub enum SchedulerEvent {
 #[derive(Clone, Debug)]
 pub struct Schedulers {
     election: Election,
-    clients: Vec<ClientId>,
     node_infos: IdVec<NodeId, StaticNodeInfo>,
     leaders: IdVec<MasterId, Option<Box<Scheduler>>>,
     /// The scheduler that places the initial pods before the run starts.
@@ -72,9 +71,8 @@ impl Schedulers {
     /// Creates one scheduler per control-plane node, none running yet. `clients` are their API clients, in node order.
     pub fn new(clients: Vec<ClientId>) -> Schedulers {
         Schedulers {
-            election: Election::new(Component::Scheduler, clients.clone()),
             leaders: clients.iter().map(|_| None).collect(),
-            clients,
+            election: Election::new(Component::Scheduler, clients),
             node_infos: IdVec::new(),
             initial_scheduler: None,
         }
@@ -82,7 +80,6 @@ impl Schedulers {
 
     /// Adds the scheduler of a new control-plane node.
     pub fn add_master(&mut self, client: ClientId) {
-        self.clients.push(client);
         self.leaders.push(None);
         self.election.add_candidate(client);
     }
@@ -107,7 +104,8 @@ impl Schedulers {
 
     /// Loads the nodes from the store before a run starts, in preparation for [`Schedulers::place`].
     pub fn prepare(&mut self, ctx: &mut Ctx<'_>) {
-        let mut scheduler = Scheduler::new(MasterId(0), ClientId(0), 0, ctx.spec.control_plane.from, ctx);
+        let process = ElectedProcess::placeholder(Component::Scheduler, ctx.spec.control_plane.from);
+        let mut scheduler = Scheduler::new(process, ctx);
         scheduler.list_nodes_and_pods(ctx.store.revision(), false, &self.node_infos, ctx);
         self.initial_scheduler = Some(Box::new(scheduler));
     }
@@ -149,14 +147,13 @@ impl Schedulers {
     pub fn step(&mut self, event: SchedulerEvent, ctx: &mut Ctx<'_>) {
         match event {
             SchedulerEvent::Answer { master, token, result } => {
-                let (kind, same, index) = unpack_reply_token(token, self.election.incarnation(master));
-                if same && kind == BIND_REQUEST_KIND {
-                    if let Some(scheduler) = &mut self.leaders[master] {
-                        scheduler.on_bind_response(PodId::from_index(index), result, ctx);
+                match self.election.route_response(master, token, result, ctx) {
+                    RoutedResponse::Election(change) => self.apply_leadership_change(change, ctx),
+                    RoutedResponse::ComponentWrite { index, .. } => {
+                        if let Some(scheduler) = &mut self.leaders[master] {
+                            scheduler.on_bind_response(PodId::from_index(index), result, ctx);
+                        }
                     }
-                } else if same {
-                    let turn = self.election.on_acquire_response(master, result, ctx);
-                    self.apply_leadership_change(turn, ctx);
                 }
             }
             SchedulerEvent::Lease(event) => {
@@ -210,7 +207,7 @@ impl Schedulers {
     fn apply_leadership_change(&mut self, change: Option<LeadershipChange>, ctx: &mut Ctx<'_>) {
         match change {
             Some(LeadershipChange::StartedLeading(master)) => {
-                self.become_leader(master, ctx.cursor(self.clients[master.index()]), ctx)
+                self.become_leader(master, ctx.cursor(self.election.process(master).client), ctx)
             }
             Some(LeadershipChange::StoppedLeading(master)) => self.leaders[master] = None,
             None => {}
@@ -218,9 +215,7 @@ impl Schedulers {
     }
 
     fn become_leader(&mut self, replica: MasterId, revision: Revision, ctx: &mut Ctx<'_>) {
-        let client = self.clients[replica.index()];
-        let incarnation = self.election.incarnation(replica);
-        let mut scheduler = Scheduler::new(replica, client, incarnation, self.election.version(replica), ctx);
+        let mut scheduler = Scheduler::new(self.election.process(replica), ctx);
         scheduler.list_nodes_and_pods(revision, true, &self.node_infos, ctx);
         scheduler.start_scheduling_cycle(ctx);
         self.leaders[replica] = Some(Box::new(scheduler));

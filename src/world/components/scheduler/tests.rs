@@ -1,10 +1,10 @@
 use super::*;
 use crate::base::{Span, Time, Version};
 use crate::world::ids::AppId;
-use crate::world::messages::effects::{ReplyPolicy, ReplyTo};
+use crate::world::messages::effects::ReplyTo;
 use crate::world::messages::event::Event;
 use crate::world::spec::{Spec, Spread};
-use crate::world::store::{ApiError, Change, NodeObject, NodeReady, Phase};
+use crate::world::store::{ApiError, Change};
 use crate::world::testkit::{FakeCluster, small_spec};
 
 /// Test harness: schedulers on a fake cluster whose API stores writes, responds and delivers watch events instantly.
@@ -22,68 +22,42 @@ impl Harness {
         let clients: Vec<ClientId> = (0..2).map(|_| fake.watches.add(Revision(1))).collect();
         let schedulers = Schedulers::new(clients);
         let mut play = Harness { fake, schedulers, delivered_revision: Revision(0), injected_api_error: None };
-        for node in 0..nodes {
-            play.add_node(ZoneId(node % zones));
+        for index in 0..nodes {
+            let node = play.fake.add_ready_node(Version::new(1, 20, 2));
+            let name = Name::new("node").part(u64::from(node.0));
+            play.schedulers.add_node(node, name, Some(PoolId(0)), index % zones, &mut play.fake.ctx());
         }
         play
     }
-    fn add_node(&mut self, zone: ZoneId) -> NodeId {
-        let node = self.fake.store.add_machine(NodeObject::unregistered());
-        let name = Name::new("node").part(u64::from(node.0));
-        self.schedulers.add_node(node, name, Some(PoolId(0)), zone.0, &mut self.fake.ctx());
-        self.apply_to_store(Change::RegisterNode { node, version: Version::new(1, 20, 2) });
-        self.apply_to_store(Change::NodeStatus { node, ready: NodeReady::True });
-        self.apply_to_store(Change::NodeTaints { node, no_schedule: false, no_execute: false });
-        node
-    }
     fn elect_leader(&mut self) {
-        let (component, known) = (Component::Scheduler, self.fake.store.lease(Component::Scheduler).1);
-        self.apply_to_store(Change::Lease { component, holder: Some((MasterId(0), 0)), known });
+        self.fake.grant_lease(Component::Scheduler, MasterId(0));
         self.schedulers.begin(MasterId(0), &mut self.fake.ctx());
         self.delivered_revision = self.fake.store.revision();
     }
-    fn apply_to_store(&mut self, change: Change) {
-        self.fake.store.apply(&change, self.fake.now).expect("the test's own write is admitted");
-    }
-    fn create_pod(&mut self, app: AppId) -> PodId {
-        let set = self.fake.store.deployments().now(app).sets[0];
-        self.apply_to_store(Change::CreatePod { set });
-        *self.fake.store.pods_of(app).last().expect("just created")
-    }
     fn create_and_place_pod(&mut self, app: AppId) -> Result<NodeId, Unschedulable> {
-        let pod = self.create_pod(app);
+        let pod = self.fake.create_pod(app);
         let node = self.schedulers.place(pod, &mut self.fake.ctx())?;
-        self.apply_to_store(Change::Bind { pod, node });
-        self.apply_to_store(Change::PodStatus { pod, phase: Phase::Running, ready: true });
+        self.fake.start_pod(pod, node);
         Ok(node)
     }
     fn run_until(&mut self, end: Span) {
-        let end = Time::ZERO + end;
         self.flush_writes();
-        while self.fake.effects.queue.next_time().is_some_and(|at| at <= end) {
-            let popped = self.fake.effects.queue.pop().expect("one is pending");
-            self.fake.now = popped.at;
-            if let Event::Scheduler(event) = popped.event {
+        while let Some(event) = self.fake.next_event_by(Time::ZERO + end) {
+            if let Event::Scheduler(event) = event {
                 self.schedulers.step(event, &mut self.fake.ctx());
             }
             self.flush_writes();
         }
-        self.fake.now = end;
     }
     fn flush_writes(&mut self) {
         loop {
             let requests = std::mem::take(&mut self.fake.effects.requests);
-            let news = self.fake.store.revision();
-            if requests.is_empty() && news == self.delivered_revision {
+            if requests.is_empty() && self.fake.store.revision() == self.delivered_revision {
                 break;
             }
             for request in requests {
-                let result = match self.injected_api_error {
-                    Some(error) => Err(error),
-                    None => self.fake.store.apply(&request.change, self.fake.now).map(|_| ()),
-                };
-                if let (ReplyPolicy::Always(to), _) | (ReplyPolicy::OnFailure(to), Err(_)) = (request.reply, result)
-                    && let ReplyTo::Scheduler { master, token } = to
+                if let Some((ReplyTo::Scheduler { master, token }, result)) =
+                    self.fake.serve(&request, self.injected_api_error)
                 {
                     let answer = SchedulerEvent::Answer { master, token, result };
                     self.schedulers.step(answer, &mut self.fake.ctx());
@@ -151,7 +125,7 @@ fn a_terminating_pod_counts_for_anti_affinity_but_not_for_topology_spread() {
         }
         let pod = play.fake.store.pods_of(WEB_APP_ID)[0];
         let node = play.node_of(pod);
-        play.apply_to_store(Change::DeletePod { pod, grace: None });
+        play.fake.apply(Change::DeletePod { pod, grace: None });
         let placed = play.create_and_place_pod(WEB_APP_ID);
         assert_eq!(placed.is_ok(), fits, "{spread:?} {placed:?}");
         assert!(!fits || placed.ok() == node);
@@ -162,7 +136,7 @@ fn a_terminating_pod_counts_for_anti_affinity_but_not_for_topology_spread() {
 #[test]
 fn a_cordoned_zone_still_counts_as_a_topology_spread_domain() {
     let mut play = Harness::new(spec_with_spread(Spread::Zones(1)), 3, 3);
-    play.apply_to_store(Change::Cordon { node: NodeId(2), unschedulable: true });
+    play.fake.apply(Change::Cordon { node: NodeId(2), unschedulable: true });
     assert!(play.create_and_place_pod(WEB_APP_ID).is_ok() && play.create_and_place_pod(WEB_APP_ID).is_ok());
     let why = play.create_and_place_pod(WEB_APP_ID).expect_err("the skew would be 2");
     assert_eq!((why.by(Filter::Spread), why.by(Filter::Cordoned)), (2, 1));
@@ -187,20 +161,20 @@ fn node_capacity_is_consumed_by_requests_not_by_usage() {
 fn prefer_no_schedule_nodes_are_avoided_but_not_forbidden() {
     let mut play = Harness::new(spec_with_spread(Spread::None), 3, 1);
     for node in [0, 1] {
-        play.apply_to_store(Change::PreferNoSchedule { node: NodeId(node), tainted: true });
+        play.fake.apply(Change::PreferNoSchedule { node: NodeId(node), tainted: true });
     }
     assert!((0..5).all(|_| play.create_and_place_pod(WEB_APP_ID) == Ok(NodeId(2))));
-    play.apply_to_store(Change::Cordon { node: NodeId(2), unschedulable: true });
+    play.fake.apply(Change::Cordon { node: NodeId(2), unschedulable: true });
     assert!(play.create_and_place_pod(WEB_APP_ID).is_ok());
 }
 
 #[test]
 fn no_pod_is_scheduled_on_a_tainted_or_missing_node() {
     let mut play = Harness::new(spec_with_spread(Spread::Default), 3, 1);
-    play.apply_to_store(Change::NodeTaints { node: NodeId(0), no_schedule: true, no_execute: false });
-    play.apply_to_store(Change::DeleteNode { node: NodeId(1) });
+    play.fake.apply(Change::NodeTaints { node: NodeId(0), no_schedule: true, no_execute: false });
+    play.fake.apply(Change::DeleteNode { node: NodeId(1) });
     assert_eq!(play.create_and_place_pod(WEB_APP_ID), Ok(NodeId(2)));
-    play.apply_to_store(Change::NodeTaints { node: NodeId(2), no_schedule: true, no_execute: true });
+    play.fake.apply(Change::NodeTaints { node: NodeId(2), no_schedule: true, no_execute: true });
     assert_eq!(
         play.create_and_place_pod(WEB_APP_ID).expect_err("none left").to_string(),
         "0/2 nodes are available: 2 with an untolerated taint"
@@ -211,7 +185,7 @@ fn no_pod_is_scheduled_on_a_tainted_or_missing_node() {
 fn pods_are_scheduled_one_after_the_other() {
     let mut play = Harness::new(spec_with_spread(Spread::Default), 3, 1);
     play.elect_leader();
-    let pods: Vec<PodId> = (0..10).map(|_| play.create_pod(WEB_APP_ID)).collect();
+    let pods: Vec<PodId> = (0..10).map(|_| play.fake.create_pod(WEB_APP_ID)).collect();
     // Each scheduling cycle takes 2 ms, so five pods are scheduled within 11 ms.
     play.run_until(Span::millis(11));
     assert_eq!(pods.iter().filter(|pod| play.node_of(**pod).is_some()).count(), 5);
@@ -225,12 +199,12 @@ fn pods_are_scheduled_one_after_the_other() {
 #[test]
 fn an_unschedulable_pod_waits_for_an_uncordon_and_its_back_off() {
     let mut play = Harness::new(spec_with_spread(Spread::Default), 1, 1);
-    play.apply_to_store(Change::Cordon { node: NodeId(0), unschedulable: true });
+    play.fake.apply(Change::Cordon { node: NodeId(0), unschedulable: true });
     play.elect_leader();
-    let pod = play.create_pod(WEB_APP_ID);
+    let pod = play.fake.create_pod(WEB_APP_ID);
     play.run_until(Span::millis(200));
     assert_eq!(play.node_of(pod), None);
-    play.apply_to_store(Change::Cordon { node: NodeId(0), unschedulable: false });
+    play.fake.apply(Change::Cordon { node: NodeId(0), unschedulable: false });
     play.run_until(Span::millis(1_900));
     assert_eq!(play.node_of(pod), None, "the first back-off is 1 s, flushed on whole seconds");
     play.run_until(Span::millis(2_100));
@@ -243,11 +217,11 @@ fn two_pods_pending_on_one_node(minor: u16) -> (Harness, [PodId; 2]) {
     let mut spec = spec_with_spread(Spread::OnePerHost);
     spec.control_plane.from = Version::new(1, minor, 0);
     let mut play = Harness::new(spec, 1, 1);
-    play.apply_to_store(Change::Cordon { node: NodeId(0), unschedulable: true });
+    play.fake.apply(Change::Cordon { node: NodeId(0), unschedulable: true });
     play.elect_leader();
-    let older = play.create_pod(WEB_APP_ID);
+    let older = play.fake.create_pod(WEB_APP_ID);
     play.run_until(Span::secs(1_500));
-    let newer = play.create_pod(WEB_APP_ID);
+    let newer = play.fake.create_pod(WEB_APP_ID);
     play.run_until(Span::secs(1_520));
     (play, [older, newer])
 }
@@ -257,10 +231,10 @@ fn updates_of_a_cordoned_node_do_not_change_which_pending_pod_is_scheduled_on_it
     for minor in [28, 34] {
         let (mut play, pods) = two_pods_pending_on_one_node(minor);
         for (no_schedule, end) in [(true, 1_521), (false, 1_526)] {
-            play.apply_to_store(Change::NodeTaints { node: NodeId(0), no_schedule, no_execute: false });
+            play.fake.apply(Change::NodeTaints { node: NodeId(0), no_schedule, no_execute: false });
             play.run_until(Span::secs(end));
         }
-        play.apply_to_store(Change::Cordon { node: NodeId(0), unschedulable: false });
+        play.fake.apply(Change::Cordon { node: NodeId(0), unschedulable: false });
         play.run_until(Span::secs(1_560));
         assert_eq!(pods.map(|pod| play.node_of(pod)), [Some(NodeId(0)), None], "1.{minor}");
     }
@@ -272,11 +246,11 @@ fn an_idle_scheduler_pops_pods_from_the_backoff_queue_from_1_33() {
     let mut spec = spec_with_spread(Spread::Default);
     spec.control_plane.from = Version::new(1, 33, 0);
     let mut play = Harness::new(spec, 1, 1);
-    play.apply_to_store(Change::Cordon { node: NodeId(0), unschedulable: true });
+    play.fake.apply(Change::Cordon { node: NodeId(0), unschedulable: true });
     play.elect_leader();
-    let pods = [(); 3].map(|()| play.create_pod(WEB_APP_ID));
+    let pods = [(); 3].map(|()| play.fake.create_pod(WEB_APP_ID));
     play.run_until(Span::millis(200));
-    play.apply_to_store(Change::Cordon { node: NodeId(0), unschedulable: false });
+    play.fake.apply(Change::Cordon { node: NodeId(0), unschedulable: false });
     play.run_until(Span::millis(250));
     assert_eq!(pods.map(|pod| play.node_of(pod)), [Some(NodeId(0)); 3]);
 }
@@ -285,9 +259,9 @@ fn an_idle_scheduler_pops_pods_from_the_backoff_queue_from_1_33() {
 #[test]
 fn unschedulable_pods_are_retried_after_a_minute_up_to_1_23() {
     let mut play = Harness::new(spec_with_spread(Spread::Default), 1, 1);
-    play.apply_to_store(Change::Cordon { node: NodeId(0), unschedulable: true });
+    play.fake.apply(Change::Cordon { node: NodeId(0), unschedulable: true });
     play.elect_leader();
-    play.create_pod(WEB_APP_ID);
+    play.fake.create_pod(WEB_APP_ID);
     play.run_until(Span::secs(1));
     assert_eq!(play.fake.effects.queue.next_time(), Some(Time::ZERO + Span::secs(90)));
 }
@@ -297,7 +271,7 @@ fn a_failed_binding_releases_the_assumed_pod_and_is_retried() {
     let mut play = Harness::new(spec_with_spread(Spread::OnePerHost), 1, 1);
     play.elect_leader();
     play.injected_api_error = Some(ApiError::Unavailable);
-    let pod = play.create_pod(WEB_APP_ID);
+    let pod = play.fake.create_pod(WEB_APP_ID);
     play.run_until(Span::millis(500));
     assert_eq!(play.node_of(pod), None);
     play.injected_api_error = None;
@@ -311,7 +285,7 @@ fn a_new_leader_schedules_the_pending_pods() {
     play.elect_leader();
     play.run_until(Span::secs(100));
     play.schedulers.signal(MasterId(0), Signal::Kill, &mut play.fake.ctx());
-    let pod = play.create_pod(WEB_APP_ID);
+    let pod = play.fake.create_pod(WEB_APP_ID);
     play.run_until(Span::secs(110));
     assert_eq!(play.node_of(pod), None);
     play.run_until(Span::secs(130));

@@ -3,7 +3,7 @@
 use crate::base::{Name, Span, Time, Version};
 use crate::world::components::kubelet::{KubeletEvent, KubeletNotice, Kubelets};
 use crate::world::ids::{AppId, ClientId, NodeId, PodId, PoolId, SetId};
-use crate::world::messages::effects::{Notice, ReplyPolicy, ReplyTo};
+use crate::world::messages::effects::{Ctx, Notice, ReplyTo};
 use crate::world::messages::event::Event;
 use crate::world::messages::fact::Fact;
 use crate::world::spec::{AppSpec, OnSigterm, ProbeSpec, Spec};
@@ -81,7 +81,7 @@ impl Harness {
     }
     /// Applies an API write as if it came from another client, and lets the kubelet react.
     pub(crate) fn apply_write(&mut self, change: Change) {
-        self.fake.store.apply(&change, self.fake.now).expect("the test's own writes are right");
+        self.fake.apply(change);
         self.deliver_watch_events();
         self.flush_effects();
     }
@@ -121,10 +121,7 @@ impl Harness {
         self.flush_effects();
     }
     /// Runs `call` on the kubelets, then processes the resulting notices and API writes.
-    pub(crate) fn with_kubelets(
-        &mut self,
-        call: impl FnOnce(&mut Kubelets, &mut crate::world::messages::effects::Ctx<'_>),
-    ) {
+    pub(crate) fn with_kubelets(&mut self, call: impl FnOnce(&mut Kubelets, &mut Ctx<'_>)) {
         call(&mut self.kubelets, &mut self.fake.ctx());
         self.flush_effects();
     }
@@ -193,17 +190,9 @@ impl Harness {
                 self.simulate_process_reaction(notice);
             }
             for request in requests {
-                let result = match self.injected_api_error {
-                    Some(error) => Err(error),
-                    None => self.fake.store.apply(&request.change, now).map(|_| ()),
-                };
+                let response = self.fake.serve(&request, self.injected_api_error);
                 self.writes.push((now, request.change));
-                let to = match request.reply {
-                    ReplyPolicy::Never => None,
-                    ReplyPolicy::OnFailure(to) => result.err().map(|_| to),
-                    ReplyPolicy::Always(to) => Some(to),
-                };
-                if let Some(ReplyTo::Kubelet { node, token }) = to {
+                if let Some((ReplyTo::Kubelet { node, token }, result)) = response {
                     let answer = KubeletEvent::Answer { node, token, result };
                     self.fake.effects.queue.push(now, Event::Kubelet(answer));
                 }
