@@ -3,7 +3,7 @@
 use crate::base::{Name, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
 use crate::world::bucket::TokenBucket;
-use crate::world::ids::MasterId;
+use crate::world::ids::{MasterId, NodeId};
 use crate::world::messages::effects::Ctx;
 use crate::world::store::{Change, Component};
 use crate::world::tables::pulse::LEASE_RENEW;
@@ -90,10 +90,6 @@ pub(super) struct ApiClient {
     /// Number of requests sent so far. Seeds each request's random samples.
     pub(super) requests_sent: u32,
     pub(super) version: Version,
-    uses_http2_pings: bool,
-    reconnects_with_backoff: bool,
-    /// Whether a kubelet of this version closes its connections after failed heartbeats.
-    closes_on_failed_heartbeat: bool,
     /// Whether the client closed an unresponsive connection and has not had a working one since.
     pub(super) closed_dead_connection: bool,
     /// Whether each pod status update needs a GET before the PATCH, which costs a second rate-limit token.
@@ -140,9 +136,6 @@ impl ApiClient {
             generation: 0,
             requests_sent: 0,
             version,
-            uses_http2_pings: false,
-            reconnects_with_backoff: false,
-            closes_on_failed_heartbeat: false,
             closed_dead_connection: false,
             status_needs_get: false,
             qps_and_burst: (0, 0),
@@ -156,9 +149,6 @@ impl ApiClient {
     pub(super) fn apply_version(&mut self, version: Version) {
         let behaviour = Behaviour::of(version);
         self.version = version;
-        self.uses_http2_pings = behaviour.http2_ping;
-        self.reconnects_with_backoff = behaviour.reflector_backoff;
-        self.closes_on_failed_heartbeat = behaviour.heartbeat_closes;
         self.status_needs_get = behaviour.status_needs_get;
         let rate = match self.kind {
             ClientKind::Kubelet(_) => behaviour.kubelet_qps,
@@ -179,10 +169,9 @@ impl ApiClient {
     pub(super) fn set_rate_limit(&mut self, qps_and_burst: (u32, u32)) {
         self.qps_and_burst = qps_and_burst;
         let full = TokenBucket::new(qps_and_burst.0, qps_and_burst.1);
-        self.rate_limit_classes
-            .iter_mut()
-            .filter(|lane| lane.class_id != UNLIMITED_REQUEST_CLASS_ID)
-            .for_each(|lane| lane.bucket = full);
+        for lane in self.rate_limit_classes.iter_mut().filter(|lane| lane.class_id != UNLIMITED_REQUEST_CLASS_ID) {
+            lane.bucket = full;
+        }
     }
 
     fn rate_limit_class_mut(&mut self, class_index: u8) -> &mut RateLimitClass {
@@ -206,7 +195,7 @@ impl ApiClient {
     ) -> (Time, Time) {
         let (lane, tokens) = match change {
             Change::PodStatus { .. } if self.status_needs_get => (0, 2),
-            Change::PodStatus { .. } => (0, 1),
+            Change::PodStatus { .. } | Change::RemovePod { .. } => (0, 1),
             // These writes bypass the rate limit: kubelet heartbeats and leader election use separate API clients.
             Change::NodeStatus { .. }
             | Change::RegisterNode { .. }
@@ -222,11 +211,11 @@ impl ApiClient {
             | Change::Scale { .. }
             | Change::NewTemplate { .. }
             | Change::RolloutStalls { .. } => (5, 1),
-            Change::Deliver { .. } => (7, 1),
-            Change::RemovePod { .. } => (0, 1),
             Change::Bind { .. } | Change::Preempt { .. } => (6, 1),
-            Change::AttachVolume { .. } | Change::DetachVolume { .. } => (7, 1),
-            Change::Evict { .. }
+            Change::Deliver { .. }
+            | Change::AttachVolume { .. }
+            | Change::DetachVolume { .. }
+            | Change::Evict { .. }
             | Change::Cordon { .. }
             | Change::PreferNoSchedule { .. }
             | Change::ExcludeFromBalancers { .. }
@@ -238,40 +227,47 @@ impl ApiClient {
         (departs, lane.last_arrival_at)
     }
 
-    /// Returns how long this client takes to detect that its connection has silently died.
-    pub(super) fn dead_connection_timeout(&self) -> Span {
-        if self.uses_http2_pings { HTTP2_PING_TIMEOUT } else { TCP_RETRANSMIT_TIMEOUT }
-    }
-
     /// Whether the client keeps a watch open, and therefore reconnects without waiting for its next request.
     pub(super) fn keeps_watch_open(&self) -> bool {
         !matches!(self.kind, ClientKind::Operator(_))
+    }
+
+    pub(super) fn is_connected(&self) -> bool {
+        matches!(self.connection, ConnectionState::Connected(_))
+    }
+
+    /// Returns the node on which the client runs, or `None` for a leader-elected component or an upgrade tool.
+    pub(super) fn node(&self) -> Option<NodeId> {
+        match self.kind {
+            ClientKind::Kubelet(node) | ClientKind::Proxy(node) | ClientKind::Router(_, node) => Some(node),
+            ClientKind::Elected(..) | ClientKind::Operator(_) => None,
+        }
+    }
+
+    /// Whether the client's own node is on the network. Always true if [`ApiClient::node`] is `None`.
+    pub(super) fn is_node_reachable(&self, ctx: &Ctx<'_>) -> bool {
+        self.node().is_none_or(|node| ctx.net.reaches(node))
     }
 
     /// Returns when a kubelet whose writes are failing closes its connection: after two failed attempts of its next
     /// heartbeat, or after one more attempt if it already closed the previous connection for this reason. Returns
     /// `None` if the client does not close connections on failed heartbeats.
     pub(super) fn failed_heartbeat_disconnect_at(&self, ctx: &Ctx<'_>) -> Option<Time> {
-        match self.kind {
-            ClientKind::Kubelet(_) if self.closes_on_failed_heartbeat && self.closed_dead_connection => {
-                Some(ctx.now + KUBELET_HEARTBEAT_TIMEOUT)
-            }
-            ClientKind::Kubelet(node) if self.closes_on_failed_heartbeat => {
-                let tries = KUBELET_HEARTBEAT_TIMEOUT * MAX_KUBELET_HEARTBEAT_FAILURES;
-                Some((ctx.pulses.next(node, self.writes_failing_since) + tries).max(ctx.now))
-            }
-            ClientKind::Kubelet(_)
-            | ClientKind::Proxy(_)
-            | ClientKind::Router(..)
-            | ClientKind::Elected(..)
-            | ClientKind::Operator(_) => None,
+        let ClientKind::Kubelet(node) = self.kind else { return None };
+        if !Behaviour::of(self.version).heartbeat_closes {
+            return None;
         }
+        if self.closed_dead_connection {
+            return Some(ctx.now + KUBELET_HEARTBEAT_TIMEOUT);
+        }
+        let all_attempts = KUBELET_HEARTBEAT_TIMEOUT * MAX_KUBELET_HEARTBEAT_FAILURES;
+        Some((ctx.pulses.next(node, self.writes_failing_since) + all_attempts).max(ctx.now))
     }
 
     /// Returns the time from the start of a failed connection attempt, which took `attempt_time`, to the next attempt.
     /// `retry` is the leader election retry period, and `jitter(base)` returns a random span below `base`.
     pub(super) fn reconnect_delay(&self, attempt_time: Span, retry: Span, jitter: impl FnOnce(Span) -> Span) -> Span {
-        let wait = match self.reconnects_with_backoff {
+        let wait = match Behaviour::of(self.version).reflector_backoff {
             true => {
                 let base = (WATCH_RECONNECT_BACKOFF_BASE * (1 << self.consecutive_dial_failures.min(6)))
                     .min(WATCH_RECONNECT_BACKOFF_MAX);

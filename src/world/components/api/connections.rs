@@ -1,10 +1,12 @@
 //! Client connections to API servers, made through the load balancer or locally, and pinned to one server until they
 //! break.
 
-use super::client::{API_DIAL_TIMEOUT, API_UNREACHABLE_THRESHOLD, ConnectionState, DeferredReconnect, Route};
+use super::client::{
+    API_DIAL_TIMEOUT, API_UNREACHABLE_THRESHOLD, ConnectionState, DeferredReconnect, Route, dead_connection_timeout_of,
+};
 use super::{Api, ApiEvent, skew};
 use crate::base::{Span, Time, Version};
-use crate::world::ids::{ClientId, MasterId};
+use crate::world::ids::{ClientId, MasterId, NodeId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
 use crate::world::messages::fact::Fact;
@@ -42,9 +44,8 @@ impl Api {
     /// Emits a trace event if the client has gained or lost API service. Upgrade tools are skipped, because they
     /// connect only on demand.
     fn trace_client_access(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
-        let served =
-            self.clients[client].can_write && matches!(self.clients[client].connection, ConnectionState::Connected(_));
         let who = &mut self.clients[client];
+        let served = who.can_write && who.is_connected();
         if who.last_traced_can_write != served && !matches!(who.kind, ClientKind::Operator(_)) {
             who.last_traced_can_write = served;
             ctx.note(Fact::ClientServed { client: who.kind, served });
@@ -59,9 +60,8 @@ impl Api {
         who.running = false;
         who.can_write = false;
         who.generation += 1;
-        if let ConnectionState::Connected(master) =
-            std::mem::replace(&mut who.connection, ConnectionState::Disconnected)
-        {
+        let connection = std::mem::replace(&mut who.connection, ConnectionState::Disconnected);
+        if let ConnectionState::Connected(master) = connection {
             self.exit_if_drained(master, ctx);
         }
     }
@@ -74,7 +74,7 @@ impl Api {
         who.dial_count += 1;
         let master = match who.route {
             Route::Local(master) => master,
-            Route::Balanced if ctx.net.api_cut || !is_host_connected(who.kind, ctx) => return Err(ApiError::Timeout),
+            Route::Balanced if ctx.net.api_cut || !who.is_node_reachable(ctx) => return Err(ApiError::Timeout),
             Route::Balanced => {
                 let (name, ordinal) = (who.name, u64::from(who.dial_count));
                 return self.route_connection(name, ordinal, ctx).map(|(master, _)| master).map_err(|(error, _)| error);
@@ -124,30 +124,23 @@ impl Api {
         if !who.running || who.connection != ConnectionState::Disconnected {
             return;
         }
-        if let Err((_, wasted)) = self.dial(client, ctx) {
-            let who = &mut self.clients[client];
-            who.consecutive_dial_failures += 1;
-            let long = ctx.now.since(who.writes_failing_since) >= API_UNREACHABLE_THRESHOLD;
-            if long {
-                self.set_client_access(client, false, ctx);
+        let Err((_, dial_time)) = self.dial(client, ctx) else { return };
+        let who = &mut self.clients[client];
+        who.consecutive_dial_failures += 1;
+        if ctx.now.since(who.writes_failing_since) >= API_UNREACHABLE_THRESHOLD {
+            self.set_client_access(client, false, ctx);
+        }
+        let next_attempt_at = ctx.now + self.sample_reconnect_delay(client, dial_time, ctx);
+        let who = &mut self.clients[client];
+        let generation = who.generation;
+        match who.route {
+            Route::Local(master) if !who.can_write && !self.servers[master].accepts_connections() => {
+                who.deferred_reconnect = Some(DeferredReconnect { next_attempt_at, generation });
             }
-            let who = &self.clients[client];
-            match who.route {
-                Route::Local(master) if !who.can_write && !self.servers[master].accepts_connections() => {
-                    let (next, generation) =
-                        (ctx.now + self.sample_reconnect_delay(client, wasted, ctx), who.generation);
-                    self.clients[client].deferred_reconnect =
-                        Some(DeferredReconnect { next_attempt_at: next, generation });
-                }
-                Route::Local(_) | Route::Balanced => self.schedule_reconnect(client, wasted, ctx),
+            Route::Local(_) | Route::Balanced => {
+                ctx.at(next_attempt_at, Event::Api(ApiEvent::Redials { client, generation }))
             }
         }
-    }
-
-    fn schedule_reconnect(&mut self, client: ClientId, failed_dial_duration: Span, ctx: &mut Ctx<'_>) {
-        let (wait, generation) =
-            (self.sample_reconnect_delay(client, failed_dial_duration, ctx), self.clients[client].generation);
-        ctx.after(wait, Event::Api(ApiEvent::Redials { client, generation }));
     }
 
     fn sample_reconnect_delay(&self, client: ClientId, attempt_time: Span, ctx: &Ctx<'_>) -> Span {
@@ -211,10 +204,7 @@ impl Api {
     pub(crate) fn pin_clients_to(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         for client in self.clients.ids() {
             let who = &self.clients[client];
-            if who.route == Route::Balanced
-                && matches!(who.connection, ConnectionState::Connected(_))
-                && self.servers[server_id].accepts_connections()
-            {
+            if who.route == Route::Balanced && who.is_connected() && self.servers[server_id].accepts_connections() {
                 self.on_connected(client, server_id, ctx);
             }
         }
@@ -233,7 +223,7 @@ impl Api {
     fn mark_disconnected(&mut self, client: ClientId, fail_in_flight: bool, ctx: &mut Ctx<'_>) {
         self.awaits(client, ctx);
         let who = &mut self.clients[client];
-        if matches!(who.connection, ConnectionState::Connected(_)) && who.can_write {
+        if who.is_connected() && who.can_write {
             who.writes_failing_since = ctx.now;
         }
         who.connection = ConnectionState::Disconnected;
@@ -284,7 +274,7 @@ impl Api {
         if who.can_write {
             who.writes_failing_since = ctx.now;
         }
-        let (generation, silent) = (who.generation, ctx.now + who.dead_connection_timeout());
+        let (generation, silent) = (who.generation, ctx.now + dead_connection_timeout_of(who.version));
         let at = self.clients[client].failed_heartbeat_disconnect_at(ctx).map_or(silent, |at| at.min(silent));
         ctx.at(at, Event::Api(ApiEvent::FindsSilence { client, generation }));
         self.set_client_access(client, false, ctx);
@@ -293,13 +283,10 @@ impl Api {
 
     /// Recovers a hung connection if the network path is restored before the client has given up on it.
     fn recover_hung_connection(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
-        if let ConnectionState::Hung(master) = self.clients[client].connection {
-            let node = self.servers[master].node;
-            let whole = !ctx.net.api_cut && ctx.net.reaches(node) && is_host_connected(self.clients[client].kind, ctx);
-            if !whole {
-                return;
-            }
-            match self.servers[master].accepts_connections() {
+        let ConnectionState::Hung(master) = self.clients[client].connection else { return };
+        let server = &self.servers[master];
+        if !ctx.net.api_cut && ctx.net.reaches(server.node) && self.clients[client].is_node_reachable(ctx) {
+            match server.accepts_connections() {
                 true => self.on_connected(client, master, ctx),
                 false => self.close_connection(client, ctx),
             }
@@ -311,17 +298,12 @@ impl Api {
         let who = &self.clients[client];
         let served = match who.connection {
             ConnectionState::Connected(master) => {
-                let server = &self.servers[master];
-                who.running
-                    && server.accepts_connections()
-                    && server.etcd_available
-                    && !ctx.net.etcd_cut
-                    && !self.etcd_full
+                who.running && self.is_serving_requests(master, ctx) && !self.etcd_full
             }
             ConnectionState::Hung(_) | ConnectionState::Disconnected => false,
         };
         let who = &mut self.clients[client];
-        if matches!(who.connection, ConnectionState::Connected(_)) && who.running {
+        if who.is_connected() && who.running {
             // Cancel the client's dead-connection timeout (`FindsSilence`), if one was scheduled for an earlier outage.
             who.generation += 1;
             who.closed_dead_connection &= !served;
@@ -378,7 +360,7 @@ impl Api {
     }
 
     /// Updates the connections from and to a host after its power or network link has changed.
-    pub fn host_changed(&mut self, node: crate::world::ids::NodeId, ctx: &mut Ctx<'_>) {
+    pub fn host_changed(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let reaches = ctx.net.reaches(node);
         // If the host runs an API server, clients on any host can be affected.
         let concerned: Vec<ClientId> = match self.servers.iter().any(|server| server.node == node) {
@@ -386,17 +368,9 @@ impl Api {
             false => self.watchers.clients_on(node).collect(),
         };
         for client in concerned {
-            let on_host = match self.clients[client].kind {
-                ClientKind::Kubelet(at) | ClientKind::Proxy(at) | ClientKind::Router(_, at) => at == node,
-                ClientKind::Elected(..) | ClientKind::Operator(_) => false,
-            };
-            let to_host = match self.clients[client].connection {
-                ConnectionState::Connected(master) | ConnectionState::Hung(master) => {
-                    self.servers[master].node == node && self.clients[client].route == Route::Balanced
-                }
-                ConnectionState::Disconnected => false,
-            };
-            if (on_host && self.clients[client].route == Route::Balanced) || to_host {
+            let on_host = self.clients[client].node() == Some(node);
+            let to_host = self.connected_to(client).is_some_and(|master| self.servers[master].node == node);
+            if self.clients[client].route == Route::Balanced && (on_host || to_host) {
                 match reaches {
                     true => self.recover_hung_connection(client, ctx),
                     false => self.hang_connection(client, ctx),
@@ -413,15 +387,8 @@ impl Api {
     /// Whether retrying a failed request could succeed without any other change in the cluster, because reconnecting
     /// could reach a healthy API server.
     pub fn may_answer(&self, client: ClientId, ctx: &Ctx<'_>) -> bool {
-        let takes = |master: MasterId| {
-            let server = &self.servers[master];
-            self.load_balancer.backends[master].in_rotation
-                && server.accepts_connections()
-                && server.etcd_available
-                && ctx.net.reaches(server.node)
-        };
-        let goes_on = self.clients[client].running && !ctx.net.etcd_cut && !ctx.net.api_cut;
-        goes_on && self.servers.ids().any(takes)
+        let can_serve = |master| self.load_balancer.backends[master].in_rotation && self.is_responsive(master, ctx);
+        self.clients[client].running && !ctx.net.api_cut && self.servers.ids().any(can_serve)
     }
 
     /// Checks whether a request from an upgrade tool would be answered now, connecting first if necessary.
@@ -438,12 +405,5 @@ impl Api {
             true => Ok(()),
             false => Err(ApiError::Unavailable),
         }
-    }
-}
-
-fn is_host_connected(kind: ClientKind, ctx: &Ctx<'_>) -> bool {
-    match kind {
-        ClientKind::Kubelet(node) | ClientKind::Proxy(node) | ClientKind::Router(_, node) => ctx.net.reaches(node),
-        ClientKind::Elected(..) | ClientKind::Operator(_) => true,
     }
 }

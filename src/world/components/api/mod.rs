@@ -30,18 +30,19 @@ pub use client::{
 pub use faults::ApiDisturbance;
 
 use admission::AdmissionState;
-use client::ApiClient;
+use client::{ApiClient, ConnectionState};
 use request::Requests;
-use rotation::ApiLoadBalancer;
-use server::ApiServerState;
+use rotation::{ApiLoadBalancer, ApiServerLbTarget};
+use server::{ApiServerStage, ApiServerState};
 
 use crate::base::{Id, IdVec, Name, Span, Time, Version};
 use crate::world::ids::{ClientId, MasterId, NodeId, RequestId};
 use crate::world::messages::effects::{Ctx, Notice};
+use crate::world::messages::event::Event;
 use crate::world::messages::fact::Fact;
 use crate::world::purpose::Purpose;
-use crate::world::spec::BalancingPolicy;
-use crate::world::store::Revision;
+use crate::world::spec::{BalancingPolicy, HealthCheck};
+use crate::world::store::{ApiError, Revision};
 use crate::world::tables::watch::ClientKind;
 
 /// A notification from the API servers or their load balancer to other simulated components.
@@ -218,15 +219,7 @@ impl Api {
         let interval = ctx.spec.control_plane.load_balancer.interval;
         let phase = ctx.draw(Purpose::Phase, Name::new("api-balancer").part(index), 0).span_below(interval);
         self.servers.push(ApiServerState::new(Name::new("apiserver").part(index), node, version));
-        self.load_balancer.backends.push(rotation::ApiServerLbTarget {
-            health_check_offset: Time::ZERO + phase,
-            registered,
-            in_rotation: false,
-            passes_health_check: false,
-            health_generation: 0,
-            registration_generation: 0,
-            released_virtual_ip: false,
-        });
+        self.load_balancer.backends.push(ApiServerLbTarget::new(Time::ZERO + phase, registered));
     }
 
     /// Adds an API client whose process is not running yet. The returned id must match the client's id in the watch
@@ -246,7 +239,7 @@ impl Api {
     pub fn begin(&mut self, ctx: &mut Ctx<'_>) {
         for master in self.servers.ids() {
             let server = &mut self.servers[master];
-            server.stage = server::ApiServerStage::Ready;
+            server.stage = ApiServerStage::Ready;
             (server.etcd_available, server.etcd_check_failing) = (true, false);
             server.starts = 1;
             let backend = &mut self.load_balancer.backends[master];
@@ -261,7 +254,7 @@ impl Api {
         match event {
             ApiEvent::Arrives(request) => self.on_request_arrived(request, ctx),
             ApiEvent::Admitted(request) => self.finish_admission(request, ctx),
-            ApiEvent::TimesOut(request) => self.fail_request(request, crate::world::store::ApiError::Timeout, ctx),
+            ApiEvent::TimesOut(request) => self.fail_request(request, ApiError::Timeout, ctx),
             ApiEvent::Delivers { .. } => {}
             ApiEvent::Redials { client, generation } => {
                 if self.clients[client].generation == generation {
@@ -331,10 +324,15 @@ impl Api {
         self.servers[server_id].generation == generation
     }
 
+    /// Whether this API server is listening and has a working etcd, whether or not its node is on the network.
+    fn is_serving_requests(&self, server_id: MasterId, ctx: &Ctx<'_>) -> bool {
+        let server = &self.servers[server_id];
+        server.accepts_connections() && server.etcd_available && !ctx.net.etcd_cut
+    }
+
     /// Whether this API server would respond to a new request: it is reachable, listening and has a working etcd.
     fn is_responsive(&self, server_id: MasterId, ctx: &Ctx<'_>) -> bool {
-        let server = &self.servers[server_id];
-        server.accepts_connections() && server.etcd_available && !ctx.net.etcd_cut && ctx.net.reaches(server.node)
+        self.is_serving_requests(server_id, ctx) && ctx.net.reaches(self.servers[server_id].node)
     }
 
     /// Emits a trace event if the number of API servers in rotation, or the number of those that respond, has changed.
@@ -370,7 +368,7 @@ impl Api {
 
     /// Whether the API server on this control-plane node is ready. Used for the status of the node's static pods.
     pub fn is_ready(&self, master: MasterId) -> bool {
-        self.servers[master].stage == server::ApiServerStage::Ready
+        self.servers[master].stage == ApiServerStage::Ready
     }
 
     /// Returns the version of the API server on this control-plane node, and whether it accepts connections.
@@ -386,25 +384,21 @@ impl Api {
     /// Returns the API server that the client is connected to, even if that connection has silently died.
     pub fn connected_to(&self, client: ClientId) -> Option<MasterId> {
         match self.clients[client].connection {
-            client::ConnectionState::Connected(master) | client::ConnectionState::Hung(master) => Some(master),
-            client::ConnectionState::Disconnected => None,
+            ConnectionState::Connected(master) | ConnectionState::Hung(master) => Some(master),
+            ConnectionState::Disconnected => None,
         }
     }
 
     /// Returns since when the client's writes have been failing, or `None` if they currently succeed.
     pub fn unserved_since(&self, client: ClientId) -> Option<Time> {
         let client = &self.clients[client];
-        let served = client.can_write && matches!(client.connection, client::ConnectionState::Connected(_));
+        let served = client.can_write && client.is_connected();
         (!served).then_some(client.writes_failing_since)
     }
 
     /// Returns the number of running clients whose writes currently fail.
     pub fn unserved(&self) -> usize {
-        let waits = |client: &ClientId| {
-            let client = &self.clients[*client];
-            client.running && !client.exited_since_connect && !client.can_write
-        };
-        self.clients.ids().filter(waits).count()
+        self.clients.iter().filter(|client| client.running && !client.exited_since_connect && !client.can_write).count()
     }
 
     /// Returns a bit set of the control-plane nodes that are registered with the load balancer or still receive new
@@ -432,11 +426,9 @@ impl Api {
         let passes = reachable
             && !server.forced_unhealthy
             && match balancer.check {
-                crate::world::spec::HealthCheck::Tcp => server.accepts_connections(),
-                crate::world::spec::HealthCheck::Healthz => server.accepts_connections() && !server.etcd_check_failing,
-                crate::world::spec::HealthCheck::Readyz => {
-                    server.stage == server::ApiServerStage::Ready && !server.etcd_check_failing
-                }
+                HealthCheck::Tcp => server.accepts_connections(),
+                HealthCheck::Healthz => server.accepts_connections() && !server.etcd_check_failing,
+                HealthCheck::Readyz => server.stage == ApiServerStage::Ready && !server.etcd_check_failing,
             };
         let backend = &mut self.load_balancer.backends[server_id];
         let passes = passes && !backend.released_virtual_ip;
@@ -446,14 +438,7 @@ impl Api {
             let generation = backend.health_generation;
             if backend.in_rotation != passes {
                 let at = self.health_change_effective_at(server_id, reachable, ctx);
-                ctx.at(
-                    at,
-                    crate::world::messages::event::Event::Api(ApiEvent::Marked {
-                        master: server_id,
-                        generation,
-                        used: passes,
-                    }),
-                );
+                ctx.at(at, Event::Api(ApiEvent::Marked { master: server_id, generation, used: passes }));
             }
         }
         self.trace_availability(ctx);
@@ -483,7 +468,7 @@ impl Api {
         let mut draw = ctx.draw(Purpose::Balancer, name.part(1), u64::from(generation));
         let lag = ctx.spec.control_plane.load_balancer.deregistration.sample(&mut draw);
         let lag = lag + self.load_balancer.injected_delay;
-        ctx.after(lag, crate::world::messages::event::Event::Api(ApiEvent::Deregistered { master, generation }));
+        ctx.after(lag, Event::Api(ApiEvent::Deregistered { master, generation }));
     }
 
     fn set_client_access(&mut self, client: ClientId, has_access: bool, ctx: &mut Ctx<'_>) {

@@ -42,12 +42,7 @@ impl Watchers {
             self.clients_by_node.insert((node, client));
         }
         match kind {
-            ClientKind::Kubelet(node) => {
-                while self.kubelets.len() <= crate::base::Id::index(node) {
-                    self.kubelets.push(None);
-                }
-                self.kubelets[node] = Some(client);
-            }
+            ClientKind::Kubelet(node) => *self.kubelets.entry(node, None) = Some(client),
             ClientKind::Proxy(_) | ClientKind::Router(..) => self.endpoint_watchers.push(client),
             ClientKind::Elected(..) | ClientKind::Operator(_) => {}
         }
@@ -60,11 +55,6 @@ impl Watchers {
 
     pub(super) fn is_leader(&self, client: ClientId) -> bool {
         self.leader_clients.contains(&Some(client))
-    }
-
-    pub(super) fn remove_kube_proxy(&mut self, client: ClientId) {
-        self.endpoint_watchers.retain(|other| *other != client);
-        self.buffered_deliveries[client] = VecDeque::new();
     }
 }
 
@@ -81,7 +71,8 @@ impl Api {
 
     /// Stops watch deliveries to the kube-proxy of a node that was permanently removed.
     pub fn forget_proxy(&mut self, client: ClientId) {
-        self.watchers.remove_kube_proxy(client);
+        self.watchers.endpoint_watchers.retain(|other| *other != client);
+        self.watchers.buffered_deliveries[client] = VecDeque::new();
     }
 
     /// Delivers the newest committed revision to every client that watches an object it changed. If `at_work` says that
@@ -193,7 +184,7 @@ impl Api {
 
     /// Whether a watch delivery can reach the client, that is, whether it is running and connected.
     pub fn is_delivered(&self, client: ClientId) -> bool {
-        self.clients[client].running && matches!(self.clients[client].connection, ConnectionState::Connected(_))
+        self.clients[client].running && self.clients[client].is_connected()
     }
 }
 

@@ -32,6 +32,23 @@ pub struct PendingRequest {
     pub failed: Vec<FailedWebhookCall>,
 }
 
+impl PendingRequest {
+    /// Creates a request that has not reached its API server yet.
+    pub(super) fn new(client: ClientId, server: MasterId, change: Change, reply: ReplyPolicy) -> PendingRequest {
+        PendingRequest {
+            client,
+            server,
+            change,
+            reply,
+            taken: false,
+            queued: false,
+            proposed: false,
+            admitting: false,
+            failed: Vec::new(),
+        }
+    }
+}
+
 /// All API requests in flight. Ids are never reused, so an event for a completed request finds no entry.
 ///
 /// A request that has failed for its client is kept until etcd commits it, which for a few requests never happens.
@@ -108,17 +125,8 @@ mod tests {
     #[test]
     fn a_completed_api_request_is_removed_from_the_request_table() {
         let mut requests = Requests::default();
-        let pending = PendingRequest {
-            client: ClientId(0),
-            server: MasterId(0),
-            change: Change::RemovePod { pod: PodId(0) },
-            reply: ReplyPolicy::Never,
-            taken: false,
-            queued: false,
-            proposed: false,
-            admitting: false,
-            failed: Vec::new(),
-        };
+        let pending =
+            PendingRequest::new(ClientId(0), MasterId(0), Change::RemovePod { pod: PodId(0) }, ReplyPolicy::Never);
         let first = requests.add(pending.clone());
         assert!(requests.remove(first).is_some());
         let second = requests.add(pending.clone());

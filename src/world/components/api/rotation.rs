@@ -9,7 +9,7 @@ use crate::world::ids::MasterId;
 use crate::world::spec::{ApiBalancerSpec, BalancingPolicy};
 
 /// The load balancer's state for one API server target.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct ApiServerLbTarget {
     /// Health checks of this API server run at `health_check_offset + k * interval`.
     pub(super) health_check_offset: Time,
@@ -23,6 +23,13 @@ pub(super) struct ApiServerLbTarget {
     pub(super) registration_generation: u32,
     /// Whether the node has released the API's virtual IP address. Cleared when its instance is up again.
     pub(super) released_virtual_ip: bool,
+}
+
+impl ApiServerLbTarget {
+    /// Creates a target that has not passed a health check yet.
+    pub(super) fn new(health_check_offset: Time, registered: bool) -> ApiServerLbTarget {
+        ApiServerLbTarget { health_check_offset, registered, ..ApiServerLbTarget::default() }
+    }
 }
 
 /// The API load balancer's view of its targets.
@@ -101,7 +108,7 @@ impl ApiLoadBalancer {
         let threshold = if backend.passes_health_check { spec.healthy } else { spec.unhealthy };
         let last =
             now.next_tick(backend.health_check_offset, spec.interval) + spec.interval * u64::from(threshold.max(1) - 1);
-        if checks_time_out && !backend.passes_health_check { last + spec.timeout } else { last + Span::ZERO }
+        if checks_time_out && !backend.passes_health_check { last + spec.timeout } else { last }
     }
 }
 
@@ -112,29 +119,18 @@ mod tests {
     use crate::world::purpose::Purpose;
     use crate::world::testkit::{FakeCluster, small_spec};
 
-    fn test_api_lb_target(in_rotation: bool) -> ApiServerLbTarget {
-        ApiServerLbTarget {
-            health_check_offset: Time::ZERO,
-            registered: true,
-            in_rotation,
-            passes_health_check: in_rotation,
-            health_generation: 0,
-            registration_generation: 0,
-            released_virtual_ip: false,
-        }
-    }
-
     // Source: HAProxy configuration manual, `balance roundrobin`.
     #[test]
     fn round_robin_spreads_connections_evenly_over_the_targets_in_rotation() {
         let mut fake = FakeCluster::new(small_spec(), 7);
         fake.spec.control_plane.load_balancer.balance = BalancingPolicy::RoundRobin;
         let spec = fake.spec.control_plane.load_balancer.clone();
-        let mut rotation = ApiLoadBalancer {
-            backends: (0..3).map(|_| test_api_lb_target(true)).collect(),
-            last_picked_server: None,
-            injected_delay: Span::ZERO,
+        let target = ApiServerLbTarget {
+            in_rotation: true,
+            passes_health_check: true,
+            ..ApiServerLbTarget::new(Time::ZERO, true)
         };
+        let mut rotation = ApiLoadBalancer { backends: [target; 3].into_iter().collect(), ..Default::default() };
         let ctx = fake.ctx();
         let pick = |rotation: &mut ApiLoadBalancer| {
             rotation.pick_target(&spec, &[], || ctx.draw(Purpose::ServerPick, Name::new("x"), 0))

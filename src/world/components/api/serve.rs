@@ -1,6 +1,6 @@
 //! API request processing (accept, pass to etcd, respond), and the start and exit of API server processes.
 
-use super::client::{API_OVERLOAD_RETRY_AFTER, API_REQUEST_TIMEOUT, ConnectionState};
+use super::client::{API_OVERLOAD_RETRY_AFTER, API_REQUEST_TIMEOUT, API_UNREACHABLE_THRESHOLD, ConnectionState};
 use super::faults::is_allowed_when_etcd_full;
 use super::request::PendingRequest;
 use super::server::{
@@ -27,30 +27,15 @@ impl Api {
         self.clients[client].requests_sent += 1;
         let one_way = self.sample_network_delay(client, ctx);
         let (departs, arrives) = self.clients[client].reserve_send_and_arrival_times(&change, ctx.now, one_way);
-        let link = self.clients[client].connection;
-        let (server, hung) = match link {
+        let (server, hung) = match self.clients[client].connection {
             ConnectionState::Connected(master) => (master, false),
             ConnectionState::Hung(master) => (master, true),
             ConnectionState::Disconnected => match self.dial(client, ctx) {
                 Ok(master) => (master, false),
-                Err((error, wasted)) => {
-                    Self::send_response(reply, Err(error), departs + wasted, ctx);
-                    return;
-                }
+                Err((error, dial_time)) => return Self::send_response(reply, Err(error), departs + dial_time, ctx),
             },
         };
-        let pending = PendingRequest {
-            client,
-            server,
-            change,
-            reply,
-            taken: false,
-            proposed: false,
-            queued: false,
-            admitting: false,
-            failed: Vec::new(),
-        };
-        let id = self.requests.add(pending);
+        let id = self.requests.add(PendingRequest::new(client, server, change, reply));
         match hung {
             true => ctx.at(departs + API_REQUEST_TIMEOUT, Event::Api(ApiEvent::TimesOut(id))),
             false => ctx.at(arrives, Event::Api(ApiEvent::Arrives(id))),
@@ -196,8 +181,9 @@ impl Api {
     }
 
     fn send_response(reply: ReplyPolicy, result: ApiResult, at: Time, ctx: &mut Ctx<'_>) {
-        let business = |error| {
-            matches!(
+        // Trace the error as an API failure, unless it is a regular answer of a working API server, such as a conflict.
+        if let Err(error) = result
+            && !matches!(
                 error,
                 ApiError::TooManyRequests
                     | ApiError::Conflict
@@ -207,9 +193,6 @@ impl Api {
                     | ApiError::Webhook
                     | ApiError::Members
             )
-        };
-        if let Err(error) = result
-            && !business(error)
         {
             ctx.note(Fact::ApiFailed { error });
         }
@@ -350,10 +333,7 @@ impl Api {
             self.update_clients_api_access(master, ctx);
         } else {
             ctx.after(ETCD_CHECK_TIMEOUT, Event::Api(ApiEvent::EtcdMissed { master, generation }));
-            ctx.after(
-                super::client::API_UNREACHABLE_THRESHOLD,
-                Event::Api(ApiEvent::StallNoticed { master, generation }),
-            );
+            ctx.after(API_UNREACHABLE_THRESHOLD, Event::Api(ApiEvent::StallNoticed { master, generation }));
             self.schedule_liveness_restart(master, ctx);
             self.record_outage_start(master, ctx.now);
             self.update_leader_election_client_access(master, ctx);
@@ -371,15 +351,10 @@ impl Api {
         }
         let (server, generation) = (&self.servers[server_id], self.servers[server_id].liveness_generation);
         let phase = ctx.draw(Purpose::ProbePhase, server.name, 0).span_below(super::server::API_LIVENESS_PROBE_PERIOD);
-        let at = match server.stage {
-            ApiServerStage::Listening => ctx.now + API_STARTUP_ETCD_DIAL_TIMEOUT,
-            ApiServerStage::Down
-            | ApiServerStage::Starting
-            | ApiServerStage::Ready
-            | ApiServerStage::ShutdownDelay
-            | ApiServerStage::Draining => {
-                ApiServerState::liveness_kill_at(Time::ZERO + phase, ctx.now, flags.liveness_failures)
-            }
+        let at = if server.stage == ApiServerStage::Listening {
+            ctx.now + API_STARTUP_ETCD_DIAL_TIMEOUT
+        } else {
+            ApiServerState::liveness_kill_at(Time::ZERO + phase, ctx.now, flags.liveness_failures)
         };
         ctx.at(at, Event::Api(ApiEvent::LivenessFails { master: server_id, generation }));
     }

@@ -104,12 +104,11 @@ pub(super) struct ApiServerState {
 
 impl ApiServerState {
     pub(super) fn new(name: Name, node: NodeId, version: Version) -> ApiServerState {
-        let stage = ApiServerStage::Down;
         ApiServerState {
             name,
             node,
             version,
-            stage,
+            stage: ApiServerStage::Down,
             generation: 0,
             liveness_generation: 0,
             etcd_available: false,
@@ -151,13 +150,7 @@ impl ApiServerState {
 
     /// Whether this process still holds the port, so that a new API server could not bind it.
     pub(super) fn holds_port(&self) -> bool {
-        match self.stage {
-            ApiServerStage::Starting
-            | ApiServerStage::Listening
-            | ApiServerStage::Ready
-            | ApiServerStage::ShutdownDelay => true,
-            ApiServerStage::Down | ApiServerStage::Draining => false,
-        }
+        self.stage == ApiServerStage::Starting || self.accepts_connections()
     }
 
     pub(super) fn is_running(&self) -> bool {

@@ -34,39 +34,27 @@ mod tests {
     use crate::world::ids::{MasterId, NodeId};
     use crate::world::store::Component;
 
-    fn kubernetes_1_x(minor: u16) -> Version {
-        Version::new(1, minor, 0)
+    fn allows_minors(kind: ClientKind, client: u16, server: u16) -> bool {
+        is_client_skew_allowed(kind, Version::new(1, client, 0), Version::new(1, server, 0))
     }
 
     #[test]
     fn a_kubelet_is_never_newer_than_the_api_server_and_at_most_2_or_3_minors_older() {
         let kubelet = ClientKind::Kubelet(NodeId(0));
-        assert!(
-            is_client_skew_allowed(kubelet, kubernetes_1_x(14), kubernetes_1_x(16))
-                && !is_client_skew_allowed(kubelet, kubernetes_1_x(14), kubernetes_1_x(17))
-        );
-        assert!(
-            is_client_skew_allowed(kubelet, kubernetes_1_x(25), kubernetes_1_x(28))
-                && !is_client_skew_allowed(kubelet, kubernetes_1_x(25), kubernetes_1_x(29))
-        );
-        assert!(!is_client_skew_allowed(kubelet, kubernetes_1_x(15), kubernetes_1_x(14)));
+        assert!(allows_minors(kubelet, 14, 16) && !allows_minors(kubelet, 14, 17));
+        assert!(allows_minors(kubelet, 25, 28) && !allows_minors(kubelet, 25, 29));
+        assert!(!allows_minors(kubelet, 15, 14));
     }
 
     #[test]
     fn a_controller_manager_is_at_most_one_minor_older_than_its_api_server() {
         let manager = ClientKind::Elected(Component::ControllerManager, MasterId(0));
-        assert!(
-            is_client_skew_allowed(manager, kubernetes_1_x(14), kubernetes_1_x(15))
-                && !is_client_skew_allowed(manager, kubernetes_1_x(14), kubernetes_1_x(16))
-                && !is_client_skew_allowed(manager, kubernetes_1_x(15), kubernetes_1_x(14))
-        );
+        assert!(allows_minors(manager, 14, 15) && !allows_minors(manager, 14, 16) && !allows_minors(manager, 15, 14));
     }
 
     #[test]
     fn api_servers_are_at_most_one_minor_apart() {
-        assert!(
-            is_api_server_skew_allowed(kubernetes_1_x(14), kubernetes_1_x(15))
-                && !is_api_server_skew_allowed(kubernetes_1_x(14), kubernetes_1_x(16))
-        );
+        assert!(is_api_server_skew_allowed(Version::new(1, 14, 0), Version::new(1, 15, 0)));
+        assert!(!is_api_server_skew_allowed(Version::new(1, 14, 0), Version::new(1, 16, 0)));
     }
 }

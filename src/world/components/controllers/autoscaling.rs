@@ -63,12 +63,10 @@ impl HpaObservedLoad {
         };
         let more = |pods: u32| u128::from(self.request_rate_micros) > u128::from(pods) * u128::from(target);
         let all = self.ready_pods + self.unready_pods;
-        let calm = on_target(self.ready_pods) || more(self.ready_pods) && (on_target(all) || !more(all));
-        if calm {
-            current_replicas
-        } else {
-            u32::try_from(self.request_rate_micros.div_ceil(target.max(1))).unwrap_or(u32::MAX)
+        if on_target(self.ready_pods) || more(self.ready_pods) && (on_target(all) || !more(all)) {
+            return current_replicas;
         }
+        u32::try_from(self.request_rate_micros.div_ceil(target.max(1))).unwrap_or(u32::MAX)
     }
 }
 
@@ -188,18 +186,10 @@ impl HpaState {
         while leaves(0, &self.recommendations).is_some_and(|leaves| leaves <= now) {
             self.recommendations.remove(0);
         }
-        let highest = self
-            .recommendations
-            .iter()
-            .map(|(_, desired_replicas)| *desired_replicas)
-            .max()
-            .unwrap_or(desired_replicas);
-        let held = self
-            .recommendations
-            .iter()
-            .rposition(|(_, other)| *other == highest)
-            .filter(|_| highest > desired_replicas);
-        (highest, held.and_then(|at| leaves(at, &self.recommendations)))
+        // Among equal recommendations, `max_by_key` returns the last, which is the one that expires last.
+        let entries = self.recommendations.iter().map(|(_, replicas)| *replicas).enumerate();
+        let (index, highest) = entries.max_by_key(|(_, replicas)| *replicas).unwrap_or((0, desired_replicas));
+        (highest, leaves(index, &self.recommendations).filter(|_| highest > desired_replicas))
     }
 }
 
@@ -217,12 +207,8 @@ mod tests {
     use super::*;
     use crate::base::Rate;
 
-    fn hpa_observed_load(requests_per_sec: u64, ready: u32, unready: u32) -> HpaObservedLoad {
-        HpaObservedLoad {
-            request_rate_micros: Rate::per_sec(requests_per_sec).micros(),
-            ready_pods: ready,
-            unready_pods: unready,
-        }
+    fn hpa_observed_load(requests_per_sec: u64, ready_pods: u32, unready_pods: u32) -> HpaObservedLoad {
+        HpaObservedLoad { request_rate_micros: Rate::per_sec(requests_per_sec).micros(), ready_pods, unready_pods }
     }
 
     /// Source: `replica_calculator_test.go`. A usage ratio within 0.1 of 1 changes nothing, and unready pods damp a

@@ -1,6 +1,6 @@
 //! Pod counts per workload and per ReplicaSet, updated incrementally from the leader's watch events.
 
-use crate::base::{Id, IdVec};
+use crate::base::IdVec;
 use crate::world::ids::{AppId, PodId, SetId};
 use crate::world::store::{Endpoint, Phase, PodObject};
 
@@ -11,7 +11,6 @@ pub(super) struct PodSummary {
     pub(super) ever_observed: bool,
     pub(super) exists: bool,
     /// Whether the pod counts towards its ReplicaSet: it has not finished and is not being deleted.
-    /// Source: `pkg/controller/controller_utils.go` `IsPodActive`.
     pub(super) active: bool,
     /// Whether the pod is Ready and not being deleted.
     pub(super) healthy: bool,
@@ -24,11 +23,10 @@ impl PodSummary {
         PodSummary { ever_observed: false, exists: false, active: false, healthy: false, endpoint: Endpoint::Absent };
 
     fn from_pod(pod: &PodObject) -> PodSummary {
-        let ended = is_terminal_phase(pod.phase);
         PodSummary {
             ever_observed: true,
             exists: !pod.gone,
-            active: pod.is_live() && !ended,
+            active: is_pod_active(pod),
             healthy: pod.is_healthy(),
             endpoint: desired_endpoint(pod),
         }
@@ -75,6 +73,12 @@ pub(super) fn is_terminal_phase(phase: Phase) -> bool {
     }
 }
 
+/// Whether the pod has not finished and is not being deleted. Source: `pkg/controller/controller_utils.go`
+/// `IsPodActive`.
+pub(super) fn is_pod_active(pod: &PodObject) -> bool {
+    pod.is_live() && !is_terminal_phase(pod.phase)
+}
+
 /// Returns the state that the pod should have in its EndpointSlice: absent unless it is Ready, and terminating if it is
 /// Ready but being deleted. Source: `staging/src/k8s.io/endpointslice/utils.go` `podToEndpoint`, KEP-1672.
 pub(super) fn desired_endpoint(pod: &PodObject) -> Endpoint {
@@ -108,7 +112,7 @@ pub(super) struct ReplicaSetPodCounts {
 pub(super) struct PodCache {
     pod_summaries: IdVec<PodId, PackedPodSummary>,
     counts_by_workload: IdVec<AppId, WorkloadCounts>,
-    counts_by_replica_set: Vec<ReplicaSetPodCounts>,
+    counts_by_replica_set: IdVec<SetId, ReplicaSetPodCounts>,
 }
 
 impl PodCache {
@@ -116,30 +120,24 @@ impl PodCache {
         PodCache {
             pod_summaries: IdVec::new(),
             counts_by_workload: (0..apps).map(|_| WorkloadCounts::default()).collect(),
-            counts_by_replica_set: Vec::new(),
+            counts_by_replica_set: IdVec::new(),
         }
     }
     pub(super) fn workload_counts(&self, app: AppId) -> WorkloadCounts {
         self.counts_by_workload[app]
     }
     pub(super) fn replica_set_counts(&self, set: SetId) -> ReplicaSetPodCounts {
-        self.counts_by_replica_set.get(set.index()).copied().unwrap_or_default()
+        self.counts_by_replica_set.get(set).copied().unwrap_or_default()
     }
     /// Updates the counts with the latest version of a pod, and returns its previous and new summary.
     pub(super) fn update_pod(&mut self, pod: PodId, object: &PodObject) -> PodChange {
-        if self.counts_by_replica_set.len() <= object.set.index() {
-            self.counts_by_replica_set.resize(object.set.index() + 1, ReplicaSetPodCounts::default());
-        }
         let new = PodSummary::from_pod(object);
-        let old = std::mem::replace(
-            self.pod_summaries.entry(pod, PackedPodSummary::pack(PodSummary::UNKNOWN)),
-            PackedPodSummary::pack(new),
-        )
-        .unpack();
+        let packed = self.pod_summaries.entry(pod, PackedPodSummary::pack(PodSummary::UNKNOWN));
+        let old = std::mem::replace(packed, PackedPodSummary::pack(new)).unpack();
         let app = &mut self.counts_by_workload[object.app];
         app.total = app.total + u32::from(new.exists) - u32::from(old.exists);
         app.healthy = app.healthy + u32::from(new.healthy) - u32::from(old.healthy);
-        let set = &mut self.counts_by_replica_set[object.set.index()];
+        let set = self.counts_by_replica_set.entry(object.set, ReplicaSetPodCounts::default());
         set.active = set.active + u32::from(new.active) - u32::from(old.active);
         let ready = |mark: PodSummary| u32::from(mark.active && mark.healthy);
         set.ready = set.ready + ready(new) - ready(old);

@@ -59,6 +59,9 @@ impl ControllerContext<'_> {
     pub(super) fn cached_pod(&self, pod: PodId, ctx: &Ctx<'_>) -> Option<PodObject> {
         ctx.store.pods().at(pod, self.watch_revision).filter(|object| !object.gone)
     }
+    pub(super) fn cached_pods_on(&self, node: NodeId, ctx: &Ctx<'_>) -> Vec<(PodId, PodObject)> {
+        ctx.store.pods_on(node).iter().filter_map(|pod| Some((*pod, self.cached_pod(*pod, ctx)?))).collect()
+    }
     #[inline]
     pub(super) fn cached_node<'s>(&self, node: NodeId, ctx: &'s Ctx<'_>) -> Option<&'s NodeObject> {
         ctx.store.nodes().at(node, self.watch_revision).filter(|object| object.exists)
@@ -72,8 +75,8 @@ impl ControllerContext<'_> {
     pub(super) fn is_node_in_service(&self, node: NodeId, ctx: &Ctx<'_>) -> bool {
         self.cached_node(node, ctx).is_some() && !self.is_out_of_service(node, ctx)
     }
-    /// Sends a write for work queue key `key`. The response is decoded as [`ApiWriteOrigin::Reconcile`]. The caller
-    /// must also record the write with `Workqueue::record_write_sent`.
+    /// Sends a write whose response is decoded as [`ApiWriteOrigin::Reconcile`]. Controllers call
+    /// `Workqueue::send_write`, which also counts the write as in flight.
     pub(super) fn write_for_queue_key(&self, key: ReconcileKey, change: Change, ctx: &mut Ctx<'_>) {
         let (kind, index) = match key {
             ReconcileKey::Deployment(app) => (1, app.index()),

@@ -13,14 +13,15 @@ use std::collections::BTreeSet;
 
 use super::cache::{PodCache, PodChange};
 use super::context::ControllerContext;
+use super::deployment::find_or_create_newest_revision;
 use super::workqueue::Workqueue;
 use super::{ControllersEvent, ReconcileKey};
-use crate::base::{Id, IdVec, Time};
+use crate::base::{IdVec, IntOrPercent, Time};
 use crate::world::ids::{AppId, NodeId, PodId, SetId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
 use crate::world::spec::RolloutKind;
-use crate::world::store::{Change, DeploymentObject, PodObject};
+use crate::world::store::{Change, DeploymentObject, NodeObject, PodObject};
 
 /// Maximum number of pods that one sync creates or deletes. Source: `daemon_controller.go` `BurstReplicas`.
 const MAX_POD_WRITES_PER_SYNC: usize = 250;
@@ -35,22 +36,13 @@ struct NodePodCounts {
 
 #[derive(Clone, Debug, Default)]
 struct DaemonSetState {
-    pod_counts_by_node: Vec<NodePodCounts>,
+    pod_counts_by_node: IdVec<NodeId, NodePodCounts>,
     /// Nodes that changed, and that the DaemonSet's next sync must therefore examine.
     dirty_nodes: BTreeSet<NodeId>,
     /// Nodes with a pod creation that the watch has not confirmed yet.
     expected_creations: BTreeSet<NodeId>,
     /// Pods whose deletion the watch has not confirmed yet.
     expected_deletions: Vec<PodId>,
-}
-
-impl DaemonSetState {
-    fn counts_mut(&mut self, node: NodeId) -> &mut NodePodCounts {
-        if self.pod_counts_by_node.len() <= node.index() {
-            self.pod_counts_by_node.resize(node.index() + 1, NodePodCounts::default());
-        }
-        &mut self.pod_counts_by_node[node.index()]
-    }
 }
 
 #[derive(Clone, Debug)]
@@ -123,32 +115,29 @@ impl DaemonSetController {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
-        let (store, key) = (ctx.store, ReconcileKey::Deployment(app));
-        let Some(heard) = store.deployments().at(app, manager.watch_revision) else { return };
-        let of_template = |set: &&SetId| store.sets().now(**set).template == heard.template;
-        let Some(newest) = heard.sets.iter().find(of_template).copied() else {
-            queue.record_write_sent(key);
-            return manager.write_for_queue_key(key, Change::CreateSet { app, template: heard.template }, ctx);
-        };
+        let Some(heard) = ctx.store.deployments().at(app, manager.watch_revision) else { return };
+        let Some(newest) = find_or_create_newest_revision(app, heard, queue, manager, ctx) else { return };
         let Some(daemon) = self.state_mut(app) else { return };
         if !daemon.expected_creations.is_empty() || !daemon.expected_deletions.is_empty() {
             return;
         }
-        let surge = max_surge(app, ctx) > 0;
+        // Any non-zero `maxSurge` rounds up to at least one pod, so the real node count does not matter here.
+        let surge = ctx.spec.apps[app].rollout.max_surge.of_rounding_up(1) > 0;
         let mut deletes = daemon.sync_nodes(app, surge, newest, queue, manager, ctx);
         if daemon.expected_creations.is_empty() && deletes.is_empty() && is_rolling_out(heard, newest, cache) {
-            let round = DaemonRolloutSnapshot::from_cache(app, newest, manager, ctx);
-            deletes = if surge {
-                round.roll_with_surge(app, daemon, newest, queue, manager, ctx)
-            } else {
-                round.old_pods_to_delete(app, ctx)
+            let snapshot = DaemonRolloutSnapshot::from_cache(app, newest, manager, ctx);
+            deletes = match ctx.spec.apps[app].rollout.kind {
+                RolloutKind::OnDelete => Vec::new(),
+                RolloutKind::RollingUpdate | RolloutKind::Recreate if surge => {
+                    snapshot.roll_with_surge(app, daemon, newest, queue, manager, ctx)
+                }
+                RolloutKind::RollingUpdate | RolloutKind::Recreate => snapshot.old_pods_to_delete(app, ctx),
             };
         }
         deletes.truncate(MAX_POD_WRITES_PER_SYNC);
         for pod in deletes {
             daemon.expected_deletions.push(pod);
-            queue.record_write_sent(key);
-            manager.write_for_queue_key(key, Change::DeletePod { pod, grace: None }, ctx);
+            queue.send_write(ReconcileKey::Deployment(app), Change::DeletePod { pod, grace: None }, manager, ctx);
         }
     }
 
@@ -163,6 +152,10 @@ impl DaemonSetController {
 }
 
 impl DaemonSetState {
+    fn counts_mut(&mut self, node: NodeId) -> &mut NodePodCounts {
+        self.pod_counts_by_node.entry(node, NodePodCounts::default())
+    }
+
     /// Creates missing pods on the nodes that changed, and returns the surplus pods to delete from them.
     fn sync_nodes(
         &mut self,
@@ -176,11 +169,9 @@ impl DaemonSetState {
         let mut surplus = Vec::new();
         let mut left = MAX_POD_WRITES_PER_SYNC;
         while let Some(node) = self.dirty_nodes.pop_first() {
-            // Some operators' per-node pods are evicted by a drain. Such a pod is not recreated until its node is
-            // uncordoned.
-            if manager
-                .cached_node(node, ctx)
-                .is_none_or(|node| node.unschedulable && ctx.store.drains_evict_daemon_set(app))
+            // A drain evicts the per-node pods of some operators. Such a pod is recreated only after an uncordon.
+            let stays_drained = |object: &NodeObject| object.unschedulable && ctx.store.drains_evict_daemon_set(app);
+            if manager.cached_node(node, ctx).is_none_or(stays_drained)
                 || !ctx.store.node_allows_workload(ctx.spec, app, node, manager.instances[node].pool)
             {
                 continue;
@@ -212,8 +203,7 @@ impl DaemonSetState {
         ctx: &mut Ctx<'_>,
     ) {
         self.expected_creations.insert(node);
-        queue.record_write_sent(ReconcileKey::Deployment(app));
-        manager.write_for_queue_key(ReconcileKey::Deployment(app), Change::CreatePodAt { set, index: node.0 }, ctx);
+        queue.send_write(ReconcileKey::Deployment(app), Change::CreatePodAt { set, index: node.0 }, manager, ctx);
     }
 }
 
@@ -229,11 +219,6 @@ fn active_daemon_pods_on<'a>(
         store.index_of(*pod) == Some(node.0) && store.pods().at(*pod, cursor).is_some_and(PodObject::is_live)
     };
     store.pods_of(app).iter().copied().filter(here)
-}
-
-/// Resolves the DaemonSet's `maxSurge` as if it had one node. Use the result only to test whether surge is enabled.
-fn max_surge(app: AppId, ctx: &Ctx<'_>) -> u32 {
-    ctx.spec.apps[app].rollout.max_surge.of_rounding_up(1)
 }
 
 fn is_rolling_out(deployment: &DeploymentObject, newest: SetId, cache: &PodCache) -> bool {
@@ -288,18 +273,14 @@ impl DaemonRolloutSnapshot {
         }
     }
 
-    fn resolve_limit_against_node_count(&self, limit: crate::base::IntOrPercent) -> usize {
+    fn resolve_limit_against_node_count(&self, limit: IntOrPercent) -> usize {
         limit.of_rounding_up(self.nodes.len() as u32) as usize
     }
 
     /// Rolling update without `maxSurge`: returns all unavailable old pods for deletion, plus as many available ones as
     /// `maxUnavailable` allows.
     fn old_pods_to_delete(&self, app: AppId, ctx: &Ctx<'_>) -> Vec<PodId> {
-        let rollout = &ctx.spec.apps[app].rollout;
-        if rollout.kind == RolloutKind::OnDelete {
-            return Vec::new();
-        }
-        let most = self.resolve_limit_against_node_count(rollout.max_unavailable);
+        let most = self.resolve_limit_against_node_count(ctx.spec.apps[app].rollout.max_unavailable);
         let (mut unavailable, mut broken, mut candidates) = (0, Vec::new(), Vec::new());
         for (_, pair) in &self.nodes {
             match (pair.old, pair.new) {
@@ -328,11 +309,7 @@ impl DaemonRolloutSnapshot {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) -> Vec<PodId> {
-        let rollout = ctx.spec.apps[app].rollout;
-        if rollout.kind == RolloutKind::OnDelete {
-            return Vec::new();
-        }
-        let most = self.resolve_limit_against_node_count(rollout.max_surge);
+        let most = self.resolve_limit_against_node_count(ctx.spec.apps[app].rollout.max_surge);
         let (mut surging, mut creates, mut candidates, mut deletes) = (0, Vec::new(), Vec::new(), Vec::new());
         for (node, pair) in &self.nodes {
             match (pair.old, pair.new) {

@@ -7,40 +7,69 @@ use super::cache::{PodCache, is_terminal_phase};
 use super::context::ControllerContext;
 use super::rolling::{self, ReplicaCounts, RolloutStep};
 use super::workqueue::Workqueue;
-use crate::base::{Id, Time};
+use crate::base::{IdVec, Time};
 use crate::world::ids::{AppId, PodId, SetId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
 use crate::world::spec::{AppSpec, PodController, RolloutKind, RolloutSpec};
-use crate::world::store::Change;
+use crate::world::store::{Change, DeploymentObject};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct DeploymentController {
     /// For each workload, the replica count that its ReplicaSets were last scaled for (annotation `desired-replicas`).
-    last_desired_replicas: Vec<Option<u32>>,
+    last_desired_replicas: IdVec<AppId, Option<u32>>,
 }
 
-/// A Deployment's observed spec and its ReplicaSets, oldest first, each as (id, template revision, `spec.replicas`).
+/// A Deployment as the controller last observed it.
 struct ObservedDeployment {
     replicas: u32,
     template_revision: u32,
-    replica_sets: Vec<(SetId, u32, u32)>,
+    /// Oldest first.
+    replica_sets: Vec<ObservedReplicaSet>,
+}
+
+#[derive(Clone, Copy)]
+struct ObservedReplicaSet {
+    id: SetId,
+    /// Whether the ReplicaSet has the Deployment's current pod template.
+    is_new: bool,
+    replicas: u32,
 }
 
 impl ObservedDeployment {
     fn from_cache(app: AppId, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Option<ObservedDeployment> {
         let deployment = ctx.store.deployments().at(app, manager.watch_revision)?;
-        let read = |set: &SetId| {
-            let object = ctx.store.sets().at(*set, manager.watch_revision)?;
-            Some((*set, object.template, object.replicas))
-        };
-        let sets = deployment.sets.iter().filter_map(read).collect();
-        Some(ObservedDeployment {
-            replicas: deployment.replicas,
-            template_revision: deployment.template,
-            replica_sets: sets,
-        })
+        let replica_sets = observed_replica_sets(deployment, manager, ctx).collect();
+        Some(ObservedDeployment { replicas: deployment.replicas, template_revision: deployment.template, replica_sets })
     }
+}
+
+fn observed_replica_sets(
+    deployment: &DeploymentObject,
+    manager: &ControllerContext<'_>,
+    ctx: &Ctx<'_>,
+) -> impl Iterator<Item = ObservedReplicaSet> {
+    deployment.sets.iter().filter_map(move |id| {
+        let set = ctx.store.sets().at(*id, manager.watch_revision)?;
+        Some(ObservedReplicaSet { id: *id, is_new: set.template == deployment.template, replicas: set.replicas })
+    })
+}
+
+/// Returns the revision of a StatefulSet or DaemonSet that has its current pod template. If that revision does not
+/// exist yet, sends the write that creates it and returns `None`.
+pub(super) fn find_or_create_newest_revision(
+    app: AppId,
+    workload: &DeploymentObject,
+    queue: &mut Workqueue,
+    manager: &ControllerContext<'_>,
+    ctx: &mut Ctx<'_>,
+) -> Option<SetId> {
+    let newest = workload.sets.iter().copied().find(|set| ctx.store.sets().now(*set).template == workload.template);
+    if newest.is_none() {
+        let change = Change::CreateSet { app, template: workload.template };
+        queue.send_write(ReconcileKey::Deployment(app), change, manager, ctx);
+    }
+    newest
 }
 
 /// Whether the Deployment controller manages this workload. False for Jobs, bare pods and workloads managed by a
@@ -56,15 +85,11 @@ pub(super) fn is_rolling_out(app: AppId, manager: &ControllerContext<'_>, ctx: &
         return false;
     }
     let Some(deployment) = ctx.store.deployments().at(app, manager.watch_revision) else { return false };
-    let replicas_of = |set: &SetId| {
-        let object = ctx.store.sets().at(*set, manager.watch_revision)?;
-        Some((object.template == deployment.template, object.replicas))
-    };
     let mut complete = false;
-    for (new, replicas) in deployment.sets.iter().filter_map(replicas_of) {
-        if new {
-            complete = replicas == deployment.replicas;
-        } else if replicas > 0 {
+    for set in observed_replica_sets(deployment, manager, ctx) {
+        if set.is_new {
+            complete = set.replicas == deployment.replicas;
+        } else if set.replicas > 0 {
             return true;
         }
     }
@@ -91,36 +116,28 @@ impl DeploymentController {
         {
             return;
         }
-        if !heard.replica_sets.iter().any(|(_, template, _)| *template == heard.template_revision) {
-            queue.record_write_sent(key);
-            return manager.write_for_queue_key(key, Change::CreateSet { app, template: heard.template_revision }, ctx);
+        if !heard.replica_sets.iter().any(|set| set.is_new) {
+            return queue.send_write(key, Change::CreateSet { app, template: heard.template_revision }, manager, ctx);
         }
         let (surge, unavailable) = rolling::resolve_surge_and_unavailable(&ctx.spec.apps[app].rollout, heard.replicas);
         if let Some(targets) = self.proportional_sizes(app, &heard, &ctx.spec.apps[app].rollout) {
             return scale_replica_sets(key, &heard.replica_sets, &targets, queue, manager, ctx);
         }
-        let mut old = Vec::new();
-        let mut new = None;
-        for (set, template, spec) in &heard.replica_sets {
-            let part =
-                ReplicaCounts { desired: *spec, available: self.available_replicas(app, *set, cache, manager, ctx) };
-            if *template == heard.template_revision {
-                new = Some((*set, part));
+        let (mut new, mut old_sets, mut old_counts) = (None, Vec::new(), Vec::new());
+        for set in &heard.replica_sets {
+            let available = available_replicas(app, set.id, cache, manager, ctx);
+            let counts = ReplicaCounts { desired: set.replicas, available };
+            if set.is_new {
+                new = Some((set.id, counts));
             } else {
-                old.push((*set, part));
+                old_sets.push(*set);
+                old_counts.push(counts);
             }
         }
-        let Some((new_set, new)) = new else { return };
-        let parts: Vec<ReplicaCounts> = old.iter().map(|(_, part)| *part).collect();
-        match rolling::next_rollout_step(heard.replicas, surge, unavailable, new, &parts) {
-            RolloutStep::ScaleNew(replicas) => {
-                queue.record_write_sent(key);
-                manager.write_for_queue_key(key, Change::ScaleSet { set: new_set, replicas }, ctx);
-            }
-            RolloutStep::ScaleOld(targets) => {
-                let sets: Vec<_> = old.iter().map(|(set, part)| (*set, 0, part.desired)).collect();
-                scale_replica_sets(key, &sets, &targets, queue, manager, ctx);
-            }
+        let Some((set, new_counts)) = new else { return };
+        match rolling::next_rollout_step(heard.replicas, surge, unavailable, new_counts, &old_counts) {
+            RolloutStep::ScaleNew(replicas) => queue.send_write(key, Change::ScaleSet { set, replicas }, manager, ctx),
+            RolloutStep::ScaleOld(targets) => scale_replica_sets(key, &old_sets, &targets, queue, manager, ctx),
             RolloutStep::Wait => {}
         }
     }
@@ -133,11 +150,8 @@ impl DeploymentController {
         deployment: &ObservedDeployment,
         rollout: &RolloutSpec,
     ) -> Option<Vec<u32>> {
-        if self.last_desired_replicas.len() <= app.index() {
-            self.last_desired_replicas.resize(app.index() + 1, None);
-        }
-        let was = self.last_desired_replicas[app.index()].replace(deployment.replicas)?;
-        let specs: Vec<u32> = deployment.replica_sets.iter().map(|(_, _, replicas)| *replicas).collect();
+        let was = self.last_desired_replicas.entry(app, None).replace(deployment.replicas)?;
+        let specs: Vec<u32> = deployment.replica_sets.iter().map(|set| set.replicas).collect();
         let active = specs.iter().filter(|replicas| **replicas > 0).count();
         if was == deployment.replicas || active < 2 {
             return None;
@@ -146,41 +160,38 @@ impl DeploymentController {
         let most = |replicas| replicas + rolling::resolve_surge_and_unavailable(rollout, replicas).0;
         Some(rolling::scale_proportionally(&specs, most(was), most(deployment.replicas)))
     }
+}
 
-    /// Returns the number of the ReplicaSet's pods that have been Ready for at least `minReadySeconds`, and schedules a
-    /// recheck for when the next pod qualifies.
-    fn available_replicas(
-        &self,
-        app: AppId,
-        set: SetId,
-        cache: &PodCache,
-        manager: &ControllerContext<'_>,
-        ctx: &mut Ctx<'_>,
-    ) -> u32 {
-        let wait = ctx.spec.apps[app].rollout.min_ready;
-        if wait.is_zero() {
-            return cache.replica_set_counts(set).ready;
-        }
-        let mut available = 0;
-        let mut next = Time::NEVER;
-        for pod in ctx.store.pods_of(app) {
-            let Some(object) = manager.cached_pod(*pod, ctx).filter(|object| object.set == set && object.is_healthy())
-            else {
-                continue;
-            };
-            let at = object.ready_since + wait;
-            if at <= ctx.now {
-                available += 1;
-            } else {
-                next = next.min(at);
-            }
-        }
-        if next != Time::NEVER {
-            let recheck = super::ControllersEvent::RolloutRecheck { master: manager.process.master, app };
-            ctx.at(next, Event::Controllers(recheck));
-        }
-        available
+/// Returns the number of the ReplicaSet's pods that have been Ready for at least `minReadySeconds`, and schedules a
+/// recheck for when the next pod qualifies.
+fn available_replicas(
+    app: AppId,
+    set: SetId,
+    cache: &PodCache,
+    manager: &ControllerContext<'_>,
+    ctx: &mut Ctx<'_>,
+) -> u32 {
+    let wait = ctx.spec.apps[app].rollout.min_ready;
+    if wait.is_zero() {
+        return cache.replica_set_counts(set).ready;
     }
+    let mut available = 0;
+    let mut next = Time::NEVER;
+    for pod in ctx.store.pods_of(app) {
+        let healthy = manager.cached_pod(*pod, ctx).filter(|object| object.set == set && object.is_healthy());
+        let Some(object) = healthy else { continue };
+        let at = object.ready_since + wait;
+        if at <= ctx.now {
+            available += 1;
+        } else {
+            next = next.min(at);
+        }
+    }
+    if next != Time::NEVER {
+        let recheck = super::ControllersEvent::RolloutRecheck { master: manager.process.master, app };
+        ctx.at(next, Event::Controllers(recheck));
+    }
+    available
 }
 
 /// First phase of the Recreate strategy: scales old ReplicaSets to 0. Returns true while the rollout must wait for old
@@ -192,17 +203,12 @@ fn scale_down_for_recreate(
     manager: &ControllerContext<'_>,
     ctx: &mut Ctx<'_>,
 ) -> bool {
-    let old: Vec<_> = deployment
-        .replica_sets
-        .iter()
-        .filter(|(_, template, _)| *template != deployment.template_revision)
-        .copied()
-        .collect();
-    if old.iter().any(|(_, _, replicas)| *replicas > 0) {
+    let old: Vec<_> = deployment.replica_sets.iter().filter(|set| !set.is_new).copied().collect();
+    if old.iter().any(|set| set.replicas > 0) {
         scale_replica_sets(ReconcileKey::Deployment(app), &old, &vec![0; old.len()], queue, manager, ctx);
         return true;
     }
-    let is_old = |set: SetId| old.iter().any(|(other, ..)| *other == set);
+    let is_old = |set: SetId| old.iter().any(|other| other.id == set);
     let runs =
         |pod: &PodId| manager.cached_pod(*pod, ctx).is_some_and(|pod| is_old(pod.set) && !is_terminal_phase(pod.phase));
     ctx.store.pods_of(app).iter().any(runs)
@@ -210,16 +216,15 @@ fn scale_down_for_recreate(
 
 fn scale_replica_sets(
     key: ReconcileKey,
-    sets: &[(SetId, u32, u32)],
+    sets: &[ObservedReplicaSet],
     target_sizes: &[u32],
     queue: &mut Workqueue,
     manager: &ControllerContext<'_>,
     ctx: &mut Ctx<'_>,
 ) {
-    for ((set, _, spec), target) in sets.iter().zip(target_sizes) {
-        if spec != target {
-            queue.record_write_sent(key);
-            manager.write_for_queue_key(key, Change::ScaleSet { set: *set, replicas: *target }, ctx);
+    for (set, target) in sets.iter().zip(target_sizes) {
+        if set.replicas != *target {
+            queue.send_write(key, Change::ScaleSet { set: set.id, replicas: *target }, manager, ctx);
         }
     }
 }

@@ -30,15 +30,11 @@ pub(super) struct PdbPodCounts {
 
 /// Computes a PDB's status as (`expectedPods`, `desiredHealthy`, `disruptionsAllowed`).
 pub(super) fn compute_pdb_status(rule: PdbRule, counts: PdbPodCounts) -> (u32, u32, u32) {
+    let scale = counts.expected_replicas;
     let (expected, desired) = match rule {
-        PdbRule::MaxUnavailable(most) => (
-            counts.expected_replicas,
-            counts.expected_replicas.saturating_sub(most.of_rounding_up(counts.expected_replicas)),
-        ),
+        PdbRule::MaxUnavailable(most) => (scale, scale.saturating_sub(most.of_rounding_up(scale))),
         PdbRule::MinAvailable(IntOrPercent::Int(least)) => (counts.pods, least),
-        PdbRule::MinAvailable(least @ IntOrPercent::Percent(_)) => {
-            (counts.expected_replicas, least.of_rounding_up(counts.expected_replicas))
-        }
+        PdbRule::MinAvailable(least @ IntOrPercent::Percent(_)) => (scale, least.of_rounding_up(scale)),
     };
     let allowed = if expected == 0 { 0 } else { counts.healthy.saturating_sub(desired) };
     (expected, desired, allowed)
@@ -122,22 +118,26 @@ pub(super) fn reconcile_pdb(
 ) {
     let Some((status, recheck)) = desired_pdb_status(pdb_id, cache, manager, ctx) else { return };
     if let Some(at) = recheck {
-        let at = at + Span::nanos(1);
-        ctx.at(
-            at,
-            Event::Controllers(ControllersEvent::BudgetRecheck { master: manager.process.master, budget: pdb_id }),
-        );
+        let event = ControllersEvent::BudgetRecheck { master: manager.process.master, budget: pdb_id };
+        ctx.at(at + Span::nanos(1), Event::Controllers(event));
     }
     if ctx.store.budgets().at(pdb_id, manager.watch_revision) == Some(&status) {
         return;
     }
-    let since = ctx.store.budgets().since(pdb_id);
-    // The write fails with a conflict if the PDB has changed since the revision that the controller read.
-    let known = if since <= manager.watch_revision { since } else { manager.watch_revision };
+    queue.send_write(ReconcileKey::Budget(pdb_id), pdb_status_write(pdb_id, status, manager, ctx), manager, ctx);
+}
+
+/// Returns the write that sets a PDB's status. The write fails with a conflict if the PDB has changed since the
+/// revision that the controller read.
+pub(super) fn pdb_status_write(
+    budget: BudgetId,
+    status: PdbObject,
+    manager: &ControllerContext<'_>,
+    ctx: &Ctx<'_>,
+) -> Change {
+    let known = ctx.store.budgets().since(budget).min(manager.watch_revision);
     let PdbObject { allowed, healthy, desired, expected, disrupted } = status;
-    let change = Change::BudgetStatus { budget: pdb_id, allowed, healthy, desired, expected, disrupted, known };
-    queue.record_write_sent(ReconcileKey::Budget(pdb_id));
-    manager.write_for_queue_key(ReconcileKey::Budget(pdb_id), change, ctx);
+    Change::BudgetStatus { budget, allowed, healthy, desired, expected, disrupted, known }
 }
 
 #[cfg(test)]

@@ -65,7 +65,8 @@ impl EndpointSliceController {
         }
     }
 
-    /// Queues the pod's Service if the pod's endpoint may need to be updated.
+    /// Queues the pod's Service if the pod's desired endpoint differs from the one last written, or a write for the pod
+    /// is in flight.
     pub(super) fn on_pod_changed(
         &mut self,
         pod: PodId,
@@ -75,20 +76,6 @@ impl EndpointSliceController {
     ) {
         let Some(object) = ctx.store.pods().at(pod, manager.watch_revision) else { return };
         let (app, endpoint) = (object.app, desired_endpoint(pod, &object, manager, ctx));
-        self.enqueue_if_changed(app, pod, endpoint, queue, manager, ctx);
-    }
-
-    /// Queues the Service if `endpoint` differs from the state last written for the pod, or a write for the pod is in
-    /// flight.
-    fn enqueue_if_changed(
-        &mut self,
-        app: AppId,
-        pod: PodId,
-        endpoint: Endpoint,
-        queue: &mut Workqueue,
-        manager: &ControllerContext<'_>,
-        ctx: &mut Ctx<'_>,
-    ) {
         let stale = *self.last_written_endpoint_mut(pod) != endpoint;
         let slices = &mut self.apps[app];
         if stale || slices.in_flight.contains(&pod) {
@@ -124,8 +111,7 @@ impl EndpointSliceController {
         }
         self.apps[app].in_flight.clear();
         self.apps[app].in_flight.extend(pods.iter().map(|(pod, _)| *pod));
-        queue.record_write_sent(ReconcileKey::Endpoints(app));
-        manager.write_for_queue_key(ReconcileKey::Endpoints(app), Change::Endpoints { app, pods }, ctx);
+        queue.send_write(ReconcileKey::Endpoints(app), Change::Endpoints { app, pods }, manager, ctx);
     }
 
     /// Handles the response to an EndpointSlice write. After a failure, the write's pods are compared with the observed

@@ -9,7 +9,7 @@ use super::deployment::{self, DeploymentController};
 use super::endpoints::EndpointSliceController;
 use super::node_lifecycle::NodeLifecycle;
 use super::pod_gc::PodGc;
-use super::progress::{self, RolloutProgressTracker};
+use super::progress::RolloutProgressTracker;
 use super::replica_sets::ReplicaSetController;
 use super::taint_eviction::TaintEviction;
 use super::volumes::AttachDetachController;
@@ -22,7 +22,7 @@ use crate::world::lease::{ElectedProcess, Election};
 use crate::world::messages::effects::{ApiResult, Ctx};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{RolloutKind, WorkloadKind};
-use crate::world::store::{ApiError, Change, Component, ModifiedObject, PdbObject, Revision};
+use crate::world::store::{ApiError, Change, Component, ModifiedObject, Revision};
 
 /// The longest period of any controller's timer. The timers' random start offset is below this value.
 const MAX_CONTROLLER_TIMER_PERIOD: Span = Span::secs(20);
@@ -351,7 +351,7 @@ impl ControllerManager {
             }
             ControllersEvent::ProgressDeadline { app, .. } => {
                 if let Some(change) = self.progress.check_progress_deadline(app, &self.cache, &manager, ctx) {
-                    progress::write_progress_deadline_exceeded(app, change, &mut self.queue, &manager, ctx);
+                    self.queue.send_write(ReconcileKey::Deployment(app), change, &manager, ctx);
                 }
             }
             ControllersEvent::BudgetRecheck { budget, .. } => {
@@ -428,7 +428,7 @@ impl ControllerManager {
                 NonWorkqueueWrite::TaintEviction => self.taints.on_delete_failed(node, &manager, ctx),
                 NonWorkqueueWrite::OrphanPodDeletion => self.gc.on_delete_failed(node, &manager, ctx),
                 NonWorkqueueWrite::NodeDeletion => self.cloud.on_delete_failed(node, &manager, ctx),
-                NonWorkqueueWrite::VolumeAttachDetach => self.volumes.on_write_failed(VolumeId(node.0), &manager, ctx),
+                NonWorkqueueWrite::VolumeAttachDetach => self.volumes.reconcile(VolumeId(node.0), &manager, ctx),
                 NonWorkqueueWrite::PodEviction => self.nodes.on_eviction_failed(node, &manager, ctx),
             },
             None => {}
@@ -482,9 +482,7 @@ pub(super) fn initial_pdb_statuses(ctx: &Ctx<'_>) -> Vec<Change> {
     for budget in (0..ctx.spec.budgets.len()).map(BudgetId::from_index) {
         let Some((status, _)) = disruption::desired_pdb_status(budget, &cache, &manager, ctx) else { continue };
         if ctx.store.budgets().now(budget) != &status {
-            let PdbObject { allowed, healthy, desired, expected, disrupted } = status;
-            let known = ctx.store.budgets().since(budget);
-            changes.push(Change::BudgetStatus { budget, allowed, healthy, desired, expected, disrupted, known });
+            changes.push(disruption::pdb_status_write(budget, status, &manager, ctx));
         }
     }
     changes

@@ -22,10 +22,8 @@ impl NodeHealthCheckList {
     pub(super) fn select_nodes_to_health_check(&mut self, renewing_lease: &IdSet<NodeId>) {
         for well in self.healthy_by_zone.iter_mut() {
             for word in 0..well.bit_word_count() {
-                for node in ids_in_bit_word(
-                    word,
-                    well.bit_word_at(word) & (self.needs_check.bit_word_at(word) | !renewing_lease.bit_word_at(word)),
-                ) {
+                let suspect = self.needs_check.bit_word_at(word) | !renewing_lease.bit_word_at(word);
+                for node in ids_in_bit_word(word, well.bit_word_at(word) & suspect) {
                     well.set_membership(node, false);
                     self.needs_check.set_membership(node, true);
                 }

@@ -4,19 +4,19 @@
 //! Source: `pkg/controller/nodelifecycle/node_lifecycle_controller.go`. A periodic health check ("tick") is scheduled
 //! only when it could detect a change. Its result does not depend on whether earlier ticks were skipped.
 
-use super::cache::is_terminal_phase;
+use super::cache::is_pod_active;
 use super::context::{ControllerContext, NonWorkqueueWrite};
 use super::node_check_list::NodeHealthCheckList;
 use super::workqueue::Workqueue;
 use super::zones::{self, NODE_EVICTION_QUEUE_PERIOD, ZoneEvictions, ZoneState};
 use super::{ControllersEvent, ReconcileKey};
-use crate::base::{Id, IdSet, Span, Time};
+use crate::base::{Id, IdSet, IdVec, Span, Time};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{NodeId, ZoneId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
 use crate::world::spec::Eviction;
-use crate::world::store::{Change, NodeObject, NodeReady, PodObject};
+use crate::world::store::{Change, NodeObject, NodeReady};
 use crate::world::tables::pulse::LEASE_RENEW;
 
 #[derive(Clone, Copy, Debug)]
@@ -55,7 +55,7 @@ pub(super) struct NodeLifecycle {
     default_eviction: Eviction,
     /// Time of the next scheduled health check, or `Time::NEVER`.
     next_check_at: Time,
-    nodes: Vec<NodeHealth>,
+    nodes: IdVec<NodeId, NodeHealth>,
     check_list: NodeHealthCheckList,
     zones: Vec<ZoneEvictions>,
     all_zones_fully_disrupted: bool,
@@ -72,7 +72,7 @@ impl NodeLifecycle {
             default_grace_period: behaviour.node_monitor_grace,
             default_eviction: if behaviour.taint_eviction { Eviction::Taints } else { Eviction::Timeout },
             next_check_at: Time::NEVER,
-            nodes: Vec::new(),
+            nodes: IdVec::new(),
             check_list: NodeHealthCheckList::default(),
             zones: Vec::new(),
             all_zones_fully_disrupted: false,
@@ -94,8 +94,7 @@ impl NodeLifecycle {
             ready: object.map(|object| object.ready),
             earliest_grace_start: grace_start,
             wants_no_execute_taint: object.is_some_and(|object| object.no_execute.is_some()),
-            retry_marking_pods: false,
-            should_mark_pods_not_ready: false,
+            ..UNOBSERVED_NODE_HEALTH
         };
     }
 
@@ -165,7 +164,7 @@ impl NodeLifecycle {
         let mut queued = IdSet::default();
         self.zones.iter().flat_map(|zone| &zone.queue).for_each(|node| queued.set_membership(*node, true));
         for node in self.check_list.nodes_to_health_check().collect::<Vec<NodeId>>() {
-            let watched = &self.nodes[node.index()];
+            let watched = &self.nodes[node];
             if watched.ready.is_none() {
                 if !watched.retry_marking_pods {
                     self.check_list.remove_node(node);
@@ -192,7 +191,7 @@ impl NodeLifecycle {
             }
             let zone = self.ensure_zone_index(zone);
             counts.resize(self.zones.len(), (0, 0));
-            if self.nodes[node.index()].ready == Some(NodeReady::True) {
+            if self.nodes[node].ready == Some(NodeReady::True) {
                 counts[zone].0 += 1;
                 self.mark_node_reachable(node, zone, queue, manager, ctx);
             } else {
@@ -201,7 +200,7 @@ impl NodeLifecycle {
                     Eviction::Taints => true,
                     Eviction::Timeout => self.pod_eviction_at(node, &object, ctx).is_some_and(|due| due <= ctx.now),
                 };
-                if due && !queued.contains(node) && !self.nodes[node.index()].wants_no_execute_taint {
+                if due && !queued.contains(node) && !self.nodes[node].wants_no_execute_taint {
                     self.zones[zone].queue.push_back(node);
                 }
             }
@@ -249,16 +248,11 @@ impl NodeLifecycle {
     ) {
         let Some(object) = manager.cached_node(node, ctx) else { return };
         let taints = self.eviction_mode(ctx) == Eviction::Taints;
-        let (no_schedule, no_execute) =
-            (object.ready != NodeReady::True, taints && self.node_health_mut(node).wants_no_execute_taint);
-        let object = manager.cached_node(node, ctx);
-        if object.is_some_and(|object| (object.no_schedule, object.no_execute.is_some()) != (no_schedule, no_execute)) {
-            queue.record_write_sent(ReconcileKey::Taints(node));
-            manager.write_for_queue_key(
-                ReconcileKey::Taints(node),
-                Change::NodeTaints { node, no_schedule, no_execute },
-                ctx,
-            );
+        let no_schedule = object.ready != NodeReady::True;
+        let no_execute = taints && self.node_health_mut(node).wants_no_execute_taint;
+        if (object.no_schedule, object.no_execute.is_some()) != (no_schedule, no_execute) {
+            let change = Change::NodeTaints { node, no_schedule, no_execute };
+            queue.send_write(ReconcileKey::Taints(node), change, manager, ctx);
         }
     }
 
@@ -277,12 +271,8 @@ impl NodeLifecycle {
         let watched = self.node_health_mut(node);
         watched.ready = Some(NodeReady::Unknown);
         watched.retry_marking_pods = false;
-        manager.write_for_node(
-            NonWorkqueueWrite::MarkNodeUnknown,
-            node,
-            Change::NodeStatus { node, ready: NodeReady::Unknown },
-            ctx,
-        );
+        let change = Change::NodeStatus { node, ready: NodeReady::Unknown };
+        manager.write_for_node(NonWorkqueueWrite::MarkNodeUnknown, node, change, ctx);
         if object.ready == NodeReady::True {
             match ctx.spec.may_refuse("UPDATE", "nodes/status") {
                 true => self.node_health_mut(node).should_mark_pods_not_ready = true,
@@ -316,11 +306,8 @@ impl NodeLifecycle {
         ctx: &mut Ctx<'_>,
     ) {
         let state = |(ready, not): &(u32, u32)| zones::compute_zone_state(*ready, *not);
-        let all = ready_and_unready_per_zone
-            .iter()
-            .filter(|count| **count != (0, 0))
-            .all(|count| state(count) == ZoneState::FullDisruption);
-        let all = all && ready_and_unready_per_zone.iter().any(|count| *count != (0, 0));
+        let mut populated = ready_and_unready_per_zone.iter().filter(|count| **count != (0, 0)).peekable();
+        let all = populated.peek().is_some() && populated.all(|count| state(count) == ZoneState::FullDisruption);
         let was = std::mem::replace(&mut self.all_zones_fully_disrupted, all);
         if all && !was {
             for node in manager.instances.ids() {
@@ -329,7 +316,7 @@ impl NodeLifecycle {
             }
             self.zones.iter_mut().for_each(|zone| zone.stop_evictions(ctx.now));
         } else if was && !all {
-            for watched in &mut self.nodes {
+            for watched in self.nodes.iter_mut() {
                 watched.earliest_grace_start = ctx.now;
             }
         }
@@ -360,8 +347,8 @@ impl NodeLifecycle {
 
     fn schedule_next_health_check(&mut self, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         let later = ctx.now + Span::nanos(1);
-        let retry = self.check_list.nodes_to_health_check().any(|node| self.nodes[node.index()].retry_marking_pods);
-        let known = || self.check_list.nodes_to_health_check().filter(|node| self.nodes[node.index()].ready.is_some());
+        let retry = self.check_list.nodes_to_health_check().any(|node| self.nodes[node].retry_marking_pods);
+        let known = || self.check_list.nodes_to_health_check().filter(|node| self.nodes[*node].ready.is_some());
         let detections = known()
             .filter(|node| !ctx.pulses.is_beating(*node))
             .filter_map(|node| self.pending_unreachable_at(node, manager, ctx))
@@ -401,7 +388,7 @@ impl NodeLifecycle {
             return None;
         }
         manager.cached_node(node, ctx).filter(|object| object.ready != NodeReady::Unknown)?;
-        let lost = self.nodes.get(node.index()).is_some_and(|watched| watched.ready == Some(NodeReady::Unknown));
+        let lost = self.nodes.get(node).is_some_and(|watched| watched.ready == Some(NodeReady::Unknown));
         (!lost).then(|| self.unreachable_at(node, ctx))
     }
 
@@ -413,7 +400,7 @@ impl NodeLifecycle {
 
     /// Returns the time of the health check that observed the node's last Lease renewal (`probeTimestamp`).
     fn last_heartbeat_seen_at(&self, node: NodeId, ctx: &Ctx<'_>) -> Time {
-        let watched = self.nodes.get(node.index()).copied().unwrap_or(UNOBSERVED_NODE_HEALTH);
+        let watched = self.nodes.get(node).copied().unwrap_or(UNOBSERVED_NODE_HEALTH);
         let seen = ctx.pulses.last(node, ctx.now) + ctx.spec.timings.watch.median();
         seen.next_tick(self.monitor_offset, ctx.spec.control_plane.controllers.node_monitor_period)
             .max(watched.earliest_grace_start)
@@ -433,7 +420,7 @@ impl NodeLifecycle {
     /// podEvictionTimeout.
     fn pod_eviction_at(&self, node: NodeId, object: &NodeObject, ctx: &Ctx<'_>) -> Option<Time> {
         let asked = &ctx.spec.control_plane.controllers;
-        let watched = self.nodes.get(node.index())?;
+        let watched = self.nodes.get(node)?;
         if watched.wants_no_execute_taint || self.eviction_mode(ctx) == Eviction::Taints {
             return None;
         }
@@ -453,11 +440,8 @@ impl NodeLifecycle {
     }
 
     fn node_health_mut(&mut self, node: NodeId) -> &mut NodeHealth {
-        if self.nodes.len() <= node.index() {
-            self.nodes.resize(node.index() + 1, UNOBSERVED_NODE_HEALTH);
-        }
         self.check_list.mark_for_health_check(node);
-        &mut self.nodes[node.index()]
+        self.nodes.entry(node, UNOBSERVED_NODE_HEALTH)
     }
     fn ensure_zone_index(&mut self, zone: ZoneId) -> usize {
         while self.zones.len() <= zone.index() {
@@ -469,7 +453,7 @@ impl NodeLifecycle {
 
 /// Marks every Ready pod of a node not Ready. Source: `util/node/controller_utils.go` `MarkPodsNotReady`.
 fn mark_pods_not_ready(node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-    for (pod, object) in cached_pods_on(node, manager, ctx) {
+    for (pod, object) in manager.cached_pods_on(node, ctx) {
         if object.ready {
             let change = Change::PodStatus { pod, phase: object.phase, ready: false };
             manager.write_for_node(NonWorkqueueWrite::MarkPodNotReady, node, change, ctx);
@@ -480,18 +464,9 @@ fn mark_pods_not_ready(node: NodeId, manager: &ControllerContext<'_>, ctx: &mut 
 /// Deletes all pods of an unhealthy node except DaemonSet pods, ignoring PodDisruptionBudgets.
 /// Source: `util/node/controller_utils.go` `DeletePods`.
 fn delete_pods_on_node(node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-    for (pod, object) in cached_pods_on(node, manager, ctx) {
-        if object.is_live() && !is_terminal_phase(object.phase) && !ctx.spec.apps[object.app].is_daemon() {
+    for (pod, object) in manager.cached_pods_on(node, ctx) {
+        if is_pod_active(&object) && !ctx.spec.apps[object.app].is_daemon() {
             manager.write_for_node(NonWorkqueueWrite::PodEviction, node, Change::DeletePod { pod, grace: None }, ctx);
         }
     }
-}
-
-pub(super) fn cached_pods_on(
-    node: NodeId,
-    manager: &ControllerContext<'_>,
-    ctx: &Ctx<'_>,
-) -> Vec<(crate::world::ids::PodId, PodObject)> {
-    let known = |pod: &crate::world::ids::PodId| Some((*pod, manager.cached_pod(*pod, ctx)?));
-    ctx.store.pods_on(node).iter().filter_map(known).collect()
 }

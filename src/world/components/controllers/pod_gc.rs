@@ -4,13 +4,12 @@
 
 use super::ControllersEvent;
 use super::context::{ControllerContext, NonWorkqueueWrite};
-use super::node_lifecycle::cached_pods_on;
-use crate::base::{Id, Span, Time};
+use crate::base::{IdVec, Span, Time};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
-use crate::world::store::{Change, NodeReady, PodObject};
+use crate::world::store::{Change, NodeReady};
 
 const POD_GC_PERIOD: Span = Span::secs(20);
 /// How long a Node must be missing before pod garbage collection removes its pods, in versions that wait.
@@ -20,13 +19,13 @@ const ORPHANED_POD_QUARANTINE: Span = Span::secs(40);
 #[derive(Clone, Debug)]
 pub(super) struct PodGc {
     gc_offset: Time,
-    collection_time_by_node: Vec<Option<Time>>,
+    collection_time_by_node: IdVec<NodeId, Option<Time>>,
 }
 
 impl PodGc {
     /// Creates a pod garbage collector that runs at `gc_offset + k * POD_GC_PERIOD`.
     pub(super) fn new(gc_offset: Time) -> PodGc {
-        PodGc { gc_offset, collection_time_by_node: Vec::new() }
+        PodGc { gc_offset, collection_time_by_node: IdVec::new() }
     }
     /// Schedules or cancels the removal of a node's orphaned pods, after a change to the Node or one of its pods.
     pub(super) fn schedule_or_cancel_collection(
@@ -40,12 +39,8 @@ impl PodGc {
         match (!orphaned_pods(node, manager, ctx).is_empty(), *self.orphan_gc_time_mut(node)) {
             (true, None) => {
                 let quarantine = missing && Behaviour::of(manager.process.version).orphan_quarantine;
-                self.schedule_collection(
-                    node,
-                    found + if quarantine { ORPHANED_POD_QUARANTINE } else { Span::ZERO },
-                    manager,
-                    ctx,
-                );
+                let wait = if quarantine { ORPHANED_POD_QUARANTINE } else { Span::ZERO };
+                self.schedule_collection(node, found + wait, manager, ctx);
             }
             (false, Some(_)) => *self.orphan_gc_time_mut(node) = None,
             (true, Some(_)) | (false, None) => {}
@@ -53,10 +48,9 @@ impl PodGc {
     }
     /// Force-deletes the node's orphaned pods. Does nothing if the removal was cancelled or rescheduled.
     pub(super) fn delete_orphans(&mut self, node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        if *self.orphan_gc_time_mut(node) != Some(ctx.now) {
+        if self.orphan_gc_time_mut(node).take_if(|at| *at == ctx.now).is_none() {
             return;
         }
-        *self.orphan_gc_time_mut(node) = None;
         for pod in orphaned_pods(node, manager, ctx) {
             manager.write_for_node(NonWorkqueueWrite::OrphanPodDeletion, node, Change::RemovePod { pod }, ctx);
         }
@@ -73,10 +67,7 @@ impl PodGc {
         ctx.at(at, Event::Controllers(ControllersEvent::Orphans { master: manager.process.master, node }));
     }
     fn orphan_gc_time_mut(&mut self, node: NodeId) -> &mut Option<Time> {
-        if self.collection_time_by_node.len() <= node.index() {
-            self.collection_time_by_node.resize(node.index() + 1, None);
-        }
-        &mut self.collection_time_by_node[node.index()]
+        self.collection_time_by_node.entry(node, None)
     }
 }
 
@@ -88,6 +79,6 @@ fn orphaned_pods(node: NodeId, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -
     if ready.is_some() && !off {
         return Vec::new();
     }
-    let leaves = |object: &PodObject| ready.is_none() || !object.is_live();
-    cached_pods_on(node, manager, ctx).into_iter().filter(|(_, object)| leaves(object)).map(|(pod, _)| pod).collect()
+    let pods = manager.cached_pods_on(node, ctx).into_iter();
+    pods.filter(|(_, object)| ready.is_none() || !object.is_live()).map(|(pod, _)| pod).collect()
 }

@@ -5,9 +5,9 @@
 //! the real condition stores the time of the last progress, so a new leader continues from it, whereas here the timer
 //! restarts.
 
+use super::ControllersEvent;
 use super::cache::PodCache;
 use super::context::ControllerContext;
-use super::{ControllersEvent, ReconcileKey};
 use crate::base::Time;
 use crate::world::ids::AppId;
 use crate::world::messages::effects::Ctx;
@@ -49,31 +49,22 @@ impl RolloutProgressTracker {
         if known.is_none() && !start_tracking {
             return;
         }
-        let Some((template, reached, _)) = rollout_status(app, cache, manager, ctx) else { return };
+        let Some((template_revision, counts, _)) = rollout_status(app, cache, manager, ctx) else { return };
         match known {
-            Some(place) if self.rollouts[place].template_revision == template => {
+            Some(place) if self.rollouts[place].template_revision == template_revision => {
                 let rollout = &mut self.rollouts[place];
-                let (was, is) = (rollout.counts, reached);
-                if is.updated > was.updated || is.old < was.old || is.ready > was.ready {
+                let before = std::mem::replace(&mut rollout.counts, counts);
+                if counts.updated > before.updated || counts.old < before.old || counts.ready > before.ready {
                     rollout.last_progress_at = ctx.now;
                 }
-                rollout.counts = is;
             }
             Some(place) => {
-                (self.rollouts[place].template_revision, self.rollouts[place].last_progress_at) = (template, ctx.now)
+                self.rollouts[place].template_revision = template_revision;
+                self.rollouts[place].last_progress_at = ctx.now;
             }
             None => {
-                self.rollouts.push(TrackedRollout {
-                    app,
-                    template_revision: template,
-                    counts: reached,
-                    last_progress_at: ctx.now,
-                });
-                let deadline = ctx.spec.apps[app].rollout.progress_deadline;
-                ctx.after(
-                    deadline,
-                    Event::Controllers(ControllersEvent::ProgressDeadline { master: manager.process.master, app }),
-                );
+                self.rollouts.push(TrackedRollout { app, template_revision, counts, last_progress_at: ctx.now });
+                schedule_deadline_check(app, ctx.now + ctx.spec.apps[app].rollout.progress_deadline, manager, ctx);
             }
         }
     }
@@ -91,7 +82,7 @@ impl RolloutProgressTracker {
         let due = self.rollouts[place].last_progress_at + ctx.spec.apps[app].rollout.progress_deadline;
         let (_, _, complete) = rollout_status(app, cache, manager, ctx)?;
         if !complete && due > ctx.now {
-            ctx.at(due, Event::Controllers(ControllersEvent::ProgressDeadline { master: manager.process.master, app }));
+            schedule_deadline_check(app, due, manager, ctx);
             return None;
         }
         self.rollouts.swap_remove(place);
@@ -99,16 +90,8 @@ impl RolloutProgressTracker {
     }
 }
 
-/// Sends the write that sets the Deployment's `ProgressDeadlineExceeded` condition.
-pub(super) fn write_progress_deadline_exceeded(
-    app: AppId,
-    change: Change,
-    queue: &mut super::workqueue::Workqueue,
-    manager: &ControllerContext<'_>,
-    ctx: &mut Ctx<'_>,
-) {
-    queue.record_write_sent(ReconcileKey::Deployment(app));
-    manager.write_for_queue_key(ReconcileKey::Deployment(app), change, ctx);
+fn schedule_deadline_check(app: AppId, at: Time, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+    ctx.at(at, Event::Controllers(ControllersEvent::ProgressDeadline { master: manager.process.master, app }));
 }
 
 /// Returns the desired pod template's revision, the rollout's pod counts, and whether the rollout is complete.

@@ -12,7 +12,7 @@ use super::cache::{PodCache, PodChange};
 use super::context::ControllerContext;
 use super::workqueue::{ReconcileOutcome, Workqueue};
 use super::{ControllersEvent, ReconcileKey, scale_down};
-use crate::base::{Id, Span, Time};
+use crate::base::{IdVec, Span, Time};
 use crate::world::ids::{PodId, SetId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
@@ -45,15 +45,12 @@ struct ReplicaSetState {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct ReplicaSetController {
-    sets: Vec<ReplicaSetState>,
+    sets: IdVec<SetId, ReplicaSetState>,
 }
 
 impl ReplicaSetController {
     fn state_mut(&mut self, set: SetId) -> &mut ReplicaSetState {
-        if self.sets.len() <= set.index() {
-            self.sets.resize(set.index() + 1, ReplicaSetState::default());
-        }
-        &mut self.sets[set.index()]
+        self.sets.entry(set, ReplicaSetState::default())
     }
 
     /// Handles an observed pod change: updates the ReplicaSet's expectations, and queues it if its pod count is wrong.
@@ -94,13 +91,7 @@ impl ReplicaSetController {
         if app.kind != WorkloadKind::Deployment || app.keeper == PodController::Nobody {
             return;
         }
-        let off = asked.replicas != cache.replica_set_counts(set).active;
-        let work = self.state_mut(set);
-        if off
-            && work.expected_creations == 0
-            && work.expected_deletions.is_empty()
-            && work.job_backoff_until <= ctx.now
-        {
+        if !self.state_mut(set).must_wait(ctx.now) && asked.replicas != cache.replica_set_counts(set).active {
             queue.add(ReconcileKey::Set(set), manager, ctx);
         }
     }
@@ -116,7 +107,7 @@ impl ReplicaSetController {
         let Some(asked) = ctx.store.sets().at(set, manager.watch_revision) else { return };
         let (replicas, active) = (asked.replicas, cache.replica_set_counts(set).active);
         let work = self.state_mut(set);
-        if work.expected_creations > 0 || !work.expected_deletions.is_empty() || work.job_backoff_until > ctx.now {
+        if work.must_wait(ctx.now) {
             return;
         }
         if active < replicas {
@@ -128,8 +119,7 @@ impl ReplicaSetController {
             let surplus = (active - replicas).min(MAX_POD_WRITES_PER_SYNC);
             work.expected_deletions = scale_down::pods_to_scale_down(set, surplus as usize, manager, ctx);
             for pod in work.expected_deletions.clone() {
-                queue.record_write_sent(ReconcileKey::Set(set));
-                manager.write_for_queue_key(ReconcileKey::Set(set), Change::DeletePod { pod, grace: None }, ctx);
+                queue.send_write(ReconcileKey::Set(set), Change::DeletePod { pod, grace: None }, manager, ctx);
             }
         }
     }
@@ -148,7 +138,6 @@ impl ReplicaSetController {
         if outcome.failed {
             work.expected_creations = work.expected_creations.saturating_sub(work.unsent_creations);
             work.unsent_creations = 0;
-            return true;
         }
         if work.unsent_creations == 0 {
             return true;
@@ -170,17 +159,18 @@ impl ReplicaSetController {
 }
 
 impl ReplicaSetState {
+    /// Whether the next sync must wait for the watch to confirm earlier writes, or for a Job's backoff to end.
+    fn must_wait(&self, now: Time) -> bool {
+        self.expected_creations > 0 || !self.expected_deletions.is_empty() || self.job_backoff_until > now
+    }
+
     /// Records the failure or deletion of a Job's pod, and starts the backoff before its replacement.
     fn start_job_backoff(&mut self, set: SetId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        let doubled = (0..self.failed_job_pods)
-            .try_fold(JOB_BACKOFF_BASE_AND_MAX.0, |pause, _| (pause < JOB_BACKOFF_BASE_AND_MAX.1).then_some(pause * 2));
+        let (base, max) = JOB_BACKOFF_BASE_AND_MAX;
+        self.job_backoff_until = ctx.now + (0..self.failed_job_pods).fold(base, |backoff, _| (backoff * 2).min(max));
         self.failed_job_pods += 1;
-        self.job_backoff_until =
-            ctx.now + doubled.unwrap_or(JOB_BACKOFF_BASE_AND_MAX.1).min(JOB_BACKOFF_BASE_AND_MAX.1);
-        ctx.at(
-            self.job_backoff_until,
-            Event::Controllers(ControllersEvent::JobGoesOn { master: manager.process.master, set }),
-        );
+        let event = ControllersEvent::JobGoesOn { master: manager.process.master, set };
+        ctx.at(self.job_backoff_until, Event::Controllers(event));
     }
 
     fn create_batch(&mut self, set: SetId, queue: &mut Workqueue, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
@@ -188,8 +178,7 @@ impl ReplicaSetState {
         self.unsent_creations -= batch;
         self.next_batch_size *= 2;
         for _ in 0..batch {
-            queue.record_write_sent(ReconcileKey::Set(set));
-            manager.write_for_queue_key(ReconcileKey::Set(set), Change::CreatePod { set }, ctx);
+            queue.send_write(ReconcileKey::Set(set), Change::CreatePod { set }, manager, ctx);
         }
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Source: `pkg/controller/controller_utils.go` `ActivePodsWithRanks`.
 
-use super::cache::is_terminal_phase;
+use super::cache::is_pod_active;
 use super::context::ControllerContext;
 use crate::base::{Name, Span, Time};
 use crate::world::behaviour::Behaviour;
@@ -22,28 +22,19 @@ pub(super) fn pods_to_scale_down(
     ctx: &Ctx<'_>,
 ) -> Vec<PodId> {
     let app = ctx.store.sets().now(set).app;
-    let active = |pod: &PodId| {
-        let object =
-            manager.cached_pod(*pod, ctx).filter(|object| object.is_live() && !is_terminal_phase(object.phase))?;
-        Some((*pod, object))
-    };
+    let active = |pod: &PodId| Some((*pod, manager.cached_pod(*pod, ctx).filter(is_pod_active)?));
     let pods: Vec<(PodId, PodObject)> = ctx.store.pods_of(app).iter().filter_map(active).collect();
     // Rank by the number of the Deployment's active pods on the same node (`getPodsRankedByRelatedPodsOnSameNode`).
     let mut nodes: Vec<NodeId> = pods.iter().filter_map(|(_, pod)| pod.node).collect();
     nodes.sort_unstable();
-    let siblings = |node: Option<NodeId>| match node {
-        Some(node) => {
-            (nodes.partition_point(|other| *other <= node) - nodes.partition_point(|other| *other < node)) as u32
-        }
-        None => 0,
-    };
+    let pods_on = |node| nodes.partition_point(|other| *other <= node) - nodes.partition_point(|other| *other < node);
     let logarithmic = Behaviour::of(manager.process.version).logarithmic_scale_down;
     let mut ranked: Vec<(PodDeletionRank, PodId)> = pods
         .iter()
         .filter(|(_, pod)| pod.set == set)
         .map(|(id, pod)| {
             let uid = logarithmic.then(|| ctx.store.pods().name(*id));
-            (pod_deletion_rank(*pod, siblings(pod.node), uid, ctx.now), *id)
+            (pod_deletion_rank(*pod, pod.node.map_or(0, pods_on) as u32, uid, ctx.now), *id)
         })
         .collect();
     ranked.sort_unstable();

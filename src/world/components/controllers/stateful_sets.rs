@@ -10,6 +10,7 @@
 
 use super::cache::is_terminal_phase;
 use super::context::ControllerContext;
+use super::deployment::find_or_create_newest_revision;
 use super::workqueue::Workqueue;
 use super::{ControllersEvent, ReconcileKey};
 use crate::world::behaviour::{Behaviour, stateful_sets_replace_broken_pods_first};
@@ -27,11 +28,11 @@ struct PodsByOrdinal {
 
 impl PodsByOrdinal {
     fn from_cache(app: AppId, replicas: u32, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> PodsByOrdinal {
-        let store = ctx.store;
         let mut identities = PodsByOrdinal { pods: vec![None; replicas as usize], condemned: Vec::new() };
-        for pod in store.pods_of(app) {
-            let object = store.pods().at(*pod, manager.watch_revision).filter(|object| !object.gone);
-            let (Some(object), Some(ordinal)) = (object, store.index_of(*pod)) else { continue };
+        for pod in ctx.store.pods_of(app) {
+            let (Some(object), Some(ordinal)) = (manager.cached_pod(*pod, ctx), ctx.store.index_of(*pod)) else {
+                continue;
+            };
             match identities.pods.get_mut(ordinal as usize) {
                 Some(place) => *place = Some((*pod, object)),
                 None => identities.condemned.push((ordinal, *pod, object)),
@@ -49,14 +50,8 @@ pub(super) fn reconcile_stateful_set(
     manager: &ControllerContext<'_>,
     ctx: &mut Ctx<'_>,
 ) {
-    let store = ctx.store;
-    let Some(heard) = store.deployments().at(app, manager.watch_revision) else { return };
-    let of_template = |set: &&SetId| store.sets().now(**set).template == heard.template;
-    let Some(newest) = heard.sets.iter().find(of_template).copied() else {
-        queue.record_write_sent(ReconcileKey::Deployment(app));
-        let change = Change::CreateSet { app, template: heard.template };
-        return manager.write_for_queue_key(ReconcileKey::Deployment(app), change, ctx);
-    };
+    let Some(heard) = ctx.store.deployments().at(app, manager.watch_revision) else { return };
+    let Some(newest) = find_or_create_newest_revision(app, heard, queue, manager, ctx) else { return };
     let identities = PodsByOrdinal::from_cache(app, heard.replicas, manager, ctx);
     let mut sync =
         StatefulSetSync { app, update_revision: newest, oldest_revision: heard.sets[0], queue, manager, ctx };
@@ -79,8 +74,7 @@ struct StatefulSetSync<'s, 'd, 'c> {
 
 impl StatefulSetSync<'_, '_, '_> {
     fn send_write(&mut self, change: Change) {
-        self.queue.record_write_sent(ReconcileKey::Deployment(self.app));
-        self.manager.write_for_queue_key(ReconcileKey::Deployment(self.app), change, self.ctx);
+        self.queue.send_write(ReconcileKey::Deployment(self.app), change, self.manager, self.ctx);
     }
     fn delete_pod(&mut self, pod: PodId) {
         self.send_write(Change::DeletePod { pod, grace: None });
@@ -150,12 +144,12 @@ impl StatefulSetSync<'_, '_, '_> {
             if object.set != self.update_revision && object.deleting.is_none() {
                 return self.delete_pod(*pod);
             }
-            let waits = if behaviour.sets_await_availability {
-                !self.is_available(object)
+            let is_done = if behaviour.sets_await_availability {
+                self.is_available(object)
             } else {
-                !is_running_and_healthy(object)
+                is_running_and_healthy(object)
             };
-            if waits {
+            if !is_done {
                 return;
             }
         }

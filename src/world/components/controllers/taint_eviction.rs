@@ -5,10 +5,9 @@
 //! DefaultTolerationSeconds admission plugin. A new leader starts its timer when it first observes the taint.
 
 use super::ControllersEvent;
-use super::cache::is_terminal_phase;
+use super::cache::is_pod_active;
 use super::context::{ControllerContext, NonWorkqueueWrite};
-use super::node_lifecycle::cached_pods_on;
-use crate::base::{Id, Span, Time};
+use crate::base::{IdVec, Span, Time};
 use crate::world::ids::NodeId;
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
@@ -21,7 +20,7 @@ const POD_DELETE_RETRY_DELAY: Span = Span::millis(10);
 /// The taint eviction controller's state: for each tainted node, when its pods are deleted.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TaintEviction {
-    eviction_time_by_node: Vec<Option<Time>>,
+    eviction_time_by_node: IdVec<NodeId, Option<Time>>,
 }
 
 impl TaintEviction {
@@ -46,18 +45,14 @@ impl TaintEviction {
             return;
         }
         let out_of_service = manager.cached_node(node, ctx).is_some_and(|object| object.out_of_service);
-        for (pod, object) in cached_pods_on(node, manager, ctx) {
+        for (pod, object) in manager.cached_pods_on(node, ctx) {
             if ctx.store.layout().workload_layout(object.app).tolerates_unreachable && !out_of_service {
                 continue;
             }
             // DaemonSet pods tolerate the not-ready and unreachable taints indefinitely (`util/daemonset_util.go`).
-            if object.is_live() && !is_terminal_phase(object.phase) && !ctx.spec.apps[object.app].is_daemon() {
-                manager.write_for_node(
-                    NonWorkqueueWrite::TaintEviction,
-                    node,
-                    Change::DeletePod { pod, grace: None },
-                    ctx,
-                );
+            if is_pod_active(&object) && !ctx.spec.apps[object.app].is_daemon() {
+                let change = Change::DeletePod { pod, grace: None };
+                manager.write_for_node(NonWorkqueueWrite::TaintEviction, node, change, ctx);
             }
         }
     }
@@ -73,9 +68,6 @@ impl TaintEviction {
         ctx.at(at, Event::Controllers(ControllersEvent::EvictFrom { master: manager.process.master, node }));
     }
     fn eviction_time_mut(&mut self, node: NodeId) -> &mut Option<Time> {
-        if self.eviction_time_by_node.len() <= node.index() {
-            self.eviction_time_by_node.resize(node.index() + 1, None);
-        }
-        &mut self.eviction_time_by_node[node.index()]
+        self.eviction_time_by_node.entry(node, None)
     }
 }

@@ -11,8 +11,8 @@
 use super::ControllersEvent;
 use super::cache::is_terminal_phase;
 use super::context::{ControllerContext, NonWorkqueueWrite};
-use crate::base::{Id, Name, Span, Time};
-use crate::world::ids::{NodeId, VolumeId};
+use crate::base::{IdVec, Name, Span, Time};
+use crate::world::ids::{NodeId, PodId, VolumeId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
@@ -55,42 +55,35 @@ enum VolumeOperation {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct AttachDetachController {
-    current_operations: Vec<VolumeOperation>,
+    current_operations: IdVec<VolumeId, VolumeOperation>,
     /// Number of attach and detach operations so far for each volume. Seeds the random sample of each duration.
-    operation_counts: Vec<u64>,
+    operation_counts: IdVec<VolumeId, u64>,
 }
 
 impl AttachDetachController {
-    /// Starts attaching or detaching the volume if necessary, after a change to the volume or to a pod that uses it.
+    /// Starts attaching or detaching the volume if necessary, after a change to the volume or to a pod that uses it,
+    /// or after a failed write.
     pub(super) fn reconcile(&mut self, volume: VolumeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        if self.current_operations.len() <= volume.index() {
-            self.current_operations.resize(volume.index() + 1, VolumeOperation::None);
-            self.operation_counts.resize(volume.index() + 1, 0);
-        }
         let object = *ctx.store.volume(volume);
-        let work = self.current_operations[volume.index()];
+        let work = *self.current_operations.entry(volume, VolumeOperation::None);
         let users = nodes_using_volume(volume, manager, ctx);
         let holds = |node| object.mounted && !manager.is_out_of_service(node, ctx);
         match (object.attached, work) {
             (_, VolumeOperation::Attaching(..) | VolumeOperation::Detaching(_) | VolumeOperation::DetachStuck(_)) => {}
             (Some(node), _) if users.iter().any(|(on, _)| *on == node) => {
-                self.current_operations[volume.index()] = VolumeOperation::None
+                self.current_operations[volume] = VolumeOperation::None
             }
             (Some(node), VolumeOperation::AwaitingUnmount(until)) if until > ctx.now && holds(node) => {}
             (Some(node), VolumeOperation::None) if holds(node) => {
-                self.start_operation(
-                    volume,
-                    VolumeOperation::AwaitingUnmount(ctx.now + MAX_WAIT_FOR_UNMOUNT),
-                    manager,
-                    ctx,
-                );
+                let force_detach_at = ctx.now + MAX_WAIT_FOR_UNMOUNT;
+                self.start_operation(volume, VolumeOperation::AwaitingUnmount(force_detach_at), manager, ctx);
             }
             (Some(_), _) => {
                 let at = ctx.now + ATTACH_DETACH_LOOP_PERIOD + self.sample_operation_duration(volume, false, ctx);
                 self.start_operation(volume, VolumeOperation::Detaching(at), manager, ctx);
             }
             (None, _) => {
-                self.current_operations[volume.index()] = VolumeOperation::None;
+                self.current_operations[volume] = VolumeOperation::None;
                 // Do not attach a volume for a pod that is being deleted (`DetermineVolumeAction`).
                 if let Some((node, _)) = users.iter().find(|(_, live)| *live) {
                     let at = ctx.now + ATTACH_DETACH_LOOP_PERIOD + self.sample_operation_duration(volume, true, ctx);
@@ -102,13 +95,13 @@ impl AttachDetachController {
 
     /// Handles the end of the volume's attach, detach or wait for unmount, and writes the result to the API server.
     pub(super) fn finish_operation(&mut self, volume: VolumeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        let Some(work) = self.current_operations.get(volume.index()).copied() else { return };
+        let Some(work) = self.current_operations.get(volume).copied() else { return };
         let change = match work {
             VolumeOperation::Attaching(node, at) if at == ctx.now => Change::AttachVolume { volume, node },
             VolumeOperation::Detaching(at) if at == ctx.now => {
                 let node = ctx.store.volume(volume).attached;
                 if node.is_some_and(|node| manager.instances[node].volume_detach_hangs) {
-                    self.current_operations[volume.index()] = VolumeOperation::DetachStuck(at);
+                    self.current_operations[volume] = VolumeOperation::DetachStuck(at);
                     return;
                 }
                 Change::DetachVolume { volume }
@@ -120,29 +113,19 @@ impl AttachDetachController {
             | VolumeOperation::AwaitingUnmount(_)
             | VolumeOperation::DetachStuck(_) => return,
         };
-        self.current_operations[volume.index()] = VolumeOperation::None;
+        self.current_operations[volume] = VolumeOperation::None;
         manager.write_for_node(NonWorkqueueWrite::VolumeAttachDetach, NodeId(volume.0), change, ctx);
     }
 
     /// Resumes the node's hanging detach operations, each at its next retry.
     pub(super) fn resume_detaches(&mut self, node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        for index in 0..self.current_operations.len() {
-            let volume = VolumeId::from_index(index);
-            let VolumeOperation::DetachStuck(since) = self.current_operations[index] else { continue };
+        for volume in self.current_operations.ids() {
+            let VolumeOperation::DetachStuck(since) = self.current_operations[volume] else { continue };
             if ctx.store.volume(volume).attached == Some(node) {
-                self.start_operation(
-                    volume,
-                    VolumeOperation::Detaching(next_detach_retry_time(since, ctx.now)),
-                    manager,
-                    ctx,
-                );
+                let retry_at = next_detach_retry_time(since, ctx.now);
+                self.start_operation(volume, VolumeOperation::Detaching(retry_at), manager, ctx);
             }
         }
-    }
-
-    /// Re-evaluates the volume after writing the result of an attach or detach failed.
-    pub(super) fn on_write_failed(&mut self, volume: VolumeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        self.reconcile(volume, manager, ctx);
     }
 
     fn start_operation(
@@ -152,14 +135,14 @@ impl AttachDetachController {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
-        self.current_operations[volume.index()] = operation;
+        self.current_operations[volume] = operation;
         use VolumeOperation::{Attaching, AwaitingUnmount, Detaching};
         let (Attaching(_, at) | Detaching(at) | AwaitingUnmount(at)) = operation else { return };
         ctx.at(at, Event::Controllers(ControllersEvent::Volume { master: manager.process.master, volume }));
     }
 
     fn sample_operation_duration(&mut self, volume: VolumeId, is_attach: bool, ctx: &Ctx<'_>) -> Span {
-        let count = &mut self.operation_counts[volume.index()];
+        let count = self.operation_counts.entry(volume, 0);
         *count += 1;
         let app = ctx.spec.apps.ids().filter(|app| ctx.spec.apps[*app].volume.is_some());
         let asked = app
@@ -176,7 +159,7 @@ impl AttachDetachController {
 fn nodes_using_volume(volume: VolumeId, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Vec<(NodeId, bool)> {
     let apps = ctx.spec.apps.ids().filter(|app| ctx.store.is_volume_of(*app, volume));
     let pods = apps.flat_map(|app| ctx.store.pods_of(app).iter().copied());
-    let needs = |pod: &crate::world::ids::PodId| ctx.store.volume_of(*pod) == Some(volume);
+    let needs = |pod: &PodId| ctx.store.volume_of(*pod) == Some(volume);
     let bound = |object: PodObject| Some((object.node?, object.deleting.is_none()));
     pods.filter(needs)
         .filter_map(|pod| manager.cached_pod(pod, ctx))

@@ -11,6 +11,7 @@ use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
 use crate::world::spec::Spec;
+use crate::world::store::Change;
 
 /// Initial retry delay for an object whose writes failed. It doubles after each failure.
 /// Source: client-go `util/workqueue/default_rate_limiters.go`.
@@ -140,8 +141,16 @@ impl Workqueue {
         self.item_mut(next).worker_assignment = WorkerAssignment::Processing(controller);
         Some(next)
     }
-    pub(super) fn record_write_sent(&mut self, key: ReconcileKey) {
+    /// Sends a write for the object `key`, which is not reconciled again until all of its writes are answered.
+    pub(super) fn send_write(
+        &mut self,
+        key: ReconcileKey,
+        change: Change,
+        manager: &ControllerContext<'_>,
+        ctx: &mut Ctx<'_>,
+    ) {
         self.item_mut(key).writes_in_flight += 1;
+        manager.write_for_queue_key(key, change, ctx);
     }
     /// Records the response to one write for this object. After the last response, returns the
     /// outcome of the sync.

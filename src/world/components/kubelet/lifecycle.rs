@@ -141,14 +141,12 @@ impl Kubelet {
         (self.process, self.registered, self.startup_complete, self.pod_network_ready) =
             (KubeletProcessState::Synced, true, true, true);
         (self.runtime_ready, self.cni_configured) = (true, true);
-        self.relist_phase = Time::ZERO + self.sample_timer_offset(0, PLEG_RELIST_PERIOD, ctx);
+        self.relist_phase = Time::ZERO + self.sample_timer_offset(self.name, 0, PLEG_RELIST_PERIOD, ctx);
         // With `kubelets_together`, all kubelets share one random seed, so their periodic timers fire at the same
         // times.
         let started = if ctx.spec.timings.kubelets_together { Name::new("kubelets") } else { self.name };
-        self.status_sync_phase =
-            Time::ZERO + self.sample_timer_offset_by_rng_name(started, 1, STATUS_MANAGER_SYNC_PERIOD, ctx);
-        self.container_gc_phase =
-            Time::ZERO + self.sample_timer_offset_by_rng_name(started, 2, CONTAINER_GC_PERIOD, ctx);
+        self.status_sync_phase = Time::ZERO + self.sample_timer_offset(started, 1, STATUS_MANAGER_SYNC_PERIOD, ctx);
+        self.container_gc_phase = Time::ZERO + self.sample_timer_offset(started, 2, CONTAINER_GC_PERIOD, ctx);
     }
     /// Sets the version of the next kubelet process, and records whether that changes the container hash algorithm.
     fn set_version(&mut self, version: Version, now: Time) {
@@ -163,9 +161,6 @@ impl Kubelet {
     #[inline(always)]
     pub(super) fn version_behaviour(&self) -> Behaviour {
         Behaviour::of(self.version)
-    }
-    pub(super) fn has_pod_network(&self) -> bool {
-        self.pod_network_ready
     }
     /// Whether the kubelet process is active and is the one identified by `incarnation`.
     pub(super) fn is_active_with_incarnation(&self, incarnation: u32) -> bool {
@@ -202,10 +197,7 @@ impl Kubelet {
         u64::from(self.incarnation) << 32 | u64::from(worker.restarts) << 1 | u64::from(worker.is_deleted())
     }
 
-    fn sample_timer_offset(&self, timer_id: u64, period: Span, ctx: &Ctx<'_>) -> Span {
-        self.sample_timer_offset_by_rng_name(self.name, timer_id, period, ctx)
-    }
-    fn sample_timer_offset_by_rng_name(&self, rng_name: Name, timer_id: u64, period: Span, ctx: &Ctx<'_>) -> Span {
+    fn sample_timer_offset(&self, rng_name: Name, timer_id: u64, period: Span, ctx: &Ctx<'_>) -> Span {
         ctx.draw(Purpose::Phase, rng_name.part(timer_id), u64::from(self.incarnation)).span_below(period)
     }
     /// Launches a new kubelet process, which becomes active after a sampled startup delay.
@@ -348,17 +340,12 @@ impl Kubelets {
             ctx.notify(Notice::Kubelet(KubeletNotice::Pulse(node, served)));
         }
         if served {
-            self.stop_awaiting_pod_status_updates(node);
+            // The kubelet's old watch has ended, so it will never confirm the pod statuses sent before the outage.
+            for index in 0..self.nodes[node].pods.len() {
+                self.stop_awaiting_pod_status_update(self.nodes[node].pods[index]);
+            }
             self.initial_sync(node, ctx);
             self.schedule_status_sync(node, ctx);
-        }
-    }
-
-    /// Stops waiting for the kubelet's watch to confirm its pod status updates. Called when that watch has ended, so
-    /// any pod status observed from now on is treated as current.
-    fn stop_awaiting_pod_status_updates(&mut self, node: NodeId) {
-        for place in 0..self.nodes[node].pods.len() {
-            self.stop_awaiting_pod_status_update(self.nodes[node].pods[place]);
         }
     }
 
@@ -398,7 +385,7 @@ impl Kubelets {
         }
         kubelet.process = KubeletProcessState::AwaitingPodList;
         kubelet.active_since = Some(ctx.now);
-        kubelet.relist_phase = ctx.now + kubelet.sample_timer_offset(0, PLEG_RELIST_PERIOD, ctx);
+        kubelet.relist_phase = ctx.now + kubelet.sample_timer_offset(kubelet.name, 0, PLEG_RELIST_PERIOD, ctx);
         (kubelet.status_sync_phase, kubelet.container_gc_phase) = (ctx.now, ctx.now);
         kubelet.register_backoff = NODE_REGISTER_BACKOFF.0;
         let (registered, joined, version) = (kubelet.registered, kubelet.startup_complete, kubelet.version);
@@ -463,20 +450,10 @@ impl Kubelets {
                 | PodWorkerStage::Stopping
                 | PodWorkerStage::RemovingSandbox
                 | PodWorkerStage::CleaningUp
-                | PodWorkerStage::Done => {
-                    worker.stage_timestamp = ctx.now;
-                    let at = self.nodes[worker.node].next_pleg_relist(ctx.now);
-                    self.enter_stage_until(pod, PodWorkerStage::Exited, at, ctx);
-                }
+                | PodWorkerStage::Done => self.await_exit_detection(pod, ctx),
             },
             (false, false, true) => self.begin_pod_cleanup(pod, ctx),
-            (false, false, false) => self.enter_timed_stage(
-                pod,
-                PodWorkerStage::Waiting,
-                ctx.spec.timings.pod_worker,
-                Purpose::PodWorker,
-                ctx,
-            ),
+            (false, false, false) => self.schedule_pod_sync(pod, PodWorkerStage::Waiting, ctx),
         }
     }
 }

@@ -30,6 +30,7 @@ mod workers;
 
 use crate::base::vec_growth::push_growing_in_small_steps;
 use crate::base::{Id, IdVec, Name, Span, Time};
+use crate::engine::Dist;
 use crate::world::ids::{AppId, ClientId, NodeId, PodId, PoolId};
 use crate::world::messages::effects::{ApiResult, Ctx, Notice};
 use crate::world::messages::event::Event;
@@ -209,15 +210,9 @@ impl Kubelets {
             }
             self.nodes[node].remember_image(object.app);
             push_growing_in_small_steps(&mut self.nodes[node].pods, *pod);
-            let (posted, unhealthy) = ((object.phase, object.ready), !object.ready);
-            self.workers.insert(
-                *pod,
-                PodWorker {
-                    last_sent_status: posted,
-                    never_ready: unhealthy,
-                    ..PodWorker::ready_before_simulation_start(node)
-                },
-            );
+            let mut worker = PodWorker::ready_before_simulation_start(node);
+            (worker.last_sent_status, worker.never_ready) = ((object.phase, object.ready), !object.ready);
+            self.workers.insert(*pod, worker);
             self.workers.compact_if_idle(*pod, &ctx.spec.apps[object.app], ctx.now);
         }
         ctx.notify(Notice::Kubelet(KubeletNotice::Pulse(node, true)));
@@ -257,11 +252,8 @@ impl Kubelets {
             }
             KubeletEvent::Worker { pod, generation } => self.on_stage_finished(pod, generation, ctx),
             KubeletEvent::Relisted { pod, incarnation } => {
-                if self
-                    .workers
-                    .get(pod)
-                    .is_some_and(|worker| self.nodes[worker.node].is_active_with_incarnation(incarnation))
-                {
+                let node = self.workers.get(pod).map(|worker| worker.node);
+                if node.is_some_and(|node| self.nodes[node].is_active_with_incarnation(incarnation)) {
                     self.on_pleg_relist(pod, ctx);
                 }
             }
@@ -273,7 +265,7 @@ impl Kubelets {
             KubeletEvent::Dies { pod, restarts } => self.on_crash_timer(pod, restarts, ctx),
             KubeletEvent::Liveness { pod, generation } => {
                 if self.workers.get(pod).is_some_and(|worker| worker.probe_generation == generation) {
-                    self.on_liveness_failure(pod, ctx);
+                    self.stop_to_restart(pod, ctx);
                 }
             }
         }
@@ -377,12 +369,17 @@ impl Kubelets {
         }
     }
 
+    /// Moves the pod worker to `stage` for the time that the worker takes to begin its next sync of the pod.
+    fn schedule_pod_sync(&mut self, pod: PodId, stage: PodWorkerStage, ctx: &mut Ctx<'_>) {
+        self.enter_timed_stage(pod, stage, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx);
+    }
+
     /// Moves the pod worker to `stage` for a time sampled from `duration` and scaled by the node's slowdown factor.
     fn enter_timed_stage(
         &mut self,
         pod: PodId,
         stage: PodWorkerStage,
-        duration: crate::engine::Dist,
+        duration: Dist,
         purpose: Purpose,
         ctx: &mut Ctx<'_>,
     ) {

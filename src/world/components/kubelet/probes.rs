@@ -87,20 +87,20 @@ impl ProbeState {
     /// Returns when the current result will have occurred `threshold` times in a row, assuming it does not change.
     /// Returns `Time::ZERO` if it already has.
     pub(super) fn threshold_reached_at(self, threshold: u32, schedule: ProbeSchedule) -> Time {
-        let have = if self.last_succeeded == self.next_succeeds { self.consecutive_results } else { 0 };
-        match threshold.max(1).saturating_sub(have) {
+        match threshold.max(1).saturating_sub(self.matching_results()) {
             0 => Time::ZERO,
             need => schedule.nth_attempt_time(self.counted_until, need),
         }
     }
 
+    /// Returns how many of the latest counted attempts in a row had the result that the next attempt will have.
+    fn matching_results(self) -> u32 {
+        if self.last_succeeded == self.next_succeeds { self.consecutive_results } else { 0 }
+    }
+
     fn record_attempts(&mut self, attempt_count: u32) {
         if attempt_count > 0 {
-            self.consecutive_results = if self.last_succeeded == self.next_succeeds {
-                self.consecutive_results.saturating_add(attempt_count)
-            } else {
-                attempt_count
-            };
+            self.consecutive_results = self.matching_results().saturating_add(attempt_count);
             self.last_succeeded = self.next_succeeds;
         }
     }

@@ -176,11 +176,6 @@ impl Kubelets {
         }
     }
 
-    /// Restarts the container, honoring its grace period, because the liveness probe reached its failure threshold.
-    pub(super) fn on_liveness_failure(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        self.stop_to_restart(pod, ctx);
-    }
-
     /// Stops the liveness and startup probes of a container that is being stopped. The readiness probe continues.
     pub(super) fn stop_non_readiness_probes(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         if self.workers.get(pod).is_some_and(|worker| worker.seen_by_pleg) {

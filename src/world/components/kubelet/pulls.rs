@@ -2,6 +2,7 @@
 
 use super::Kubelets;
 use super::faults::Registry;
+use super::restart::first_retry_after_backoff;
 use super::worker::PodWorkerStage;
 use crate::base::{Name, Span};
 use crate::engine::Dist;
@@ -74,9 +75,9 @@ impl Kubelets {
         if self.registry_for(ctx.store.pods().app(pod)) == Registry::Down {
             self.nodes[node].image_pull_queue.pop_front();
             self.on_pull_failed(pod, ctx);
-            return self.start_next_pull(node, ctx);
+        } else {
+            self.nodes[node].remember_image(ctx.store.pods().app(pod));
         }
-        self.nodes[node].remember_image(ctx.store.pods().app(pod));
         self.start_next_pull(node, ctx);
     }
 
@@ -102,7 +103,8 @@ impl Kubelets {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         worker.stage_timestamp = ctx.now;
         worker.failed_pulls = worker.failed_pulls.saturating_add(1);
-        let at = self.next_pull_retry(pod, ctx);
+        let jitter_key = 1 << 32 | u64::from(worker.failed_pulls) << 8;
+        let at = first_retry_after_backoff(pod, worker.failed_pulls, ctx.now, jitter_key, ctx);
         self.enter_stage_until(pod, PodWorkerStage::Backoff, at, ctx);
     }
 }

@@ -1,7 +1,6 @@
 //! Registration of the Node object and reporting of its Ready condition.
 
 use super::lifecycle::{KubeletFlaw, NODE_REGISTER_BACKOFF};
-use super::worker::PodWorkerStage;
 use super::{KubeletEvent, KubeletNotice, Kubelets};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::effects::{ApiResult, Ctx, Notice, ReplyPolicy, ReplyTo};
@@ -47,26 +46,13 @@ impl Kubelets {
                     self.schedule_status_sync(node, ctx);
                 }
             }
-            pod => match result {
-                Ok(()) | Err(ApiError::NotFound) => {}
-                Err(
-                    ApiError::Refused
-                    | ApiError::Reset
-                    | ApiError::Timeout
-                    | ApiError::Unavailable
-                    | ApiError::TooManyRequests
-                    | ApiError::Conflict
-                    | ApiError::SeveralBudgets
-                    | ApiError::Forbidden
-                    | ApiError::Members
-                    | ApiError::Webhook,
-                ) => {
-                    if let Some(worker) = self.workers.get_mut(PodId(pod)) {
-                        worker.status_needs_resend = true;
-                    }
-                    self.schedule_status_sync(node, ctx);
+            _ if result.is_ok() || result == Err(ApiError::NotFound) => {}
+            pod => {
+                if let Some(worker) = self.workers.get_mut(PodId(pod)) {
+                    worker.status_needs_resend = true;
                 }
-            },
+                self.schedule_status_sync(node, ctx);
+            }
         }
     }
 
@@ -76,20 +62,14 @@ impl Kubelets {
         if !kubelet.is_initialized() || !std::mem::take(&mut kubelet.registering) {
             return;
         }
-        match result {
-            Ok(()) => {
-                let first = !std::mem::replace(&mut kubelet.registered, true);
-                if first && kubelet.has_api_access {
-                    ctx.notify(Notice::Kubelet(KubeletNotice::Pulse(node, true)));
-                }
-                if first {
-                    self.schedule_runtime_ready(node, ctx);
-                }
+        if result.is_err() {
+            kubelet.registering = true;
+            self.schedule_register_retry(node, ctx);
+        } else if !std::mem::replace(&mut kubelet.registered, true) {
+            if kubelet.has_api_access {
+                ctx.notify(Notice::Kubelet(KubeletNotice::Pulse(node, true)));
             }
-            Err(_) => {
-                kubelet.registering = true;
-                self.schedule_register_retry(node, ctx);
-            }
+            self.schedule_runtime_ready(node, ctx);
         }
     }
 
@@ -116,11 +96,7 @@ impl Kubelets {
         if std::mem::replace(&mut self.nodes[node].pod_network_ready, true) {
             return;
         }
-        let waits = |pod: &PodId| self.workers.get(*pod).is_some_and(|worker| worker.stage == PodWorkerStage::Waiting);
-        let waiting: Vec<PodId> = self.nodes[node].pods.iter().copied().filter(waits).collect();
-        for pod in waiting {
-            self.enter_timed_stage(pod, PodWorkerStage::Waiting, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx);
-        }
+        self.retry_waiting_pods(node, |_| true, ctx);
     }
 
     pub(super) fn send_node_status(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {

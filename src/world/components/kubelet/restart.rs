@@ -1,7 +1,7 @@
 //! Container exits, restarts and restart backoff (CrashLoopBackOff).
 
 use super::Kubelets;
-use super::worker::{PodWorker, PodWorkerStage};
+use super::worker::PodWorkerStage;
 use crate::base::{Span, Time};
 use crate::world::ids::PodId;
 use crate::world::messages::effects::Ctx;
@@ -53,11 +53,7 @@ impl Kubelets {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         let ends = worker.is_deleted();
         match worker.stage {
-            PodWorkerStage::Running => {
-                worker.stage_timestamp = ctx.now;
-                let at = self.nodes[worker.node].next_pleg_relist(ctx.now);
-                self.enter_stage_until(pod, PodWorkerStage::Exited, at, ctx);
-            }
+            PodWorkerStage::Running => self.await_exit_detection(pod, ctx),
             PodWorkerStage::PreStopHook | PodWorkerStage::Stopping if ends => self.on_container_stopped(pod, ctx),
             PodWorkerStage::PreStopHook | PodWorkerStage::Stopping if worker.sandbox_dead => {
                 self.remove_sandbox(pod, ctx)
@@ -81,6 +77,14 @@ impl Kubelets {
         }
     }
 
+    /// Records that the pod's container exited now. The kubelet notices the exit at its next PLEG relist.
+    pub(super) fn await_exit_detection(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+        let Some(worker) = self.workers.get_mut(pod) else { return };
+        worker.stage_timestamp = ctx.now;
+        let at = self.nodes[worker.node].next_pleg_relist(ctx.now);
+        self.enter_stage_until(pod, PodWorkerStage::Exited, at, ctx);
+    }
+
     /// Handles the PLEG relist that detects a container exit: reports the pod not Ready and restarts the container.
     pub(super) fn on_exit_detected(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
@@ -93,14 +97,14 @@ impl Kubelets {
     fn restart_container(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         worker.restarts = worker.restarts.saturating_add(1);
-        let name = ctx.store.pods().name(pod);
-        let at = container_restart_time(worker, ctx.now, |look| {
-            let ordinal = u64::from(worker.restarts) << 8 | look;
-            POD_WORKER_RETRY_INTERVAL
-                + ctx.draw(Purpose::Backoff, name, ordinal).span_below(POD_WORKER_RETRY_INTERVAL / 2)
-        });
-        let forgotten = worker.stage_timestamp.since(worker.backoff_used_at) > RESTART_BACKOFF_RESET_AFTER;
-        worker.backoff_step = if forgotten { 1 } else { (worker.backoff_step + 1).min(MAX_RESTART_BACKOFF_STEPS) };
+        let is_reset = worker.stage_timestamp.since(worker.backoff_used_at) > RESTART_BACKOFF_RESET_AFTER;
+        let at = if worker.backoff_step == 0 || is_reset {
+            ctx.now
+        } else {
+            let jitter_key = u64::from(worker.restarts) << 8;
+            first_retry_after_backoff(pod, worker.backoff_step, worker.stage_timestamp, jitter_key, ctx)
+        };
+        worker.backoff_step = if is_reset { 1 } else { (worker.backoff_step + 1).min(MAX_RESTART_BACKOFF_STEPS) };
         worker.backoff_used_at = at;
         if at > ctx.now {
             self.enter_stage_until(pod, PodWorkerStage::Backoff, at, ctx);
@@ -110,42 +114,22 @@ impl Kubelets {
     }
 }
 
-impl Kubelets {
-    pub(super) fn next_pull_retry(&self, pod: PodId, ctx: &Ctx<'_>) -> Time {
-        let Some(worker) = self.workers.get(pod) else { return ctx.now };
-        let name = ctx.store.pods().name(pod);
-        first_retry_after_backoff(worker.failed_pulls, ctx.now, ctx.now, |look| {
-            let ordinal = 1 << 32 | u64::from(worker.failed_pulls) << 8 | look;
-            POD_WORKER_RETRY_INTERVAL
-                + ctx.draw(Purpose::Backoff, name, ordinal).span_below(POD_WORKER_RETRY_INTERVAL / 2)
-        })
-    }
-}
-
-/// Returns when to restart an exited container: at the pod worker's first retry after the backoff has expired.
-/// `retry_interval(n)` is the interval between retry `n` and the next.
-fn container_restart_time(worker: &PodWorker, now: Time, retry_interval: impl Fn(u64) -> Span) -> Time {
-    if worker.backoff_step == 0 || worker.stage_timestamp.since(worker.backoff_used_at) > RESTART_BACKOFF_RESET_AFTER {
-        return now;
-    }
-    first_retry_after_backoff(worker.backoff_step, worker.stage_timestamp, now, retry_interval)
-}
-
-/// Returns when the pod worker first retries once the backoff has expired. The backoff began at `backoff_start`, and
-/// its length doubles with each `backoff_step`, up to a maximum.
-fn first_retry_after_backoff(
+/// Returns when the pod's worker first retries once the backoff has expired. The backoff began at `backoff_start`, and
+/// its length doubles with each `backoff_step`, up to a maximum. `jitter_key` seeds the jitter between retries.
+pub(super) fn first_retry_after_backoff(
+    pod: PodId,
     backoff_step: u8,
     backoff_start: Time,
-    now: Time,
-    retry_interval: impl Fn(u64) -> Span,
+    jitter_key: u64,
+    ctx: &Ctx<'_>,
 ) -> Time {
     let doubled = CONTAINER_RESTART_BACKOFF.0 * (1 << (backoff_step.clamp(1, MAX_RESTART_BACKOFF_STEPS) - 1));
-    let allowed = backoff_start + doubled.min(CONTAINER_RESTART_BACKOFF.1);
-    let mut look = now;
-    let mut looks = 0;
-    while look < allowed {
-        look += retry_interval(looks);
-        looks += 1;
+    let backoff_end = backoff_start + doubled.min(CONTAINER_RESTART_BACKOFF.1);
+    let (mut retry_at, mut retries) = (ctx.now, 0);
+    while retry_at < backoff_end {
+        let mut draw = ctx.draw(Purpose::Backoff, ctx.store.pods().name(pod), jitter_key | retries);
+        retry_at += POD_WORKER_RETRY_INTERVAL + draw.span_below(POD_WORKER_RETRY_INTERVAL / 2);
+        retries += 1;
     }
-    look
+    retry_at
 }

@@ -18,18 +18,12 @@ impl Kubelets {
     /// Creates a pod worker for a newly observed pod that is bound to this node.
     pub(super) fn create_pod_worker(&mut self, node: NodeId, pod: PodId, object: &PodObject, ctx: &mut Ctx<'_>) {
         let balancer = ctx.spec.apps[object.app].balancer.as_ref();
-        let gated = balancer.is_some_and(|balancer| balancer.readiness_gate) && !object.ready;
-        let unhealthy = ctx.store.pod_health(pod) != PodHealth::Ready;
-        self.workers.insert(
-            pod,
-            PodWorker {
-                blocked_by_readiness_gate: gated,
-                never_ready: unhealthy,
-                ..PodWorker::new(node, object, ctx.now)
-            },
-        );
+        let mut worker = PodWorker::new(node, object, ctx.now);
+        worker.blocked_by_readiness_gate = balancer.is_some_and(|balancer| balancer.readiness_gate) && !object.ready;
+        worker.never_ready = ctx.store.pod_health(pod) != PodHealth::Ready;
+        self.workers.insert(pod, worker);
         push_growing_in_small_steps(&mut self.nodes[node].pods, pod);
-        self.enter_timed_stage(pod, PodWorkerStage::Waiting, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx);
+        self.schedule_pod_sync(pod, PodWorkerStage::Waiting, ctx);
     }
 
     /// Handles a pod that is already terminating when first observed: nothing is started, and the Pod object is removed
@@ -53,7 +47,7 @@ impl Kubelets {
         if self.nodes[worker.node].shutting_down || ctx.store.pod_health(pod) == PodHealth::NotStarting {
             return;
         }
-        if !self.nodes[worker.node].has_pod_network() && !app.host_network {
+        if !self.nodes[worker.node].pod_network_ready && !app.host_network {
             return;
         }
         if !app.host_network && !self.is_cni_available(worker.node, ctx) {
@@ -79,13 +73,16 @@ impl Kubelets {
 
     /// Resumes the startup of pods that were waiting for `volume` to be attached to the node.
     pub(super) fn on_volume_attached(&mut self, node: NodeId, volume: VolumeId, ctx: &mut Ctx<'_>) {
-        let waits = |pod: &PodId| {
-            let waiting = self.workers.get(*pod).is_some_and(|worker| worker.stage == PodWorkerStage::Waiting);
-            waiting && ctx.store.volume_of(*pod) == Some(volume)
-        };
-        let waiting: Vec<PodId> = self.nodes[node].pods.iter().copied().filter(waits).collect();
-        for pod in waiting {
-            self.enter_timed_stage(pod, PodWorkerStage::Waiting, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx);
+        let store = ctx.store;
+        self.retry_waiting_pods(node, |pod| store.volume_of(pod) == Some(volume), ctx);
+    }
+
+    /// Schedules another attempt to create the sandbox of each pod on the node that has none yet and passes `filter`.
+    pub(super) fn retry_waiting_pods(&mut self, node: NodeId, filter: impl Fn(PodId) -> bool, ctx: &mut Ctx<'_>) {
+        for pod in self.nodes[node].pods.clone() {
+            if self.workers.get(pod).is_some_and(|worker| worker.stage == PodWorkerStage::Waiting) && filter(pod) {
+                self.schedule_pod_sync(pod, PodWorkerStage::Waiting, ctx);
+            }
         }
     }
 
@@ -98,13 +95,8 @@ impl Kubelets {
     }
 
     pub(super) fn start_container(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        self.enter_timed_stage(
-            pod,
-            PodWorkerStage::Starting,
-            ctx.spec.timings.container_start,
-            Purpose::ContainerStart,
-            ctx,
-        );
+        let duration = ctx.spec.timings.container_start;
+        self.enter_timed_stage(pod, PodWorkerStage::Starting, duration, Purpose::ContainerStart, ctx);
     }
 
     /// Records that the container is running. The kubelet detects this at the next PLEG relist.

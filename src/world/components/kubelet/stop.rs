@@ -134,13 +134,7 @@ impl Kubelets {
 
     /// Schedules the pod worker to begin terminating the pod, and stops its liveness and startup probes.
     pub(super) fn schedule_termination(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        self.enter_timed_stage(
-            pod,
-            PodWorkerStage::DeletionObserved,
-            ctx.spec.timings.pod_worker,
-            Purpose::PodWorker,
-            ctx,
-        );
+        self.schedule_pod_sync(pod, PodWorkerStage::DeletionObserved, ctx);
         self.stop_non_readiness_probes(pod, ctx);
     }
 
@@ -222,13 +216,8 @@ impl Kubelets {
         if let Some(worker) = self.workers.get_mut(pod) {
             worker.stage_timestamp = Time::NEVER;
         }
-        self.enter_timed_stage(
-            pod,
-            PodWorkerStage::RemovingSandbox,
-            ctx.spec.timings.sandbox_removal,
-            Purpose::SandboxRemoval,
-            ctx,
-        );
+        let duration = ctx.spec.timings.sandbox_removal;
+        self.enter_timed_stage(pod, PodWorkerStage::RemovingSandbox, duration, Purpose::SandboxRemoval, ctx);
     }
 
     /// Handles the end of sandbox removal, after which the pod's IP address no longer responds.

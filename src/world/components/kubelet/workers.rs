@@ -209,10 +209,8 @@ mod tests {
         let spec = small_spec();
         let app = &spec.apps[crate::world::ids::AppId(0)];
         let mut workers = PodWorkers::default();
-        workers.insert(
-            TEST_POD_ID,
-            PodWorker { status_confirmed: false, ..PodWorker::ready_before_simulation_start(NodeId(5)) },
-        );
+        let worker = PodWorker { status_confirmed: false, ..PodWorker::ready_before_simulation_start(NodeId(5)) };
+        workers.insert(TEST_POD_ID, worker);
         workers.compact_if_idle(TEST_POD_ID, app, Time::ZERO);
         assert!(workers.compact.is_empty());
     }

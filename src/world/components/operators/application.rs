@@ -79,16 +79,14 @@ impl ApplicationState {
     pub(crate) fn update_and_take_pods_to_stop(
         &mut self,
         application: &ReplicatedApp,
-        has_api: bool,
+        can_reach_api: bool,
         ctx: &mut Ctx<'_>,
     ) -> Vec<PodId> {
         let (quorum, lagging) = match &mut self.data {
             AppDataPlacement::Members(members) => {
                 members.refresh_member_processes(application, &mut self.sampler, ctx);
-                (
-                    members.quorum_closest_to_loss(application, |_| true),
-                    members.ready_but_lagging_count(application, ctx),
-                )
+                let quorum = members.quorum_closest_to_loss(application, |_| true);
+                (quorum, members.ready_but_lagging_count(application, ctx))
             }
             AppDataPlacement::Volumes(volumes) => {
                 volumes.update_copy_states(application, &mut self.sampler, ctx);
@@ -102,7 +100,7 @@ impl ApplicationState {
             ctx.note(Fact::AppQuorumIs { app: application.app, up, needed, lagging });
         }
         let stopped = self.take_pods_ready_for_sigterm(application, ctx);
-        self.update_leader(application, has_api, ctx);
+        self.update_leader(application, can_reach_api, ctx);
         let is_available = self.is_available(application, quorum);
         self.has_been_available |= is_available;
         let is_interrupted = self.has_been_available && !is_available;
@@ -142,14 +140,11 @@ impl ApplicationState {
             || application.tolerated_member_failures(ctx.spec) == Some(0)
     }
 
-    fn update_leader(&mut self, application: &ReplicatedApp, has_api: bool, ctx: &mut Ctx<'_>) {
+    fn update_leader(&mut self, application: &ReplicatedApp, can_reach_api: bool, ctx: &mut Ctx<'_>) {
         let (Some(spec), AppDataPlacement::Members(members)) = (&application.leader, &self.data) else { return };
         let before = self.leadership.leader();
-        self.leadership.apply_due_transitions(
-            ElectionInputs { application, spec, members, can_reach_api: has_api },
-            &mut self.sampler,
-            ctx,
-        );
+        let inputs = ElectionInputs { application, spec, members, can_reach_api };
+        self.leadership.apply_due_transitions(inputs, &mut self.sampler, ctx);
         let leader = self.leadership.leader();
         if leader != before {
             self.labelled_leader = leader.or(self.labelled_leader);
@@ -171,12 +166,10 @@ impl ApplicationState {
     pub(crate) fn app_availability(&self, application: &ReplicatedApp, app: AppId, now: Time) -> ReplicaAvailability {
         let retries = !application.client_retry_period.is_zero();
         let members = self.members().filter(|_| retries).into_iter();
+        let routes_to_leader = !retries && application.pods_service_selects() == PodsSelectedByService::Leader;
         ReplicaAvailability {
             is_unavailable: self.unavailable_since.is_some_and(|since| since + application.client_retry_period <= now),
-            only_serving_pod: self
-                .leadership
-                .leader()
-                .filter(|_| !retries && application.pods_service_selects() == PodsSelectedByService::Leader),
+            only_serving_pod: self.leadership.leader().filter(|_| routes_to_leader),
             failover_pods: members.flat_map(|members| members.running_pods_of(app)).collect(),
         }
     }

@@ -10,6 +10,7 @@ use super::search_order::NodeSearchOrder;
 use crate::base::{Id, IdVec};
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
+use crate::world::spec::AppSpec;
 use crate::world::store::{NodeObject, Phase, PodObject};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -33,10 +34,8 @@ impl PackedPod {
 
     fn pack(pod: CachedPod) -> PackedPod {
         let node = pod.node.map_or(PackedPod::NO_NODE, |node| node.0.min(PackedPod::NO_NODE));
-        let (live, assumed) = (
-            u32::from(pod.non_terminating) * PackedPod::NON_TERMINATING_BIT,
-            u32::from(pod.assumed) * PackedPod::ASSUMED_ON_NODE_BIT,
-        );
+        let live = u32::from(pod.non_terminating) * PackedPod::NON_TERMINATING_BIT;
+        let assumed = u32::from(pod.assumed) * PackedPod::ASSUMED_ON_NODE_BIT;
         PackedPod(node | live | assumed)
     }
     fn unpack(self) -> CachedPod {
@@ -111,13 +110,10 @@ impl SchedulerCache {
 
     /// Updates the cache from the latest Pod object. Returns whether the change may let a Pending pod be scheduled.
     pub(super) fn update_pod(&mut self, pod: PodId, object: &PodObject, ctx: &Ctx<'_>) -> bool {
-        let ended = match object.phase {
-            Phase::Succeeded | Phase::Failed => true,
-            Phase::Pending | Phase::Running | Phase::Gated => false,
-        };
+        let ended = object.gone || matches!(object.phase, Phase::Succeeded | Phase::Failed);
         let old = self.cached_pod(pod);
-        let node = if object.gone || ended { None } else { object.node };
-        if old.assumed && node.is_none() && !object.gone && !ended {
+        let node = if ended { None } else { object.node };
+        if old.assumed && node.is_none() && !ended {
             return false;
         }
         let new = CachedPod { node, non_terminating: object.is_live(), assumed: false };
@@ -139,21 +135,17 @@ impl SchedulerCache {
         assumed
     }
 
-    /// Reserves capacity for one pod per (node, millicores, MiB) entry, until `release_capacity` is called.
-    pub(super) fn reserve_capacity(&mut self, reservations: &[(NodeId, u32, u32)]) {
-        for (node, cpu, memory) in reservations {
-            let record = &mut self.nodes[node.index()];
-            (record.requested_cpu, record.requested_memory, record.pod_count) =
-                (record.requested_cpu + cpu, record.requested_memory + memory, record.pod_count + 1);
+    /// Reserves capacity for one pod of each listed workload on its node, until `release_capacity` is called.
+    pub(super) fn reserve_capacity(&mut self, reservations: &[(NodeId, &AppSpec)]) {
+        for (node, app) in reservations {
+            self.nodes[node.index()].add_pod(app);
             self.classes.invalidate_node(*node);
         }
     }
-    /// Releases the capacity reserved for one pod per (node, millicores, MiB) entry.
-    pub(super) fn release_capacity(&mut self, reservations: &[(NodeId, u32, u32)]) {
-        for (node, cpu, memory) in reservations {
-            let record = &mut self.nodes[node.index()];
-            (record.requested_cpu, record.requested_memory, record.pod_count) =
-                (record.requested_cpu - cpu, record.requested_memory - memory, record.pod_count - 1);
+    /// Undoes `reserve_capacity` for the same reservations.
+    pub(super) fn release_capacity(&mut self, reservations: &[(NodeId, &AppSpec)]) {
+        for (node, app) in reservations {
+            self.nodes[node.index()].remove_pod(app);
             self.classes.invalidate_node(*node);
         }
     }
@@ -183,17 +175,13 @@ impl SchedulerCache {
         }
         if let Some(node) = old.node {
             let record = &mut self.nodes[node.index()];
-            record.requested_cpu -= asked.cpu;
-            record.requested_memory -= asked.memory;
-            record.pod_count -= 1;
+            record.remove_pod(asked);
             spots.remove_pod(node, record.zone, old.non_terminating);
             self.classes.invalidate_node(node);
         }
         if let Some(node) = new.node {
             let record = &mut self.nodes[node.index()];
-            record.requested_cpu += asked.cpu;
-            record.requested_memory += asked.memory;
-            record.pod_count += 1;
+            record.add_pod(asked);
             spots.add_pod(node, record.zone, new.non_terminating);
             self.classes.invalidate_node(node);
         }

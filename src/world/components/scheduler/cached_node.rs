@@ -26,17 +26,26 @@ pub(super) struct CachedNode {
 impl CachedNode {
     /// Creates the empty record of an instance whose Node object has not been observed yet.
     pub(super) fn empty_in(zone: ZoneId) -> CachedNode {
-        let (exists, cordoned, tainted, avoided) = (false, false, false, false);
         CachedNode {
             zone,
             requested_cpu: 0,
             requested_memory: 0,
             pod_count: 0,
-            exists,
-            cordoned,
-            tainted,
-            prefer_no_schedule: avoided,
+            exists: false,
+            cordoned: false,
+            tainted: false,
+            prefer_no_schedule: false,
         }
+    }
+    pub(super) fn add_pod(&mut self, app: &AppSpec) {
+        self.requested_cpu += app.cpu;
+        self.requested_memory += app.memory;
+        self.pod_count += 1;
+    }
+    pub(super) fn remove_pod(&mut self, app: &AppSpec) {
+        self.requested_cpu -= app.cpu;
+        self.requested_memory -= app.memory;
+        self.pod_count -= 1;
     }
 }
 

@@ -44,10 +44,8 @@ impl ScoresByPodClass {
         let mut of_app = IdVec::new();
         for (id, app) in ctx.spec.apps.entries() {
             let AppSpec { cpu, memory, pool, more_pools, .. } = app;
-            let (key, next) = (
-                (cpu, memory, pool, more_pools, ctx.store.layout().workload_layout(id).eligibility_class),
-                known.len(),
-            );
+            let key = (cpu, memory, pool, more_pools, ctx.store.layout().workload_layout(id).eligibility_class);
+            let next = known.len();
             of_app.push(*known.entry(key).or_insert(next));
         }
         let classes = vec![PodClassScores::default(); known.len()];
@@ -79,9 +77,8 @@ impl ScoresByPodClass {
         let anew = |node: NodeId| {
             let record = Some(&nodes[node.index()]).filter(|record| record.exists)?;
             let machine = &node_infos[node];
-            if cordon_taint_or_label_filter(ctx.spec, layout, app, record, machine)
-                .or_else(|| insufficient_resource(asked, record, machine))
-                .is_some()
+            if cordon_taint_or_label_filter(ctx.spec, layout, app, record, machine).is_some()
+                || insufficient_resource(asked, record, machine).is_some()
             {
                 return None;
             }

@@ -55,14 +55,8 @@ impl<'a> Filters<'a> {
         ctx: &Ctx<'a>,
     ) -> Self {
         let (spec, layout) = (ctx.spec, ctx.store.layout());
-        Filters {
-            app,
-            spec,
-            layout,
-            snapshot,
-            pod_filter: SchedulingRuleFilter::new(spec, layout, app, rules, snapshot),
-            volume,
-        }
+        let pod_filter = SchedulingRuleFilter::new(spec, layout, app, rules, snapshot);
+        Filters { app, spec, layout, snapshot, pod_filter, volume }
     }
 
     /// Whether the filters' result depends only on the node itself, so that the cached feasibility of the node is
@@ -141,11 +135,7 @@ pub(super) fn check_daemon_pod_fits(
         Some(record) => insufficient_resource(asked, record, &node_infos[node])
             .or((asked.host_port && here).then_some(Filter::Ports)),
     };
-    match refused {
-        None => Ok(node),
-        Some(filter) => {
-            why.count_rejection(filter);
-            Err(why)
-        }
-    }
+    let Some(filter) = refused else { return Ok(node) };
+    why.count_rejection(filter);
+    Err(why)
 }

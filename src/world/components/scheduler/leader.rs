@@ -17,6 +17,7 @@ use crate::world::lease::ElectedProcess;
 use crate::world::messages::effects::{ApiResult, Ctx, ReplyPolicy};
 use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
+use crate::world::spec::AppSpec;
 use crate::world::store::{Change, ModifiedObject, PodObject, Revision};
 
 /// The request kind that identifies an API response as the reply to a pod binding.
@@ -164,38 +165,30 @@ impl Scheduler {
         node_infos: &IdVec<NodeId, StaticNodeInfo>,
         ctx: &Ctx<'_>,
     ) -> Result<NodeId, Unschedulable> {
-        let object = ctx.store.pods().now(pod);
-        let nominated = self.nominated.iter().find(|(other, _)| *other == pod).map(|(_, node)| *node);
-        if let Some(node) = nominated
-            && nodes_lacking_capacity(
-                object.app,
-                VolumeAffinity::for_pod(pod, ctx),
-                CacheSnapshot { cache: &self.cache, node_infos },
-                ctx,
-            )
-            .contains(&node)
-            && insufficient_resource(&ctx.spec.apps[object.app], &self.cache.nodes[node.index()], &node_infos[node])
-                .is_none()
+        let (app, snapshot) = (ctx.store.pods().app(pod), CacheSnapshot { cache: &self.cache, node_infos });
+        if let Some(node) = self.nominated_node(pod)
+            && nodes_lacking_capacity(app, VolumeAffinity::for_pod(pod, ctx), snapshot, ctx).contains(&node)
+            && insufficient_resource(&ctx.spec.apps[app], &self.cache.nodes[node.index()], &node_infos[node]).is_none()
         {
             return Ok(node);
         }
         match ctx.store.daemon_node(pod, ctx.spec) {
-            Some(node) => check_daemon_pod_fits(object.app, node, &self.cache, node_infos, ctx),
-            None => self.node_picker.pick_node(object.app, pod, u64::from(attempt), &mut self.cache, node_infos, ctx),
+            Some(node) => check_daemon_pod_fits(app, node, &self.cache, node_infos, ctx),
+            None => self.node_picker.pick_node(app, pod, u64::from(attempt), &mut self.cache, node_infos, ctx),
         }
+    }
+
+    fn nominated_node(&self, pod: PodId) -> Option<NodeId> {
+        self.nominated.iter().find(|(other, _)| *other == pod).map(|(_, node)| *node)
     }
 
     /// Reserves capacity for other nominated pods of equal or higher priority, and returns the reservations. Source:
     /// `RunFilterPluginsWithNominatedPods` of `pkg/scheduler/framework/runtime/framework.go`.
-    fn reserve_for_nominated_pods(&mut self, pod: PodId, ctx: &Ctx<'_>) -> Vec<(NodeId, u32, u32)> {
-        let priority = |pod: PodId| ctx.spec.apps[ctx.store.pods().app(pod)].priority;
-        let others = self.nominated.iter().filter(|(other, _)| *other != pod && priority(*other) >= priority(pod));
-        let held: Vec<_> = others
-            .map(|(other, node)| {
-                let app = &ctx.spec.apps[ctx.store.pods().app(*other)];
-                (*node, app.cpu, app.memory)
-            })
-            .collect();
+    fn reserve_for_nominated_pods<'a>(&mut self, pod: PodId, ctx: &Ctx<'a>) -> Vec<(NodeId, &'a AppSpec)> {
+        let spec_of = |pod: PodId| &ctx.spec.apps[ctx.store.pods().app(pod)];
+        let others =
+            self.nominated.iter().filter(|(other, _)| *other != pod).map(|(other, node)| (*node, spec_of(*other)));
+        let held: Vec<_> = others.filter(|(_, app)| app.priority >= spec_of(pod).priority).collect();
         self.cache.reserve_capacity(&held);
         held
     }
@@ -244,26 +237,23 @@ impl Scheduler {
 
     /// Preempts lower-priority pods if that lets `pod` fit, and nominates their node for it.
     fn preempt(&mut self, pod: PodId, attempt: u32, node_infos: &IdVec<NodeId, StaticNodeInfo>, ctx: &mut Ctx<'_>) {
-        let known = self.nominated.iter().find(|(other, _)| *other == pod).map(|(_, node)| *node);
-        let nodes = |cache: &SchedulerCache, app| match ctx.store.daemon_node(pod, ctx.spec) {
-            Some(node) => vec![node],
-            None => {
-                nodes_lacking_capacity(app, VolumeAffinity::for_pod(pod, ctx), CacheSnapshot { cache, node_infos }, ctx)
-            }
-        };
         let app = ctx.store.pods().app(pod);
         if ctx.store.layout().workload_layout(app).never_preempts
-            || !preemption::may_preempt(pod, known, self.watch_cursor, ctx)
+            || !preemption::may_preempt(pod, self.nominated_node(pod), self.watch_cursor, ctx)
         {
             return;
         }
-        let nodes = nodes(&self.cache, app);
+        let snapshot = CacheSnapshot { cache: &self.cache, node_infos };
+        let nodes = match ctx.store.daemon_node(pod, ctx.spec) {
+            Some(node) => vec![node],
+            None => nodes_lacking_capacity(app, VolumeAffinity::for_pod(pod, ctx), snapshot, ctx),
+        };
         let Some(found) =
             preemption::pick_preemption_target(pod, attempt, nodes, &self.cache, node_infos, self.watch_cursor, ctx)
         else {
             return;
         };
-        let priority = |pod: PodId| ctx.spec.apps[ctx.store.pods().app(pod)].priority;
+        let priority = |pod: PodId| preemption::pod_priority(pod, ctx);
         self.nominated
             .retain(|(other, node)| *other != pod && (*node != found.node || priority(*other) >= priority(pod)));
         self.nominated.push((pod, found.node));

@@ -180,14 +180,11 @@ impl NodePicker {
         self.spread_scores.resize(zones * numbers, TopologySpreadScore::default());
         for stretch in &self.feasible {
             pod_counts.group_nodes_by_pod_count(stretch.block_index, stretch.bits, |alike, live| {
-                let spreading = stretch.zone.index() * numbers + live as usize;
+                let spread_score_index = stretch.zone.index() * numbers + live as usize;
                 let (score, bits) = class.block_scores(stretch.block_index).best_score_and_nodes(alike);
-                self.spread_scores[spreading].fits = true;
-                self.candidates.push(EqualScoreNodes {
-                    nodes: NodeBitmask { bits, ..*stretch },
-                    score,
-                    spread_score_index: spreading,
-                });
+                self.spread_scores[spread_score_index].fits = true;
+                let nodes = NodeBitmask { bits, ..*stretch };
+                self.candidates.push(EqualScoreNodes { nodes, score, spread_score_index });
             });
         }
     }

@@ -89,12 +89,9 @@ impl WorkloadPodCounts {
             }
         }
         let (word, bit) = word_index_and_bit_mask(node);
+        let stored_index = mark.unwrap_or(COMMON_PER_NODE_POD_COUNTS.len());
         for (digit, bits) in get_or_grow(&mut self.common_count_indices, word).iter_mut().enumerate() {
-            *bits = if mark.unwrap_or(COMMON_PER_NODE_POD_COUNTS.len()) >> digit & 1 == 1 {
-                *bits | bit
-            } else {
-                *bits & !bit
-            };
+            *bits = if stored_index >> digit & 1 == 1 { *bits | bit } else { *bits & !bit };
         }
         let in_zone = get_or_grow(&mut self.count_by_zone, zone.index());
         *in_zone = in_zone.saturating_add_signed(non_terminating_delta);
@@ -129,18 +126,9 @@ mod tests {
         spots.add_pod(here, ZoneId(1), true);
         spots.add_pod(there, ZoneId(0), false);
         spots.set_pod_non_terminating(here, ZoneId(1), false);
-        assert_eq!(
-            (
-                spots.total_and_non_terminating_on(here),
-                spots.total_and_non_terminating_on(there),
-                spots.total_and_non_terminating_on(NodeId(999))
-            ),
-            ((2, 1), (1, 0), (0, 0))
-        );
-        assert_eq!(
-            (spots.count_in_zone(ZoneId(1)), spots.count_in_zone(ZoneId(0)), spots.count_in_zone(ZoneId(7))),
-            (1, 0, 0)
-        );
+        let per_node = [here, there, NodeId(999)].map(|node| spots.total_and_non_terminating_on(node));
+        assert_eq!(per_node, [(2, 1), (1, 0), (0, 0)]);
+        assert_eq!([1, 0, 7].map(|zone| spots.count_in_zone(ZoneId(zone))), [1, 0, 0]);
         spots.remove_pod(here, ZoneId(1), false);
         spots.remove_pod(here, ZoneId(1), true);
         spots.remove_pod(there, ZoneId(0), false);

@@ -6,7 +6,7 @@
 //! are best effort here, and are violated if there is no alternative. Victims are deleted gracefully, not evicted.
 
 use super::cache::SchedulerCache;
-use super::cached_node::{CachedNode, StaticNodeInfo, insufficient_resource};
+use super::cached_node::{StaticNodeInfo, insufficient_resource};
 use crate::base::{DynSort, Id, IdVec, Time};
 use crate::world::ids::{BudgetId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
@@ -41,7 +41,7 @@ pub(super) fn may_preempt(pod: PodId, nominated: Option<NodeId>, cursor: Revisio
         object.is_some_and(|object| !object.gone && object.deleting.is_some())
     };
     let waits =
-        |node| ctx.store.pods_on(node).iter().any(|other| self::pod_priority(*other, ctx) < priority && leaves(other));
+        |node| ctx.store.pods_on(node).iter().any(|other| pod_priority(*other, ctx) < priority && leaves(other));
     ctx.spec.apps.iter().any(|app| app.priority < priority) && !nominated.is_some_and(waits)
 }
 
@@ -87,7 +87,7 @@ fn select_victims(
     let mut lesser: PodList = ctx.store.pods_on(node).iter().filter_map(known).collect();
     lesser
         .dyn_sort_by_key(|(pod, object)| (std::cmp::Reverse(ctx.spec.apps[object.app].priority), object.created, *pod));
-    lesser.iter().for_each(|(_, object)| subtract_resource_requests(&mut record, &ctx.spec.apps[object.app]));
+    lesser.iter().for_each(|(_, object)| record.remove_pod(&ctx.spec.apps[object.app]));
     if lesser.is_empty() || insufficient_resource(preemptor, &record, node_info).is_some() {
         return None;
     }
@@ -97,9 +97,9 @@ fn select_victims(
     for (breaks, pods) in [(true, breaking), (false, others)] {
         for (pod, object) in pods {
             let app = &ctx.spec.apps[object.app];
-            add_resource_requests(&mut record, app);
+            record.add_pod(app);
             if insufficient_resource(preemptor, &record, node_info).is_some() {
-                subtract_resource_requests(&mut record, app);
+                record.remove_pod(app);
                 found.victims.push(pod);
                 broken += usize::from(breaks);
             }
@@ -134,16 +134,6 @@ fn split_by_pdb_violation(pods: &[(PodId, PodObject)], cursor: Revision, ctx: &C
     })
 }
 
-fn pod_priority(pod: PodId, ctx: &Ctx<'_>) -> u32 {
+pub(super) fn pod_priority(pod: PodId, ctx: &Ctx<'_>) -> u32 {
     ctx.spec.apps[ctx.store.pods().app(pod)].priority
-}
-
-fn subtract_resource_requests(cached_node: &mut CachedNode, app: &AppSpec) {
-    (cached_node.requested_cpu, cached_node.requested_memory, cached_node.pod_count) =
-        (cached_node.requested_cpu - app.cpu, cached_node.requested_memory - app.memory, cached_node.pod_count - 1);
-}
-
-fn add_resource_requests(cached_node: &mut CachedNode, app: &AppSpec) {
-    (cached_node.requested_cpu, cached_node.requested_memory, cached_node.pod_count) =
-        (cached_node.requested_cpu + app.cpu, cached_node.requested_memory + app.memory, cached_node.pod_count + 1);
 }

@@ -71,10 +71,8 @@ impl NodeSearchOrder {
     /// Calls `visit` with the nodes at `positions` of the scheduler's search order, zone by zone and in id order.
     #[inline]
     pub(super) fn for_each_block(&self, positions: Range<usize>, mut visit: impl FnMut(NodeBitmask)) {
-        let (from, to) = (
-            self.in_zone_index_and_zone_at_position(positions.start),
-            self.in_zone_index_and_zone_at_position(positions.end),
-        );
+        let from = self.in_zone_index_and_zone_at_position(positions.start);
+        let to = self.in_zone_index_and_zone_at_position(positions.end);
         for (zone, ZoneNodes { nodes, set }) in self.zones.entries() {
             let before = |(turn, next): (usize, ZoneId)| nodes.len().min(turn + usize::from(zone < next));
             let nodes = &nodes[before(from)..before(to)];

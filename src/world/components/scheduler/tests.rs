@@ -29,16 +29,31 @@ impl Harness {
         }
         play
     }
+    /// Creates a cluster that has a leading scheduler and whose only node is cordoned.
+    fn with_one_cordoned_node(spec: Spec) -> Harness {
+        let mut play = Harness::new(spec, 1, 1);
+        play.set_cordoned(0, true);
+        play.elect_leader();
+        play
+    }
     fn elect_leader(&mut self) {
         self.fake.grant_lease(Component::Scheduler, MasterId(0));
         self.schedulers.begin(MasterId(0), &mut self.fake.ctx());
         self.delivered_revision = self.fake.store.revision();
     }
-    fn create_and_place_pod(&mut self, app: AppId) -> Result<NodeId, Unschedulable> {
-        let pod = self.fake.create_pod(app);
+    fn set_cordoned(&mut self, node: u32, unschedulable: bool) {
+        self.fake.apply(Change::Cordon { node: NodeId(node), unschedulable });
+    }
+    fn create_and_place_pod(&mut self) -> Result<NodeId, Unschedulable> {
+        let pod = self.fake.create_pod(WEB_APP_ID);
         let node = self.schedulers.place(pod, &mut self.fake.ctx())?;
         self.fake.start_pod(pod, node);
         Ok(node)
+    }
+    fn place_pods(&mut self, count: u32) {
+        for _ in 0..count {
+            self.create_and_place_pod().expect("a node has room for the pod");
+        }
     }
     fn run_until(&mut self, end: Span) {
         self.flush_writes();
@@ -90,27 +105,23 @@ const WEB_APP_ID: AppId = AppId(0);
 #[test]
 fn default_topology_spread_distributes_pods_over_nodes() {
     let mut play = Harness::new(spec_with_spread(Spread::Default), 3, 1);
-    for _ in 0..9 {
-        play.create_and_place_pod(WEB_APP_ID).expect("there is room");
-    }
+    play.place_pods(9);
     assert_eq!(play.pods_per_node(3), [3, 3, 3]);
 }
 
 #[test]
 fn pod_affinity_puts_all_pods_on_the_first_pods_node() {
     let mut play = Harness::new(spec_with_spread(Spread::Together), 3, 1);
-    let first = play.create_and_place_pod(WEB_APP_ID).expect("there is room");
-    assert!((0..5).all(|_| play.create_and_place_pod(WEB_APP_ID) == Ok(first)));
+    let first = play.create_and_place_pod().expect("there is room");
+    assert!((0..5).all(|_| play.create_and_place_pod() == Ok(first)));
 }
 
 /// With required anti-affinity and as many replicas as nodes, an additional pod fits on no node.
 #[test]
 fn anti_affinity_leaves_a_pod_unschedulable_when_every_node_runs_a_replica() {
     let mut play = Harness::new(spec_with_spread(Spread::OnePerHost), 3, 1);
-    for _ in 0..3 {
-        play.create_and_place_pod(WEB_APP_ID).expect("there is a free host");
-    }
-    let why = play.create_and_place_pod(WEB_APP_ID).expect_err("no host is free");
+    play.place_pods(3);
+    let why = play.create_and_place_pod().expect_err("no host is free");
     assert_eq!(why.to_string(), "0/3 nodes are available: 3 not matching pod anti-affinity rules");
 }
 
@@ -120,13 +131,11 @@ fn anti_affinity_leaves_a_pod_unschedulable_when_every_node_runs_a_replica() {
 fn a_terminating_pod_counts_for_anti_affinity_but_not_for_topology_spread() {
     for (spread, fits) in [(Spread::OnePerHost, false), (Spread::Hosts(1), true)] {
         let mut play = Harness::new(spec_with_spread(spread), 2, 1);
-        for _ in 0..2 {
-            play.create_and_place_pod(WEB_APP_ID).expect("there is room");
-        }
+        play.place_pods(2);
         let pod = play.fake.store.pods_of(WEB_APP_ID)[0];
         let node = play.node_of(pod);
         play.fake.apply(Change::DeletePod { pod, grace: None });
-        let placed = play.create_and_place_pod(WEB_APP_ID);
+        let placed = play.create_and_place_pod();
         assert_eq!(placed.is_ok(), fits, "{spread:?} {placed:?}");
         assert!(!fits || placed.ok() == node);
     }
@@ -136,9 +145,9 @@ fn a_terminating_pod_counts_for_anti_affinity_but_not_for_topology_spread() {
 #[test]
 fn a_cordoned_zone_still_counts_as_a_topology_spread_domain() {
     let mut play = Harness::new(spec_with_spread(Spread::Zones(1)), 3, 3);
-    play.fake.apply(Change::Cordon { node: NodeId(2), unschedulable: true });
-    assert!(play.create_and_place_pod(WEB_APP_ID).is_ok() && play.create_and_place_pod(WEB_APP_ID).is_ok());
-    let why = play.create_and_place_pod(WEB_APP_ID).expect_err("the skew would be 2");
+    play.set_cordoned(2, true);
+    assert!(play.create_and_place_pod().is_ok() && play.create_and_place_pod().is_ok());
+    let why = play.create_and_place_pod().expect_err("the skew would be 2");
     assert_eq!((why.by(Filter::Spread), why.by(Filter::Cordoned)), (2, 1));
     assert_eq!(why.to_string(), "0/3 nodes are available: 1 cordoned, 2 not matching topology spread constraints");
 }
@@ -148,13 +157,9 @@ fn node_capacity_is_consumed_by_requests_not_by_usage() {
     let mut small = spec_with_spread(Spread::None);
     small.apps.iter_mut().for_each(|app| app.cpu = 1500);
     let mut play = Harness::new(small, 2, 1);
-    for _ in 0..4 {
-        play.create_and_place_pod(WEB_APP_ID).expect("two on each of 4000 millicores");
-    }
-    assert_eq!(
-        play.create_and_place_pod(WEB_APP_ID).expect_err("full").to_string(),
-        "0/2 nodes are available: 2 with insufficient cpu"
-    );
+    play.place_pods(4);
+    let why = play.create_and_place_pod().expect_err("full");
+    assert_eq!(why.to_string(), "0/2 nodes are available: 2 with insufficient cpu");
 }
 
 #[test]
@@ -163,9 +168,9 @@ fn prefer_no_schedule_nodes_are_avoided_but_not_forbidden() {
     for node in [0, 1] {
         play.fake.apply(Change::PreferNoSchedule { node: NodeId(node), tainted: true });
     }
-    assert!((0..5).all(|_| play.create_and_place_pod(WEB_APP_ID) == Ok(NodeId(2))));
-    play.fake.apply(Change::Cordon { node: NodeId(2), unschedulable: true });
-    assert!(play.create_and_place_pod(WEB_APP_ID).is_ok());
+    assert!((0..5).all(|_| play.create_and_place_pod() == Ok(NodeId(2))));
+    play.set_cordoned(2, true);
+    assert!(play.create_and_place_pod().is_ok());
 }
 
 #[test]
@@ -173,12 +178,10 @@ fn no_pod_is_scheduled_on_a_tainted_or_missing_node() {
     let mut play = Harness::new(spec_with_spread(Spread::Default), 3, 1);
     play.fake.apply(Change::NodeTaints { node: NodeId(0), no_schedule: true, no_execute: false });
     play.fake.apply(Change::DeleteNode { node: NodeId(1) });
-    assert_eq!(play.create_and_place_pod(WEB_APP_ID), Ok(NodeId(2)));
+    assert_eq!(play.create_and_place_pod(), Ok(NodeId(2)));
     play.fake.apply(Change::NodeTaints { node: NodeId(2), no_schedule: true, no_execute: true });
-    assert_eq!(
-        play.create_and_place_pod(WEB_APP_ID).expect_err("none left").to_string(),
-        "0/2 nodes are available: 2 with an untolerated taint"
-    );
+    let why = play.create_and_place_pod().expect_err("none left");
+    assert_eq!(why.to_string(), "0/2 nodes are available: 2 with an untolerated taint");
 }
 
 #[test]
@@ -198,13 +201,11 @@ fn pods_are_scheduled_one_after_the_other() {
 /// back-off expires.
 #[test]
 fn an_unschedulable_pod_waits_for_an_uncordon_and_its_back_off() {
-    let mut play = Harness::new(spec_with_spread(Spread::Default), 1, 1);
-    play.fake.apply(Change::Cordon { node: NodeId(0), unschedulable: true });
-    play.elect_leader();
+    let mut play = Harness::with_one_cordoned_node(spec_with_spread(Spread::Default));
     let pod = play.fake.create_pod(WEB_APP_ID);
     play.run_until(Span::millis(200));
     assert_eq!(play.node_of(pod), None);
-    play.fake.apply(Change::Cordon { node: NodeId(0), unschedulable: false });
+    play.set_cordoned(0, false);
     play.run_until(Span::millis(1_900));
     assert_eq!(play.node_of(pod), None, "the first back-off is 1 s, flushed on whole seconds");
     play.run_until(Span::millis(2_100));
@@ -216,9 +217,7 @@ fn an_unschedulable_pod_waits_for_an_uncordon_and_its_back_off() {
 fn two_pods_pending_on_one_node(minor: u16) -> (Harness, [PodId; 2]) {
     let mut spec = spec_with_spread(Spread::OnePerHost);
     spec.control_plane.from = Version::new(1, minor, 0);
-    let mut play = Harness::new(spec, 1, 1);
-    play.fake.apply(Change::Cordon { node: NodeId(0), unschedulable: true });
-    play.elect_leader();
+    let mut play = Harness::with_one_cordoned_node(spec);
     let older = play.fake.create_pod(WEB_APP_ID);
     play.run_until(Span::secs(1_500));
     let newer = play.fake.create_pod(WEB_APP_ID);
@@ -234,7 +233,7 @@ fn updates_of_a_cordoned_node_do_not_change_which_pending_pod_is_scheduled_on_it
             play.fake.apply(Change::NodeTaints { node: NodeId(0), no_schedule, no_execute: false });
             play.run_until(Span::secs(end));
         }
-        play.fake.apply(Change::Cordon { node: NodeId(0), unschedulable: false });
+        play.set_cordoned(0, false);
         play.run_until(Span::secs(1_560));
         assert_eq!(pods.map(|pod| play.node_of(pod)), [Some(NodeId(0)), None], "1.{minor}");
     }
@@ -245,12 +244,10 @@ fn updates_of_a_cordoned_node_do_not_change_which_pending_pod_is_scheduled_on_it
 fn an_idle_scheduler_pops_pods_from_the_backoff_queue_from_1_33() {
     let mut spec = spec_with_spread(Spread::Default);
     spec.control_plane.from = Version::new(1, 33, 0);
-    let mut play = Harness::new(spec, 1, 1);
-    play.fake.apply(Change::Cordon { node: NodeId(0), unschedulable: true });
-    play.elect_leader();
+    let mut play = Harness::with_one_cordoned_node(spec);
     let pods = [(); 3].map(|()| play.fake.create_pod(WEB_APP_ID));
     play.run_until(Span::millis(200));
-    play.fake.apply(Change::Cordon { node: NodeId(0), unschedulable: false });
+    play.set_cordoned(0, false);
     play.run_until(Span::millis(250));
     assert_eq!(pods.map(|pod| play.node_of(pod)), [Some(NodeId(0)); 3]);
 }
@@ -258,9 +255,7 @@ fn an_idle_scheduler_pops_pods_from_the_backoff_queue_from_1_33() {
 /// Kubernetes PR 108761: up to 1.23, a pod that has been unschedulable for 60 s is retried without any cluster event.
 #[test]
 fn unschedulable_pods_are_retried_after_a_minute_up_to_1_23() {
-    let mut play = Harness::new(spec_with_spread(Spread::Default), 1, 1);
-    play.fake.apply(Change::Cordon { node: NodeId(0), unschedulable: true });
-    play.elect_leader();
+    let mut play = Harness::with_one_cordoned_node(spec_with_spread(Spread::Default));
     play.fake.create_pod(WEB_APP_ID);
     play.run_until(Span::secs(1));
     assert_eq!(play.fake.effects.queue.next_time(), Some(Time::ZERO + Span::secs(90)));
@@ -297,9 +292,7 @@ fn a_thousand_pods_fill_a_hundred_nodes_evenly_across_zones() {
     let mut many = spec_with_spread(Spread::Default);
     many.apps.iter_mut().for_each(|app| app.replicas = 1000);
     let mut play = Harness::new(many, 120, 3);
-    for _ in 0..960 {
-        play.create_and_place_pod(WEB_APP_ID).expect("there is room");
-    }
+    play.place_pods(960);
     let counts = play.pods_per_node(120);
     assert!(counts.iter().all(|count| (7..=9).contains(count)), "{counts:?}");
 }

@@ -82,10 +82,16 @@ fn apply_action(harness: &mut Harness, version: Version, action: ChaosAction) {
         ChaosAction::PowerCycle => {
             harness.with_kubelets(|kubelets, ctx| kubelets.machine_off(TEST_NODE_ID, ctx));
             harness.run_for(Span::secs(5));
-            harness.with_kubelets(|kubelets, ctx| kubelets.machine_up(TEST_NODE_ID, version, ctx));
-            harness.with_kubelets(|kubelets, ctx| kubelets.served(TEST_NODE_ID, true, ctx));
+            harness.boot_node(version);
         }
     }
+}
+
+fn clear_faults_and_settle(harness: &mut Harness) {
+    harness.injected_api_error = None;
+    harness.with_kubelets(|kubelets, ctx| kubelets.served(TEST_NODE_ID, true, ctx));
+    harness.relist();
+    harness.run_for(Span::mins(30));
 }
 
 /// Whether any pod worker on the node is in a stage that waits for the container runtime, even if the kubelet is down.
@@ -123,10 +129,7 @@ proptest! {
             apply_action(&mut bench, version, blow);
             bench.run_for(Span::millis(wait));
         }
-        bench.injected_api_error = None;
-        bench.with_kubelets(|kubelets, ctx| kubelets.served(TEST_NODE_ID, true, ctx));
-        bench.relist();
-        bench.run_for(Span::mins(30));
+        clear_faults_and_settle(&mut bench);
         for pod in bench.fake.store.pods().ids() {
             let object = bench.pod_object(pod);
             prop_assert_eq!(object.gone, object.deleting.is_some() || object.gone);
@@ -165,10 +168,7 @@ proptest! {
             let works = bench.kubelets.nodes[TEST_NODE_ID].runtime_busy_until > bench.fake.now;
             prop_assert!(stopped || works || !any_pod_waits_for_runtime(&bench), "{}", bench.now_secs());
         }
-        bench.injected_api_error = None;
-        bench.with_kubelets(|kubelets, ctx| kubelets.served(TEST_NODE_ID, true, ctx));
-        bench.relist();
-        bench.run_for(Span::mins(30));
+        clear_faults_and_settle(&mut bench);
         prop_assert!(bench.kubelets.nodes[TEST_NODE_ID].runtime_busy_until <= bench.fake.now);
         let told = bench.notices.iter().rev().find_map(|(_, notice)| match notice {
             KubeletNotice::RuntimeWorks(TEST_NODE_ID, until) => Some(*until),

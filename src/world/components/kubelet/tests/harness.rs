@@ -39,7 +39,9 @@ impl Harness {
     /// Creates a harness with a long-running kubelet of `version`. `customize_workload` customizes the workload.
     pub(crate) fn new(version: Version, customize_workload: impl FnOnce(&mut AppSpec)) -> Harness {
         let mut bench = Harness::without_kubelet(version, customize_workload);
-        bench.start_initial_kubelet(version);
+        bench.apply_write(Change::RegisterNode { node: TEST_NODE_ID, version });
+        bench.apply_write(Change::NodeStatus { node: TEST_NODE_ID, ready: NodeReady::True });
+        bench.with_kubelets(|kubelets, ctx| kubelets.begin(TEST_NODE_ID, &[], ctx));
         bench
     }
     /// Creates a harness whose node has not booted yet. `customize_workload` customizes the workload.
@@ -68,12 +70,6 @@ impl Harness {
             injected_api_error: None,
             watching: true,
         }
-    }
-    fn start_initial_kubelet(&mut self, version: Version) {
-        self.apply_write(Change::RegisterNode { node: TEST_NODE_ID, version });
-        self.apply_write(Change::NodeStatus { node: TEST_NODE_ID, ready: NodeReady::True });
-        self.kubelets.begin(TEST_NODE_ID, &[], &mut self.fake.ctx());
-        self.flush_effects();
     }
 
     pub(crate) fn now_secs(&self) -> f64 {
@@ -106,6 +102,13 @@ impl Harness {
     pub(crate) fn delete_pod(&mut self, pod: PodId) {
         self.apply_write(Change::DeletePod { pod, grace: None });
     }
+    /// Deletes the pod and runs for `span`. Returns the time of the deletion, in seconds.
+    pub(crate) fn delete_pod_and_run(&mut self, pod: PodId, span: Span) -> f64 {
+        let deleted = self.now_secs();
+        self.delete_pod(pod);
+        self.run_for(span);
+        deleted
+    }
     pub(crate) fn pod_object(&self, pod: PodId) -> PodObject {
         self.fake.store.pods().now(pod)
     }
@@ -124,6 +127,11 @@ impl Harness {
     pub(crate) fn with_kubelets(&mut self, call: impl FnOnce(&mut Kubelets, &mut Ctx<'_>)) {
         call(&mut self.kubelets, &mut self.fake.ctx());
         self.flush_effects();
+    }
+    /// Boots the node with a kubelet of `version` that can reach the API server.
+    pub(crate) fn boot_node(&mut self, version: Version) {
+        self.with_kubelets(|kubelets, ctx| kubelets.machine_up(TEST_NODE_ID, version, ctx));
+        self.with_kubelets(|kubelets, ctx| kubelets.served(TEST_NODE_ID, true, ctx));
     }
     /// Returns when the trace event `fact` was first emitted at or after `since_secs`, in seconds.
     pub(crate) fn first_emitted_at_secs(&self, fact: Fact, since_secs: f64) -> f64 {
@@ -157,7 +165,10 @@ impl Harness {
             self.fake.now = event.min(act);
             if act <= event {
                 let (_, pod, act) = self.scheduled_actions.remove(0);
-                self.perform_action(pod, act);
+                match act {
+                    AppProcessAction::Listen => self.set_serving(pod, Serving::Open),
+                    AppProcessAction::Exit => self.crash_container(pod),
+                }
             } else if let Some(popped) = self.fake.effects.queue.pop()
                 && let Event::Kubelet(event) = popped.event
             {
@@ -168,12 +179,6 @@ impl Harness {
         self.fake.now = end;
     }
 
-    fn perform_action(&mut self, pod: PodId, action: AppProcessAction) {
-        match action {
-            AppProcessAction::Listen => self.set_serving(pod, Serving::Open),
-            AppProcessAction::Exit => self.crash_container(pod),
-        }
-    }
     /// Processes the kubelet's pending notifications and API writes until none are left.
     fn flush_effects(&mut self) {
         loop {

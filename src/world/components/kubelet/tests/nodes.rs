@@ -16,8 +16,7 @@ use crate::world::testkit::fixed_ms;
 #[test]
 fn a_new_node_registers_sends_heartbeats_and_becomes_ready() {
     let mut bench = Harness::without_kubelet(V1_20, |_| {});
-    bench.with_kubelets(|kubelets, ctx| kubelets.machine_up(TEST_NODE_ID, V1_20, ctx));
-    bench.with_kubelets(|kubelets, ctx| kubelets.served(TEST_NODE_ID, true, ctx));
+    bench.boot_node(V1_20);
     bench.run_for(Span::secs(5));
     assert!(bench.fake.store.nodes().now(TEST_NODE_ID).exists && bench.fake.node_heartbeats.is_beating(TEST_NODE_ID));
     assert_eq!(bench.fake.store.nodes().now(TEST_NODE_ID).ready, NodeReady::False);
@@ -32,8 +31,7 @@ fn a_new_node_registers_sends_heartbeats_and_becomes_ready() {
 fn node_registration_is_retried_with_backoff() {
     let mut bench = Harness::without_kubelet(V1_20, |_| {});
     bench.injected_api_error = Some(ApiError::Refused);
-    bench.with_kubelets(|kubelets, ctx| kubelets.machine_up(TEST_NODE_ID, V1_20, ctx));
-    bench.with_kubelets(|kubelets, ctx| kubelets.served(TEST_NODE_ID, true, ctx));
+    bench.boot_node(V1_20);
     bench.run_for(Span::secs(30));
     let tries: Vec<f64> = bench.writes.iter().map(|(at, _)| (at.secs_f64() * 10.0).round() / 10.0).collect();
     assert_eq!(tries[..9], [2.0, 2.1, 2.3, 2.7, 3.5, 5.1, 8.3, 14.7, 21.7]);
@@ -76,8 +74,7 @@ fn a_rebooted_node_restarts_its_pods() {
     let pod = bench.start_ready_pod();
     bench.with_kubelets(|kubelets, ctx| kubelets.machine_off(TEST_NODE_ID, ctx));
     bench.run_for(Span::secs(60));
-    bench.with_kubelets(|kubelets, ctx| kubelets.machine_up(TEST_NODE_ID, V1_20, ctx));
-    bench.with_kubelets(|kubelets, ctx| kubelets.served(TEST_NODE_ID, true, ctx));
+    bench.boot_node(V1_20);
     bench.run_for(Span::secs(60));
     let readiness: Vec<bool> = bench.readiness_changes(pod).into_iter().map(|(_, ready)| ready).collect();
     assert_eq!(readiness, [true, false, true]);
@@ -184,9 +181,7 @@ fn shared_cpus_are_busy_from_pod_deletion_until_its_resources_are_reclaimed() {
         bench.notices.iter().filter_map(|(_, notice)| until(notice)).collect()
     };
     let before = seen(&bench).len();
-    let began = bench.now_secs();
-    bench.delete_pod(pod);
-    bench.run_for(Span::secs(60));
+    let began = bench.delete_pod_and_run(pod, Span::secs(60));
     let told: Vec<f64> = seen(&bench)[before..].iter().map(|until| until - began).collect();
     let [heard, .., removed, reclaimed] = told[..] else { panic!("{told:?}") };
     assert!((heard - 0.01).abs() < 0.003 && reclaimed > removed + 0.4, "{told:?}");
@@ -198,11 +193,7 @@ fn runtime_load_is_not_reported_without_a_shared_disk_or_shared_cpus() {
     let pod = bench.start_ready_pod();
     bench.delete_pod(pod);
     bench.run_for(Span::secs(60));
-    assert_eq!(
-        count_notices(&bench, |notice| matches!(
-            notice,
-            KubeletNotice::RuntimeWorks(..) | KubeletNotice::ProcessorsWork(_)
-        )),
-        0
-    );
+    let is_load =
+        |notice: &KubeletNotice| matches!(notice, KubeletNotice::RuntimeWorks(..) | KubeletNotice::ProcessorsWork(_));
+    assert_eq!(count_notices(&bench, is_load), 0);
 }

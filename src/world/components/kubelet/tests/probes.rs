@@ -148,9 +148,7 @@ fn a_pod_that_exits_abruptly_is_not_ready_after_0_6_s_on_average() {
         });
         let pod = bench.start_ready_pod();
         bench.run_for(Span::millis(idle));
-        let deleted = bench.now_secs();
-        bench.delete_pod(pod);
-        bench.run_for(Span::secs(40));
+        let deleted = bench.delete_pod_and_run(pod, Span::secs(40));
         bench.readiness_changes(pod)[1].0 - deleted
     };
     let all: Vec<f64> = (0..100).map(|n| unready(n * 137)).collect();

@@ -93,19 +93,14 @@ fn deleting_a_pod_during_its_image_pull_starts_the_next_pull() {
 #[test]
 fn a_kubelet_restart_marks_probed_pods_not_ready_only_before_1_35() {
     let flips = |version, probed: bool| {
-        let mut bench = Harness::new(version, |app| {
-            if !probed {
-                app.readiness = None;
-            }
-        });
+        let mut bench = Harness::new(version, |app| app.readiness = app.readiness.filter(|_| probed));
         let pod = bench.start_ready_pod();
         bench.with_kubelets(|kubelets, ctx| kubelets.restart(TEST_NODE_ID, ctx));
         bench.run_for(Span::secs(60));
         assert!(bench.pod_object(pod).ready);
-        assert_eq!(
-            count_notices(&bench, |notice| matches!(notice, KubeletNotice::Sigterm(_) | KubeletNotice::Sigkill(_))),
-            0
-        );
+        let is_signal =
+            |notice: &KubeletNotice| matches!(notice, KubeletNotice::Sigterm(_) | KubeletNotice::Sigkill(_));
+        assert_eq!(count_notices(&bench, is_signal), 0);
         assert_eq!(count_notices(&bench, |notice| *notice == KubeletNotice::ContainerStarted(pod)), 1);
         bench.readiness_changes(pod).len()
     };
