@@ -77,8 +77,8 @@ pub fn operation_and_resource(change: &Change, ctx: &Ctx<'_>) -> Option<(&'stati
         | Change::PreferNoSchedule { .. }
         | Change::ExcludeFromBalancers { .. }
         | Change::OutOfService { .. } => ("UPDATE", "nodes"),
-        // Volume operations count as Node status updates, because attachments are modelled in `status.volumesAttached`.
-        // CSI VolumeAttachment objects are not simulated.
+        // Webhooks see volume operations as Node status updates, because the simulation keeps attachments in
+        // `status.volumesAttached` and has no CSI VolumeAttachment objects.
         Change::NodeStatus { .. }
         | Change::AttachVolume { .. }
         | Change::DetachVolume { .. }
@@ -132,14 +132,14 @@ fn webhook_backends(spec: &WebhookSpec, node: NodeId, version: Version, ctx: &Ct
     if rules.0 == 0 {
         return None;
     }
-    let of = |wanted: Endpoint| -> Vec<PodId> {
+    let pods_in_state = |wanted: Endpoint| -> Vec<PodId> {
         let listed = |pod: &PodId| ctx.store.pods().endpoint_at(*pod, rules) == wanted;
         let of_app = |pod: &PodId| ctx.store.pods().app(*pod) == spec.app;
         ctx.store.pods().ids().filter(of_app).filter(listed).collect()
     };
-    let ready = of(Endpoint::Ready);
+    let ready = pods_in_state(Endpoint::Ready);
     let falls_back = ready.is_empty() && Behaviour::of(version).terminating_endpoints;
-    Some(if falls_back { of(Endpoint::Terminating) } else { ready })
+    Some(if falls_back { pods_in_state(Endpoint::Terminating) } else { ready })
 }
 
 impl Api {
@@ -152,17 +152,17 @@ impl Api {
         let Some(pending) = self.requests.get_mut(id) else { return false };
         let (server, change) = (pending.server, pending.change.clone());
         let Some(write) = operation_and_resource(&change, ctx) else { return false };
-        let of = workload_of_write(&change, ctx);
-        let asked = |spec: &WebhookSpec| {
+        let workload = workload_of_write(&change, ctx);
+        let applies = |spec: &WebhookSpec| {
             spec.rules.iter().any(|rule| rule.matches(write.0, write.1))
-                && !of.is_some_and(|app| spec.exempt.contains(&app))
+                && !workload.is_some_and(|app| spec.exempt.contains(&app))
         };
-        let asked: Vec<WebhookId> =
-            ctx.spec.webhooks.entries().filter(|(_, spec)| asked(spec)).map(|(webhook, _)| webhook).collect();
-        if asked.is_empty() {
+        let matching: Vec<WebhookId> =
+            ctx.spec.webhooks.entries().filter(|(_, spec)| applies(spec)).map(|(webhook, _)| webhook).collect();
+        if matching.is_empty() {
             return false;
         }
-        let (wait, failed) = self.call_webhooks(server, &asked, write, ctx);
+        let (wait, failed) = self.call_webhooks(server, &matching, write, ctx);
         if let Some(pending) = self.requests.get_mut(id) {
             (pending.admitting, pending.failed) = (true, failed);
         }
@@ -183,8 +183,8 @@ impl Api {
         let (mutating, validating): (Vec<WebhookId>, Vec<WebhookId>) =
             webhooks.iter().partition(|webhook| ctx.spec.webhooks[**webhook].mutating);
         for webhook in mutating {
-            let (took, failure) = self.call_and_record_webhook(server, webhook, api_operation, ctx);
-            wait += took;
+            let (duration, failure) = self.call_and_record_webhook(server, webhook, api_operation, ctx);
+            wait += duration;
             failed.extend(failure);
             if failure.is_some_and(|failure| !failure.failure_policy_ignore) {
                 return (wait, failed);
@@ -192,8 +192,8 @@ impl Api {
         }
         let mut longest = Span::ZERO;
         for webhook in validating {
-            let (took, failure) = self.call_and_record_webhook(server, webhook, api_operation, ctx);
-            longest = longest.max(took);
+            let (duration, failure) = self.call_and_record_webhook(server, webhook, api_operation, ctx);
+            longest = longest.max(duration);
             failed.extend(failure);
         }
         (wait + longest, failed)
@@ -207,15 +207,15 @@ impl Api {
         ctx: &mut Ctx<'_>,
     ) -> (Span, Option<FailedWebhookCall>) {
         let spec = &ctx.spec.webhooks[webhook];
-        let (took, loss) = self.simulate_webhook_call(server, webhook, spec, ctx);
+        let (duration, loss) = self.simulate_webhook_call(server, webhook, spec, ctx);
         let Some(loss) = loss else {
             self.admission.blocking_webhooks.remove(&webhook);
-            return (took, None);
+            return (duration, None);
         };
         if spec.fails {
             self.admission.blocking_webhooks.insert(webhook, WebhookRejection { webhook, loss, write: api_operation });
         }
-        (took, Some(FailedWebhookCall { webhook, failure_reason: loss, failure_policy_ignore: !spec.fails }))
+        (duration, Some(FailedWebhookCall { webhook, failure_reason: loss, failure_policy_ignore: !spec.fails }))
     }
 
     /// Simulates one webhook call. Returns its duration and, if it fails, the cause.
@@ -227,33 +227,33 @@ impl Api {
         ctx: &Ctx<'_>,
     ) -> (Span, Option<LossCause>) {
         let (node, version) = (self.servers[server].node, self.servers[server].version);
-        let line = self.admission.connections.entry((server, webhook)).or_default();
-        line.calls += 1;
+        let connection = self.admission.connections.entry((server, webhook)).or_default();
+        connection.calls += 1;
         let name = Name::new("webhook").with(Name::new(&spec.name)).part(server.index() as u64);
-        let mut draw = ctx.draw(Purpose::Webhook, name, line.calls);
-        if line.dead_connection_until.is_some_and(|until| until > ctx.now) {
+        let mut draw = ctx.draw(Purpose::Webhook, name, connection.calls);
+        if connection.dead_connection_until.is_some_and(|until| until > ctx.now) {
             return (spec.timeout, Some(LossCause::BlackHole));
         }
-        line.dead_connection_until = None;
+        connection.dead_connection_until = None;
         let answered = |draw: &mut crate::engine::Draw| {
             let (there, back) = (ctx.spec.timings.network.sample(draw), ctx.spec.timings.network.sample(draw));
-            let took = there + ctx.spec.apps[spec.app].latency.sample(draw) + back;
-            if took < spec.timeout { (took, None) } else { (spec.timeout, Some(LossCause::BlackHole)) }
+            let duration = there + ctx.spec.apps[spec.app].latency.sample(draw) + back;
+            if duration < spec.timeout { (duration, None) } else { (spec.timeout, Some(LossCause::BlackHole)) }
         };
         let reached = |pod: PodId| ctx.store.pods().now(pod).node.is_some_and(|node| ctx.net.reaches(node));
-        let kept = line.pod.take().filter(|pod| !ctx.store.pods().now(*pod).gone);
+        let kept = connection.pod.take().filter(|pod| !ctx.store.pods().now(*pod).gone);
         if let Some(pod) = kept {
             if !reached(pod) {
-                line.dead_connection_until = Some(ctx.now + dead_connection_timeout_of(version));
+                connection.dead_connection_until = Some(ctx.now + dead_connection_timeout_of(version));
                 return (spec.timeout, Some(LossCause::BlackHole));
             }
             if ctx.serving.answers(pod) {
-                line.pod = Some(pod);
+                connection.pod = Some(pod);
                 return answered(&mut draw);
             }
         }
         let Some(backends) = webhook_backends(spec, node, version, ctx) else {
-            // Without a kube-proxy rule, packets to the Service's cluster IP get no response.
+            // The API server's node has no kube-proxy rules yet, so the call to the webhook's cluster IP times out.
             return (spec.timeout, Some(LossCause::BlackHole));
         };
         if backends.is_empty() {
@@ -267,7 +267,7 @@ impl Api {
                 (ctx.spec.timings.network.sample(&mut draw) * 2, Some(LossCause::Refused))
             }
             Serving::Open | Serving::Leaving => {
-                line.pod = Some(pod);
+                connection.pod = Some(pod);
                 answered(&mut draw)
             }
         }

@@ -30,13 +30,14 @@ const KUBELET_HEARTBEAT_TIMEOUT: Span = Span::secs(10);
 /// Number of failed attempts of one heartbeat after which the kubelet closes its connections.
 /// Source: kubernetes PR 63492.
 const MAX_KUBELET_HEARTBEAT_FAILURES: u64 = 2;
-/// Timeout of a request that gets no response: the API server's `--request-timeout`, and the value that tools set.
+/// Timeout of an API request that gets no response. It is the API server's `--request-timeout`, and upgrade tools set
+/// the same value.
 pub(super) const API_REQUEST_TIMEOUT: Span = Span::secs(60);
 /// How long client-go waits before retrying a request that an overloaded API server rejected.
 /// Source: apiserver `maxinflight.go` (`Retry-After: 1`), client-go `rest/with_retry.go`.
 pub(super) const API_OVERLOAD_RETRY_AFTER: Span = Span::secs(1);
-/// A kubelet or kube-proxy counts as cut off after this long without a working API server. Shorter than the Lease
-/// renewal interval.
+/// How long a kubelet or kube-proxy can be without a working API server before it is told that its writes fail. Shorter
+/// than the Lease renewal interval.
 pub(super) const API_UNREACHABLE_THRESHOLD: Span = Span::secs(5);
 
 /// How a client reaches an API server.
@@ -78,7 +79,7 @@ pub(super) struct ApiClient {
     /// Whether this client's API writes succeed, as last reported to the process that owns the client.
     pub(super) can_write: bool,
     pub(super) writes_failing_since: Time,
-    /// The value last reported for this client in a `Fact::ClientServed` trace event.
+    /// Whether the trace last recorded this client as able to write to the API. Only changes are traced.
     pub(super) last_traced_can_write: bool,
     /// Number of connection attempts so far. Seeds each attempt's random samples.
     pub(super) dial_count: u32,
@@ -96,11 +97,11 @@ pub(super) struct ApiClient {
     status_needs_get: bool,
     /// Requests per second and burst of each token bucket. Each controller has its own bucket.
     qps_and_burst: (u32, u32),
-    /// Rate-limit state for each class of request, created on first use. Most clients use at most one class.
+    /// The client's token buckets, one for each kind of write that it has sent. Most clients use at most one.
     rate_limit_classes: Vec<RateLimitClass>,
 }
 
-/// A class of requests that shares one token bucket.
+/// A client-side token bucket, shared by one group of API writes, such as those of one controller.
 #[derive(Clone, Debug)]
 struct RateLimitClass {
     class_id: u8,
@@ -110,7 +111,7 @@ struct RateLimitClass {
     last_arrival_at: Time,
 }
 
-/// ID of the class of API requests that bypass the client's rate limit.
+/// Id of the token bucket for API writes that have no client-side rate limit, such as Lease renewals.
 const UNLIMITED_REQUEST_CLASS_ID: u8 = 8;
 
 /// Returns how long a process of this version takes to detect that a connection has silently died.
@@ -152,14 +153,15 @@ impl ApiClient {
         self.status_needs_get = behaviour.status_needs_get;
         let rate = match self.kind {
             ClientKind::Kubelet(_) => behaviour.kubelet_qps,
-            // The controller manager's rate limit comes from the scenario, whatever the version.
+            // The controller manager keeps the QPS and burst that the scenario configures, in every version.
             ClientKind::Elected(Component::ControllerManager, _) => self.qps_and_burst,
-            // The scheduler's default QPS and burst. Source: kube-scheduler's component config.
+            // kube-scheduler's default client rate limit: 50 QPS with a burst of 100. Source: its component config.
             ClientKind::Elected(Component::Scheduler, _) => (50, 100),
-            // Effectively unlimited: ingress-nginx sets 1e6 (cmd/nginx/main.go), and Envoy control planes do likewise.
+            // An ingress controller's API client has no practical rate limit: ingress-nginx sets a QPS of 1e6
+            // (cmd/nginx/main.go), and Envoy control planes do likewise.
             ClientKind::Router(..) => (0, 0),
             ClientKind::Proxy(_) => (5, 10),
-            // An upgrade tool's client has no rate limit until the tool sets one.
+            // The API client of an upgrade tool, such as kubectl, has no rate limit until the tool sets one.
             ClientKind::Operator(_) => (0, 0),
         };
         self.set_rate_limit(rate);
@@ -169,17 +171,17 @@ impl ApiClient {
     pub(super) fn set_rate_limit(&mut self, qps_and_burst: (u32, u32)) {
         self.qps_and_burst = qps_and_burst;
         let full = TokenBucket::new(qps_and_burst.0, qps_and_burst.1);
-        for lane in self.rate_limit_classes.iter_mut().filter(|lane| lane.class_id != UNLIMITED_REQUEST_CLASS_ID) {
-            lane.bucket = full;
+        for class in self.rate_limit_classes.iter_mut().filter(|class| class.class_id != UNLIMITED_REQUEST_CLASS_ID) {
+            class.bucket = full;
         }
     }
 
-    fn rate_limit_class_mut(&mut self, class_index: u8) -> &mut RateLimitClass {
-        let place = self.rate_limit_classes.iter().position(|lane| lane.class_id == class_index).unwrap_or_else(|| {
-            let (qps, burst) = if class_index == UNLIMITED_REQUEST_CLASS_ID { (0, 0) } else { self.qps_and_burst };
+    fn rate_limit_class_mut(&mut self, class_id: u8) -> &mut RateLimitClass {
+        let place = self.rate_limit_classes.iter().position(|class| class.class_id == class_id).unwrap_or_else(|| {
+            let (qps, burst) = if class_id == UNLIMITED_REQUEST_CLASS_ID { (0, 0) } else { self.qps_and_burst };
             let bucket = TokenBucket::new(qps, burst);
             self.rate_limit_classes.reserve_exact(1);
-            self.rate_limit_classes.push(RateLimitClass { class_id: class_index, bucket, last_arrival_at: Time::ZERO });
+            self.rate_limit_classes.push(RateLimitClass { class_id, bucket, last_arrival_at: Time::ZERO });
             self.rate_limit_classes.len() - 1
         });
         &mut self.rate_limit_classes[place]
@@ -193,10 +195,11 @@ impl ApiClient {
         now: Time,
         network_delay: Span,
     ) -> (Time, Time) {
-        let (lane, tokens) = match change {
+        let (class, tokens) = match change {
             Change::PodStatus { .. } if self.status_needs_get => (0, 2),
             Change::PodStatus { .. } | Change::RemovePod { .. } => (0, 1),
-            // These writes bypass the rate limit: kubelet heartbeats and leader election use separate API clients.
+            // These writes bypass the client's rate limit, because kubelet heartbeats and leader election use API
+            // clients of their own.
             Change::NodeStatus { .. }
             | Change::RegisterNode { .. }
             | Change::UnmountVolume { .. }
@@ -221,10 +224,10 @@ impl ApiClient {
             | Change::ExcludeFromBalancers { .. }
             | Change::OutOfService { .. } => (7, 1),
         };
-        let lane = self.rate_limit_class_mut(lane);
-        let departs = lane.bucket.take(tokens, now);
-        lane.last_arrival_at = lane.last_arrival_at.max(departs + network_delay);
-        (departs, lane.last_arrival_at)
+        let class = self.rate_limit_class_mut(class);
+        let departs = class.bucket.take(tokens, now);
+        class.last_arrival_at = class.last_arrival_at.max(departs + network_delay);
+        (departs, class.last_arrival_at)
     }
 
     /// Whether the client keeps a watch open, and therefore reconnects without waiting for its next request.
@@ -276,7 +279,7 @@ impl ApiClient {
             false => PRE_1_18_WATCH_RECONNECT_INTERVAL,
         };
         match self.kind {
-            // The kubelet's next Lease renewal also reconnects, regardless of the reflectors' backoff.
+            // A kubelet also reconnects for its next Lease renewal, so it never waits longer than that interval.
             ClientKind::Kubelet(_) => (attempt_time + wait).min(LEASE_RENEW),
             ClientKind::Elected(..) => attempt_time + wait.min(retry),
             ClientKind::Proxy(_) | ClientKind::Router(..) | ClientKind::Operator(_) => attempt_time + wait,

@@ -19,14 +19,14 @@ impl Api {
     pub fn client_starts(&mut self, client: ClientId, version: Version, ctx: &mut Ctx<'_>) {
         self.count_deferred_reconnects(client, ctx);
         self.awaits(client, ctx);
-        let who = &mut self.clients[client];
-        who.apply_version(version);
-        who.running = true;
-        who.consecutive_dial_failures = 0;
-        who.closed_dead_connection = false;
-        who.generation += 1;
-        who.connection = ConnectionState::Disconnected;
-        who.writes_failing_since = ctx.now;
+        let api_client = &mut self.clients[client];
+        api_client.apply_version(version);
+        api_client.running = true;
+        api_client.consecutive_dial_failures = 0;
+        api_client.closed_dead_connection = false;
+        api_client.generation += 1;
+        api_client.connection = ConnectionState::Disconnected;
+        api_client.writes_failing_since = ctx.now;
         self.reconnect(client, ctx);
         self.trace_client_access(client, ctx);
     }
@@ -41,14 +41,14 @@ impl Api {
         self.trace_client_access(client, ctx);
     }
 
-    /// Emits a trace event if the client has gained or lost API service. Upgrade tools are skipped, because they
-    /// connect only on demand.
+    /// Emits a trace event if the client has become able or unable to write to the API. Upgrade tools are skipped,
+    /// because they connect only on demand.
     fn trace_client_access(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
-        let who = &mut self.clients[client];
-        let served = who.can_write && who.is_connected();
-        if who.last_traced_can_write != served && !matches!(who.kind, ClientKind::Operator(_)) {
-            who.last_traced_can_write = served;
-            ctx.note(Fact::ClientServed { client: who.kind, served });
+        let api_client = &mut self.clients[client];
+        let served = api_client.can_write && api_client.is_connected();
+        if api_client.last_traced_can_write != served && !matches!(api_client.kind, ClientKind::Operator(_)) {
+            api_client.last_traced_can_write = served;
+            ctx.note(Fact::ClientServed { client: api_client.kind, served });
         }
     }
 
@@ -56,11 +56,11 @@ impl Api {
     pub fn client_stops(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         self.count_deferred_reconnects(client, ctx);
         self.awaits(client, ctx);
-        let who = &mut self.clients[client];
-        who.running = false;
-        who.can_write = false;
-        who.generation += 1;
-        let connection = std::mem::replace(&mut who.connection, ConnectionState::Disconnected);
+        let api_client = &mut self.clients[client];
+        api_client.running = false;
+        api_client.can_write = false;
+        api_client.generation += 1;
+        let connection = std::mem::replace(&mut api_client.connection, ConnectionState::Disconnected);
         if let ConnectionState::Connected(master) = connection {
             self.exit_if_drained(master, ctx);
         }
@@ -70,13 +70,13 @@ impl Api {
     /// load balancer spends on an unresponsive target before trying another is ignored, as it is too short to affect
     /// any component.
     fn pick_server(&mut self, client: ClientId, ctx: &Ctx<'_>) -> Result<MasterId, ApiError> {
-        let who = &mut self.clients[client];
-        who.dial_count += 1;
-        let master = match who.route {
+        let api_client = &mut self.clients[client];
+        api_client.dial_count += 1;
+        let master = match api_client.route {
             Route::Local(master) => master,
-            Route::Balanced if ctx.net.api_cut || !who.is_node_reachable(ctx) => return Err(ApiError::Timeout),
+            Route::Balanced if ctx.net.api_cut || !api_client.is_node_reachable(ctx) => return Err(ApiError::Timeout),
             Route::Balanced => {
-                let (name, ordinal) = (who.name, u64::from(who.dial_count));
+                let (name, ordinal) = (api_client.name, u64::from(api_client.dial_count));
                 return self.route_connection(name, ordinal, ctx).map(|(master, _)| master).map_err(|(error, _)| error);
             }
         };
@@ -103,15 +103,16 @@ impl Api {
     }
 
     fn on_connected(&mut self, client: ClientId, server_id: MasterId, ctx: &mut Ctx<'_>) {
-        let who = &mut self.clients[client];
-        who.connection = ConnectionState::Connected(server_id);
-        who.exited_since_connect = false;
-        who.consecutive_dial_failures = 0;
-        who.generation += 1;
-        let (client_version, server) = (who.version, self.servers[server_id].version);
-        // A terminating API server without etcd accepts connections but serves nothing, so it cannot violate version
-        // skew.
-        if self.servers[server_id].etcd_available && !skew::is_client_skew_allowed(who.kind, client_version, server) {
+        let api_client = &mut self.clients[client];
+        api_client.connection = ConnectionState::Connected(server_id);
+        api_client.exited_since_connect = false;
+        api_client.consecutive_dial_failures = 0;
+        api_client.generation += 1;
+        let (client_version, server) = (api_client.version, self.servers[server_id].version);
+        // Check version skew only if the API server has etcd. Without etcd it accepts connections but serves nothing.
+        if self.servers[server_id].etcd_available
+            && !skew::is_client_skew_allowed(api_client.kind, client_version, server)
+        {
             ctx.note(Fact::SkewBroken { master: server_id, server, client: client_version });
         }
         self.update_client_access(client, ctx);
@@ -120,22 +121,22 @@ impl Api {
 
     /// Tries to reconnect a disconnected client, and arranges another attempt if that fails.
     pub(super) fn reconnect(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
-        let who = &self.clients[client];
-        if !who.running || who.connection != ConnectionState::Disconnected {
+        let api_client = &self.clients[client];
+        if !api_client.running || api_client.connection != ConnectionState::Disconnected {
             return;
         }
         let Err((_, dial_time)) = self.dial(client, ctx) else { return };
-        let who = &mut self.clients[client];
-        who.consecutive_dial_failures += 1;
-        if ctx.now.since(who.writes_failing_since) >= API_UNREACHABLE_THRESHOLD {
+        let api_client = &mut self.clients[client];
+        api_client.consecutive_dial_failures += 1;
+        if ctx.now.since(api_client.writes_failing_since) >= API_UNREACHABLE_THRESHOLD {
             self.set_client_access(client, false, ctx);
         }
         let next_attempt_at = ctx.now + self.sample_reconnect_delay(client, dial_time, ctx);
-        let who = &mut self.clients[client];
-        let generation = who.generation;
-        match who.route {
-            Route::Local(master) if !who.can_write && !self.servers[master].accepts_connections() => {
-                who.deferred_reconnect = Some(DeferredReconnect { next_attempt_at, generation });
+        let api_client = &mut self.clients[client];
+        let generation = api_client.generation;
+        match api_client.route {
+            Route::Local(master) if !api_client.can_write && !self.servers[master].accepts_connections() => {
+                api_client.deferred_reconnect = Some(DeferredReconnect { next_attempt_at, generation });
             }
             Route::Local(_) | Route::Balanced => {
                 ctx.at(next_attempt_at, Event::Api(ApiEvent::Redials { client, generation }))
@@ -144,22 +145,23 @@ impl Api {
     }
 
     fn sample_reconnect_delay(&self, client: ClientId, attempt_time: Span, ctx: &Ctx<'_>) -> Span {
-        let who = &self.clients[client];
-        let mut draw = ctx.draw(Purpose::Backoff, who.name, u64::from(who.dial_count));
+        let api_client = &self.clients[client];
+        let mut draw = ctx.draw(Purpose::Backoff, api_client.name, u64::from(api_client.dial_count));
         let retry = ctx.spec.control_plane.controllers.retry_period;
-        who.reconnect_delay(attempt_time, retry, |base| draw.span_below(base))
+        api_client.reconnect_delay(attempt_time, retry, |base| draw.span_below(base))
     }
 
     /// Counts the failed connection attempts so far of a client whose local API server is down. The attempts are
     /// counted afterwards, because they are not scheduled as events (see `DeferredReconnect`).
     #[inline]
     pub(super) fn count_deferred_reconnects(&mut self, client: ClientId, ctx: &Ctx<'_>) {
-        if let Some(parked) = self.clients[client].deferred_reconnect.filter(|parked| parked.next_attempt_at < ctx.now)
+        if let Some(deferred) =
+            self.clients[client].deferred_reconnect.filter(|deferred| deferred.next_attempt_at < ctx.now)
         {
-            let is_current = parked.generation == self.clients[client].generation;
+            let is_current = deferred.generation == self.clients[client].generation;
             self.clients[client].deferred_reconnect = is_current.then(|| DeferredReconnect {
-                next_attempt_at: self.count_failed_dials_until_now(client, parked.next_attempt_at, ctx),
-                ..parked
+                next_attempt_at: self.count_failed_dials_until_now(client, deferred.next_attempt_at, ctx),
+                ..deferred
             });
         }
     }
@@ -167,11 +169,12 @@ impl Api {
     /// Counts the client's failed connection attempts from `next_attempt` until now, and returns the time of the
     /// following attempt.
     fn count_failed_dials_until_now(&mut self, client: ClientId, mut next_attempt: Time, ctx: &Ctx<'_>) -> Time {
-        let wasted = self.sample_network_delay(client, ctx) * 2;
+        let dial_time = self.sample_network_delay(client, ctx) * 2;
         while next_attempt < ctx.now {
-            let who = &mut self.clients[client];
-            (who.dial_count, who.consecutive_dial_failures) = (who.dial_count + 1, who.consecutive_dial_failures + 1);
-            next_attempt += self.sample_reconnect_delay(client, wasted, ctx);
+            let api_client = &mut self.clients[client];
+            (api_client.dial_count, api_client.consecutive_dial_failures) =
+                (api_client.dial_count + 1, api_client.consecutive_dial_failures + 1);
+            next_attempt += self.sample_reconnect_delay(client, dial_time, ctx);
         }
         next_attempt
     }
@@ -183,10 +186,11 @@ impl Api {
                 continue;
             }
             self.count_deferred_reconnects(client, ctx);
-            let who = &mut self.clients[client];
-            let (parked, generation) = (who.deferred_reconnect.take(), who.generation);
-            if let Some(parked) = parked.filter(|parked| parked.generation == generation && who.running) {
-                ctx.at(parked.next_attempt_at, Event::Api(ApiEvent::Redials { client, generation }));
+            let api_client = &mut self.clients[client];
+            let (deferred, generation) = (api_client.deferred_reconnect.take(), api_client.generation);
+            if let Some(deferred) = deferred.filter(|deferred| deferred.generation == generation && api_client.running)
+            {
+                ctx.at(deferred.next_attempt_at, Event::Api(ApiEvent::Redials { client, generation }));
             }
         }
     }
@@ -200,11 +204,15 @@ impl Api {
         }
     }
 
-    /// Moves every connected, load-balanced client to one API server, as a series of reconnections can.
+    /// Moves every connected, load-balanced client to one API server. In a real cluster, repeated reconnections can
+    /// cause this imbalance.
     pub(crate) fn pin_clients_to(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         for client in self.clients.ids() {
-            let who = &self.clients[client];
-            if who.route == Route::Balanced && who.is_connected() && self.servers[server_id].accepts_connections() {
+            let api_client = &self.clients[client];
+            if api_client.route == Route::Balanced
+                && api_client.is_connected()
+                && self.servers[server_id].accepts_connections()
+            {
                 self.on_connected(client, server_id, ctx);
             }
         }
@@ -222,13 +230,13 @@ impl Api {
     /// requests in flight fail.
     fn mark_disconnected(&mut self, client: ClientId, fail_in_flight: bool, ctx: &mut Ctx<'_>) {
         self.awaits(client, ctx);
-        let who = &mut self.clients[client];
-        if who.is_connected() && who.can_write {
-            who.writes_failing_since = ctx.now;
+        let api_client = &mut self.clients[client];
+        if api_client.is_connected() && api_client.can_write {
+            api_client.writes_failing_since = ctx.now;
         }
-        who.connection = ConnectionState::Disconnected;
-        who.generation += 1;
-        if !who.running {
+        api_client.connection = ConnectionState::Disconnected;
+        api_client.generation += 1;
+        if !api_client.running {
             return;
         }
         self.trace_client_access(client, ctx);
@@ -237,8 +245,8 @@ impl Api {
                 self.fail_request(request, ApiError::Reset, ctx);
             }
         }
-        let who = &self.clients[client];
-        if matches!(who.kind, ClientKind::Elected(..)) {
+        let api_client = &self.clients[client];
+        if matches!(api_client.kind, ClientKind::Elected(..)) {
             self.set_client_access(client, false, ctx);
         }
         if self.clients[client].keeps_watch_open() {
@@ -268,13 +276,13 @@ impl Api {
     pub(super) fn hang_connection(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         let ConnectionState::Connected(master) = self.clients[client].connection else { return };
         self.awaits(client, ctx);
-        let who = &mut self.clients[client];
-        who.connection = ConnectionState::Hung(master);
-        who.generation += 1;
-        if who.can_write {
-            who.writes_failing_since = ctx.now;
+        let api_client = &mut self.clients[client];
+        api_client.connection = ConnectionState::Hung(master);
+        api_client.generation += 1;
+        if api_client.can_write {
+            api_client.writes_failing_since = ctx.now;
         }
-        let (generation, silent) = (who.generation, ctx.now + dead_connection_timeout_of(who.version));
+        let (generation, silent) = (api_client.generation, ctx.now + dead_connection_timeout_of(api_client.version));
         let at = self.clients[client].failed_heartbeat_disconnect_at(ctx).map_or(silent, |at| at.min(silent));
         ctx.at(at, Event::Api(ApiEvent::FindsSilence { client, generation }));
         self.set_client_access(client, false, ctx);
@@ -293,22 +301,22 @@ impl Api {
         }
     }
 
-    /// Recomputes whether the API client's writes succeed, and notifies the process that owns it if that changed.
+    /// Recomputes whether the API client's writes succeed, and notifies the client's component if that changed.
     pub(super) fn update_client_access(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
-        let who = &self.clients[client];
-        let served = match who.connection {
+        let api_client = &self.clients[client];
+        let served = match api_client.connection {
             ConnectionState::Connected(master) => {
-                who.running && self.is_serving_requests(master, ctx) && !self.etcd_full
+                api_client.running && self.is_serving_requests(master, ctx) && !self.etcd_full
             }
             ConnectionState::Hung(_) | ConnectionState::Disconnected => false,
         };
-        let who = &mut self.clients[client];
-        if who.is_connected() && who.running {
-            // Cancel the client's dead-connection timeout (`FindsSilence`), if one was scheduled for an earlier outage.
-            who.generation += 1;
-            who.closed_dead_connection &= !served;
-            let generation = who.generation;
-            if !served && let Some(at) = who.failed_heartbeat_disconnect_at(ctx) {
+        let api_client = &mut self.clients[client];
+        if api_client.is_connected() && api_client.running {
+            // A new connection generation cancels any pending dead-connection timeout (`FindsSilence`) of this client.
+            api_client.generation += 1;
+            api_client.closed_dead_connection &= !served;
+            let generation = api_client.generation;
+            if !served && let Some(at) = api_client.failed_heartbeat_disconnect_at(ctx) {
                 ctx.at(at, Event::Api(ApiEvent::FindsSilence { client, generation }));
             }
         }
@@ -316,13 +324,11 @@ impl Api {
         self.trace_client_access(client, ctx);
     }
 
-    /// Closes a connection that the client has found to be unresponsive.
     pub(super) fn close_dead_connection(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         self.clients[client].closed_dead_connection = true;
         self.close_connection(client, ctx);
     }
 
-    /// Recomputes, for each client connected to this API server, whether the client's API writes succeed.
     pub(super) fn update_clients_api_access(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         for client in self.clients.ids() {
             if self.clients[client].connection == ConnectionState::Connected(server_id) {
@@ -335,8 +341,10 @@ impl Api {
     /// early because they renew their Lease every two seconds.
     pub(super) fn update_leader_election_client_access(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         for client in self.clients.ids() {
-            let who = &self.clients[client];
-            if who.connection == ConnectionState::Connected(server_id) && matches!(who.kind, ClientKind::Elected(..)) {
+            let api_client = &self.clients[client];
+            if api_client.connection == ConnectionState::Connected(server_id)
+                && matches!(api_client.kind, ClientKind::Elected(..))
+            {
                 self.update_client_access(client, ctx);
             }
         }
@@ -362,12 +370,12 @@ impl Api {
     /// Updates the connections from and to a host after its power or network link has changed.
     pub fn host_changed(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let reaches = ctx.net.reaches(node);
-        // If the host runs an API server, clients on any host can be affected.
-        let concerned: Vec<ClientId> = match self.servers.iter().any(|server| server.node == node) {
+        // If `node` runs an API server, any client can be affected. Otherwise only the clients on `node` are.
+        let affected: Vec<ClientId> = match self.servers.iter().any(|server| server.node == node) {
             true => self.clients.ids().collect(),
             false => self.watchers.clients_on(node).collect(),
         };
-        for client in concerned {
+        for client in affected {
             let on_host = self.clients[client].node() == Some(node);
             let to_host = self.connected_to(client).is_some_and(|master| self.servers[master].node == node);
             if self.clients[client].route == Route::Balanced && (on_host || to_host) {

@@ -43,7 +43,7 @@ pub enum ApiDisturbance {
 }
 
 impl Api {
-    /// Applies an injected fault or recovery.
+    /// Applies an injected fault, or a recovery from one, to the API servers, etcd's quota or the API load balancer.
     pub fn befalls(&mut self, what: ApiDisturbance, ctx: &mut Ctx<'_>) {
         match what {
             ApiDisturbance::EtcdFull { full } => self.set_etcd_full(full, ctx),
@@ -81,7 +81,7 @@ impl Api {
         let server = &mut self.servers[master];
         server.flap_durations = turns;
         server.flap_generation += 1;
-        // `toggle_flapping_health_check` inverts `forced_unhealthy`, so flapping begins with a failing period.
+        // Reset to healthy. A new flapping fault then toggles this at once, so it begins with failing health checks.
         server.forced_unhealthy = false;
         match turns {
             Some(_) => self.toggle_flapping_health_check(master, self.servers[master].flap_generation, ctx),
@@ -93,8 +93,8 @@ impl Api {
         let server = &mut self.servers[server_id];
         let Some((fail, pass)) = server.flap_durations.filter(|_| server.flap_generation == generation) else { return };
         server.forced_unhealthy = !server.forced_unhealthy;
-        let lasting = if server.forced_unhealthy { fail } else { pass };
-        ctx.after(lasting, Event::Api(ApiEvent::Flaps { master: server_id, generation }));
+        let duration = if server.forced_unhealthy { fail } else { pass };
+        ctx.after(duration, Event::Api(ApiEvent::Flaps { master: server_id, generation }));
         self.check_lb_health(server_id, ctx);
     }
 }

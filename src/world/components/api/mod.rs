@@ -3,7 +3,7 @@
 //! ```text
 //! client --token bucket--> connection (pinned) --> API server --> its etcd member --> commit
 //!    ^                        via load balancer                                          |
-//!    +------------- answer, and a delivery to every watch that follows the kind ---------+
+//!    +------------- response, and a watch event for each interested client --------------+
 //! ```
 
 mod admission;
@@ -68,8 +68,8 @@ pub enum ApiEvent {
     Admitted(RequestId),
     /// A request times out without a response.
     TimesOut(RequestId),
-    /// A watch delivers all events up to a revision. `World` handles this by advancing the client's watch cursor and
-    /// notifying its component.
+    /// A watch delivers all changes up to a store revision to an API client. The simulation's main loop (`World`)
+    /// handles this event, because it must notify the component that owns the client.
     Delivers {
         /// The client that receives the watch events.
         client: ClientId,
@@ -188,8 +188,8 @@ pub struct Api {
     admission: AdmissionState,
     /// Tracks which clients receive which watch events.
     watchers: publish::Watchers,
-    /// The numbers of responding API servers and of API servers in rotation, as last reported in a `Fact::ApiServes`
-    /// trace event.
+    /// The numbers of responding API servers and of API servers in the load balancer's rotation, as last written to the
+    /// trace.
     reported_server_counts: (u32, u32),
     /// Whether etcd has exceeded its space quota and accepts at most deletions.
     etcd_full: bool,
@@ -222,8 +222,8 @@ impl Api {
         self.load_balancer.backends.push(ApiServerLbTarget::new(Time::ZERO + phase, registered));
     }
 
-    /// Adds an API client whose process is not running yet. The returned id must match the client's id in the watch
-    /// table.
+    /// Adds an API client whose process is not running yet. The caller must add the client to `Watches` under the
+    /// returned id.
     pub fn add_client(&mut self, kind: ClientKind, name: Name, route: Route, version: Version) -> ClientId {
         let client = self.clients.push(ApiClient::new(kind, name, route, version));
         self.watchers.add_client(kind, client);
@@ -249,7 +249,8 @@ impl Api {
         self.trace_availability(ctx);
     }
 
-    /// Handles a scheduled event, ignoring it if it is stale. `ApiEvent::Delivers` is handled by `World` instead.
+    /// Handles a scheduled API event, ignoring it if it is stale. Watch deliveries (`ApiEvent::Delivers`) are the
+    /// caller's job, and are ignored here.
     pub fn step(&mut self, event: ApiEvent, ctx: &mut Ctx<'_>) {
         match event {
             ApiEvent::Arrives(request) => self.on_request_arrived(request, ctx),
@@ -342,10 +343,10 @@ impl Api {
             false => self.possible_connection_targets(ctx),
         };
         let answering = candidates.iter().filter(|master| self.is_responsive(**master, ctx)).count() as u32;
-        let told = (answering, candidates.len() as u32);
-        if self.reported_server_counts != told {
-            self.reported_server_counts = told;
-            ctx.note(Fact::ApiServes { answering: told.0, in_rotation: told.1 });
+        let counts = (answering, candidates.len() as u32);
+        if self.reported_server_counts != counts {
+            self.reported_server_counts = counts;
+            ctx.note(Fact::ApiServes { answering: counts.0, in_rotation: counts.1 });
         }
     }
 

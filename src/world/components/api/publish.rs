@@ -19,18 +19,19 @@ pub(super) struct Watchers {
     kubelets: IdVec<NodeId, Option<ClientId>>,
     /// The clients that run on each node, sorted by node.
     clients_by_node: BTreeSet<(NodeId, ClientId)>,
-    /// Clients that watch endpoints: ingress controllers, and the kube-proxies of nodes that carry client traffic.
+    /// The API clients that watch EndpointSlices: ingress controllers, and the kube-proxies of nodes that the
+    /// workloads' request traffic passes through.
     endpoint_watchers: Vec<ClientId>,
     /// The current leader of each leader-elected component, indexed by `Component`.
     leader_clients: [Option<ClientId>; 2],
     /// For each client, the arrival time of its latest watch delivery (to keep events in order) and its number of
     /// deliveries.
     last_delivery_and_count: IdVec<ClientId, (Time, u64)>,
-    /// Watch deliveries buffered for busy clients, with their arrival times. A busy client reads them only when it
-    /// finishes its work, so they need no scheduled events.
+    /// Watch events held back for each kube-proxy that is in the middle of a sync, with their arrival times. It reads
+    /// them only when the sync ends, so no simulation event is scheduled for them.
     buffered_deliveries: IdVec<ClientId, VecDeque<(Time, Revision)>>,
-    /// Schedules an event for every watch delivery, even to busy clients. Tests use this to check that buffering does
-    /// not change results.
+    /// Test switch: schedules a simulation event for every watch delivery, even to a kube-proxy in the middle of a
+    /// sync, to check that buffering does not change results.
     buffering_disabled: bool,
 }
 
@@ -75,8 +76,8 @@ impl Api {
         self.watchers.buffered_deliveries[client] = VecDeque::new();
     }
 
-    /// Delivers the newest committed revision to every client that watches an object it changed. If `at_work` says that
-    /// a kube-proxy is in the middle of a sync, its delivery is buffered instead of scheduled as an event.
+    /// Sends a watch event for the latest committed write to every API client that watches a changed object. `at_work`
+    /// tells whether a kube-proxy is in the middle of a sync; its event is then buffered until the sync ends.
     pub fn publish(&mut self, at_work: impl Fn(ClientId) -> bool, ctx: &mut Ctx<'_>) {
         let revision = ctx.store.revision();
         let before = Revision(revision.0 - 1);
@@ -85,15 +86,18 @@ impl Api {
             match touched {
                 ModifiedObject::Pod(pod) => {
                     controllers = true;
-                    let now = ctx.store.pods().now(pod);
-                    let same =
-                        ctx.store.pods().at(pod, before).is_some_and(|old| same_node_and_deletion_state(&old, &now));
-                    scheduler |= !same;
-                    // Skip the kubelet for status-only pod changes, which it normally wrote itself. The exception is a
-                    // webhook that can reject Lease renewals: a connected node may then be considered lost, and other
-                    // clients overwrite its pod statuses.
-                    if !same || ctx.spec.asks_about_leases() {
-                        kubelet = kubelet.or(now.node);
+                    let current = ctx.store.pods().now(pod);
+                    let status_only = ctx
+                        .store
+                        .pods()
+                        .at(pod, before)
+                        .is_some_and(|old| same_node_and_deletion_state(&old, &current));
+                    scheduler |= !status_only;
+                    // A kubelet normally wrote a status-only pod change itself, so it gets no watch event for one. The
+                    // exception is when a webhook can reject Lease renewals: a connected node may then count as lost,
+                    // and controllers overwrite its pods' statuses.
+                    if !status_only || ctx.spec.asks_about_leases() {
+                        kubelet = kubelet.or(current.node);
                     }
                 }
                 ModifiedObject::Endpoint(_) => proxies = true,
@@ -122,31 +126,31 @@ impl Api {
         }
     }
 
-    /// Delivers all revisions that the client's watch has missed or that were skipped as irrelevant to it.
+    /// Brings the client's watch up to date, by delivering every store revision that it has not seen yet.
     pub(crate) fn resume_watch(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
-        let follows = match self.clients[client].kind {
+        let has_watch = match self.clients[client].kind {
             ClientKind::Kubelet(_) | ClientKind::Proxy(_) | ClientKind::Router(..) => true,
             ClientKind::Elected(component, _) => self.watchers.leader_clients[component as usize] == Some(client),
             ClientKind::Operator(_) => false,
         };
         let revision = ctx.store.revision();
-        let coming = self.watchers.buffered_deliveries[client].iter();
-        let arrived = coming.take_while(|(at, _)| *at <= ctx.now).last().map(|(_, revision)| *revision);
-        if follows && ctx.cursor(client).max(arrived.unwrap_or_default()) < revision {
+        let buffered = self.watchers.buffered_deliveries[client].iter();
+        let arrived = buffered.take_while(|(at, _)| *at <= ctx.now).last().map(|(_, revision)| *revision);
+        if has_watch && ctx.cursor(client).max(arrived.unwrap_or_default()) < revision {
             self.schedule_watch_delivery(client, revision, false, ctx);
         }
     }
 
     fn schedule_watch_delivery(&mut self, client: ClientId, revision: Revision, is_busy: bool, ctx: &mut Ctx<'_>) {
-        let who = &self.clients[client];
-        let ConnectionState::Connected(master) = who.connection else { return };
-        if !who.running {
+        let api_client = &self.clients[client];
+        let ConnectionState::Connected(master) = api_client.connection else { return };
+        if !api_client.running {
             return;
         }
         let from = self.watch_ready_at(client, master, ctx);
-        let (busy, deliveries) = self.watchers.last_delivery_and_count[client];
-        let delay = ctx.spec.timings.watch.sample(&mut ctx.draw(Purpose::WatchDelay, who.name, deliveries));
-        let at = busy.max(from + delay);
+        let (last_arrival, deliveries) = self.watchers.last_delivery_and_count[client];
+        let delay = ctx.spec.timings.watch.sample(&mut ctx.draw(Purpose::WatchDelay, api_client.name, deliveries));
+        let at = last_arrival.max(from + delay);
         self.watchers.last_delivery_and_count[client] = (at, deliveries + 1);
         match is_busy && !self.watchers.buffering_disabled {
             true => self.watchers.buffered_deliveries[client].push_back((at, revision)),
@@ -154,24 +158,24 @@ impl Api {
         }
     }
 
-    /// Consumes the buffered watch events that have reached a busy client by `now`, and returns their latest store
-    /// revision.
+    /// Consumes the watch events that were buffered during a kube-proxy's sync and have arrived by `now`. Returns the
+    /// latest store revision among them.
     pub fn looks_up(&mut self, client: ClientId, now: Time) -> Option<Revision> {
-        let coming = &mut self.watchers.buffered_deliveries[client];
-        coming.front().filter(|(at, _)| *at <= now)?;
-        let many = coming.partition_point(|(at, _)| *at <= now);
-        coming.drain(..many).next_back().map(|(_, revision)| revision)
+        let buffered = &mut self.watchers.buffered_deliveries[client];
+        buffered.front().filter(|(at, _)| *at <= now)?;
+        let arrived = buffered.partition_point(|(at, _)| *at <= now);
+        buffered.drain(..arrived).next_back().map(|(_, revision)| revision)
     }
 
     /// Schedules an event for each buffered watch update that has not reached the client yet. Called when the client
     /// stops being busy (as in a kube-proxy sync) or loses its connection.
     pub fn awaits(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
-        let coming = &mut self.watchers.buffered_deliveries[client];
-        if coming.is_empty() {
+        let buffered = &mut self.watchers.buffered_deliveries[client];
+        if buffered.is_empty() {
             return;
         }
-        let arrived = coming.partition_point(|(at, _)| *at <= ctx.now);
-        for (at, revision) in coming.drain(arrived..) {
+        let arrived = buffered.partition_point(|(at, _)| *at <= ctx.now);
+        for (at, revision) in buffered.drain(arrived..) {
             ctx.at(at, Event::Api(ApiEvent::Delivers { client, revision }));
         }
     }
@@ -188,8 +192,8 @@ impl Api {
     }
 }
 
-/// Whether two versions of a pod have the same node and deletion state, so that neither its kubelet nor the scheduler
-/// needs to act.
+/// Whether an update left the pod's node, deletion state and grace period unchanged. Neither its kubelet nor the
+/// scheduler acts on such an update.
 fn same_node_and_deletion_state(old: &PodObject, new: &PodObject) -> bool {
     old.node == new.node && old.deleting == new.deleting && old.grace == new.grace && old.gone == new.gone
 }

@@ -57,14 +57,15 @@ pub struct Requests {
     next_id: u32,
     pending: SlotPool<Option<PendingRequest>>,
     in_flight_count: usize,
-    /// Index into `pending` for each recent request, newest first. `None` marks a completed request.
+    /// The slot in `pending` of each recently sent API request, newest first. `None` marks a completed request.
     recent_indexes: VecDeque<Option<u32>>,
-    /// Maps request ids to indexes into `pending`, for long-lived requests that were moved out of `recent_indexes`.
+    /// The slot in `pending` of each API request that has been in flight too long to stay in `recent_indexes`, by
+    /// request id.
     older_indexes: BTreeMap<u32, u32>,
 }
 
-/// `Requests::recent_indexes` holds at most this many entries per API request in flight. Beyond that, its oldest
-/// entries move to `Requests::older_indexes`.
+/// Limit on the length of `Requests::recent_indexes`, per API request in flight. It stops one slow request from keeping
+/// an entry for every later request: the oldest entries move to `Requests::older_indexes`.
 const MAX_INDEXED_IDS_PER_PENDING_REQUEST: usize = 32;
 
 impl Requests {
@@ -78,36 +79,36 @@ impl Requests {
     /// Returns the request, or `None` if it has completed.
     #[inline]
     pub fn get_mut(&mut self, id: RequestId) -> Option<&mut PendingRequest> {
-        let place = match self.recent_indexes.get(self.index_in_recent_requests(id)) {
-            Some(place) => (*place)?,
+        let index = match self.recent_indexes.get(self.index_in_recent_requests(id)) {
+            Some(index) => (*index)?,
             None => *self.older_indexes.get(&id.0)?,
         };
-        self.pending[place].as_mut()
+        self.pending[index].as_mut()
     }
     /// Removes and returns the request, or returns `None` if it has already completed.
     #[inline]
     pub fn remove(&mut self, id: RequestId) -> Option<PendingRequest> {
-        let place = match self.recent_indexes.get_mut(self.index_in_recent_requests(id)) {
-            Some(place) => place.take()?,
+        let index = match self.recent_indexes.get_mut(self.index_in_recent_requests(id)) {
+            Some(index) => index.take()?,
             None => self.older_indexes.remove(&id.0)?,
         };
         self.in_flight_count -= 1;
         while self.recent_indexes.back() == Some(&None)
             || self.recent_indexes.len() > self.in_flight_count * MAX_INDEXED_IDS_PER_PENDING_REQUEST
         {
-            if let Some(Some(stays)) = self.recent_indexes.pop_back() {
-                self.older_indexes.insert(self.next_id - 1 - self.recent_indexes.len() as u32, stays);
+            if let Some(Some(long_lived)) = self.recent_indexes.pop_back() {
+                self.older_indexes.insert(self.next_id - 1 - self.recent_indexes.len() as u32, long_lived);
             }
         }
-        self.pending.free(place);
-        self.pending[place].take()
+        self.pending.free(index);
+        self.pending[index].take()
     }
     /// Returns the ids of the requests in flight for which `wanted` is true, oldest first.
     pub fn ids_matching(&self, wanted: impl Fn(&PendingRequest) -> bool) -> Vec<RequestId> {
         let recent = (self.next_id - self.recent_indexes.len() as u32..).zip(self.recent_indexes.iter().rev());
-        let recent = recent.filter_map(|(id, place)| Some((id, (*place)?)));
-        let all = self.older_indexes.iter().map(|(id, place)| (*id, *place)).chain(recent);
-        all.filter(|(_, place)| self.pending[*place].as_ref().is_some_and(&wanted))
+        let recent = recent.filter_map(|(id, index)| Some((id, (*index)?)));
+        let all = self.older_indexes.iter().map(|(id, index)| (*id, *index)).chain(recent);
+        all.filter(|(_, index)| self.pending[*index].as_ref().is_some_and(&wanted))
             .map(|(id, _)| RequestId(id))
             .collect()
     }

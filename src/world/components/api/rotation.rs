@@ -32,13 +32,13 @@ impl ApiServerLbTarget {
     }
 }
 
-/// The API load balancer's view of its targets.
+/// The state of the load balancer in front of the API servers.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ApiLoadBalancer {
     pub(super) backends: IdVec<MasterId, ApiServerLbTarget>,
     /// The target that received the last new connection, or the holder of the virtual IP address.
     pub(super) last_picked_server: Option<MasterId>,
-    /// Injected extra delay before any change to a target takes effect.
+    /// Injected extra delay before a health change or deregistration of an API server takes effect.
     pub(super) injected_delay: Span,
 }
 
@@ -49,11 +49,11 @@ impl ApiLoadBalancer {
         if let BalancingPolicy::Held { preferred } = spec.balance {
             return self.virtual_ip_holder(preferred).into_iter().collect();
         }
-        let used = self.targets_in_rotation();
-        if used.is_empty() && spec.fail_open {
+        let in_rotation = self.targets_in_rotation();
+        if in_rotation.is_empty() && spec.fail_open {
             return self.backends.entries().filter(|(_, b)| b.registered).map(|(m, _)| m).collect();
         }
-        used
+        in_rotation
     }
 
     fn targets_in_rotation(&self) -> Vec<MasterId> {
@@ -63,11 +63,11 @@ impl ApiLoadBalancer {
     /// Returns the control-plane node that holds the API's virtual IP address. If no node is healthy, the last holder
     /// keeps it.
     pub(super) fn virtual_ip_holder(&self, prefer_first: bool) -> Option<MasterId> {
-        let used = self.targets_in_rotation();
-        let first = used.first().copied().or(self.last_picked_server);
+        let in_rotation = self.targets_in_rotation();
+        let first = in_rotation.first().copied().or(self.last_picked_server);
         match self.last_picked_server.filter(|_| !prefer_first) {
-            Some(last) if used.contains(&last) => Some(last),
-            Some(last) => used.into_iter().find(|master| *master > last).or(first),
+            Some(last) if in_rotation.contains(&last) => Some(last),
+            Some(last) => in_rotation.into_iter().find(|master| *master > last).or(first),
             None => first,
         }
     }
@@ -85,7 +85,7 @@ impl ApiLoadBalancer {
         let pick = match (spec.balance, self.last_picked_server) {
             (BalancingPolicy::Held { .. }, _) => first,
             (BalancingPolicy::Random, _) => candidates[make_rng().below(candidates.len() as u64) as usize],
-            // Round robin starts at a random target in each run.
+            // With no previous pick, round-robin load balancing starts at a random API server.
             (BalancingPolicy::RoundRobin, None) => candidates[make_rng().below(candidates.len() as u64) as usize],
             (BalancingPolicy::RoundRobin, Some(last)) => {
                 *candidates.iter().find(|master| **master > last).unwrap_or(&first)
@@ -135,12 +135,12 @@ mod tests {
         let pick = |rotation: &mut ApiLoadBalancer| {
             rotation.pick_target(&spec, &[], || ctx.draw(Purpose::ServerPick, Name::new("x"), 0))
         };
-        let turns: Vec<Option<MasterId>> = (0..6).map(|_| pick(&mut rotation)).collect();
-        assert_eq!(turns[..3], turns[3..], "in turn");
-        assert!((0..3).all(|master| turns[..3].contains(&Some(MasterId(master)))), "{turns:?}");
+        let picks: Vec<Option<MasterId>> = (0..6).map(|_| pick(&mut rotation)).collect();
+        assert_eq!(picks[..3], picks[3..], "in turn");
+        assert!((0..3).all(|master| picks[..3].contains(&Some(MasterId(master)))), "{picks:?}");
         rotation.backends[MasterId(1)].in_rotation = false;
-        let turns: Vec<Option<MasterId>> = (0..4).map(|_| pick(&mut rotation)).collect();
-        assert!(!turns.contains(&Some(MasterId(1))) && turns[0] != turns[1], "{turns:?}");
+        let picks: Vec<Option<MasterId>> = (0..4).map(|_| pick(&mut rotation)).collect();
+        assert!(!picks.contains(&Some(MasterId(1))) && picks[0] != picks[1], "{picks:?}");
         (0..3).for_each(|master| rotation.backends[MasterId(master)].in_rotation = false);
         assert_eq!(pick(&mut rotation), None);
     }

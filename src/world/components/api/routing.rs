@@ -25,7 +25,7 @@ impl Api {
     ) -> Result<(MasterId, Span), (ApiError, Span)> {
         let balancer = &ctx.spec.control_plane.load_balancer;
         let (mut tried, mut waited) = (Vec::new(), Span::ZERO);
-        // A load balancer with no targets refuses the connection immediately.
+        // This initial error stands if the load balancer has no API server to try: it refuses the connection at once.
         let mut failure = (ApiError::Refused, Span::ZERO);
         while tried.len() as u64 <= u64::from(balancer.next_tries) && waited < API_DIAL_TIMEOUT {
             let rng_stream_name =
@@ -47,8 +47,8 @@ impl Api {
         Err(failure)
     }
 
-    /// Returns the API servers at which new connections can end up: all those in rotation, or only those that accept
-    /// connections if the load balancer's retries always find one.
+    /// Returns the API servers that a new connection through the load balancer can reach. Servers that do not accept
+    /// connections are left out if the load balancer retries often enough to skip all of them.
     pub(super) fn possible_connection_targets(&self, ctx: &Ctx<'_>) -> Vec<MasterId> {
         let balancer = &ctx.spec.control_plane.load_balancer;
         let mut all = self.load_balancer.candidate_servers(balancer);
@@ -82,8 +82,8 @@ mod tests {
         let balancer = &mut spec.control_plane.load_balancer;
         (balancer.next_tries, balancer.connect_timeout) = (retry_count, connect_timeout);
         let mut world = World::begin(Arc::new(spec), 1).expect("it fits");
-        let silent = world.machine_of(MasterId(1));
-        world.net.host_mut(silent).powered = false;
+        let dead_node = world.machine_of(MasterId(1));
+        world.net.host_mut(dead_node).powered = false;
         let mut api = world.api.clone();
         (0..40).map(|ordinal| api.route_connection(Name::new("client"), ordinal, &world.ctx())).collect()
     }
@@ -91,16 +91,16 @@ mod tests {
     // Source: AWS Classic Load Balancers user guide, BackendConnectionErrors.
     #[test]
     fn a_retrying_load_balancer_reaches_a_live_server_after_a_connect_timeout() {
-        let found = dial_with_one_node_off(1, Span::secs(4));
-        assert!(found.iter().all(|found| matches!(found, Ok((MasterId(0 | 2), _)))), "{found:?}");
-        let prompt = found.iter().filter(|found| matches!(found, Ok((_, Span::ZERO)))).count();
-        assert!((1..40).contains(&prompt), "some met the silent one first: {found:?}");
+        let outcomes = dial_with_one_node_off(1, Span::secs(4));
+        assert!(outcomes.iter().all(|outcomes| matches!(outcomes, Ok((MasterId(0 | 2), _)))), "{outcomes:?}");
+        let prompt = outcomes.iter().filter(|outcomes| matches!(outcomes, Ok((_, Span::ZERO)))).count();
+        assert!((1..40).contains(&prompt), "some met the silent one first: {outcomes:?}");
     }
 
     #[test]
     fn without_load_balancer_retries_connections_to_a_dead_server_time_out() {
-        let found = dial_with_one_node_off(0, Span::secs(4));
-        let lost = found.iter().filter(|found| **found == Err((ApiError::Timeout, API_DIAL_TIMEOUT))).count();
+        let outcomes = dial_with_one_node_off(0, Span::secs(4));
+        let lost = outcomes.iter().filter(|outcomes| **outcomes == Err((ApiError::Timeout, API_DIAL_TIMEOUT))).count();
         assert!((4..25).contains(&lost), "about a third of 40: {lost}");
     }
 }

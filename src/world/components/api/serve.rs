@@ -48,7 +48,7 @@ impl Api {
         let server = &mut self.servers[master];
         match self.clients[client].connection {
             ConnectionState::Connected(to) if to == master => {}
-            // The client connected to another API server while the request was waiting for the rate limiter.
+            // The client switched to another API server while the request waited for its rate limit, so send it there.
             ConnectionState::Connected(to) => {
                 pending.server = to;
                 return ctx.at(ctx.now, Event::Api(ApiEvent::Arrives(id)));
@@ -59,15 +59,15 @@ impl Api {
         if !server.is_running() {
             return self.fail_request(id, ApiError::Reset, ctx);
         }
-        let renews = matches!(pending.change, Change::Lease { .. } | Change::Renew { .. });
-        match server.check_concurrency(renews) {
+        let is_lease_renewal = matches!(pending.change, Change::Lease { .. } | Change::Renew { .. });
+        match server.check_concurrency(is_lease_renewal) {
             ApiConcurrencyDecision::Admit => {}
             ApiConcurrencyDecision::Queue => return server.queued_requests.push_back(id),
             ApiConcurrencyDecision::Reject => {
                 return ctx.after(API_OVERLOAD_RETRY_AFTER, Event::Api(ApiEvent::Arrives(id)));
             }
         }
-        if server.injected_write_delay > Span::ZERO && !pending.queued && !renews {
+        if server.injected_write_delay > Span::ZERO && !pending.queued && !is_lease_renewal {
             pending.queued = true;
             return ctx.after(server.injected_write_delay, Event::Api(ApiEvent::Arrives(id)));
         }
@@ -117,7 +117,7 @@ impl Api {
         let pending = self.requests.get_mut(id)?;
         match result {
             Ok(()) => {}
-            // The etcd member is refusing connections. The etcd client waits until one accepts (WaitForReady).
+            // The API server's etcd client waits until an etcd member accepts connections again (WaitForReady).
             Err(ApiError::Refused) => {
                 pending.proposed = false;
                 self.wait_for_etcd(id, ctx);
@@ -129,7 +129,7 @@ impl Api {
             }
         }
         let change = match &mut pending.change {
-            // Move the endpoint list instead of cloning it: the pending request's copy is not read after the commit.
+            // Move the endpoint list out of the request instead of cloning it, because it is not read after the commit.
             Change::Endpoints { app, pods } => Change::Endpoints { app: *app, pods: std::mem::take(pods) },
             change => change.clone(),
         };
@@ -205,8 +205,8 @@ impl Api {
 
     /// Starts the API server process of control-plane node `master` on machine `node`.
     pub fn start(&mut self, master: MasterId, node: NodeId, version: Version, ctx: &mut Ctx<'_>) {
-        // End the previous API server process first. As a simplification, one that has only closed its listener also
-        // exits now, which ends its remaining watches slightly early.
+        // End this node's previous API server process. Simplification: a process that is still draining also exits now,
+        // so its remaining watches end slightly early.
         self.exit_process(master, ctx);
         let server = &mut self.servers[master];
         server.node = node;
@@ -281,7 +281,7 @@ impl Api {
     /// unreachable.
     pub(super) fn exit_process(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         let server = &mut self.servers[server_id];
-        // Incrementing the generation also cancels any scheduled restart of the API server.
+        // A new process generation makes the API server's pending events stale, including any scheduled restart.
         server.generation += 1;
         server.liveness_generation += 1;
         if server.stage == ApiServerStage::Down {
@@ -289,25 +289,26 @@ impl Api {
         }
         server.stage = ApiServerStage::Down;
         server.in_flight = 0;
-        // Retry the API server's queued requests now, so that they fail because their connection is closed.
+        // Redeliver the requests queued at the exiting API server, so that they fail on the closed connection.
         for id in std::mem::take(&mut server.queued_requests) {
             ctx.at(ctx.now, Event::Api(ApiEvent::Arrives(id)));
         }
         ctx.note(Fact::ServerStopped { master: server_id });
-        let heard = ctx.net.reaches(server.node);
+        let host_reachable = ctx.net.reaches(server.node);
         for client in self.clients.ids() {
             let local = matches!(self.clients[client].route, super::Route::Local(_));
             match self.clients[client].connection {
-                ConnectionState::Connected(to) if to == server_id && (heard || local) => {
+                ConnectionState::Connected(to) if to == server_id && (host_reachable || local) => {
                     self.close_connection(client, ctx)
                 }
                 ConnectionState::Connected(to) if to == server_id => self.hang_connection(client, ctx),
                 ConnectionState::Connected(_) | ConnectionState::Hung(_) | ConnectionState::Disconnected => {}
             }
         }
-        // A client that switched to another API server after GOAWAY still waits for its earlier requests on the old
-        // connection.
-        for request in self.requests.ids_matching(|pending| heard && pending.server == server_id && pending.taken) {
+        // Also fail the requests in flight of clients that had already switched to another API server after GOAWAY.
+        for request in
+            self.requests.ids_matching(|pending| host_reachable && pending.server == server_id && pending.taken)
+        {
             self.fail_request(request, ApiError::Reset, ctx);
         }
         self.check_lb_health(server_id, ctx);

@@ -165,8 +165,8 @@ impl ApiServerState {
         }
     }
 
-    /// Returns when the liveness probe reaches `failure_threshold` consecutive failures if it fails from `now` on. The
-    /// probe runs at `probe_offset + k * LIVENESS_PERIOD`.
+    /// Returns when the API server's liveness probe reaches `failure_threshold` consecutive failures if it fails from
+    /// `now` on. The probe runs at `probe_offset + k * API_LIVENESS_PROBE_PERIOD`.
     pub(super) fn liveness_kill_at(probe_offset: Time, now: Time, failure_threshold: u32) -> Time {
         now.next_tick(probe_offset, API_LIVENESS_PROBE_PERIOD)
             + API_LIVENESS_PROBE_PERIOD * u64::from(failure_threshold.saturating_sub(1))

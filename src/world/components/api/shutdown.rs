@@ -53,8 +53,8 @@ impl Api {
                 (true, true) => ctx.now + server.sample_endpoint_removal_time(ctx),
                 (true, false) => ctx.now + API_SERVICE_ENDPOINT_REMOVAL_TIMEOUT,
             };
-        let (ends, generation) = (server.shutdown_deadlines.listener_closes_at(), server.generation);
-        ctx.at(ends, Event::Api(ApiEvent::StopsListening { master: server_id, generation }));
+        let (closes_at, generation) = (server.shutdown_deadlines.listener_closes_at(), server.generation);
+        ctx.at(closes_at, Event::Api(ApiEvent::StopsListening { master: server_id, generation }));
     }
 
     /// Recomputes when a terminating API server leaves the `kubernetes` Service, after its etcd became available or
@@ -70,11 +70,12 @@ impl Api {
             }
             false => ctx.now + API_SERVICE_ENDPOINT_REMOVAL_TIMEOUT,
         };
-        let (ends, generation) = (server.shutdown_deadlines.listener_closes_at(), server.generation);
-        ctx.at(ends, Event::Api(ApiEvent::StopsListening { master: server_id, generation }));
+        let (closes_at, generation) = (server.shutdown_deadlines.listener_closes_at(), server.generation);
+        ctx.at(closes_at, Event::Api(ApiEvent::StopsListening { master: server_id, generation }));
     }
 
-    /// Closes a terminating API server's listener, unless the time for that has been postponed.
+    /// Closes a terminating API server's listener. Does nothing while the server must still wait for its shutdown delay
+    /// or for its removal from the `kubernetes` Service.
     pub(super) fn close_listener(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         let server = &mut self.servers[server_id];
         if server.stage != ApiServerStage::ShutdownDelay || ctx.now < server.shutdown_deadlines.listener_closes_at() {
@@ -93,14 +94,14 @@ impl Api {
         if !Behaviour::of(self.servers[server_id].version).watches_hold_server {
             return;
         }
-        let (generation, mut watched) = (self.servers[server_id].generation, false);
+        let (generation, mut has_lingering_watches) = (self.servers[server_id].generation, false);
         for client in self.clients.ids() {
             if self.clients[client].connection != ConnectionState::Connected(server_id) {
                 continue;
             }
             match self.clients[client].route {
                 Route::Balanced => {
-                    watched |= self.clients[client].keeps_watch_open();
+                    has_lingering_watches |= self.clients[client].keeps_watch_open();
                     self.move_to_another_server(client, ctx);
                 }
                 Route::Local(_) => {
@@ -111,13 +112,13 @@ impl Api {
                 }
             }
         }
-        self.servers[server_id].has_lingering_watches = watched;
+        self.servers[server_id].has_lingering_watches = has_lingering_watches;
         ctx.after(WATCH_SHUTDOWN_TIMEOUT, Event::Api(ApiEvent::Killed { master: server_id, generation }));
     }
 
-    /// Moves the load-balanced clients off a deregistered replica of a managed control plane before its etcd member is
-    /// removed. The model runs etcd on the same instance, but a provider retires an API server without cutting it off
-    /// from etcd first. This is an estimate: providers do not document the procedure.
+    /// Moves load-balanced clients off a deregistered API server of a managed control plane, before its etcd member is
+    /// removed. The simulation runs both on one machine, but a cloud provider retires an API server without first
+    /// cutting it off from etcd. This is an estimate: providers do not document the procedure.
     pub(crate) fn retire_managed_replica(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         if !ctx.spec.control_plane.managed || self.load_balancer.backends[server_id].registered {
             return;
@@ -177,9 +178,9 @@ impl Api {
         if !Behaviour::of(server.version).watches_hold_server {
             return self.exit_process(server_id, ctx);
         }
-        let holds =
+        let delays_exit =
             |client: ClientId| self.clients[client].is_local_client_of(server_id) && self.has_open_watches(client);
-        if !server.has_lingering_watches && !self.clients.ids().any(holds) {
+        if !server.has_lingering_watches && !self.clients.ids().any(delays_exit) {
             let (generation, closed) = (server.generation, server.shutdown_deadlines.listener_closes_at());
             let at =
                 ctx.now.next_tick(closed, SHUTDOWN_CONNECTION_POLL_INTERVAL).max(closed + MIN_API_SERVER_EXIT_TIME);
@@ -200,7 +201,6 @@ impl Api {
 }
 
 impl ApiServerState {
-    /// Samples how long the API server takes to remove its address from the `kubernetes` Service.
     fn sample_endpoint_removal_time(&self, ctx: &Ctx<'_>) -> Span {
         ctx.draw(Purpose::Deregistration, self.name, u64::from(self.starts)).span_below(MAX_API_ENDPOINT_REMOVAL_TIME)
     }

@@ -13,14 +13,14 @@ const MAX_API_SERVER_MINOR_SKEW: u16 = 1;
 
 /// Whether the skew policy allows a client of this kind at version `client` to use an API server at version `server`.
 pub(super) fn is_client_skew_allowed(kind: ClientKind, client: Version, server: Version) -> bool {
-    let older = match kind {
+    let max_skew = match kind {
         ClientKind::Kubelet(_) => Behaviour::of(client).kubelet_skew,
         ClientKind::Elected(..) => MAX_CONTROLLER_MINOR_SKEW,
-        // A kube-proxy has its kubelet's version, so the kubelet's check already reports any skew violation. Also, not
-        // every kube-proxy is simulated.
+        // These clients are not checked for version skew. A kube-proxy has its kubelet's version, so the kubelet's
+        // check already reports any violation, and not every kube-proxy is simulated.
         ClientKind::Proxy(_) | ClientKind::Router(..) | ClientKind::Operator(_) => return true,
     };
-    client.minor <= server.minor && server.minor - client.minor <= older
+    client.minor <= server.minor && server.minor - client.minor <= max_skew
 }
 
 /// Whether two API servers may serve one cluster.

@@ -38,7 +38,7 @@ impl Api {
         })
     }
 
-    /// Accepts a synthetic probe's write at an API server and counts it among the requests in flight.
+    /// Accepts the write of a synthetic probe (a periodic test request) at an API server, and counts it as in flight.
     ///
     /// # Errors
     /// Fails if the API server has exited or is overloaded, or if etcd is out of space.
@@ -57,7 +57,8 @@ impl Api {
         Ok(())
     }
 
-    /// Removes a synthetic probe's completed or abandoned write from the API server's count of requests in flight.
+    /// Stops counting a synthetic probe's write (a periodic test request) as in flight on this API server, because the
+    /// write completed or was abandoned.
     pub fn lets_probe_go(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
         self.release_request_slot(master, ctx);
     }

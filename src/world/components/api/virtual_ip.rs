@@ -28,7 +28,8 @@ impl Api {
         }
     }
 
-    /// Returns when a change in a target's health check result, occurring now, begins to affect new connections.
+    /// Returns when the load balancer starts or stops sending new connections to an API server whose health check
+    /// result has just changed.
     pub(super) fn health_change_effective_at(&self, server_id: MasterId, reachable: bool, ctx: &Ctx<'_>) -> Time {
         let (balancer, backend) = (&ctx.spec.control_plane.load_balancer, self.load_balancer.backends[server_id]);
         let name = Name::new("api-balancer").part(server_id.index() as u64);

@@ -40,12 +40,12 @@ impl Api {
 
     /// Returns the earliest time at which the client's watch on this API server can deliver events.
     pub(super) fn watch_ready_at(&self, client: ClientId, server_id: MasterId, ctx: &Ctx<'_>) -> Time {
-        let (server, who) = (&self.servers[server_id], &self.clients[client]);
+        let (server, api_client) = (&self.servers[server_id], &self.clients[client]);
         if server.watch_caches_ready_at <= ctx.now {
             return ctx.now;
         }
         let refused = Behaviour::of(server.version).refuses_until_cached;
-        let mut draw = ctx.draw(Purpose::CacheSync, who.name, u64::from(server.liveness_generation));
+        let mut draw = ctx.draw(Purpose::CacheSync, api_client.name, u64::from(server.liveness_generation));
         server.watch_caches_ready_at + if refused { draw.span_below(WATCH_RETRY_AFTER) } else { Span::ZERO }
     }
 }

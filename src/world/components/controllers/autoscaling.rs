@@ -58,12 +58,14 @@ impl HpaObservedLoad {
     /// a scale-up.
     fn desired_replicas(self, current_replicas: u32, target: u64) -> u32 {
         let on_target = |pods: u32| {
-            let full = u128::from(pods) * u128::from(target);
-            full.abs_diff(u128::from(self.request_rate_micros)) * HPA_TOLERANCE_RECIPROCAL <= full
+            let target_rate = u128::from(pods) * u128::from(target);
+            target_rate.abs_diff(u128::from(self.request_rate_micros)) * HPA_TOLERANCE_RECIPROCAL <= target_rate
         };
-        let more = |pods: u32| u128::from(self.request_rate_micros) > u128::from(pods) * u128::from(target);
-        let all = self.ready_pods + self.unready_pods;
-        if on_target(self.ready_pods) || more(self.ready_pods) && (on_target(all) || !more(all)) {
+        let above_target = |pods: u32| u128::from(self.request_rate_micros) > u128::from(pods) * u128::from(target);
+        let all_pods = self.ready_pods + self.unready_pods;
+        if on_target(self.ready_pods)
+            || above_target(self.ready_pods) && (on_target(all_pods) || !above_target(all_pods))
+        {
             return current_replicas;
         }
         u32::try_from(self.request_rate_micros.div_ceil(target.max(1))).unwrap_or(u32::MAX)
@@ -73,7 +75,7 @@ impl HpaObservedLoad {
 impl HpaController {
     /// Creates the controller for a new leader. Each workload's first recommendation is its current replica count.
     pub(super) fn new(sync_offset: Time, ctx: &Ctx<'_>) -> HpaController {
-        let scaled = ctx.spec.apps.entries().filter_map(|(app, asked)| asked.hpa.map(|hpa| (app, hpa)));
+        let scaled = ctx.spec.apps.entries().filter_map(|(app, workload)| workload.hpa.map(|hpa| (app, hpa)));
         let scaler = |(app, hpa)| {
             let current = ctx.store.deployments().now(app).replicas;
             HpaState { app, hpa, recommendations: vec![(ctx.now, current)], next_sync_at: Time::NEVER }
@@ -83,17 +85,17 @@ impl HpaController {
 
     /// Schedules the first sync of every autoscaler, once the leader's caches are synced.
     pub(super) fn schedule_first_syncs(&mut self, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        for at in 0..self.scalers.len() {
-            self.schedule_sync(at, ctx.now, manager, ctx);
+        for index in 0..self.scalers.len() {
+            self.schedule_sync(index, ctx.now, manager, ctx);
         }
     }
 
     /// Schedules a sync of the autoscalers that scale `app` or get their metrics from it, after one of its pods
     /// changed.
     pub(super) fn on_pod_changed(&mut self, app: AppId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        for at in 0..self.scalers.len() {
-            if self.scalers[at].app == app || self.scalers[at].hpa.metrics == Some(app) {
-                self.schedule_sync(at, ctx.now + METRICS_SERVER_RESOLUTION, manager, ctx);
+        for index in 0..self.scalers.len() {
+            if self.scalers[index].app == app || self.scalers[index].hpa.metrics == Some(app) {
+                self.schedule_sync(index, ctx.now + METRICS_SERVER_RESOLUTION, manager, ctx);
             }
         }
     }
@@ -118,29 +120,28 @@ impl HpaController {
 
     /// Runs one sync of the workload's HorizontalPodAutoscaler, and scales the workload if necessary.
     pub(super) fn sync(&mut self, app: AppId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        let Some(at) = self.scalers.iter().position(|scaler| scaler.app == app) else { return };
-        if self.scalers[at].next_sync_at != ctx.now {
+        let Some(index) = self.scalers.iter().position(|scaler| scaler.app == app) else { return };
+        if self.scalers[index].next_sync_at != ctx.now {
             return;
         }
-        self.scalers[at].next_sync_at = Time::NEVER;
-        let hpa = self.scalers[at].hpa;
+        self.scalers[index].next_sync_at = Time::NEVER;
+        let hpa = self.scalers[index].hpa;
         match metrics_available_at(hpa, manager, ctx) {
             Some(from) if from <= ctx.now => {}
-            // The HPA does not scale without metrics. If the metrics source has just recovered, wait for its first
-            // metrics.
-            Some(from) => return self.schedule_sync(at, from, manager, ctx),
+            // The HPA does not scale without metrics, so postpone the sync until the metrics pipeline has recovered.
+            Some(from) => return self.schedule_sync(index, from, manager, ctx),
             None => return,
         }
-        let seen = Time::ZERO + ctx.now.since(Time::ZERO + METRICS_SERVER_RESOLUTION);
+        let measured_at = Time::ZERO + ctx.now.since(Time::ZERO + METRICS_SERVER_RESOLUTION);
         let spec = ctx.spec;
         let groups = || spec.groups.iter().filter(|group| group.app == app);
-        if let Some(change) = groups().filter_map(|group| group.next_change(seen)).min() {
-            self.schedule_sync(at, change + METRICS_SERVER_RESOLUTION, manager, ctx);
+        if let Some(change) = groups().filter_map(|group| group.next_change(measured_at)).min() {
+            self.schedule_sync(index, change + METRICS_SERVER_RESOLUTION, manager, ctx);
         }
         let current =
             ctx.store.deployments().at(app, manager.watch_revision).map_or(0, |deployment| deployment.replicas);
         let mut load = HpaObservedLoad {
-            request_rate_micros: groups().map(|group| group.rate_at(seen).micros()).sum(),
+            request_rate_micros: groups().map(|group| group.rate_at(measured_at).micros()).sum(),
             ready_pods: 0,
             unready_pods: 0,
         };
@@ -150,21 +151,21 @@ impl HpaController {
                 load.unready_pods += u32::from(!object.ready);
             }
         }
-        // Autoscaling is disabled at zero replicas, and there are no metrics without a Ready pod.
+        // The HPA ignores a workload that is scaled to zero, and has no metrics for one without a Ready pod.
         if current == 0 || load.ready_pods == 0 {
             return;
         }
-        let wanted = load.desired_replicas(current, hpa.target.micros());
+        let desired = load.desired_replicas(current, hpa.target.micros());
         let limit = (current + HPA_SCALE_UP_MAX_PODS_AND_FACTOR.0).max(current * HPA_SCALE_UP_MAX_PODS_AND_FACTOR.1);
-        let (lasting, held_until) = self.scalers[at].stabilize_recommendation(wanted, ctx.now);
-        let next = if wanted > current { wanted.min(limit) } else { lasting.min(current) }.clamp(hpa.min, hpa.max);
+        let (stabilized, held_until) = self.scalers[index].stabilize_recommendation(desired, ctx.now);
+        let next = if desired > current { desired.min(limit) } else { stabilized.min(current) }.clamp(hpa.min, hpa.max);
         if let Some(until) = held_until {
-            self.schedule_sync(at, until, manager, ctx);
+            self.schedule_sync(index, until, manager, ctx);
         }
         if next != current {
             ctx.write(manager.process.client, Change::Scale { app, replicas: next }, ReplyPolicy::Never);
-            // The next HPA sync checks whether the scale request succeeded and whether more scaling is needed.
-            self.schedule_sync(at, ctx.now + HPA_SYNC_PERIOD, manager, ctx);
+            // Sync again after one HPA period, in case the scale request failed or more scaling is needed.
+            self.schedule_sync(index, ctx.now + HPA_SYNC_PERIOD, manager, ctx);
         }
     }
 }
@@ -176,24 +177,25 @@ impl HpaState {
         if self.recommendations.last().is_none_or(|(_, last)| *last != desired_replicas) {
             self.recommendations.push((now, desired_replicas));
         }
-        // Returns when the HPA replica recommendation at index `at` expires. It was last made one sync period before
-        // the next entry in `history`, and stays valid for one stabilization window.
-        let leaves = |at: usize, history: &[(Time, u32)]| {
-            history.get(at + 1).map(|(next, _)| {
+        // A replica recommendation was last made one HPA sync period before the next entry in `history`. It expires one
+        // stabilization window after that.
+        let expiry_of = |index: usize, history: &[(Time, u32)]| {
+            history.get(index + 1).map(|(next, _)| {
                 Time::ZERO + (*next + SCALE_DOWN_STABILIZATION_WINDOW).since(Time::ZERO + HPA_SYNC_PERIOD)
             })
         };
-        while leaves(0, &self.recommendations).is_some_and(|leaves| leaves <= now) {
+        while expiry_of(0, &self.recommendations).is_some_and(|expiry| expiry <= now) {
             self.recommendations.remove(0);
         }
         // Among equal recommendations, `max_by_key` returns the last, which is the one that expires last.
         let entries = self.recommendations.iter().map(|(_, replicas)| *replicas).enumerate();
         let (index, highest) = entries.max_by_key(|(_, replicas)| *replicas).unwrap_or((0, desired_replicas));
-        (highest, leaves(index, &self.recommendations).filter(|_| highest > desired_replicas))
+        (highest, expiry_of(index, &self.recommendations).filter(|_| highest > desired_replicas))
     }
 }
 
-/// Returns when metrics are available to the HPA, or `None` if the metrics workload has no healthy pod.
+/// Returns when metrics are available to the HPA, or `None` if the workload that serves them, such as metrics-server,
+/// has no Ready pod.
 fn metrics_available_at(hpa: HpaSpec, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Option<Time> {
     let Some(source) = hpa.metrics else { return Some(ctx.now) };
     let ready =

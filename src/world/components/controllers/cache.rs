@@ -4,7 +4,7 @@ use crate::base::IdVec;
 use crate::world::ids::{AppId, PodId, SetId};
 use crate::world::store::{Endpoint, Phase, PodObject};
 
-/// A summary of the pod state that the controllers' counts depend on.
+/// The parts of a pod's state that the controllers count or react to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct PodSummary {
     /// Whether the Pod object has ever been observed, even if it has since been removed.
@@ -33,7 +33,7 @@ impl PodSummary {
     }
 }
 
-/// The summaries of a pod before and after an observed change.
+/// A pod's state, as the controllers count it, before and after a watch event.
 #[derive(Clone, Copy)]
 pub(super) struct PodChange {
     pub(super) pod: PodId,
@@ -139,7 +139,7 @@ impl PodCache {
         app.healthy = app.healthy + u32::from(new.healthy) - u32::from(old.healthy);
         let set = self.counts_by_replica_set.entry(object.set, ReplicaSetPodCounts::default());
         set.active = set.active + u32::from(new.active) - u32::from(old.active);
-        let ready = |mark: PodSummary| u32::from(mark.active && mark.healthy);
+        let ready = |summary: PodSummary| u32::from(summary.active && summary.healthy);
         set.ready = set.ready + ready(new) - ready(old);
         PodChange { pod, old, new }
     }
@@ -154,9 +154,9 @@ mod tests {
         for bits in 0..16_u8 {
             for endpoint in [Endpoint::Absent, Endpoint::Ready, Endpoint::Terminating] {
                 let bit = |place: u8| bits >> place & 1 == 1;
-                let mark =
+                let summary =
                     PodSummary { ever_observed: bit(3), exists: bit(2), active: bit(1), healthy: bit(0), endpoint };
-                assert_eq!(PackedPodSummary::pack(mark).unpack(), mark);
+                assert_eq!(PackedPodSummary::pack(summary).unpack(), summary);
             }
         }
     }

@@ -1,4 +1,5 @@
-//! The context in which controllers reconcile: their process, its API client and the last revision it watched.
+//! What each controller knows while it reconciles: its controller manager process, and the cluster as that process's
+//! watch last saw it.
 
 use crate::base::{Id, IdVec, Name};
 use crate::world::behaviour::Behaviour;
@@ -33,11 +34,11 @@ pub(super) enum NonWorkqueueWrite {
     NodeDeletion,
     /// Deletes a pod from a node that is not Ready, when taint-based eviction is not in use.
     PodEviction,
-    /// Attaches or detaches a volume. The accompanying `NodeId` holds the volume's index.
+    /// Attaches or detaches a volume. Writes of this kind carry the volume's id in place of a `NodeId`.
     VolumeAttachDetach,
 }
 
-/// A decoded request token, which identifies the write that an API response belongs to.
+/// What a controller sent an API write for, as decoded from the token in the API server's response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ApiWriteOrigin {
     /// A write made while reconciling this work queue key.
@@ -50,7 +51,7 @@ pub(super) enum ApiWriteOrigin {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ControllerContext<'a> {
     pub(super) process: ElectedProcess,
-    /// The last revision that the process has observed through its watch.
+    /// The last store revision that the controller manager has observed through its watch.
     pub(super) watch_revision: Revision,
     pub(super) instances: &'a IdVec<NodeId, InstanceInfo>,
 }

@@ -79,11 +79,11 @@ impl DaemonSetController {
         let count = daemon.counts_mut(node);
         count.existing = count.existing + u16::from(new.exists) - u16::from(old.exists);
         count.active = count.active + u16::from(new.active) - u16::from(old.active);
-        let same = (old.exists, old.active, old.healthy) == (new.exists, new.active, new.healthy);
-        if !same {
+        let unchanged = (old.exists, old.active, old.healthy) == (new.exists, new.active, new.healthy);
+        if !unchanged {
             daemon.dirty_nodes.insert(node);
         }
-        !same
+        !unchanged
     }
 
     /// Handles an observed Node change by queuing every DaemonSet that should have a pod on the node but does not.
@@ -98,8 +98,8 @@ impl DaemonSetController {
             return;
         }
         for (app, daemon) in &mut self.apps {
-            let suits = ctx.store.node_allows_workload(ctx.spec, *app, node, manager.instances[node].pool);
-            if suits && daemon.counts_mut(node).active == 0 {
+            let is_eligible = ctx.store.node_allows_workload(ctx.spec, *app, node, manager.instances[node].pool);
+            if is_eligible && daemon.counts_mut(node).active == 0 {
                 daemon.dirty_nodes.insert(node);
                 queue.add(ReconcileKey::Deployment(*app), manager, ctx);
             }
@@ -115,8 +115,8 @@ impl DaemonSetController {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
-        let Some(heard) = ctx.store.deployments().at(app, manager.watch_revision) else { return };
-        let Some(newest) = find_or_create_newest_revision(app, heard, queue, manager, ctx) else { return };
+        let Some(daemon_set) = ctx.store.deployments().at(app, manager.watch_revision) else { return };
+        let Some(newest) = find_or_create_newest_revision(app, daemon_set, queue, manager, ctx) else { return };
         let Some(daemon) = self.state_mut(app) else { return };
         if !daemon.expected_creations.is_empty() || !daemon.expected_deletions.is_empty() {
             return;
@@ -124,7 +124,7 @@ impl DaemonSetController {
         // Any non-zero `maxSurge` rounds up to at least one pod, so the real node count does not matter here.
         let surge = ctx.spec.apps[app].rollout.max_surge.of_rounding_up(1) > 0;
         let mut deletes = daemon.sync_nodes(app, surge, newest, queue, manager, ctx);
-        if daemon.expected_creations.is_empty() && deletes.is_empty() && is_rolling_out(heard, newest, cache) {
+        if daemon.expected_creations.is_empty() && deletes.is_empty() && is_rolling_out(daemon_set, newest, cache) {
             let snapshot = DaemonRolloutSnapshot::from_cache(app, newest, manager, ctx);
             deletes = match ctx.spec.apps[app].rollout.kind {
                 RolloutKind::OnDelete => Vec::new(),
@@ -167,7 +167,7 @@ impl DaemonSetState {
         ctx: &mut Ctx<'_>,
     ) -> Vec<PodId> {
         let mut surplus = Vec::new();
-        let mut left = MAX_POD_WRITES_PER_SYNC;
+        let mut creations_left = MAX_POD_WRITES_PER_SYNC;
         while let Some(node) = self.dirty_nodes.pop_first() {
             // A drain evicts the per-node pods of some operators. Such a pod is recreated only after an uncordon.
             let stays_drained = |object: &NodeObject| object.unschedulable && ctx.store.drains_evict_daemon_set(app);
@@ -177,14 +177,14 @@ impl DaemonSetState {
                 continue;
             }
             let count = *self.counts_mut(node);
-            // Without `maxSurge`, the old Pod object must be removed before its replacement is created.
+            // Without `maxSurge`, a DaemonSet creates a node's new pod only after the old Pod object is gone.
             let missing = if surge { count.active == 0 } else { count.existing == 0 };
-            if missing && left == 0 {
+            if missing && creations_left == 0 {
                 self.dirty_nodes.insert(node);
                 break;
             }
             if missing {
-                left -= 1;
+                creations_left -= 1;
                 self.create_pod(app, newest_revision, node, queue, manager, ctx);
             } else if count.active > 1 && !surge {
                 surplus.extend(active_daemon_pods_on(app, node, manager, ctx).skip(1));
@@ -244,32 +244,32 @@ impl DaemonRolloutSnapshot {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) -> DaemonRolloutSnapshot {
-        let (store, asked) = (ctx.store, &ctx.spec.apps[app]);
+        let (store, workload) = (ctx.store, &ctx.spec.apps[app]);
         let mut pairs: IdVec<NodeId, OldAndNewPod> = manager.instances.ids().map(|_| OldAndNewPod::default()).collect();
-        let mut next = Time::NEVER;
+        let mut next_available_at = Time::NEVER;
         for pod in store.pods_of(app) {
             let (Some(object), Some(index)) = (manager.cached_pod(*pod, ctx), store.index_of(*pod)) else { continue };
-            let at = object.ready_since + asked.rollout.min_ready;
+            let available_at = object.ready_since + workload.rollout.min_ready;
             if object.deleting.is_some() {
                 continue;
             }
-            if object.ready && at > ctx.now {
-                next = next.min(at);
+            if object.ready && available_at > ctx.now {
+                next_available_at = next_available_at.min(available_at);
             }
-            let entry = Some((*pod, object.ready && at <= ctx.now));
+            let entry = Some((*pod, object.ready && available_at <= ctx.now));
             let pair = &mut pairs[NodeId(index)];
             if object.set == newest { pair.new = entry } else { pair.old = entry }
         }
-        if next != Time::NEVER {
+        if next_available_at != Time::NEVER {
             let recheck = ControllersEvent::RolloutRecheck { master: manager.process.master, app };
-            ctx.at(next, Event::Controllers(recheck));
+            ctx.at(next_available_at, Event::Controllers(recheck));
         }
-        let wanted = |node: &NodeId| {
+        let should_run_pod = |node: &NodeId| {
             manager.cached_node(*node, ctx).is_some()
                 && ctx.store.node_allows_workload(ctx.spec, app, *node, manager.instances[*node].pool)
         };
         DaemonRolloutSnapshot {
-            nodes: manager.instances.ids().filter(wanted).map(|node| (node, pairs[node])).collect(),
+            nodes: manager.instances.ids().filter(should_run_pod).map(|node| (node, pairs[node])).collect(),
         }
     }
 
@@ -280,7 +280,7 @@ impl DaemonRolloutSnapshot {
     /// Rolling update without `maxSurge`: returns all unavailable old pods for deletion, plus as many available ones as
     /// `maxUnavailable` allows.
     fn old_pods_to_delete(&self, app: AppId, ctx: &Ctx<'_>) -> Vec<PodId> {
-        let most = self.resolve_limit_against_node_count(ctx.spec.apps[app].rollout.max_unavailable);
+        let limit = self.resolve_limit_against_node_count(ctx.spec.apps[app].rollout.max_unavailable);
         let (mut unavailable, mut broken, mut candidates) = (0, Vec::new(), Vec::new());
         for (_, pair) in &self.nodes {
             match (pair.old, pair.new) {
@@ -293,7 +293,7 @@ impl DaemonRolloutSnapshot {
                 (Some((pod, true)), None) => candidates.push(pod),
             }
         }
-        candidates.truncate(most.saturating_sub(unavailable));
+        candidates.truncate(limit.saturating_sub(unavailable));
         broken.extend(candidates);
         broken
     }
@@ -309,7 +309,7 @@ impl DaemonRolloutSnapshot {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) -> Vec<PodId> {
-        let most = self.resolve_limit_against_node_count(ctx.spec.apps[app].rollout.max_surge);
+        let limit = self.resolve_limit_against_node_count(ctx.spec.apps[app].rollout.max_surge);
         let (mut surging, mut creates, mut candidates, mut deletes) = (0, Vec::new(), Vec::new(), Vec::new());
         for (node, pair) in &self.nodes {
             match (pair.old, pair.new) {
@@ -320,7 +320,7 @@ impl DaemonRolloutSnapshot {
                 (Some((pod, _)), Some((_, true))) => deletes.push(pod),
             }
         }
-        candidates.truncate(most.saturating_sub(surging));
+        candidates.truncate(limit.saturating_sub(surging));
         creates.extend(candidates);
         creates.truncate(MAX_POD_WRITES_PER_SYNC);
         for node in creates {

@@ -110,21 +110,27 @@ impl DeploymentController {
         if !is_managed_by_deployment_controller(&ctx.spec.apps[app]) {
             return;
         }
-        let Some(heard) = ObservedDeployment::from_cache(app, manager, ctx) else { return };
+        let Some(deployment) = ObservedDeployment::from_cache(app, manager, ctx) else { return };
         if ctx.spec.apps[app].rollout.kind == RolloutKind::Recreate
-            && scale_down_for_recreate(app, &heard, queue, manager, ctx)
+            && scale_down_for_recreate(app, &deployment, queue, manager, ctx)
         {
             return;
         }
-        if !heard.replica_sets.iter().any(|set| set.is_new) {
-            return queue.send_write(key, Change::CreateSet { app, template: heard.template_revision }, manager, ctx);
+        if !deployment.replica_sets.iter().any(|set| set.is_new) {
+            return queue.send_write(
+                key,
+                Change::CreateSet { app, template: deployment.template_revision },
+                manager,
+                ctx,
+            );
         }
-        let (surge, unavailable) = rolling::resolve_surge_and_unavailable(&ctx.spec.apps[app].rollout, heard.replicas);
-        if let Some(targets) = self.proportional_sizes(app, &heard, &ctx.spec.apps[app].rollout) {
-            return scale_replica_sets(key, &heard.replica_sets, &targets, queue, manager, ctx);
+        let (surge, unavailable) =
+            rolling::resolve_surge_and_unavailable(&ctx.spec.apps[app].rollout, deployment.replicas);
+        if let Some(targets) = self.proportional_sizes(app, &deployment, &ctx.spec.apps[app].rollout) {
+            return scale_replica_sets(key, &deployment.replica_sets, &targets, queue, manager, ctx);
         }
         let (mut new, mut old_sets, mut old_counts) = (None, Vec::new(), Vec::new());
-        for set in &heard.replica_sets {
+        for set in &deployment.replica_sets {
             let available = available_replicas(app, set.id, cache, manager, ctx);
             let counts = ReplicaCounts { desired: set.replicas, available };
             if set.is_new {
@@ -135,7 +141,7 @@ impl DeploymentController {
             }
         }
         let Some((set, new_counts)) = new else { return };
-        match rolling::next_rollout_step(heard.replicas, surge, unavailable, new_counts, &old_counts) {
+        match rolling::next_rollout_step(deployment.replicas, surge, unavailable, new_counts, &old_counts) {
             RolloutStep::ScaleNew(replicas) => queue.send_write(key, Change::ScaleSet { set, replicas }, manager, ctx),
             RolloutStep::ScaleOld(targets) => scale_replica_sets(key, &old_sets, &targets, queue, manager, ctx),
             RolloutStep::Wait => {}
@@ -150,15 +156,15 @@ impl DeploymentController {
         deployment: &ObservedDeployment,
         rollout: &RolloutSpec,
     ) -> Option<Vec<u32>> {
-        let was = self.last_desired_replicas.entry(app, None).replace(deployment.replicas)?;
-        let specs: Vec<u32> = deployment.replica_sets.iter().map(|set| set.replicas).collect();
-        let active = specs.iter().filter(|replicas| **replicas > 0).count();
-        if was == deployment.replicas || active < 2 {
+        let previous = self.last_desired_replicas.entry(app, None).replace(deployment.replicas)?;
+        let sizes: Vec<u32> = deployment.replica_sets.iter().map(|set| set.replicas).collect();
+        let active = sizes.iter().filter(|replicas| **replicas > 0).count();
+        if previous == deployment.replicas || active < 2 {
             return None;
         }
-        // The old and new replica totals each include their own `maxSurge`, as in the `max-replicas` annotation.
-        let most = |replicas| replicas + rolling::resolve_surge_and_unavailable(rollout, replicas).0;
-        Some(rolling::scale_proportionally(&specs, most(was), most(deployment.replicas)))
+        // Proportional scaling compares replica totals that include `maxSurge`, as in the `max-replicas` annotation.
+        let with_surge = |replicas| replicas + rolling::resolve_surge_and_unavailable(rollout, replicas).0;
+        Some(rolling::scale_proportionally(&sizes, with_surge(previous), with_surge(deployment.replicas)))
     }
 }
 
@@ -171,25 +177,25 @@ fn available_replicas(
     manager: &ControllerContext<'_>,
     ctx: &mut Ctx<'_>,
 ) -> u32 {
-    let wait = ctx.spec.apps[app].rollout.min_ready;
-    if wait.is_zero() {
+    let min_ready = ctx.spec.apps[app].rollout.min_ready;
+    if min_ready.is_zero() {
         return cache.replica_set_counts(set).ready;
     }
     let mut available = 0;
-    let mut next = Time::NEVER;
+    let mut next_available_at = Time::NEVER;
     for pod in ctx.store.pods_of(app) {
         let healthy = manager.cached_pod(*pod, ctx).filter(|object| object.set == set && object.is_healthy());
         let Some(object) = healthy else { continue };
-        let at = object.ready_since + wait;
-        if at <= ctx.now {
+        let available_at = object.ready_since + min_ready;
+        if available_at <= ctx.now {
             available += 1;
         } else {
-            next = next.min(at);
+            next_available_at = next_available_at.min(available_at);
         }
     }
-    if next != Time::NEVER {
+    if next_available_at != Time::NEVER {
         let recheck = super::ControllersEvent::RolloutRecheck { master: manager.process.master, app };
-        ctx.at(next, Event::Controllers(recheck));
+        ctx.at(next_available_at, Event::Controllers(recheck));
     }
     available
 }
@@ -209,9 +215,9 @@ fn scale_down_for_recreate(
         return true;
     }
     let is_old = |set: SetId| old.iter().any(|other| other.id == set);
-    let runs =
+    let is_old_and_unfinished =
         |pod: &PodId| manager.cached_pod(*pod, ctx).is_some_and(|pod| is_old(pod.set) && !is_terminal_phase(pod.phase));
-    ctx.store.pods_of(app).iter().any(runs)
+    ctx.store.pods_of(app).iter().any(is_old_and_unfinished)
 }
 
 fn scale_replica_sets(

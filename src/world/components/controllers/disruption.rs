@@ -47,30 +47,30 @@ pub(super) fn desired_pdb_status(
     manager: &ControllerContext<'_>,
     ctx: &Ctx<'_>,
 ) -> Option<(PdbObject, Option<Time>)> {
-    let asked = ctx.spec.budgets.get(pdb_id.index())?;
-    let known = ctx.store.budgets().at(pdb_id, manager.watch_revision)?;
-    let mut census = count_pdb_pods(asked, cache, manager, ctx);
+    let pdb = ctx.spec.budgets.get(pdb_id.index())?;
+    let observed = ctx.store.budgets().at(pdb_id, manager.watch_revision)?;
+    let mut counts = count_pdb_pods(pdb, cache, manager, ctx);
     let mut disrupted: Vec<DisruptedPod> = Vec::new();
-    for entry in &known.disrupted {
+    for entry in &observed.disrupted {
         let Some(pod) = manager.cached_pod(entry.pod, ctx).filter(|pod| pod.deleting.is_none()) else { continue };
         if entry.at + EVICTED_POD_DELETE_TIMEOUT >= ctx.now {
             disrupted.push(*entry);
         }
         if entry.at + EVICTED_POD_DELETE_TIMEOUT > ctx.now && pod.is_healthy() {
-            census.healthy = census.healthy.saturating_sub(1);
+            counts.healthy = counts.healthy.saturating_sub(1);
         }
     }
     let recheck = disrupted.iter().map(|entry| entry.at + EVICTED_POD_DELETE_TIMEOUT).min();
-    let (expected, desired, allowed) = compute_pdb_status(asked.rule, census);
-    let allowed = if lacks_scale_subresource(asked, ctx) { 0 } else { allowed };
-    Some((PdbObject { allowed, healthy: census.healthy, desired, expected, disrupted }, recheck))
+    let (expected, desired, allowed) = compute_pdb_status(pdb.rule, counts);
+    let allowed = if lacks_scale_subresource(pdb, ctx) { 0 } else { allowed };
+    Some((PdbObject { allowed, healthy: counts.healthy, desired, expected, disrupted }, recheck))
 }
 
 /// Whether the PDB's rule needs a replica count but it selects a DaemonSet or Job, which has no scale subresource. The
 /// sync then fails (`getExpectedScale`) and no disruptions are allowed (`failSafe`).
 fn lacks_scale_subresource(pdb: &PdbSpec, ctx: &Ctx<'_>) -> bool {
-    let by_scale = !matches!(pdb.rule, PdbRule::MinAvailable(IntOrPercent::Int(_)));
-    by_scale
+    let needs_scale = !matches!(pdb.rule, PdbRule::MinAvailable(IntOrPercent::Int(_)));
+    needs_scale
         && pdb.apps.iter().any(|app| {
             let app = &ctx.spec.apps[*app];
             app.is_daemon() || app.keeper == PodController::Job
@@ -78,18 +78,19 @@ fn lacks_scale_subresource(pdb: &PdbSpec, ctx: &Ctx<'_>) -> bool {
 }
 
 fn count_pdb_pods(pdb: &PdbSpec, cache: &PodCache, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> PdbPodCounts {
-    let mut census = PdbPodCounts::default();
+    let mut counts = PdbPodCounts::default();
     for app in &pdb.apps {
         let count = cache.workload_counts(*app);
-        census.pods += count.total;
-        census.healthy += count.healthy;
-        // Pods without a controller do not add to the expected scale (`getExpectedScale`, unmanagedPods).
+        counts.pods += count.total;
+        counts.healthy += count.healthy;
+        // Bare pods have no controller, so they add no expected replicas to the PDB (`getExpectedScale`,
+        // unmanagedPods).
         if count.total > 0 && ctx.spec.apps[*app].keeper != PodController::Nobody {
-            census.expected_replicas +=
+            counts.expected_replicas +=
                 ctx.store.deployments().at(*app, manager.watch_revision).map_or(0, |deployment| deployment.replicas);
         }
     }
-    census
+    counts
 }
 
 pub(super) fn enqueue_pdb_if_stale(
@@ -173,9 +174,9 @@ mod tests {
                                 PdbRule::MinAvailable(IntOrPercent::Percent(p)),
                                 PdbRule::MaxUnavailable(IntOrPercent::Percent(p)),
                             ] {
-                                let census = PdbPodCounts { pods, expected_replicas: scale, healthy };
+                                let counts = PdbPodCounts { pods, expected_replicas: scale, healthy };
                                 let want = reference_pdb_status(rule, pods, scale, healthy);
-                                assert_eq!(compute_pdb_status(rule, census), want, "{rule:?} {census:?}");
+                                assert_eq!(compute_pdb_status(rule, counts), want, "{rule:?} {counts:?}");
                                 cases += 1;
                             }
                         }
@@ -190,9 +191,9 @@ mod tests {
     fn pdb_status_matches_the_examples_in_the_kubernetes_docs() {
         // Examples from kubernetes.io, "Specifying a Disruption Budget": with 7 pods, `minAvailable` 50% keeps 4, and
         // `maxUnavailable` 30% allows 3 disruptions.
-        let census = |healthy| PdbPodCounts { pods: 7, expected_replicas: 7, healthy };
-        assert_eq!(compute_pdb_status(PdbRule::MinAvailable(IntOrPercent::Percent(50)), census(7)), (7, 4, 3));
-        assert_eq!(compute_pdb_status(PdbRule::MaxUnavailable(IntOrPercent::Percent(30)), census(7)), (7, 4, 3));
-        assert_eq!(compute_pdb_status(PdbRule::MinAvailable(IntOrPercent::Int(7)), census(7)), (7, 7, 0));
+        let counts = |healthy| PdbPodCounts { pods: 7, expected_replicas: 7, healthy };
+        assert_eq!(compute_pdb_status(PdbRule::MinAvailable(IntOrPercent::Percent(50)), counts(7)), (7, 4, 3));
+        assert_eq!(compute_pdb_status(PdbRule::MaxUnavailable(IntOrPercent::Percent(30)), counts(7)), (7, 4, 3));
+        assert_eq!(compute_pdb_status(PdbRule::MinAvailable(IntOrPercent::Int(7)), counts(7)), (7, 7, 0));
     }
 }

@@ -126,22 +126,22 @@ impl EndpointSliceController {
         manager: &ControllerContext<'_>,
         ctx: &Ctx<'_>,
     ) {
-        let mut under_way = std::mem::take(&mut self.apps[app].in_flight);
-        let heard = |pod: PodId| ctx.store.pods().endpoint_at(pod, manager.watch_revision);
+        let mut in_flight = std::mem::take(&mut self.apps[app].in_flight);
+        let observed = |pod: PodId| ctx.store.pods().endpoint_at(pod, manager.watch_revision);
         if outcome.failed {
-            for pod in under_way {
-                *self.last_written_endpoint_mut(pod) = heard(pod);
+            for pod in in_flight {
+                *self.last_written_endpoint_mut(pod) = observed(pod);
                 self.apps[app].changed.push(pod);
             }
             return;
         }
         outcome.dirty |= !self.apps[app].changed.is_empty();
-        let awaits_echo = Behaviour::of(manager.process.version).slices_wait_for_their_echo;
-        outcome.failed = awaits_echo
+        let rejects_stale_cache = Behaviour::of(manager.process.version).slices_wait_for_their_echo;
+        outcome.failed = rejects_stale_cache
             && outcome.dirty
-            && under_way.iter().any(|pod| heard(*pod) != *self.last_written_endpoint_mut(*pod));
-        under_way.clear();
-        self.apps[app].in_flight = under_way;
+            && in_flight.iter().any(|pod| observed(*pod) != *self.last_written_endpoint_mut(*pod));
+        in_flight.clear();
+        self.apps[app].in_flight = in_flight;
     }
 
     fn last_written_endpoint_mut(&mut self, pod: PodId) -> &mut Endpoint {

@@ -33,7 +33,8 @@ pub(super) struct ControllerManager {
     watch_revision: Revision,
     /// Whether the informer caches are synced, so that the controllers are running.
     controllers_started: bool,
-    /// Whether the sampled informer cache sync time has passed. The controllers also need a connected watch to start.
+    /// Whether the new leader's informer caches have had time to sync. The controllers also need a connected watch to
+    /// start.
     cache_sync_time_elapsed: bool,
     cache: PodCache,
     /// Nodes that were last observed to exist and not be out of service. The orphaned pod check skips their pods.
@@ -59,8 +60,8 @@ impl ControllerManager {
         let apps = ctx.spec.apps.len();
         let phase =
             ctx.draw(Purpose::Phase, election.random_stream_name(master), 0).span_below(MAX_CONTROLLER_TIMER_PERIOD);
-        let within = |period: Span| Time::from_nanos(phase.as_nanos() % period.as_nanos().max(1));
-        let monitor = within(ctx.spec.control_plane.controllers.node_monitor_period);
+        let offset_within = |period: Span| Time::from_nanos(phase.as_nanos() % period.as_nanos().max(1));
+        let monitor = offset_within(ctx.spec.control_plane.controllers.node_monitor_period);
         ControllerManager {
             process,
             watch_revision: Revision(0),
@@ -76,10 +77,10 @@ impl ControllerManager {
             endpoints: EndpointSliceController::new(apps),
             nodes: NodeLifecycle::new(monitor, &Behaviour::of(process.version)),
             taints: TaintEviction::default(),
-            gc: PodGc::new(within(MAX_CONTROLLER_TIMER_PERIOD)),
+            gc: PodGc::new(offset_within(MAX_CONTROLLER_TIMER_PERIOD)),
             volumes: AttachDetachController::default(),
             cloud: CloudNodeLifecycle::new(monitor),
-            autoscaling: HpaController::new(within(MAX_CONTROLLER_TIMER_PERIOD), ctx),
+            autoscaling: HpaController::new(offset_within(MAX_CONTROLLER_TIMER_PERIOD), ctx),
         }
     }
 
@@ -127,8 +128,8 @@ impl ControllerManager {
         }
         self.autoscaling.schedule_first_syncs(&manager, ctx);
         if ctx.spec.asks_about_leases() {
-            // Start the periodic node health checks. When each Lease renewal is simulated as an API write, a webhook
-            // can block the renewals without this controller being notified.
+            // Start the periodic node health checks now, because an admission webhook can block Lease renewals without
+            // the node lifecycle controller being notified.
             self.nodes.schedule_health_check_from(ctx.now, &manager, ctx);
         }
     }
@@ -234,11 +235,11 @@ impl ControllerManager {
         let Some(object) = ctx.store.pods().at(pod, manager.watch_revision) else { return };
         let change = self.cache.update_pod(pod, &object);
         let (old, new) = (change.old, change.new);
-        let homeless = object
+        let orphaning_node = object
             .node
             .filter(|node| !self.in_service_nodes.contains(*node) && !manager.is_node_in_service(*node, ctx));
         let (app, set) = (object.app, object.set);
-        if let Some(node) = homeless {
+        if let Some(node) = orphaning_node {
             self.gc.schedule_or_cancel_collection(node, &manager, ctx);
         }
         if let Some(volume) = ctx.store.volume_of(pod) {
@@ -261,10 +262,10 @@ impl ControllerManager {
         if (old.active, old.healthy) != (new.active, new.healthy) {
             self.autoscaling.on_pod_changed(app, &manager, ctx);
         }
-        let asked = &ctx.spec.apps[app];
-        let awaited = old.exists != new.exists && asked.rollout.kind == RolloutKind::Recreate;
-        match asked.kind {
-            WorkloadKind::Deployment if awaited || (old.active, old.healthy) != (new.active, new.healthy) => {
+        let workload = &ctx.spec.apps[app];
+        let affects_recreate = old.exists != new.exists && workload.rollout.kind == RolloutKind::Recreate;
+        match workload.kind {
+            WorkloadKind::Deployment if affects_recreate || (old.active, old.healthy) != (new.active, new.healthy) => {
                 self.on_rollout_changed(app, &manager, ctx);
             }
             WorkloadKind::Deployment => {}
@@ -408,7 +409,8 @@ impl ControllerManager {
         }
     }
 
-    /// Handles the API server's response to a controller's write. `kind` and `index` come from the request token.
+    /// Handles the API server's response to a controller's write. `kind` says which controller sent the write, and
+    /// `index` which object it was for.
     pub(super) fn on_response(
         &mut self,
         kind: u32,
@@ -420,9 +422,9 @@ impl ControllerManager {
         let manager = self.context(instances);
         match decode_write_token(kind, index) {
             Some(ApiWriteOrigin::Reconcile(key)) => self.on_write_result(key, result, &manager, ctx),
-            // No retry is needed if the write succeeded or the object no longer exists.
+            // A write outside the work queues needs no retry if it succeeded or its object no longer exists.
             Some(ApiWriteOrigin::Unqueued(..)) if result.is_ok() || result == Err(ApiError::NotFound) => {}
-            Some(ApiWriteOrigin::Unqueued(errand, node)) => match errand {
+            Some(ApiWriteOrigin::Unqueued(write, node)) => match write {
                 NonWorkqueueWrite::MarkNodeUnknown => self.nodes.on_status_write_failed(node, false, &manager, ctx),
                 NonWorkqueueWrite::MarkPodNotReady => self.nodes.on_status_write_failed(node, true, &manager, ctx),
                 NonWorkqueueWrite::TaintEviction => self.taints.on_delete_failed(node, &manager, ctx),
@@ -442,35 +444,37 @@ impl ControllerManager {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
-        let done = match result {
+        let succeeded = match result {
             Ok(()) => true,
-            // NotFound is not a failure when deleting a pod or tainting a node that is already gone.
+            // A NotFound response counts as success when deleting a pod or tainting a node, because the object is
+            // already gone.
             Err(ApiError::NotFound) => match key {
                 ReconcileKey::Taints(_) | ReconcileKey::Set(_) | ReconcileKey::Deployment(_) => true,
                 ReconcileKey::Endpoints(_) | ReconcileKey::Budget(_) => false,
             },
             Err(_) => false,
         };
-        if !done && let ReconcileKey::Set(set) = key {
+        if !succeeded && let ReconcileKey::Set(set) = key {
             self.replica_sets.clear_expectations(set);
         }
-        let Some(mut settled) = self.queue.record_response(key, done) else { return };
+        let Some(mut outcome) = self.queue.record_response(key, succeeded) else { return };
         match key {
-            ReconcileKey::Endpoints(app) => self.endpoints.on_write_finished(app, &mut settled, manager, ctx),
+            ReconcileKey::Endpoints(app) => self.endpoints.on_write_finished(app, &mut outcome, manager, ctx),
             ReconcileKey::Set(set) => {
-                if !self.replica_sets.on_batch_finished(set, settled, &mut self.queue, manager, ctx) {
+                if !self.replica_sets.on_batch_finished(set, outcome, &mut self.queue, manager, ctx) {
                     return;
                 }
             }
-            ReconcileKey::Deployment(app) if settled.failed => self.daemon_sets.clear_expectations(app),
+            ReconcileKey::Deployment(app) if outcome.failed => self.daemon_sets.clear_expectations(app),
             ReconcileKey::Deployment(_) | ReconcileKey::Budget(_) | ReconcileKey::Taints(_) => {}
         }
-        self.queue.finish_sync(key, settled, manager, ctx);
+        self.queue.finish_sync(key, outcome, manager, ctx);
         self.reconcile_queued_keys(key, manager, ctx);
     }
 }
 
-/// Returns the writes that set each PodDisruptionBudget's status from the pods and Deployments in the store.
+/// Returns the API writes that initialize each PodDisruptionBudget's status from the cluster's current pods and
+/// Deployments.
 pub(super) fn initial_pdb_statuses(ctx: &Ctx<'_>) -> Vec<Change> {
     let mut cache = PodCache::new(ctx.spec.apps.len());
     let process = ElectedProcess::placeholder(Component::ControllerManager, Version::default());

@@ -231,8 +231,8 @@ impl Controllers {
     pub fn step(&mut self, event: ControllersEvent, ctx: &mut Ctx<'_>) {
         let master = match event {
             ControllersEvent::Lease(event) => {
-                let turn = self.election.handle_event(event, ctx);
-                return self.apply_leadership_change(turn, ctx);
+                let change = self.election.handle_event(event, ctx);
+                return self.apply_leadership_change(change, ctx);
             }
             ControllersEvent::Answer { master, token, result } => {
                 match self.election.route_response(master, token, result, ctx) {
@@ -314,8 +314,8 @@ impl Controllers {
     }
     /// Delivers SIGTERM or SIGKILL to the controller manager on this control-plane node.
     pub fn signal(&mut self, master: MasterId, signal: Signal, ctx: &mut Ctx<'_>) {
-        let turn = self.election.signal_candidate(master, signal, ctx);
-        self.apply_leadership_change(turn, ctx);
+        let change = self.election.signal_candidate(master, signal, ctx);
+        self.apply_leadership_change(change, ctx);
     }
     /// Starts the controller manager on this control-plane node at `version`.
     pub fn start(&mut self, master: MasterId, version: crate::base::Version, ctx: &mut Ctx<'_>) {

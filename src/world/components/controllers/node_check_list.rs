@@ -20,11 +20,11 @@ impl NodeHealthCheckList {
     /// Prepares a node health check: a node no longer counts as known to be healthy if it was marked for checking or is
     /// not in `renewing_lease`.
     pub(super) fn select_nodes_to_health_check(&mut self, renewing_lease: &IdSet<NodeId>) {
-        for well in self.healthy_by_zone.iter_mut() {
-            for word in 0..well.bit_word_count() {
+        for healthy in self.healthy_by_zone.iter_mut() {
+            for word in 0..healthy.bit_word_count() {
                 let suspect = self.needs_check.bit_word_at(word) | !renewing_lease.bit_word_at(word);
-                for node in ids_in_bit_word(word, well.bit_word_at(word) & suspect) {
-                    well.set_membership(node, false);
+                for node in ids_in_bit_word(word, healthy.bit_word_at(word) & suspect) {
+                    healthy.set_membership(node, false);
                     self.needs_check.set_membership(node, true);
                 }
             }

@@ -80,8 +80,8 @@ impl NodeLifecycle {
         }
     }
 
-    /// Initializes a node's health state when a new controller manager leader first lists the nodes. The node monitor
-    /// grace period starts no earlier than `grace_start`.
+    /// Initializes a node's health state when a new leader first lists the nodes. The node monitor grace period starts
+    /// no earlier than `grace_start`.
     pub(super) fn init_node(
         &mut self,
         node: NodeId,
@@ -107,21 +107,21 @@ impl NodeLifecycle {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
-        let heard = manager.cached_node(node, ctx).map(|object| (object.ready, object.no_schedule));
-        let watched = self.node_health_mut(node);
-        if heard.is_none() {
-            *watched = UNOBSERVED_NODE_HEALTH;
+        let observed = manager.cached_node(node, ctx).map(|object| (object.ready, object.no_schedule));
+        let health = self.node_health_mut(node);
+        if observed.is_none() {
+            *health = UNOBSERVED_NODE_HEALTH;
         }
-        let new = watched.ready != heard.map(|(ready, _)| ready);
-        watched.ready = heard.map(|(ready, _)| ready);
-        if heard.is_some_and(|(ready, tainted)| tainted != (ready != NodeReady::True)) {
+        let readiness_changed = health.ready != observed.map(|(ready, _)| ready);
+        health.ready = observed.map(|(ready, _)| ready);
+        if observed.is_some_and(|(ready, tainted)| tainted != (ready != NodeReady::True)) {
             queue.add(ReconcileKey::Taints(node), manager, ctx);
         }
-        let lost = heard.is_some_and(|(ready, _)| ready == NodeReady::Unknown);
-        if lost && std::mem::take(&mut self.node_health_mut(node).should_mark_pods_not_ready) {
+        let is_unknown = observed.is_some_and(|(ready, _)| ready == NodeReady::Unknown);
+        if is_unknown && std::mem::take(&mut self.node_health_mut(node).should_mark_pods_not_ready) {
             mark_pods_not_ready(node, manager, ctx);
         }
-        if new {
+        if readiness_changed {
             self.schedule_health_check_from(ctx.now, manager, ctx);
         }
     }
@@ -159,33 +159,33 @@ impl NodeLifecycle {
         }
         self.next_check_at = Time::NEVER;
         self.check_list.select_nodes_to_health_check(ctx.pulses.renewing_nodes());
-        let well = |zone: usize| (self.check_list.healthy_count_in(ZoneId::from_index(zone)), 0);
-        let mut counts: Vec<(u32, u32)> = (0..self.zones.len()).map(well).collect();
+        let known_healthy = |zone: usize| (self.check_list.healthy_count_in(ZoneId::from_index(zone)), 0);
+        let mut counts: Vec<(u32, u32)> = (0..self.zones.len()).map(known_healthy).collect();
         let mut queued = IdSet::default();
         self.zones.iter().flat_map(|zone| &zone.queue).for_each(|node| queued.set_membership(*node, true));
         for node in self.check_list.nodes_to_health_check().collect::<Vec<NodeId>>() {
-            let watched = &self.nodes[node];
-            if watched.ready.is_none() {
-                if !watched.retry_marking_pods {
+            let health = &self.nodes[node];
+            if health.ready.is_none() {
+                if !health.retry_marking_pods {
                     self.check_list.remove_node(node);
                 }
                 continue;
             }
             let (zone, renews) = (manager.instances[node].zone, self.is_renewing_lease(node, ctx));
-            if renews && watched.is_healthy() && !queued.contains(node) && counts.get(zone.index()).is_some() {
+            if renews && health.is_healthy() && !queued.contains(node) && counts.get(zone.index()).is_some() {
                 counts[zone.index()].0 += 1;
                 self.check_list.mark_healthy(node, zone);
                 continue;
             }
             let Some(object) = manager.cached_node(node, ctx) else { continue };
             let object = object.clone();
-            let silent = || !renews && self.unreachable_at(node, ctx) <= ctx.now;
-            if object.ready != NodeReady::Unknown && silent() {
+            let missed_heartbeats = || !renews && self.unreachable_at(node, ctx) <= ctx.now;
+            if object.ready != NodeReady::Unknown && missed_heartbeats() {
                 self.mark_node_unknown(node, &object, manager, ctx);
             } else {
-                let watched = self.node_health_mut(node);
-                watched.ready = Some(object.ready);
-                if std::mem::take(&mut watched.retry_marking_pods) && object.ready != NodeReady::True {
+                let health = self.node_health_mut(node);
+                health.ready = Some(object.ready);
+                if std::mem::take(&mut health.retry_marking_pods) && object.ready != NodeReady::True {
                     mark_pods_not_ready(node, manager, ctx);
                 }
             }
@@ -231,8 +231,8 @@ impl NodeLifecycle {
                     Eviction::Timeout => delete_pods_on_node(node, manager, ctx),
                 }
             } else if self.node_health_mut(node).ready != Some(NodeReady::True) {
-                // Skip the node for now: the watch has not delivered its Unknown condition yet. The next health check
-                // queues the node for eviction again (`SetRemove`).
+                // Do not evict this node yet, because the watch has not delivered its Unknown condition. The next
+                // health check queues it for eviction again (`SetRemove`).
                 self.schedule_health_check_from(ctx.now + Span::nanos(1), manager, ctx);
             }
         }
@@ -268,9 +268,9 @@ impl NodeLifecycle {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
-        let watched = self.node_health_mut(node);
-        watched.ready = Some(NodeReady::Unknown);
-        watched.retry_marking_pods = false;
+        let health = self.node_health_mut(node);
+        health.ready = Some(NodeReady::Unknown);
+        health.retry_marking_pods = false;
         let change = Change::NodeStatus { node, ready: NodeReady::Unknown };
         manager.write_for_node(NonWorkqueueWrite::MarkNodeUnknown, node, change, ctx);
         if object.ready == NodeReady::True {
@@ -305,24 +305,25 @@ impl NodeLifecycle {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
-        let state = |(ready, not): &(u32, u32)| zones::compute_zone_state(*ready, *not);
+        let state = |(ready, unready): &(u32, u32)| zones::compute_zone_state(*ready, *unready);
         let mut populated = ready_and_unready_per_zone.iter().filter(|count| **count != (0, 0)).peekable();
-        let all = populated.peek().is_some() && populated.all(|count| state(count) == ZoneState::FullDisruption);
-        let was = std::mem::replace(&mut self.all_zones_fully_disrupted, all);
-        if all && !was {
+        let all_disrupted =
+            populated.peek().is_some() && populated.all(|count| state(count) == ZoneState::FullDisruption);
+        let was_all_disrupted = std::mem::replace(&mut self.all_zones_fully_disrupted, all_disrupted);
+        if all_disrupted && !was_all_disrupted {
             for node in manager.instances.ids() {
                 let zone = self.ensure_zone_index(manager.instances[node].zone);
                 self.mark_node_reachable(node, zone, queue, manager, ctx);
             }
             self.zones.iter_mut().for_each(|zone| zone.stop_evictions(ctx.now));
-        } else if was && !all {
-            for watched in self.nodes.iter_mut() {
-                watched.earliest_grace_start = ctx.now;
+        } else if was_all_disrupted && !all_disrupted {
+            for health in self.nodes.iter_mut() {
+                health.earliest_grace_start = ctx.now;
             }
         }
-        if !all {
+        if !all_disrupted {
             for (zone, count) in self.zones.iter_mut().zip(ready_and_unready_per_zone) {
-                if was || zone.state != state(count) {
+                if was_all_disrupted || zone.state != state(count) {
                     zone.set_state_and_rate(state(count), count.0 + count.1, ctx.now);
                 }
             }
@@ -333,8 +334,8 @@ impl NodeLifecycle {
         for index in 0..self.zones.len() {
             let zone = &mut self.zones[index];
             let Some(at) = zone.next_eviction_at(ctx.now) else { continue };
-            // The eviction queues run on their own timer. Never process a node at the instant it is queued, because the
-            // watch cannot have delivered its Unknown condition yet.
+            // Process a zone's eviction queue at its next tick, but never at the instant when a node is queued, because
+            // the watch cannot have delivered the node's Unknown condition by then.
             let at = (at + Span::nanos(1)).next_tick(self.monitor_offset, NODE_EVICTION_QUEUE_PERIOD);
             if at < zone.next_queue_run_at {
                 zone.next_queue_run_at = at;
@@ -359,8 +360,8 @@ impl NodeLifecycle {
                 known().filter_map(|node| self.pod_eviction_at(node, manager.cached_node(node, ctx)?, ctx)).min()
             }
         };
-        let found = [detections, evictions].into_iter().flatten().min();
-        let next = if retry || self.runs_every_check { Some(later) } else { found };
+        let earliest = [detections, evictions].into_iter().flatten().min();
+        let next = if retry || self.runs_every_check { Some(later) } else { earliest };
         if let Some(at) = next {
             self.schedule_health_check_from(at.max(later), manager, ctx);
         }
@@ -388,8 +389,8 @@ impl NodeLifecycle {
             return None;
         }
         manager.cached_node(node, ctx).filter(|object| object.ready != NodeReady::Unknown)?;
-        let lost = self.nodes.get(node).is_some_and(|watched| watched.ready == Some(NodeReady::Unknown));
-        (!lost).then(|| self.unreachable_at(node, ctx))
+        let is_unknown = self.nodes.get(node).is_some_and(|health| health.ready == Some(NodeReady::Unknown));
+        (!is_unknown).then(|| self.unreachable_at(node, ctx))
     }
 
     /// Whether the node renews its Lease at least once per grace period, so that no health check can find it
@@ -400,10 +401,10 @@ impl NodeLifecycle {
 
     /// Returns the time of the health check that observed the node's last Lease renewal (`probeTimestamp`).
     fn last_heartbeat_seen_at(&self, node: NodeId, ctx: &Ctx<'_>) -> Time {
-        let watched = self.nodes.get(node).copied().unwrap_or(UNOBSERVED_NODE_HEALTH);
+        let health = self.nodes.get(node).copied().unwrap_or(UNOBSERVED_NODE_HEALTH);
         let seen = ctx.pulses.last(node, ctx.now) + ctx.spec.timings.watch.median();
         seen.next_tick(self.monitor_offset, ctx.spec.control_plane.controllers.node_monitor_period)
-            .max(watched.earliest_grace_start)
+            .max(health.earliest_grace_start)
     }
 
     /// Returns when the node counts as unreachable: one grace period after the health check that observed its last
@@ -419,15 +420,15 @@ impl NodeLifecycle {
     /// Source: kubernetes 1.12 `monitorNodeStatus`, probeTimestamp and readyTransitionTimestamp plus
     /// podEvictionTimeout.
     fn pod_eviction_at(&self, node: NodeId, object: &NodeObject, ctx: &Ctx<'_>) -> Option<Time> {
-        let asked = &ctx.spec.control_plane.controllers;
-        let watched = self.nodes.get(node)?;
-        if watched.wants_no_execute_taint || self.eviction_mode(ctx) == Eviction::Taints {
+        let settings = &ctx.spec.control_plane.controllers;
+        let health = self.nodes.get(node)?;
+        if health.wants_no_execute_taint || self.eviction_mode(ctx) == Eviction::Taints {
             return None;
         }
-        match watched.ready? {
+        match health.ready? {
             NodeReady::True => None,
-            NodeReady::False => Some(object.ready_since + asked.pod_eviction_timeout),
-            NodeReady::Unknown => Some(self.last_heartbeat_seen_at(node, ctx) + asked.pod_eviction_timeout),
+            NodeReady::False => Some(object.ready_since + settings.pod_eviction_timeout),
+            NodeReady::Unknown => Some(self.last_heartbeat_seen_at(node, ctx) + settings.pod_eviction_timeout),
         }
     }
 

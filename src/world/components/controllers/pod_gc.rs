@@ -35,12 +35,12 @@ impl PodGc {
         ctx: &mut Ctx<'_>,
     ) {
         let missing = manager.cached_node(node, ctx).is_none();
-        let found = ctx.now.next_tick(self.gc_offset, POD_GC_PERIOD);
+        let next_gc_at = ctx.now.next_tick(self.gc_offset, POD_GC_PERIOD);
         match (!orphaned_pods(node, manager, ctx).is_empty(), *self.orphan_gc_time_mut(node)) {
             (true, None) => {
                 let quarantine = missing && Behaviour::of(manager.process.version).orphan_quarantine;
                 let wait = if quarantine { ORPHANED_POD_QUARANTINE } else { Span::ZERO };
-                self.schedule_collection(node, found + wait, manager, ctx);
+                self.schedule_collection(node, next_gc_at + wait, manager, ctx);
             }
             (false, Some(_)) => *self.orphan_gc_time_mut(node) = None,
             (true, Some(_)) | (false, None) => {}
@@ -75,8 +75,8 @@ impl PodGc {
 /// node that is not Ready and out of service.
 fn orphaned_pods(node: NodeId, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Vec<PodId> {
     let ready = manager.cached_node(node, ctx).map(|object| object.ready);
-    let off = ready != Some(NodeReady::True) && manager.is_out_of_service(node, ctx);
-    if ready.is_some() && !off {
+    let out_of_service = ready != Some(NodeReady::True) && manager.is_out_of_service(node, ctx);
+    if ready.is_some() && !out_of_service {
         return Vec::new();
     }
     let pods = manager.cached_pods_on(node, ctx).into_iter();

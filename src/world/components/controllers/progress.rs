@@ -45,22 +45,22 @@ impl RolloutProgressTracker {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
-        let known = self.rollouts.iter().position(|rollout| rollout.app == app);
-        if known.is_none() && !start_tracking {
+        let tracked = self.rollouts.iter().position(|rollout| rollout.app == app);
+        if tracked.is_none() && !start_tracking {
             return;
         }
         let Some((template_revision, counts, _)) = rollout_status(app, cache, manager, ctx) else { return };
-        match known {
-            Some(place) if self.rollouts[place].template_revision == template_revision => {
-                let rollout = &mut self.rollouts[place];
+        match tracked {
+            Some(index) if self.rollouts[index].template_revision == template_revision => {
+                let rollout = &mut self.rollouts[index];
                 let before = std::mem::replace(&mut rollout.counts, counts);
                 if counts.updated > before.updated || counts.old < before.old || counts.ready > before.ready {
                     rollout.last_progress_at = ctx.now;
                 }
             }
-            Some(place) => {
-                self.rollouts[place].template_revision = template_revision;
-                self.rollouts[place].last_progress_at = ctx.now;
+            Some(index) => {
+                self.rollouts[index].template_revision = template_revision;
+                self.rollouts[index].last_progress_at = ctx.now;
             }
             None => {
                 self.rollouts.push(TrackedRollout { app, template_revision, counts, last_progress_at: ctx.now });
@@ -78,14 +78,14 @@ impl RolloutProgressTracker {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) -> Option<Change> {
-        let place = self.rollouts.iter().position(|rollout| rollout.app == app)?;
-        let due = self.rollouts[place].last_progress_at + ctx.spec.apps[app].rollout.progress_deadline;
+        let index = self.rollouts.iter().position(|rollout| rollout.app == app)?;
+        let due = self.rollouts[index].last_progress_at + ctx.spec.apps[app].rollout.progress_deadline;
         let (_, _, complete) = rollout_status(app, cache, manager, ctx)?;
         if !complete && due > ctx.now {
             schedule_deadline_check(app, due, manager, ctx);
             return None;
         }
-        self.rollouts.swap_remove(place);
+        self.rollouts.swap_remove(index);
         (!complete).then_some(Change::RolloutStalls { app, stalls: true })
     }
 }
@@ -101,17 +101,17 @@ fn rollout_status(
     manager: &ControllerContext<'_>,
     ctx: &Ctx<'_>,
 ) -> Option<(u32, RolloutPodCounts, bool)> {
-    let heard = ctx.store.deployments().at(app, manager.watch_revision)?;
-    let mut reached = RolloutPodCounts::default();
-    for set in &heard.sets {
+    let deployment = ctx.store.deployments().at(app, manager.watch_revision)?;
+    let mut counts = RolloutPodCounts::default();
+    for set in &deployment.sets {
         let count = cache.replica_set_counts(*set);
-        if ctx.store.sets().now(*set).template == heard.template {
-            reached.updated = count.active;
+        if ctx.store.sets().now(*set).template == deployment.template {
+            counts.updated = count.active;
         } else {
-            reached.old += count.active;
+            counts.old += count.active;
         }
-        reached.ready += count.ready;
+        counts.ready += count.ready;
     }
-    let complete = reached.updated == heard.replicas && reached.old == 0 && reached.ready >= heard.replicas;
-    Some((heard.template, reached, complete))
+    let complete = counts.updated == deployment.replicas && counts.old == 0 && counts.ready >= deployment.replicas;
+    Some((deployment.template, counts, complete))
 }

@@ -64,15 +64,15 @@ impl ReplicaSetController {
         ctx: &mut Ctx<'_>,
     ) {
         let PodChange { pod, old, new } = change;
-        let work = self.state_mut(set);
+        let state = self.state_mut(set);
         if !old.ever_observed {
-            work.expected_creations = work.expected_creations.saturating_sub(1);
+            state.expected_creations = state.expected_creations.saturating_sub(1);
         }
         if !new.active {
-            work.expected_deletions.retain(|other| *other != pod);
+            state.expected_deletions.retain(|other| *other != pod);
         }
         if old.active && !new.active && ctx.spec.apps[ctx.store.pods().app(pod)].keeper == PodController::Job {
-            work.start_job_backoff(set, manager, ctx);
+            state.start_job_backoff(set, manager, ctx);
         }
         self.enqueue_if_needed(set, cache, queue, manager, ctx);
     }
@@ -86,12 +86,12 @@ impl ReplicaSetController {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
-        let Some(asked) = ctx.store.sets().at(set, manager.watch_revision) else { return };
-        let app = &ctx.spec.apps[asked.app];
+        let Some(replica_set) = ctx.store.sets().at(set, manager.watch_revision) else { return };
+        let app = &ctx.spec.apps[replica_set.app];
         if app.kind != WorkloadKind::Deployment || app.keeper == PodController::Nobody {
             return;
         }
-        if !self.state_mut(set).must_wait(ctx.now) && asked.replicas != cache.replica_set_counts(set).active {
+        if !self.state_mut(set).must_wait(ctx.now) && replica_set.replicas != cache.replica_set_counts(set).active {
             queue.add(ReconcileKey::Set(set), manager, ctx);
         }
     }
@@ -104,21 +104,21 @@ impl ReplicaSetController {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
-        let Some(asked) = ctx.store.sets().at(set, manager.watch_revision) else { return };
-        let (replicas, active) = (asked.replicas, cache.replica_set_counts(set).active);
-        let work = self.state_mut(set);
-        if work.must_wait(ctx.now) {
+        let Some(replica_set) = ctx.store.sets().at(set, manager.watch_revision) else { return };
+        let (replicas, active) = (replica_set.replicas, cache.replica_set_counts(set).active);
+        let state = self.state_mut(set);
+        if state.must_wait(ctx.now) {
             return;
         }
         if active < replicas {
             let missing = (replicas - active).min(MAX_POD_WRITES_PER_SYNC);
-            (work.expected_creations, work.unsent_creations, work.next_batch_size) =
+            (state.expected_creations, state.unsent_creations, state.next_batch_size) =
                 (missing, missing, FIRST_POD_CREATION_BATCH_SIZE);
-            work.create_batch(set, queue, manager, ctx);
+            state.create_batch(set, queue, manager, ctx);
         } else if active > replicas {
             let surplus = (active - replicas).min(MAX_POD_WRITES_PER_SYNC);
-            work.expected_deletions = scale_down::pods_to_scale_down(set, surplus as usize, manager, ctx);
-            for pod in work.expected_deletions.clone() {
+            state.expected_deletions = scale_down::pods_to_scale_down(set, surplus as usize, manager, ctx);
+            for pod in state.expected_deletions.clone() {
                 queue.send_write(ReconcileKey::Set(set), Change::DeletePod { pod, grace: None }, manager, ctx);
             }
         }
@@ -134,26 +134,26 @@ impl ReplicaSetController {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) -> bool {
-        let work = self.state_mut(set);
+        let state = self.state_mut(set);
         if outcome.failed {
-            work.expected_creations = work.expected_creations.saturating_sub(work.unsent_creations);
-            work.unsent_creations = 0;
+            state.expected_creations = state.expected_creations.saturating_sub(state.unsent_creations);
+            state.unsent_creations = 0;
         }
-        if work.unsent_creations == 0 {
+        if state.unsent_creations == 0 {
             return true;
         }
-        work.create_batch(set, queue, manager, ctx);
+        state.create_batch(set, queue, manager, ctx);
         false
     }
 
-    /// Drops the expectations for a failed write. After a failed deletion, the next sync selects pods again and picks
-    /// the same ones if they still exist.
+    /// Stops expecting a watch event for the ReplicaSet's failed pod creation or, after a failed pod deletion, for all
+    /// of its deletions. The next sync picks the same pods to delete if they still exist.
     pub(super) fn clear_expectations(&mut self, set: SetId) {
-        let work = self.state_mut(set);
-        if work.expected_deletions.is_empty() {
-            work.expected_creations = work.expected_creations.saturating_sub(1);
+        let state = self.state_mut(set);
+        if state.expected_deletions.is_empty() {
+            state.expected_creations = state.expected_creations.saturating_sub(1);
         } else {
-            work.expected_deletions.clear();
+            state.expected_deletions.clear();
         }
     }
 }

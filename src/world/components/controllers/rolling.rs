@@ -38,38 +38,39 @@ pub(super) fn next_rollout_step(
     new: ReplicaCounts,
     old: &[ReplicaCounts],
 ) -> RolloutStep {
-    let total = new.desired + old.iter().map(|part| part.desired).sum::<u32>();
+    let total = new.desired + old.iter().map(|set| set.desired).sum::<u32>();
     if new.desired > replicas {
         return RolloutStep::ScaleNew(replicas);
     }
-    let room = (replicas + max_surge).saturating_sub(total).min(replicas - new.desired);
-    if room > 0 {
-        return RolloutStep::ScaleNew(new.desired + room);
+    let headroom = (replicas + max_surge).saturating_sub(total).min(replicas - new.desired);
+    if headroom > 0 {
+        return RolloutStep::ScaleNew(new.desired + headroom);
     }
     let min_available = replicas.saturating_sub(max_unavailable);
     let new_unavailable = new.desired.saturating_sub(new.available);
-    let can_go = total.saturating_sub(min_available).saturating_sub(new_unavailable);
-    if can_go == 0 {
+    let max_removals = total.saturating_sub(min_available).saturating_sub(new_unavailable);
+    if max_removals == 0 {
         return RolloutStep::Wait;
     }
-    let mut targets: Vec<u32> = old.iter().map(|part| part.desired).collect();
-    // Remove unavailable old pods first (`cleanupUnhealthyReplicas`).
-    let mut left = can_go;
-    for (target, part) in targets.iter_mut().zip(old) {
-        let gone = part.desired.saturating_sub(part.available).min(left);
-        *target -= gone;
-        left -= gone;
+    let mut targets: Vec<u32> = old.iter().map(|set| set.desired).collect();
+    // First scale down the old ReplicaSets by their unavailable pods (`cleanupUnhealthyReplicas`).
+    let mut removals_left = max_removals;
+    for (target, set) in targets.iter_mut().zip(old) {
+        let removed = set.desired.saturating_sub(set.available).min(removals_left);
+        *target -= removed;
+        removals_left -= removed;
     }
-    // Remove available old pods down to the minimum availability (`scaleDownOldReplicaSetsForRollingUpdate`).
-    let available = new.available + old.iter().map(|part| part.available).sum::<u32>();
-    let mut left = available.saturating_sub(min_available);
+    // Then remove available pods of old ReplicaSets, as far as `maxUnavailable` allows
+    // (`scaleDownOldReplicaSetsForRollingUpdate`).
+    let available = new.available + old.iter().map(|set| set.available).sum::<u32>();
+    let mut removals_left = available.saturating_sub(min_available);
     for target in &mut targets {
-        let gone = (*target).min(left);
-        *target -= gone;
-        left -= gone;
+        let removed = (*target).min(removals_left);
+        *target -= removed;
+        removals_left -= removed;
     }
-    let same = targets.iter().zip(old).all(|(target, part)| *target == part.desired);
-    if same { RolloutStep::Wait } else { RolloutStep::ScaleOld(targets) }
+    let unchanged = targets.iter().zip(old).all(|(target, set)| *target == set.desired);
+    if unchanged { RolloutStep::Wait } else { RolloutStep::ScaleOld(targets) }
 }
 
 /// Returns the new ReplicaSet sizes when a Deployment is scaled during a rollout. Each ReplicaSet gets a rounded,
@@ -79,26 +80,26 @@ pub(super) fn next_rollout_step(
 /// `allowed_total` is the new total. Both totals include `maxSurge`. Source: `deployment_util.go` `GetProportion`,
 /// `sync.go` `scale`.
 pub(super) fn scale_proportionally(sizes: &[u32], previous_total: u32, allowed_total: u32) -> Vec<u32> {
-    let total: i64 = sizes.iter().map(|part| i64::from(*part)).sum();
-    let mut left = i64::from(allowed_total) - total;
+    let total: i64 = sizes.iter().map(|set| i64::from(*set)).sum();
+    let mut unassigned = i64::from(allowed_total) - total;
     let mut order: Vec<usize> = (0..sizes.len()).collect();
-    let grows = left > 0;
-    // Among ReplicaSets of equal size, newer ones (later in the list) come first when scaling up, older ones when
-    // scaling down.
-    order.dyn_sort_by_key(|i| (std::cmp::Reverse(sizes[*i]), if grows { sizes.len() - i } else { *i }));
-    let mut targets: Vec<i64> = sizes.iter().map(|part| i64::from(*part)).collect();
+    let scales_up = unassigned > 0;
+    // Sort the ReplicaSets largest first. Ties go to the newer one (later in `sizes`) when scaling up, and to the older
+    // one when scaling down.
+    order.dyn_sort_by_key(|i| (std::cmp::Reverse(sizes[*i]), if scales_up { sizes.len() - i } else { *i }));
+    let mut targets: Vec<i64> = sizes.iter().map(|set| i64::from(*set)).collect();
     for i in &order {
         let size = i64::from(sizes[*i]);
-        if size == 0 || left == 0 {
+        if size == 0 || unassigned == 0 {
             continue;
         }
         let wanted = div_round(size * i64::from(allowed_total), i64::from(previous_total.max(1))) - size;
-        let share = if left > 0 { wanted.clamp(0, left) } else { wanted.clamp(left, 0) };
+        let share = if unassigned > 0 { wanted.clamp(0, unassigned) } else { wanted.clamp(unassigned, 0) };
         targets[*i] += share;
-        left -= share;
+        unassigned -= share;
     }
     if let Some(first) = order.first() {
-        targets[*first] = (targets[*first] + left).max(0);
+        targets[*first] = (targets[*first] + unassigned).max(0);
     }
     targets.into_iter().map(|target| target as u32).collect()
 }

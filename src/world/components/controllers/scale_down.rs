@@ -24,7 +24,8 @@ pub(super) fn pods_to_scale_down(
     let app = ctx.store.sets().now(set).app;
     let active = |pod: &PodId| Some((*pod, manager.cached_pod(*pod, ctx).filter(is_pod_active)?));
     let pods: Vec<(PodId, PodObject)> = ctx.store.pods_of(app).iter().filter_map(active).collect();
-    // Rank by the number of the Deployment's active pods on the same node (`getPodsRankedByRelatedPodsOnSameNode`).
+    // Scale-down prefers pods on nodes that run more of the Deployment's active pods, so sort the pods' nodes to count
+    // them (`getPodsRankedByRelatedPodsOnSameNode`).
     let mut nodes: Vec<NodeId> = pods.iter().filter_map(|(_, pod)| pod.node).collect();
     nodes.sort_unstable();
     let pods_on = |node| nodes.partition_point(|other| *other <= node) - nodes.partition_point(|other| *other < node);

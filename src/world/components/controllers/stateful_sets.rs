@@ -28,18 +28,18 @@ struct PodsByOrdinal {
 
 impl PodsByOrdinal {
     fn from_cache(app: AppId, replicas: u32, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> PodsByOrdinal {
-        let mut identities = PodsByOrdinal { pods: vec![None; replicas as usize], condemned: Vec::new() };
+        let mut by_ordinal = PodsByOrdinal { pods: vec![None; replicas as usize], condemned: Vec::new() };
         for pod in ctx.store.pods_of(app) {
             let (Some(object), Some(ordinal)) = (manager.cached_pod(*pod, ctx), ctx.store.index_of(*pod)) else {
                 continue;
             };
-            match identities.pods.get_mut(ordinal as usize) {
-                Some(place) => *place = Some((*pod, object)),
-                None => identities.condemned.push((ordinal, *pod, object)),
+            match by_ordinal.pods.get_mut(ordinal as usize) {
+                Some(slot) => *slot = Some((*pod, object)),
+                None => by_ordinal.condemned.push((ordinal, *pod, object)),
             }
         }
-        identities.condemned.sort_unstable_by_key(|(ordinal, ..)| std::cmp::Reverse(*ordinal));
-        identities
+        by_ordinal.condemned.sort_unstable_by_key(|(ordinal, ..)| std::cmp::Reverse(*ordinal));
+        by_ordinal
     }
 }
 
@@ -50,15 +50,15 @@ pub(super) fn reconcile_stateful_set(
     manager: &ControllerContext<'_>,
     ctx: &mut Ctx<'_>,
 ) {
-    let Some(heard) = ctx.store.deployments().at(app, manager.watch_revision) else { return };
-    let Some(newest) = find_or_create_newest_revision(app, heard, queue, manager, ctx) else { return };
-    let identities = PodsByOrdinal::from_cache(app, heard.replicas, manager, ctx);
+    let Some(stateful_set) = ctx.store.deployments().at(app, manager.watch_revision) else { return };
+    let Some(newest) = find_or_create_newest_revision(app, stateful_set, queue, manager, ctx) else { return };
+    let by_ordinal = PodsByOrdinal::from_cache(app, stateful_set.replicas, manager, ctx);
     let mut sync =
-        StatefulSetSync { app, update_revision: newest, oldest_revision: heard.sets[0], queue, manager, ctx };
-    if sync.create_missing_pods(&identities) || sync.delete_surplus_pods(&identities) {
+        StatefulSetSync { app, update_revision: newest, oldest_revision: stateful_set.sets[0], queue, manager, ctx };
+    if sync.create_missing_pods(&by_ordinal) || sync.delete_surplus_pods(&by_ordinal) {
         return;
     }
-    sync.delete_next_outdated_pod(&identities);
+    sync.delete_next_outdated_pod(&by_ordinal);
 }
 
 struct StatefulSetSync<'s, 'd, 'c> {
@@ -93,9 +93,9 @@ impl StatefulSetSync<'_, '_, '_> {
     /// Creates missing pods and deletes finished ones in ordinal order. Returns true if the sync must stop and wait.
     fn create_missing_pods(&mut self, by_ordinal: &PodsByOrdinal) -> bool {
         let ordered = !self.is_parallel_policy();
-        for (ordinal, place) in by_ordinal.pods.iter().enumerate() {
+        for (ordinal, slot) in by_ordinal.pods.iter().enumerate() {
             let ordinal = ordinal as u32;
-            let waits = match place {
+            let waits = match slot {
                 None => {
                     self.send_write(Change::CreatePodAt { set: self.revision_for_ordinal(ordinal), index: ordinal });
                     true
@@ -139,8 +139,8 @@ impl StatefulSetSync<'_, '_, '_> {
             let limit = rollout.max_unavailable.of_rounding_down(by_ordinal.pods.len() as u32).max(1);
             return self.delete_outdated_pods(by_ordinal, from, limit as usize);
         }
-        for place in by_ordinal.pods[from..].iter().rev() {
-            let Some((pod, object)) = place else { return };
+        for slot in by_ordinal.pods[from..].iter().rev() {
+            let Some((pod, object)) = slot else { return };
             if object.set != self.update_revision && object.deleting.is_none() {
                 return self.delete_pod(*pod);
             }
@@ -155,17 +155,18 @@ impl StatefulSetSync<'_, '_, '_> {
         }
     }
 
-    /// Deletes outdated pods from the highest ordinal down to `from`, until `limit` pods are unavailable. Source:
-    /// `updateStatefulSetAfterInvariantEstablished`, used while the gate MaxUnavailableStatefulSet is on.
+    /// Deletes a StatefulSet's outdated pods from the highest ordinal down to `from`, until `limit` pods are
+    /// unavailable. Source: `updateStatefulSetAfterInvariantEstablished`, used if the MaxUnavailableStatefulSet feature
+    /// gate is on.
     fn delete_outdated_pods(&mut self, by_ordinal: &PodsByOrdinal, from: usize, limit: usize) {
         let broken_first =
             self.is_parallel_policy() && stateful_sets_replace_broken_pods_first(self.manager.process.version);
         let available: Vec<bool> = (by_ordinal.pods.iter())
-            .map(|place| place.as_ref().is_some_and(|(_, object)| self.is_available(object)))
+            .map(|slot| slot.as_ref().is_some_and(|(_, object)| self.is_available(object)))
             .collect();
         let mut allowed = limit.saturating_sub(available.iter().filter(|available| !**available).count());
-        for (place, available) in by_ordinal.pods.iter().zip(available).skip(from).rev() {
-            let Some((pod, object)) = place else { continue };
+        for (slot, available) in by_ordinal.pods.iter().zip(available).skip(from).rev() {
+            let Some((pod, object)) = slot else { continue };
             if object.set == self.update_revision || object.deleting.is_some() {
                 continue;
             }

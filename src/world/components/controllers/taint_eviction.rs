@@ -27,14 +27,14 @@ impl TaintEviction {
     /// Starts or cancels a node's eviction timer according to its observed taints.
     pub(super) fn on_node_changed(&mut self, node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         let object = manager.cached_node(node, ctx);
-        // No pod tolerates the `out-of-service` taint, so pods on such a node are evicted without a toleration delay.
-        let abandoned = object.is_some_and(|object| object.out_of_service);
-        let tainted = abandoned || object.is_some_and(|object| object.no_execute.is_some());
-        let toleration = if abandoned { Span::ZERO } else { ctx.spec.control_plane.controllers.toleration };
+        // No pod tolerates the `out-of-service` taint, so a node that has it loses its pods immediately.
+        let out_of_service = object.is_some_and(|object| object.out_of_service);
+        let tainted = out_of_service || object.is_some_and(|object| object.no_execute.is_some());
+        let toleration = if out_of_service { Span::ZERO } else { ctx.spec.control_plane.controllers.toleration };
         let due = self.eviction_time_mut(node);
         match (tainted, *due) {
             (true, None) => self.schedule_eviction(node, ctx.now + toleration, manager, ctx),
-            (true, Some(due)) if abandoned && due > ctx.now => self.schedule_eviction(node, ctx.now, manager, ctx),
+            (true, Some(due)) if out_of_service && due > ctx.now => self.schedule_eviction(node, ctx.now, manager, ctx),
             (false, Some(_)) => *due = None,
             (true, Some(_)) | (false, None) => {}
         }
@@ -49,7 +49,8 @@ impl TaintEviction {
             if ctx.store.layout().workload_layout(object.app).tolerates_unreachable && !out_of_service {
                 continue;
             }
-            // DaemonSet pods tolerate the not-ready and unreachable taints indefinitely (`util/daemonset_util.go`).
+            // Do not evict DaemonSet pods, which tolerate the not-ready and unreachable taints indefinitely
+            // (`util/daemonset_util.go`).
             if is_pod_active(&object) && !ctx.spec.apps[object.app].is_daemon() {
                 let change = Change::DeletePod { pod, grace: None };
                 manager.write_for_node(NonWorkqueueWrite::TaintEviction, node, change, ctx);

@@ -35,7 +35,7 @@ impl Harness {
             fake.watches.cursor_mut(*client).connected = true;
         }
         let controllers = Controllers::new(clients);
-        let mut play = Harness {
+        let mut harness = Harness {
             fake,
             controllers,
             delivered_revision: Revision(0),
@@ -46,25 +46,25 @@ impl Harness {
             max_live_pods: 0,
         };
         for node in 0..nodes {
-            play.add_node(ZoneId(node % zones));
+            harness.add_node(ZoneId(node % zones));
         }
-        for app in play.fake.spec.apps.ids() {
-            for i in 0..play.fake.spec.apps[app].replicas {
-                let pod = play.fake.create_pod(app);
-                play.fake.start_pod(pod, NodeId(i % nodes));
+        for app in harness.fake.spec.apps.ids() {
+            for i in 0..harness.fake.spec.apps[app].replicas {
+                let pod = harness.fake.create_pod(app);
+                harness.fake.start_pod(pod, NodeId(i % nodes));
             }
         }
-        for app in play.fake.spec.apps.ids() {
-            let pods = play.fake.store.pods_of(app).iter().map(|pod| (*pod, Endpoint::Ready)).collect();
-            play.fake.apply(Change::Endpoints { app, pods });
+        for app in harness.fake.spec.apps.ids() {
+            let pods = harness.fake.store.pods_of(app).iter().map(|pod| (*pod, Endpoint::Ready)).collect();
+            harness.fake.apply(Change::Endpoints { app, pods });
         }
-        play.fake.grant_lease(Component::ControllerManager, MasterId(0));
-        for change in play.controllers.first_budgets(&mut play.fake.ctx()) {
-            play.fake.apply(change);
+        harness.fake.grant_lease(Component::ControllerManager, MasterId(0));
+        for change in harness.controllers.first_budgets(&mut harness.fake.ctx()) {
+            harness.fake.apply(change);
         }
-        play.controllers.begin(MasterId(0), &mut play.fake.ctx());
-        play.delivered_revision = play.fake.store.revision();
-        play
+        harness.controllers.begin(MasterId(0), &mut harness.fake.ctx());
+        harness.delivered_revision = harness.fake.store.revision();
+        harness
     }
     fn add_node(&mut self, zone: ZoneId) {
         let node = self.fake.add_ready_node(INITIAL_KUBERNETES_VERSION);
@@ -165,12 +165,12 @@ fn spec_with_replicas(replicas: u32) -> Spec {
 
 #[test]
 fn an_idle_cluster_schedules_no_events_and_makes_no_writes() {
-    let mut play = Harness::new(spec_with_replicas(6), 3, 1, 1);
-    assert!(play.fake.effects.queue.is_empty());
-    play.run_until(3600);
-    assert!(play.writes.is_empty(), "{:?}", play.writes);
-    assert_eq!(play.fake.effects.queue.pushed(), 0);
-    let budget = play.fake.store.budgets().now(BudgetId(0));
+    let mut harness = Harness::new(spec_with_replicas(6), 3, 1, 1);
+    assert!(harness.fake.effects.queue.is_empty());
+    harness.run_until(3600);
+    assert!(harness.writes.is_empty(), "{:?}", harness.writes);
+    assert_eq!(harness.fake.effects.queue.pushed(), 0);
+    let budget = harness.fake.store.budgets().now(BudgetId(0));
     assert_eq!((budget.allowed, budget.healthy, budget.desired, budget.expected), (1, 6, 5, 6));
 }
 
@@ -183,51 +183,51 @@ fn a_controller_event_stays_within_its_size_limit() {
 /// disruption again once the replacement is Ready (`disruption.go`).
 #[test]
 fn an_evicted_pod_is_replaced_loses_its_endpoint_and_the_pdb_recovers() {
-    let mut play = Harness::new(spec_with_replicas(6), 3, 1, 1);
-    play.run_until(10);
-    let pod = play.first_workload_pods()[0];
-    play.kubelets_enabled = false;
-    assert_eq!(play.write(Change::Evict { pod, grace: None }), Ok(()));
+    let mut harness = Harness::new(spec_with_replicas(6), 3, 1, 1);
+    harness.run_until(10);
+    let pod = harness.first_workload_pods()[0];
+    harness.kubelets_enabled = false;
+    assert_eq!(harness.write(Change::Evict { pod, grace: None }), Ok(()));
     assert_eq!(
-        play.write(Change::Evict { pod: play.first_workload_pods()[1], grace: None }),
+        harness.write(Change::Evict { pod: harness.first_workload_pods()[1], grace: None }),
         Err(ApiError::TooManyRequests)
     );
-    play.run_until(11);
-    assert_eq!(play.endpoint(pod), Endpoint::Terminating);
-    assert_eq!(play.first_workload_pods().len(), 7, "the terminating pod and its replacement");
-    assert_eq!(play.fake.store.budgets().now(BudgetId(0)).allowed, 0);
-    play.kubelets_enabled = true;
-    play.flush_writes();
-    play.simulate_kubelets();
-    play.run_until(12);
-    assert_eq!(play.first_workload_pods().len(), 6);
-    assert_eq!(play.endpoint(pod), Endpoint::Absent);
-    let budget = play.fake.store.budgets().now(BudgetId(0));
+    harness.run_until(11);
+    assert_eq!(harness.endpoint(pod), Endpoint::Terminating);
+    assert_eq!(harness.first_workload_pods().len(), 7, "the terminating pod and its replacement");
+    assert_eq!(harness.fake.store.budgets().now(BudgetId(0)).allowed, 0);
+    harness.kubelets_enabled = true;
+    harness.flush_writes();
+    harness.simulate_kubelets();
+    harness.run_until(12);
+    assert_eq!(harness.first_workload_pods().len(), 6);
+    assert_eq!(harness.endpoint(pod), Endpoint::Absent);
+    let budget = harness.fake.store.budgets().now(BudgetId(0));
     assert_eq!((budget.allowed, budget.disrupted.len()), (1, 0));
-    play.run_until(1000);
-    assert!(play.fake.effects.queue.is_empty(), "quiet again");
+    harness.run_until(1000);
+    assert!(harness.fake.effects.queue.is_empty(), "quiet again");
 }
 
 #[test]
 fn two_concurrent_drains_respect_the_pdb_and_both_finish() {
-    let mut play = Harness::new(spec_with_replicas(9), 3, 1, 1);
-    play.run_until(10);
+    let mut harness = Harness::new(spec_with_replicas(9), 3, 1, 1);
+    harness.run_until(10);
     for node in [0, 1] {
-        play.write(Change::Cordon { node: NodeId(node), unschedulable: true }).expect("cordoned");
+        harness.write(Change::Cordon { node: NodeId(node), unschedulable: true }).expect("cordoned");
     }
     let mut refused = 0;
     for second in 11..200 {
         for node in [0, 1] {
-            for pod in play.fake.store.pods_on(NodeId(node)).to_vec() {
-                refused += u32::from(play.write(Change::Evict { pod, grace: None }).is_err());
-                let healthy = |pod: &PodId| play.fake.store.pods().now(*pod).is_healthy();
-                assert!(play.first_workload_pods().iter().filter(|pod| healthy(pod)).count() >= 8);
+            for pod in harness.fake.store.pods_on(NodeId(node)).to_vec() {
+                refused += u32::from(harness.write(Change::Evict { pod, grace: None }).is_err());
+                let healthy = |pod: &PodId| harness.fake.store.pods().now(*pod).is_healthy();
+                assert!(harness.first_workload_pods().iter().filter(|pod| healthy(pod)).count() >= 8);
             }
         }
-        play.run_until(second);
+        harness.run_until(second);
     }
     assert!(refused > 0);
-    assert!(play.fake.store.pods_on(NodeId(0)).is_empty() && play.fake.store.pods_on(NodeId(1)).is_empty());
+    assert!(harness.fake.store.pods_on(NodeId(0)).is_empty() && harness.fake.store.pods_on(NodeId(1)).is_empty());
 }
 
 #[test]
@@ -242,9 +242,9 @@ fn a_pdb_over_several_workloads_sums_their_pods() {
         rule: PdbRule::MinAvailable(IntOrPercent::Percent(75)),
         unhealthy: UnhealthyEviction::IfHealthyBudget,
     }];
-    let play = Harness::new(spec, 3, 1, 1);
-    let budget = play.fake.store.budgets().now(BudgetId(0));
-    // `desiredHealthy` is 75% of 10, rounded up.
+    let harness = Harness::new(spec, 3, 1, 1);
+    let budget = harness.fake.store.budgets().now(BudgetId(0));
+    // The PDB's `minAvailable` is 75% of 10 pods, which rounds up to 8 desired healthy pods.
     assert_eq!((budget.expected, budget.desired, budget.healthy, budget.allowed), (10, 8, 10, 2));
 }
 
@@ -254,19 +254,19 @@ fn a_pdb_over_several_workloads_sums_their_pods() {
 fn a_dead_node_is_detected_in_30_to_45_s_and_its_pods_are_marked_not_ready() {
     let (mut first, mut last, mut sum) = (f64::MAX, 0.0_f64, 0.0);
     for seed in 0..300 {
-        let mut play = Harness::new(spec_with_replicas(6), 3, 1, seed);
-        play.fake.now = Time::ZERO + Span::secs(100) + Span::millis(33 * seed);
-        let struck = play.fake.now;
-        play.stop_heartbeats(NodeId(1));
-        play.run_until(200);
-        assert_eq!(play.node(1).ready, NodeReady::Unknown);
-        let marked_at = play.write_times(|change| matches!(change, Change::NodeStatus { .. }))[0];
-        let found = marked_at.secs_f64() - struck.secs_f64();
+        let mut harness = Harness::new(spec_with_replicas(6), 3, 1, seed);
+        harness.fake.now = Time::ZERO + Span::secs(100) + Span::millis(33 * seed);
+        let failed_at = harness.fake.now;
+        harness.stop_heartbeats(NodeId(1));
+        harness.run_until(200);
+        assert_eq!(harness.node(1).ready, NodeReady::Unknown);
+        let marked_at = harness.write_times(|change| matches!(change, Change::NodeStatus { .. }))[0];
+        let found = marked_at.secs_f64() - failed_at.secs_f64();
         (first, last, sum) = (first.min(found), last.max(found), sum + found);
-        for pod in play.fake.store.pods_on(NodeId(1)) {
-            assert_eq!(play.endpoint(*pod), Endpoint::Absent);
+        for pod in harness.fake.store.pods_on(NodeId(1)) {
+            assert_eq!(harness.endpoint(*pod), Endpoint::Absent);
         }
-        assert!(play.node(1).no_schedule && play.node(1).no_execute.is_some());
+        assert!(harness.node(1).no_schedule && harness.node(1).no_execute.is_some());
     }
     assert!(first >= 30.0 && last <= 45.1, "{first} {last}");
     assert!((sum / 300.0 - 37.5).abs() < 1.0, "{}", sum / 300.0);
@@ -276,21 +276,21 @@ fn a_dead_node_is_detected_in_30_to_45_s_and_its_pods_are_marked_not_ready() {
 fn simulating_every_node_health_check_gives_the_same_detection_time() {
     for seed in 0..20 {
         let run = |eager: bool| {
-            let mut play = Harness::new(spec_with_replicas(6), 4, 2, seed);
-            let manager = play.controllers.managers[MasterId(0)].as_deref_mut().expect("it leads");
+            let mut harness = Harness::new(spec_with_replicas(6), 4, 2, seed);
+            let manager = harness.controllers.managers[MasterId(0)].as_deref_mut().expect("it leads");
             manager.nodes.runs_every_check = eager;
             if eager {
-                manager.schedule_node_health_check(&play.controllers.instances, &mut play.fake.ctx());
+                manager.schedule_node_health_check(&harness.controllers.instances, &mut harness.fake.ctx());
             }
-            play.run_until(50);
-            play.stop_heartbeats(NodeId(1));
-            play.run_until(53 + seed);
-            play.stop_heartbeats(NodeId(2));
-            play.run_until(130);
-            play.fake.node_heartbeats.set(NodeId(1), true, play.fake.now);
-            play.write(Change::NodeStatus { node: NodeId(1), ready: NodeReady::True }).expect("it is back");
-            play.run_until(400);
-            play.writes
+            harness.run_until(50);
+            harness.stop_heartbeats(NodeId(1));
+            harness.run_until(53 + seed);
+            harness.stop_heartbeats(NodeId(2));
+            harness.run_until(130);
+            harness.fake.node_heartbeats.set(NodeId(1), true, harness.fake.now);
+            harness.write(Change::NodeStatus { node: NodeId(1), ready: NodeReady::True }).expect("it is back");
+            harness.run_until(400);
+            harness.writes
         };
         let lazy = run(false);
         assert!(lazy.len() > 5);
@@ -302,63 +302,63 @@ fn simulating_every_node_health_check_gives_the_same_detection_time() {
 /// garbage collection or the kubelet then removes them.
 #[test]
 fn pods_of_a_lost_node_are_deleted_when_their_toleration_ends() {
-    let mut play = Harness::new(spec_with_replicas(6), 3, 1, 5);
-    play.run_until(100);
-    play.stop_heartbeats(NodeId(1));
-    play.run_until(600);
-    let taint = play.write_times(|change| matches!(change, Change::NodeTaints { no_execute: true, .. }))[0];
-    let deleted = play.write_times(|change| matches!(change, Change::DeletePod { .. }));
+    let mut harness = Harness::new(spec_with_replicas(6), 3, 1, 5);
+    harness.run_until(100);
+    harness.stop_heartbeats(NodeId(1));
+    harness.run_until(600);
+    let taint = harness.write_times(|change| matches!(change, Change::NodeTaints { no_execute: true, .. }))[0];
+    let deleted = harness.write_times(|change| matches!(change, Change::DeletePod { .. }));
     assert_eq!(deleted.len(), 2);
     assert!(deleted.iter().all(|at| at.since(taint) == Span::secs(300)), "{taint} {deleted:?}");
-    assert_eq!(play.first_workload_pods().len(), 6);
-    assert!(play.fake.store.pods_on(NodeId(1)).is_empty());
+    assert_eq!(harness.first_workload_pods().len(), 6);
+    assert!(harness.fake.store.pods_on(NodeId(1)).is_empty());
 }
 
 #[test]
 fn a_node_that_comes_back_loses_its_taints_and_keeps_its_pods() {
-    let mut play = Harness::new(spec_with_replicas(6), 3, 1, 5);
-    play.run_until(100);
-    play.stop_heartbeats(NodeId(1));
-    play.run_until(200);
-    play.fake.node_heartbeats.set(NodeId(1), true, play.fake.now);
-    play.write(Change::NodeStatus { node: NodeId(1), ready: NodeReady::True }).expect("it is back");
-    play.run_until(1000);
-    let node = play.node(1);
+    let mut harness = Harness::new(spec_with_replicas(6), 3, 1, 5);
+    harness.run_until(100);
+    harness.stop_heartbeats(NodeId(1));
+    harness.run_until(200);
+    harness.fake.node_heartbeats.set(NodeId(1), true, harness.fake.now);
+    harness.write(Change::NodeStatus { node: NodeId(1), ready: NodeReady::True }).expect("it is back");
+    harness.run_until(1000);
+    let node = harness.node(1);
     assert!(!node.no_schedule && node.no_execute.is_none());
-    assert_eq!(play.fake.store.pods_on(NodeId(1)).len(), 2);
-    assert!(play.fake.effects.queue.is_empty());
+    assert_eq!(harness.fake.store.pods_on(NodeId(1)).len(), 2);
+    assert!(harness.fake.effects.queue.is_empty());
 }
 
 /// When every zone is fully disrupted, all pods are marked not Ready but none is evicted (`handleDisruption`).
 #[test]
 fn no_node_is_tainted_no_execute_when_all_nodes_are_unreachable() {
-    let mut play = Harness::new(spec_with_replicas(6), 3, 3, 5);
-    play.run_until(100);
+    let mut harness = Harness::new(spec_with_replicas(6), 3, 3, 5);
+    harness.run_until(100);
     for node in 0..3 {
-        play.stop_heartbeats(NodeId(node));
+        harness.stop_heartbeats(NodeId(node));
     }
-    play.run_until(1000);
+    harness.run_until(1000);
     for node in 0..3 {
-        assert_eq!(play.node(node).ready, NodeReady::Unknown);
-        assert!(play.node(node).no_schedule && play.node(node).no_execute.is_none());
+        assert_eq!(harness.node(node).ready, NodeReady::Unknown);
+        assert!(harness.node(node).no_schedule && harness.node(node).no_execute.is_none());
     }
-    assert!(play.first_workload_pods().iter().all(|pod| play.endpoint(*pod) == Endpoint::Absent));
-    assert!(play.write_times(|change| matches!(change, Change::DeletePod { .. })).is_empty());
+    assert!(harness.first_workload_pods().iter().all(|pod| harness.endpoint(*pod) == Endpoint::Absent));
+    assert!(harness.write_times(|change| matches!(change, Change::DeletePod { .. })).is_empty());
 }
 
 /// The cloud node lifecycle controller deletes the Node object once it is not Ready. Pod garbage collection removes its
 /// remaining pods 40 to 60 s later (`gc_controller.go`).
 #[test]
 fn a_terminated_instance_has_its_node_and_then_its_pods_deleted() {
-    let mut play = Harness::new(spec_with_replicas(6), 3, 1, 9);
-    play.run_until(100);
-    play.kubelets_enabled = false;
-    play.stop_heartbeats(NodeId(1));
-    play.controllers.machine_gone(NodeId(1), &mut play.fake.ctx());
-    play.run_until(300);
-    assert!(!play.node(1).exists);
-    let gone = play.write_times(|change| matches!(change, Change::DeleteNode { .. }))[0];
-    let removed = play.write_times(|change| matches!(change, Change::RemovePod { .. }));
+    let mut harness = Harness::new(spec_with_replicas(6), 3, 1, 9);
+    harness.run_until(100);
+    harness.kubelets_enabled = false;
+    harness.stop_heartbeats(NodeId(1));
+    harness.controllers.machine_gone(NodeId(1), &mut harness.fake.ctx());
+    harness.run_until(300);
+    assert!(!harness.node(1).exists);
+    let gone = harness.write_times(|change| matches!(change, Change::DeleteNode { .. }))[0];
+    let removed = harness.write_times(|change| matches!(change, Change::RemovePod { .. }));
     assert_eq!(removed.len(), 2);
     let wait = removed[0].since(gone).as_secs_f64();
     assert!((40.0..=60.1).contains(&wait), "{wait}");
@@ -367,55 +367,55 @@ fn a_terminated_instance_has_its_node_and_then_its_pods_deleted() {
 /// No controller acts until a standby has acquired the Lease and synced its caches. It then catches up on all changes.
 #[test]
 fn controllers_do_nothing_until_a_new_leader_takes_over() {
-    let mut play = Harness::new(spec_with_replicas(6), 3, 1, 2);
-    play.run_until(100);
-    play.controllers.signal(MasterId(0), Signal::Kill, &mut play.fake.ctx());
-    play.kubelets_enabled = false;
-    let pod = play.first_workload_pods()[0];
-    assert_eq!(play.write(Change::Evict { pod, grace: None }), Ok(()));
-    play.run_until(112);
-    assert_eq!(play.endpoint(pod), Endpoint::Ready, "the endpoint of a pod that is being deleted");
-    assert_eq!(play.first_workload_pods().len(), 6);
-    play.run_until(130);
-    assert_eq!(play.controllers.leader(), Some(MasterId(1)));
-    assert_eq!(play.endpoint(pod), Endpoint::Terminating);
-    assert_eq!(play.first_workload_pods().len(), 7);
-    let first = play.write_times(|change| !matches!(change, Change::Lease { .. }))[0];
-    let taken = play.write_times(|change| matches!(change, Change::Lease { .. }))[0];
+    let mut harness = Harness::new(spec_with_replicas(6), 3, 1, 2);
+    harness.run_until(100);
+    harness.controllers.signal(MasterId(0), Signal::Kill, &mut harness.fake.ctx());
+    harness.kubelets_enabled = false;
+    let pod = harness.first_workload_pods()[0];
+    assert_eq!(harness.write(Change::Evict { pod, grace: None }), Ok(()));
+    harness.run_until(112);
+    assert_eq!(harness.endpoint(pod), Endpoint::Ready, "the endpoint of a pod that is being deleted");
+    assert_eq!(harness.first_workload_pods().len(), 6);
+    harness.run_until(130);
+    assert_eq!(harness.controllers.leader(), Some(MasterId(1)));
+    assert_eq!(harness.endpoint(pod), Endpoint::Terminating);
+    assert_eq!(harness.first_workload_pods().len(), 7);
+    let first = harness.write_times(|change| !matches!(change, Change::Lease { .. }))[0];
+    let taken = harness.write_times(|change| matches!(change, Change::Lease { .. }))[0];
     assert!(first.since(taken) >= Span::secs(2), "caches first: {taken} {first}");
-    play.run_until(2000);
-    assert!(play.fake.effects.queue.is_empty(), "quiet again");
+    harness.run_until(2000);
+    assert!(harness.fake.effects.queue.is_empty(), "quiet again");
 }
 
 #[test]
 fn a_new_leader_restarts_the_grace_period_of_an_unreachable_node() {
-    let mut play = Harness::new(spec_with_replicas(6), 3, 1, 2);
-    play.run_until(100);
-    play.stop_heartbeats(NodeId(1));
-    play.controllers.signal(MasterId(0), Signal::Kill, &mut play.fake.ctx());
-    play.run_until(300);
-    let taken = play.write_times(|change| matches!(change, Change::Lease { .. }))[0];
-    let found = play.write_times(|change| matches!(change, Change::NodeStatus { .. }))[0];
+    let mut harness = Harness::new(spec_with_replicas(6), 3, 1, 2);
+    harness.run_until(100);
+    harness.stop_heartbeats(NodeId(1));
+    harness.controllers.signal(MasterId(0), Signal::Kill, &mut harness.fake.ctx());
+    harness.run_until(300);
+    let taken = harness.write_times(|change| matches!(change, Change::Lease { .. }))[0];
+    let found = harness.write_times(|change| matches!(change, Change::NodeStatus { .. }))[0];
     assert!(found.since(taken) >= Span::secs(42), "{taken} {found}");
 }
 
 #[test]
 fn a_rollout_replaces_every_pod_and_respects_max_unavailable() {
     for replicas in [1, 2, 3, 10, 37] {
-        let mut play = Harness::new(spec_with_replicas(replicas), 3, 1, 2);
-        play.run_until(10);
-        let before = play.first_workload_pods();
+        let mut harness = Harness::new(spec_with_replicas(replicas), 3, 1, 2);
+        harness.run_until(10);
+        let before = harness.first_workload_pods();
         let (surge, unavailable) = (replicas.div_ceil(4) as usize, replicas as usize / 4);
-        play.write(Change::NewTemplate { app: AppId(0) }).expect("a new template");
-        play.run_until(100);
-        let after = play.first_workload_pods();
+        harness.write(Change::NewTemplate { app: AppId(0) }).expect("a new template");
+        harness.run_until(100);
+        let after = harness.first_workload_pods();
         assert_eq!(after.len(), before.len());
-        assert!(play.min_ready_pods >= before.len() - unavailable, "{} of {replicas}", play.min_ready_pods);
-        assert!(play.max_live_pods <= before.len() + surge, "{} of {replicas}", play.max_live_pods);
+        assert!(harness.min_ready_pods >= before.len() - unavailable, "{} of {replicas}", harness.min_ready_pods);
+        assert!(harness.max_live_pods <= before.len() + surge, "{} of {replicas}", harness.max_live_pods);
         assert!(after.iter().all(|pod| !before.contains(pod)));
-        assert!(after.iter().all(|pod| play.endpoint(*pod) == Endpoint::Ready));
-        play.run_until(800);
-        assert!(play.fake.effects.queue.is_empty(), "quiet again, the progress deadline behind it");
+        assert!(after.iter().all(|pod| harness.endpoint(*pod) == Endpoint::Ready));
+        harness.run_until(800);
+        assert!(harness.fake.effects.queue.is_empty(), "quiet again, the progress deadline behind it");
     }
 }
 
@@ -423,84 +423,84 @@ fn a_rollout_replaces_every_pod_and_respects_max_unavailable() {
 /// backoff starts at 5 ms.
 #[test]
 fn failed_writes_are_retried_with_backoff_until_the_api_recovers() {
-    let mut play = Harness::new(spec_with_replicas(16), 3, 1, 2);
-    play.run_until(10);
-    play.injected_write_error = Some(ApiError::Unavailable);
-    for pod in play.first_workload_pods().into_iter().take(8) {
-        play.fake.apply(Change::RemovePod { pod });
+    let mut harness = Harness::new(spec_with_replicas(16), 3, 1, 2);
+    harness.run_until(10);
+    harness.injected_write_error = Some(ApiError::Unavailable);
+    for pod in harness.first_workload_pods().into_iter().take(8) {
+        harness.fake.apply(Change::RemovePod { pod });
     }
-    play.run_until(12);
-    let tries = play.write_times(|change| matches!(change, Change::CreatePod { .. }));
+    harness.run_until(12);
+    let tries = harness.write_times(|change| matches!(change, Change::CreatePod { .. }));
     assert!((8..=11).contains(&tries.len()), "5 ms doubled for two seconds: {}", tries.len());
-    play.injected_write_error = None;
-    play.writes.clear();
-    play.run_until(30);
-    assert_eq!(play.first_workload_pods().len(), 16);
-    assert_eq!(play.write_times(|change| matches!(change, Change::CreatePod { .. })).len(), 8);
+    harness.injected_write_error = None;
+    harness.writes.clear();
+    harness.run_until(30);
+    assert_eq!(harness.first_workload_pods().len(), 16);
+    assert_eq!(harness.write_times(|change| matches!(change, Change::CreatePod { .. })).len(), 8);
 }
 
 #[test]
 fn min_ready_seconds_slow_a_rollout_down() {
     let mut slow = spec_with_replicas(3);
     slow.apps.iter_mut().for_each(|app| app.rollout.min_ready = Span::secs(10));
-    let mut play = Harness::new(slow, 3, 1, 2);
-    play.run_until(100);
-    play.write(Change::NewTemplate { app: AppId(0) }).expect("a new template");
-    play.run_until(115);
-    assert!(play.fake.store.sets().now(SetId(0)).replicas > 0);
-    play.run_until(140);
-    assert_eq!(play.fake.store.sets().now(SetId(0)).replicas, 0);
+    let mut harness = Harness::new(slow, 3, 1, 2);
+    harness.run_until(100);
+    harness.write(Change::NewTemplate { app: AppId(0) }).expect("a new template");
+    harness.run_until(115);
+    assert!(harness.fake.store.sets().now(SetId(0)).replicas > 0);
+    harness.run_until(140);
+    assert_eq!(harness.fake.store.sets().now(SetId(0)).replicas, 0);
 }
 
 /// If marking a node Unknown fails and the node renews its Lease before the next health check, it stays Ready.
 #[test]
 fn a_node_that_recovers_before_it_is_marked_unknown_is_not_tainted() {
-    let mut play = Harness::new(spec_with_replicas(6), 3, 1, 5);
-    play.run_until(100);
-    play.stop_heartbeats(NodeId(1));
-    play.injected_write_error = Some(ApiError::Unavailable);
-    while play.write_times(|change| matches!(change, Change::NodeStatus { .. })).is_empty() {
-        let next = play.fake.now.nanos() / 1_000_000_000 + 1;
-        play.run_until(next);
+    let mut harness = Harness::new(spec_with_replicas(6), 3, 1, 5);
+    harness.run_until(100);
+    harness.stop_heartbeats(NodeId(1));
+    harness.injected_write_error = Some(ApiError::Unavailable);
+    while harness.write_times(|change| matches!(change, Change::NodeStatus { .. })).is_empty() {
+        let next = harness.fake.now.nanos() / 1_000_000_000 + 1;
+        harness.run_until(next);
     }
-    play.fake.node_heartbeats.set(NodeId(1), true, play.fake.now);
-    play.injected_write_error = None;
-    play.run_until(1000);
-    assert!(play.node(1).no_execute.is_none() && play.node(1).ready == NodeReady::True);
-    assert!(play.fake.effects.queue.is_empty());
-    play.stop_heartbeats(NodeId(1));
-    play.run_until(1100);
-    assert_eq!(play.node(1).ready, NodeReady::Unknown, "the next silence is found");
+    harness.fake.node_heartbeats.set(NodeId(1), true, harness.fake.now);
+    harness.injected_write_error = None;
+    harness.run_until(1000);
+    assert!(harness.node(1).no_execute.is_none() && harness.node(1).ready == NodeReady::True);
+    assert!(harness.fake.effects.queue.is_empty());
+    harness.stop_heartbeats(NodeId(1));
+    harness.run_until(1100);
+    assert_eq!(harness.node(1).ready, NodeReady::Unknown, "the next silence is found");
 }
 
 /// A status write based on an outdated PodDisruptionBudget fails with a conflict and is retried (`disruption.go`).
 #[test]
 fn a_conflicting_pdb_status_write_is_retried() {
-    let mut play = Harness::new(spec_with_replicas(6), 3, 1, 5);
-    play.run_until(10);
-    let pod = play.first_workload_pods()[0];
-    play.write(Change::Evict { pod, grace: None }).expect("granted");
-    play.injected_write_error = Some(ApiError::Conflict);
-    play.run_until(11);
-    assert!(play.write_times(|change| matches!(change, Change::BudgetStatus { .. })).len() > 3);
-    play.injected_write_error = None;
-    play.run_until(20);
-    assert_eq!(play.fake.store.budgets().now(BudgetId(0)).allowed, 1);
+    let mut harness = Harness::new(spec_with_replicas(6), 3, 1, 5);
+    harness.run_until(10);
+    let pod = harness.first_workload_pods()[0];
+    harness.write(Change::Evict { pod, grace: None }).expect("granted");
+    harness.injected_write_error = Some(ApiError::Conflict);
+    harness.run_until(11);
+    assert!(harness.write_times(|change| matches!(change, Change::BudgetStatus { .. })).len() > 3);
+    harness.injected_write_error = None;
+    harness.run_until(20);
+    assert_eq!(harness.fake.store.budgets().now(BudgetId(0)).allowed, 1);
 }
 
 #[test]
 fn a_relist_makes_up_for_missed_watch_events() {
-    let mut play = Harness::new(spec_with_replicas(6), 3, 1, 5);
-    play.run_until(10);
-    for pod in play.first_workload_pods().into_iter().take(3) {
-        play.fake.apply(Change::RemovePod { pod });
+    let mut harness = Harness::new(spec_with_replicas(6), 3, 1, 5);
+    harness.run_until(10);
+    for pod in harness.first_workload_pods().into_iter().take(3) {
+        harness.fake.apply(Change::RemovePod { pod });
     }
-    let now = play.fake.store.revision();
-    play.delivered_revision = now;
-    play.fake.watches.cursor_mut(ClientId(0)).revision = now;
-    play.controllers.listed(MasterId(0), now, &mut play.fake.ctx());
-    play.run_until(20);
-    assert_eq!(play.first_workload_pods().len(), 6);
-    assert!(play.first_workload_pods().iter().all(|pod| play.endpoint(*pod) == Endpoint::Ready));
-    assert!(play.fake.effects.queue.is_empty());
+    let now = harness.fake.store.revision();
+    harness.delivered_revision = now;
+    harness.fake.watches.cursor_mut(ClientId(0)).revision = now;
+    harness.controllers.listed(MasterId(0), now, &mut harness.fake.ctx());
+    harness.run_until(20);
+    assert_eq!(harness.first_workload_pods().len(), 6);
+    assert!(harness.first_workload_pods().iter().all(|pod| harness.endpoint(*pod) == Endpoint::Ready));
+    assert!(harness.fake.effects.queue.is_empty());
 }

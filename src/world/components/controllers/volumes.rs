@@ -65,16 +65,16 @@ impl AttachDetachController {
     /// or after a failed write.
     pub(super) fn reconcile(&mut self, volume: VolumeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         let object = *ctx.store.volume(volume);
-        let work = *self.current_operations.entry(volume, VolumeOperation::None);
+        let operation = *self.current_operations.entry(volume, VolumeOperation::None);
         let users = nodes_using_volume(volume, manager, ctx);
-        let holds = |node| object.mounted && !manager.is_out_of_service(node, ctx);
-        match (object.attached, work) {
+        let keeps_mounted = |node| object.mounted && !manager.is_out_of_service(node, ctx);
+        match (object.attached, operation) {
             (_, VolumeOperation::Attaching(..) | VolumeOperation::Detaching(_) | VolumeOperation::DetachStuck(_)) => {}
             (Some(node), _) if users.iter().any(|(on, _)| *on == node) => {
                 self.current_operations[volume] = VolumeOperation::None
             }
-            (Some(node), VolumeOperation::AwaitingUnmount(until)) if until > ctx.now && holds(node) => {}
-            (Some(node), VolumeOperation::None) if holds(node) => {
+            (Some(node), VolumeOperation::AwaitingUnmount(until)) if until > ctx.now && keeps_mounted(node) => {}
+            (Some(node), VolumeOperation::None) if keeps_mounted(node) => {
                 let force_detach_at = ctx.now + MAX_WAIT_FOR_UNMOUNT;
                 self.start_operation(volume, VolumeOperation::AwaitingUnmount(force_detach_at), manager, ctx);
             }
@@ -84,8 +84,8 @@ impl AttachDetachController {
             }
             (None, _) => {
                 self.current_operations[volume] = VolumeOperation::None;
-                // Do not attach a volume for a pod that is being deleted (`DetermineVolumeAction`).
-                if let Some((node, _)) = users.iter().find(|(_, live)| *live) {
+                // Attach the volume only for a pod that is not being deleted (`DetermineVolumeAction`).
+                if let Some((node, _)) = users.iter().find(|(_, not_terminating)| *not_terminating) {
                     let at = ctx.now + ATTACH_DETACH_LOOP_PERIOD + self.sample_operation_duration(volume, true, ctx);
                     self.start_operation(volume, VolumeOperation::Attaching(*node, at), manager, ctx);
                 }
@@ -95,8 +95,8 @@ impl AttachDetachController {
 
     /// Handles the end of the volume's attach, detach or wait for unmount, and writes the result to the API server.
     pub(super) fn finish_operation(&mut self, volume: VolumeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        let Some(work) = self.current_operations.get(volume).copied() else { return };
-        let change = match work {
+        let Some(operation) = self.current_operations.get(volume).copied() else { return };
+        let change = match operation {
             VolumeOperation::Attaching(node, at) if at == ctx.now => Change::AttachVolume { volume, node },
             VolumeOperation::Detaching(at) if at == ctx.now => {
                 let node = ctx.store.volume(volume).attached;
@@ -145,11 +145,11 @@ impl AttachDetachController {
         let count = self.operation_counts.entry(volume, 0);
         *count += 1;
         let app = ctx.spec.apps.ids().filter(|app| ctx.spec.apps[*app].volume.is_some());
-        let asked = app
+        let volume_spec = app
             .filter(|app| ctx.store.is_volume_of(*app, volume))
             .find_map(|app| Some((Name::new(&ctx.spec.apps[app].name), ctx.spec.apps[app].volume?)));
-        let Some((name, asked)) = asked else { return Span::ZERO };
-        let time = if is_attach { asked.attach } else { asked.detach };
+        let Some((name, volume_spec)) = volume_spec else { return Span::ZERO };
+        let time = if is_attach { volume_spec.attach } else { volume_spec.detach };
         time.sample(&mut ctx.draw(Purpose::VolumeAttach, name.part(u64::from(volume.0)), *count))
     }
 }

@@ -95,10 +95,10 @@ impl Workqueue {
     /// Queues an object to be reconciled after a sampled processing delay, or marks it dirty if its writes are in
     /// flight.
     pub(super) fn add(&mut self, key: ReconcileKey, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        let slot = self.item_mut(key);
-        if slot.writes_in_flight > 0 {
-            slot.dirty = true;
-        } else if !slot.is_queued() {
+        let item = self.item_mut(key);
+        if item.writes_in_flight > 0 {
+            item.dirty = true;
+        } else if !item.is_queued() {
             let name = self.rng_stream_name(key, manager, ctx);
             let mut draw = ctx.draw(Purpose::Reconcile, name, manager.watch_revision.0);
             let due = ctx.now + ctx.spec.timings.reconcile.sample(&mut draw);
@@ -107,20 +107,21 @@ impl Workqueue {
     }
     /// Whether the object is already queued or marked dirty, so that `add` would have no effect.
     pub(super) fn is_queued_or_dirty(&mut self, key: ReconcileKey) -> bool {
-        let slot = self.item_mut(key);
-        if slot.writes_in_flight > 0 { slot.dirty } else { slot.is_queued() }
+        let item = self.item_mut(key);
+        if item.writes_in_flight > 0 { item.dirty } else { item.is_queued() }
     }
     /// Returns true if the object is due now and a worker has taken it. If all workers are busy, the object waits and
     /// is later returned by [`Workqueue::next_key_for_worker`].
     pub(super) fn try_start_sync(&mut self, key: ReconcileKey, ctx: &Ctx<'_>) -> bool {
-        let slot = self.item_mut(key);
-        if slot.reconcile_at != ctx.now {
+        let item = self.item_mut(key);
+        if item.reconcile_at != ctx.now {
             return false;
         }
-        slot.reconcile_at = Time::NEVER;
-        // The progress deadline check bypasses the work queue, so a write for this object may already be in flight.
-        if slot.writes_in_flight > 0 || slot.worker_assignment == WorkerAssignment::Queued {
-            slot.dirty |= slot.writes_in_flight > 0;
+        item.reconcile_at = Time::NEVER;
+        // Do not start a sync while a write for this object is in flight (the Deployment progress deadline check writes
+        // outside of syncs), or if the object already waits for a worker.
+        if item.writes_in_flight > 0 || item.worker_assignment == WorkerAssignment::Queued {
+            item.dirty |= item.writes_in_flight > 0;
             return false;
         }
         let controller = ControllerKind::for_key(key, ctx);
@@ -132,11 +133,11 @@ impl Workqueue {
     /// Releases the controller worker that reconciled `finished_key`, unless writes are still in flight, and returns
     /// the next key for that worker.
     pub(super) fn next_key_for_worker(&mut self, finished_key: ReconcileKey) -> Option<ReconcileKey> {
-        let slot = self.item_mut(finished_key);
-        let (WorkerAssignment::Processing(controller), 0) = (slot.worker_assignment, slot.writes_in_flight) else {
+        let item = self.item_mut(finished_key);
+        let (WorkerAssignment::Processing(controller), 0) = (item.worker_assignment, item.writes_in_flight) else {
             return None;
         };
-        slot.worker_assignment = WorkerAssignment::Unassigned;
+        item.worker_assignment = WorkerAssignment::Unassigned;
         let next = self.workers.next_key_or_release_worker(controller)?;
         self.item_mut(next).worker_assignment = WorkerAssignment::Processing(controller);
         Some(next)
@@ -155,15 +156,15 @@ impl Workqueue {
     /// Records the response to one write for this object. After the last response, returns the
     /// outcome of the sync.
     pub(super) fn record_response(&mut self, key: ReconcileKey, succeeded: bool) -> Option<ReconcileOutcome> {
-        let slot = self.item_mut(key);
-        slot.failed |= !succeeded;
-        slot.writes_in_flight = slot.writes_in_flight.checked_sub(1)?;
-        if slot.writes_in_flight > 0 {
+        let item = self.item_mut(key);
+        item.failed |= !succeeded;
+        item.writes_in_flight = item.writes_in_flight.checked_sub(1)?;
+        if item.writes_in_flight > 0 {
             return None;
         }
-        let settled = ReconcileOutcome { failed: slot.failed, dirty: slot.dirty };
-        (slot.failed, slot.dirty) = (false, false);
-        Some(settled)
+        let outcome = ReconcileOutcome { failed: item.failed, dirty: item.dirty };
+        (item.failed, item.dirty) = (false, false);
+        Some(outcome)
     }
     /// Finishes a sync: retries with backoff if a write failed, or requeues the object if it changed in the meantime.
     pub(super) fn finish_sync(
@@ -184,12 +185,12 @@ impl Workqueue {
     }
 
     fn retry_with_backoff(&mut self, key: ReconcileKey, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        let of_slices = matches!(key, ReconcileKey::Endpoints(_))
+        let uses_slice_backoff = matches!(key, ReconcileKey::Endpoints(_))
             && Behaviour::of(manager.process.version).slices_wait_for_their_echo;
-        let first = if of_slices { ENDPOINT_SLICE_RETRY_BASE_DELAY } else { WORKQUEUE_RETRY_BASE_DELAY };
-        let slot = self.item_mut(key);
-        let delay = (first * (1 << slot.failures.min(20))).min(WORKQUEUE_RETRY_MAX_DELAY);
-        slot.failures += 1;
+        let base_delay = if uses_slice_backoff { ENDPOINT_SLICE_RETRY_BASE_DELAY } else { WORKQUEUE_RETRY_BASE_DELAY };
+        let item = self.item_mut(key);
+        let delay = (base_delay * (1 << item.failures.min(20))).min(WORKQUEUE_RETRY_MAX_DELAY);
+        item.failures += 1;
         self.schedule_at(key, ctx.now + delay, true, manager, ctx);
     }
     fn schedule_at(
@@ -200,9 +201,9 @@ impl Workqueue {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
-        let slot = self.item_mut(key);
-        if due < slot.reconcile_at {
-            (slot.reconcile_at, slot.backing_off) = (due, backing_off);
+        let item = self.item_mut(key);
+        if due < item.reconcile_at {
+            (item.reconcile_at, item.backing_off) = (due, backing_off);
             ctx.at(due, Event::Controllers(ControllersEvent::Reconcile { master: manager.process.master, key }));
         }
     }
@@ -214,11 +215,11 @@ impl Workqueue {
             ReconcileKey::Budget(budget) => (3, budget.index()),
             ReconcileKey::Taints(node) => (4, node.index()),
         };
-        let slots = &mut self.items_by_key_kind[queue];
-        if slots.len() <= index {
-            slots.resize(index + 1, IDLE_WORKQUEUE_ITEM);
+        let items = &mut self.items_by_key_kind[queue];
+        if items.len() <= index {
+            items.resize(index + 1, IDLE_WORKQUEUE_ITEM);
         }
-        &mut slots[index]
+        &mut items[index]
     }
     fn rng_stream_name(&self, key: ReconcileKey, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Name {
         match key {

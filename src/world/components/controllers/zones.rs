@@ -74,12 +74,12 @@ impl ZoneEvictions {
     /// Sets the disruption level, and the eviction rate that follows from it for a zone of `size` nodes.
     pub(super) fn set_state_and_rate(&mut self, state: ZoneState, size: u32, now: Time) {
         self.state = state;
-        let gap = match state {
+        let interval = match state {
             ZoneState::Normal | ZoneState::FullDisruption => Some(NODE_EVICTION_INTERVAL),
             ZoneState::PartialDisruption if size > LARGE_ZONE_NODE_THRESHOLD => Some(SECONDARY_NODE_EVICTION_INTERVAL),
             ZoneState::PartialDisruption => None,
         };
-        self.replace_rate_limiter(gap, now);
+        self.replace_rate_limiter(interval, now);
     }
     /// Stops evictions in this zone. Used when all zones are fully disrupted.
     pub(super) fn stop_evictions(&mut self, now: Time) {
@@ -91,8 +91,8 @@ impl ZoneEvictions {
         if self.eviction_interval == interval {
             return;
         }
-        let waiting = self.eviction_interval.is_none() || now < self.next_token_at;
-        self.next_token_at = if waiting { now + interval.unwrap_or(Span::ZERO) } else { now };
+        let lacks_token = self.eviction_interval.is_none() || now < self.next_token_at;
+        self.next_token_at = if lacks_token { now + interval.unwrap_or(Span::ZERO) } else { now };
         self.eviction_interval = interval;
     }
     /// Returns when the first queued node can be evicted, or `None` if the queue is empty or evictions are stopped.
@@ -102,12 +102,12 @@ impl ZoneEvictions {
     }
     /// Removes and returns the first queued node if the rate limiter has a token.
     pub(super) fn pop_if_allowed(&mut self, now: Time) -> Option<NodeId> {
-        let gap = self.eviction_interval?;
+        let interval = self.eviction_interval?;
         if now < self.next_token_at {
             return None;
         }
         let node = self.queue.pop_front()?;
-        self.next_token_at = now + gap;
+        self.next_token_at = now + interval;
         Some(node)
     }
 }
@@ -118,7 +118,7 @@ mod tests {
 
     #[test]
     fn zone_states_match_the_reference_implementation() {
-        // Reference implementation of `ComputeZoneState`, using the documented threshold as a fraction.
+        // Compare each count of Ready and not Ready nodes with `ComputeZoneState`'s documented threshold of 0.55.
         for ready in 0..80_u32 {
             for not_ready in 0..80_u32 {
                 let share = f64::from(not_ready) / f64::from(ready + not_ready).max(1.0);

@@ -35,10 +35,10 @@ impl Kubelets {
             return self.on_runtime_ready(node, ctx);
         }
         for pod in self.nodes[node].pods.clone() {
-            let refused = |worker: &super::worker::PodWorker| {
+            let sandbox_failed = |worker: &super::worker::PodWorker| {
                 worker.stage == PodWorkerStage::Waiting && worker.stage_timestamp > worker.added_at
             };
-            if let Some(worker) = self.workers.get(pod).filter(refused) {
+            if let Some(worker) = self.workers.get(pod).filter(sandbox_failed) {
                 let at = ctx.now.next_tick(worker.stage_timestamp, SANDBOX_RETRY_INTERVAL);
                 self.enter_stage_until(pod, PodWorkerStage::Waiting, at, ctx);
             }

@@ -22,8 +22,9 @@ impl Kubelets {
     /// Returns how long the pod's container runs before an injected crash, or `None` if no crash fault targets it.
     fn time_until_crash(&self, pod: PodId, ctx: &Ctx<'_>) -> Option<Span> {
         let app = ctx.store.pods().app(pod);
-        let of = |(whom, _): &&(CrashTarget, Span)| *whom == CrashTarget::Pod(pod) || *whom == CrashTarget::App(app);
-        self.crash_faults.iter().filter(of).map(|(_, after)| *after).min()
+        let targets_pod =
+            |(whom, _): &&(CrashTarget, Span)| *whom == CrashTarget::Pod(pod) || *whom == CrashTarget::App(app);
+        self.crash_faults.iter().filter(targets_pod).map(|(_, after)| *after).min()
     }
 
     /// Schedules the crash of a container that has just started, if a crash fault targets it.
@@ -36,8 +37,8 @@ impl Kubelets {
 
     /// Crashes the container as scheduled, unless it has since stopped or restarted, or the fault was cleared.
     pub(super) fn on_crash_timer(&self, pod: PodId, restarts: u16, ctx: &mut Ctx<'_>) {
-        let is_it = |worker: super::PodWorker| worker.process_running && worker.restarts == restarts;
-        if self.workers.get(pod).is_some_and(is_it) && self.time_until_crash(pod, ctx).is_some() {
+        let is_same_container = |worker: super::PodWorker| worker.process_running && worker.restarts == restarts;
+        if self.workers.get(pod).is_some_and(is_same_container) && self.time_until_crash(pod, ctx).is_some() {
             ctx.notify(Notice::Kubelet(KubeletNotice::Sigkill(pod)));
             ctx.notify(Notice::ContainerExited(pod));
         }

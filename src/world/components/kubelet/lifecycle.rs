@@ -142,11 +142,11 @@ impl Kubelet {
             (KubeletProcessState::Synced, true, true, true);
         (self.runtime_ready, self.cni_configured) = (true, true);
         self.relist_phase = Time::ZERO + self.sample_timer_offset(self.name, 0, PLEG_RELIST_PERIOD, ctx);
-        // With `kubelets_together`, all kubelets share one random seed, so their periodic timers fire at the same
-        // times.
-        let started = if ctx.spec.timings.kubelets_together { Name::new("kubelets") } else { self.name };
-        self.status_sync_phase = Time::ZERO + self.sample_timer_offset(started, 1, STATUS_MANAGER_SYNC_PERIOD, ctx);
-        self.container_gc_phase = Time::ZERO + self.sample_timer_offset(started, 2, CONTAINER_GC_PERIOD, ctx);
+        // If `timings.kubelets_together` is set, all kubelets share one random seed, so their status syncs and garbage
+        // collections run at the same times.
+        let timer_seed = if ctx.spec.timings.kubelets_together { Name::new("kubelets") } else { self.name };
+        self.status_sync_phase = Time::ZERO + self.sample_timer_offset(timer_seed, 1, STATUS_MANAGER_SYNC_PERIOD, ctx);
+        self.container_gc_phase = Time::ZERO + self.sample_timer_offset(timer_seed, 2, CONTAINER_GC_PERIOD, ctx);
     }
     /// Sets the version of the next kubelet process, and records whether that changes the container hash algorithm.
     fn set_version(&mut self, version: Version, now: Time) {
@@ -229,9 +229,9 @@ impl Kubelets {
     pub fn machine_up(&mut self, node: NodeId, version: Version, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
         kubelet.set_version(version, ctx.now);
-        // No container survives a reboot, so none needs a restart because the container hash algorithm changed.
+        // A reboot starts all containers afresh, so a new container hash algorithm causes no extra restarts.
         kubelet.must_restart_static_pods = false;
-        // The kubelet's API writes count as failing until its API client has connected.
+        // After a boot, the node must register and become Ready again, and its API client has not connected yet.
         (kubelet.registered, kubelet.startup_complete, kubelet.has_api_access) = (false, false, false);
         kubelet.runtime_ready = false;
         kubelet.start(node, ctx);
@@ -293,7 +293,7 @@ impl Kubelets {
         (self.nodes[node].pod_network_ready, self.nodes[node].cni_configured) = (false, false);
     }
 
-    /// Records that the Node object no longer exists although it was not deleted. The kubelet registers again when it
+    /// Records that the kubelet's Node object is missing after an etcd restore. The kubelet registers again when it
     /// restarts.
     pub fn forgotten(&mut self, node: NodeId) {
         (self.nodes[node].registered, self.nodes[node].startup_complete) = (false, false);
@@ -417,7 +417,7 @@ impl Kubelets {
         }
         let at = ctx.cursor(self.nodes[node].client);
         self.relist_from_api(node, at, ctx);
-        // Send any status updates that the previous kubelet process failed to send.
+        // Schedule a status sync, which sends any pod statuses that the previous kubelet process failed to send.
         self.schedule_status_sync(node, ctx);
     }
 
@@ -425,15 +425,15 @@ impl Kubelets {
     /// termination.
     fn resume_pod(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        let is_changed = worker.started_at < self.nodes[worker.node].container_hash_changed_at;
+        let hash_changed = worker.started_at < self.nodes[worker.node].container_hash_changed_at;
         worker.added_at = ctx.now;
         worker.backoff_step = 0;
-        let (alive, sandbox, ends) = (worker.process_running, worker.has_sandbox, worker.is_deleted());
-        match (alive, sandbox, ends) {
+        let (running, sandbox, deleted) = (worker.process_running, worker.has_sandbox, worker.is_deleted());
+        match (running, sandbox, deleted) {
             (true, _, true) => self.schedule_termination(pod, ctx),
             (true, _, false) => {
                 self.resume_probes(pod, ctx);
-                if is_changed {
+                if hash_changed {
                     self.stop_to_restart(pod, ctx);
                 }
             }

@@ -47,9 +47,9 @@ use workers::PodWorkers;
 pub enum KubeletNotice {
     /// The pod sandbox was created, so the pod has an IP address. Nothing listens on it yet.
     SandboxReady(PodId),
-    /// The container process was started. The workload model decides when it begins to listen.
+    /// The container process was started. Its workload's startup time determines when it begins to listen.
     ContainerStarted(PodId),
-    /// The container process received SIGTERM. The workload model decides how it reacts and when it exits.
+    /// The container process received SIGTERM. Its workload's settings determine how it reacts and when it exits.
     Sigterm(PodId),
     /// The container process was killed, by the kubelet or by an injected fault.
     Sigkill(PodId),
@@ -63,7 +63,8 @@ pub enum KubeletNotice {
     RestartsStaticPods(NodeId),
     /// The node's container runtime is busy until the given time, which slows an etcd member on the same disk.
     RuntimeWorks(NodeId, Time),
-    /// The CPUs shared by all nodes are busy with pod lifecycle work until the given time.
+    /// A container runtime is starting or stopping pods until the given time. Sent only if all nodes share physical
+    /// CPUs, so that this work slows requests on every node.
     ProcessorsWork(Time),
 }
 
@@ -104,7 +105,7 @@ pub enum KubeletEvent {
     Renews {
         /// The node whose Lease is renewed.
         node: NodeId,
-        /// The event is ignored unless this matches the kubelet's current renewal generation.
+        /// The event is ignored if the node's Lease renewals have been stopped or restarted since it was scheduled.
         generation: u32,
     },
     /// The status manager's periodic sync. Scheduled only when it has pending work.
@@ -156,7 +157,8 @@ pub enum KubeletEvent {
 pub struct Kubelets {
     nodes: IdVec<NodeId, Kubelet>,
     workers: PodWorkers,
-    /// Whether to model CPU contention between nodes. True if any workload sets `latency_busy`.
+    /// Whether the nodes share physical CPUs, so that container runtime work on one node slows requests on all. True if
+    /// any workload has a service time for that case (`AppSpec::latency_busy`).
     models_cpu_contention: bool,
     /// Whether the CNI plugin is simulated as a workload with a pod on each node.
     has_cni_pods: bool,
@@ -309,15 +311,17 @@ impl Kubelets {
         }
         let store = ctx.store;
         let known = &self.nodes[node].pods;
-        let same = known.iter().zip(store.pods_on(node)).take_while(|(known, bound)| known == bound).count();
-        let others = store.pods_on(node)[same..].iter().filter(|pod| !known[same..].contains(pod));
-        let since = store.touched_on(node, revision, store.revision());
-        let is_as_listed = |pod: PodId| since.as_ref().is_some_and(|since| !since.contains(&ModifiedObject::Pod(pod)));
-        let is_news = |pod: &&PodId| {
+        let common_prefix = known.iter().zip(store.pods_on(node)).take_while(|(known, bound)| known == bound).count();
+        let others = store.pods_on(node)[common_prefix..].iter().filter(|pod| !known[common_prefix..].contains(pod));
+        let later_changes = store.touched_on(node, revision, store.revision());
+        let is_as_listed = |pod: PodId| {
+            later_changes.as_ref().is_some_and(|later_changes| !later_changes.contains(&ModifiedObject::Pod(pod)))
+        };
+        let may_have_changed = |pod: &&PodId| {
             !(self.workers.is_compact(**pod) && store.pods().is_running_and_ready(**pod) && is_as_listed(**pod))
         };
-        let news: Vec<PodId> = known.iter().filter(is_news).chain(others).copied().collect();
-        for pod in &news {
+        let changed: Vec<PodId> = known.iter().filter(may_have_changed).chain(others).copied().collect();
+        for pod in &changed {
             if let Some(object) = store.pods().at(*pod, revision).filter(|object| object.node == Some(node)) {
                 self.on_pod_observed(node, *pod, &object, ctx);
             }

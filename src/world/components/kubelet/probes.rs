@@ -60,9 +60,9 @@ impl ProbeState {
     }
     /// Whether the probe has succeeded at least `successes` times in a row and is still succeeding.
     pub(super) fn is_stably_succeeding(self, successes: u32, now: Time) -> bool {
-        let often = self.last_succeeded && self.consecutive_results >= successes
+        let reached_threshold = self.last_succeeded && self.consecutive_results >= successes
             || successes == 0 && self.consecutive_results == 0;
-        self.next_succeeds && often && self.counted_until <= now
+        self.next_succeeds && reached_threshold && self.counted_until <= now
     }
     /// Whether a probe attempt would succeed now.
     pub(super) const fn would_succeed(self) -> bool {
@@ -124,20 +124,20 @@ mod tests {
         end_nanos: u64,
     ) -> Vec<(Time, bool)> {
         let (mut outcome, mut last, mut run) = (false, None, 0);
-        let mut heard = Vec::new();
+        let mut changes = Vec::new();
         let mut at = Time::from_nanos(start_nanos).next_tick(schedule.first_probe_at, schedule.period);
         while at.nanos() < end_nanos {
-            let sees = result_change_times.iter().filter(|flip| **flip <= at.nanos()).count() % 2 == 1;
-            run = if last == Some(sees) { run + 1 } else { 1 };
-            last = Some(sees);
-            let threshold = if sees { thresholds.0 } else { thresholds.1 };
-            if run >= threshold && outcome != sees {
-                outcome = sees;
-                heard.push((at, sees));
+            let succeeds = result_change_times.iter().filter(|flip| **flip <= at.nanos()).count() % 2 == 1;
+            run = if last == Some(succeeds) { run + 1 } else { 1 };
+            last = Some(succeeds);
+            let threshold = if succeeds { thresholds.0 } else { thresholds.1 };
+            if run >= threshold && outcome != succeeds {
+                outcome = succeeds;
+                changes.push((at, succeeds));
             }
             at += schedule.period;
         }
-        heard
+        changes
     }
 
     /// Computes the same changes as `reference_probe_changes` using `ProbeState`, with one step per change of the
@@ -149,7 +149,7 @@ mod tests {
         thresholds: (u32, u32),
         end_nanos: u64,
     ) -> Vec<(Time, bool)> {
-        let mut heard = Vec::new();
+        let mut changes = Vec::new();
         let mut outcome = false;
         let early = result_change_times.iter().filter(|flip| **flip <= start_nanos).count();
         let mut probe = ProbeState::starting_at(Time::from_nanos(start_nanos), early % 2 == 1);
@@ -160,13 +160,13 @@ mod tests {
                 if at.nanos() < next {
                     probe.count_attempts_until(at + Span::nanos(1), schedule);
                     outcome = probe.would_succeed();
-                    heard.push((at, outcome));
+                    changes.push((at, outcome));
                 }
             }
             probe.count_attempts_until(Time::from_nanos(next), schedule);
             probe.set_result(!probe.would_succeed());
         }
-        heard
+        changes
     }
 
     proptest! {

@@ -56,20 +56,20 @@ impl Kubelets {
     fn on_startup_passed(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         let app = &ctx.spec.apps[ctx.store.pods().app(pod)];
-        let sees = ctx.serving.answers(pod);
+        let succeeds = ctx.serving.answers(pod);
         worker.startup_passed = true;
         worker.readiness = ProbeState::not_probing();
         worker.ready = app.readiness.is_none();
         if let Some(probe) = app.readiness {
             let from = first_counted_probe_at(worker, probe, ctx.now);
-            worker.readiness = ProbeState::starting_at(from, sees);
-            // From 1.22, a pod sync immediately probes a container that is not ready.
+            worker.readiness = ProbeState::starting_at(from, succeeds);
+            // From 1.22, the kubelet runs the readiness probe at once when it syncs a container that is not ready.
             if from == ctx.now && self.nodes[worker.node].version_behaviour().probe_on_sync {
                 worker.readiness.count_unscheduled_attempt();
             }
         }
         if let Some(probe) = app.liveness {
-            worker.liveness = ProbeState::starting_at(first_counted_probe_at(worker, probe, ctx.now), sees);
+            worker.liveness = ProbeState::starting_at(first_counted_probe_at(worker, probe, ctx.now), succeeds);
         }
         self.schedule_probe_thresholds(pod, ctx);
     }
@@ -80,13 +80,13 @@ impl Kubelets {
     /// (kubernetes issues 78733, 100277). From 1.35 the previous status is kept in the meantime (KEP-4781).
     pub(super) fn resume_probes(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        let keeps = self.nodes[worker.node].version_behaviour().keeps_readiness;
+        let keeps_readiness = self.nodes[worker.node].version_behaviour().keeps_readiness;
         let (seen, passed, ready) = (worker.seen_by_pleg, worker.startup_passed, worker.ready);
         worker.enter_stage(PodWorkerStage::Running);
         if !seen || worker.sandbox_dead {
             return self.schedule_pleg_check(pod, ctx);
         }
-        if keeps && passed {
+        if keeps_readiness && passed {
             self.on_startup_passed(pod, ctx);
             if let Some(worker) = self.workers.get_mut(pod) {
                 worker.ready |= ready;
@@ -104,12 +104,12 @@ impl Kubelets {
         let Some(worker) = self.workers.get(pod) else { return };
         if worker.seen_by_pleg && self.nodes[worker.node].has_listed_pods() {
             self.count_probe_attempts(pod, ctx.now, ctx);
-            let goes = matches!(worker.stage, PodWorkerStage::PreStopHook | PodWorkerStage::Stopping);
+            let is_stopping = matches!(worker.stage, PodWorkerStage::PreStopHook | PodWorkerStage::Stopping);
             let app = ctx.store.pods().app(pod);
-            let is_red = goes && ctx.spec.apps[app].unready_at_stop
+            let fails_readiness = is_stopping && ctx.spec.apps[app].unready_at_stop
                 || worker.stage == PodWorkerStage::Stopping && ctx.store.layout().network.is_unready_in_lameduck(app);
             if let Some(worker) = self.workers.get_mut(pod) {
-                worker.readiness.set_result(ctx.serving.answers(pod) && !is_red);
+                worker.readiness.set_result(ctx.serving.answers(pod) && !fails_readiness);
                 worker.liveness.set_result(ctx.serving.answers(pod));
             }
             self.schedule_probe_thresholds(pod, ctx);
@@ -123,11 +123,11 @@ impl Kubelets {
         let readiness = self.probe_schedule(pod, &worker, worker.probe_gating_readiness(), app, ctx);
         let liveness = self.probe_schedule(pod, &worker, ContainerProbeKind::Liveness, app, ctx);
         if let Some(worker) = self.workers.get_mut(pod) {
-            if let Some((_, ticks)) = readiness {
-                worker.readiness.count_attempts_until(to, ticks);
+            if let Some((_, schedule)) = readiness {
+                worker.readiness.count_attempts_until(to, schedule);
             }
-            if let Some((_, ticks)) = liveness {
-                worker.liveness.count_attempts_until(to, ticks);
+            if let Some((_, schedule)) = liveness {
+                worker.liveness.count_attempts_until(to, schedule);
             }
         }
     }
@@ -140,21 +140,21 @@ impl Kubelets {
         let Some(worker) = self.workers.get(pod) else { return };
         let app = ctx.store.pods().app(pod);
         let gate = worker.probe_gating_readiness();
-        // A terminating pod runs only its readiness probe.
-        let starting =
+        // The startup probe runs only for a running container whose pod is not being deleted.
+        let probes_startup =
             gate == ContainerProbeKind::Startup && worker.stage == PodWorkerStage::Running && !worker.is_deleted();
-        let waits =
-            starting || (gate == ContainerProbeKind::Readiness && worker.readiness.would_succeed() != worker.ready);
-        if waits && let Some((spec, ticks)) = self.probe_schedule(pod, &worker, gate, app, ctx) {
-            let at = probe_threshold_reached_at(worker.readiness, spec, ticks, ctx.serving.of(pod));
+        let may_change_readiness = probes_startup
+            || (gate == ContainerProbeKind::Readiness && worker.readiness.would_succeed() != worker.ready);
+        if may_change_readiness && let Some((spec, schedule)) = self.probe_schedule(pod, &worker, gate, app, ctx) {
+            let at = probe_threshold_reached_at(worker.readiness, spec, schedule, ctx.serving.of(pod));
             ctx.at(at, Event::Kubelet(KubeletEvent::Readiness { pod, generation }));
         }
-        let lives = worker.stage == PodWorkerStage::Running && !worker.is_deleted() && worker.startup_passed;
-        if lives
+        let probes_liveness = worker.stage == PodWorkerStage::Running && !worker.is_deleted() && worker.startup_passed;
+        if probes_liveness
             && !worker.liveness.would_succeed()
-            && let Some((spec, ticks)) = self.probe_schedule(pod, &worker, ContainerProbeKind::Liveness, app, ctx)
+            && let Some((spec, schedule)) = self.probe_schedule(pod, &worker, ContainerProbeKind::Liveness, app, ctx)
         {
-            let at = probe_threshold_reached_at(worker.liveness, spec, ticks, ctx.serving.of(pod));
+            let at = probe_threshold_reached_at(worker.liveness, spec, schedule, ctx.serving.of(pod));
             ctx.at(at, Event::Kubelet(KubeletEvent::Liveness { pod, generation }));
         }
     }
@@ -168,8 +168,8 @@ impl Kubelets {
                 self.send_status_if_changed(pod, ctx);
             }
             (ContainerProbeKind::Startup, false) => self.stop_to_restart(pod, ctx),
-            (ContainerProbeKind::Readiness | ContainerProbeKind::Liveness, sees) => {
-                worker.ready = sees;
+            (ContainerProbeKind::Readiness | ContainerProbeKind::Liveness, succeeds) => {
+                worker.ready = succeeds;
                 self.schedule_probe_thresholds(pod, ctx);
                 self.send_status_if_changed(pod, ctx);
             }

@@ -51,17 +51,17 @@ impl Kubelets {
         while let Some(pod) = self.nodes[node].image_pull_queue.front().copied() {
             let app = ctx.store.pods().app(pod);
             if !self.is_image_present(node, app, ctx) {
-                let asked = &ctx.spec.apps[app];
-                let name = self.nodes[node].name.with(Name::new(&asked.name));
+                let workload = &ctx.spec.apps[app];
+                let name = self.nodes[node].name.with(Name::new(&workload.name));
                 let ordinal = u64::from(self.nodes[node].incarnation);
-                let lasting = asked.image_pull.sample(&mut ctx.draw(Purpose::ImagePull, name, ordinal));
+                let duration = workload.image_pull.sample(&mut ctx.draw(Purpose::ImagePull, name, ordinal));
                 let Registry::Slower(factor) = self.registry_for(app) else {
                     self.nodes[node].image_pull_queue.pop_front();
                     self.on_pull_failed(pod, ctx);
                     continue;
                 };
-                let lasting = lasting * u64::from(factor);
-                return self.enter_stage_until(pod, PodWorkerStage::Pulling, ctx.now + lasting, ctx);
+                let duration = duration * u64::from(factor);
+                return self.enter_stage_until(pod, PodWorkerStage::Pulling, ctx.now + duration, ctx);
             }
             self.nodes[node].image_pull_queue.pop_front();
             self.start_container(pod, ctx);
@@ -81,7 +81,6 @@ impl Kubelets {
         self.start_next_pull(node, ctx);
     }
 
-    /// Removes a deleted pod from the node's image pull queue.
     pub(super) fn cancel_pull(&mut self, node: NodeId, pod: PodId, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
         let first = kubelet.image_pull_queue.front() == Some(&pod);

@@ -31,21 +31,23 @@ impl Kubelets {
         let Some(worker) = self.workers.get(pod) else { return };
         let (node, kubelet) = (worker.node, &self.nodes[worker.node]);
         let name = ctx.store.pods().name(pod);
-        let (from, by_version) = match kubelet.version_behaviour().worker_reclaims {
+        let (from, default_duration) = match kubelet.version_behaviour().worker_reclaims {
             true => (kubelet.next_pleg_relist(ctx.now), POD_CLEANUP_TIME_IN_POD_WORKER),
             false => (ctx.now, POD_CLEANUP_TIME_IN_HOUSEKEEPING),
         };
-        let (from, lasting) = ctx.spec.timings.reclaim.map_or((from, by_version), |own| (ctx.now, own));
-        let lasting = lasting.sample(&mut ctx.draw(Purpose::Reclaim, name, kubelet.random_sample_key(&worker)));
-        let mut at = from + lasting;
-        // Some versions keep the Pod object until its sandbox is deleted. Skip that wait if the object is already gone.
+        let (from, duration) =
+            ctx.spec.timings.reclaim.map_or((from, default_duration), |configured| (ctx.now, configured));
+        let duration = duration.sample(&mut ctx.draw(Purpose::Reclaim, name, kubelet.random_sample_key(&worker)));
+        let mut at = from + duration;
+        // Kubelets 1.20.0 to 1.20.2 keep the Pod object until they see that its sandbox is deleted, unless the object
+        // is already gone.
         if kubelet.version_behaviour().object_awaits_sandbox && !worker.object_removed {
             at = at.max(sandbox_deletion_seen_at(kubelet, exit, ctx.now));
         }
         self.enter_stage_until(pod, PodWorkerStage::CleaningUp, at, ctx);
-        // The runtime is busy until the cleanup ends. Waiting for garbage collection or later PLEG relists adds no
-        // load.
-        self.mark_runtime_busy(node, from + lasting, ctx);
+        // The container runtime is busy only for the cleanup itself, not while the kubelet waits for garbage collection
+        // or later PLEG relists.
+        self.mark_runtime_busy(node, from + duration, ctx);
     }
 
     /// Handles the end of resource cleanup, after which the Pod object can be removed.

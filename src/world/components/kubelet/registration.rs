@@ -14,10 +14,9 @@ const NODE_REGISTER_REQUEST_TOKEN: u32 = u32::MAX;
 pub(super) const NODE_STATUS_REQUEST_TOKEN: u32 = u32::MAX - 1;
 
 impl Kubelets {
-    /// Tries to register the Node. Failed attempts are retried with backoff.
     pub(super) fn register_node(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
-        // The API server would reject every registration attempt, so the endless retries are not simulated.
+        // With this injected fault every Node registration would be rejected, so the endless retries are not simulated.
         if kubelet.injected_fault == Some(KubeletFlaw::NeverRegisters) {
             return;
         }
@@ -58,7 +57,7 @@ impl Kubelets {
 
     fn on_register_response(&mut self, node: NodeId, result: ApiResult, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
-        // Ignore the response if the kubelet process has ended or no registration is pending.
+        // Ignore the Node registration response if the kubelet has since exited or is no longer registering.
         if !kubelet.is_initialized() || !std::mem::take(&mut kubelet.registering) {
             return;
         }

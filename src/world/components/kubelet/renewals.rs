@@ -32,8 +32,9 @@ impl Kubelets {
             return;
         }
         ctx.write(kubelet.client, Change::Renew { node }, ReplyPolicy::Never);
-        // Also correct the Node's status, because the kubelet's node status loop has the same period as Lease renewals.
-        // Source: kubelet `pkg/kubelet/kubelet_node_status.go`, `syncNodeStatus`, nodeStatusUpdateFrequency.
+        // Also correct a wrong NotReady condition now, because the kubelet's node status loop has the same period as
+        // its Lease renewals. Source: kubelet `pkg/kubelet/kubelet_node_status.go`, `syncNodeStatus`,
+        // nodeStatusUpdateFrequency.
         if self.nodes[node].is_initialized() && self.api_wrongly_shows_not_ready(node, ctx.store.revision(), ctx) {
             self.send_node_status(node, ctx);
         }

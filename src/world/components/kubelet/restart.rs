@@ -51,14 +51,14 @@ impl Kubelets {
     /// Advances the pod worker after the container has exited or been killed.
     pub(super) fn advance_after_exit(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        let ends = worker.is_deleted();
+        let deleted = worker.is_deleted();
         match worker.stage {
             PodWorkerStage::Running => self.await_exit_detection(pod, ctx),
-            PodWorkerStage::PreStopHook | PodWorkerStage::Stopping if ends => self.on_container_stopped(pod, ctx),
+            PodWorkerStage::PreStopHook | PodWorkerStage::Stopping if deleted => self.on_container_stopped(pod, ctx),
             PodWorkerStage::PreStopHook | PodWorkerStage::Stopping if worker.sandbox_dead => {
                 self.remove_sandbox(pod, ctx)
             }
-            // The pod sync that stopped the container also restarts it.
+            // The kubelet stopped this container in order to restart it, so it restarts it in the same pod sync.
             PodWorkerStage::PreStopHook | PodWorkerStage::Stopping => {
                 worker.stage_timestamp = ctx.now;
                 self.schedule_pleg_check(pod, ctx);

@@ -33,8 +33,8 @@ impl Kubelets {
 
     /// During graceful node shutdown, lets the machine proceed once no non-critical pod is still running.
     pub(super) fn finish_shutdown_if_drained(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        let keeps = |pod: &PodId| self.pod_delays_node_shutdown(*pod, ctx);
-        if self.nodes[node].shutting_down && !self.nodes[node].pods.iter().any(keeps) {
+        let delays_shutdown = |pod: &PodId| self.pod_delays_node_shutdown(*pod, ctx);
+        if self.nodes[node].shutting_down && !self.nodes[node].pods.iter().any(delays_shutdown) {
             ctx.notify(Notice::Kubelet(KubeletNotice::Emptied(node)));
         }
     }

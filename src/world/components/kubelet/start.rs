@@ -56,13 +56,13 @@ impl Kubelets {
             }
             return;
         }
-        // Wait for the volume to be attached. `pkg/kubelet/volumemanager` WaitForAttachAndMount retries forever, at
-        // intervals of just over two minutes.
+        // A pod cannot start until its volume is attached to the node. `pkg/kubelet/volumemanager`
+        // WaitForAttachAndMount retries forever, at intervals of just over two minutes.
         if ctx.store.volume_of(pod).is_some_and(|volume| ctx.store.volume(volume).attached != Some(worker.node)) {
             return;
         }
-        // A local volume's path no longer exists after a disk wipe, so every mount attempt fails (`pkg/volume/local`
-        // SetUpAt).
+        // A pod cannot start if the node's disk was wiped after its local volume was created, because the volume's path
+        // no longer exists (`pkg/volume/local` SetUpAt).
         if ctx.store.local_volume(pod).is_some_and(|volume| self.nodes[worker.node].disk_wiped_at >= Some(volume.made))
         {
             return;

@@ -40,7 +40,6 @@ impl Kubelets {
         worker.set_grace_period(object.grace);
         let (node, stage) = (worker.node, worker.stage);
         match stage {
-            // Nothing has been created for the pod yet.
             PodWorkerStage::Waiting => self.finish_unstarted_pod(pod, ctx),
             PodWorkerStage::CreatingSandbox | PodWorkerStage::Starting => self.remove_sandbox(pod, ctx),
             PodWorkerStage::Pulling => {
@@ -50,8 +49,8 @@ impl Kubelets {
             PodWorkerStage::Running | PodWorkerStage::Exited | PodWorkerStage::Backoff => {
                 self.schedule_termination(pod, ctx)
             }
-            // The container is already stopping for a restart, such as after a probe failure. It will not be restarted
-            // now.
+            // The container is already stopping for a restart, such as after a probe failure. Because the pod is now
+            // being deleted, the stop continues but no restart follows.
             PodWorkerStage::PreStopHook | PodWorkerStage::Stopping => self.stop_non_readiness_probes(pod, ctx),
             PodWorkerStage::DeletionObserved
             | PodWorkerStage::RemovingSandbox
@@ -73,15 +72,15 @@ impl Kubelets {
         if ctx.store.volume_of(pod).is_some() {
             self.schedule_status_sync(node, ctx);
         }
-        let keeps = self.nodes[node].version_behaviour().gone_pods_keep_grace;
+        let keeps_grace = self.nodes[node].version_behaviour().gone_pods_keep_grace;
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        if !keeps {
+        if !keeps_grace {
             worker.set_grace_period(Span::ZERO);
         } else if !worker.deleting {
             worker.set_grace_period(ctx.spec.apps[ctx.store.pods().app(pod)].grace.max(GRACE_PERIOD_USED_FOR_ZERO));
         }
         match stage {
-            PodWorkerStage::PreStopHook | PodWorkerStage::Stopping if keeps => {}
+            PodWorkerStage::PreStopHook | PodWorkerStage::Stopping if keeps_grace => {}
             PodWorkerStage::Waiting | PodWorkerStage::Done => self.forget_pod(pod),
             PodWorkerStage::CreatingSandbox | PodWorkerStage::Starting => self.remove_sandbox(pod, ctx),
             PodWorkerStage::Pulling => {
@@ -101,10 +100,10 @@ impl Kubelets {
     /// kubelet version supports it or the Pod object was removed by force.
     fn shorten_grace_period(&mut self, pod: PodId, grace: Span, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        let heard = worker.object_removed
+        let takes_effect = worker.object_removed
             || worker.stage == PodWorkerStage::DeletionObserved
             || self.nodes[worker.node].version_behaviour().shortens_grace_under_way;
-        if !heard {
+        if !takes_effect {
             return;
         }
         worker.set_grace_period(grace);
@@ -190,7 +189,6 @@ impl Kubelets {
         }
     }
 
-    /// Sends SIGKILL because the grace period has expired.
     pub(super) fn on_grace_period_expired(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         worker.process_running = false;
@@ -205,9 +203,9 @@ impl Kubelets {
         let Some(worker) = self.workers.get(pod) else { return };
         let ordinal = self.nodes[worker.node].random_sample_key(&worker);
         let name = ctx.store.pods().name(pod);
-        let lasting = CONTAINER_EXIT_REPORT_DELAY.sample(&mut ctx.draw(Purpose::ExitReport, name, ordinal));
+        let report_delay = CONTAINER_EXIT_REPORT_DELAY.sample(&mut ctx.draw(Purpose::ExitReport, name, ordinal));
         if let Some(worker) = self.workers.get_mut(pod) {
-            worker.stage_timestamp = ctx.now + lasting;
+            worker.stage_timestamp = ctx.now + report_delay;
         }
     }
 

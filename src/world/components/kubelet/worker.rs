@@ -14,7 +14,7 @@ pub(super) enum PodWorkerStage {
     CreatingSandbox,
     /// The image is being pulled, or the pull is queued.
     Pulling,
-    /// The container is being created.
+    /// The container runtime is creating and starting the container.
     Starting,
     Running,
     /// The container has exited, but the kubelet has not detected it yet. `PodWorker::stage_timestamp` is the exit
@@ -50,8 +50,8 @@ pub(super) struct PodWorker {
     /// When the current kubelet process first handled the pod. Probe timers start at this time.
     pub(super) added_at: Time,
     pub(super) started_at: Time,
-    /// A time that depends on the stage, such as the preStop hook's start, the SIGKILL deadline or the container's
-    /// exit.
+    /// The start or deadline of the current stage. Each `PodWorkerStage` variant that uses this time says what it
+    /// means.
     pub(super) stage_timestamp: Time,
     /// When the restart backoff was last applied. Used to decide whether the backoff has expired.
     pub(super) backoff_used_at: Time,
@@ -90,10 +90,9 @@ pub(super) struct PodWorker {
 }
 
 impl PodWorker {
-    /// Creates the worker for a pod that the kubelet has just observed.
     pub(super) fn new(node: NodeId, object: &PodObject, now: Time) -> PodWorker {
-        let (posted, ran) = ((object.phase, object.ready), object.phase == Phase::Running);
-        PodWorker { last_sent_status: posted, reached_running: ran, ..PodWorker::not_started(node, now) }
+        let (status, reached_running) = ((object.phase, object.ready), object.phase == Phase::Running);
+        PodWorker { last_sent_status: status, reached_running, ..PodWorker::not_started(node, now) }
     }
 
     const fn not_started(node: NodeId, now: Time) -> PodWorker {
@@ -180,7 +179,8 @@ impl PodWorker {
         self.generation = self.generation.wrapping_add(1);
         self.generation
     }
-    /// If the container is running normally, resets the fields that only matter during termination or backoff.
+    /// Clears `stage_timestamp` and the grace period if the container is running and the pod is not being deleted,
+    /// because neither field is read in that state.
     pub(super) fn reset_stop_state(&mut self) {
         if self.stage == PodWorkerStage::Running && !self.is_deleted() {
             (self.stage_timestamp, self.grace_ms) = (Time::ZERO, 0);

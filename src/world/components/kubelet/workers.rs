@@ -19,7 +19,6 @@ pub(super) struct PodWorkers {
     /// Pods whose worker is idle and stored compactly. Kept as a set because a relist checks this for every pod on a
     /// node.
     compact_pods: IdSet<PodId>,
-    /// Disables compaction of idle workers. Tests use this to check that compaction does not change results.
     compaction_disabled: bool,
 }
 
@@ -51,8 +50,8 @@ impl PodWorkers {
     pub(super) fn get(&self, pod: PodId) -> Option<PodWorker> {
         match self.location(pod) {
             PodWorkerLocation::Absent => None,
-            PodWorkerLocation::Full(place) => Some(self.full[place].clone()),
-            PodWorkerLocation::Compact(place) => Some(self.compact[place].expand()),
+            PodWorkerLocation::Full(index) => Some(self.full[index].clone()),
+            PodWorkerLocation::Compact(index) => Some(self.compact[index].expand()),
         }
     }
 
@@ -67,12 +66,12 @@ impl PodWorkers {
     /// Returns the pod's worker for modification, expanding it from the compact form if necessary.
     #[inline]
     pub(super) fn get_mut(&mut self, pod: PodId) -> Option<&mut PodWorker> {
-        let place = match self.location(pod) {
+        let index = match self.location(pod) {
             PodWorkerLocation::Absent => return None,
-            PodWorkerLocation::Full(place) => place,
-            PodWorkerLocation::Compact(place) => self.expand_compact_worker(pod, place),
+            PodWorkerLocation::Full(index) => index,
+            PodWorkerLocation::Compact(index) => self.expand_compact_worker(pod, index),
         };
-        Some(&mut self.full[place])
+        Some(&mut self.full[index])
     }
 
     /// Expands the compact pod worker at `compact_index`, and returns its index in the pool of full workers.
@@ -92,8 +91,8 @@ impl PodWorkers {
     pub(super) fn remove(&mut self, pod: PodId) {
         match self.location(pod) {
             PodWorkerLocation::Absent => return,
-            PodWorkerLocation::Full(place) => self.full.free(place),
-            PodWorkerLocation::Compact(place) => self.compact.free(place),
+            PodWorkerLocation::Full(index) => self.full.free(index),
+            PodWorkerLocation::Compact(index) => self.compact.free(index),
         }
         self.locations[pod] = NO_POD_WORKER_INDEX;
         self.compact_pods.set_membership(pod, false);
@@ -102,13 +101,13 @@ impl PodWorkers {
     /// Stores the pod's worker in compact form if it is idle and no information would be lost. `app` is the pod's
     /// workload.
     pub(super) fn compact_if_idle(&mut self, pod: PodId, app: &AppSpec, now: Time) {
-        let PodWorkerLocation::Full(place) = self.location(pod) else { return };
+        let PodWorkerLocation::Full(index) = self.location(pod) else { return };
         if self.compaction_disabled {
             return;
         }
-        if let Some(resting) = CompactPodWorker::try_compact(&self.full[place], app, now) {
-            self.full.free(place);
-            self.locations[pod] = COMPACT_POD_WORKER_BIT | self.compact.put(resting);
+        if let Some(compact) = CompactPodWorker::try_compact(&self.full[index], app, now) {
+            self.full.free(index);
+            self.locations[pod] = COMPACT_POD_WORKER_BIT | self.compact.put(compact);
             self.compact_pods.set_membership(pod, true);
         }
     }
@@ -123,33 +122,33 @@ impl PodWorkers {
     fn location(&self, pod: PodId) -> PodWorkerLocation {
         match self.locations.get(pod).copied().unwrap_or(NO_POD_WORKER_INDEX) {
             NO_POD_WORKER_INDEX => PodWorkerLocation::Absent,
-            place if place & COMPACT_POD_WORKER_BIT == 0 => PodWorkerLocation::Full(place),
-            place => PodWorkerLocation::Compact(place & !COMPACT_POD_WORKER_BIT),
+            index if index & COMPACT_POD_WORKER_BIT == 0 => PodWorkerLocation::Full(index),
+            index => PodWorkerLocation::Compact(index & !COMPACT_POD_WORKER_BIT),
         }
     }
 }
 
 impl CompactPodWorker {
-    /// Returns the compact form of `worker`, or `None` if that would lose relevant state.
+    /// Returns the 16-byte form of a pod worker, or `None` if the worker could not be rebuilt from it.
     fn try_compact(worker: &PodWorker, app: &AppSpec, now: Time) -> Option<CompactPodWorker> {
-        let mut calm = worker.clone();
-        calm.reset_stop_state();
-        // The container's start time only matters until the initial delays of its probes have passed.
+        let mut normalized = worker.clone();
+        normalized.reset_stop_state();
+        // A container's start time matters only until the `initialDelaySeconds` of all its probes have passed.
         let delays = [app.startup, app.readiness, app.liveness].into_iter().flatten().map(|probe| probe.initial_delay);
         if worker.started_at + delays.max().unwrap_or(Span::ZERO) <= now {
-            calm.started_at = Time::ZERO;
+            normalized.started_at = Time::ZERO;
         }
-        calm.readiness =
+        normalized.readiness =
             normalize_probe_success_count(worker.readiness, app.readiness.map(|probe| probe.successes), now);
-        // The number of past liveness successes has no effect on when the probe reaches its failure threshold.
-        calm.liveness = normalize_probe_success_count(worker.liveness, app.liveness.map(|_| 0), now);
-        let resting = CompactPodWorker {
+        // Pass a success threshold of 0 for the liveness probe, because past successes do not affect when it fails.
+        normalized.liveness = normalize_probe_success_count(worker.liveness, app.liveness.map(|_| 0), now);
+        let compact = CompactPodWorker {
             added_at: worker.added_at,
             node: worker.node,
             generation: u16::try_from(worker.generation).ok()?,
             probe_generation: u16::try_from(worker.probe_generation).ok()?,
         };
-        (resting.expand() == calm).then_some(resting)
+        (compact.expand() == normalized).then_some(compact)
     }
 
     #[inline(always)]

@@ -1,4 +1,5 @@
-//! The state of one replicated application, such as a database: its availability, role labels and PDBs.
+//! The state of one replicated application, such as a database: whether it is available, which pod is labelled as its
+//! leader, and which pods its PodDisruptionBudgets protect.
 
 use super::leader::{ElectionInputs, LeadershipState};
 use super::members::{AppMembers, Member};
@@ -15,7 +16,7 @@ use crate::world::tables::app_availability::ReplicaAvailability;
 /// Where a replicated application stores its data: with its member pods, or in volumes on the nodes.
 #[derive(Clone, Debug)]
 enum AppDataPlacement {
-    /// The data belongs to the application's members, wherever their pods run.
+    /// Each member, such as a database instance, holds its own data, wherever its pod runs.
     Members(AppMembers),
     /// The data is in replicated volumes that stay on the nodes' disks.
     Volumes(ReplicatedVolumes),
@@ -27,8 +28,8 @@ pub(crate) struct ApplicationState {
     leadership: LeadershipState,
     /// The most recent leader pod. It keeps its leader label while the application has no leader.
     labelled_leader: Option<PodId>,
-    /// The last reported numbers of available and required members. `None` until the application first reaches quorum,
-    /// because an application that is broken from the start says nothing about the upgrade.
+    /// The application's quorum as last written to the trace. `None` until it first has quorum, because an application
+    /// that is broken from the start says nothing about the upgrade.
     quorum: Option<QuorumCount>,
     /// When the application became unable to serve requests. `None` while it is available.
     unavailable_since: Option<Time>,
@@ -75,7 +76,8 @@ impl ApplicationState {
         self.waiting_to_stop.push(pod);
     }
 
-    /// Updates the replicated application's members and leader. Returns the pods whose processes now get SIGTERM.
+    /// Updates the replicated application's members, quorum and leader. Returns the terminating pods that may now get
+    /// SIGTERM. `can_reach_api` says whether the application's operator can reach the Kubernetes API.
     pub(crate) fn update_and_take_pods_to_stop(
         &mut self,
         application: &ReplicatedApp,
@@ -124,8 +126,9 @@ impl ApplicationState {
         released
     }
 
-    /// Whether the quorum holds without `pod` and the members for which `stays_up` is false. Also true if the pod is
-    /// not a member or the application cannot tolerate losing any member, since waiting cannot help.
+    /// Whether the application keeps its quorum if `pod` stops, counting only the members for which `stays_up` is true.
+    /// Also true if `pod` is not a member or the application can never tolerate losing a member, because delaying the
+    /// stop cannot help then.
     pub(super) fn quorum_holds_without(
         &self,
         pod: PodId,
@@ -152,7 +155,8 @@ impl ApplicationState {
         }
     }
 
-    /// Whether the application can serve its clients. A Service that selects followers needs no leader or quorum.
+    /// Whether the application can serve its clients. If its Service routes only to followers (read replicas), a
+    /// running member is enough. Otherwise it also needs its leader and quorum.
     fn is_available(&self, application: &ReplicatedApp, quorum: Option<QuorumCount>) -> bool {
         let is_running = self
             .members()

@@ -30,7 +30,7 @@ pub(super) struct ElectionInputs<'a> {
     pub(super) application: &'a ReplicatedApp,
     pub(super) spec: &'a AppLeadershipSpec,
     pub(super) members: &'a AppMembers,
-    /// Whether the operator can reach the Kubernetes API, where it sees cordons.
+    /// Whether the application's operator can reach the Kubernetes API, which it needs to notice a cordoned node.
     pub(super) can_reach_api: bool,
 }
 
@@ -42,7 +42,7 @@ impl LeadershipState {
         }
     }
 
-    /// When the leader change in progress completes.
+    /// When the new leader takes over, or `None` if no switchover or election is in progress.
     pub(super) fn transition_ends_at(self) -> Option<Time> {
         match self {
             LeadershipState::Switching { until, .. } | LeadershipState::Electing { until } => Some(until),
@@ -99,8 +99,8 @@ impl LeadershipState {
 }
 
 impl ElectionInputs<'_> {
-    /// The members that `leader` could hand leadership to now. Empty if no switchover is needed, or if it must be
-    /// postponed.
+    /// The application members to which `leader` could hand over leadership now. Empty if the leader has no reason to
+    /// step down, or must wait for its followers first.
     fn successor_candidates(self, leader: PodId, ctx: &Ctx<'_>) -> Vec<PodId> {
         let node_of = |pod: PodId| ctx.store.pods().now(pod).node;
         let is_cordoned = |pod: PodId| node_of(pod).is_some_and(|node| ctx.store.nodes().now(node).unschedulable);

@@ -1,7 +1,8 @@
 //! The members of a replicated application: which are up, which are in sync, and whether they form a quorum.
 //!
-//! Data placement is not simulated. With fewer copies than members, some piece of data is assumed to have its copies on
-//! exactly the members that are out of sync, which is nearly certain for an application with many partitions.
+//! The simulation does not track which members hold which data. If there are fewer copies than members, it assumes the
+//! worst case: some data has its copies on the members that are out of sync. This is nearly certain for an application
+//! with many partitions.
 
 use std::collections::BTreeSet;
 
@@ -47,8 +48,8 @@ impl Member {
         self.process.is_some_and(|process| process.in_sync_at.is_none())
     }
 
-    /// Whether the member is in sync and its pod has been Ready, so that it counts towards the voter majority.
-    /// Readiness is required because voters sync quickly, so the probe better estimates the time to rejoin.
+    /// Whether the member's data is in sync and its pod has been Ready since it started. Voting members sync quickly,
+    /// so the readiness probe is the better estimate of when they can vote again.
     fn has_rejoined(&self) -> bool {
         self.is_in_sync() && self.process.is_some_and(|process| process.has_been_ready)
     }
@@ -62,7 +63,8 @@ impl Member {
 pub(super) struct AppMembers(Vec<Member>);
 
 impl AppMembers {
-    /// Creates one member for each replica of the application's workloads. None is up yet.
+    /// Creates one application member for each replica of the replicated application's workloads. No member is running
+    /// yet.
     pub(super) fn new(application: &ReplicatedApp, ctx: &Ctx<'_>) -> AppMembers {
         let of_workload = |app: AppId| {
             let (holds_data, votes) = (application.members.contains(&app), application.voters.contains(&app));
@@ -85,7 +87,10 @@ impl AppMembers {
     }
 
     pub(super) fn leader_candidates(&self) -> impl Iterator<Item = PodId> {
-        self.0.iter().filter(|it| it.holds_data && it.is_in_sync() && !it.is_stopping()).filter_map(Member::pod)
+        self.0
+            .iter()
+            .filter(|member| member.holds_data && member.is_in_sync() && !member.is_stopping())
+            .filter_map(Member::pod)
     }
 
     pub(super) fn is_in_sync(&self, pod: PodId) -> bool {
@@ -119,14 +124,14 @@ impl AppMembers {
         }
         for process in self.0.iter_mut().filter_map(|member| member.process.as_mut()) {
             process.has_been_ready |= ctx.store.pods().now(process.pod).ready;
-            if process.in_sync_at.take_if(|at| *at <= ctx.now).is_some() {
+            if process.in_sync_at.take_if(|index| *index <= ctx.now).is_some() {
                 ctx.note(Fact::PodInSync { pod: process.pod });
             }
         }
     }
 
-    /// Registers the pod's process as a member, unless its workload has no vacant member slot, as during a rolling
-    /// update.
+    /// Assigns a newly started pod to an application member that has no pod. Does nothing if all of the workload's
+    /// members have one, as with a surge pod during a rolling update.
     fn add_member_process(
         &mut self,
         pod: PodId,
@@ -135,35 +140,43 @@ impl AppMembers {
         ctx: &Ctx<'_>,
     ) {
         let object = ctx.store.pods().now(pod);
-        let is_vacant = |at: &usize| self.0.get(*at).is_some_and(|it| it.app == object.app && it.process.is_none());
+        let is_vacant = |index: &usize| {
+            self.0.get(*index).is_some_and(|member| member.app == object.app && member.process.is_none())
+        };
         let first = self.0.iter().position(|member| member.app == object.app);
         let by_ordinal = first.zip(ctx.store.index_of(pod)).map(|(first, ordinal)| first + ordinal as usize);
-        let Some(at) = by_ordinal.into_iter().chain(0..self.0.len()).find(is_vacant) else { return };
-        // If no data-holding member is in sync, no writes were accepted while this member was down, so it need not
-        // catch up.
+        let Some(index) = by_ordinal.into_iter().chain(0..self.0.len()).find(is_vacant) else { return };
+        // A restarted member catches up only if another member has in-sync data. Otherwise the application accepted no
+        // writes while the member was down.
         let has_source = self.0.iter().any(|member| member.holds_data && member.is_in_sync());
-        let is_behind = ctx.now > Time::ZERO && self.0[at].holds_data && has_source;
+        let is_behind = ctx.now > Time::ZERO && self.0[index].holds_data && has_source;
         let catch_up = if is_behind { sampler.sample_duration(&application.catch_up_time, ctx) } else { Span::ZERO };
         let in_sync_at = (!catch_up.is_zero()).then(|| ctx.now + catch_up);
-        self.0[at].node = object.node;
-        self.0[at].process = Some(MemberProcess { pod, in_sync_at, has_been_ready: object.ready, is_stopping: false });
+        self.0[index].node = object.node;
+        self.0[index].process =
+            Some(MemberProcess { pod, in_sync_at, has_been_ready: object.ready, is_stopping: false });
     }
 
-    /// Counts the available and required voters, or `None` without voters. Only those passing `stays_up` are available.
+    /// Counts the application's available voting members and the majority that it needs. Only members for which
+    /// `stays_up` is true count as available. `None` if the application has no voters.
     pub(super) fn voter_quorum_count(
         &self,
         application: &ReplicatedApp,
         stays_up: impl Fn(&Member) -> bool,
     ) -> Option<QuorumCount> {
         let voters = self.0.iter().filter(|member| member.is_voter);
-        // If the application requires a minimum of in-sync data copies, voters replicate only metadata. That syncs
-        // quickly, so every running voter counts towards the majority.
-        let counts = |it: &&Member| if application.min_in_sync > 0 { it.process.is_some() } else { it.has_rejoined() };
-        let (all, up) = (voters.clone().count() as u32, voters.filter(counts).filter(|it| stays_up(it)).count() as u32);
+        // If the application requires a minimum of in-sync data copies, its voting members replicate only metadata.
+        // Metadata syncs quickly, so a voter counts as soon as its process runs.
+        let can_vote = |member: &&Member| {
+            if application.min_in_sync > 0 { member.process.is_some() } else { member.has_rejoined() }
+        };
+        let (all, up) =
+            (voters.clone().count() as u32, voters.filter(can_vote).filter(|member| stays_up(member)).count() as u32);
         (all > 0).then_some(QuorumCount { up, needed: all / 2 + 1 })
     }
 
-    /// Counts the worst-replicated data's in-sync copies and the minimum required. `None` if no minimum is configured.
+    /// Counts the in-sync copies of the data that has the fewest, and how many copies the application requires. `None`
+    /// if it requires no minimum.
     fn in_sync_copy_quorum(
         &self,
         application: &ReplicatedApp,
@@ -171,11 +184,11 @@ impl AppMembers {
     ) -> Option<QuorumCount> {
         let holders = || self.0.iter().filter(|member| member.holds_data);
         let all = failure_domain_count(holders(), application);
-        let out =
+        let unavailable =
             failure_domain_count(holders().filter(|member| !(member.is_in_sync() && stays_up(member))), application);
         let copies = application.replication_factor.map_or(all, |copies| copies.min(all));
         let needed = application.min_in_sync.min(copies);
-        (needed > 0).then_some(QuorumCount { up: copies.saturating_sub(out), needed })
+        (needed > 0).then_some(QuorumCount { up: copies.saturating_sub(unavailable), needed })
     }
 
     /// Returns the quorum that is closest to being lost: the voter majority or the minimum of in-sync data copies. Only
@@ -220,8 +233,9 @@ impl AppMembers {
         pods.iter().copied().filter_map(select).collect()
     }
 
-    /// Decides which pods a PodDisruptionBudget protects. A pod is protected while a member in another failure domain
-    /// is out of sync or unhealthy. Sources: cloud-on-k8s `pkg/controller/elasticsearch/pdb`; rook
+    /// Decides which of the application's pods its PodDisruptionBudget protects from eviction. A pod is protected while
+    /// another member is out of sync or unhealthy. If the application spreads data over nodes, members on the pod's own
+    /// node do not count. Sources: cloud-on-k8s `pkg/controller/elasticsearch/pdb`; rook
     /// `design/ceph/ceph-managed-disruptionbudgets.md`.
     pub(super) fn pdb_decisions_by_sync_state(
         &self,
@@ -230,14 +244,15 @@ impl AppMembers {
         ctx: &Ctx<'_>,
     ) -> Vec<PdbDecision> {
         let is_healthy = |member: &Member| member.pod().is_some_and(|pod| ctx.store.pods().now(pod).is_healthy());
-        let out: Vec<&Member> = self.0.iter().filter(|member| !(member.is_in_sync() && is_healthy(member))).collect();
+        let unavailable: Vec<&Member> =
+            self.0.iter().filter(|member| !(member.is_in_sync() && is_healthy(member))).collect();
         let select = |pod: PodId| {
             let node = ctx.store.pods().now(pod).node;
             let is_elsewhere = |member: &&Member| match application.spreads_over_nodes {
                 true => member.node != node,
                 false => member.pod() != Some(pod),
             };
-            PdbDecision { pod, is_protected: self.len() > 1 && out.iter().any(is_elsewhere) }
+            PdbDecision { pod, is_protected: self.len() > 1 && unavailable.iter().any(is_elsewhere) }
         };
         pods.iter().copied().map(select).collect()
     }
@@ -246,12 +261,12 @@ impl AppMembers {
 /// The number of failure domains among `members`: their distinct nodes if copies are spread over nodes, otherwise one
 /// per member. A member that has never run counts as its own domain.
 fn failure_domain_count<'m>(members: impl Iterator<Item = &'m Member>, application: &ReplicatedApp) -> u32 {
-    let (mut nodes, mut alone) = (BTreeSet::new(), 0);
+    let (mut nodes, mut own_domains) = (BTreeSet::new(), 0);
     for member in members {
         match member.node.filter(|_| application.spreads_over_nodes) {
             Some(node) => drop(nodes.insert(node)),
-            None => alone += 1,
+            None => own_domains += 1,
         }
     }
-    nodes.len() as u32 + alone
+    nodes.len() as u32 + own_domains
 }

@@ -24,8 +24,8 @@ use crate::world::spec::{EvictionHook, EvictionHookResponse, PodHealth, Replicat
 use crate::world::store::ApiError;
 use application::ApplicationState;
 
-/// Placeholder actor id that marks an `Event::Actor` as an operator timer; a new `Event` variant would break the public
-/// API. There is one timer per replicated application, followed by one per eviction webhook.
+/// Reserved actor id that marks an `Event::Actor` as a timer of a Kubernetes operator, because a new `Event` variant
+/// would break the public API. There is one timer per replicated application, then one per eviction webhook.
 pub(crate) const OPERATOR_TIMER_ACTOR_ID: ActorId = ActorId(u32::MAX / 2);
 
 /// How many members or copies count towards a quorum (`up`), and how many the quorum requires (`needed`).
@@ -75,7 +75,8 @@ fn is_serving_peers(pod: PodId, ctx: &Ctx<'_>) -> bool {
         && ctx.store.pod_health(pod) == PodHealth::Ready
 }
 
-/// Chooses the pod that leads an application at the start of a run. `None` if it has no leader or no Ready pod.
+/// Chooses the pod that leads a replicated application at the start of a run. `None` if the application does not elect
+/// a leader or has no Ready pod.
 pub(crate) fn initial_leader_pod(application: &ReplicatedApp, ctx: &Ctx<'_>) -> Option<PodId> {
     let wanted = application.leader.as_ref()?.initial_node;
     let pods = application.members.iter().flat_map(|app| ctx.store.pods_of(*app)).copied();
@@ -84,7 +85,8 @@ pub(crate) fn initial_leader_pod(application: &ReplicatedApp, ctx: &Ctx<'_>) -> 
     listed.or_else(|| RandomSampler::new("initial-leader", &ctx.spec.apps[application.app].name).choose(&ready, ctx))
 }
 
-/// The state of all replicated applications and eviction webhooks, in the order of the cluster's layout.
+/// The state of all operator-managed replicated applications and eviction webhooks, each in the order in which
+/// `ClusterLayout` lists them.
 #[derive(Clone, Debug)]
 pub(crate) struct Operators {
     pub(crate) applications: Vec<ApplicationState>,
@@ -97,7 +99,8 @@ pub(crate) struct Operators {
 }
 
 impl Operators {
-    /// Creates the state of all replicated applications and their operators, once the initial pods serve requests.
+    /// Creates the state of all replicated applications and their operators. Call it once the pods that exist at the
+    /// start of the simulation are serving requests.
     pub(crate) fn new(ctx: &mut Ctx<'_>) -> Operators {
         let layout = &ctx.store.layout().operators;
         Operators {
@@ -108,7 +111,8 @@ impl Operators {
         }
     }
 
-    /// Schedules an update of the replicated application at `application_index` for its next state change.
+    /// Sets a timer for when the replicated application at `application_index` next changes by itself, for example
+    /// because a member catches up.
     pub(crate) fn schedule_app_update(&mut self, application_index: usize, ctx: &mut Ctx<'_>) {
         let application = &ctx.store.layout().operators.applications[application_index];
         if let Some(at) = self.applications[application_index].next_change_at(application, ctx.now) {
@@ -160,8 +164,8 @@ impl Operators {
         self.set_timer(self.applications.len() + hook_index, at, ctx);
     }
 
-    /// Runs one reconciliation of the operator that owns eviction webhook `hook_index`. Returns the pod that the
-    /// operator deletes, if any.
+    /// Runs one reconciliation of the operator whose webhook, number `hook_index`, intercepts pod evictions. Returns a
+    /// pod that someone tried to evict and that the operator can now safely delete, if any.
     pub(crate) fn reconcile_eviction_hook(&mut self, hook_index: usize, ctx: &mut Ctx<'_>) -> Option<PodId> {
         self.intercepted_pods[hook_index].retain(|pod| ctx.store.pods().now(*pod).is_live());
         if !self.intercepted_pods[hook_index].is_empty() {
@@ -170,7 +174,8 @@ impl Operators {
         self.intercepted_pods[hook_index].iter().copied().find(|pod| self.operator_may_restart_pod(*pod, ctx))
     }
 
-    /// Whether the application's other pods are all Ready, and it keeps its quorum without `pod`.
+    /// Whether an operator may delete `pod` now: all other pods of its application are Ready, and the application keeps
+    /// its quorum without it.
     fn operator_may_restart_pod(&self, pod: PodId, ctx: &Ctx<'_>) -> bool {
         let (app, layout) = (ctx.store.pods().app(pod), &ctx.store.layout().operators);
         let are_others_ready = |peers: AppId| {

@@ -1,4 +1,4 @@
-//! Replicated volumes whose copies stay on the disks of a DaemonSet's nodes.
+//! A storage system, such as Longhorn, that runs as a DaemonSet and keeps copies of each volume on the nodes' disks.
 //!
 //! Sources: longhorn-manager `controller/instance_manager_controller.go` for when a node's PodDisruptionBudget is
 //! removed, and `types/setting.go` for the drain policies. Simplification: the copies are placed round-robin, and disk
@@ -54,7 +54,8 @@ struct StorageNode {
     is_terminating: bool,
 }
 
-/// The nodes whose storage pod is up, so that they can serve their volume copies.
+/// The nodes on which the storage system's per-node pod, such as a Longhorn instance manager, is up and can serve the
+/// node's volume copies.
 struct StorageNodes(BTreeMap<NodeId, StorageNode>);
 
 impl StorageNodes {
@@ -73,12 +74,13 @@ impl StorageNodes {
         self.0.contains_key(&node)
     }
 
-    /// Whether the node's storage pod is up and not terminating, and the node is not cordoned.
+    /// Whether the node is not cordoned and the storage system's pod on it is up and not terminating.
     fn is_up_and_not_draining(&self, node: NodeId) -> bool {
         self.0.get(&node).is_some_and(|host| !host.is_cordoned && !host.is_terminating)
     }
 
-    /// Picks a node for a new copy of a volume. The search starts at `after` and wraps around, to spread the copies.
+    /// Picks an undrained node that has none of the volume's `copies`, for a new copy. The search starts at node
+    /// `after` and wraps around, to spread new copies over the nodes.
     fn node_for_new_copy(&self, copies: &[VolumeCopy], after: NodeId) -> Option<NodeId> {
         let mut nodes = self.0.range(after..).chain(self.0.range(..after)).map(|(node, _)| *node);
         nodes.find(|node| {
@@ -99,7 +101,7 @@ pub(super) struct ReplicatedVolumes {
 }
 
 impl ReplicatedVolumes {
-    /// Places healthy volume copies on the nodes that run the storage application now.
+    /// Creates the storage system's volumes, with healthy copies spread over the nodes on which its pods are up.
     pub(super) fn new(
         application: &ReplicatedApp,
         storage: &NodeReplicatedStorage,
@@ -125,11 +127,12 @@ impl ReplicatedVolumes {
         let hosts = StorageNodes::from_serving_pods(application, ctx);
         let planner = VolumeCopyPlanner { application, hosts: &hosts, replace_after: self.replace_after };
         for copies in &mut self.copies_by_volume {
-            let mut at = 0;
-            while at < copies.len() {
-                let next = planner.next_copy_state(copies, at, sampler, ctx);
-                // Start over after a change, because one volume copy's new state can let an earlier copy change too.
-                at = if std::mem::replace(&mut copies[at], next) == next { at + 1 } else { 0 };
+            let mut index = 0;
+            while index < copies.len() {
+                let next = planner.next_copy_state(copies, index, sampler, ctx);
+                // After a volume copy changes state, recheck from the first copy, because the change can affect the
+                // other copies.
+                index = if std::mem::replace(&mut copies[index], next) == next { index + 1 } else { 0 };
             }
         }
     }
@@ -154,7 +157,8 @@ impl ReplicatedVolumes {
         self.copies_by_volume.iter().map(count).min_by_key(|count| count.tolerable_failures())
     }
 
-    /// Decides which of the application's `pods` the operator's PodDisruptionBudgets protect from eviction.
+    /// Decides which of the storage system's `pods` are protected from eviction by the PodDisruptionBudgets that its
+    /// operator manages.
     pub(super) fn pdb_decisions(&self, pods: &[PodId], application: &ReplicatedApp, ctx: &Ctx<'_>) -> Vec<PdbDecision> {
         let hosts = StorageNodes::from_serving_pods(application, ctx);
         let placed = pods.iter().filter_map(|pod| Some((*pod, ctx.store.pods().now(*pod).node?)));
@@ -176,8 +180,8 @@ impl ReplicatedVolumes {
         }
     }
 
-    /// The nodes that keep their PodDisruptionBudget even when cordoned, because they have a volume mounted or hold a
-    /// copy that `policy` protects.
+    /// The nodes whose storage pod stays protected by a PodDisruptionBudget even when the node is cordoned: those where
+    /// a pod uses a volume, and those with a volume copy that the drain policy `policy` protects.
     fn nodes_keeping_storage_pdb(
         &self,
         policy: LastVolumeCopyPolicy,
@@ -193,10 +197,10 @@ impl ReplicatedVolumes {
             LastVolumeCopyPolicy::Allow => false,
         };
         let holding = self.copies_by_volume.iter().filter(is_protected).flatten().filter(|copy| copy.is_healthy());
-        // Drains do not evict DaemonSet pods, so keeping the PDB for a volume that one mounts would block the drain
-        // forever.
-        let users = application.node_storage.iter().flat_map(|storage| &storage.used_by);
-        let pods = users.filter(|app| !ctx.spec.apps[**app].is_daemon()).flat_map(|app| ctx.store.pods_of(*app));
+        // Count the pods that use the volumes, except DaemonSet pods. A drain never evicts those, so keeping a node's
+        // PodDisruptionBudget for them would block the drain forever.
+        let volume_users = application.node_storage.iter().flat_map(|storage| &storage.used_by);
+        let pods = volume_users.filter(|app| !ctx.spec.apps[**app].is_daemon()).flat_map(|app| ctx.store.pods_of(*app));
         holding.map(|copy| copy.node).chain(pods.filter_map(|pod| ctx.store.pods().now(*pod).node)).collect_set()
     }
 }

@@ -58,7 +58,6 @@ pub(super) struct SchedulerCache {
 }
 
 impl SchedulerCache {
-    /// Creates an empty scheduler cache. `taint_weight` is the weight of the PreferNoSchedule score.
     pub(super) fn new(ctx: &Ctx<'_>, taint_weight: i32) -> SchedulerCache {
         SchedulerCache {
             nodes: Vec::new(),
@@ -72,14 +71,14 @@ impl SchedulerCache {
         &self.pod_counts[app]
     }
     pub(super) fn node_of(&self, pod: PodId) -> Option<NodeId> {
-        self.pods.get(pod).and_then(|held| held.unpack().node)
+        self.pods.get(pod).and_then(|packed| packed.unpack().node)
     }
 
     /// Adds an empty node record for each instance that the scheduler's cache does not have yet.
     pub(super) fn add_new_nodes(&mut self, node_infos: &IdVec<NodeId, StaticNodeInfo>) {
         let known = self.nodes.len();
         if known < node_infos.len() {
-            self.nodes.extend(node_infos.iter().skip(known).map(|machine| CachedNode::empty_in(machine.location.zone)));
+            self.nodes.extend(node_infos.iter().skip(known).map(|info| CachedNode::empty_in(info.location.zone)));
         }
     }
 
@@ -90,15 +89,15 @@ impl SchedulerCache {
         object: &NodeObject,
         node_infos: &IdVec<NodeId, StaticNodeInfo>,
     ) -> bool {
-        let record = &mut self.nodes[node.index()];
-        let old = (record.exists, record.cordoned, record.tainted, record.prefer_no_schedule);
-        record.exists = object.exists;
-        record.cordoned = object.unschedulable;
-        // Ignore the NoExecute taint, which every pod tolerates. It can remain for up to one health check after the
-        // node is Ready again. Source: `plugin/pkg/admission/defaulttolerationseconds`.
-        record.tainted = object.no_schedule;
-        record.prefer_no_schedule = object.prefer_no_schedule;
-        let new = (record.exists, record.cordoned, record.tainted, record.prefer_no_schedule);
+        let cached_node = &mut self.nodes[node.index()];
+        let old = (cached_node.exists, cached_node.cordoned, cached_node.tainted, cached_node.prefer_no_schedule);
+        cached_node.exists = object.exists;
+        cached_node.cordoned = object.unschedulable;
+        // Only the NoSchedule taint counts. Every pod tolerates the NoExecute taint, which can remain for up to one
+        // health check after the node is Ready again. Source: `plugin/pkg/admission/defaulttolerationseconds`.
+        cached_node.tainted = object.no_schedule;
+        cached_node.prefer_no_schedule = object.prefer_no_schedule;
+        let new = (cached_node.exists, cached_node.cordoned, cached_node.tainted, cached_node.prefer_no_schedule);
         if old != new {
             self.classes.invalidate_node(node);
         }
@@ -108,7 +107,8 @@ impl SchedulerCache {
         old != new
     }
 
-    /// Updates the cache from the latest Pod object. Returns whether the change may let a Pending pod be scheduled.
+    /// Updates the scheduler's cache from the latest Pod object. Returns whether the change may let a Pending pod be
+    /// scheduled.
     pub(super) fn update_pod(&mut self, pod: PodId, object: &PodObject, ctx: &Ctx<'_>) -> bool {
         let ended = object.gone || matches!(object.phase, Phase::Succeeded | Phase::Failed);
         let old = self.cached_pod(pod);
@@ -160,7 +160,7 @@ impl SchedulerCache {
     }
 
     fn cached_pod(&self, pod: PodId) -> CachedPod {
-        self.pods.get(pod).map_or(CachedPod::default(), |held| held.unpack())
+        self.pods.get(pod).map_or(CachedPod::default(), |packed| packed.unpack())
     }
 
     fn set_cached_pod(&mut self, pod: PodId, app: AppId, new: CachedPod, ctx: &Ctx<'_>) {
@@ -169,20 +169,20 @@ impl SchedulerCache {
         if (old.node, old.non_terminating) == (new.node, new.non_terminating) {
             return;
         }
-        let (asked, spots) = (&ctx.spec.apps[app], &mut self.pod_counts[app]);
+        let (workload, counts) = (&ctx.spec.apps[app], &mut self.pod_counts[app]);
         if let Some(node) = old.node.filter(|node| new.node == Some(*node)) {
-            return spots.set_pod_non_terminating(node, self.nodes[node.index()].zone, new.non_terminating);
+            return counts.set_pod_non_terminating(node, self.nodes[node.index()].zone, new.non_terminating);
         }
         if let Some(node) = old.node {
-            let record = &mut self.nodes[node.index()];
-            record.remove_pod(asked);
-            spots.remove_pod(node, record.zone, old.non_terminating);
+            let cached_node = &mut self.nodes[node.index()];
+            cached_node.remove_pod(workload);
+            counts.remove_pod(node, cached_node.zone, old.non_terminating);
             self.classes.invalidate_node(node);
         }
         if let Some(node) = new.node {
-            let record = &mut self.nodes[node.index()];
-            record.add_pod(asked);
-            spots.add_pod(node, record.zone, new.non_terminating);
+            let cached_node = &mut self.nodes[node.index()];
+            cached_node.add_pod(workload);
+            counts.add_pod(node, cached_node.zone, new.non_terminating);
             self.classes.invalidate_node(node);
         }
     }

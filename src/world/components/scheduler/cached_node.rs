@@ -24,7 +24,7 @@ pub(super) struct CachedNode {
 }
 
 impl CachedNode {
-    /// Creates the empty record of an instance whose Node object has not been observed yet.
+    /// Creates the scheduler's entry for a machine in `zone` that has no Node object and no pods yet.
     pub(super) fn empty_in(zone: ZoneId) -> CachedNode {
         CachedNode {
             zone,

@@ -16,7 +16,8 @@ pub(super) const MAX_NODE_SCORE: i64 = 100;
 /// Number of nodes that debug builds rescore for each pod to verify the cache. Larger clusters are checked in rotation.
 const NODE_SCORES_VERIFIED_IN_DEBUG_BUILDS: usize = 64;
 
-/// Workloads grouped into classes by their pods' resource requests and node constraints.
+/// The scheduler's cached node scores. Workloads whose pods have the same resource requests and node constraints form
+/// one class and share their scores.
 #[derive(Clone, Debug)]
 pub(super) struct ScoresByPodClass {
     classes: Vec<PodClassScores>,
@@ -30,7 +31,7 @@ pub(super) struct ScoresByPodClass {
 /// Cached node feasibility and scores for the pods that have the same requests and node constraints.
 #[derive(Clone, Debug, Default)]
 pub(super) struct PodClassScores {
-    /// Each node's scheduler score with one more pod of this class, in blocks of 64 nodes.
+    /// Each node's scheduler score for one more pod with these requests and node constraints, in blocks of 64 nodes.
     scores: Vec<NodeBlockScores>,
     /// Nodes that changed since they were scored. `stale_node_set` holds the same nodes as a set.
     stale_nodes: Vec<NodeId>,
@@ -40,15 +41,15 @@ pub(super) struct PodClassScores {
 impl ScoresByPodClass {
     /// Groups the workloads into classes with equal requests and node constraints. No node is scored yet.
     pub(super) fn new(ctx: &Ctx<'_>, taint_weight: i32) -> ScoresByPodClass {
-        let mut known = BTreeMap::new();
+        let mut class_by_key = BTreeMap::new();
         let mut of_app = IdVec::new();
         for (id, app) in ctx.spec.apps.entries() {
             let AppSpec { cpu, memory, pool, more_pools, .. } = app;
             let key = (cpu, memory, pool, more_pools, ctx.store.layout().workload_layout(id).eligibility_class);
-            let next = known.len();
-            of_app.push(*known.entry(key).or_insert(next));
+            let next = class_by_key.len();
+            of_app.push(*class_by_key.entry(key).or_insert(next));
         }
-        let classes = vec![PodClassScores::default(); known.len()];
+        let classes = vec![PodClassScores::default(); class_by_key.len()];
         ScoresByPodClass { classes, class_index_by_app: of_app, taint_weight, refresh_count: 0 }
     }
 
@@ -73,24 +74,25 @@ impl ScoresByPodClass {
         node_infos: &IdVec<NodeId, StaticNodeInfo>,
         ctx: &Ctx<'_>,
     ) {
-        let (asked, layout) = (&ctx.spec.apps[app], ctx.store.layout());
-        let anew = |node: NodeId| {
-            let record = Some(&nodes[node.index()]).filter(|record| record.exists)?;
-            let machine = &node_infos[node];
-            if cordon_taint_or_label_filter(ctx.spec, layout, app, record, machine).is_some()
-                || insufficient_resource(asked, record, machine).is_some()
+        let (workload, layout) = (&ctx.spec.apps[app], ctx.store.layout());
+        let compute_score = |node: NodeId| {
+            let cached_node = Some(&nodes[node.index()]).filter(|cached_node| cached_node.exists)?;
+            let node_info = &node_infos[node];
+            if cordon_taint_or_label_filter(ctx.spec, layout, app, cached_node, node_info).is_some()
+                || insufficient_resource(workload, cached_node, node_info).is_some()
             {
                 return None;
             }
-            // Nodes without a PreferNoSchedule taint score higher. Source: `tainttoleration.go`, normalised in reverse.
-            let untainted = i32::from(!record.prefer_no_schedule) * MAX_NODE_SCORE as i32 * self.taint_weight;
-            Some(node_resource_score(asked, record, machine) + untainted)
+            // Nodes without a PreferNoSchedule taint get a higher scheduler score. Source: `tainttoleration.go`,
+            // normalised in reverse.
+            let taint_score = i32::from(!cached_node.prefer_no_schedule) * MAX_NODE_SCORE as i32 * self.taint_weight;
+            Some(node_resource_score(workload, cached_node, node_info) + taint_score)
         };
         let class = &mut self.classes[self.class_index_by_app[app]];
         class.scores.resize_with(nodes.len().div_ceil(IDS_PER_BITSET_WORD), NodeBlockScores::default);
         for node in class.stale_nodes.drain(..) {
             let (word, bit) = word_index_and_bit_mask(node);
-            class.scores[word].set_score(bit, anew(node));
+            class.scores[word].set_score(bit, compute_score(node));
             class.stale_node_set.set_membership(node, false);
         }
         if cfg!(debug_assertions) {
@@ -101,7 +103,7 @@ impl ScoresByPodClass {
                 let (word, bit) = word_index_and_bit_mask(node);
                 assert_eq!(
                     class.scores[word].score_of(bit),
-                    anew(node),
+                    compute_score(node),
                     "the simulated scheduler's cached score for a node is out of date"
                 );
             }

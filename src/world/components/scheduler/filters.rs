@@ -70,7 +70,7 @@ impl<'a> Filters<'a> {
     }
 
     fn rejecting_filter_for_cached_node(&self, node: NodeId, cached_node: &CachedNode) -> Option<Filter> {
-        let machine = &self.snapshot.node_infos[node];
+        let node_info = &self.snapshot.node_infos[node];
         let by_other_pods = || {
             self.pod_filter.first_violated_rule(node).map(|conflict| match conflict {
                 SchedulingConflict::HostPort => Filter::Ports,
@@ -79,23 +79,23 @@ impl<'a> Filters<'a> {
                 SchedulingConflict::Affinity => Filter::Affinity,
             })
         };
-        cordon_taint_or_label_filter(self.spec, self.layout, self.app, cached_node, machine)
-            .or_else(|| self.volume.rejecting_filter(node, machine))
-            .or_else(|| insufficient_resource(&self.spec.apps[self.app], cached_node, machine))
+        cordon_taint_or_label_filter(self.spec, self.layout, self.app, cached_node, node_info)
+            .or_else(|| self.volume.rejecting_filter(node, node_info))
+            .or_else(|| insufficient_resource(&self.spec.apps[self.app], cached_node, node_info))
             .or_else(by_other_pods)
     }
 
-    /// Counts the nodes that each scheduler filter rejects, to explain why the pod is unschedulable. Skips nodes that a
-    /// real scheduler would not see.
+    /// Counts the nodes that each scheduler filter rejects, to explain why the pod is unschedulable. Nodes that exist
+    /// only in the simulation, and that a real scheduler would not see, are left out.
     pub(super) fn unschedulable_reasons(&self) -> Unschedulable {
-        let mut why = Unschedulable { volume: self.volume.zone, ..Unschedulable::default() };
+        let mut reasons = Unschedulable { volume: self.volume.zone, ..Unschedulable::default() };
         let is_visible =
             |node: &NodeId| self.layout.is_visible_to_scheduler(self.spec, self.snapshot.node_location(*node).pool);
         for node in self.snapshot.hosts().filter(is_visible) {
-            why.nodes += 1;
-            self.rejecting_filter(node).into_iter().for_each(|filter| why.count_rejection(filter));
+            reasons.nodes += 1;
+            self.rejecting_filter(node).into_iter().for_each(|filter| reasons.count_rejection(filter));
         }
-        why
+        reasons
     }
 }
 
@@ -108,12 +108,12 @@ pub(super) fn nodes_lacking_capacity(
 ) -> Vec<NodeId> {
     let rules = ctx.store.layout().pod_rules(ctx.spec, app);
     let filters = Filters::new(app, volume_affinity, &rules, snapshot, ctx);
-    let suits = |node: &NodeId| {
+    let passes_if_empty = |node: &NodeId| {
         let empty =
             CachedNode { requested_cpu: 0, requested_memory: 0, pod_count: 0, ..snapshot.cache.nodes[node.index()] };
         filters.rejecting_filter_for_cached_node(*node, &empty).is_none()
     };
-    snapshot.hosts().filter(suits).collect()
+    snapshot.hosts().filter(passes_if_empty).collect()
 }
 
 /// Checks whether a DaemonSet pod fits on its node. Its node affinity allows only that node, whose cordon and taints it
@@ -126,16 +126,16 @@ pub(super) fn check_daemon_pod_fits(
     node_infos: &IdVec<NodeId, StaticNodeInfo>,
     ctx: &Ctx<'_>,
 ) -> Result<NodeId, Unschedulable> {
-    let asked = &ctx.spec.apps[app];
-    let mut why = Unschedulable { nodes: cache.search_order.len() as u32, ..Unschedulable::default() };
-    (1..why.nodes).for_each(|_| why.count_rejection(Filter::Pool));
-    let here = cache.pod_counts(app).total_and_non_terminating_on(node).0 > 0;
-    let refused = match cache.nodes.get(node.index()).filter(|record| record.exists) {
+    let workload = &ctx.spec.apps[app];
+    let mut reasons = Unschedulable { nodes: cache.search_order.len() as u32, ..Unschedulable::default() };
+    (1..reasons.nodes).for_each(|_| reasons.count_rejection(Filter::Pool));
+    let has_pod_on_node = cache.pod_counts(app).total_and_non_terminating_on(node).0 > 0;
+    let rejection = match cache.nodes.get(node.index()).filter(|record| record.exists) {
         None => Some(Filter::Pool),
-        Some(record) => insufficient_resource(asked, record, &node_infos[node])
-            .or((asked.host_port && here).then_some(Filter::Ports)),
+        Some(record) => insufficient_resource(workload, record, &node_infos[node])
+            .or((workload.host_port && has_pod_on_node).then_some(Filter::Ports)),
     };
-    let Some(filter) = refused else { return Ok(node) };
-    why.count_rejection(filter);
-    Err(why)
+    let Some(filter) = rejection else { return Ok(node) };
+    reasons.count_rejection(filter);
+    Err(reasons)
 }

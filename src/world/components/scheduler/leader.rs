@@ -20,13 +20,14 @@ use crate::world::purpose::Purpose;
 use crate::world::spec::AppSpec;
 use crate::world::store::{Change, ModifiedObject, PodObject, Revision};
 
-/// The request kind that identifies an API response as the reply to a pod binding.
+/// Tag in a scheduler's API request token that marks the request as a pod binding.
 const BIND_REQUEST_KIND: u32 = 1;
 /// The first Kubernetes minor version in which a Node update retries only the unschedulable pods that may fit that
 /// node. Source: `pkg/scheduler/eventhandlers.go`, `preCheckForNode`; queueing hints replace it from 1.32.
 const NODE_UPDATE_PRECHECK_SINCE_MINOR: u16 = 22;
 
-/// A scheduler that is the leader, or the one that places the initial pods before a run.
+/// The working state of one kube-scheduler. It exists only for the leader, and for placing the cluster's pods before
+/// the simulation starts.
 #[derive(Clone, Debug)]
 pub(super) struct Scheduler {
     process: ElectedProcess,
@@ -46,7 +47,6 @@ pub(super) struct Scheduler {
 }
 
 impl Scheduler {
-    /// Creates a scheduler with an empty cache and queue.
     pub(super) fn new(process: ElectedProcess, ctx: &Ctx<'_>) -> Scheduler {
         let behaviour = Behaviour::of(process.version);
         Scheduler {
@@ -90,7 +90,8 @@ impl Scheduler {
         }
     }
 
-    /// Applies the watch events from revision `from` to `to`. `enqueue_unbound` is false while placing initial pods.
+    /// Applies the watch events from revision `from` to `to`. Unbound pods are queued for scheduling only if
+    /// `enqueue_unbound` is set.
     pub(super) fn on_watch_events(
         &mut self,
         from: Revision,
@@ -108,19 +109,19 @@ impl Scheduler {
         };
         self.watch_cursor = to;
         self.cache.add_new_nodes(node_infos);
-        let (mut helps_all, mut updated) = (false, Vec::new());
+        let (mut may_help_any_pod, mut updated) = (false, Vec::new());
         for touched in touched {
             match touched {
                 ModifiedObject::Pod(pod) => {
                     let Some(object) = store.pods().at(pod, to) else { continue };
-                    helps_all |= self.cache.update_pod(pod, &object, ctx);
+                    may_help_any_pod |= self.cache.update_pod(pod, &object, ctx);
                     self.update_pod_in_queue(pod, &object, enqueue_unbound, ctx);
                 }
                 ModifiedObject::Node(node) => {
                     let Some(object) = store.nodes().at(node, to) else { continue };
                     if self.cache.update_node(node, object, node_infos) {
-                        // A Node deletion can remove a topology spread domain, so it may help any unschedulable pod.
-                        helps_all |= !self.filters_node_events || !object.exists;
+                        // Deleting a Node can remove a topology spread domain, which may let any unschedulable pod fit.
+                        may_help_any_pod |= !self.filters_node_events || !object.exists;
                         updated.push(node);
                     }
                 }
@@ -132,8 +133,8 @@ impl Scheduler {
                 | ModifiedObject::Volume(_) => {}
             }
         }
-        if enqueue_unbound && (helps_all || !updated.is_empty()) {
-            self.retry_unschedulable((!helps_all).then_some(&updated), node_infos, ctx);
+        if enqueue_unbound && (may_help_any_pod || !updated.is_empty()) {
+            self.retry_unschedulable((!may_help_any_pod).then_some(&updated), node_infos, ctx);
         }
         if enqueue_unbound {
             self.start_scheduling_cycle(ctx);
@@ -149,9 +150,9 @@ impl Scheduler {
         ctx: &Ctx<'_>,
     ) -> Result<NodeId, Unschedulable> {
         let object = ctx.store.pods().now(pod);
-        let held = self.reserve_for_nominated_pods(pod, ctx);
+        let reservations = self.reserve_for_nominated_pods(pod, ctx);
         let found = self.find_node(pod, attempt, node_infos, ctx);
-        self.cache.release_capacity(&held);
+        self.cache.release_capacity(&reservations);
         let node = found?;
         self.cache.assume_pod(pod, object.app, node, ctx);
         Ok(node)
@@ -188,12 +189,11 @@ impl Scheduler {
         let spec_of = |pod: PodId| &ctx.spec.apps[ctx.store.pods().app(pod)];
         let others =
             self.nominated.iter().filter(|(other, _)| *other != pod).map(|(other, node)| (*node, spec_of(*other)));
-        let held: Vec<_> = others.filter(|(_, app)| app.priority >= spec_of(pod).priority).collect();
-        self.cache.reserve_capacity(&held);
-        held
+        let reservations: Vec<_> = others.filter(|(_, app)| app.priority >= spec_of(pod).priority).collect();
+        self.cache.reserve_capacity(&reservations);
+        reservations
     }
 
-    /// Why a Pending pod's last scheduling attempt failed.
     pub(super) fn why_pending(&self, pod: PodId) -> Option<Unschedulable> {
         self.unschedulable_reasons.get(&pod).copied()
     }
@@ -211,8 +211,8 @@ impl Scheduler {
                     let reply = ReplyPolicy::OnFailure(self.process.reply_to(BIND_REQUEST_KIND, pod.index()));
                     ctx.write(self.process.client, Change::Bind { pod, node }, reply);
                 }
-                Err(why) => {
-                    self.unschedulable_reasons.insert(pod, why);
+                Err(reasons) => {
+                    self.unschedulable_reasons.insert(pod, reasons);
                     self.preempt(pod, attempt, node_infos, ctx);
                     self.requeue(pod, false, ctx);
                 }
@@ -290,12 +290,13 @@ impl Scheduler {
         node_infos: &IdVec<NodeId, StaticNodeInfo>,
         ctx: &mut Ctx<'_>,
     ) {
-        let (spec, store, records) = (ctx.spec, ctx.store, &self.cache.nodes);
+        let (spec, store, cached_nodes) = (ctx.spec, ctx.store, &self.cache.nodes);
         let may_help = |pod: PodId| {
             let Some(updated_nodes) = updated_nodes else { return true };
             let (app, layout) = (store.pods().app(pod), store.layout());
             let admits = |node: &NodeId| {
-                cordon_taint_or_label_filter(spec, layout, app, &records[node.index()], &node_infos[*node]).is_none()
+                cordon_taint_or_label_filter(spec, layout, app, &cached_nodes[node.index()], &node_infos[*node])
+                    .is_none()
             };
             updated_nodes.iter().any(admits)
                 || store.daemon_node(pod, spec).is_some_and(|node| updated_nodes.contains(&node))

@@ -29,7 +29,7 @@ use cached_node::StaticNodeInfo;
 use leader::Scheduler;
 pub use unschedulable::{Filter, Unschedulable};
 
-/// A scheduler event.
+/// A scheduled simulation event that a kube-scheduler handles.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SchedulerEvent {
     /// The API server's response to a scheduler's request arrives.
@@ -63,7 +63,7 @@ pub struct Schedulers {
     election: Election,
     node_infos: IdVec<NodeId, StaticNodeInfo>,
     leaders: IdVec<MasterId, Option<Box<Scheduler>>>,
-    /// The scheduler that places the initial pods before the run starts.
+    /// The scheduler that places the cluster's pods before the simulation starts.
     initial_scheduler: Option<Box<Scheduler>>,
 }
 
@@ -84,17 +84,17 @@ impl Schedulers {
         self.election.add_candidate(client);
     }
 
-    /// Adds an instance, which may not have a Node object yet. Instances must be added in id order. A `pool` of `None`
-    /// is the control plane.
+    /// Tells the schedulers about a new machine, which may not have a Node object yet. Machines must be added in id
+    /// order. `pool` is the node pool, or `None` for a control-plane node.
     pub fn add_node(&mut self, node: NodeId, _name: Name, pool: Option<PoolId>, zone: u32, ctx: &mut Ctx<'_>) {
         debug_assert_eq!(
             node.index(),
             self.node_infos.len(),
             "a node was added to the simulated scheduler out of index order"
         );
-        let site = NodeLocation { node: Some(node), pool, zone: ZoneId(zone) };
+        let location = NodeLocation { node: Some(node), pool, zone: ZoneId(zone) };
         self.node_infos
-            .push(StaticNodeInfo { location: site, capacity: ctx.store.layout().node_capacity(ctx.spec, site) });
+            .push(StaticNodeInfo { location, capacity: ctx.store.layout().node_capacity(ctx.spec, location) });
     }
 
     /// Whether a control-plane node's scheduler is running, as leader or standby.
@@ -102,7 +102,7 @@ impl Schedulers {
         self.election.is_running(master)
     }
 
-    /// Loads the nodes from the store before a run starts, in preparation for [`Schedulers::place`].
+    /// Loads the cluster's nodes before the simulation starts, so that [`Schedulers::place`] can pick among them.
     pub fn prepare(&mut self, ctx: &mut Ctx<'_>) {
         let process = ElectedProcess::placeholder(Component::Scheduler, ctx.spec.control_plane.from);
         let mut scheduler = Scheduler::new(process, ctx);
@@ -110,19 +110,19 @@ impl Schedulers {
         self.initial_scheduler = Some(Box::new(scheduler));
     }
 
-    /// Picks a node for an initial pod immediately, from the current store. Later calls take this placement into
-    /// account. The caller must bind the pod.
+    /// Picks a node for a pod while the cluster is set up, before the simulation starts. Later calls take this
+    /// placement into account. The caller must bind the pod.
     ///
     /// # Errors
-    /// If no node fits, how many nodes each filter rejected.
+    /// If no node fits, how many nodes each scheduler filter rejected.
     pub fn place(&mut self, pod: PodId, ctx: &mut Ctx<'_>) -> Result<NodeId, Unschedulable> {
         if self.initial_scheduler.is_none() {
             self.prepare(ctx);
         }
-        let (now, machines) = (ctx.store.revision(), &self.node_infos);
+        let (now, node_infos) = (ctx.store.revision(), &self.node_infos);
         let Some(scheduler) = &mut self.initial_scheduler else { return Err(Unschedulable::default()) };
-        scheduler.on_watch_events(Revision(0), now, false, machines, ctx);
-        scheduler.place_pod(pod, 0, machines, ctx)
+        scheduler.on_watch_events(Revision(0), now, false, node_infos, ctx);
+        scheduler.place_pod(pod, 0, node_infos, ctx)
     }
 
     /// Starts all schedulers at the beginning of a run, with `leader` leading and its cache filled. The initial pods
@@ -143,7 +143,7 @@ impl Schedulers {
         self.leaders.iter().flatten().find_map(|scheduler| scheduler.why_pending(pod))
     }
 
-    /// Handles a scheduler event.
+    /// Handles a scheduled simulation event for a kube-scheduler.
     pub fn step(&mut self, event: SchedulerEvent, ctx: &mut Ctx<'_>) {
         match event {
             SchedulerEvent::Answer { master, token, result } => {
@@ -157,8 +157,8 @@ impl Schedulers {
                 }
             }
             SchedulerEvent::Lease(event) => {
-                let turn = self.election.handle_event(event, ctx);
-                self.apply_leadership_change(turn, ctx);
+                let change = self.election.handle_event(event, ctx);
+                self.apply_leadership_change(change, ctx);
             }
             SchedulerEvent::CycleEnds { master } => {
                 if let Some(scheduler) = &mut self.leaders[master] {
@@ -186,7 +186,7 @@ impl Schedulers {
             scheduler.start_scheduling_cycle(ctx);
         }
     }
-    /// Records whether the API currently stores a scheduler's writes, which determines whether it can renew its lease.
+    /// Tells a scheduler whether its API writes currently succeed, which determines whether it can renew its Lease.
     pub fn served(&mut self, master: MasterId, served: bool, ctx: &mut Ctx<'_>) {
         self.election.set_api_access(master, served, ctx);
     }
@@ -194,10 +194,10 @@ impl Schedulers {
     pub fn set_pace(&mut self, master: MasterId, pace: u32) {
         self.election.set_clock_speed(master, pace);
     }
-    /// Sends a signal to a control-plane node's scheduler.
+    /// Delivers SIGTERM or SIGKILL to the scheduler on this control-plane node.
     pub fn signal(&mut self, master: MasterId, signal: Signal, ctx: &mut Ctx<'_>) {
-        let turn = self.election.signal_candidate(master, signal, ctx);
-        self.apply_leadership_change(turn, ctx);
+        let change = self.election.signal_candidate(master, signal, ctx);
+        self.apply_leadership_change(change, ctx);
     }
     /// Starts a control-plane node's scheduler at `version`.
     pub fn start(&mut self, master: MasterId, version: crate::base::Version, ctx: &mut Ctx<'_>) {

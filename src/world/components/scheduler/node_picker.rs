@@ -51,7 +51,8 @@ pub(super) struct NodePicker {
     next_start_index: usize,
     /// The feasible nodes, narrowed to the best-scoring ones at the end of a scheduling decision.
     feasible: Vec<NodeBitmask>,
-    /// Candidate nodes: the best-scoring feasible nodes for each topology spread score in each block of 64 node ids.
+    /// Buffer of the nodes that can still be picked. For each block of 64 node ids and each topology spread score, it
+    /// holds the feasible nodes whose other scores are highest.
     candidates: Vec<EqualScoreNodes>,
     /// Topology spread scores, indexed by zone and by the number of the workload's non-terminating pods on the node.
     spread_scores: Vec<TopologySpreadScore>,
@@ -66,7 +67,7 @@ impl Clone for NodePicker {
 #[derive(Clone, Copy, Debug)]
 struct EqualScoreNodes {
     nodes: NodeBitmask,
-    /// The nodes' scheduler score, excluding the topology spread score.
+    /// The scheduler score that these nodes share, excluding topology spread.
     score: i32,
     spread_score_index: usize,
 }
@@ -75,7 +76,7 @@ struct EqualScoreNodes {
 /// non-terminating pods.
 #[derive(Clone, Copy, Debug, Default)]
 struct TopologySpreadScore {
-    /// Whether any feasible node has this combination of zone and pod count.
+    /// Whether this score applies to any node that can take the pod.
     fits: bool,
     cost: f64,
     score: i32,
@@ -96,28 +97,36 @@ impl NodePicker {
         cache.refresh_scores(app, node_infos, ctx);
         let rules = ctx.store.layout().pod_rules(ctx.spec, app);
         let filters = Filters::new(app, volume, &rules, CacheSnapshot { cache, node_infos }, ctx);
-        let (class, spots) = (cache.pod_class(app), cache.pod_counts(app));
-        let (start, plain) =
+        let (class, pod_counts) = (cache.pod_class(app), cache.pod_counts(app));
+        let (start, cache_suffices) =
             (self.next_start_index % cache.search_order.len().max(1), filters.result_depends_only_on_node());
         let fits = |node: &NodeId| filters.rejecting_filter(*node).is_none();
-        let fitting = |stretch: NodeBitmask| {
+        let feasible_in_block = |block: NodeBitmask| {
             let open =
-                NodeBitmask { bits: stretch.bits & class.block_scores(stretch.block_index).feasible_mask(), ..stretch };
-            if plain { open.bits } else { open.nodes().filter(fits).map(|node| word_index_and_bit_mask(node).1).sum() }
+                NodeBitmask { bits: block.bits & class.block_scores(block.block_index).feasible_mask(), ..block };
+            if cache_suffices {
+                open.bits
+            } else {
+                open.nodes().filter(fits).map(|node| word_index_and_bit_mask(node).1).sum()
+            }
         };
-        let feasible = self.find_feasible_nodes(start, &cache.search_order, fitting);
-        self.score_nodes(spots, class, cache.search_order.zone_count());
-        // The default topology spread constraints apply only to pods that have none of their own.
+        let feasible = self.find_feasible_nodes(start, &cache.search_order, feasible_in_block);
+        self.score_nodes(pod_counts, class, cache.search_order.zone_count());
+        // Like kube-scheduler, apply the default topology spread constraints only to pods that define none.
         if rules.spreads.is_empty() && ctx.spec.apps[app].spread != Spread::None {
-            self.score_spread(spots, feasible);
+            self.score_spread(pod_counts, feasible);
         }
-        let total = |some: &EqualScoreNodes| some.score + self.spread_scores[some.spread_score_index].score;
+        let total =
+            |candidate: &EqualScoreNodes| candidate.score + self.spread_scores[candidate.spread_score_index].score;
         let best = self.candidates.iter().map(total).max();
-        self.candidates.retain(|some| Some(total(some)) == best);
+        self.candidates.retain(|candidate| Some(total(candidate)) == best);
         self.feasible.clear();
-        self.feasible.extend(self.candidates.iter().map(|some| some.nodes));
-        let lot = |ties: usize| ctx.draw(Purpose::SchedulerTie, name, attempt).below(ties as u64) as usize;
-        cache.search_order.pick_nth_node(&mut self.feasible, start, lot).ok_or_else(|| filters.unschedulable_reasons())
+        self.feasible.extend(self.candidates.iter().map(|candidate| candidate.nodes));
+        let break_tie = |ties: usize| ctx.draw(Purpose::SchedulerTie, name, attempt).below(ties as u64) as usize;
+        cache
+            .search_order
+            .pick_nth_node(&mut self.feasible, start, break_tie)
+            .ok_or_else(|| filters.unschedulable_reasons())
     }
 
     /// Collects feasible nodes from search position `start`, wrapping around, until enough are found. Returns the
@@ -130,25 +139,26 @@ impl NodePicker {
     ) -> usize {
         self.feasible.clear();
         let (enough, mut found) = (feasible_nodes_to_find(order.len()), 0);
-        for mut places in [start..order.len(), 0..start] {
+        for mut positions in [start..order.len(), 0..start] {
             let mut step = 0;
-            while !places.is_empty() {
-                // Scanning `missing` nodes cannot find too many feasible ones. A larger step is faster when few nodes
-                // fit, but must be undone if it reaches the required number.
-                let (missing, before) = (enough - found, self.feasible.len());
-                step = step.max(missing).min(places.len());
-                let more = self.collect_feasible_in_range(places.start..places.start + step, order, &feasible_mask);
-                if more >= missing && step > missing {
-                    self.feasible.truncate(before);
+            while !positions.is_empty() {
+                // Checking only `still_needed` nodes at a time can never find too many feasible nodes. A larger step is
+                // faster when few nodes fit, but must be undone if it completes the search.
+                let (still_needed, len_before) = (enough - found, self.feasible.len());
+                step = step.max(still_needed).min(positions.len());
+                let newly_found =
+                    self.collect_feasible_in_range(positions.start..positions.start + step, order, &feasible_mask);
+                if newly_found >= still_needed && step > still_needed {
+                    self.feasible.truncate(len_before);
                     step /= 4;
                     continue;
                 }
-                (found, places.start) = (found + more, places.start + step);
+                (found, positions.start) = (found + newly_found, positions.start + step);
                 if found == enough {
-                    self.next_start_index = places.start % order.len();
+                    self.next_start_index = positions.start % order.len();
                     return found;
                 }
-                step = if more * 4 < missing { step * 2 } else { 0 };
+                step = if newly_found * 4 < still_needed { step * 2 } else { 0 };
             }
         }
         found
@@ -162,8 +172,8 @@ impl NodePicker {
         feasible_mask: impl Fn(NodeBitmask) -> u64,
     ) -> usize {
         let mut found = 0;
-        order.for_each_block(positions, |stretch| {
-            let fit = NodeBitmask { bits: feasible_mask(stretch), ..stretch };
+        order.for_each_block(positions, |block| {
+            let fit = NodeBitmask { bits: feasible_mask(block), ..block };
             if fit.bits != 0 {
                 found += fit.len();
                 self.feasible.push(fit);
@@ -174,16 +184,16 @@ impl NodePicker {
 
     /// Computes the scheduler's score of each feasible node, excluding topology spread.
     fn score_nodes(&mut self, pod_counts: &WorkloadPodCounts, class: &PodClassScores, zones: usize) {
-        let numbers = pod_counts.distinct_pod_count_values();
+        let count_values = pod_counts.distinct_pod_count_values();
         self.candidates.clear();
         self.spread_scores.clear();
-        self.spread_scores.resize(zones * numbers, TopologySpreadScore::default());
-        for stretch in &self.feasible {
-            pod_counts.group_nodes_by_pod_count(stretch.block_index, stretch.bits, |alike, live| {
-                let spread_score_index = stretch.zone.index() * numbers + live as usize;
-                let (score, bits) = class.block_scores(stretch.block_index).best_score_and_nodes(alike);
+        self.spread_scores.resize(zones * count_values, TopologySpreadScore::default());
+        for block in &self.feasible {
+            pod_counts.group_nodes_by_pod_count(block.block_index, block.bits, |same_count, live| {
+                let spread_score_index = block.zone.index() * count_values + live as usize;
+                let (score, bits) = class.block_scores(block.block_index).best_score_and_nodes(same_count);
                 self.spread_scores[spread_score_index].fits = true;
-                let nodes = NodeBitmask { bits, ..*stretch };
+                let nodes = NodeBitmask { bits, ..*block };
                 self.candidates.push(EqualScoreNodes { nodes, score, spread_score_index });
             });
         }
@@ -193,22 +203,23 @@ impl NodePicker {
     /// are better, and each count is weighted by the logarithm of the number of domains. Source:
     /// `podtopologyspread/scoring.go`.
     fn score_spread(&mut self, pod_counts: &WorkloadPodCounts, feasible: usize) {
-        let numbers = pod_counts.distinct_pod_count_values();
-        let zones = self.spread_scores.chunks(numbers).filter(|zone| zone.iter().any(|place| place.fits)).count();
+        let count_values = pod_counts.distinct_pod_count_values();
+        let zones =
+            self.spread_scores.chunks(count_values).filter(|zone| zone.iter().any(|spread| spread.fits)).count();
         let host_weight = libm::log(feasible as f64 + 2.0);
         let zone_weight = libm::log(zones as f64 + 2.0);
         let (mut least, mut most) = (f64::MAX, 0.0_f64);
-        for (at, place) in self.spread_scores.iter_mut().enumerate().filter(|(_, place)| place.fits) {
-            let cost = (at % numbers) as f64 * host_weight
+        for (index, spread) in self.spread_scores.iter_mut().enumerate().filter(|(_, spread)| spread.fits) {
+            let cost = (index % count_values) as f64 * host_weight
                 + f64::from(DEFAULT_HOST_MAX_SKEW - 1)
-                + f64::from(pod_counts.count_in_zone(ZoneId::from_index(at / numbers))) * zone_weight
+                + f64::from(pod_counts.count_in_zone(ZoneId::from_index(index / count_values))) * zone_weight
                 + f64::from(DEFAULT_ZONE_MAX_SKEW - 1);
-            place.cost = libm::floor(cost + 0.5);
-            (least, most) = (least.min(place.cost), most.max(place.cost));
+            spread.cost = libm::floor(cost + 0.5);
+            (least, most) = (least.min(spread.cost), most.max(spread.cost));
         }
-        for place in self.spread_scores.iter_mut().filter(|place| place.fits) {
-            let share = MAX_NODE_SCORE as f64 * (most + least - place.cost) / most;
-            place.score = TOPOLOGY_SPREAD_WEIGHT * if most > 0.0 { share as i32 } else { MAX_NODE_SCORE as i32 };
+        for spread in self.spread_scores.iter_mut().filter(|spread| spread.fits) {
+            let share = MAX_NODE_SCORE as f64 * (most + least - spread.cost) / most;
+            spread.score = TOPOLOGY_SPREAD_WEIGHT * if most > 0.0 { share as i32 } else { MAX_NODE_SCORE as i32 };
         }
     }
 }

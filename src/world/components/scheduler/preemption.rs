@@ -36,12 +36,13 @@ type PreemptionCost = (usize, u32, u64, usize, std::cmp::Reverse<Time>);
 /// nominated node. Source: `PodEligibleToPreemptOthers`.
 pub(super) fn may_preempt(pod: PodId, nominated: Option<NodeId>, cursor: Revision, ctx: &Ctx<'_>) -> bool {
     let priority = pod_priority(pod, ctx);
-    let leaves = |other: &PodId| {
+    let is_terminating = |other: &PodId| {
         let object = ctx.store.pods().at(*other, cursor);
         object.is_some_and(|object| !object.gone && object.deleting.is_some())
     };
-    let waits =
-        |node| ctx.store.pods_on(node).iter().any(|other| pod_priority(*other, ctx) < priority && leaves(other));
+    let waits = |node| {
+        ctx.store.pods_on(node).iter().any(|other| pod_priority(*other, ctx) < priority && is_terminating(other))
+    };
     ctx.spec.apps.iter().any(|app| app.priority < priority) && !nominated.is_some_and(waits)
 }
 
@@ -62,9 +63,9 @@ pub(super) fn pick_preemption_target(
     let draw = ctx.draw(Purpose::Preemption, ctx.store.pods().name(pod), u64::from(attempt)).below(nodes.len() as u64);
     let enough = (nodes.len() * MIN_PREEMPTION_CANDIDATES_PERCENT / 100).max(MIN_PREEMPTION_CANDIDATES);
     nodes.rotate_left(draw as usize);
-    let asked = &ctx.spec.apps[object.app];
+    let preemptor = &ctx.spec.apps[object.app];
     let candidates =
-        nodes.into_iter().filter_map(|node| select_victims(asked, node, cache, &node_infos[node], cursor, ctx));
+        nodes.into_iter().filter_map(|node| select_victims(preemptor, node, cache, &node_infos[node], cursor, ctx));
     candidates.take(enough).min_by_key(|(cost, _)| *cost).map(|(_, found)| found)
 }
 
@@ -78,30 +79,30 @@ fn select_victims(
     cursor: Revision,
     ctx: &Ctx<'_>,
 ) -> Option<(PreemptionCost, PreemptionCandidate)> {
-    let mut record = *cache.nodes.get(node.index())?;
+    let mut cached_node = *cache.nodes.get(node.index())?;
     let known = |pod: &PodId| {
         let object = ctx.store.pods().at(*pod, cursor)?;
-        let less = ctx.spec.apps[object.app].priority < preemptor.priority;
-        (less && cache.node_of(*pod) == Some(node)).then_some((*pod, object))
+        let is_lower = ctx.spec.apps[object.app].priority < preemptor.priority;
+        (is_lower && cache.node_of(*pod) == Some(node)).then_some((*pod, object))
     };
-    let mut lesser: PodList = ctx.store.pods_on(node).iter().filter_map(known).collect();
-    lesser
+    let mut lower_priority: PodList = ctx.store.pods_on(node).iter().filter_map(known).collect();
+    lower_priority
         .dyn_sort_by_key(|(pod, object)| (std::cmp::Reverse(ctx.spec.apps[object.app].priority), object.created, *pod));
-    lesser.iter().for_each(|(_, object)| record.remove_pod(&ctx.spec.apps[object.app]));
-    if lesser.is_empty() || insufficient_resource(preemptor, &record, node_info).is_some() {
+    lower_priority.iter().for_each(|(_, object)| cached_node.remove_pod(&ctx.spec.apps[object.app]));
+    if lower_priority.is_empty() || insufficient_resource(preemptor, &cached_node, node_info).is_some() {
         return None;
     }
-    let (breaking, others) = split_by_pdb_violation(&lesser, cursor, ctx);
+    let (violating, others) = split_by_pdb_violation(&lower_priority, cursor, ctx);
     let mut found = PreemptionCandidate { node, victims: Vec::new() };
-    let mut broken = 0;
-    for (breaks, pods) in [(true, breaking), (false, others)] {
+    let mut violations = 0;
+    for (violates, pods) in [(true, violating), (false, others)] {
         for (pod, object) in pods {
             let app = &ctx.spec.apps[object.app];
-            record.add_pod(app);
-            if insufficient_resource(preemptor, &record, node_info).is_some() {
-                record.remove_pod(app);
+            cached_node.add_pod(app);
+            if insufficient_resource(preemptor, &cached_node, node_info).is_some() {
+                cached_node.remove_pod(app);
                 found.victims.push(pod);
-                broken += usize::from(breaks);
+                violations += usize::from(violates);
             }
         }
     }
@@ -110,7 +111,7 @@ fn select_victims(
     let sum = priorities.map(|priority| u64::from(priority) + PREEMPTED_POD_PRIORITY_OFFSET).sum();
     let top = found.victims.iter().filter(|pod| pod_priority(**pod, ctx) == highest);
     let since = top.map(|pod| ctx.store.pods().now(*pod).created).min().unwrap_or(Time::ZERO);
-    Some(((broken, highest, sum, found.victims.len(), std::cmp::Reverse(since)), found))
+    Some(((violations, highest, sum, found.victims.len(), std::cmp::Reverse(since)), found))
 }
 
 type PodList = Vec<(PodId, PodObject)>;
@@ -118,19 +119,19 @@ type PodList = Vec<(PodId, PodObject)>;
 /// Splits pods into those whose removal would violate a PodDisruptionBudget, and the rest. Source:
 /// `filterPodsWithPDBViolation`.
 fn split_by_pdb_violation(pods: &[(PodId, PodObject)], cursor: Revision, ctx: &Ctx<'_>) -> (PodList, PodList) {
-    let mut taken: Vec<(BudgetId, u32)> = Vec::new();
+    let mut removals: Vec<(BudgetId, u32)> = Vec::new();
     pods.iter().copied().partition(|(_, object)| {
-        let mut breaks = false;
+        let mut violates = false;
         for budget in ctx.store.budgets_of(object.app) {
-            let place = taken.iter().position(|(other, _)| other == budget).unwrap_or_else(|| {
-                taken.push((*budget, 0));
-                taken.len() - 1
+            let index = removals.iter().position(|(other, _)| other == budget).unwrap_or_else(|| {
+                removals.push((*budget, 0));
+                removals.len() - 1
             });
-            taken[place].1 += 1;
+            removals[index].1 += 1;
             let allowed = ctx.store.budgets().at(*budget, cursor).map_or(0, |status| status.allowed);
-            breaks |= taken[place].1 > allowed;
+            violates |= removals[index].1 > allowed;
         }
-        breaks
+        violates
     })
 }
 

@@ -70,26 +70,25 @@ impl SchedulingQueue {
     }
     pub(super) fn add(&mut self, pod: PodId, priority: u32, now: Time) {
         let rank = PodQueueRank { priority: Reverse(priority), first_queued: now, pod };
-        let waiting =
+        let queued =
             QueuedPod { stage: PodQueueStage::Active, rank, attempts: 0, waiting_since: now, flush_at: Time::NEVER };
-        if self.pods.insert(pod, waiting).is_none() {
+        if self.pods.insert(pod, queued).is_none() {
             self.active.insert(rank);
         }
     }
-    /// Removes a pod from the scheduling queue after it was bound or deleted.
     pub(super) fn remove(&mut self, pod: PodId) {
-        if let Some(waiting) = self.pods.remove(&pod) {
-            self.active.remove(&waiting.rank);
-            self.poppable_backoff.remove(&waiting.rank);
+        if let Some(queued) = self.pods.remove(&pod) {
+            self.active.remove(&queued.rank);
+            self.poppable_backoff.remove(&queued.rank);
         }
     }
     /// Takes the next pod to schedule. Also returns its attempt number, starting at 1.
     pub(super) fn pop(&mut self) -> Option<(PodId, u32)> {
         let PodQueueRank { pod, .. } = self.active.pop_first().or_else(|| self.poppable_backoff.pop_first())?;
-        let waiting = self.pods.get_mut(&pod)?;
-        waiting.stage = PodQueueStage::InFlight;
-        waiting.attempts += 1;
-        Some((pod, waiting.attempts))
+        let queued = self.pods.get_mut(&pod)?;
+        queued.stage = PodQueueStage::InFlight;
+        queued.attempts += 1;
+        Some((pod, queued.attempts))
     }
     /// Requeues a pod that fit no node or whose binding failed (`after_error`). `max_unschedulable` limits its time in
     /// the unschedulable queue. Returns when the pod is due to return to the active queue.
@@ -100,47 +99,47 @@ impl SchedulingQueue {
         now: Time,
         max_unschedulable: Span,
     ) -> Option<Time> {
-        let waiting = self.pods.get_mut(&pod)?;
-        waiting.waiting_since = now;
+        let queued = self.pods.get_mut(&pod)?;
+        queued.waiting_since = now;
         if after_error {
-            waiting.stage = PodQueueStage::BackOff;
-            waiting.flush_at = (now + waiting.backoff()).next_tick(Time::ZERO, BACKOFF_QUEUE_FLUSH_INTERVAL);
+            queued.stage = PodQueueStage::BackOff;
+            queued.flush_at = (now + queued.backoff()).next_tick(Time::ZERO, BACKOFF_QUEUE_FLUSH_INTERVAL);
         } else {
-            waiting.stage = PodQueueStage::Unschedulable;
-            waiting.flush_at = (now + max_unschedulable).next_tick(Time::ZERO, UNSCHEDULABLE_FLUSH_INTERVAL);
+            queued.stage = PodQueueStage::Unschedulable;
+            queued.flush_at = (now + max_unschedulable).next_tick(Time::ZERO, UNSCHEDULABLE_FLUSH_INTERVAL);
         }
-        Some(waiting.flush_at)
+        Some(queued.flush_at)
     }
     /// Retries the unschedulable pods for which `may_help` is true. Pods whose back-off has not expired move to the
     /// back-off queue; these are returned, each with the time at which it leaves that queue.
     pub(super) fn retry_unschedulable(&mut self, now: Time, may_help: impl Fn(PodId) -> bool) -> Vec<(PodId, Time)> {
         let mut backing_off = Vec::new();
-        for (pod, waiting) in &mut self.pods {
-            if waiting.stage != PodQueueStage::Unschedulable || !may_help(*pod) {
+        for (pod, queued) in &mut self.pods {
+            if queued.stage != PodQueueStage::Unschedulable || !may_help(*pod) {
                 continue;
             }
-            let until = waiting.waiting_since + waiting.backoff();
+            let until = queued.waiting_since + queued.backoff();
             if until > now {
-                waiting.stage = PodQueueStage::BackOff;
-                waiting.flush_at = until.next_tick(Time::ZERO, BACKOFF_QUEUE_FLUSH_INTERVAL);
-                backing_off.push((*pod, waiting.flush_at));
-                self.poppable_backoff.extend(self.pops_from_backoff.then_some(waiting.rank));
+                queued.stage = PodQueueStage::BackOff;
+                queued.flush_at = until.next_tick(Time::ZERO, BACKOFF_QUEUE_FLUSH_INTERVAL);
+                backing_off.push((*pod, queued.flush_at));
+                self.poppable_backoff.extend(self.pops_from_backoff.then_some(queued.rank));
             } else {
-                waiting.stage = PodQueueStage::Active;
-                self.active.insert(waiting.rank);
+                queued.stage = PodQueueStage::Active;
+                self.active.insert(queued.rank);
             }
         }
         backing_off
     }
     /// Moves a pod to the active queue if its back-off or unschedulable wait ends at `now`. Otherwise does nothing.
     pub(super) fn activate_if_due(&mut self, pod: PodId, now: Time) {
-        let Some(waiting) = self.pods.get_mut(&pod).filter(|waiting| waiting.flush_at == now) else { return };
-        match waiting.stage {
+        let Some(queued) = self.pods.get_mut(&pod).filter(|queued| queued.flush_at == now) else { return };
+        match queued.stage {
             PodQueueStage::BackOff | PodQueueStage::Unschedulable => {
-                waiting.stage = PodQueueStage::Active;
-                waiting.flush_at = Time::NEVER;
-                self.poppable_backoff.remove(&waiting.rank);
-                self.active.insert(waiting.rank);
+                queued.stage = PodQueueStage::Active;
+                queued.flush_at = Time::NEVER;
+                self.poppable_backoff.remove(&queued.rank);
+                self.active.insert(queued.rank);
             }
             PodQueueStage::Active | PodQueueStage::InFlight => {}
         }

@@ -38,8 +38,11 @@ impl NodeBlockScores {
     #[inline]
     pub(super) fn best_score_and_nodes(&self, node_mask: u64) -> (i32, u64) {
         self.score_bit_slices.iter().rev().fold((0, node_mask), |(score, node_mask), digit| {
-            let ahead = node_mask & digit;
-            (2 * score + i32::from(ahead != 0), std::hint::select_unpredictable(ahead != 0, ahead, node_mask))
+            let with_bit_set = node_mask & digit;
+            (
+                2 * score + i32::from(with_bit_set != 0),
+                std::hint::select_unpredictable(with_bit_set != 0, with_bit_set, node_mask),
+            )
         })
     }
 }
@@ -55,17 +58,17 @@ mod tests {
         fn bit_sliced_best_score_matches_a_linear_scan(
             node_scores in
                 prop::collection::vec((0..64_usize, prop::option::of(prop_oneof![0..=500, 499..=500])), 1..200),
-            asked: u64,
+            subset: u64,
         ) {
-            let (mut scores, mut plain) = (NodeBlockScores::default(), [None; 64]);
+            let (mut scores, mut expected) = (NodeBlockScores::default(), [None; 64]);
             for (node, score) in node_scores {
                 scores.set_score(1 << node, score);
-                plain[node] = score;
+                expected[node] = score;
             }
-            let among = || (0..64).filter(|node| asked >> node & 1 == 1);
-            let best = among().filter_map(|node| plain[node]).max().unwrap_or(0);
-            let ties = among().filter(|node| plain[*node] == Some(best)).map(|node| 1 << node).sum();
-            prop_assert_eq!(scores.best_score_and_nodes(asked & scores.feasible_mask()), (best, ties));
+            let among = || (0..64).filter(|node| subset >> node & 1 == 1);
+            let best = among().filter_map(|node| expected[node]).max().unwrap_or(0);
+            let ties = among().filter(|node| expected[*node] == Some(best)).map(|node| 1 << node).sum();
+            prop_assert_eq!(scores.best_score_and_nodes(subset & scores.feasible_mask()), (best, ties));
         }
     }
 }

@@ -55,17 +55,16 @@ impl NodeSearchOrder {
         let ZoneNodes { nodes, set } = self.zones.entry(zone, ZoneNodes::default());
         set.set_membership(node, exists);
         match nodes.binary_search(&node) {
-            Ok(turn) if !exists => drop(nodes.remove(turn)),
-            Err(turn) if exists => nodes.insert(turn, node),
+            Ok(index) if !exists => drop(nodes.remove(index)),
+            Err(index) if exists => nodes.insert(index, node),
             Ok(_) | Err(_) => {}
         }
         self.len = self.zone_sizes().sum();
     }
 
-    /// Iterates over all nodes in search order.
     pub(super) fn nodes(&self) -> impl Iterator<Item = NodeId> {
-        let turns = 0..self.zone_sizes().max().unwrap_or(0);
-        turns.flat_map(|turn| self.zones.iter().filter_map(move |zone| zone.nodes.get(turn).copied()))
+        let rounds = 0..self.zone_sizes().max().unwrap_or(0);
+        rounds.flat_map(|round| self.zones.iter().filter_map(move |zone| zone.nodes.get(round).copied()))
     }
 
     /// Calls `visit` with the nodes at `positions` of the scheduler's search order, zone by zone and in id order.
@@ -74,7 +73,7 @@ impl NodeSearchOrder {
         let from = self.in_zone_index_and_zone_at_position(positions.start);
         let to = self.in_zone_index_and_zone_at_position(positions.end);
         for (zone, ZoneNodes { nodes, set }) in self.zones.entries() {
-            let before = |(turn, next): (usize, ZoneId)| nodes.len().min(turn + usize::from(zone < next));
+            let before = |(round, next): (usize, ZoneId)| nodes.len().min(round + usize::from(zone < next));
             let nodes = &nodes[before(from)..before(to)];
             let Some((first, last)) = nodes.first().zip(nodes.last()) else { continue };
             let ((first, low), (last, high)) = (word_index_and_bit_mask(*first), word_index_and_bit_mask(*last));
@@ -86,26 +85,32 @@ impl NodeSearchOrder {
         }
     }
 
-    /// Converts a position in the scheduler's node search order to the node's index within its zone, and that zone.
+    /// Finds the node at `position` in the scheduler's search order. Returns the node's index among its zone's nodes,
+    /// and that zone.
     fn in_zone_index_and_zone_at_position(&self, position: usize) -> (usize, ZoneId) {
         if position == 0 || position >= self.len {
             return (position, ZoneId(0));
         }
-        let (mut turn, mut left) = (0, position);
+        let (mut round, mut remaining) = (0, position);
         loop {
-            // Skip whole round-robin passes: each pass visits the same number of zones until a zone runs out of nodes.
-            let longer = self.zone_sizes().filter(|size| *size > turn);
-            let (round, until) = longer.fold((0, usize::MAX), |(round, until), size| (round + 1, until.min(size)));
-            if left < round * (until - turn) {
-                let mut zones = self.zones.ids().filter(|zone| self.zones[*zone].nodes.len() > turn);
-                return (turn + left / round, zones.nth(left % round).unwrap_or(ZoneId(0)));
+            // Each round of the search visits one node per zone, so all rounds have the same length until a zone runs
+            // out of nodes. Skip those rounds at once.
+            let unfinished_zones = self.zone_sizes().filter(|size| *size > round);
+            let (zones_per_round, until) = unfinished_zones
+                .fold((0, usize::MAX), |(zones_per_round, until), size| (zones_per_round + 1, until.min(size)));
+            if remaining < zones_per_round * (until - round) {
+                let mut zones = self.zones.ids().filter(|zone| self.zones[*zone].nodes.len() > round);
+                return (
+                    round + remaining / zones_per_round,
+                    zones.nth(remaining % zones_per_round).unwrap_or(ZoneId(0)),
+                );
             }
-            (turn, left) = (until, left - round * (until - turn));
+            (round, remaining) = (until, remaining - zones_per_round * (until - round));
         }
     }
 
-    /// Picks the n-th node of `blocks` in the scheduler's search order from `start`. `pick_index` maps the number of
-    /// nodes to n.
+    /// Picks one node from `blocks`. `pick_index` gets the number of nodes and returns which to pick, counted in the
+    /// scheduler's search order from position `start`.
     pub(super) fn pick_nth_node(
         &self,
         blocks: &mut Vec<NodeBitmask>,
@@ -115,19 +120,20 @@ impl NodeSearchOrder {
         let count = |blocks: &[NodeBitmask], (round, zone): (usize, ZoneId)| -> usize {
             blocks
                 .iter()
-                .map(|some| self.mask_of_nodes_searched_before(*some, round, zone))
+                .map(|block| self.mask_of_nodes_searched_before(*block, round, zone))
                 .filter(|bits| *bits != 0)
                 .map(|bits| bits.count_ones() as usize)
                 .sum()
         };
-        let all: usize = blocks.iter().map(|some| some.len()).sum();
+        let all: usize = blocks.iter().map(|block| block.len()).sum();
         let mut left = if all > 1 {
             (count(blocks, self.in_zone_index_and_zone_at_position(start)) + pick_index(all)) % all
         } else {
             0
         };
         while blocks.len() > 1 {
-            // Quickselect: partition the candidates around the middle node of one zone, and keep one side.
+            // Quickselect: take the middle node of one zone as the pivot, and keep only the nodes on the side of the
+            // search order that has the wanted node.
             let of_zone = || (0..blocks.len()).filter(|place| blocks[*place].zone == blocks[0].zone);
             let half = of_zone().nth(of_zone().count() / 2)?;
             let middle = blocks[half];
@@ -139,17 +145,18 @@ impl NodeSearchOrder {
                 return Some(node);
             }
             let is_before = left < before;
-            blocks.retain_mut(|some| {
-                some.bits = self.mask_of_nodes_searched_before(*some, round, middle.zone)
-                    ^ if is_before { 0 } else { some.bits };
-                some.bits != 0
+            blocks.retain_mut(|block| {
+                block.bits = self.mask_of_nodes_searched_before(*block, round, middle.zone)
+                    ^ if is_before { 0 } else { block.bits };
+                block.bits != 0
             });
             left -= if is_before { 0 } else { before + 1 };
         }
         blocks.first()?.nodes().nth(left)
     }
 
-    /// Returns a bitmask of the nodes in `block` that the scheduler examines before node number `round` of `zone`.
+    /// Returns the bits of the nodes in `block` that come, in the scheduler's search order, before the node at index
+    /// `round` within `zone`.
     #[inline]
     fn mask_of_nodes_searched_before(&self, block: NodeBitmask, round: usize, zone: ZoneId) -> u64 {
         let Some(first) = self.zones[block.zone].nodes.get(round + usize::from(block.zone < zone)) else {
@@ -187,14 +194,14 @@ mod tests {
             }
             let [one, other, start] = ends.map(|end| end.index(order.len() + 1));
             let (places, mut found) = (one.min(other)..one.max(other), Vec::new());
-            order.for_each_block(places.clone(), |some| found.extend((some.bits != 0).then_some(some)));
+            order.for_each_block(places.clone(), |block| found.extend((block.bits != 0).then_some(block)));
             let picked: Option<Vec<_>> = (0..places.len()).map(
                 |lot| order.pick_nth_node(&mut found.clone(), start, |_| lot)
             ).collect();
             let mut searched: Vec<_> = order.nodes().enumerate().collect();
             searched.rotate_left(start);
             searched.retain(|(place, _)| places.contains(place));
-            prop_assert_eq!(found.iter().map(|some| some.len()).sum::<usize>(), places.len());
+            prop_assert_eq!(found.iter().map(|block| block.len()).sum::<usize>(), places.len());
             prop_assert_eq!(picked, Some(searched.into_iter().map(|(_, node)| node).collect()));
         }
     }

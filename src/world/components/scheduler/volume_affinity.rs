@@ -24,7 +24,6 @@ impl VolumeAffinity {
         self == VolumeAffinity::default()
     }
 
-    /// The filter that rejects `node` because of the volume, if any.
     pub(super) fn rejecting_filter(self, node: NodeId, node_info: &StaticNodeInfo) -> Option<Filter> {
         if self.zone.is_some_and(|zone| zone != node_info.location.zone) {
             Some(Filter::VolumeZone)

@@ -119,35 +119,41 @@ proptest! {
         startup in any::<bool>(),
     ) {
         let version = Version::new(1, minor, 0);
-        let mut bench = Harness::new(version, |app| {
+        let mut harness = Harness::new(version, |app| {
             app.on_sigterm = on_sigterm;
             app.image_pull = fixed_ms(7_000);
             app.liveness = probe_spec(10, 1, 3);
             app.startup = if startup { probe_spec(3, 1, 5) } else { None };
         });
-        for (wait, blow) in steps {
-            apply_action(&mut bench, version, blow);
-            bench.run_for(Span::millis(wait));
+        for (wait, action) in steps {
+            apply_action(&mut harness, version, action);
+            harness.run_for(Span::millis(wait));
         }
-        clear_faults_and_settle(&mut bench);
-        for pod in bench.fake.store.pods().ids() {
-            let object = bench.pod_object(pod);
+        clear_faults_and_settle(&mut harness);
+        for pod in harness.fake.store.pods().ids() {
+            let object = harness.pod_object(pod);
             prop_assert_eq!(object.gone, object.deleting.is_some() || object.gone);
-            prop_assert!(object.gone || object.ready, "{:?} {:?}", object, bench.kubelets.workers.get(pod));
-            prop_assert_eq!(object.gone, bench.kubelets.workers.get(pod).is_none(), "{:?}", pod);
-            let mut there = false;
-            for (at, notice) in &bench.notices {
+            prop_assert!(object.gone || object.ready, "{:?} {:?}", object, harness.kubelets.workers.get(pod));
+            prop_assert_eq!(object.gone, harness.kubelets.workers.get(pod).is_none(), "{:?}", pod);
+            let mut has_sandbox = false;
+            for (at, notice) in &harness.notices {
                 match notice {
-                    KubeletNotice::SandboxReady(of) if *of == pod => prop_assert!(!std::mem::replace(&mut there, true), "{}", at),
-                    KubeletNotice::SandboxRemoved(of) if *of == pod => prop_assert!(std::mem::take(&mut there), "{}", at),
-                    KubeletNotice::ContainerStarted(of) | KubeletNotice::Sigterm(of) if *of == pod => prop_assert!(there, "{}", at),
+                    KubeletNotice::SandboxReady(of) if *of == pod => {
+                        prop_assert!(!std::mem::replace(&mut has_sandbox, true), "{}", at)
+                    }
+                    KubeletNotice::SandboxRemoved(of) if *of == pod => {
+                        prop_assert!(std::mem::take(&mut has_sandbox), "{}", at)
+                    }
+                    KubeletNotice::ContainerStarted(of) | KubeletNotice::Sigterm(of) if *of == pod => {
+                        prop_assert!(has_sandbox, "{}", at)
+                    }
                     _ => {}
                 }
             }
-            prop_assert_eq!(there, !object.gone);
+            prop_assert_eq!(has_sandbox, !object.gone);
         }
-        prop_assert!(bench.fake.effects.queue.is_empty(), "{} events pending", bench.fake.effects.queue.len());
-        prop_assert!(bench.fake.node_heartbeats.is_beating(TEST_NODE_ID));
+        prop_assert!(harness.fake.effects.queue.is_empty(), "{} events pending", harness.fake.effects.queue.len());
+        prop_assert!(harness.fake.node_heartbeats.is_beating(TEST_NODE_ID));
     }
 
     // After a kubelet restart or power loss, only the final idle state is checked, not each step. While the kubelet is
@@ -158,22 +164,22 @@ proptest! {
         minor in prop_oneof![Just(20_u16), Just(32)],
     ) {
         let version = Version::new(1, minor, 2);
-        let mut bench = Harness::new(version, |app| app.image_pull = fixed_ms(7_000));
-        bench.fake.spec.control_plane.etcd.fsync_busy = Some(fixed_ms(80));
+        let mut harness = Harness::new(version, |app| app.image_pull = fixed_ms(7_000));
+        harness.fake.spec.control_plane.etcd.fsync_busy = Some(fixed_ms(80));
         let mut stopped = false;
-        for (wait, blow) in steps {
-            stopped |= matches!(blow, ChaosAction::RestartKubelet | ChaosAction::PowerCycle);
-            apply_action(&mut bench, version, blow);
-            bench.run_for(Span::millis(wait));
-            let works = bench.kubelets.nodes[TEST_NODE_ID].runtime_busy_until > bench.fake.now;
-            prop_assert!(stopped || works || !any_pod_waits_for_runtime(&bench), "{}", bench.now_secs());
+        for (wait, action) in steps {
+            stopped |= matches!(action, ChaosAction::RestartKubelet | ChaosAction::PowerCycle);
+            apply_action(&mut harness, version, action);
+            harness.run_for(Span::millis(wait));
+            let is_busy = harness.kubelets.nodes[TEST_NODE_ID].runtime_busy_until > harness.fake.now;
+            prop_assert!(stopped || is_busy || !any_pod_waits_for_runtime(&harness), "{}", harness.now_secs());
         }
-        clear_faults_and_settle(&mut bench);
-        prop_assert!(bench.kubelets.nodes[TEST_NODE_ID].runtime_busy_until <= bench.fake.now);
-        let told = bench.notices.iter().rev().find_map(|(_, notice)| match notice {
+        clear_faults_and_settle(&mut harness);
+        prop_assert!(harness.kubelets.nodes[TEST_NODE_ID].runtime_busy_until <= harness.fake.now);
+        let last_reported = harness.notices.iter().rev().find_map(|(_, notice)| match notice {
             KubeletNotice::RuntimeWorks(TEST_NODE_ID, until) => Some(*until),
             _ => None,
         });
-        prop_assert_eq!(told.unwrap_or_default(), bench.kubelets.nodes[TEST_NODE_ID].runtime_busy_until);
+        prop_assert_eq!(last_reported.unwrap_or_default(), harness.kubelets.nodes[TEST_NODE_ID].runtime_busy_until);
     }
 }

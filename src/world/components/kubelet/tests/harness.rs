@@ -14,7 +14,7 @@ use crate::world::testkit::{FakeCluster, small_spec};
 pub(crate) const TEST_NODE_ID: NodeId = NodeId(0);
 const TEST_APP_ID: AppId = AppId(0);
 
-/// A scheduled action of the workload's process.
+/// Something that a test pod's process does after a delay: start listening, or exit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum AppProcessAction {
     Listen,
@@ -36,19 +36,19 @@ pub(crate) struct Harness {
 }
 
 impl Harness {
-    /// Creates a harness with a long-running kubelet of `version`. `customize_workload` customizes the workload.
+    /// Creates a harness with a long-running kubelet of `version`.
     pub(crate) fn new(version: Version, customize_workload: impl FnOnce(&mut AppSpec)) -> Harness {
-        let mut bench = Harness::without_kubelet(version, customize_workload);
-        bench.apply_write(Change::RegisterNode { node: TEST_NODE_ID, version });
-        bench.apply_write(Change::NodeStatus { node: TEST_NODE_ID, ready: NodeReady::True });
-        bench.with_kubelets(|kubelets, ctx| kubelets.begin(TEST_NODE_ID, &[], ctx));
-        bench
+        let mut harness = Harness::without_kubelet(version, customize_workload);
+        harness.apply_write(Change::RegisterNode { node: TEST_NODE_ID, version });
+        harness.apply_write(Change::NodeStatus { node: TEST_NODE_ID, ready: NodeReady::True });
+        harness.with_kubelets(|kubelets, ctx| kubelets.begin(TEST_NODE_ID, &[], ctx));
+        harness
     }
-    /// Creates a harness whose node has not booted yet. `customize_workload` customizes the workload.
+    /// Creates a harness whose node has not booted yet.
     pub(crate) fn without_kubelet(version: Version, customize_workload: impl FnOnce(&mut AppSpec)) -> Harness {
         let mut spec: Spec = small_spec();
         customize_workload(&mut spec.apps[TEST_APP_ID]);
-        // Add a second workload with the same settings but a separate image.
+        // Add a second workload that differs only in name, so that tests have a second image to pull.
         let mut other = spec.apps[TEST_APP_ID].clone();
         other.name = "other".to_owned();
         spec.apps.push(other);
@@ -98,7 +98,6 @@ impl Harness {
         assert!(self.pod_object(pod).ready, "the pod is ready");
         pod
     }
-    /// Deletes the pod with its default grace period.
     pub(crate) fn delete_pod(&mut self, pod: PodId) {
         self.apply_write(Change::DeletePod { pod, grace: None });
     }
@@ -223,7 +222,6 @@ impl Harness {
             _ => {}
         }
     }
-    /// Delivers all pending watch events to the kubelet, if its watch is enabled.
     fn deliver_watch_events(&mut self) {
         let (from, to) = (self.fake.watches.cursor(self.client), self.fake.store.revision());
         if self.watching && from < to {

@@ -1,4 +1,4 @@
-//! Tests of probes and container readiness.
+//! Tests of the kubelet's startup, readiness and liveness probes, and of container readiness.
 
 use super::harness::{Harness, TEST_NODE_ID, probe_spec};
 use super::{V1_20, V1_32, count_notices};
@@ -13,15 +13,15 @@ use crate::world::testkit::fixed_ms;
 /// (every 1 s, `pkg/kubelet/kubelet.go`) then detects the running container.
 #[test]
 fn a_pod_without_a_probe_is_ready_at_the_first_relist_after_its_start() {
-    let mut bench = Harness::new(V1_20, |app| app.readiness = None);
-    let pod = bench.bind_new_pod();
-    bench.run_for(Span::secs(30));
-    let started = bench.first_emitted_at_secs(Fact::PodStarted { pod }, 0.0);
+    let mut harness = Harness::new(V1_20, |app| app.readiness = None);
+    let pod = harness.bind_new_pod();
+    harness.run_for(Span::secs(30));
+    let started = harness.first_emitted_at_secs(Fact::PodStarted { pod }, 0.0);
     assert!((started - 0.71).abs() < 1e-9, "{started}");
-    let readiness = bench.readiness_changes(pod);
+    let readiness = harness.readiness_changes(pod);
     let [(ready, true)] = readiness[..] else { panic!("{readiness:?}") };
     assert!(ready >= started && ready - started < 1.0, "{started} {ready}");
-    assert_eq!(bench.pod_object(pod).phase, Phase::Running);
+    assert_eq!(harness.pod_object(pod).phase, Phase::Running);
 }
 
 /// In 1.20 the probe timer starts a random fraction of its period after the pod is added. From 1.22 there is no such
@@ -33,11 +33,11 @@ fn newer_kubelets_probe_immediately_and_older_ones_wait_for_the_probe_timer() {
         app.start_up = fixed_ms(0);
     };
     let ready_after = |version| {
-        let mut bench = Harness::new(version, long);
-        bench.run_for(Span::secs(500));
-        let pod = bench.bind_new_pod();
-        bench.run_for(Span::secs(200));
-        bench.readiness_changes(pod)[0].0 - bench.first_emitted_at_secs(Fact::PodStarted { pod }, 0.0)
+        let mut harness = Harness::new(version, long);
+        harness.run_for(Span::secs(500));
+        let pod = harness.bind_new_pod();
+        harness.run_for(Span::secs(200));
+        harness.readiness_changes(pod)[0].0 - harness.first_emitted_at_secs(Fact::PodStarted { pod }, 0.0)
     };
     assert!(ready_after(V1_32) < 1.0);
     let old = ready_after(V1_20);
@@ -48,45 +48,45 @@ fn newer_kubelets_probe_immediately_and_older_ones_wait_for_the_probe_timer() {
 /// `successThreshold` consecutive successes.
 #[test]
 fn readiness_changes_at_the_attempt_that_reaches_the_threshold() {
-    let mut bench = Harness::new(V1_20, |app| app.readiness = probe_spec(5, 2, 3));
-    let pod = bench.start_ready_pod();
-    let (first_ready, _) = bench.readiness_changes(pod)[0];
-    let fell = bench.now_secs();
-    bench.set_serving(pod, Serving::Refusing);
-    bench.run_for(Span::secs(40));
-    let (unready, _) = bench.readiness_changes(pod)[1];
+    let mut harness = Harness::new(V1_20, |app| app.readiness = probe_spec(5, 2, 3));
+    let pod = harness.start_ready_pod();
+    let (first_ready, _) = harness.readiness_changes(pod)[0];
+    let fell = harness.now_secs();
+    harness.set_serving(pod, Serving::Refusing);
+    harness.run_for(Span::secs(40));
+    let (unready, _) = harness.readiness_changes(pod)[1];
     assert!(unready - fell > 10.0 && unready - fell <= 15.0, "third failed tick: {}", unready - fell);
     let ticks = (unready - first_ready) / 5.0;
     assert!((ticks - ticks.round()).abs() < 1e-6, "both at ticks of one clock: {ticks}");
-    let rose = bench.now_secs();
-    bench.set_serving(pod, Serving::Open);
-    bench.run_for(Span::secs(40));
-    let (ready, _) = bench.readiness_changes(pod)[2];
+    let rose = harness.now_secs();
+    harness.set_serving(pod, Serving::Open);
+    harness.run_for(Span::secs(40));
+    let (ready, _) = harness.readiness_changes(pod)[2];
     assert!(ready - rose > 5.0 && ready - rose <= 10.0, "second good tick: {}", ready - rose);
 }
 
 #[test]
 fn failures_below_the_threshold_do_not_change_readiness() {
-    let mut bench = Harness::new(V1_20, |app| app.readiness = probe_spec(5, 1, 3));
-    let pod = bench.start_ready_pod();
-    bench.set_serving(pod, Serving::Refusing);
-    bench.run_for(Span::millis(9_900));
-    bench.set_serving(pod, Serving::Open);
-    bench.run_for(Span::secs(100));
-    assert_eq!(bench.readiness_changes(pod).len(), 1);
-    assert!(bench.fake.effects.queue.is_empty());
+    let mut harness = Harness::new(V1_20, |app| app.readiness = probe_spec(5, 1, 3));
+    let pod = harness.start_ready_pod();
+    harness.set_serving(pod, Serving::Refusing);
+    harness.run_for(Span::millis(9_900));
+    harness.set_serving(pod, Serving::Open);
+    harness.run_for(Span::secs(100));
+    assert_eq!(harness.readiness_changes(pod).len(), 1);
+    assert!(harness.fake.effects.queue.is_empty());
 }
 
 /// A probe that gets no response fails only after `timeoutSeconds` (`pkg/kubelet/prober/prober.go`).
 #[test]
 fn an_unanswered_probe_fails_one_timeout_later_than_a_refused_one() {
     let unready_after = |serving| {
-        let mut bench = Harness::new(V1_20, |app| app.readiness = probe_spec(5, 1, 1));
-        let pod = bench.start_ready_pod();
-        let fell = bench.now_secs();
-        bench.set_serving(pod, serving);
-        bench.run_for(Span::secs(20));
-        bench.readiness_changes(pod)[1].0 - fell
+        let mut harness = Harness::new(V1_20, |app| app.readiness = probe_spec(5, 1, 1));
+        let pod = harness.start_ready_pod();
+        let fell = harness.now_secs();
+        harness.set_serving(pod, serving);
+        harness.run_for(Span::secs(20));
+        harness.readiness_changes(pod)[1].0 - fell
     };
     let difference = unready_after(Serving::Silent) - unready_after(Serving::Refusing);
     assert!((difference - 1.0).abs() < 1e-6, "{difference}");
@@ -95,45 +95,45 @@ fn an_unanswered_probe_fails_one_timeout_later_than_a_refused_one() {
 /// `doProbe` skips probe attempts until `initialDelaySeconds` (core/v1) has passed.
 #[test]
 fn no_probe_result_counts_before_the_initial_delay() {
-    let mut bench = Harness::new(V1_32, |app| {
+    let mut harness = Harness::new(V1_32, |app| {
         app.readiness = probe_spec(1, 1, 1);
         if let Some(probe) = &mut app.readiness {
             probe.initial_delay = Span::secs(20);
         }
     });
-    let pod = bench.bind_new_pod();
-    bench.run_for(Span::secs(60));
-    let waited = bench.readiness_changes(pod)[0].0 - bench.first_emitted_at_secs(Fact::PodStarted { pod }, 0.0);
+    let pod = harness.bind_new_pod();
+    harness.run_for(Span::secs(60));
+    let waited = harness.readiness_changes(pod)[0].0 - harness.first_emitted_at_secs(Fact::PodStarted { pod }, 0.0);
     assert!((20.0..21.0).contains(&waited), "{waited}");
 }
 
 /// KEP-950: readiness and liveness probes wait for the startup probe.
 #[test]
 fn readiness_and_liveness_probes_wait_for_the_startup_probe() {
-    let mut bench = Harness::new(V1_20, |app| {
+    let mut harness = Harness::new(V1_20, |app| {
         app.start_up = fixed_ms(50_000);
         app.startup = probe_spec(10, 1, 30);
         app.liveness = probe_spec(1, 1, 1);
         app.readiness = probe_spec(1, 1, 1);
     });
-    let pod = bench.bind_new_pod();
-    bench.run_for(Span::secs(100));
-    let started = bench.first_emitted_at_secs(Fact::PodStarted { pod }, 0.0);
-    let ready = bench.readiness_changes(pod)[0].0 - started;
+    let pod = harness.bind_new_pod();
+    harness.run_for(Span::secs(100));
+    let started = harness.first_emitted_at_secs(Fact::PodStarted { pod }, 0.0);
+    let ready = harness.readiness_changes(pod)[0].0 - started;
     assert!((50.0..62.0).contains(&ready), "{ready}");
-    assert_eq!(count_notices(&bench, |notice| matches!(notice, KubeletNotice::Sigterm(_))), 0);
+    assert_eq!(count_notices(&harness, |notice| matches!(notice, KubeletNotice::Sigterm(_))), 0);
 }
 
 #[test]
 fn a_startup_probe_that_never_passes_restarts_the_container() {
-    let mut bench = Harness::new(V1_20, |app| {
+    let mut harness = Harness::new(V1_20, |app| {
         app.start_up = fixed_ms(10_000_000);
         app.startup = probe_spec(10, 1, 3);
         app.pre_stop = Span::ZERO;
     });
-    let pod = bench.bind_new_pod();
-    bench.run_for(Span::secs(45));
-    assert!(bench.first_emitted_at_secs(Fact::PodRestarted { pod }, 0.0) > 20.0);
+    let pod = harness.bind_new_pod();
+    harness.run_for(Span::secs(45));
+    assert!(harness.first_emitted_at_secs(Fact::PodRestarted { pod }, 0.0) > 20.0);
 }
 
 /// Measured on 1.20.2 with 36 pods that exit immediately, are probed every second with threshold 1 and have no preStop
@@ -142,14 +142,14 @@ fn a_startup_probe_that_never_passes_restarts_the_container() {
 #[test]
 fn a_pod_that_exits_abruptly_is_not_ready_after_0_6_s_on_average() {
     let unready = |idle| {
-        let mut bench = Harness::new(V1_20, |app| {
+        let mut harness = Harness::new(V1_20, |app| {
             app.pre_stop = Span::ZERO;
             app.readiness = probe_spec(1, 1, 1);
         });
-        let pod = bench.start_ready_pod();
-        bench.run_for(Span::millis(idle));
-        let deleted = bench.delete_pod_and_run(pod, Span::secs(40));
-        bench.readiness_changes(pod)[1].0 - deleted
+        let pod = harness.start_ready_pod();
+        harness.run_for(Span::millis(idle));
+        let deleted = harness.delete_pod_and_run(pod, Span::secs(40));
+        harness.readiness_changes(pod)[1].0 - deleted
     };
     let all: Vec<f64> = (0..100).map(|n| unready(n * 137)).collect();
     let mean = all.iter().sum::<f64>() / 100.0;
@@ -159,16 +159,16 @@ fn a_pod_that_exits_abruptly_is_not_ready_after_0_6_s_on_average() {
 
 #[test]
 fn initial_pods_schedule_no_simulation_events_but_are_still_probed() {
-    let mut bench = Harness::without_kubelet(V1_32, |app| app.readiness = probe_spec(5, 1, 3));
-    bench.apply_write(Change::RegisterNode { node: TEST_NODE_ID, version: V1_32 });
-    bench.apply_write(Change::NodeStatus { node: TEST_NODE_ID, ready: NodeReady::True });
-    let pod = bench.bind_new_pod();
-    bench.apply_write(Change::PodStatus { pod, phase: Phase::Running, ready: true });
-    bench.with_kubelets(|kubelets, ctx| kubelets.begin(TEST_NODE_ID, &[pod], ctx));
-    bench.set_serving(pod, Serving::Open);
-    assert!(bench.fake.effects.queue.is_empty() && bench.fake.node_heartbeats.is_beating(TEST_NODE_ID));
-    bench.run_for(Span::secs(100));
-    bench.set_serving(pod, Serving::Refusing);
-    bench.run_for(Span::secs(15));
-    assert!(!bench.pod_object(pod).ready);
+    let mut harness = Harness::without_kubelet(V1_32, |app| app.readiness = probe_spec(5, 1, 3));
+    harness.apply_write(Change::RegisterNode { node: TEST_NODE_ID, version: V1_32 });
+    harness.apply_write(Change::NodeStatus { node: TEST_NODE_ID, ready: NodeReady::True });
+    let pod = harness.bind_new_pod();
+    harness.apply_write(Change::PodStatus { pod, phase: Phase::Running, ready: true });
+    harness.with_kubelets(|kubelets, ctx| kubelets.begin(TEST_NODE_ID, &[pod], ctx));
+    harness.set_serving(pod, Serving::Open);
+    assert!(harness.fake.effects.queue.is_empty() && harness.fake.node_heartbeats.is_beating(TEST_NODE_ID));
+    harness.run_for(Span::secs(100));
+    harness.set_serving(pod, Serving::Refusing);
+    harness.run_for(Span::secs(15));
+    assert!(!harness.pod_object(pod).ready);
 }

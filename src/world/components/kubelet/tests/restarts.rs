@@ -14,78 +14,82 @@ use crate::world::testkit::fixed_ms;
 /// retries every 10 to 15 s (`pod_workers.go`, backOffPeriod with jitter).
 #[test]
 fn the_first_restart_is_immediate_and_later_ones_back_off_10_20_40_s() {
-    let mut bench = Harness::new(V1_20, |app| app.readiness = None);
-    let pod = bench.start_ready_pod();
+    let mut harness = Harness::new(V1_20, |app| app.readiness = None);
+    let pod = harness.start_ready_pod();
     for (least, most) in [(0.0, 1.3), (10.0, 16.3), (20.0, 36.3), (40.0, 56.3)] {
-        let died = bench.now_secs();
-        bench.crash_container(pod);
-        bench.run_for(Span::secs(60));
-        let down = bench.first_emitted_at_secs(Fact::PodRestarted { pod }, died) - died;
+        let died = harness.now_secs();
+        harness.crash_container(pod);
+        harness.run_for(Span::secs(60));
+        let down = harness.first_emitted_at_secs(Fact::PodRestarted { pod }, died) - died;
         assert!(down >= least && down <= most, "{down} not in {least}..{most}");
     }
-    let died = bench.now_secs() + 700.0;
-    bench.run_for(Span::secs(700));
-    bench.crash_container(pod);
-    bench.run_for(Span::secs(60));
-    assert!(bench.first_emitted_at_secs(Fact::PodRestarted { pod }, died) - died < 1.3, "forgotten after ten minutes");
+    let died = harness.now_secs() + 700.0;
+    harness.run_for(Span::secs(700));
+    harness.crash_container(pod);
+    harness.run_for(Span::secs(60));
+    assert!(
+        harness.first_emitted_at_secs(Fact::PodRestarted { pod }, died) - died < 1.3,
+        "forgotten after ten minutes"
+    );
 }
 
 #[test]
 fn a_crash_is_reported_at_the_next_relist_and_the_probe_restores_readiness() {
-    let mut bench = Harness::new(V1_20, |app| app.readiness = probe_spec(1, 1, 3));
-    let pod = bench.start_ready_pod();
-    let died = bench.now_secs();
-    bench.crash_container(pod);
-    bench.run_for(Span::secs(30));
-    let readiness = bench.readiness_changes(pod);
+    let mut harness = Harness::new(V1_20, |app| app.readiness = probe_spec(1, 1, 3));
+    let pod = harness.start_ready_pod();
+    let died = harness.now_secs();
+    harness.crash_container(pod);
+    harness.run_for(Span::secs(30));
+    let readiness = harness.readiness_changes(pod);
     let [_, (unready, false), (ready, true)] = readiness[..] else { panic!("{readiness:?}") };
     assert!(unready - died <= 1.0 && ready > unready, "{readiness:?}");
 }
 
 #[test]
 fn a_liveness_restart_honors_the_pre_stop_hook_and_grace_period() {
-    let mut bench = Harness::new(V1_20, |app| {
+    let mut harness = Harness::new(V1_20, |app| {
         app.liveness = probe_spec(10, 1, 3);
         app.on_sigterm = OnSigterm::Ignore;
         app.pre_stop = Span::secs(5);
     });
-    let pod = bench.start_ready_pod();
-    let hung = bench.now_secs();
-    bench.set_serving(pod, Serving::Refusing);
-    bench.run_for(Span::secs(120));
-    let killed = bench.first_emitted_at_secs(Fact::PodKilled { pod }, hung);
-    let restarted = bench.first_emitted_at_secs(Fact::PodRestarted { pod }, hung);
+    let pod = harness.start_ready_pod();
+    let hung = harness.now_secs();
+    harness.set_serving(pod, Serving::Refusing);
+    harness.run_for(Span::secs(120));
+    let killed = harness.first_emitted_at_secs(Fact::PodKilled { pod }, hung);
+    let restarted = harness.first_emitted_at_secs(Fact::PodRestarted { pod }, hung);
     assert!(killed - hung > 20.0 + 30.0 && killed - hung <= 30.0 + 31.0, "{}", killed - hung);
     assert!((restarted - killed - 0.2).abs() < 1e-6, "in the same sync: {}", restarted - killed);
-    assert!(!bench.pod_object(pod).gone);
+    assert!(!harness.pod_object(pod).gone);
 }
 
 /// `serializeImagePulls` defaults to true, and a pulled image stays cached on the node.
 #[test]
 fn images_are_pulled_one_at_a_time_and_stay_cached() {
-    let mut bench = Harness::new(V1_20, |app| app.image_pull = fixed_ms(8_000));
-    let pods = [(bench.bind_new_pod(), 8.71), (bench.bind_new_pod_of(AppId(1)), 16.71), (bench.bind_new_pod(), 16.71)];
-    bench.run_for(Span::secs(60));
+    let mut harness = Harness::new(V1_20, |app| app.image_pull = fixed_ms(8_000));
+    let pods =
+        [(harness.bind_new_pod(), 8.71), (harness.bind_new_pod_of(AppId(1)), 16.71), (harness.bind_new_pod(), 16.71)];
+    harness.run_for(Span::secs(60));
     for (pod, expected) in pods {
-        let started = bench.first_emitted_at_secs(Fact::PodStarted { pod }, 0.0);
+        let started = harness.first_emitted_at_secs(Fact::PodStarted { pod }, 0.0);
         assert!((started - expected).abs() < 1e-6, "{started}");
     }
-    let bound = bench.now_secs();
-    let pod = bench.bind_new_pod();
-    bench.run_for(Span::secs(60));
-    assert!((bench.first_emitted_at_secs(Fact::PodStarted { pod }, 0.0) - bound - 0.71).abs() < 1e-6);
+    let bound = harness.now_secs();
+    let pod = harness.bind_new_pod();
+    harness.run_for(Span::secs(60));
+    assert!((harness.first_emitted_at_secs(Fact::PodStarted { pod }, 0.0) - bound - 0.71).abs() < 1e-6);
 }
 
 #[test]
 fn deleting_a_pod_during_its_image_pull_starts_the_next_pull() {
-    let mut bench = Harness::new(V1_20, |app| app.image_pull = fixed_ms(8_000));
-    let pods = [bench.bind_new_pod(), bench.bind_new_pod()];
-    bench.run_for(Span::secs(4));
-    bench.delete_pod(pods[0]);
-    bench.run_for(Span::secs(60));
-    let started = bench.first_emitted_at_secs(Fact::PodStarted { pod: pods[1] }, 0.0);
+    let mut harness = Harness::new(V1_20, |app| app.image_pull = fixed_ms(8_000));
+    let pods = [harness.bind_new_pod(), harness.bind_new_pod()];
+    harness.run_for(Span::secs(4));
+    harness.delete_pod(pods[0]);
+    harness.run_for(Span::secs(60));
+    let started = harness.first_emitted_at_secs(Fact::PodStarted { pod: pods[1] }, 0.0);
     assert!((started - 12.2).abs() < 1e-6, "{started}");
-    assert!(bench.pod_object(pods[0]).gone);
+    assert!(harness.pod_object(pods[0]).gone);
 }
 
 /// A kubelet restart briefly marks probed pods not Ready (kubernetes issues 78733 and 100277). Fixed in 1.35 by
@@ -93,16 +97,16 @@ fn deleting_a_pod_during_its_image_pull_starts_the_next_pull() {
 #[test]
 fn a_kubelet_restart_marks_probed_pods_not_ready_only_before_1_35() {
     let flips = |version, probed: bool| {
-        let mut bench = Harness::new(version, |app| app.readiness = app.readiness.filter(|_| probed));
-        let pod = bench.start_ready_pod();
-        bench.with_kubelets(|kubelets, ctx| kubelets.restart(TEST_NODE_ID, ctx));
-        bench.run_for(Span::secs(60));
-        assert!(bench.pod_object(pod).ready);
+        let mut harness = Harness::new(version, |app| app.readiness = app.readiness.filter(|_| probed));
+        let pod = harness.start_ready_pod();
+        harness.with_kubelets(|kubelets, ctx| kubelets.restart(TEST_NODE_ID, ctx));
+        harness.run_for(Span::secs(60));
+        assert!(harness.pod_object(pod).ready);
         let is_signal =
             |notice: &KubeletNotice| matches!(notice, KubeletNotice::Sigterm(_) | KubeletNotice::Sigkill(_));
-        assert_eq!(count_notices(&bench, is_signal), 0);
-        assert_eq!(count_notices(&bench, |notice| *notice == KubeletNotice::ContainerStarted(pod)), 1);
-        bench.readiness_changes(pod).len()
+        assert_eq!(count_notices(&harness, is_signal), 0);
+        assert_eq!(count_notices(&harness, |notice| *notice == KubeletNotice::ContainerStarted(pod)), 1);
+        harness.readiness_changes(pod).len()
     };
     assert_eq!(flips(V1_20, true), 3);
     assert_eq!(flips(V1_32, true), 3);
@@ -112,29 +116,29 @@ fn a_kubelet_restart_marks_probed_pods_not_ready_only_before_1_35() {
 
 #[test]
 fn a_kubelet_restart_during_pod_termination_starts_the_termination_again() {
-    let mut bench = Harness::new(V1_20, |app| app.on_sigterm = OnSigterm::Ignore);
-    let pod = bench.start_ready_pod();
-    bench.delete_pod(pod);
-    bench.run_for(Span::secs(20));
-    let restarted = bench.now_secs();
-    bench.with_kubelets(|kubelets, ctx| kubelets.restart(TEST_NODE_ID, ctx));
-    bench.run_for(Span::secs(90));
-    let killed = bench.first_emitted_at_secs(Fact::PodKilled { pod }, restarted) - restarted;
+    let mut harness = Harness::new(V1_20, |app| app.on_sigterm = OnSigterm::Ignore);
+    let pod = harness.start_ready_pod();
+    harness.delete_pod(pod);
+    harness.run_for(Span::secs(20));
+    let restarted = harness.now_secs();
+    harness.with_kubelets(|kubelets, ctx| kubelets.restart(TEST_NODE_ID, ctx));
+    harness.run_for(Span::secs(90));
+    let killed = harness.first_emitted_at_secs(Fact::PodKilled { pod }, restarted) - restarted;
     assert!((32.04..32.17).contains(&killed), "kubelet 2 s, then hook and grace again: {killed}");
-    assert!(bench.pod_object(pod).gone);
+    assert!(harness.pod_object(pod).gone);
 }
 
 #[test]
 fn a_pod_starts_despite_a_kubelet_restart_at_any_point_of_its_startup() {
     for at in [5, 300, 600, 650, 6_000, 8_600, 8_800, 9_300] {
-        let mut bench = Harness::new(V1_32, |app| app.image_pull = fixed_ms(8_000));
-        let pod = bench.bind_new_pod();
-        bench.run_for(Span::millis(at));
-        bench.with_kubelets(|kubelets, ctx| kubelets.restart(TEST_NODE_ID, ctx));
-        bench.run_for(Span::secs(60));
-        assert!(bench.pod_object(pod).ready, "restarted after {at} ms");
-        assert_eq!(count_notices(&bench, |notice| *notice == KubeletNotice::SandboxReady(pod)), 1);
-        assert_eq!(count_notices(&bench, |notice| *notice == KubeletNotice::ContainerStarted(pod)), 1);
-        assert!(bench.fake.effects.queue.is_empty());
+        let mut harness = Harness::new(V1_32, |app| app.image_pull = fixed_ms(8_000));
+        let pod = harness.bind_new_pod();
+        harness.run_for(Span::millis(at));
+        harness.with_kubelets(|kubelets, ctx| kubelets.restart(TEST_NODE_ID, ctx));
+        harness.run_for(Span::secs(60));
+        assert!(harness.pod_object(pod).ready, "restarted after {at} ms");
+        assert_eq!(count_notices(&harness, |notice| *notice == KubeletNotice::SandboxReady(pod)), 1);
+        assert_eq!(count_notices(&harness, |notice| *notice == KubeletNotice::ContainerStarted(pod)), 1);
+        assert!(harness.fake.effects.queue.is_empty());
     }
 }

@@ -12,30 +12,30 @@ use crate::world::store::Change;
 /// a 5 s hook: 5.2 to 6.3 s from deletion to not Ready.
 #[test]
 fn sigterm_follows_the_pre_stop_hook_and_the_next_relist_reports_not_ready() {
-    let mut bench = Harness::new(V1_20, |app| {
+    let mut harness = Harness::new(V1_20, |app| {
         app.pre_stop = Span::secs(5);
         app.readiness = probe_spec(100, 1, 3);
     });
-    let pod = bench.bind_new_pod();
-    bench.run_for(Span::secs(200));
-    let deleted = bench.delete_pod_and_run(pod, Span::secs(40));
-    let sigterm = bench.first_emitted_at_secs(Fact::PodTerminating { pod }, deleted) - deleted;
+    let pod = harness.bind_new_pod();
+    harness.run_for(Span::secs(200));
+    let deleted = harness.delete_pod_and_run(pod, Span::secs(40));
+    let sigterm = harness.first_emitted_at_secs(Fact::PodTerminating { pod }, deleted) - deleted;
     assert!((5.04..=5.16).contains(&sigterm), "{sigterm}");
-    let unready = bench.readiness_changes(pod)[1].0 - deleted;
+    let unready = harness.readiness_changes(pod)[1].0 - deleted;
     assert!((5.2..6.4).contains(&unready), "{unready}");
 }
 
 /// The 2 s minimum is `minimumGracePeriodInSeconds` of `kuberuntime_container.go`.
 #[test]
 fn a_pre_stop_hook_that_uses_the_whole_grace_period_leaves_two_seconds() {
-    let mut bench = Harness::new(V1_20, |app| {
+    let mut harness = Harness::new(V1_20, |app| {
         (app.pre_stop, app.grace) = (Span::secs(30), Span::secs(30));
         app.on_sigterm = OnSigterm::Ignore;
     });
-    let pod = bench.start_ready_pod();
-    let deleted = bench.delete_pod_and_run(pod, Span::secs(60));
-    let sigterm = bench.first_emitted_at_secs(Fact::PodTerminating { pod }, deleted) - deleted;
-    let killed = bench.first_emitted_at_secs(Fact::PodKilled { pod }, deleted) - deleted;
+    let pod = harness.start_ready_pod();
+    let deleted = harness.delete_pod_and_run(pod, Span::secs(60));
+    let sigterm = harness.first_emitted_at_secs(Fact::PodTerminating { pod }, deleted) - deleted;
+    let killed = harness.first_emitted_at_secs(Fact::PodKilled { pod }, deleted) - deleted;
     assert!((sigterm - 30.01).abs() < 1e-6, "the hook is cut at the grace: {sigterm}");
     assert!((killed - 32.01).abs() < 1e-6, "{killed}");
 }
@@ -44,16 +44,16 @@ fn a_pre_stop_hook_that_uses_the_whole_grace_period_leaves_two_seconds() {
 #[test]
 fn a_process_that_ignores_sigterm_runs_for_the_whole_grace_period() {
     for (pre_stop, total) in [(0, 30.01), (10, 30.01)] {
-        let mut bench = Harness::new(V1_32, |app| {
+        let mut harness = Harness::new(V1_32, |app| {
             app.pre_stop = Span::secs(pre_stop);
             app.pre_stop_kind = PreStopKind::Sleep;
             app.on_sigterm = OnSigterm::Ignore;
         });
-        let pod = bench.start_ready_pod();
-        let deleted = bench.delete_pod_and_run(pod, Span::secs(60));
-        let killed = bench.first_emitted_at_secs(Fact::PodKilled { pod }, deleted) - deleted;
+        let pod = harness.start_ready_pod();
+        let deleted = harness.delete_pod_and_run(pod, Span::secs(60));
+        let killed = harness.first_emitted_at_secs(Fact::PodKilled { pod }, deleted) - deleted;
         assert!((killed - total).abs() < 1e-6, "{killed}");
-        assert!(bench.pod_object(pod).gone);
+        assert!(harness.pod_object(pod).gone);
     }
 }
 
@@ -62,11 +62,11 @@ fn a_process_that_ignores_sigterm_runs_for_the_whole_grace_period() {
 #[test]
 fn pod_object_removal_waits_for_the_status_sync_only_up_to_1_26() {
     let end = |version, idle| {
-        let mut bench = Harness::new(version, |app| app.pre_stop = Span::ZERO);
-        let pod = bench.start_ready_pod();
-        bench.run_for(Span::millis(idle));
-        let deleted = bench.delete_pod_and_run(pod, Span::secs(90));
-        (bench.readiness_changes(pod)[1].0 - deleted, bench.pod_removal_time_secs(pod) - deleted)
+        let mut harness = Harness::new(version, |app| app.pre_stop = Span::ZERO);
+        let pod = harness.start_ready_pod();
+        harness.run_for(Span::millis(idle));
+        let deleted = harness.delete_pod_and_run(pod, Span::secs(90));
+        (harness.readiness_changes(pod)[1].0 - deleted, harness.pod_removal_time_secs(pod) - deleted)
     };
     let ends: Vec<_> = (0..20).map(|n| end(V1_20, n * 730)).collect();
     assert!(ends.iter().all(|(unready, gone)| (0.1..1.4).contains(unready) && (1.5..73.5).contains(gone)), "{ends:?}");
@@ -78,12 +78,12 @@ fn pod_object_removal_waits_for_the_status_sync_only_up_to_1_26() {
 /// Deletes 300 pods on a kubelet of `version`, and returns the seconds from each deletion to the removal of the Pod
 /// object.
 fn pod_deletion_durations(version: Version) -> Vec<f64> {
-    let mut bench = Harness::new(version, |app| app.pre_stop = Span::ZERO);
+    let mut harness = Harness::new(version, |app| app.pre_stop = Span::ZERO);
     let last = |n| {
-        let pod = bench.start_ready_pod();
-        bench.run_for(Span::millis(n * 770 % 60_000));
-        let deleted = bench.delete_pod_and_run(pod, Span::secs(90));
-        bench.pod_removal_time_secs(pod) - deleted
+        let pod = harness.start_ready_pod();
+        harness.run_for(Span::millis(n * 770 % 60_000));
+        let deleted = harness.delete_pod_and_run(pod, Span::secs(90));
+        harness.pod_removal_time_secs(pod) - deleted
     };
     (0..300_u64).map(last).collect()
 }
@@ -112,16 +112,16 @@ fn one_pod_in_eight_waits_for_sandbox_garbage_collection_before_1_20_3() {
 /// `statusManager.Start`), so a pod cleaned up by garbage collection is removed in the following status sync.
 #[test]
 fn a_garbage_collected_sandbox_lets_the_next_status_sync_remove_the_pod() {
-    let mut bench = Harness::new(V1_20, |app| app.pre_stop = Span::ZERO);
-    bench.with_kubelets(|kubelets, ctx| kubelets.restart(TEST_NODE_ID, ctx));
-    let begun = bench.now_secs() + 2.0;
+    let mut harness = Harness::new(V1_20, |app| app.pre_stop = Span::ZERO);
+    harness.with_kubelets(|kubelets, ctx| kubelets.restart(TEST_NODE_ID, ctx));
+    let begun = harness.now_secs() + 2.0;
     let mut waited = 0;
     for n in 0..60_u64 {
-        let pod = bench.start_ready_pod();
-        bench.run_for(Span::millis(n * 730));
-        let deleted = bench.delete_pod_and_run(pod, Span::secs(90));
-        let after = (bench.pod_removal_time_secs(pod) - begun) % 60.0;
-        if bench.pod_removal_time_secs(pod) - deleted > 13.5 {
+        let pod = harness.start_ready_pod();
+        harness.run_for(Span::millis(n * 730));
+        let deleted = harness.delete_pod_and_run(pod, Span::secs(90));
+        let after = (harness.pod_removal_time_secs(pod) - begun) % 60.0;
+        if harness.pod_removal_time_secs(pod) - deleted > 13.5 {
             waited += 1;
             assert!((after - 10.0).abs() < 1e-6, "{after}");
         }
@@ -133,56 +133,56 @@ fn a_garbage_collected_sandbox_lets_the_next_status_sync_remove_the_pod() {
 
 #[test]
 fn a_pod_deleted_before_it_runs_is_removed_immediately() {
-    let mut bench = Harness::new(V1_20, |_| {});
-    let pod = bench.bind_new_pod();
-    bench.delete_pod(pod);
-    assert!(bench.pod_object(pod).gone);
-    bench.run_for(Span::secs(60));
-    assert_eq!(count_notices(&bench, |notice| matches!(notice, KubeletNotice::SandboxReady(_))), 0);
-    assert!(bench.fake.effects.queue.is_empty());
+    let mut harness = Harness::new(V1_20, |_| {});
+    let pod = harness.bind_new_pod();
+    harness.delete_pod(pod);
+    assert!(harness.pod_object(pod).gone);
+    harness.run_for(Span::secs(60));
+    assert_eq!(count_notices(&harness, |notice| matches!(notice, KubeletNotice::SandboxReady(_))), 0);
+    assert!(harness.fake.effects.queue.is_empty());
 }
 
 #[test]
 fn a_pod_deleted_before_the_kubelet_sees_it_is_removed_immediately() {
-    let mut bench = Harness::new(V1_20, |_| {});
-    bench.watching = false;
-    let pod = bench.bind_new_pod();
-    bench.delete_pod(pod);
-    bench.run_for(Span::secs(10));
-    bench.relist();
-    assert!(bench.pod_object(pod).gone);
-    assert!(bench.kubelets.nodes[TEST_NODE_ID].pods.is_empty());
+    let mut harness = Harness::new(V1_20, |_| {});
+    harness.watching = false;
+    let pod = harness.bind_new_pod();
+    harness.delete_pod(pod);
+    harness.run_for(Span::secs(10));
+    harness.relist();
+    assert!(harness.pod_object(pod).gone);
+    assert!(harness.kubelets.nodes[TEST_NODE_ID].pods.is_empty());
 }
 
 /// A forced deletion removes the Pod object first, and the container is killed afterwards (Kubernetes docs, "Forced Pod
 /// termination").
 #[test]
 fn a_force_deleted_pod_is_killed_within_two_seconds_and_forgotten() {
-    let mut bench = Harness::new(V1_20, |app| app.on_sigterm = OnSigterm::Ignore);
-    let pod = bench.start_ready_pod();
-    let at = bench.now_secs();
-    bench.apply_write(Change::RemovePod { pod });
-    bench.run_for(Span::secs(30));
-    assert!((bench.first_emitted_at_secs(Fact::PodKilled { pod }, at) - at - 2.01).abs() < 1e-6);
-    assert_eq!(count_notices(&bench, |notice| *notice == KubeletNotice::SandboxRemoved(pod)), 1);
-    assert!(bench.kubelets.nodes[TEST_NODE_ID].pods.is_empty());
-    assert!(!bench.writes.iter().any(|(_, change)| *change == Change::RemovePod { pod }));
+    let mut harness = Harness::new(V1_20, |app| app.on_sigterm = OnSigterm::Ignore);
+    let pod = harness.start_ready_pod();
+    let at = harness.now_secs();
+    harness.apply_write(Change::RemovePod { pod });
+    harness.run_for(Span::secs(30));
+    assert!((harness.first_emitted_at_secs(Fact::PodKilled { pod }, at) - at - 2.01).abs() < 1e-6);
+    assert_eq!(count_notices(&harness, |notice| *notice == KubeletNotice::SandboxRemoved(pod)), 1);
+    assert!(harness.kubelets.nodes[TEST_NODE_ID].pods.is_empty());
+    assert!(!harness.writes.iter().any(|(_, change)| *change == Change::RemovePod { pod }));
 }
 
-/// The API lets a second deletion shorten the grace period. From 1.22 the kubelet applies this to a termination in
+/// A second deletion of a pod can shorten its grace period. From 1.22 the kubelet applies this to a termination in
 /// progress.
 #[test]
 fn only_newer_kubelets_shorten_the_grace_period_of_a_terminating_pod() {
     let killed_after = |version| {
-        let mut bench = Harness::new(version, |app| {
+        let mut harness = Harness::new(version, |app| {
             app.pre_stop = Span::ZERO;
             app.on_sigterm = OnSigterm::Ignore;
         });
-        let pod = bench.start_ready_pod();
-        let deleted = bench.delete_pod_and_run(pod, Span::secs(5));
-        bench.apply_write(Change::DeletePod { pod, grace: Some(Span::secs(4)) });
-        bench.run_for(Span::secs(60));
-        bench.first_emitted_at_secs(Fact::PodKilled { pod }, deleted) - deleted
+        let pod = harness.start_ready_pod();
+        let deleted = harness.delete_pod_and_run(pod, Span::secs(5));
+        harness.apply_write(Change::DeletePod { pod, grace: Some(Span::secs(4)) });
+        harness.run_for(Span::secs(60));
+        harness.first_emitted_at_secs(Fact::PodKilled { pod }, deleted) - deleted
     };
     assert!((killed_after(V1_32) - 9.0).abs() < 1e-6);
     assert!((killed_after(V1_20) - 30.01).abs() < 1e-6);
