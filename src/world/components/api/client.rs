@@ -3,7 +3,7 @@
 use crate::base::{Name, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
 use crate::world::bucket::TokenBucket;
-use crate::world::ids::MasterId;
+use crate::world::ids::{MasterId, NodeId};
 use crate::world::messages::effects::Ctx;
 use crate::world::store::{Change, Component};
 use crate::world::tables::pulse::LEASE_RENEW;
@@ -30,13 +30,14 @@ const KUBELET_HEARTBEAT_TIMEOUT: Span = Span::secs(10);
 /// Number of failed attempts of one heartbeat after which the kubelet closes its connections.
 /// Source: kubernetes PR 63492.
 const MAX_KUBELET_HEARTBEAT_FAILURES: u64 = 2;
-/// Timeout of a request that gets no response: the API server's `--request-timeout`, and the value that tools set.
+/// Timeout of an API request that gets no response. It is the API server's `--request-timeout`, and upgrade tools set
+/// the same value.
 pub(super) const API_REQUEST_TIMEOUT: Span = Span::secs(60);
 /// How long client-go waits before retrying a request that an overloaded API server rejected.
 /// Source: apiserver `maxinflight.go` (`Retry-After: 1`), client-go `rest/with_retry.go`.
 pub(super) const API_OVERLOAD_RETRY_AFTER: Span = Span::secs(1);
-/// A kubelet or kube-proxy counts as cut off after this long without a working API server. Shorter than the Lease
-/// renewal interval.
+/// How long a kubelet or kube-proxy can be without a working API server before it is told that its writes fail. Shorter
+/// than the Lease renewal interval.
 pub(super) const API_UNREACHABLE_THRESHOLD: Span = Span::secs(5);
 
 /// How a client reaches an API server.
@@ -78,7 +79,7 @@ pub(super) struct ApiClient {
     /// Whether this client's API writes succeed, as last reported to the process that owns the client.
     pub(super) can_write: bool,
     pub(super) writes_failing_since: Time,
-    /// The value last reported for this client in a `Fact::ClientServed` trace event.
+    /// Whether the trace last recorded this client as able to write to the API. Only changes are traced.
     pub(super) last_traced_can_write: bool,
     /// Number of connection attempts so far. Seeds each attempt's random samples.
     pub(super) dial_count: u32,
@@ -90,21 +91,17 @@ pub(super) struct ApiClient {
     /// Number of requests sent so far. Seeds each request's random samples.
     pub(super) requests_sent: u32,
     pub(super) version: Version,
-    uses_http2_pings: bool,
-    reconnects_with_backoff: bool,
-    /// Whether a kubelet of this version closes its connections after failed heartbeats.
-    closes_on_failed_heartbeat: bool,
     /// Whether the client closed an unresponsive connection and has not had a working one since.
     pub(super) closed_dead_connection: bool,
     /// Whether each pod status update needs a GET before the PATCH, which costs a second rate-limit token.
     status_needs_get: bool,
     /// Requests per second and burst of each token bucket. Each controller has its own bucket.
     qps_and_burst: (u32, u32),
-    /// Rate-limit state for each class of request, created on first use. Most clients use at most one class.
+    /// The client's token buckets, one for each kind of write that it has sent. Most clients use at most one.
     rate_limit_classes: Vec<RateLimitClass>,
 }
 
-/// A class of requests that shares one token bucket.
+/// A client-side token bucket, shared by one group of API writes, such as those of one controller.
 #[derive(Clone, Debug)]
 struct RateLimitClass {
     class_id: u8,
@@ -114,7 +111,7 @@ struct RateLimitClass {
     last_arrival_at: Time,
 }
 
-/// ID of the class of API requests that bypass the client's rate limit.
+/// Id of the token bucket for API writes that have no client-side rate limit, such as Lease renewals.
 const UNLIMITED_REQUEST_CLASS_ID: u8 = 8;
 
 /// Returns how long a process of this version takes to detect that a connection has silently died.
@@ -140,9 +137,6 @@ impl ApiClient {
             generation: 0,
             requests_sent: 0,
             version,
-            uses_http2_pings: false,
-            reconnects_with_backoff: false,
-            closes_on_failed_heartbeat: false,
             closed_dead_connection: false,
             status_needs_get: false,
             qps_and_burst: (0, 0),
@@ -156,20 +150,18 @@ impl ApiClient {
     pub(super) fn apply_version(&mut self, version: Version) {
         let behaviour = Behaviour::of(version);
         self.version = version;
-        self.uses_http2_pings = behaviour.http2_ping;
-        self.reconnects_with_backoff = behaviour.reflector_backoff;
-        self.closes_on_failed_heartbeat = behaviour.heartbeat_closes;
         self.status_needs_get = behaviour.status_needs_get;
         let rate = match self.kind {
             ClientKind::Kubelet(_) => behaviour.kubelet_qps,
-            // The controller manager's rate limit comes from the scenario, whatever the version.
+            // The controller manager keeps the QPS and burst that the scenario configures, in every version.
             ClientKind::Elected(Component::ControllerManager, _) => self.qps_and_burst,
-            // The scheduler's default QPS and burst. Source: kube-scheduler's component config.
+            // kube-scheduler's default client rate limit: 50 QPS with a burst of 100. Source: its component config.
             ClientKind::Elected(Component::Scheduler, _) => (50, 100),
-            // Effectively unlimited: ingress-nginx sets 1e6 (cmd/nginx/main.go), and Envoy control planes do likewise.
+            // An ingress controller's API client has no practical rate limit: ingress-nginx sets a QPS of 1e6
+            // (cmd/nginx/main.go), and Envoy control planes do likewise.
             ClientKind::Router(..) => (0, 0),
             ClientKind::Proxy(_) => (5, 10),
-            // An upgrade tool's client has no rate limit until the tool sets one.
+            // The API client of an upgrade tool, such as kubectl, has no rate limit until the tool sets one.
             ClientKind::Operator(_) => (0, 0),
         };
         self.set_rate_limit(rate);
@@ -179,18 +171,17 @@ impl ApiClient {
     pub(super) fn set_rate_limit(&mut self, qps_and_burst: (u32, u32)) {
         self.qps_and_burst = qps_and_burst;
         let full = TokenBucket::new(qps_and_burst.0, qps_and_burst.1);
-        self.rate_limit_classes
-            .iter_mut()
-            .filter(|lane| lane.class_id != UNLIMITED_REQUEST_CLASS_ID)
-            .for_each(|lane| lane.bucket = full);
+        for class in self.rate_limit_classes.iter_mut().filter(|class| class.class_id != UNLIMITED_REQUEST_CLASS_ID) {
+            class.bucket = full;
+        }
     }
 
-    fn rate_limit_class_mut(&mut self, class_index: u8) -> &mut RateLimitClass {
-        let place = self.rate_limit_classes.iter().position(|lane| lane.class_id == class_index).unwrap_or_else(|| {
-            let (qps, burst) = if class_index == UNLIMITED_REQUEST_CLASS_ID { (0, 0) } else { self.qps_and_burst };
+    fn rate_limit_class_mut(&mut self, class_id: u8) -> &mut RateLimitClass {
+        let place = self.rate_limit_classes.iter().position(|class| class.class_id == class_id).unwrap_or_else(|| {
+            let (qps, burst) = if class_id == UNLIMITED_REQUEST_CLASS_ID { (0, 0) } else { self.qps_and_burst };
             let bucket = TokenBucket::new(qps, burst);
             self.rate_limit_classes.reserve_exact(1);
-            self.rate_limit_classes.push(RateLimitClass { class_id: class_index, bucket, last_arrival_at: Time::ZERO });
+            self.rate_limit_classes.push(RateLimitClass { class_id, bucket, last_arrival_at: Time::ZERO });
             self.rate_limit_classes.len() - 1
         });
         &mut self.rate_limit_classes[place]
@@ -204,10 +195,11 @@ impl ApiClient {
         now: Time,
         network_delay: Span,
     ) -> (Time, Time) {
-        let (lane, tokens) = match change {
+        let (class, tokens) = match change {
             Change::PodStatus { .. } if self.status_needs_get => (0, 2),
-            Change::PodStatus { .. } => (0, 1),
-            // These writes bypass the rate limit: kubelet heartbeats and leader election use separate API clients.
+            Change::PodStatus { .. } | Change::RemovePod { .. } => (0, 1),
+            // These writes bypass the client's rate limit, because kubelet heartbeats and leader election use API
+            // clients of their own.
             Change::NodeStatus { .. }
             | Change::RegisterNode { .. }
             | Change::UnmountVolume { .. }
@@ -222,25 +214,20 @@ impl ApiClient {
             | Change::Scale { .. }
             | Change::NewTemplate { .. }
             | Change::RolloutStalls { .. } => (5, 1),
-            Change::Deliver { .. } => (7, 1),
-            Change::RemovePod { .. } => (0, 1),
             Change::Bind { .. } | Change::Preempt { .. } => (6, 1),
-            Change::AttachVolume { .. } | Change::DetachVolume { .. } => (7, 1),
-            Change::Evict { .. }
+            Change::Deliver { .. }
+            | Change::AttachVolume { .. }
+            | Change::DetachVolume { .. }
+            | Change::Evict { .. }
             | Change::Cordon { .. }
             | Change::PreferNoSchedule { .. }
             | Change::ExcludeFromBalancers { .. }
             | Change::OutOfService { .. } => (7, 1),
         };
-        let lane = self.rate_limit_class_mut(lane);
-        let departs = lane.bucket.take(tokens, now);
-        lane.last_arrival_at = lane.last_arrival_at.max(departs + network_delay);
-        (departs, lane.last_arrival_at)
-    }
-
-    /// Returns how long this client takes to detect that its connection has silently died.
-    pub(super) fn dead_connection_timeout(&self) -> Span {
-        if self.uses_http2_pings { HTTP2_PING_TIMEOUT } else { TCP_RETRANSMIT_TIMEOUT }
+        let class = self.rate_limit_class_mut(class);
+        let departs = class.bucket.take(tokens, now);
+        class.last_arrival_at = class.last_arrival_at.max(departs + network_delay);
+        (departs, class.last_arrival_at)
     }
 
     /// Whether the client keeps a watch open, and therefore reconnects without waiting for its next request.
@@ -248,30 +235,42 @@ impl ApiClient {
         !matches!(self.kind, ClientKind::Operator(_))
     }
 
+    pub(super) fn is_connected(&self) -> bool {
+        matches!(self.connection, ConnectionState::Connected(_))
+    }
+
+    /// Returns the node on which the client runs, or `None` for a leader-elected component or an upgrade tool.
+    pub(super) fn node(&self) -> Option<NodeId> {
+        match self.kind {
+            ClientKind::Kubelet(node) | ClientKind::Proxy(node) | ClientKind::Router(_, node) => Some(node),
+            ClientKind::Elected(..) | ClientKind::Operator(_) => None,
+        }
+    }
+
+    /// Whether the client's own node is on the network. Always true if [`ApiClient::node`] is `None`.
+    pub(super) fn is_node_reachable(&self, ctx: &Ctx<'_>) -> bool {
+        self.node().is_none_or(|node| ctx.net.reaches(node))
+    }
+
     /// Returns when a kubelet whose writes are failing closes its connection: after two failed attempts of its next
     /// heartbeat, or after one more attempt if it already closed the previous connection for this reason. Returns
     /// `None` if the client does not close connections on failed heartbeats.
     pub(super) fn failed_heartbeat_disconnect_at(&self, ctx: &Ctx<'_>) -> Option<Time> {
-        match self.kind {
-            ClientKind::Kubelet(_) if self.closes_on_failed_heartbeat && self.closed_dead_connection => {
-                Some(ctx.now + KUBELET_HEARTBEAT_TIMEOUT)
-            }
-            ClientKind::Kubelet(node) if self.closes_on_failed_heartbeat => {
-                let tries = KUBELET_HEARTBEAT_TIMEOUT * MAX_KUBELET_HEARTBEAT_FAILURES;
-                Some((ctx.pulses.next(node, self.writes_failing_since) + tries).max(ctx.now))
-            }
-            ClientKind::Kubelet(_)
-            | ClientKind::Proxy(_)
-            | ClientKind::Router(..)
-            | ClientKind::Elected(..)
-            | ClientKind::Operator(_) => None,
+        let ClientKind::Kubelet(node) = self.kind else { return None };
+        if !Behaviour::of(self.version).heartbeat_closes {
+            return None;
         }
+        if self.closed_dead_connection {
+            return Some(ctx.now + KUBELET_HEARTBEAT_TIMEOUT);
+        }
+        let all_attempts = KUBELET_HEARTBEAT_TIMEOUT * MAX_KUBELET_HEARTBEAT_FAILURES;
+        Some((ctx.pulses.next(node, self.writes_failing_since) + all_attempts).max(ctx.now))
     }
 
     /// Returns the time from the start of a failed connection attempt, which took `attempt_time`, to the next attempt.
     /// `retry` is the leader election retry period, and `jitter(base)` returns a random span below `base`.
     pub(super) fn reconnect_delay(&self, attempt_time: Span, retry: Span, jitter: impl FnOnce(Span) -> Span) -> Span {
-        let wait = match self.reconnects_with_backoff {
+        let wait = match Behaviour::of(self.version).reflector_backoff {
             true => {
                 let base = (WATCH_RECONNECT_BACKOFF_BASE * (1 << self.consecutive_dial_failures.min(6)))
                     .min(WATCH_RECONNECT_BACKOFF_MAX);
@@ -280,7 +279,7 @@ impl ApiClient {
             false => PRE_1_18_WATCH_RECONNECT_INTERVAL,
         };
         match self.kind {
-            // The kubelet's next Lease renewal also reconnects, regardless of the reflectors' backoff.
+            // A kubelet also reconnects for its next Lease renewal, so it never waits longer than that interval.
             ClientKind::Kubelet(_) => (attempt_time + wait).min(LEASE_RENEW),
             ClientKind::Elected(..) => attempt_time + wait.min(retry),
             ClientKind::Proxy(_) | ClientKind::Router(..) | ClientKind::Operator(_) => attempt_time + wait,

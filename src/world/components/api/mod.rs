@@ -3,7 +3,7 @@
 //! ```text
 //! client --token bucket--> connection (pinned) --> API server --> its etcd member --> commit
 //!    ^                        via load balancer                                          |
-//!    +------------- answer, and a delivery to every watch that follows the kind ---------+
+//!    +------------- response, and a watch event for each interested client --------------+
 //! ```
 
 mod admission;
@@ -30,18 +30,19 @@ pub use client::{
 pub use faults::ApiDisturbance;
 
 use admission::AdmissionState;
-use client::ApiClient;
+use client::{ApiClient, ConnectionState};
 use request::Requests;
-use rotation::ApiLoadBalancer;
-use server::ApiServerState;
+use rotation::{ApiLoadBalancer, ApiServerLbTarget};
+use server::{ApiServerStage, ApiServerState};
 
 use crate::base::{Id, IdVec, Name, Span, Time, Version};
 use crate::world::ids::{ClientId, MasterId, NodeId, RequestId};
 use crate::world::messages::effects::{Ctx, Notice};
+use crate::world::messages::event::Event;
 use crate::world::messages::fact::Fact;
 use crate::world::purpose::Purpose;
-use crate::world::spec::BalancingPolicy;
-use crate::world::store::Revision;
+use crate::world::spec::{BalancingPolicy, HealthCheck};
+use crate::world::store::{ApiError, Revision};
 use crate::world::tables::watch::ClientKind;
 
 /// A notification from the API servers or their load balancer to other simulated components.
@@ -67,8 +68,8 @@ pub enum ApiEvent {
     Admitted(RequestId),
     /// A request times out without a response.
     TimesOut(RequestId),
-    /// A watch delivers all events up to a revision. `World` handles this by advancing the client's watch cursor and
-    /// notifying its component.
+    /// A watch delivers all changes up to a store revision to an API client. The simulation's main loop (`World`)
+    /// handles this event, because it must notify the component that owns the client.
     Delivers {
         /// The client that receives the watch events.
         client: ClientId,
@@ -187,8 +188,8 @@ pub struct Api {
     admission: AdmissionState,
     /// Tracks which clients receive which watch events.
     watchers: publish::Watchers,
-    /// The numbers of responding API servers and of API servers in rotation, as last reported in a `Fact::ApiServes`
-    /// trace event.
+    /// The numbers of responding API servers and of API servers in the load balancer's rotation, as last written to the
+    /// trace.
     reported_server_counts: (u32, u32),
     /// Whether etcd has exceeded its space quota and accepts at most deletions.
     etcd_full: bool,
@@ -218,19 +219,11 @@ impl Api {
         let interval = ctx.spec.control_plane.load_balancer.interval;
         let phase = ctx.draw(Purpose::Phase, Name::new("api-balancer").part(index), 0).span_below(interval);
         self.servers.push(ApiServerState::new(Name::new("apiserver").part(index), node, version));
-        self.load_balancer.backends.push(rotation::ApiServerLbTarget {
-            health_check_offset: Time::ZERO + phase,
-            registered,
-            in_rotation: false,
-            passes_health_check: false,
-            health_generation: 0,
-            registration_generation: 0,
-            released_virtual_ip: false,
-        });
+        self.load_balancer.backends.push(ApiServerLbTarget::new(Time::ZERO + phase, registered));
     }
 
-    /// Adds an API client whose process is not running yet. The returned id must match the client's id in the watch
-    /// table.
+    /// Adds an API client whose process is not running yet. The caller must add the client to `Watches` under the
+    /// returned id.
     pub fn add_client(&mut self, kind: ClientKind, name: Name, route: Route, version: Version) -> ClientId {
         let client = self.clients.push(ApiClient::new(kind, name, route, version));
         self.watchers.add_client(kind, client);
@@ -246,7 +239,7 @@ impl Api {
     pub fn begin(&mut self, ctx: &mut Ctx<'_>) {
         for master in self.servers.ids() {
             let server = &mut self.servers[master];
-            server.stage = server::ApiServerStage::Ready;
+            server.stage = ApiServerStage::Ready;
             (server.etcd_available, server.etcd_check_failing) = (true, false);
             server.starts = 1;
             let backend = &mut self.load_balancer.backends[master];
@@ -256,12 +249,13 @@ impl Api {
         self.trace_availability(ctx);
     }
 
-    /// Handles a scheduled event, ignoring it if it is stale. `ApiEvent::Delivers` is handled by `World` instead.
+    /// Handles a scheduled API event, ignoring it if it is stale. Watch deliveries (`ApiEvent::Delivers`) are the
+    /// caller's job, and are ignored here.
     pub fn step(&mut self, event: ApiEvent, ctx: &mut Ctx<'_>) {
         match event {
             ApiEvent::Arrives(request) => self.on_request_arrived(request, ctx),
             ApiEvent::Admitted(request) => self.finish_admission(request, ctx),
-            ApiEvent::TimesOut(request) => self.fail_request(request, crate::world::store::ApiError::Timeout, ctx),
+            ApiEvent::TimesOut(request) => self.fail_request(request, ApiError::Timeout, ctx),
             ApiEvent::Delivers { .. } => {}
             ApiEvent::Redials { client, generation } => {
                 if self.clients[client].generation == generation {
@@ -331,10 +325,15 @@ impl Api {
         self.servers[server_id].generation == generation
     }
 
+    /// Whether this API server is listening and has a working etcd, whether or not its node is on the network.
+    fn is_serving_requests(&self, server_id: MasterId, ctx: &Ctx<'_>) -> bool {
+        let server = &self.servers[server_id];
+        server.accepts_connections() && server.etcd_available && !ctx.net.etcd_cut
+    }
+
     /// Whether this API server would respond to a new request: it is reachable, listening and has a working etcd.
     fn is_responsive(&self, server_id: MasterId, ctx: &Ctx<'_>) -> bool {
-        let server = &self.servers[server_id];
-        server.accepts_connections() && server.etcd_available && !ctx.net.etcd_cut && ctx.net.reaches(server.node)
+        self.is_serving_requests(server_id, ctx) && ctx.net.reaches(self.servers[server_id].node)
     }
 
     /// Emits a trace event if the number of API servers in rotation, or the number of those that respond, has changed.
@@ -344,10 +343,10 @@ impl Api {
             false => self.possible_connection_targets(ctx),
         };
         let answering = candidates.iter().filter(|master| self.is_responsive(**master, ctx)).count() as u32;
-        let told = (answering, candidates.len() as u32);
-        if self.reported_server_counts != told {
-            self.reported_server_counts = told;
-            ctx.note(Fact::ApiServes { answering: told.0, in_rotation: told.1 });
+        let counts = (answering, candidates.len() as u32);
+        if self.reported_server_counts != counts {
+            self.reported_server_counts = counts;
+            ctx.note(Fact::ApiServes { answering: counts.0, in_rotation: counts.1 });
         }
     }
 
@@ -370,7 +369,7 @@ impl Api {
 
     /// Whether the API server on this control-plane node is ready. Used for the status of the node's static pods.
     pub fn is_ready(&self, master: MasterId) -> bool {
-        self.servers[master].stage == server::ApiServerStage::Ready
+        self.servers[master].stage == ApiServerStage::Ready
     }
 
     /// Returns the version of the API server on this control-plane node, and whether it accepts connections.
@@ -386,25 +385,21 @@ impl Api {
     /// Returns the API server that the client is connected to, even if that connection has silently died.
     pub fn connected_to(&self, client: ClientId) -> Option<MasterId> {
         match self.clients[client].connection {
-            client::ConnectionState::Connected(master) | client::ConnectionState::Hung(master) => Some(master),
-            client::ConnectionState::Disconnected => None,
+            ConnectionState::Connected(master) | ConnectionState::Hung(master) => Some(master),
+            ConnectionState::Disconnected => None,
         }
     }
 
     /// Returns since when the client's writes have been failing, or `None` if they currently succeed.
     pub fn unserved_since(&self, client: ClientId) -> Option<Time> {
         let client = &self.clients[client];
-        let served = client.can_write && matches!(client.connection, client::ConnectionState::Connected(_));
+        let served = client.can_write && client.is_connected();
         (!served).then_some(client.writes_failing_since)
     }
 
     /// Returns the number of running clients whose writes currently fail.
     pub fn unserved(&self) -> usize {
-        let waits = |client: &ClientId| {
-            let client = &self.clients[*client];
-            client.running && !client.exited_since_connect && !client.can_write
-        };
-        self.clients.ids().filter(waits).count()
+        self.clients.iter().filter(|client| client.running && !client.exited_since_connect && !client.can_write).count()
     }
 
     /// Returns a bit set of the control-plane nodes that are registered with the load balancer or still receive new
@@ -432,11 +427,9 @@ impl Api {
         let passes = reachable
             && !server.forced_unhealthy
             && match balancer.check {
-                crate::world::spec::HealthCheck::Tcp => server.accepts_connections(),
-                crate::world::spec::HealthCheck::Healthz => server.accepts_connections() && !server.etcd_check_failing,
-                crate::world::spec::HealthCheck::Readyz => {
-                    server.stage == server::ApiServerStage::Ready && !server.etcd_check_failing
-                }
+                HealthCheck::Tcp => server.accepts_connections(),
+                HealthCheck::Healthz => server.accepts_connections() && !server.etcd_check_failing,
+                HealthCheck::Readyz => server.stage == ApiServerStage::Ready && !server.etcd_check_failing,
             };
         let backend = &mut self.load_balancer.backends[server_id];
         let passes = passes && !backend.released_virtual_ip;
@@ -446,14 +439,7 @@ impl Api {
             let generation = backend.health_generation;
             if backend.in_rotation != passes {
                 let at = self.health_change_effective_at(server_id, reachable, ctx);
-                ctx.at(
-                    at,
-                    crate::world::messages::event::Event::Api(ApiEvent::Marked {
-                        master: server_id,
-                        generation,
-                        used: passes,
-                    }),
-                );
+                ctx.at(at, Event::Api(ApiEvent::Marked { master: server_id, generation, used: passes }));
             }
         }
         self.trace_availability(ctx);
@@ -483,7 +469,7 @@ impl Api {
         let mut draw = ctx.draw(Purpose::Balancer, name.part(1), u64::from(generation));
         let lag = ctx.spec.control_plane.load_balancer.deregistration.sample(&mut draw);
         let lag = lag + self.load_balancer.injected_delay;
-        ctx.after(lag, crate::world::messages::event::Event::Api(ApiEvent::Deregistered { master, generation }));
+        ctx.after(lag, Event::Api(ApiEvent::Deregistered { master, generation }));
     }
 
     fn set_client_access(&mut self, client: ClientId, has_access: bool, ctx: &mut Ctx<'_>) {

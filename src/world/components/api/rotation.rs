@@ -9,7 +9,7 @@ use crate::world::ids::MasterId;
 use crate::world::spec::{ApiBalancerSpec, BalancingPolicy};
 
 /// The load balancer's state for one API server target.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct ApiServerLbTarget {
     /// Health checks of this API server run at `health_check_offset + k * interval`.
     pub(super) health_check_offset: Time,
@@ -25,13 +25,20 @@ pub(super) struct ApiServerLbTarget {
     pub(super) released_virtual_ip: bool,
 }
 
-/// The API load balancer's view of its targets.
+impl ApiServerLbTarget {
+    /// Creates a target that has not passed a health check yet.
+    pub(super) fn new(health_check_offset: Time, registered: bool) -> ApiServerLbTarget {
+        ApiServerLbTarget { health_check_offset, registered, ..ApiServerLbTarget::default() }
+    }
+}
+
+/// The state of the load balancer in front of the API servers.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ApiLoadBalancer {
     pub(super) backends: IdVec<MasterId, ApiServerLbTarget>,
     /// The target that received the last new connection, or the holder of the virtual IP address.
     pub(super) last_picked_server: Option<MasterId>,
-    /// Injected extra delay before any change to a target takes effect.
+    /// Injected extra delay before a health change or deregistration of an API server takes effect.
     pub(super) injected_delay: Span,
 }
 
@@ -42,11 +49,11 @@ impl ApiLoadBalancer {
         if let BalancingPolicy::Held { preferred } = spec.balance {
             return self.virtual_ip_holder(preferred).into_iter().collect();
         }
-        let used = self.targets_in_rotation();
-        if used.is_empty() && spec.fail_open {
+        let in_rotation = self.targets_in_rotation();
+        if in_rotation.is_empty() && spec.fail_open {
             return self.backends.entries().filter(|(_, b)| b.registered).map(|(m, _)| m).collect();
         }
-        used
+        in_rotation
     }
 
     fn targets_in_rotation(&self) -> Vec<MasterId> {
@@ -56,11 +63,11 @@ impl ApiLoadBalancer {
     /// Returns the control-plane node that holds the API's virtual IP address. If no node is healthy, the last holder
     /// keeps it.
     pub(super) fn virtual_ip_holder(&self, prefer_first: bool) -> Option<MasterId> {
-        let used = self.targets_in_rotation();
-        let first = used.first().copied().or(self.last_picked_server);
+        let in_rotation = self.targets_in_rotation();
+        let first = in_rotation.first().copied().or(self.last_picked_server);
         match self.last_picked_server.filter(|_| !prefer_first) {
-            Some(last) if used.contains(&last) => Some(last),
-            Some(last) => used.into_iter().find(|master| *master > last).or(first),
+            Some(last) if in_rotation.contains(&last) => Some(last),
+            Some(last) => in_rotation.into_iter().find(|master| *master > last).or(first),
             None => first,
         }
     }
@@ -78,7 +85,7 @@ impl ApiLoadBalancer {
         let pick = match (spec.balance, self.last_picked_server) {
             (BalancingPolicy::Held { .. }, _) => first,
             (BalancingPolicy::Random, _) => candidates[make_rng().below(candidates.len() as u64) as usize],
-            // Round robin starts at a random target in each run.
+            // With no previous pick, round-robin load balancing starts at a random API server.
             (BalancingPolicy::RoundRobin, None) => candidates[make_rng().below(candidates.len() as u64) as usize],
             (BalancingPolicy::RoundRobin, Some(last)) => {
                 *candidates.iter().find(|master| **master > last).unwrap_or(&first)
@@ -101,7 +108,7 @@ impl ApiLoadBalancer {
         let threshold = if backend.passes_health_check { spec.healthy } else { spec.unhealthy };
         let last =
             now.next_tick(backend.health_check_offset, spec.interval) + spec.interval * u64::from(threshold.max(1) - 1);
-        if checks_time_out && !backend.passes_health_check { last + spec.timeout } else { last + Span::ZERO }
+        if checks_time_out && !backend.passes_health_check { last + spec.timeout } else { last }
     }
 }
 
@@ -112,39 +119,28 @@ mod tests {
     use crate::world::purpose::Purpose;
     use crate::world::testkit::{FakeCluster, small_spec};
 
-    fn test_api_lb_target(in_rotation: bool) -> ApiServerLbTarget {
-        ApiServerLbTarget {
-            health_check_offset: Time::ZERO,
-            registered: true,
-            in_rotation,
-            passes_health_check: in_rotation,
-            health_generation: 0,
-            registration_generation: 0,
-            released_virtual_ip: false,
-        }
-    }
-
     // Source: HAProxy configuration manual, `balance roundrobin`.
     #[test]
     fn round_robin_spreads_connections_evenly_over_the_targets_in_rotation() {
         let mut fake = FakeCluster::new(small_spec(), 7);
         fake.spec.control_plane.load_balancer.balance = BalancingPolicy::RoundRobin;
         let spec = fake.spec.control_plane.load_balancer.clone();
-        let mut rotation = ApiLoadBalancer {
-            backends: (0..3).map(|_| test_api_lb_target(true)).collect(),
-            last_picked_server: None,
-            injected_delay: Span::ZERO,
+        let target = ApiServerLbTarget {
+            in_rotation: true,
+            passes_health_check: true,
+            ..ApiServerLbTarget::new(Time::ZERO, true)
         };
+        let mut rotation = ApiLoadBalancer { backends: [target; 3].into_iter().collect(), ..Default::default() };
         let ctx = fake.ctx();
         let pick = |rotation: &mut ApiLoadBalancer| {
             rotation.pick_target(&spec, &[], || ctx.draw(Purpose::ServerPick, Name::new("x"), 0))
         };
-        let turns: Vec<Option<MasterId>> = (0..6).map(|_| pick(&mut rotation)).collect();
-        assert_eq!(turns[..3], turns[3..], "in turn");
-        assert!((0..3).all(|master| turns[..3].contains(&Some(MasterId(master)))), "{turns:?}");
+        let picks: Vec<Option<MasterId>> = (0..6).map(|_| pick(&mut rotation)).collect();
+        assert_eq!(picks[..3], picks[3..], "in turn");
+        assert!((0..3).all(|master| picks[..3].contains(&Some(MasterId(master)))), "{picks:?}");
         rotation.backends[MasterId(1)].in_rotation = false;
-        let turns: Vec<Option<MasterId>> = (0..4).map(|_| pick(&mut rotation)).collect();
-        assert!(!turns.contains(&Some(MasterId(1))) && turns[0] != turns[1], "{turns:?}");
+        let picks: Vec<Option<MasterId>> = (0..4).map(|_| pick(&mut rotation)).collect();
+        assert!(!picks.contains(&Some(MasterId(1))) && picks[0] != picks[1], "{picks:?}");
         (0..3).for_each(|master| rotation.backends[MasterId(master)].in_rotation = false);
         assert_eq!(pick(&mut rotation), None);
     }

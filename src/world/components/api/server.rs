@@ -104,12 +104,11 @@ pub(super) struct ApiServerState {
 
 impl ApiServerState {
     pub(super) fn new(name: Name, node: NodeId, version: Version) -> ApiServerState {
-        let stage = ApiServerStage::Down;
         ApiServerState {
             name,
             node,
             version,
-            stage,
+            stage: ApiServerStage::Down,
             generation: 0,
             liveness_generation: 0,
             etcd_available: false,
@@ -151,13 +150,7 @@ impl ApiServerState {
 
     /// Whether this process still holds the port, so that a new API server could not bind it.
     pub(super) fn holds_port(&self) -> bool {
-        match self.stage {
-            ApiServerStage::Starting
-            | ApiServerStage::Listening
-            | ApiServerStage::Ready
-            | ApiServerStage::ShutdownDelay => true,
-            ApiServerStage::Down | ApiServerStage::Draining => false,
-        }
+        self.stage == ApiServerStage::Starting || self.accepts_connections()
     }
 
     pub(super) fn is_running(&self) -> bool {
@@ -172,8 +165,8 @@ impl ApiServerState {
         }
     }
 
-    /// Returns when the liveness probe reaches `failure_threshold` consecutive failures if it fails from `now` on. The
-    /// probe runs at `probe_offset + k * LIVENESS_PERIOD`.
+    /// Returns when the API server's liveness probe reaches `failure_threshold` consecutive failures if it fails from
+    /// `now` on. The probe runs at `probe_offset + k * API_LIVENESS_PROBE_PERIOD`.
     pub(super) fn liveness_kill_at(probe_offset: Time, now: Time, failure_threshold: u32) -> Time {
         now.next_tick(probe_offset, API_LIVENESS_PROBE_PERIOD)
             + API_LIVENESS_PROBE_PERIOD * u64::from(failure_threshold.saturating_sub(1))

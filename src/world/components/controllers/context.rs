@@ -1,10 +1,11 @@
-//! The context in which controllers reconcile: their process, its API client and the last revision it watched.
+//! What each controller knows while it reconciles: its controller manager process, and the cluster as that process's
+//! watch last saw it.
 
-use crate::base::{Id, IdVec, Name, Version};
+use crate::base::{Id, IdVec, Name};
 use crate::world::behaviour::Behaviour;
-use crate::world::ids::{ClientId, MasterId, NodeId, PodId, PoolId, ZoneId};
-use crate::world::lease::pack_reply_token;
-use crate::world::messages::effects::{Ctx, ReplyPolicy, ReplyTo};
+use crate::world::ids::{NodeId, PodId, PoolId, ZoneId};
+use crate::world::lease::ElectedProcess;
+use crate::world::messages::effects::{Ctx, ReplyPolicy};
 use crate::world::store::{Change, NodeObject, PodObject, Revision};
 
 use super::ReconcileKey;
@@ -33,11 +34,11 @@ pub(super) enum NonWorkqueueWrite {
     NodeDeletion,
     /// Deletes a pod from a node that is not Ready, when taint-based eviction is not in use.
     PodEviction,
-    /// Attaches or detaches a volume. The accompanying `NodeId` holds the volume's index.
+    /// Attaches or detaches a volume. Writes of this kind carry the volume's id in place of a `NodeId`.
     VolumeAttachDetach,
 }
 
-/// A decoded request token, which identifies the write that an API response belongs to.
+/// What a controller sent an API write for, as decoded from the token in the API server's response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ApiWriteOrigin {
     /// A write made while reconciling this work queue key.
@@ -49,11 +50,8 @@ pub(super) enum ApiWriteOrigin {
 /// Context passed to controllers: the controller manager process, its API client and its view of the cluster.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ControllerContext<'a> {
-    pub(super) control_plane_node: MasterId,
-    pub(super) client: ClientId,
-    pub(super) incarnation: u32,
-    pub(super) version: Version,
-    /// The last revision that the process has observed through its watch.
+    pub(super) process: ElectedProcess,
+    /// The last store revision that the controller manager has observed through its watch.
     pub(super) watch_revision: Revision,
     pub(super) instances: &'a IdVec<NodeId, InstanceInfo>,
 }
@@ -62,21 +60,24 @@ impl ControllerContext<'_> {
     pub(super) fn cached_pod(&self, pod: PodId, ctx: &Ctx<'_>) -> Option<PodObject> {
         ctx.store.pods().at(pod, self.watch_revision).filter(|object| !object.gone)
     }
+    pub(super) fn cached_pods_on(&self, node: NodeId, ctx: &Ctx<'_>) -> Vec<(PodId, PodObject)> {
+        ctx.store.pods_on(node).iter().filter_map(|pod| Some((*pod, self.cached_pod(*pod, ctx)?))).collect()
+    }
     #[inline]
     pub(super) fn cached_node<'s>(&self, node: NodeId, ctx: &'s Ctx<'_>) -> Option<&'s NodeObject> {
         ctx.store.nodes().at(node, self.watch_revision).filter(|object| object.exists)
     }
     /// Whether the node has the `out-of-service` taint and this controller manager version honors it.
     pub(super) fn is_out_of_service(&self, node: NodeId, ctx: &Ctx<'_>) -> bool {
-        Behaviour::of(self.version).out_of_service
+        Behaviour::of(self.process.version).out_of_service
             && self.cached_node(node, ctx).is_some_and(|node| node.out_of_service)
     }
     /// Whether the Node object exists and is not out of service.
     pub(super) fn is_node_in_service(&self, node: NodeId, ctx: &Ctx<'_>) -> bool {
         self.cached_node(node, ctx).is_some() && !self.is_out_of_service(node, ctx)
     }
-    /// Sends a write for work queue key `key`. The response is decoded as [`ApiWriteOrigin::Reconcile`]. The caller
-    /// must also record the write with `Workqueue::record_write_sent`.
+    /// Sends a write whose response is decoded as [`ApiWriteOrigin::Reconcile`]. Controllers call
+    /// `Workqueue::send_write`, which also counts the write as in flight.
     pub(super) fn write_for_queue_key(&self, key: ReconcileKey, change: Change, ctx: &mut Ctx<'_>) {
         let (kind, index) = match key {
             ReconcileKey::Deployment(app) => (1, app.index()),
@@ -85,12 +86,7 @@ impl ControllerContext<'_> {
             ReconcileKey::Budget(budget) => (4, budget.index()),
             ReconcileKey::Taints(node) => (5, node.index()),
         };
-        let token = pack_reply_token(kind, self.incarnation, index);
-        ctx.write(
-            self.client,
-            change,
-            ReplyPolicy::Always(ReplyTo::Controllers { master: self.control_plane_node, token }),
-        );
+        ctx.write(self.process.client, change, ReplyPolicy::Always(self.process.reply_to(kind, index)));
     }
     /// Sends a write outside the work queues. Only a failure produces a response, which is decoded as
     /// [`ApiWriteOrigin::Unqueued`].
@@ -104,12 +100,7 @@ impl ControllerContext<'_> {
             NonWorkqueueWrite::PodEviction => 11,
             NonWorkqueueWrite::VolumeAttachDetach => 12,
         };
-        let token = pack_reply_token(kind, self.incarnation, node.index());
-        ctx.write(
-            self.client,
-            change,
-            ReplyPolicy::OnFailure(ReplyTo::Controllers { master: self.control_plane_node, token }),
-        );
+        ctx.write(self.process.client, change, ReplyPolicy::OnFailure(self.process.reply_to(kind, node.index())));
     }
 }
 

@@ -9,7 +9,7 @@ use super::deployment::{self, DeploymentController};
 use super::endpoints::EndpointSliceController;
 use super::node_lifecycle::NodeLifecycle;
 use super::pod_gc::PodGc;
-use super::progress::{self, RolloutProgressTracker};
+use super::progress::RolloutProgressTracker;
 use super::replica_sets::ReplicaSetController;
 use super::taint_eviction::TaintEviction;
 use super::volumes::AttachDetachController;
@@ -17,26 +17,24 @@ use super::workqueue::Workqueue;
 use super::{ControllersEvent, ReconcileKey, disruption, stateful_sets};
 use crate::base::{Id, IdSet, IdVec, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
-use crate::world::ids::{AppId, BudgetId, ClientId, MasterId, NodeId, PodId, VolumeId};
-use crate::world::lease::Election;
+use crate::world::ids::{AppId, BudgetId, MasterId, NodeId, PodId, VolumeId};
+use crate::world::lease::{ElectedProcess, Election};
 use crate::world::messages::effects::{ApiResult, Ctx};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{RolloutKind, WorkloadKind};
-use crate::world::store::{ApiError, Change, ModifiedObject, PdbObject, Revision};
+use crate::world::store::{ApiError, Change, Component, ModifiedObject, Revision};
 
 /// The longest period of any controller's timer. The timers' random start offset is below this value.
 const MAX_CONTROLLER_TIMER_PERIOD: Span = Span::secs(20);
 
 #[derive(Clone, Debug)]
 pub(super) struct ControllerManager {
-    control_plane_node: MasterId,
-    client: ClientId,
-    incarnation: u32,
-    version: Version,
+    process: ElectedProcess,
     watch_revision: Revision,
     /// Whether the informer caches are synced, so that the controllers are running.
     controllers_started: bool,
-    /// Whether the sampled informer cache sync time has passed. The controllers also need a connected watch to start.
+    /// Whether the new leader's informer caches have had time to sync. The controllers also need a connected watch to
+    /// start.
     cache_sync_time_elapsed: bool,
     cache: PodCache,
     /// Nodes that were last observed to exist and not be out of service. The orphaned pod check skips their pods.
@@ -55,34 +53,17 @@ pub(super) struct ControllerManager {
     autoscaling: HpaController,
 }
 
-/// Builds a `ControllerContext` that borrows only the instance list, so the manager can still be borrowed mutably.
-macro_rules! controller_context {
-    ($manager:expr, $machines:expr) => {
-        ControllerContext {
-            control_plane_node: $manager.control_plane_node,
-            client: $manager.client,
-            incarnation: $manager.incarnation,
-            version: $manager.version,
-            watch_revision: $manager.watch_revision,
-            instances: $machines,
-        }
-    };
-}
-
 impl ControllerManager {
     /// Creates the state of a newly elected controller manager, with a random start offset for its periodic timers.
-    pub(super) fn new(master: MasterId, client: ClientId, election: &Election, ctx: &Ctx<'_>) -> ControllerManager {
-        let version = election.version(master);
+    pub(super) fn new(master: MasterId, election: &Election, ctx: &Ctx<'_>) -> ControllerManager {
+        let process = election.process(master);
         let apps = ctx.spec.apps.len();
         let phase =
             ctx.draw(Purpose::Phase, election.random_stream_name(master), 0).span_below(MAX_CONTROLLER_TIMER_PERIOD);
-        let within = |period: Span| Time::from_nanos(phase.as_nanos() % period.as_nanos().max(1));
-        let monitor = within(ctx.spec.control_plane.controllers.node_monitor_period);
+        let offset_within = |period: Span| Time::from_nanos(phase.as_nanos() % period.as_nanos().max(1));
+        let monitor = offset_within(ctx.spec.control_plane.controllers.node_monitor_period);
         ControllerManager {
-            control_plane_node: master,
-            client,
-            incarnation: election.incarnation(master),
-            version,
+            process,
             watch_revision: Revision(0),
             controllers_started: false,
             cache_sync_time_elapsed: false,
@@ -94,13 +75,17 @@ impl ControllerManager {
             daemon_sets: DaemonSetController::new(ctx),
             replica_sets: ReplicaSetController::default(),
             endpoints: EndpointSliceController::new(apps),
-            nodes: NodeLifecycle::new(monitor, &Behaviour::of(version)),
+            nodes: NodeLifecycle::new(monitor, &Behaviour::of(process.version)),
             taints: TaintEviction::default(),
-            gc: PodGc::new(within(MAX_CONTROLLER_TIMER_PERIOD)),
+            gc: PodGc::new(offset_within(MAX_CONTROLLER_TIMER_PERIOD)),
             volumes: AttachDetachController::default(),
             cloud: CloudNodeLifecycle::new(monitor),
-            autoscaling: HpaController::new(within(MAX_CONTROLLER_TIMER_PERIOD), ctx),
+            autoscaling: HpaController::new(offset_within(MAX_CONTROLLER_TIMER_PERIOD), ctx),
         }
+    }
+
+    fn context<'a>(&self, instances: &'a IdVec<NodeId, InstanceInfo>) -> ControllerContext<'a> {
+        ControllerContext { process: self.process, watch_revision: self.watch_revision, instances }
     }
 
     /// Sets up the leading controller manager at simulation start, with synced caches and empty work queues.
@@ -113,20 +98,20 @@ impl ControllerManager {
     /// Starts a newly elected controller manager's controllers once its informer caches have had time to sync and its
     /// watch is connected. Restarts every node's monitor grace period and checks every object once.
     pub(super) fn try_start_controllers(&mut self, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
-        if self.controllers_started || !self.cache_sync_time_elapsed || !ctx.watches.is_connected(self.client) {
+        if self.controllers_started || !self.cache_sync_time_elapsed || !ctx.watches.is_connected(self.process.client) {
             return;
         }
         self.controllers_started = true;
-        self.watch_revision = ctx.cursor(self.client);
+        self.watch_revision = ctx.cursor(self.process.client);
         let phase = ctx.now;
-        self.nodes = NodeLifecycle::new(phase, &Behaviour::of(self.version));
+        self.nodes = NodeLifecycle::new(phase, &Behaviour::of(self.process.version));
         (self.gc, self.cloud) = (PodGc::new(phase), CloudNodeLifecycle::new(phase));
         self.fill_informer_caches(phase, instances, ctx);
         self.requeue_all_objects(instances, ctx);
     }
 
     fn fill_informer_caches(&mut self, grace_start: Time, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
-        let manager = controller_context!(self, instances);
+        let manager = self.context(instances);
         for pod in ctx.store.pods().ids() {
             if let Some(object) = ctx.store.pods().at(pod, manager.watch_revision) {
                 let change = self.cache.update_pod(pod, &object);
@@ -143,14 +128,14 @@ impl ControllerManager {
         }
         self.autoscaling.schedule_first_syncs(&manager, ctx);
         if ctx.spec.asks_about_leases() {
-            // Start the periodic node health checks. When each Lease renewal is simulated as an API write, a webhook
-            // can block the renewals without this controller being notified.
+            // Start the periodic node health checks now, because an admission webhook can block Lease renewals without
+            // the node lifecycle controller being notified.
             self.nodes.schedule_health_check_from(ctx.now, &manager, ctx);
         }
     }
 
     fn requeue_all_objects(&mut self, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
-        let manager = controller_context!(self, instances);
+        let manager = self.context(instances);
         for app in ctx.spec.apps.ids() {
             self.queue.add(ReconcileKey::Deployment(app), &manager, ctx);
         }
@@ -169,7 +154,7 @@ impl ControllerManager {
         for node in instances.ids() {
             self.on_node_changed(node, instances, ctx);
         }
-        self.nodes.schedule_health_check_from(ctx.now, &controller_context!(self, instances), ctx);
+        self.nodes.schedule_health_check_from(ctx.now, &self.context(instances), ctx);
     }
 
     /// Processes the watch events between revisions `from` and `to`, or relists if they are no longer available.
@@ -209,7 +194,7 @@ impl ControllerManager {
         instances: &IdVec<NodeId, InstanceInfo>,
         ctx: &mut Ctx<'_>,
     ) {
-        let manager = controller_context!(self, instances);
+        let manager = self.context(instances);
         match touched {
             ModifiedObject::Pod(pod) => self.on_pod_changed(pod, instances, ctx),
             ModifiedObject::Node(node) => self.on_node_changed(node, instances, ctx),
@@ -246,15 +231,15 @@ impl ControllerManager {
     }
 
     fn on_pod_changed(&mut self, pod: PodId, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
-        let manager = controller_context!(self, instances);
+        let manager = self.context(instances);
         let Some(object) = ctx.store.pods().at(pod, manager.watch_revision) else { return };
         let change = self.cache.update_pod(pod, &object);
         let (old, new) = (change.old, change.new);
-        let homeless = object
+        let orphaning_node = object
             .node
             .filter(|node| !self.in_service_nodes.contains(*node) && !manager.is_node_in_service(*node, ctx));
         let (app, set) = (object.app, object.set);
-        if let Some(node) = homeless {
+        if let Some(node) = orphaning_node {
             self.gc.schedule_or_cancel_collection(node, &manager, ctx);
         }
         if let Some(volume) = ctx.store.volume_of(pod) {
@@ -277,10 +262,10 @@ impl ControllerManager {
         if (old.active, old.healthy) != (new.active, new.healthy) {
             self.autoscaling.on_pod_changed(app, &manager, ctx);
         }
-        let asked = &ctx.spec.apps[app];
-        let awaited = old.exists != new.exists && asked.rollout.kind == RolloutKind::Recreate;
-        match asked.kind {
-            WorkloadKind::Deployment if awaited || (old.active, old.healthy) != (new.active, new.healthy) => {
+        let workload = &ctx.spec.apps[app];
+        let affects_recreate = old.exists != new.exists && workload.rollout.kind == RolloutKind::Recreate;
+        match workload.kind {
+            WorkloadKind::Deployment if affects_recreate || (old.active, old.healthy) != (new.active, new.healthy) => {
                 self.on_rollout_changed(app, &manager, ctx);
             }
             WorkloadKind::Deployment => {}
@@ -294,7 +279,7 @@ impl ControllerManager {
     }
 
     fn on_node_changed(&mut self, node: NodeId, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
-        let manager = controller_context!(self, instances);
+        let manager = self.context(instances);
         self.in_service_nodes.set_membership(node, manager.is_node_in_service(node, ctx));
         self.nodes.on_node_changed(node, &mut self.queue, &manager, ctx);
         self.taints.on_node_changed(node, &manager, ctx);
@@ -310,7 +295,7 @@ impl ControllerManager {
         ctx: &mut Ctx<'_>,
     ) {
         if self.controllers_started {
-            self.nodes.on_heartbeat_stopped(node, &controller_context!(self, instances), ctx);
+            self.nodes.on_heartbeat_stopped(node, &self.context(instances), ctx);
         }
     }
     pub(super) fn on_instance_removed(
@@ -320,7 +305,7 @@ impl ControllerManager {
         ctx: &mut Ctx<'_>,
     ) {
         if self.controllers_started {
-            self.cloud.schedule_instance_check(node, ctx.now, &controller_context!(self, instances), ctx);
+            self.cloud.schedule_instance_check(node, ctx.now, &self.context(instances), ctx);
         }
     }
 
@@ -330,12 +315,12 @@ impl ControllerManager {
         instances: &IdVec<NodeId, InstanceInfo>,
         ctx: &mut Ctx<'_>,
     ) {
-        self.volumes.resume_detaches(node, &controller_context!(self, instances), ctx);
+        self.volumes.resume_detaches(node, &self.context(instances), ctx);
     }
 
     #[cfg(test)]
     pub(super) fn schedule_node_health_check(&mut self, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
-        self.nodes.schedule_health_check_from(ctx.now, &controller_context!(self, instances), ctx);
+        self.nodes.schedule_health_check_from(ctx.now, &self.context(instances), ctx);
     }
 
     pub(super) fn handle_event(
@@ -345,7 +330,7 @@ impl ControllerManager {
         ctx: &mut Ctx<'_>,
     ) {
         if let ControllersEvent::CachesFilled { incarnation, .. } = event
-            && incarnation == self.incarnation
+            && incarnation == self.process.incarnation
         {
             self.cache_sync_time_elapsed = true;
             return self.try_start_controllers(instances, ctx);
@@ -353,7 +338,7 @@ impl ControllerManager {
         if !self.controllers_started {
             return;
         }
-        let manager = controller_context!(self, instances);
+        let manager = self.context(instances);
         match event {
             ControllersEvent::Reconcile { key, .. } => {
                 if self.queue.try_start_sync(key, ctx) {
@@ -367,7 +352,7 @@ impl ControllerManager {
             }
             ControllersEvent::ProgressDeadline { app, .. } => {
                 if let Some(change) = self.progress.check_progress_deadline(app, &self.cache, &manager, ctx) {
-                    progress::write_progress_deadline_exceeded(app, change, &mut self.queue, &manager, ctx);
+                    self.queue.send_write(ReconcileKey::Deployment(app), change, &manager, ctx);
                 }
             }
             ControllersEvent::BudgetRecheck { budget, .. } => {
@@ -424,7 +409,8 @@ impl ControllerManager {
         }
     }
 
-    /// Handles the API server's response to a controller's write. `kind` and `index` come from the request token.
+    /// Handles the API server's response to a controller's write. `kind` says which controller sent the write, and
+    /// `index` which object it was for.
     pub(super) fn on_response(
         &mut self,
         kind: u32,
@@ -433,18 +419,18 @@ impl ControllerManager {
         instances: &IdVec<NodeId, InstanceInfo>,
         ctx: &mut Ctx<'_>,
     ) {
-        let manager = controller_context!(self, instances);
+        let manager = self.context(instances);
         match decode_write_token(kind, index) {
             Some(ApiWriteOrigin::Reconcile(key)) => self.on_write_result(key, result, &manager, ctx),
-            // No retry is needed if the write succeeded or the object no longer exists.
+            // A write outside the work queues needs no retry if it succeeded or its object no longer exists.
             Some(ApiWriteOrigin::Unqueued(..)) if result.is_ok() || result == Err(ApiError::NotFound) => {}
-            Some(ApiWriteOrigin::Unqueued(errand, node)) => match errand {
+            Some(ApiWriteOrigin::Unqueued(write, node)) => match write {
                 NonWorkqueueWrite::MarkNodeUnknown => self.nodes.on_status_write_failed(node, false, &manager, ctx),
                 NonWorkqueueWrite::MarkPodNotReady => self.nodes.on_status_write_failed(node, true, &manager, ctx),
                 NonWorkqueueWrite::TaintEviction => self.taints.on_delete_failed(node, &manager, ctx),
                 NonWorkqueueWrite::OrphanPodDeletion => self.gc.on_delete_failed(node, &manager, ctx),
                 NonWorkqueueWrite::NodeDeletion => self.cloud.on_delete_failed(node, &manager, ctx),
-                NonWorkqueueWrite::VolumeAttachDetach => self.volumes.on_write_failed(VolumeId(node.0), &manager, ctx),
+                NonWorkqueueWrite::VolumeAttachDetach => self.volumes.reconcile(VolumeId(node.0), &manager, ctx),
                 NonWorkqueueWrite::PodEviction => self.nodes.on_eviction_failed(node, &manager, ctx),
             },
             None => {}
@@ -458,47 +444,41 @@ impl ControllerManager {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
-        let done = match result {
+        let succeeded = match result {
             Ok(()) => true,
-            // NotFound is not a failure when deleting a pod or tainting a node that is already gone.
+            // A NotFound response counts as success when deleting a pod or tainting a node, because the object is
+            // already gone.
             Err(ApiError::NotFound) => match key {
                 ReconcileKey::Taints(_) | ReconcileKey::Set(_) | ReconcileKey::Deployment(_) => true,
                 ReconcileKey::Endpoints(_) | ReconcileKey::Budget(_) => false,
             },
             Err(_) => false,
         };
-        if !done && let ReconcileKey::Set(set) = key {
+        if !succeeded && let ReconcileKey::Set(set) = key {
             self.replica_sets.clear_expectations(set);
         }
-        let Some(mut settled) = self.queue.record_response(key, done) else { return };
+        let Some(mut outcome) = self.queue.record_response(key, succeeded) else { return };
         match key {
-            ReconcileKey::Endpoints(app) => self.endpoints.on_write_finished(app, &mut settled, manager, ctx),
+            ReconcileKey::Endpoints(app) => self.endpoints.on_write_finished(app, &mut outcome, manager, ctx),
             ReconcileKey::Set(set) => {
-                if !self.replica_sets.on_batch_finished(set, settled, &mut self.queue, manager, ctx) {
+                if !self.replica_sets.on_batch_finished(set, outcome, &mut self.queue, manager, ctx) {
                     return;
                 }
             }
-            ReconcileKey::Deployment(app) if settled.failed => self.daemon_sets.clear_expectations(app),
+            ReconcileKey::Deployment(app) if outcome.failed => self.daemon_sets.clear_expectations(app),
             ReconcileKey::Deployment(_) | ReconcileKey::Budget(_) | ReconcileKey::Taints(_) => {}
         }
-        self.queue.finish_sync(key, settled, manager, ctx);
+        self.queue.finish_sync(key, outcome, manager, ctx);
         self.reconcile_queued_keys(key, manager, ctx);
     }
 }
 
-/// Returns the writes that set each PodDisruptionBudget's status from the pods and Deployments in the store.
+/// Returns the API writes that initialize each PodDisruptionBudget's status from the cluster's current pods and
+/// Deployments.
 pub(super) fn initial_pdb_statuses(ctx: &Ctx<'_>) -> Vec<Change> {
     let mut cache = PodCache::new(ctx.spec.apps.len());
-    let machines = IdVec::new();
-    let now = ctx.store.revision();
-    let manager = ControllerContext {
-        control_plane_node: MasterId(0),
-        client: ClientId(0),
-        incarnation: 0,
-        version: Version::default(),
-        watch_revision: now,
-        instances: &machines,
-    };
+    let process = ElectedProcess::placeholder(Component::ControllerManager, Version::default());
+    let manager = ControllerContext { process, watch_revision: ctx.store.revision(), instances: &IdVec::new() };
     for pod in ctx.store.pods().ids() {
         cache.update_pod(pod, &ctx.store.pods().now(pod));
     }
@@ -506,9 +486,7 @@ pub(super) fn initial_pdb_statuses(ctx: &Ctx<'_>) -> Vec<Change> {
     for budget in (0..ctx.spec.budgets.len()).map(BudgetId::from_index) {
         let Some((status, _)) = disruption::desired_pdb_status(budget, &cache, &manager, ctx) else { continue };
         if ctx.store.budgets().now(budget) != &status {
-            let PdbObject { allowed, healthy, desired, expected, disrupted } = status;
-            let known = ctx.store.budgets().since(budget);
-            changes.push(Change::BudgetStatus { budget, allowed, healthy, desired, expected, disrupted, known });
+            changes.push(disruption::pdb_status_write(budget, status, &manager, ctx));
         }
     }
     changes

@@ -4,19 +4,19 @@
 //! Source: `pkg/controller/nodelifecycle/node_lifecycle_controller.go`. A periodic health check ("tick") is scheduled
 //! only when it could detect a change. Its result does not depend on whether earlier ticks were skipped.
 
-use super::cache::is_terminal_phase;
+use super::cache::is_pod_active;
 use super::context::{ControllerContext, NonWorkqueueWrite};
 use super::node_check_list::NodeHealthCheckList;
 use super::workqueue::Workqueue;
 use super::zones::{self, NODE_EVICTION_QUEUE_PERIOD, ZoneEvictions, ZoneState};
 use super::{ControllersEvent, ReconcileKey};
-use crate::base::{Id, IdSet, Span, Time};
+use crate::base::{Id, IdSet, IdVec, Span, Time};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{NodeId, ZoneId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
 use crate::world::spec::Eviction;
-use crate::world::store::{Change, NodeObject, NodeReady, PodObject};
+use crate::world::store::{Change, NodeObject, NodeReady};
 use crate::world::tables::pulse::LEASE_RENEW;
 
 #[derive(Clone, Copy, Debug)]
@@ -55,7 +55,7 @@ pub(super) struct NodeLifecycle {
     default_eviction: Eviction,
     /// Time of the next scheduled health check, or `Time::NEVER`.
     next_check_at: Time,
-    nodes: Vec<NodeHealth>,
+    nodes: IdVec<NodeId, NodeHealth>,
     check_list: NodeHealthCheckList,
     zones: Vec<ZoneEvictions>,
     all_zones_fully_disrupted: bool,
@@ -72,7 +72,7 @@ impl NodeLifecycle {
             default_grace_period: behaviour.node_monitor_grace,
             default_eviction: if behaviour.taint_eviction { Eviction::Taints } else { Eviction::Timeout },
             next_check_at: Time::NEVER,
-            nodes: Vec::new(),
+            nodes: IdVec::new(),
             check_list: NodeHealthCheckList::default(),
             zones: Vec::new(),
             all_zones_fully_disrupted: false,
@@ -80,8 +80,8 @@ impl NodeLifecycle {
         }
     }
 
-    /// Initializes a node's health state when a new controller manager leader first lists the nodes. The node monitor
-    /// grace period starts no earlier than `grace_start`.
+    /// Initializes a node's health state when a new leader first lists the nodes. The node monitor grace period starts
+    /// no earlier than `grace_start`.
     pub(super) fn init_node(
         &mut self,
         node: NodeId,
@@ -94,8 +94,7 @@ impl NodeLifecycle {
             ready: object.map(|object| object.ready),
             earliest_grace_start: grace_start,
             wants_no_execute_taint: object.is_some_and(|object| object.no_execute.is_some()),
-            retry_marking_pods: false,
-            should_mark_pods_not_ready: false,
+            ..UNOBSERVED_NODE_HEALTH
         };
     }
 
@@ -108,21 +107,21 @@ impl NodeLifecycle {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
-        let heard = manager.cached_node(node, ctx).map(|object| (object.ready, object.no_schedule));
-        let watched = self.node_health_mut(node);
-        if heard.is_none() {
-            *watched = UNOBSERVED_NODE_HEALTH;
+        let observed = manager.cached_node(node, ctx).map(|object| (object.ready, object.no_schedule));
+        let health = self.node_health_mut(node);
+        if observed.is_none() {
+            *health = UNOBSERVED_NODE_HEALTH;
         }
-        let new = watched.ready != heard.map(|(ready, _)| ready);
-        watched.ready = heard.map(|(ready, _)| ready);
-        if heard.is_some_and(|(ready, tainted)| tainted != (ready != NodeReady::True)) {
+        let readiness_changed = health.ready != observed.map(|(ready, _)| ready);
+        health.ready = observed.map(|(ready, _)| ready);
+        if observed.is_some_and(|(ready, tainted)| tainted != (ready != NodeReady::True)) {
             queue.add(ReconcileKey::Taints(node), manager, ctx);
         }
-        let lost = heard.is_some_and(|(ready, _)| ready == NodeReady::Unknown);
-        if lost && std::mem::take(&mut self.node_health_mut(node).should_mark_pods_not_ready) {
+        let is_unknown = observed.is_some_and(|(ready, _)| ready == NodeReady::Unknown);
+        if is_unknown && std::mem::take(&mut self.node_health_mut(node).should_mark_pods_not_ready) {
             mark_pods_not_ready(node, manager, ctx);
         }
-        if new {
+        if readiness_changed {
             self.schedule_health_check_from(ctx.now, manager, ctx);
         }
     }
@@ -160,39 +159,39 @@ impl NodeLifecycle {
         }
         self.next_check_at = Time::NEVER;
         self.check_list.select_nodes_to_health_check(ctx.pulses.renewing_nodes());
-        let well = |zone: usize| (self.check_list.healthy_count_in(ZoneId::from_index(zone)), 0);
-        let mut counts: Vec<(u32, u32)> = (0..self.zones.len()).map(well).collect();
+        let known_healthy = |zone: usize| (self.check_list.healthy_count_in(ZoneId::from_index(zone)), 0);
+        let mut counts: Vec<(u32, u32)> = (0..self.zones.len()).map(known_healthy).collect();
         let mut queued = IdSet::default();
         self.zones.iter().flat_map(|zone| &zone.queue).for_each(|node| queued.set_membership(*node, true));
         for node in self.check_list.nodes_to_health_check().collect::<Vec<NodeId>>() {
-            let watched = &self.nodes[node.index()];
-            if watched.ready.is_none() {
-                if !watched.retry_marking_pods {
+            let health = &self.nodes[node];
+            if health.ready.is_none() {
+                if !health.retry_marking_pods {
                     self.check_list.remove_node(node);
                 }
                 continue;
             }
             let (zone, renews) = (manager.instances[node].zone, self.is_renewing_lease(node, ctx));
-            if renews && watched.is_healthy() && !queued.contains(node) && counts.get(zone.index()).is_some() {
+            if renews && health.is_healthy() && !queued.contains(node) && counts.get(zone.index()).is_some() {
                 counts[zone.index()].0 += 1;
                 self.check_list.mark_healthy(node, zone);
                 continue;
             }
             let Some(object) = manager.cached_node(node, ctx) else { continue };
             let object = object.clone();
-            let silent = || !renews && self.unreachable_at(node, ctx) <= ctx.now;
-            if object.ready != NodeReady::Unknown && silent() {
+            let missed_heartbeats = || !renews && self.unreachable_at(node, ctx) <= ctx.now;
+            if object.ready != NodeReady::Unknown && missed_heartbeats() {
                 self.mark_node_unknown(node, &object, manager, ctx);
             } else {
-                let watched = self.node_health_mut(node);
-                watched.ready = Some(object.ready);
-                if std::mem::take(&mut watched.retry_marking_pods) && object.ready != NodeReady::True {
+                let health = self.node_health_mut(node);
+                health.ready = Some(object.ready);
+                if std::mem::take(&mut health.retry_marking_pods) && object.ready != NodeReady::True {
                     mark_pods_not_ready(node, manager, ctx);
                 }
             }
             let zone = self.ensure_zone_index(zone);
             counts.resize(self.zones.len(), (0, 0));
-            if self.nodes[node.index()].ready == Some(NodeReady::True) {
+            if self.nodes[node].ready == Some(NodeReady::True) {
                 counts[zone].0 += 1;
                 self.mark_node_reachable(node, zone, queue, manager, ctx);
             } else {
@@ -201,7 +200,7 @@ impl NodeLifecycle {
                     Eviction::Taints => true,
                     Eviction::Timeout => self.pod_eviction_at(node, &object, ctx).is_some_and(|due| due <= ctx.now),
                 };
-                if due && !queued.contains(node) && !self.nodes[node.index()].wants_no_execute_taint {
+                if due && !queued.contains(node) && !self.nodes[node].wants_no_execute_taint {
                     self.zones[zone].queue.push_back(node);
                 }
             }
@@ -232,8 +231,8 @@ impl NodeLifecycle {
                     Eviction::Timeout => delete_pods_on_node(node, manager, ctx),
                 }
             } else if self.node_health_mut(node).ready != Some(NodeReady::True) {
-                // Skip the node for now: the watch has not delivered its Unknown condition yet. The next health check
-                // queues the node for eviction again (`SetRemove`).
+                // Do not evict this node yet, because the watch has not delivered its Unknown condition. The next
+                // health check queues it for eviction again (`SetRemove`).
                 self.schedule_health_check_from(ctx.now + Span::nanos(1), manager, ctx);
             }
         }
@@ -249,16 +248,11 @@ impl NodeLifecycle {
     ) {
         let Some(object) = manager.cached_node(node, ctx) else { return };
         let taints = self.eviction_mode(ctx) == Eviction::Taints;
-        let (no_schedule, no_execute) =
-            (object.ready != NodeReady::True, taints && self.node_health_mut(node).wants_no_execute_taint);
-        let object = manager.cached_node(node, ctx);
-        if object.is_some_and(|object| (object.no_schedule, object.no_execute.is_some()) != (no_schedule, no_execute)) {
-            queue.record_write_sent(ReconcileKey::Taints(node));
-            manager.write_for_queue_key(
-                ReconcileKey::Taints(node),
-                Change::NodeTaints { node, no_schedule, no_execute },
-                ctx,
-            );
+        let no_schedule = object.ready != NodeReady::True;
+        let no_execute = taints && self.node_health_mut(node).wants_no_execute_taint;
+        if (object.no_schedule, object.no_execute.is_some()) != (no_schedule, no_execute) {
+            let change = Change::NodeTaints { node, no_schedule, no_execute };
+            queue.send_write(ReconcileKey::Taints(node), change, manager, ctx);
         }
     }
 
@@ -274,15 +268,11 @@ impl NodeLifecycle {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
-        let watched = self.node_health_mut(node);
-        watched.ready = Some(NodeReady::Unknown);
-        watched.retry_marking_pods = false;
-        manager.write_for_node(
-            NonWorkqueueWrite::MarkNodeUnknown,
-            node,
-            Change::NodeStatus { node, ready: NodeReady::Unknown },
-            ctx,
-        );
+        let health = self.node_health_mut(node);
+        health.ready = Some(NodeReady::Unknown);
+        health.retry_marking_pods = false;
+        let change = Change::NodeStatus { node, ready: NodeReady::Unknown };
+        manager.write_for_node(NonWorkqueueWrite::MarkNodeUnknown, node, change, ctx);
         if object.ready == NodeReady::True {
             match ctx.spec.may_refuse("UPDATE", "nodes/status") {
                 true => self.node_health_mut(node).should_mark_pods_not_ready = true,
@@ -315,27 +305,25 @@ impl NodeLifecycle {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
-        let state = |(ready, not): &(u32, u32)| zones::compute_zone_state(*ready, *not);
-        let all = ready_and_unready_per_zone
-            .iter()
-            .filter(|count| **count != (0, 0))
-            .all(|count| state(count) == ZoneState::FullDisruption);
-        let all = all && ready_and_unready_per_zone.iter().any(|count| *count != (0, 0));
-        let was = std::mem::replace(&mut self.all_zones_fully_disrupted, all);
-        if all && !was {
+        let state = |(ready, unready): &(u32, u32)| zones::compute_zone_state(*ready, *unready);
+        let mut populated = ready_and_unready_per_zone.iter().filter(|count| **count != (0, 0)).peekable();
+        let all_disrupted =
+            populated.peek().is_some() && populated.all(|count| state(count) == ZoneState::FullDisruption);
+        let was_all_disrupted = std::mem::replace(&mut self.all_zones_fully_disrupted, all_disrupted);
+        if all_disrupted && !was_all_disrupted {
             for node in manager.instances.ids() {
                 let zone = self.ensure_zone_index(manager.instances[node].zone);
                 self.mark_node_reachable(node, zone, queue, manager, ctx);
             }
             self.zones.iter_mut().for_each(|zone| zone.stop_evictions(ctx.now));
-        } else if was && !all {
-            for watched in &mut self.nodes {
-                watched.earliest_grace_start = ctx.now;
+        } else if was_all_disrupted && !all_disrupted {
+            for health in self.nodes.iter_mut() {
+                health.earliest_grace_start = ctx.now;
             }
         }
-        if !all {
+        if !all_disrupted {
             for (zone, count) in self.zones.iter_mut().zip(ready_and_unready_per_zone) {
-                if was || zone.state != state(count) {
+                if was_all_disrupted || zone.state != state(count) {
                     zone.set_state_and_rate(state(count), count.0 + count.1, ctx.now);
                 }
             }
@@ -346,13 +334,13 @@ impl NodeLifecycle {
         for index in 0..self.zones.len() {
             let zone = &mut self.zones[index];
             let Some(at) = zone.next_eviction_at(ctx.now) else { continue };
-            // The eviction queues run on their own timer. Never process a node at the instant it is queued, because the
-            // watch cannot have delivered its Unknown condition yet.
+            // Process a zone's eviction queue at its next tick, but never at the instant when a node is queued, because
+            // the watch cannot have delivered the node's Unknown condition by then.
             let at = (at + Span::nanos(1)).next_tick(self.monitor_offset, NODE_EVICTION_QUEUE_PERIOD);
             if at < zone.next_queue_run_at {
                 zone.next_queue_run_at = at;
                 let pass =
-                    ControllersEvent::ZonePass { master: manager.control_plane_node, zone: ZoneId::from_index(index) };
+                    ControllersEvent::ZonePass { master: manager.process.master, zone: ZoneId::from_index(index) };
                 ctx.at(at, Event::Controllers(pass));
             }
         }
@@ -360,8 +348,8 @@ impl NodeLifecycle {
 
     fn schedule_next_health_check(&mut self, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         let later = ctx.now + Span::nanos(1);
-        let retry = self.check_list.nodes_to_health_check().any(|node| self.nodes[node.index()].retry_marking_pods);
-        let known = || self.check_list.nodes_to_health_check().filter(|node| self.nodes[node.index()].ready.is_some());
+        let retry = self.check_list.nodes_to_health_check().any(|node| self.nodes[node].retry_marking_pods);
+        let known = || self.check_list.nodes_to_health_check().filter(|node| self.nodes[*node].ready.is_some());
         let detections = known()
             .filter(|node| !ctx.pulses.is_beating(*node))
             .filter_map(|node| self.pending_unreachable_at(node, manager, ctx))
@@ -372,8 +360,8 @@ impl NodeLifecycle {
                 known().filter_map(|node| self.pod_eviction_at(node, manager.cached_node(node, ctx)?, ctx)).min()
             }
         };
-        let found = [detections, evictions].into_iter().flatten().min();
-        let next = if retry || self.runs_every_check { Some(later) } else { found };
+        let earliest = [detections, evictions].into_iter().flatten().min();
+        let next = if retry || self.runs_every_check { Some(later) } else { earliest };
         if let Some(at) = next {
             self.schedule_health_check_from(at.max(later), manager, ctx);
         }
@@ -390,7 +378,7 @@ impl NodeLifecycle {
         let at = at.max(ctx.now).next_tick(self.monitor_offset, ctx.spec.control_plane.controllers.node_monitor_period);
         if at < self.next_check_at {
             self.next_check_at = at;
-            ctx.at(at, Event::Controllers(ControllersEvent::MonitorTick { master: manager.control_plane_node }));
+            ctx.at(at, Event::Controllers(ControllersEvent::MonitorTick { master: manager.process.master }));
         }
     }
 
@@ -401,8 +389,8 @@ impl NodeLifecycle {
             return None;
         }
         manager.cached_node(node, ctx).filter(|object| object.ready != NodeReady::Unknown)?;
-        let lost = self.nodes.get(node.index()).is_some_and(|watched| watched.ready == Some(NodeReady::Unknown));
-        (!lost).then(|| self.unreachable_at(node, ctx))
+        let is_unknown = self.nodes.get(node).is_some_and(|health| health.ready == Some(NodeReady::Unknown));
+        (!is_unknown).then(|| self.unreachable_at(node, ctx))
     }
 
     /// Whether the node renews its Lease at least once per grace period, so that no health check can find it
@@ -413,10 +401,10 @@ impl NodeLifecycle {
 
     /// Returns the time of the health check that observed the node's last Lease renewal (`probeTimestamp`).
     fn last_heartbeat_seen_at(&self, node: NodeId, ctx: &Ctx<'_>) -> Time {
-        let watched = self.nodes.get(node.index()).copied().unwrap_or(UNOBSERVED_NODE_HEALTH);
+        let health = self.nodes.get(node).copied().unwrap_or(UNOBSERVED_NODE_HEALTH);
         let seen = ctx.pulses.last(node, ctx.now) + ctx.spec.timings.watch.median();
         seen.next_tick(self.monitor_offset, ctx.spec.control_plane.controllers.node_monitor_period)
-            .max(watched.earliest_grace_start)
+            .max(health.earliest_grace_start)
     }
 
     /// Returns when the node counts as unreachable: one grace period after the health check that observed its last
@@ -432,15 +420,15 @@ impl NodeLifecycle {
     /// Source: kubernetes 1.12 `monitorNodeStatus`, probeTimestamp and readyTransitionTimestamp plus
     /// podEvictionTimeout.
     fn pod_eviction_at(&self, node: NodeId, object: &NodeObject, ctx: &Ctx<'_>) -> Option<Time> {
-        let asked = &ctx.spec.control_plane.controllers;
-        let watched = self.nodes.get(node.index())?;
-        if watched.wants_no_execute_taint || self.eviction_mode(ctx) == Eviction::Taints {
+        let settings = &ctx.spec.control_plane.controllers;
+        let health = self.nodes.get(node)?;
+        if health.wants_no_execute_taint || self.eviction_mode(ctx) == Eviction::Taints {
             return None;
         }
-        match watched.ready? {
+        match health.ready? {
             NodeReady::True => None,
-            NodeReady::False => Some(object.ready_since + asked.pod_eviction_timeout),
-            NodeReady::Unknown => Some(self.last_heartbeat_seen_at(node, ctx) + asked.pod_eviction_timeout),
+            NodeReady::False => Some(object.ready_since + settings.pod_eviction_timeout),
+            NodeReady::Unknown => Some(self.last_heartbeat_seen_at(node, ctx) + settings.pod_eviction_timeout),
         }
     }
 
@@ -453,11 +441,8 @@ impl NodeLifecycle {
     }
 
     fn node_health_mut(&mut self, node: NodeId) -> &mut NodeHealth {
-        if self.nodes.len() <= node.index() {
-            self.nodes.resize(node.index() + 1, UNOBSERVED_NODE_HEALTH);
-        }
         self.check_list.mark_for_health_check(node);
-        &mut self.nodes[node.index()]
+        self.nodes.entry(node, UNOBSERVED_NODE_HEALTH)
     }
     fn ensure_zone_index(&mut self, zone: ZoneId) -> usize {
         while self.zones.len() <= zone.index() {
@@ -469,7 +454,7 @@ impl NodeLifecycle {
 
 /// Marks every Ready pod of a node not Ready. Source: `util/node/controller_utils.go` `MarkPodsNotReady`.
 fn mark_pods_not_ready(node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-    for (pod, object) in cached_pods_on(node, manager, ctx) {
+    for (pod, object) in manager.cached_pods_on(node, ctx) {
         if object.ready {
             let change = Change::PodStatus { pod, phase: object.phase, ready: false };
             manager.write_for_node(NonWorkqueueWrite::MarkPodNotReady, node, change, ctx);
@@ -480,18 +465,9 @@ fn mark_pods_not_ready(node: NodeId, manager: &ControllerContext<'_>, ctx: &mut 
 /// Deletes all pods of an unhealthy node except DaemonSet pods, ignoring PodDisruptionBudgets.
 /// Source: `util/node/controller_utils.go` `DeletePods`.
 fn delete_pods_on_node(node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-    for (pod, object) in cached_pods_on(node, manager, ctx) {
-        if object.is_live() && !is_terminal_phase(object.phase) && !ctx.spec.apps[object.app].is_daemon() {
+    for (pod, object) in manager.cached_pods_on(node, ctx) {
+        if is_pod_active(&object) && !ctx.spec.apps[object.app].is_daemon() {
             manager.write_for_node(NonWorkqueueWrite::PodEviction, node, Change::DeletePod { pod, grace: None }, ctx);
         }
     }
-}
-
-pub(super) fn cached_pods_on(
-    node: NodeId,
-    manager: &ControllerContext<'_>,
-    ctx: &Ctx<'_>,
-) -> Vec<(crate::world::ids::PodId, PodObject)> {
-    let known = |pod: &crate::world::ids::PodId| Some((*pod, manager.cached_pod(*pod, ctx)?));
-    ctx.store.pods_on(node).iter().filter_map(known).collect()
 }

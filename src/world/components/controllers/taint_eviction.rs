@@ -5,10 +5,9 @@
 //! DefaultTolerationSeconds admission plugin. A new leader starts its timer when it first observes the taint.
 
 use super::ControllersEvent;
-use super::cache::is_terminal_phase;
+use super::cache::is_pod_active;
 use super::context::{ControllerContext, NonWorkqueueWrite};
-use super::node_lifecycle::cached_pods_on;
-use crate::base::{Id, Span, Time};
+use crate::base::{IdVec, Span, Time};
 use crate::world::ids::NodeId;
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
@@ -21,21 +20,21 @@ const POD_DELETE_RETRY_DELAY: Span = Span::millis(10);
 /// The taint eviction controller's state: for each tainted node, when its pods are deleted.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TaintEviction {
-    eviction_time_by_node: Vec<Option<Time>>,
+    eviction_time_by_node: IdVec<NodeId, Option<Time>>,
 }
 
 impl TaintEviction {
     /// Starts or cancels a node's eviction timer according to its observed taints.
     pub(super) fn on_node_changed(&mut self, node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         let object = manager.cached_node(node, ctx);
-        // No pod tolerates the `out-of-service` taint, so pods on such a node are evicted without a toleration delay.
-        let abandoned = object.is_some_and(|object| object.out_of_service);
-        let tainted = abandoned || object.is_some_and(|object| object.no_execute.is_some());
-        let toleration = if abandoned { Span::ZERO } else { ctx.spec.control_plane.controllers.toleration };
+        // No pod tolerates the `out-of-service` taint, so a node that has it loses its pods immediately.
+        let out_of_service = object.is_some_and(|object| object.out_of_service);
+        let tainted = out_of_service || object.is_some_and(|object| object.no_execute.is_some());
+        let toleration = if out_of_service { Span::ZERO } else { ctx.spec.control_plane.controllers.toleration };
         let due = self.eviction_time_mut(node);
         match (tainted, *due) {
             (true, None) => self.schedule_eviction(node, ctx.now + toleration, manager, ctx),
-            (true, Some(due)) if abandoned && due > ctx.now => self.schedule_eviction(node, ctx.now, manager, ctx),
+            (true, Some(due)) if out_of_service && due > ctx.now => self.schedule_eviction(node, ctx.now, manager, ctx),
             (false, Some(_)) => *due = None,
             (true, Some(_)) | (false, None) => {}
         }
@@ -46,18 +45,15 @@ impl TaintEviction {
             return;
         }
         let out_of_service = manager.cached_node(node, ctx).is_some_and(|object| object.out_of_service);
-        for (pod, object) in cached_pods_on(node, manager, ctx) {
+        for (pod, object) in manager.cached_pods_on(node, ctx) {
             if ctx.store.layout().workload_layout(object.app).tolerates_unreachable && !out_of_service {
                 continue;
             }
-            // DaemonSet pods tolerate the not-ready and unreachable taints indefinitely (`util/daemonset_util.go`).
-            if object.is_live() && !is_terminal_phase(object.phase) && !ctx.spec.apps[object.app].is_daemon() {
-                manager.write_for_node(
-                    NonWorkqueueWrite::TaintEviction,
-                    node,
-                    Change::DeletePod { pod, grace: None },
-                    ctx,
-                );
+            // Do not evict DaemonSet pods, which tolerate the not-ready and unreachable taints indefinitely
+            // (`util/daemonset_util.go`).
+            if is_pod_active(&object) && !ctx.spec.apps[object.app].is_daemon() {
+                let change = Change::DeletePod { pod, grace: None };
+                manager.write_for_node(NonWorkqueueWrite::TaintEviction, node, change, ctx);
             }
         }
     }
@@ -70,12 +66,9 @@ impl TaintEviction {
     }
     fn schedule_eviction(&mut self, node: NodeId, at: Time, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         *self.eviction_time_mut(node) = Some(at);
-        ctx.at(at, Event::Controllers(ControllersEvent::EvictFrom { master: manager.control_plane_node, node }));
+        ctx.at(at, Event::Controllers(ControllersEvent::EvictFrom { master: manager.process.master, node }));
     }
     fn eviction_time_mut(&mut self, node: NodeId) -> &mut Option<Time> {
-        if self.eviction_time_by_node.len() <= node.index() {
-            self.eviction_time_by_node.resize(node.index() + 1, None);
-        }
-        &mut self.eviction_time_by_node[node.index()]
+        self.eviction_time_by_node.entry(node, None)
     }
 }

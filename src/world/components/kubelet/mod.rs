@@ -30,6 +30,7 @@ mod workers;
 
 use crate::base::vec_growth::push_growing_in_small_steps;
 use crate::base::{Id, IdVec, Name, Span, Time};
+use crate::engine::Dist;
 use crate::world::ids::{AppId, ClientId, NodeId, PodId, PoolId};
 use crate::world::messages::effects::{ApiResult, Ctx, Notice};
 use crate::world::messages::event::Event;
@@ -46,9 +47,9 @@ use workers::PodWorkers;
 pub enum KubeletNotice {
     /// The pod sandbox was created, so the pod has an IP address. Nothing listens on it yet.
     SandboxReady(PodId),
-    /// The container process was started. The workload model decides when it begins to listen.
+    /// The container process was started. Its workload's startup time determines when it begins to listen.
     ContainerStarted(PodId),
-    /// The container process received SIGTERM. The workload model decides how it reacts and when it exits.
+    /// The container process received SIGTERM. Its workload's settings determine how it reacts and when it exits.
     Sigterm(PodId),
     /// The container process was killed, by the kubelet or by an injected fault.
     Sigkill(PodId),
@@ -62,7 +63,8 @@ pub enum KubeletNotice {
     RestartsStaticPods(NodeId),
     /// The node's container runtime is busy until the given time, which slows an etcd member on the same disk.
     RuntimeWorks(NodeId, Time),
-    /// The CPUs shared by all nodes are busy with pod lifecycle work until the given time.
+    /// A container runtime is starting or stopping pods until the given time. Sent only if all nodes share physical
+    /// CPUs, so that this work slows requests on every node.
     ProcessorsWork(Time),
 }
 
@@ -103,7 +105,7 @@ pub enum KubeletEvent {
     Renews {
         /// The node whose Lease is renewed.
         node: NodeId,
-        /// The event is ignored unless this matches the kubelet's current renewal generation.
+        /// The event is ignored if the node's Lease renewals have been stopped or restarted since it was scheduled.
         generation: u32,
     },
     /// The status manager's periodic sync. Scheduled only when it has pending work.
@@ -155,7 +157,8 @@ pub enum KubeletEvent {
 pub struct Kubelets {
     nodes: IdVec<NodeId, Kubelet>,
     workers: PodWorkers,
-    /// Whether to model CPU contention between nodes. True if any workload sets `latency_busy`.
+    /// Whether the nodes share physical CPUs, so that container runtime work on one node slows requests on all. True if
+    /// any workload has a service time for that case (`AppSpec::latency_busy`).
     models_cpu_contention: bool,
     /// Whether the CNI plugin is simulated as a workload with a pod on each node.
     has_cni_pods: bool,
@@ -209,15 +212,9 @@ impl Kubelets {
             }
             self.nodes[node].remember_image(object.app);
             push_growing_in_small_steps(&mut self.nodes[node].pods, *pod);
-            let (posted, unhealthy) = ((object.phase, object.ready), !object.ready);
-            self.workers.insert(
-                *pod,
-                PodWorker {
-                    last_sent_status: posted,
-                    never_ready: unhealthy,
-                    ..PodWorker::ready_before_simulation_start(node)
-                },
-            );
+            let mut worker = PodWorker::ready_before_simulation_start(node);
+            (worker.last_sent_status, worker.never_ready) = ((object.phase, object.ready), !object.ready);
+            self.workers.insert(*pod, worker);
             self.workers.compact_if_idle(*pod, &ctx.spec.apps[object.app], ctx.now);
         }
         ctx.notify(Notice::Kubelet(KubeletNotice::Pulse(node, true)));
@@ -257,11 +254,8 @@ impl Kubelets {
             }
             KubeletEvent::Worker { pod, generation } => self.on_stage_finished(pod, generation, ctx),
             KubeletEvent::Relisted { pod, incarnation } => {
-                if self
-                    .workers
-                    .get(pod)
-                    .is_some_and(|worker| self.nodes[worker.node].is_active_with_incarnation(incarnation))
-                {
+                let node = self.workers.get(pod).map(|worker| worker.node);
+                if node.is_some_and(|node| self.nodes[node].is_active_with_incarnation(incarnation)) {
                     self.on_pleg_relist(pod, ctx);
                 }
             }
@@ -273,7 +267,7 @@ impl Kubelets {
             KubeletEvent::Dies { pod, restarts } => self.on_crash_timer(pod, restarts, ctx),
             KubeletEvent::Liveness { pod, generation } => {
                 if self.workers.get(pod).is_some_and(|worker| worker.probe_generation == generation) {
-                    self.on_liveness_failure(pod, ctx);
+                    self.stop_to_restart(pod, ctx);
                 }
             }
         }
@@ -317,15 +311,17 @@ impl Kubelets {
         }
         let store = ctx.store;
         let known = &self.nodes[node].pods;
-        let same = known.iter().zip(store.pods_on(node)).take_while(|(known, bound)| known == bound).count();
-        let others = store.pods_on(node)[same..].iter().filter(|pod| !known[same..].contains(pod));
-        let since = store.touched_on(node, revision, store.revision());
-        let is_as_listed = |pod: PodId| since.as_ref().is_some_and(|since| !since.contains(&ModifiedObject::Pod(pod)));
-        let is_news = |pod: &&PodId| {
+        let common_prefix = known.iter().zip(store.pods_on(node)).take_while(|(known, bound)| known == bound).count();
+        let others = store.pods_on(node)[common_prefix..].iter().filter(|pod| !known[common_prefix..].contains(pod));
+        let later_changes = store.touched_on(node, revision, store.revision());
+        let is_as_listed = |pod: PodId| {
+            later_changes.as_ref().is_some_and(|later_changes| !later_changes.contains(&ModifiedObject::Pod(pod)))
+        };
+        let may_have_changed = |pod: &&PodId| {
             !(self.workers.is_compact(**pod) && store.pods().is_running_and_ready(**pod) && is_as_listed(**pod))
         };
-        let news: Vec<PodId> = known.iter().filter(is_news).chain(others).copied().collect();
-        for pod in &news {
+        let changed: Vec<PodId> = known.iter().filter(may_have_changed).chain(others).copied().collect();
+        for pod in &changed {
             if let Some(object) = store.pods().at(*pod, revision).filter(|object| object.node == Some(node)) {
                 self.on_pod_observed(node, *pod, &object, ctx);
             }
@@ -377,12 +373,17 @@ impl Kubelets {
         }
     }
 
+    /// Moves the pod worker to `stage` for the time that the worker takes to begin its next sync of the pod.
+    fn schedule_pod_sync(&mut self, pod: PodId, stage: PodWorkerStage, ctx: &mut Ctx<'_>) {
+        self.enter_timed_stage(pod, stage, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx);
+    }
+
     /// Moves the pod worker to `stage` for a time sampled from `duration` and scaled by the node's slowdown factor.
     fn enter_timed_stage(
         &mut self,
         pod: PodId,
         stage: PodWorkerStage,
-        duration: crate::engine::Dist,
+        duration: Dist,
         purpose: Purpose,
         ctx: &mut Ctx<'_>,
     ) {

@@ -1,4 +1,5 @@
-//! The state of one replicated application, such as a database: its availability, role labels and PDBs.
+//! The state of one replicated application, such as a database: whether it is available, which pod is labelled as its
+//! leader, and which pods its PodDisruptionBudgets protect.
 
 use super::leader::{ElectionInputs, LeadershipState};
 use super::members::{AppMembers, Member};
@@ -15,7 +16,7 @@ use crate::world::tables::app_availability::ReplicaAvailability;
 /// Where a replicated application stores its data: with its member pods, or in volumes on the nodes.
 #[derive(Clone, Debug)]
 enum AppDataPlacement {
-    /// The data belongs to the application's members, wherever their pods run.
+    /// Each member, such as a database instance, holds its own data, wherever its pod runs.
     Members(AppMembers),
     /// The data is in replicated volumes that stay on the nodes' disks.
     Volumes(ReplicatedVolumes),
@@ -27,8 +28,8 @@ pub(crate) struct ApplicationState {
     leadership: LeadershipState,
     /// The most recent leader pod. It keeps its leader label while the application has no leader.
     labelled_leader: Option<PodId>,
-    /// The last reported numbers of available and required members. `None` until the application first reaches quorum,
-    /// because an application that is broken from the start says nothing about the upgrade.
+    /// The application's quorum as last written to the trace. `None` until it first has quorum, because an application
+    /// that is broken from the start says nothing about the upgrade.
     quorum: Option<QuorumCount>,
     /// When the application became unable to serve requests. `None` while it is available.
     unavailable_since: Option<Time>,
@@ -75,20 +76,19 @@ impl ApplicationState {
         self.waiting_to_stop.push(pod);
     }
 
-    /// Updates the replicated application's members and leader. Returns the pods whose processes now get SIGTERM.
+    /// Updates the replicated application's members, quorum and leader. Returns the terminating pods that may now get
+    /// SIGTERM. `can_reach_api` says whether the application's operator can reach the Kubernetes API.
     pub(crate) fn update_and_take_pods_to_stop(
         &mut self,
         application: &ReplicatedApp,
-        has_api: bool,
+        can_reach_api: bool,
         ctx: &mut Ctx<'_>,
     ) -> Vec<PodId> {
         let (quorum, lagging) = match &mut self.data {
             AppDataPlacement::Members(members) => {
                 members.refresh_member_processes(application, &mut self.sampler, ctx);
-                (
-                    members.quorum_closest_to_loss(application, |_| true),
-                    members.ready_but_lagging_count(application, ctx),
-                )
+                let quorum = members.quorum_closest_to_loss(application, |_| true);
+                (quorum, members.ready_but_lagging_count(application, ctx))
             }
             AppDataPlacement::Volumes(volumes) => {
                 volumes.update_copy_states(application, &mut self.sampler, ctx);
@@ -102,7 +102,7 @@ impl ApplicationState {
             ctx.note(Fact::AppQuorumIs { app: application.app, up, needed, lagging });
         }
         let stopped = self.take_pods_ready_for_sigterm(application, ctx);
-        self.update_leader(application, has_api, ctx);
+        self.update_leader(application, can_reach_api, ctx);
         let is_available = self.is_available(application, quorum);
         self.has_been_available |= is_available;
         let is_interrupted = self.has_been_available && !is_available;
@@ -126,8 +126,9 @@ impl ApplicationState {
         released
     }
 
-    /// Whether the quorum holds without `pod` and the members for which `stays_up` is false. Also true if the pod is
-    /// not a member or the application cannot tolerate losing any member, since waiting cannot help.
+    /// Whether the application keeps its quorum if `pod` stops, counting only the members for which `stays_up` is true.
+    /// Also true if `pod` is not a member or the application can never tolerate losing a member, because delaying the
+    /// stop cannot help then.
     pub(super) fn quorum_holds_without(
         &self,
         pod: PodId,
@@ -142,14 +143,11 @@ impl ApplicationState {
             || application.tolerated_member_failures(ctx.spec) == Some(0)
     }
 
-    fn update_leader(&mut self, application: &ReplicatedApp, has_api: bool, ctx: &mut Ctx<'_>) {
+    fn update_leader(&mut self, application: &ReplicatedApp, can_reach_api: bool, ctx: &mut Ctx<'_>) {
         let (Some(spec), AppDataPlacement::Members(members)) = (&application.leader, &self.data) else { return };
         let before = self.leadership.leader();
-        self.leadership.apply_due_transitions(
-            ElectionInputs { application, spec, members, can_reach_api: has_api },
-            &mut self.sampler,
-            ctx,
-        );
+        let inputs = ElectionInputs { application, spec, members, can_reach_api };
+        self.leadership.apply_due_transitions(inputs, &mut self.sampler, ctx);
         let leader = self.leadership.leader();
         if leader != before {
             self.labelled_leader = leader.or(self.labelled_leader);
@@ -157,7 +155,8 @@ impl ApplicationState {
         }
     }
 
-    /// Whether the application can serve its clients. A Service that selects followers needs no leader or quorum.
+    /// Whether the application can serve its clients. If its Service routes only to followers (read replicas), a
+    /// running member is enough. Otherwise it also needs its leader and quorum.
     fn is_available(&self, application: &ReplicatedApp, quorum: Option<QuorumCount>) -> bool {
         let is_running = self
             .members()
@@ -171,12 +170,10 @@ impl ApplicationState {
     pub(crate) fn app_availability(&self, application: &ReplicatedApp, app: AppId, now: Time) -> ReplicaAvailability {
         let retries = !application.client_retry_period.is_zero();
         let members = self.members().filter(|_| retries).into_iter();
+        let routes_to_leader = !retries && application.pods_service_selects() == PodsSelectedByService::Leader;
         ReplicaAvailability {
             is_unavailable: self.unavailable_since.is_some_and(|since| since + application.client_retry_period <= now),
-            only_serving_pod: self
-                .leadership
-                .leader()
-                .filter(|_| !retries && application.pods_service_selects() == PodsSelectedByService::Leader),
+            only_serving_pod: self.leadership.leader().filter(|_| routes_to_leader),
             failover_pods: members.flat_map(|members| members.running_pods_of(app)).collect(),
         }
     }

@@ -10,27 +10,27 @@ use super::queue::SchedulingQueue;
 use super::unschedulable::Unschedulable;
 use super::volume_affinity::VolumeAffinity;
 use super::{SchedulerEvent, preemption};
-use crate::base::{Id, IdVec, Time, Version};
+use crate::base::{Id, IdVec, Time};
 use crate::world::behaviour::Behaviour;
-use crate::world::ids::{ClientId, MasterId, NodeId, PodId};
-use crate::world::lease::pack_reply_token;
-use crate::world::messages::effects::{ApiResult, Ctx, ReplyPolicy, ReplyTo};
+use crate::world::ids::{NodeId, PodId};
+use crate::world::lease::ElectedProcess;
+use crate::world::messages::effects::{ApiResult, Ctx, ReplyPolicy};
 use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
+use crate::world::spec::AppSpec;
 use crate::world::store::{Change, ModifiedObject, PodObject, Revision};
 
-/// The request kind that identifies an API response as the reply to a pod binding.
-pub(super) const BIND_REQUEST_KIND: u32 = 1;
+/// Tag in a scheduler's API request token that marks the request as a pod binding.
+const BIND_REQUEST_KIND: u32 = 1;
 /// The first Kubernetes minor version in which a Node update retries only the unschedulable pods that may fit that
 /// node. Source: `pkg/scheduler/eventhandlers.go`, `preCheckForNode`; queueing hints replace it from 1.32.
 const NODE_UPDATE_PRECHECK_SINCE_MINOR: u16 = 22;
 
-/// A scheduler that is the leader, or the one that places the initial pods before a run.
+/// The working state of one kube-scheduler. It exists only for the leader, and for placing the cluster's pods before
+/// the simulation starts.
 #[derive(Clone, Debug)]
 pub(super) struct Scheduler {
-    replica: MasterId,
-    client: ClientId,
-    incarnation: u32,
+    process: ElectedProcess,
     behaviour: Behaviour,
     /// Whether a Node update retries only the unschedulable pods that may fit that node, instead of all of them.
     filters_node_events: bool,
@@ -47,21 +47,12 @@ pub(super) struct Scheduler {
 }
 
 impl Scheduler {
-    /// Creates a scheduler with an empty cache and queue.
-    pub(super) fn new(
-        master: MasterId,
-        client: ClientId,
-        incarnation: u32,
-        version: Version,
-        ctx: &Ctx<'_>,
-    ) -> Scheduler {
-        let behaviour = Behaviour::of(version);
+    pub(super) fn new(process: ElectedProcess, ctx: &Ctx<'_>) -> Scheduler {
+        let behaviour = Behaviour::of(process.version);
         Scheduler {
-            replica: master,
-            client,
-            incarnation,
+            process,
             behaviour,
-            filters_node_events: version.minor >= NODE_UPDATE_PRECHECK_SINCE_MINOR,
+            filters_node_events: process.version.minor >= NODE_UPDATE_PRECHECK_SINCE_MINOR,
             watch_cursor: Revision(0),
             cache: SchedulerCache::new(ctx, behaviour.taint_weight),
             node_picker: NodePicker::default(),
@@ -99,7 +90,8 @@ impl Scheduler {
         }
     }
 
-    /// Applies the watch events from revision `from` to `to`. `enqueue_unbound` is false while placing initial pods.
+    /// Applies the watch events from revision `from` to `to`. Unbound pods are queued for scheduling only if
+    /// `enqueue_unbound` is set.
     pub(super) fn on_watch_events(
         &mut self,
         from: Revision,
@@ -117,19 +109,19 @@ impl Scheduler {
         };
         self.watch_cursor = to;
         self.cache.add_new_nodes(node_infos);
-        let (mut helps_all, mut updated) = (false, Vec::new());
+        let (mut may_help_any_pod, mut updated) = (false, Vec::new());
         for touched in touched {
             match touched {
                 ModifiedObject::Pod(pod) => {
                     let Some(object) = store.pods().at(pod, to) else { continue };
-                    helps_all |= self.cache.update_pod(pod, &object, ctx);
+                    may_help_any_pod |= self.cache.update_pod(pod, &object, ctx);
                     self.update_pod_in_queue(pod, &object, enqueue_unbound, ctx);
                 }
                 ModifiedObject::Node(node) => {
                     let Some(object) = store.nodes().at(node, to) else { continue };
                     if self.cache.update_node(node, object, node_infos) {
-                        // A Node deletion can remove a topology spread domain, so it may help any unschedulable pod.
-                        helps_all |= !self.filters_node_events || !object.exists;
+                        // Deleting a Node can remove a topology spread domain, which may let any unschedulable pod fit.
+                        may_help_any_pod |= !self.filters_node_events || !object.exists;
                         updated.push(node);
                     }
                 }
@@ -141,8 +133,8 @@ impl Scheduler {
                 | ModifiedObject::Volume(_) => {}
             }
         }
-        if enqueue_unbound && (helps_all || !updated.is_empty()) {
-            self.retry_unschedulable((!helps_all).then_some(&updated), node_infos, ctx);
+        if enqueue_unbound && (may_help_any_pod || !updated.is_empty()) {
+            self.retry_unschedulable((!may_help_any_pod).then_some(&updated), node_infos, ctx);
         }
         if enqueue_unbound {
             self.start_scheduling_cycle(ctx);
@@ -158,9 +150,9 @@ impl Scheduler {
         ctx: &Ctx<'_>,
     ) -> Result<NodeId, Unschedulable> {
         let object = ctx.store.pods().now(pod);
-        let held = self.reserve_for_nominated_pods(pod, ctx);
+        let reservations = self.reserve_for_nominated_pods(pod, ctx);
         let found = self.find_node(pod, attempt, node_infos, ctx);
-        self.cache.release_capacity(&held);
+        self.cache.release_capacity(&reservations);
         let node = found?;
         self.cache.assume_pod(pod, object.app, node, ctx);
         Ok(node)
@@ -174,43 +166,34 @@ impl Scheduler {
         node_infos: &IdVec<NodeId, StaticNodeInfo>,
         ctx: &Ctx<'_>,
     ) -> Result<NodeId, Unschedulable> {
-        let object = ctx.store.pods().now(pod);
-        let nominated = self.nominated.iter().find(|(other, _)| *other == pod).map(|(_, node)| *node);
-        if let Some(node) = nominated
-            && nodes_lacking_capacity(
-                object.app,
-                VolumeAffinity::for_pod(pod, ctx),
-                CacheSnapshot { cache: &self.cache, node_infos },
-                ctx,
-            )
-            .contains(&node)
-            && insufficient_resource(&ctx.spec.apps[object.app], &self.cache.nodes[node.index()], &node_infos[node])
-                .is_none()
+        let (app, snapshot) = (ctx.store.pods().app(pod), CacheSnapshot { cache: &self.cache, node_infos });
+        if let Some(node) = self.nominated_node(pod)
+            && nodes_lacking_capacity(app, VolumeAffinity::for_pod(pod, ctx), snapshot, ctx).contains(&node)
+            && insufficient_resource(&ctx.spec.apps[app], &self.cache.nodes[node.index()], &node_infos[node]).is_none()
         {
             return Ok(node);
         }
         match ctx.store.daemon_node(pod, ctx.spec) {
-            Some(node) => check_daemon_pod_fits(object.app, node, &self.cache, node_infos, ctx),
-            None => self.node_picker.pick_node(object.app, pod, u64::from(attempt), &mut self.cache, node_infos, ctx),
+            Some(node) => check_daemon_pod_fits(app, node, &self.cache, node_infos, ctx),
+            None => self.node_picker.pick_node(app, pod, u64::from(attempt), &mut self.cache, node_infos, ctx),
         }
+    }
+
+    fn nominated_node(&self, pod: PodId) -> Option<NodeId> {
+        self.nominated.iter().find(|(other, _)| *other == pod).map(|(_, node)| *node)
     }
 
     /// Reserves capacity for other nominated pods of equal or higher priority, and returns the reservations. Source:
     /// `RunFilterPluginsWithNominatedPods` of `pkg/scheduler/framework/runtime/framework.go`.
-    fn reserve_for_nominated_pods(&mut self, pod: PodId, ctx: &Ctx<'_>) -> Vec<(NodeId, u32, u32)> {
-        let priority = |pod: PodId| ctx.spec.apps[ctx.store.pods().app(pod)].priority;
-        let others = self.nominated.iter().filter(|(other, _)| *other != pod && priority(*other) >= priority(pod));
-        let held: Vec<_> = others
-            .map(|(other, node)| {
-                let app = &ctx.spec.apps[ctx.store.pods().app(*other)];
-                (*node, app.cpu, app.memory)
-            })
-            .collect();
-        self.cache.reserve_capacity(&held);
-        held
+    fn reserve_for_nominated_pods<'a>(&mut self, pod: PodId, ctx: &Ctx<'a>) -> Vec<(NodeId, &'a AppSpec)> {
+        let spec_of = |pod: PodId| &ctx.spec.apps[ctx.store.pods().app(pod)];
+        let others =
+            self.nominated.iter().filter(|(other, _)| *other != pod).map(|(other, node)| (*node, spec_of(*other)));
+        let reservations: Vec<_> = others.filter(|(_, app)| app.priority >= spec_of(pod).priority).collect();
+        self.cache.reserve_capacity(&reservations);
+        reservations
     }
 
-    /// Why a Pending pod's last scheduling attempt failed.
     pub(super) fn why_pending(&self, pod: PodId) -> Option<Unschedulable> {
         self.unschedulable_reasons.get(&pod).copied()
     }
@@ -225,12 +208,11 @@ impl Scheduler {
         if self.queue.contains(pod) && self.cache.node_of(pod).is_none() {
             match self.place_pod(pod, attempt, node_infos, ctx) {
                 Ok(node) => {
-                    let token = pack_reply_token(BIND_REQUEST_KIND, self.incarnation, pod.index());
-                    let reply = ReplyPolicy::OnFailure(ReplyTo::Scheduler { master: self.replica, token });
-                    ctx.write(self.client, Change::Bind { pod, node }, reply);
+                    let reply = ReplyPolicy::OnFailure(self.process.reply_to(BIND_REQUEST_KIND, pod.index()));
+                    ctx.write(self.process.client, Change::Bind { pod, node }, reply);
                 }
-                Err(why) => {
-                    self.unschedulable_reasons.insert(pod, why);
+                Err(reasons) => {
+                    self.unschedulable_reasons.insert(pod, reasons);
                     self.preempt(pod, attempt, node_infos, ctx);
                     self.requeue(pod, false, ctx);
                 }
@@ -255,32 +237,29 @@ impl Scheduler {
 
     /// Preempts lower-priority pods if that lets `pod` fit, and nominates their node for it.
     fn preempt(&mut self, pod: PodId, attempt: u32, node_infos: &IdVec<NodeId, StaticNodeInfo>, ctx: &mut Ctx<'_>) {
-        let known = self.nominated.iter().find(|(other, _)| *other == pod).map(|(_, node)| *node);
-        let nodes = |cache: &SchedulerCache, app| match ctx.store.daemon_node(pod, ctx.spec) {
-            Some(node) => vec![node],
-            None => {
-                nodes_lacking_capacity(app, VolumeAffinity::for_pod(pod, ctx), CacheSnapshot { cache, node_infos }, ctx)
-            }
-        };
         let app = ctx.store.pods().app(pod);
         if ctx.store.layout().workload_layout(app).never_preempts
-            || !preemption::may_preempt(pod, known, self.watch_cursor, ctx)
+            || !preemption::may_preempt(pod, self.nominated_node(pod), self.watch_cursor, ctx)
         {
             return;
         }
-        let nodes = nodes(&self.cache, app);
+        let snapshot = CacheSnapshot { cache: &self.cache, node_infos };
+        let nodes = match ctx.store.daemon_node(pod, ctx.spec) {
+            Some(node) => vec![node],
+            None => nodes_lacking_capacity(app, VolumeAffinity::for_pod(pod, ctx), snapshot, ctx),
+        };
         let Some(found) =
             preemption::pick_preemption_target(pod, attempt, nodes, &self.cache, node_infos, self.watch_cursor, ctx)
         else {
             return;
         };
-        let priority = |pod: PodId| ctx.spec.apps[ctx.store.pods().app(pod)].priority;
+        let priority = |pod: PodId| preemption::pod_priority(pod, ctx);
         self.nominated
             .retain(|(other, node)| *other != pod && (*node != found.node || priority(*other) >= priority(pod)));
         self.nominated.push((pod, found.node));
         for victim in found.victims {
             if ctx.store.pods().at(victim, self.watch_cursor).is_some_and(PodObject::is_live) {
-                ctx.write(self.client, Change::Preempt { pod: victim, by: pod }, ReplyPolicy::Never);
+                ctx.write(self.process.client, Change::Preempt { pod: victim, by: pod }, ReplyPolicy::Never);
             }
         }
     }
@@ -299,7 +278,7 @@ impl Scheduler {
 
     fn requeue(&mut self, pod: PodId, after_error: bool, ctx: &mut Ctx<'_>) {
         if let Some(at) = self.queue.requeue(pod, after_error, ctx.now, self.behaviour.unschedulable_flush) {
-            ctx.at(at, Event::Scheduler(SchedulerEvent::Flush { master: self.replica, pod }));
+            ctx.at(at, Event::Scheduler(SchedulerEvent::Flush { master: self.process.master, pod }));
         }
     }
 
@@ -311,19 +290,20 @@ impl Scheduler {
         node_infos: &IdVec<NodeId, StaticNodeInfo>,
         ctx: &mut Ctx<'_>,
     ) {
-        let (spec, store, records) = (ctx.spec, ctx.store, &self.cache.nodes);
+        let (spec, store, cached_nodes) = (ctx.spec, ctx.store, &self.cache.nodes);
         let may_help = |pod: PodId| {
             let Some(updated_nodes) = updated_nodes else { return true };
             let (app, layout) = (store.pods().app(pod), store.layout());
             let admits = |node: &NodeId| {
-                cordon_taint_or_label_filter(spec, layout, app, &records[node.index()], &node_infos[*node]).is_none()
+                cordon_taint_or_label_filter(spec, layout, app, &cached_nodes[node.index()], &node_infos[*node])
+                    .is_none()
             };
             updated_nodes.iter().any(admits)
                 || store.daemon_node(pod, spec).is_some_and(|node| updated_nodes.contains(&node))
                 || layout.pod_rules(spec, app).spreads.iter().any(|spread| spread.honors_taints)
         };
         for (pod, at) in self.queue.retry_unschedulable(ctx.now, may_help) {
-            ctx.at(at, Event::Scheduler(SchedulerEvent::Flush { master: self.replica, pod }));
+            ctx.at(at, Event::Scheduler(SchedulerEvent::Flush { master: self.process.master, pod }));
         }
     }
 
@@ -338,6 +318,6 @@ impl Scheduler {
         let mut draw = ctx.draw(Purpose::SchedulingCycle, name, u64::from(attempt));
         let at = ctx.now + ctx.spec.timings.scheduling.sample(&mut draw);
         self.current_cycle = Some((pod, attempt, at));
-        ctx.at(at, Event::Scheduler(SchedulerEvent::CycleEnds { master: self.replica }));
+        ctx.at(at, Event::Scheduler(SchedulerEvent::CycleEnds { master: self.process.master }));
     }
 }

@@ -3,7 +3,7 @@
 use crate::base::{Name, Span, Time, Version};
 use crate::world::components::kubelet::{KubeletEvent, KubeletNotice, Kubelets};
 use crate::world::ids::{AppId, ClientId, NodeId, PodId, PoolId, SetId};
-use crate::world::messages::effects::{Notice, ReplyPolicy, ReplyTo};
+use crate::world::messages::effects::{Ctx, Notice, ReplyTo};
 use crate::world::messages::event::Event;
 use crate::world::messages::fact::Fact;
 use crate::world::spec::{AppSpec, OnSigterm, ProbeSpec, Spec};
@@ -14,7 +14,7 @@ use crate::world::testkit::{FakeCluster, small_spec};
 pub(crate) const TEST_NODE_ID: NodeId = NodeId(0);
 const TEST_APP_ID: AppId = AppId(0);
 
-/// A scheduled action of the workload's process.
+/// Something that a test pod's process does after a delay: start listening, or exit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum AppProcessAction {
     Listen,
@@ -36,17 +36,19 @@ pub(crate) struct Harness {
 }
 
 impl Harness {
-    /// Creates a harness with a long-running kubelet of `version`. `customize_workload` customizes the workload.
+    /// Creates a harness with a long-running kubelet of `version`.
     pub(crate) fn new(version: Version, customize_workload: impl FnOnce(&mut AppSpec)) -> Harness {
-        let mut bench = Harness::without_kubelet(version, customize_workload);
-        bench.start_initial_kubelet(version);
-        bench
+        let mut harness = Harness::without_kubelet(version, customize_workload);
+        harness.apply_write(Change::RegisterNode { node: TEST_NODE_ID, version });
+        harness.apply_write(Change::NodeStatus { node: TEST_NODE_ID, ready: NodeReady::True });
+        harness.with_kubelets(|kubelets, ctx| kubelets.begin(TEST_NODE_ID, &[], ctx));
+        harness
     }
-    /// Creates a harness whose node has not booted yet. `customize_workload` customizes the workload.
+    /// Creates a harness whose node has not booted yet.
     pub(crate) fn without_kubelet(version: Version, customize_workload: impl FnOnce(&mut AppSpec)) -> Harness {
         let mut spec: Spec = small_spec();
         customize_workload(&mut spec.apps[TEST_APP_ID]);
-        // Add a second workload with the same settings but a separate image.
+        // Add a second workload that differs only in name, so that tests have a second image to pull.
         let mut other = spec.apps[TEST_APP_ID].clone();
         other.name = "other".to_owned();
         spec.apps.push(other);
@@ -69,19 +71,13 @@ impl Harness {
             watching: true,
         }
     }
-    fn start_initial_kubelet(&mut self, version: Version) {
-        self.apply_write(Change::RegisterNode { node: TEST_NODE_ID, version });
-        self.apply_write(Change::NodeStatus { node: TEST_NODE_ID, ready: NodeReady::True });
-        self.kubelets.begin(TEST_NODE_ID, &[], &mut self.fake.ctx());
-        self.flush_effects();
-    }
 
     pub(crate) fn now_secs(&self) -> f64 {
         self.fake.now.secs_f64()
     }
     /// Applies an API write as if it came from another client, and lets the kubelet react.
     pub(crate) fn apply_write(&mut self, change: Change) {
-        self.fake.store.apply(&change, self.fake.now).expect("the test's own writes are right");
+        self.fake.apply(change);
         self.deliver_watch_events();
         self.flush_effects();
     }
@@ -102,9 +98,15 @@ impl Harness {
         assert!(self.pod_object(pod).ready, "the pod is ready");
         pod
     }
-    /// Deletes the pod with its default grace period.
     pub(crate) fn delete_pod(&mut self, pod: PodId) {
         self.apply_write(Change::DeletePod { pod, grace: None });
+    }
+    /// Deletes the pod and runs for `span`. Returns the time of the deletion, in seconds.
+    pub(crate) fn delete_pod_and_run(&mut self, pod: PodId, span: Span) -> f64 {
+        let deleted = self.now_secs();
+        self.delete_pod(pod);
+        self.run_for(span);
+        deleted
     }
     pub(crate) fn pod_object(&self, pod: PodId) -> PodObject {
         self.fake.store.pods().now(pod)
@@ -121,12 +123,14 @@ impl Harness {
         self.flush_effects();
     }
     /// Runs `call` on the kubelets, then processes the resulting notices and API writes.
-    pub(crate) fn with_kubelets(
-        &mut self,
-        call: impl FnOnce(&mut Kubelets, &mut crate::world::messages::effects::Ctx<'_>),
-    ) {
+    pub(crate) fn with_kubelets(&mut self, call: impl FnOnce(&mut Kubelets, &mut Ctx<'_>)) {
         call(&mut self.kubelets, &mut self.fake.ctx());
         self.flush_effects();
+    }
+    /// Boots the node with a kubelet of `version` that can reach the API server.
+    pub(crate) fn boot_node(&mut self, version: Version) {
+        self.with_kubelets(|kubelets, ctx| kubelets.machine_up(TEST_NODE_ID, version, ctx));
+        self.with_kubelets(|kubelets, ctx| kubelets.served(TEST_NODE_ID, true, ctx));
     }
     /// Returns when the trace event `fact` was first emitted at or after `since_secs`, in seconds.
     pub(crate) fn first_emitted_at_secs(&self, fact: Fact, since_secs: f64) -> f64 {
@@ -160,7 +164,10 @@ impl Harness {
             self.fake.now = event.min(act);
             if act <= event {
                 let (_, pod, act) = self.scheduled_actions.remove(0);
-                self.perform_action(pod, act);
+                match act {
+                    AppProcessAction::Listen => self.set_serving(pod, Serving::Open),
+                    AppProcessAction::Exit => self.crash_container(pod),
+                }
             } else if let Some(popped) = self.fake.effects.queue.pop()
                 && let Event::Kubelet(event) = popped.event
             {
@@ -171,12 +178,6 @@ impl Harness {
         self.fake.now = end;
     }
 
-    fn perform_action(&mut self, pod: PodId, action: AppProcessAction) {
-        match action {
-            AppProcessAction::Listen => self.set_serving(pod, Serving::Open),
-            AppProcessAction::Exit => self.crash_container(pod),
-        }
-    }
     /// Processes the kubelet's pending notifications and API writes until none are left.
     fn flush_effects(&mut self) {
         loop {
@@ -193,17 +194,9 @@ impl Harness {
                 self.simulate_process_reaction(notice);
             }
             for request in requests {
-                let result = match self.injected_api_error {
-                    Some(error) => Err(error),
-                    None => self.fake.store.apply(&request.change, now).map(|_| ()),
-                };
+                let response = self.fake.serve(&request, self.injected_api_error);
                 self.writes.push((now, request.change));
-                let to = match request.reply {
-                    ReplyPolicy::Never => None,
-                    ReplyPolicy::OnFailure(to) => result.err().map(|_| to),
-                    ReplyPolicy::Always(to) => Some(to),
-                };
-                if let Some(ReplyTo::Kubelet { node, token }) = to {
+                if let Some((ReplyTo::Kubelet { node, token }, result)) = response {
                     let answer = KubeletEvent::Answer { node, token, result };
                     self.fake.effects.queue.push(now, Event::Kubelet(answer));
                 }
@@ -229,7 +222,6 @@ impl Harness {
             _ => {}
         }
     }
-    /// Delivers all pending watch events to the kubelet, if its watch is enabled.
     fn deliver_watch_events(&mut self) {
         let (from, to) = (self.fake.watches.cursor(self.client), self.fake.store.revision());
         if self.watching && from < to {
