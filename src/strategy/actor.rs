@@ -3,14 +3,13 @@
 
 use std::fmt::Debug;
 
+pub use super::orders::Orders;
 use super::runbook::RunbookRun;
 pub use super::wait::{
     Poll, SubtaskWakeups, SubtaskWakeups as Part, WaitReason, WaitReason as NotYet, Wakeups, Wakeups as Wait,
 };
 use crate::base::Span;
-use crate::world::ids::AppId;
-use crate::world::messages::command::{Command, CommandResponse};
-use crate::world::messages::fact::{RolloutStage, StepPhase, UpgradeUnit};
+use crate::world::messages::command::CommandResponse;
 use crate::world::messages::reported::ReportedState;
 
 /// An upgrade tool, operator or controller that acts on the cluster from outside. Its state must be cloneable.
@@ -177,38 +176,6 @@ pub trait Actor: Debug + Send + Sync {
 impl Clone for Box<dyn Actor> {
     fn clone(&self) -> Self {
         self.boxed_clone()
-    }
-}
-
-/// The commands, progress reports and result that an upgrade tool or controller produces in one call to `Actor::act`.
-#[derive(Clone, Debug, Default)]
-pub struct Orders {
-    /// Commands in the order they were issued, each with the ID that its response will carry.
-    pub commands: Vec<(u32, Command)>,
-    /// Upgrade phases entered (`true`) and left (`false`), in order.
-    pub phases: Vec<(UpgradeUnit, StepPhase, bool)>,
-    /// Rollout stages that workloads have reached, each with the percentage of requests sent to the new version.
-    pub rollouts: Vec<(AppId, RolloutStage, u32)>,
-    /// Why the upgrade tool or controller is waiting, for reports. Replaces the reasons from the previous call.
-    pub blocked: Vec<WaitReason>,
-    /// Messages for the timeline, such as an error that the tool would print.
-    pub remarks: Vec<String>,
-    /// Set when the upgrade tool or controller has finished: `Ok` on success, or the error message.
-    pub ended: Option<Result<(), String>>,
-}
-
-impl Orders {
-    /// Issues a command whose response will carry the ID `number`.
-    pub fn give(&mut self, number: u32, command: Command) {
-        self.commands.push((number, command));
-    }
-    /// Records that a node, a node group or the cluster enters an upgrade phase.
-    pub fn begin(&mut self, unit: UpgradeUnit, phase: StepPhase) {
-        self.phases.push((unit, phase, true));
-    }
-    /// Records that a node, a node group or the cluster leaves an upgrade phase.
-    pub fn end(&mut self, unit: UpgradeUnit, phase: StepPhase) {
-        self.phases.push((unit, phase, false));
     }
 }
 

@@ -1,6 +1,7 @@
 //! The catalog entry that defines an upgrade strategy.
 
 use super::actor::Actor;
+pub(crate) use super::managed_provider::ManagedProvider;
 use crate::config::{CatalogEntry, SettingValues};
 
 // The names of earlier releases.
@@ -82,14 +83,4 @@ pub enum TargetVersionUse {
     Welcome,
     /// The strategy does not change the Kubernetes version.
     Ignored,
-}
-
-/// The service that runs a managed control plane.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ManagedProvider {
-    Eks,
-    Gke,
-    Aks,
-    /// A managed Kubernetes service that the scenario does not name.
-    Other,
 }

@@ -8,46 +8,14 @@
 use super::actor::{Actor, Orders, Wakeups, Window};
 use super::actor_sequence::ActorSequence;
 use super::checks::skew::SkewPolicy;
+pub use super::patch_releases::each_minor;
 use super::plan_check::{VersionSkewError, plan_check};
-use crate::base::{Collect, Version};
+use crate::base::Version;
 use crate::world::messages::command::CommandResponse;
 use crate::world::messages::reported::{ReportedState, TargetVersions};
 
 // The names of earlier releases.
 pub use self::{MultiVersionUpgrade as Hops, check_upgrade_path as walk_check};
-
-/// The final patch release of each end-of-life minor version, as `(minor, patch)`. These are the default intermediate
-/// versions. Source: kubernetes.io/releases/patch-releases, non-active branch history.
-const FINAL_PATCH_BY_MINOR_VERSION: [(u16, u16); 19] = [
-    (12, 10),
-    (13, 12),
-    (14, 10),
-    (15, 12),
-    (16, 15),
-    (17, 17),
-    (18, 20),
-    (19, 16),
-    (20, 15),
-    (21, 14),
-    (22, 17),
-    (23, 17),
-    (24, 17),
-    (25, 16),
-    (26, 15),
-    (27, 16),
-    (28, 15),
-    (29, 15),
-    (30, 14),
-];
-
-/// Returns the upgrade path for `hops = "each-minor"`: one version for each intermediate minor version, then `to`.
-pub fn each_minor(from: Version, to: Version) -> Vec<Version> {
-    let last = |minor: u16| {
-        FINAL_PATCH_BY_MINOR_VERSION.iter().find(|(known, _)| *known == minor).map_or(0, |(_, patch)| *patch)
-    };
-    let between = (from.minor + 1..to.minor).map(|minor| Version::new(to.major, minor, last(minor)));
-    between.chain([to]).collect_vec()
-}
 
 /// Checks that the control plane may be upgraded from `from` through each of `hops`, the last of which is the target
 /// version.

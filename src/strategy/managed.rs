@@ -3,9 +3,9 @@
 
 use super::actor::{Actor, Orders, Wakeups};
 use super::actor_sequence::ActorSequence;
-use super::entry::ManagedProvider;
 use super::machinery::parts::{managed_control_plane, reverting_control_plane};
 use super::machinery::{Plan, PlanExecutor, Stage, Window};
+use super::managed_provider::ManagedProvider;
 use super::providers::eks_managed::EKS_MANAGED;
 use super::runbook::RunbookRun;
 use crate::base::Span;
@@ -13,12 +13,6 @@ use crate::world::messages::command::CommandResponse;
 use crate::world::messages::reported::ReportedState;
 
 impl ManagedProvider {
-    /// Returns the managed Kubernetes service to which a built-in upgrade strategy belongs, if any.
-    pub(crate) fn of_strategy(name: &str) -> Option<ManagedProvider> {
-        let prefixes = [("eks", ManagedProvider::Eks), ("gke-", ManagedProvider::Gke), ("aks-", ManagedProvider::Aks)];
-        prefixes.into_iter().find(|(prefix, _)| name.starts_with(prefix)).map(|(_, provider)| provider)
-    }
-
     /// Returns the upgrade plan's stage for the control plane, the same as in the provider's built-in strategies.
     fn control_plane_stage(self) -> Stage {
         match self {

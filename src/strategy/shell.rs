@@ -3,9 +3,9 @@
 use crate::base::{Span, Time};
 use crate::config::{Setting, SettingKind, SettingValues};
 use crate::engine::Dist;
-use crate::strategy::actor::WaitReason;
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::turn::ActorTurn;
+use crate::strategy::wait::WaitReason;
 
 pub(crate) const COMMAND_STARTUP_TIME_SETTING: Setting = Setting {
     key: "command_time",

@@ -1,7 +1,7 @@
 //! The `start` setting, which all strategies share: when the upgrade starts.
 
-use super::actor::WaitReason;
 use super::turn::ActorTurn;
+use super::wait::WaitReason;
 use crate::base::{Span, Time};
 use crate::config::{Setting, SettingKind};
 

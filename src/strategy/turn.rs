@@ -1,7 +1,8 @@
 //! The context of one call to an upgrade tool or controller (a "turn"): cluster state, responses, issued commands and
 //! wake-up conditions.
 
-use super::actor::{Orders, Poll, SubtaskWakeups, WaitReason, Wakeups};
+use super::orders::Orders;
+use super::wait::{Poll, SubtaskWakeups, WaitReason, Wakeups};
 use crate::base::{Name, Span, Time};
 use crate::engine::Dist;
 use crate::world::messages::command::{Command, CommandResponse};

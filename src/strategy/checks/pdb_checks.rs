@@ -1,7 +1,7 @@
 //! PodDisruptionBudget (PDB) checks that some tools run before they disrupt a node.
 
 use crate::base::{Id, IntOrPercent};
-use crate::strategy::actor::WaitReason;
+use crate::strategy::wait::WaitReason;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::reported::ReportedState;
 use crate::world::spec::{PdbRule, Spec, UnhealthyEviction};

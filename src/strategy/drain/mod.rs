@@ -23,10 +23,9 @@ pub use settings::{
     PdbBypass, PdbBypass as Bypass, SkipWait,
 };
 
-use super::actor::{Poll, SubtaskWakeups, WaitReason};
 use super::checks::annotations::HonoredAnnotations;
 use super::turn::ActorTurn;
-use super::wait::WakeupSet;
+use super::wait::{Poll, SubtaskWakeups, WaitReason, WakeupSet};
 use crate::base::Time;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::command::Command;

@@ -3,10 +3,9 @@
 use super::DrainError;
 use super::settings::DrainSettings;
 use crate::base::{Span, Time};
-use crate::strategy::actor::{Poll, WaitReason};
 use crate::strategy::checks::annotations::DisruptionProtection;
 use crate::strategy::turn::ActorTurn;
-use crate::strategy::wait::WakeupSet;
+use crate::strategy::wait::{Poll, WaitReason, WakeupSet};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::command::Command;
 use crate::world::messages::reported::{ReportedState, WatchedState};

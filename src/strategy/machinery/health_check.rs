@@ -4,8 +4,8 @@
 use super::condition::{HealthCheckScope, unmet_condition_reason};
 use super::plan::Gate;
 use crate::base::Time;
-use crate::strategy::actor::{Poll, WaitReason};
 use crate::strategy::turn::ActorTurn;
+use crate::strategy::wait::{Poll, WaitReason};
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RunningHealthCheck {

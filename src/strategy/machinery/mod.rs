@@ -36,7 +36,8 @@ pub mod toml;
 
 pub use arrival::{UpgradeGroup, UpgradeGroup as Group};
 pub use condition::Condition;
+pub(super) use node_upgrade::restart_node_processes;
 pub use plan::*;
 pub use run::{PlanExecutor, PlanExecutor as Run};
 pub use settings::*;
-pub(super) use single_node::{SingleNodeStepRunner, restart_node_processes};
+pub(super) use single_node::SingleNodeStepRunner;

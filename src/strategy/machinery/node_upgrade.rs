@@ -8,13 +8,12 @@ use super::draining::DrainInProgress;
 use super::health_check::RunningHealthCheck;
 use super::plan::{Drain, ErrorAction, ErrorClass, Gate, OnError, Stage, Step, Transition};
 use super::select::has_left_etcd;
-use super::single_node::restart_node_processes;
 use super::static_pods::StaticPodUpgrade;
 use crate::base::{Collect, Name, Span, Time};
-use crate::strategy::actor::Poll;
 use crate::strategy::checks::annotations::HonoredAnnotations;
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::turn::ActorTurn;
+use crate::strategy::wait::Poll;
 use crate::world::ids::{MasterId, NodeId};
 use crate::world::messages::command::{Command, NodeProcess};
 use crate::world::messages::disturbance::ControlPlaneProcess;
@@ -589,4 +588,16 @@ fn pick_next_etcd_leader(current_leader: MasterId, turn: &ActorTurn<'_, '_>) -> 
         masters().any(|machine| machine.master == Some(current_leader) && machine.version == seen.goal.plane);
     let version = if goes_back { seen.goal.before } else { seen.goal.plane };
     masters().filter(|machine| machine.version == version).filter_map(|machine| machine.master).filter(fit).last()
+}
+
+/// Restarts processes of a node at the installed version. Containers keep running.
+pub(in crate::strategy) fn restart_node_processes(
+    node: NodeId,
+    processes: &[NodeProcess],
+    turn: &mut ActorTurn<'_, '_>,
+) {
+    for &process in processes {
+        turn.give(Command::StopNodeProcess { node, process });
+        turn.give(Command::StartNodeProcess { node, process });
+    }
 }

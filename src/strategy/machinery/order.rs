@@ -2,8 +2,8 @@
 
 use super::plan::{Concurrency, Order, Stage};
 use crate::base::{DynSort, Name, Time};
-use crate::strategy::actor::Poll;
 use crate::strategy::turn::ActorTurn;
+use crate::strategy::wait::Poll;
 use crate::world::ids::NodeId;
 use crate::world::messages::reported::ReportedState;
 use crate::world::purpose::Purpose;

@@ -9,7 +9,6 @@ use crate::base::Time;
 use crate::strategy::checks::annotations::HonoredAnnotations;
 use crate::strategy::turn::ActorTurn;
 use crate::world::ids::NodeId;
-use crate::world::messages::command::{Command, NodeProcess};
 
 /// Runs a list of upgrade steps on one node, and stops at the first error.
 #[derive(Clone, Debug)]
@@ -53,17 +52,5 @@ impl SingleNodeStepRunner {
         self.upgrade.advance_all_steps(&stage.steps, &mut context, turn);
         self.upgrade.register_wakeups(&stage.steps, &context, turn);
         self.upgrade.result().map(|result| result.clone().map_err(|failure| failure.message))
-    }
-}
-
-/// Restarts processes of a node at the installed version. Containers keep running.
-pub(in crate::strategy) fn restart_node_processes(
-    node: NodeId,
-    processes: &[NodeProcess],
-    turn: &mut ActorTurn<'_, '_>,
-) {
-    for &process in processes {
-        turn.give(Command::StopNodeProcess { node, process });
-        turn.give(Command::StartNodeProcess { node, process });
     }
 }

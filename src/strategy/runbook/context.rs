@@ -1,17 +1,15 @@
 //! The context of a running runbook command: the cluster, the state of the operator's tools, and terminal output.
 
-use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::sync::Arc;
 
-use super::cluster::{DEFAULT_NAMESPACE, NodeNameIndex, WorkloadName, node_name};
-use super::syntax::Runbook;
-use super::tools::{KopsState, NodePackages, SavedEtcdSnapshot};
+use super::cluster::{DEFAULT_NAMESPACE, WorkloadName, node_name};
+use super::side_effects::CommandSideEffects;
 use crate::base::{Collect, Id, IntOrPercent, Span, Time};
 use crate::engine::Dist;
-use crate::strategy::actor::{Poll, WaitReason};
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::turn::ActorTurn;
+use crate::strategy::wait::{Poll, WaitReason};
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::fact::{StepPhase, UpgradeUnit};
 use crate::world::messages::reported::WatchedState;
@@ -24,7 +22,6 @@ const TABLE_COLUMN_GAP_SPACES: usize = 3;
 
 #[derive(Debug)]
 pub(super) struct RunbookConfig {
-    pub(super) runbook: Arc<Runbook>,
     /// The runbook's name in messages.
     pub(super) file: String,
     /// The Kubernetes name of each workload, indexed by workload ID. If empty, the scenario's workload names are used.
@@ -37,25 +34,6 @@ pub(super) struct RunbookConfig {
     pub(super) kops_release: &'static str,
     pub(super) kops_max_surge: Option<IntOrPercent>,
     pub(super) kops_max_unavailable: Option<IntOrPercent>,
-}
-
-/// State outside the simulated cluster that earlier runbook commands have changed, such as installed packages and saved
-/// snapshots. Commands are identified by their index in the runbook's log.
-#[derive(Clone, Debug, Default)]
-pub(super) struct CommandSideEffects {
-    pub(super) nodes: Arc<NodeNameIndex>,
-    /// The last command that cordoned each node.
-    pub(super) cordoned_by: BTreeMap<NodeId, usize>,
-    /// For each node whose kubelet has not restarted since a package install, the index of the installing command.
-    pub(super) kubelets_awaiting_restart: BTreeMap<NodeId, usize>,
-    /// The first kubelet minor-version change on an undrained node, as (index in the runbook's command log, node).
-    pub(super) undrained_upgrade: Option<(usize, NodeId)>,
-    pub(super) reboot_requested_at: BTreeMap<NodeId, Time>,
-    pub(super) packages: BTreeMap<NodeId, NodePackages>,
-    pub(super) snapshots: Vec<SavedEtcdSnapshot>,
-    pub(super) kops: Option<KopsState>,
-    /// The upgrade phase that the current command has reported.
-    pub(super) phase: Option<(UpgradeUnit, StepPhase)>,
 }
 
 /// A command's non-zero exit.

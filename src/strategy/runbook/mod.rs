@@ -6,6 +6,7 @@
 mod cluster;
 mod context;
 mod run;
+mod side_effects;
 mod syntax;
 mod tools;
 

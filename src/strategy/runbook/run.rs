@@ -3,9 +3,8 @@
 use std::sync::Arc;
 
 use super::cluster::{control_plane_nodes, node_name};
-use super::context::{
-    CommandContext, CommandError, CommandExitResult, CommandSideEffects, RunbookConfig, RunningCommand,
-};
+use super::context::{CommandContext, CommandError, CommandExitResult, RunbookConfig, RunningCommand};
+use super::side_effects::CommandSideEffects;
 use super::syntax::{Runbook, RunbookStep};
 use super::{KOPS_RELEASE_KEY, KOPS_SPEC_SETTING_KEYS, RUNBOOK_FILE_SETTING_KEY, WorkloadName, tools};
 use crate::base::Time;
@@ -24,6 +23,7 @@ use crate::world::messages::reported::ReportedState;
 /// A simulated operator who executes a runbook (a shell script of upgrade commands), one command at a time.
 #[derive(Clone, Debug)]
 pub struct RunbookRun {
+    runbook: Arc<Runbook>,
     config: Arc<RunbookConfig>,
     command_ids: CommandIds,
     step: usize,
@@ -98,7 +98,6 @@ impl RunbookRun {
         let [kops_max_surge, kops_max_unavailable] =
             KOPS_SPEC_SETTING_KEYS.map(|key| values.given(key).map(|_| values.int_or_percent(key)));
         let config = RunbookConfig {
-            runbook,
             file: values.text(RUNBOOK_FILE_SETTING_KEY).to_owned(),
             workloads,
             start_delay: values.span(START.key),
@@ -110,6 +109,7 @@ impl RunbookRun {
             kops_max_unavailable,
         };
         RunbookRun {
+            runbook,
             config: Arc::new(config),
             command_ids: CommandIds::default(),
             step: 0,
@@ -130,7 +130,7 @@ impl RunbookRun {
     }
 
     pub(crate) fn step_of(&self, entry: &CommandLogEntry) -> &RunbookStep {
-        &self.config.runbook.steps[entry.step]
+        &self.runbook.steps[entry.step]
     }
 
     /// A command's `FILE:LINE`.
@@ -149,12 +149,12 @@ impl RunbookRun {
 
     /// Runs commands until one has to wait. Returns the upgrade's result once the runbook has ended.
     fn advance(&mut self, turn: &mut ActorTurn<'_, '_>) -> Option<Result<(), String>> {
-        let config = Arc::clone(&self.config);
-        if let Some(error) = config.runbook.errors.first() {
-            return Some(Err(format!("{}:{}: {}", config.file, error.line, error.message)));
+        let runbook = Arc::clone(&self.runbook);
+        if let Some(error) = runbook.errors.first() {
+            return Some(Err(format!("{}:{}: {}", self.config.file, error.line, error.message)));
         }
-        while let Some(step) = config.runbook.steps.get(self.step) {
-            let exit = self.run_step(step, &config, turn)?;
+        while let Some(step) = runbook.steps.get(self.step) {
+            let exit = self.run_step(step, turn)?;
             self.step_progress = StepProgress::NotStarted;
             match (exit, step.next_step_on_failure) {
                 (Ok(()), _) => self.step += 1,
@@ -183,12 +183,7 @@ impl RunbookRun {
     }
 
     /// Advances the current command, and logs its exit once it has returned.
-    fn run_step(
-        &mut self,
-        step: &RunbookStep,
-        config: &RunbookConfig,
-        turn: &mut ActorTurn<'_, '_>,
-    ) -> Option<CommandExitResult> {
+    fn run_step(&mut self, step: &RunbookStep, turn: &mut ActorTurn<'_, '_>) -> Option<CommandExitResult> {
         if let StepProgress::NotStarted = self.step_progress {
             self.log.push(CommandLogEntry {
                 step: self.step,
@@ -206,7 +201,7 @@ impl RunbookRun {
         let entry = &mut self.log[command];
         let mut context = CommandContext {
             actor_context: turn,
-            config,
+            config: &self.config,
             state: &mut self.state,
             log_index: command,
             output: &mut entry.output,

@@ -2,9 +2,9 @@
 
 use super::RestartScriptSettings;
 use crate::base::{Collect, Id, Span, Time};
-use crate::strategy::actor::{Poll, WaitReason};
 use crate::strategy::shell::CommandStartupDelay;
 use crate::strategy::turn::ActorTurn;
+use crate::strategy::wait::{Poll, WaitReason};
 use crate::world::ids::{MasterId, NodeId};
 use crate::world::messages::command::{Command, NodeProcess};
 use crate::world::messages::disturbance::{ControlPlaneProcess, Signal};

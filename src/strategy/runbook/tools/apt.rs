@@ -6,6 +6,7 @@ use crate::base::{Time, Version};
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, continue_command,
 };
+use crate::strategy::runbook::side_effects::NodePackages;
 use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
 use crate::world::messages::fact::{StepPhase, UpgradeUnit};
@@ -31,14 +32,6 @@ impl Package {
     const fn name(self) -> &'static str {
         APT_PACKAGE_NAMES[self as usize]
     }
-}
-
-/// The Kubernetes packages on one node, indexed by [`Package`].
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct NodePackages {
-    versions: [Version; 3],
-    /// Whether the runbook has run `apt-mark hold` on each package. Holds from before the runbook are not known.
-    is_held: [bool; 3],
 }
 
 impl NodePackages {

@@ -6,6 +6,7 @@ use crate::strategy::runbook::cluster::control_plane_nodes;
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, continue_command,
 };
+use crate::strategy::runbook::side_effects::SavedEtcdSnapshot;
 use crate::world::ids::{MasterId, NodeId};
 use crate::world::messages::command::Command;
 use crate::world::messages::disturbance::ControlPlaneProcess;
@@ -16,13 +17,6 @@ const IGNORED_ETCDCTL_FLAGS: [&str; 7] =
     ["--endpoints", "--cacert", "--cert", "--key", "--data-dir", "--write-out", "-w"];
 /// etcdctl's error if the local member does not respond or has no quorum.
 const ETCDCTL_TIMEOUT_MESSAGE: &str = "Error: context deadline exceeded";
-
-#[derive(Clone, Debug)]
-pub(crate) struct SavedEtcdSnapshot {
-    node: NodeId,
-    path: String,
-    revision: u64,
-}
 
 #[derive(Debug)]
 pub(crate) enum EtcdctlCommand {

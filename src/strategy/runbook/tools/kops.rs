@@ -7,9 +7,8 @@ use std::collections::BTreeMap;
 
 use super::arguments::{CommandArguments, UsageError, parse_version};
 use crate::base::{Collect, Span, Time, Version};
-use crate::strategy::actor::WaitReason;
 use crate::strategy::checks::validation::{ValidatedInstanceGroups, first_validation_failure};
-use crate::strategy::hops::each_minor;
+use crate::strategy::patch_releases::each_minor;
 use crate::strategy::plan_check::{VersionSkewError, plan_check};
 use crate::strategy::runbook::cluster::{
     control_plane_nodes, is_listed_by_kubectl, kubectl_visible_nodes, node_name, oldest_api_server_version,
@@ -17,22 +16,15 @@ use crate::strategy::runbook::cluster::{
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, PollSchedule, RunningCommand, continue_command,
 };
+use crate::strategy::runbook::side_effects::KopsState;
 use crate::strategy::self_hosted::kops::{
     InstanceGroupRoles, KOPS_API_WAIT_POLL_INTERVAL, KopsRelease, RollingUpdate, RollingUpdateOptions,
 };
+use crate::strategy::wait::WaitReason;
 use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
 use crate::world::messages::fact::{StepPhase, UpgradeUnit};
 use crate::world::messages::reported::{ReportedState, TargetVersions};
-
-/// The Kubernetes versions in the kOps cluster spec and launch templates.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct KopsState {
-    /// The cluster spec's `spec.kubernetesVersion`.
-    cluster_spec_version: Version,
-    control_plane_template_version: Version,
-    worker_template_version: Version,
-}
 
 #[derive(Debug)]
 pub(crate) enum KopsCommand {

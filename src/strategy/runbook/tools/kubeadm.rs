@@ -2,7 +2,6 @@
 //!
 //! Source: kubernetes `cmd/kubeadm/app/cmd/upgrade`, `cmd/kubeadm/app/phases/upgrade/{policy,health}.go`.
 
-use super::NodePackages;
 use super::arguments::{CommandArguments, UsageError, parse_version};
 use crate::base::{Collect, Version};
 use crate::strategy::checks::skew::SkewPolicy;
@@ -14,6 +13,7 @@ use crate::strategy::runbook::cluster::{
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, continue_command,
 };
+use crate::strategy::runbook::side_effects::NodePackages;
 use crate::strategy::self_hosted::kubeadm::{STATIC_POD_READY_TIMEOUT, control_plane_steps};
 use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;

@@ -9,10 +9,7 @@ mod kubectl;
 pub(super) mod ssh;
 mod systemd;
 
-pub(super) use apt::NodePackages;
 pub(super) use arguments::UsageError;
-pub(super) use etcdctl::SavedEtcdSnapshot;
-pub(super) use kops::KopsState;
 
 use super::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, continue_command,

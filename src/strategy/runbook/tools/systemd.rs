@@ -1,10 +1,11 @@
 //! Simulates the `systemctl` and `reboot` commands of a runbook.
 
+use super::SleepUntil;
 use super::arguments::{CommandArguments, UsageError};
-use super::{NodePackages, SleepUntil};
 use crate::base::Span;
 use crate::strategy::machinery::restart_node_processes;
 use crate::strategy::runbook::context::{CommandContext, CommandStartResult, continue_command};
+use crate::strategy::runbook::side_effects::NodePackages;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::command::{Command, NodeProcess};
 use crate::world::messages::fact::{StepPhase, UpgradeUnit};

@@ -7,9 +7,9 @@ use std::fmt;
 
 use super::settings::KopsSettings;
 use crate::base::{Collect, Span, Time};
-use crate::strategy::actor::{Poll, WaitReason};
 use crate::strategy::drain::{Drain, DrainResult, DrainSettings};
 use crate::strategy::turn::ActorTurn;
+use crate::strategy::wait::{Poll, WaitReason};
 use crate::world::ids::{MasterId, NodeId};
 use crate::world::messages::command::Command;
 use crate::world::messages::fact::{StepPhase, UpgradeUnit};

@@ -2,8 +2,8 @@
 //! decisions do not depend on it.
 
 use crate::base::{Id, Span, Time};
-use crate::strategy::actor::Poll;
 use crate::strategy::turn::ActorTurn;
+use crate::strategy::wait::Poll;
 use crate::world::ids::NodeId;
 use crate::world::messages::fact::{StepPhase, UpgradeUnit};
 use crate::world::messages::reported::{ReportedState, WatchedState};

@@ -6,11 +6,11 @@
 
 use super::settings::{KOPS_DELAY_AFTER_PASSED_VALIDATION, KOPS_VALIDATE_RETRY_DELAY, KopsSettings};
 use crate::base::Time;
-use crate::strategy::actor::{Poll, WaitReason};
 use crate::strategy::checks::validation::{
     InstanceGroupKey, KopsValidationCache, KopsValidationFailure, ValidatedInstanceGroups,
 };
 use crate::strategy::turn::ActorTurn;
+use crate::strategy::wait::{Poll, WaitReason};
 use crate::world::messages::fact::{StepPhase, UpgradeUnit};
 use crate::world::messages::reported::WatchedState;
 

@@ -5,12 +5,12 @@ use std::collections::VecDeque;
 use super::drain::span_from_seconds_flag;
 use super::selection::{ObjectSelection, ResourceKind};
 use crate::base::Span;
-use crate::strategy::actor::WaitReason;
 use crate::strategy::machinery::parts::WATCH_POLL;
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, PollSchedule, RunningCommand, continue_command,
 };
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
+use crate::strategy::wait::WaitReason;
 use crate::world::ids::PodId;
 use crate::world::messages::command::Command;
 use crate::world::store::ApiError;

@@ -6,13 +6,13 @@ use std::collections::VecDeque;
 
 use super::selection::{ObjectSelection, ResourceKind};
 use crate::base::Span;
-use crate::strategy::actor::WaitReason;
 use crate::strategy::machinery::parts::WATCH_POLL;
 use crate::strategy::machinery::rollout::{RolloutCounts, RolloutStatus, RolloutWait, rollout_status};
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, PollSchedule, RunningCommand, continue_command,
 };
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
+use crate::strategy::wait::WaitReason;
 use crate::world::ids::AppId;
 use crate::world::messages::command::Command;
 use crate::world::spec::RolloutKind;

@@ -4,13 +4,13 @@ use std::collections::VecDeque;
 
 use super::selection::{ObjectSelection, ResourceKind};
 use crate::base::Span;
-use crate::strategy::actor::WaitReason;
 use crate::strategy::machinery::parts::WATCH_POLL;
 use crate::strategy::machinery::rollout::RolloutCounts;
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, PollSchedule, RunningCommand, continue_command,
 };
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
+use crate::strategy::wait::WaitReason;
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::reported::ReportedState;
 use crate::world::spec::RolloutKind;

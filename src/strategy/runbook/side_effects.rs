@@ -1,0 +1,52 @@
+//! What the commands of a runbook leave behind for later commands.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::cluster::NodeNameIndex;
+use crate::base::{Time, Version};
+use crate::world::ids::NodeId;
+use crate::world::messages::fact::{StepPhase, UpgradeUnit};
+
+/// State outside the simulated cluster that earlier runbook commands have changed, such as installed packages and saved
+/// snapshots. Commands are identified by their index in the runbook's log.
+#[derive(Clone, Debug, Default)]
+pub(super) struct CommandSideEffects {
+    pub(super) nodes: Arc<NodeNameIndex>,
+    /// The last command that cordoned each node.
+    pub(super) cordoned_by: BTreeMap<NodeId, usize>,
+    /// For each node whose kubelet has not restarted since a package install, the index of the installing command.
+    pub(super) kubelets_awaiting_restart: BTreeMap<NodeId, usize>,
+    /// The first kubelet minor-version change on an undrained node, as (index in the runbook's command log, node).
+    pub(super) undrained_upgrade: Option<(usize, NodeId)>,
+    pub(super) reboot_requested_at: BTreeMap<NodeId, Time>,
+    pub(super) packages: BTreeMap<NodeId, NodePackages>,
+    pub(super) snapshots: Vec<SavedEtcdSnapshot>,
+    pub(super) kops: Option<KopsState>,
+    /// The upgrade phase that the current command has reported.
+    pub(super) phase: Option<(UpgradeUnit, StepPhase)>,
+}
+
+/// The Kubernetes packages on one node, in the order kubeadm, kubelet, kubectl.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct NodePackages {
+    pub(super) versions: [Version; 3],
+    /// Whether the runbook has run `apt-mark hold` on each package. Holds from before the runbook are not known.
+    pub(super) is_held: [bool; 3],
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct SavedEtcdSnapshot {
+    pub(super) node: NodeId,
+    pub(super) path: String,
+    pub(super) revision: u64,
+}
+
+/// The Kubernetes versions in the kOps cluster spec and launch templates.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct KopsState {
+    /// The cluster spec's `spec.kubernetesVersion`.
+    pub(super) cluster_spec_version: Version,
+    pub(super) control_plane_template_version: Version,
+    pub(super) worker_template_version: Version,
+}
