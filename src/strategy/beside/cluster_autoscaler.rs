@@ -33,12 +33,14 @@ const EVICTION_RETRY_INTERVAL: Span = Span::secs(10);
 /// Extra time allowed for a pod to terminate after its grace period. Source: core/scaledown/actuation/drain.go,
 /// PodEvictionHeadroom.
 const EXTRA_WAIT_AFTER_GRACE_PERIOD: Span = Span::secs(30);
-/// Initial and maximum backoff of a node group after a failed scale-up. Source: --initial-node-group-backoff-duration,
-/// --max-node-group-backoff-duration.
-const SCALE_UP_INITIAL_AND_MAX_BACKOFF: (Span, Span) = (Span::mins(5), Span::mins(30));
-/// The autoscaler stops acting if the unready nodes exceed both this count and this percentage. Source:
-/// --ok-total-unready-count, --max-total-unready-percentage.
-const MAX_UNREADY_NODE_COUNT_AND_PERCENT: (usize, usize) = (3, 45);
+/// Backoff of a node group after its first failed scale-up. Source: --initial-node-group-backoff-duration.
+const INITIAL_SCALE_UP_BACKOFF: Span = Span::mins(5);
+/// Longest backoff of a node group after failed scale-ups. Source: --max-node-group-backoff-duration.
+const MAX_SCALE_UP_BACKOFF: Span = Span::mins(30);
+/// The autoscaler always keeps working with up to this many unready nodes. Source: --ok-total-unready-count.
+const OK_UNREADY_NODE_COUNT: usize = 3;
+/// The autoscaler always keeps working with up to this share of unready nodes. Source: --max-total-unready-percentage.
+const OK_UNREADY_NODE_PERCENT: usize = 45;
 
 /// An instance that the autoscaler has requested and that is not a Ready node yet.
 #[derive(Clone, Copy, Debug)]
@@ -160,14 +162,8 @@ impl ClusterAutoscaler {
 
     fn back_off_pool_scale_up(&mut self, pool: PoolId, now: Time) {
         match self.backoff.iter_mut().find(|(other, _, _)| *other == pool) {
-            Some((_, until, next)) => {
-                (*until, *next) = (now + *next, (*next * 2).min(SCALE_UP_INITIAL_AND_MAX_BACKOFF.1));
-            }
-            None => self.backoff.push((
-                pool,
-                now + SCALE_UP_INITIAL_AND_MAX_BACKOFF.0,
-                SCALE_UP_INITIAL_AND_MAX_BACKOFF.0 * 2,
-            )),
+            Some((_, until, next)) => (*until, *next) = (now + *next, (*next * 2).min(MAX_SCALE_UP_BACKOFF)),
+            None => self.backoff.push((pool, now + INITIAL_SCALE_UP_BACKOFF, INITIAL_SCALE_UP_BACKOFF * 2)),
         }
     }
 
@@ -461,7 +457,7 @@ impl ClusterAutoscaler {
             all += 1;
             unready += usize::from(object.ready != NodeReady::True);
         }
-        unready > MAX_UNREADY_NODE_COUNT_AND_PERCENT.0 && unready * 100 > all * MAX_UNREADY_NODE_COUNT_AND_PERCENT.1
+        unready > OK_UNREADY_NODE_COUNT && unready * 100 > all * OK_UNREADY_NODE_PERCENT
     }
 
     fn scan(&mut self, turn: &mut ActorTurn<'_, '_>) {

@@ -55,16 +55,18 @@ static AZURE_SPOT_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
 };
 
 static EC2_SPOT_SETTINGS: [Setting; 4] =
-    spot_interruption_settings(("\"2m\"", "Amazon EC2 user guide, Spot Instance interruption notices"), "true");
+    spot_interruption_settings("\"2m\"", "Amazon EC2 user guide, Spot Instance interruption notices", "true");
 static GCE_SPOT_SETTINGS: [Setting; 4] = spot_interruption_settings(
-    ("\"15s\"", "GKE documentation, Spot VMs: 30 s, minus 15 s reserved for critical pods"),
+    "\"15s\"",
+    "GKE documentation, Spot VMs: 30 s, minus 15 s reserved for critical pods",
     "true",
 );
 static AZURE_SPOT_SETTINGS: [Setting; 4] =
-    spot_interruption_settings(("\"30s\"", "Azure documentation, Scheduled Events: Preempt"), "false");
+    spot_interruption_settings("\"30s\"", "Azure documentation, Scheduled Events: Preempt", "false");
 
 const fn spot_interruption_settings(
-    notice_default_and_source: (&'static str, &'static str),
+    notice_default: &'static str,
+    notice_source: &'static str,
     handled_default: &'static str,
 ) -> [Setting; 4] {
     const DURATION_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
@@ -89,16 +91,16 @@ const fn spot_interruption_settings(
         setting(
             "notice",
             DURATION_KIND,
-            notice_default_and_source.0,
+            notice_default,
             "Time from the interruption notice until the instance is terminated.",
-            notice_default_and_source.1,
+            notice_source,
         ),
         setting(
             "handled",
             SettingKind::Bool,
             handled_default,
             "Whether a termination handler drains the node during the notice period.",
-            notice_default_and_source.1,
+            notice_source,
         ),
     ]
 }

@@ -161,6 +161,15 @@ pub enum AnalysisStatus {
     Failed,
 }
 
+/// The ReplicaSet whose metrics a rollout analysis measures.
+#[derive(Clone, Copy)]
+pub(super) struct AnalyzedReplicaSet {
+    pub(super) app: AppId,
+    /// Identifies the rollout when random numbers are drawn for its measurements.
+    pub(super) name: Name,
+    pub(super) set: SetId,
+}
+
 impl RunningAnalysis {
     /// Starts a rollout's metric analysis, whose first measurement is due at `now`.
     pub fn new(now: Time) -> RunningAnalysis {
@@ -182,11 +191,23 @@ impl RunningAnalysis {
         ordinal: &mut u64,
         turn: &ActorTurn<'_, '_>,
     ) -> AnalysisStatus {
+        self.advance(series, endless, AnalyzedReplicaSet { app, name, set }, ordinal, turn)
+    }
+
+    /// Implements [`RunningAnalysis::look`], whose tuple parameter is part of the released API.
+    pub(super) fn advance(
+        &mut self,
+        series: &AnalysisConfig,
+        endless: bool,
+        subject: AnalyzedReplicaSet,
+        ordinal: &mut u64,
+        turn: &ActorTurn<'_, '_>,
+    ) -> AnalysisStatus {
         if turn.now() < self.next_measurement_at {
             return AnalysisStatus::Open(self.next_measurement_at);
         }
         *ordinal += 1;
-        match series.bounds.measure(app, name, set, *ordinal, turn) {
+        match series.bounds.measure(subject.app, subject.name, subject.set, *ordinal, turn) {
             MeasurementResult::NoData => {
                 self.consecutive_errors += 1;
                 self.next_measurement_at = turn.now() + METRIC_QUERY_RETRY_DELAY;

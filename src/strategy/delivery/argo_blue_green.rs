@@ -3,7 +3,9 @@
 //!
 //! Source: argo-rollouts `rollout/bluegreen.go`, docs/features/bluegreen.md.
 
-use super::analysis::{AnalysisConfig, AnalysisStatus, MAX_ERRORS, MAX_P99, RunningAnalysis, WINDOW, series_check};
+use super::analysis::{
+    AnalysisConfig, AnalysisStatus, AnalyzedReplicaSet, MAX_ERRORS, MAX_P99, RunningAnalysis, WINDOW, series_check,
+};
 use super::argo_settings::{
     ABORT_SCALE_DOWN_DELAY_SETTING, ANALYSIS_ERROR_LIMIT_SETTING, ANALYSIS_FAILURE_LIMIT_SETTING,
     ANALYSIS_INTERVAL_SETTING, ANALYSIS_MEASUREMENTS_SETTING, ARGO_SCALE_DOWN_DELAY_SETTING,
@@ -267,8 +269,8 @@ impl BlueGreenController {
                 .analysis
                 .take()
                 .unwrap_or_else(|| RunningAnalysis::new(turn.now() + self.settings.analysis.bounds.window));
-            let of = (self.request.app, self.name, self.green);
-            let verdict = running.look(&self.settings.analysis, false, of, &mut self.measurement_count, turn);
+            let subject = AnalyzedReplicaSet { app: self.request.app, name: self.name, set: self.green };
+            let verdict = running.advance(&self.settings.analysis, false, subject, &mut self.measurement_count, turn);
             self.analysis = Some(running);
             match verdict {
                 AnalysisStatus::Open(next) => {

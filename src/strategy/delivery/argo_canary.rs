@@ -1,8 +1,8 @@
 //! Argo Rollouts canary: weight, pause, analysis and scale steps. Traffic is split by a router or by pod counts.
 
-use super::analysis::{AnalysisConfig, AnalysisStatus, RunningAnalysis, series_check};
+use super::analysis::{AnalysisConfig, AnalysisStatus, AnalyzedReplicaSet, RunningAnalysis, series_check};
 use super::argo_settings::{ARGO_CANARY_CATALOG_ENTRY, read_metric_analysis_config};
-use super::counts::{ReplicaSetCounts, count, next_scaling_step, split};
+use super::counts::{ReplicaSetCounts, ScalingLimits, TargetReplicas, count, split};
 use super::hand::SerialWrites;
 use super::steps::{CanaryStep, steps};
 use super::{DeliveryEntry, RolloutRequest};
@@ -75,8 +75,10 @@ struct CanaryController {
     state: CanaryState,
     stable: SetId,
     canary: SetId,
-    /// The canary's desired and currently applied traffic weights, in percent.
-    desired_and_applied_weight: (u32, u32),
+    /// The percentage of traffic that the canary should get.
+    desired_weight: u32,
+    /// The percentage of traffic that the canary gets now.
+    applied_weight: u32,
     /// Canary replica count from a `scale` step, which overrides the count derived from the weight.
     canary_replica_override: Option<u32>,
     step_analysis: Option<RunningAnalysis>,
@@ -127,7 +129,8 @@ impl CanaryController {
             state: CanaryState::Idle,
             stable: SetId(0),
             canary: SetId(0),
-            desired_and_applied_weight: (0, 0),
+            desired_weight: 0,
+            applied_weight: 0,
             canary_replica_override: None,
             step_analysis: None,
             background_analysis: None,
@@ -152,32 +155,27 @@ impl CanaryController {
 
     /// Resolves maxSurge and maxUnavailable to pod counts, for a rollout without a traffic router. If both are zero,
     /// one pod may be unavailable.
-    fn max_surge_and_unavailable(&self, replicas: u32) -> (u32, u32) {
-        let limits = (
-            self.settings.max_surge.of_rounding_up(replicas),
-            self.settings.max_unavailable.of_rounding_down(replicas),
-        );
-        if limits == (0, 0) { (0, 1) } else { limits }
+    fn scaling_limits(&self, replicas: u32) -> ScalingLimits {
+        let surge = self.settings.max_surge.of_rounding_up(replicas);
+        let unavailable = self.settings.max_unavailable.of_rounding_down(replicas);
+        ScalingLimits { replicas, surge, unavailable: if surge == 0 { unavailable.max(1) } else { unavailable } }
     }
 
-    fn desired_canary_and_stable_counts(&self, replicas: u32) -> (u32, u32) {
+    fn target_replicas(&self, replicas: u32) -> TargetReplicas {
+        if !self.settings.has_traffic_router {
+            let (canary, stable) = split(replicas, self.desired_weight, self.scaling_limits(replicas).surge > 0);
+            return TargetReplicas { canary, stable };
+        }
         let share = |percent: u32| (u64::from(replicas) * u64::from(percent)).div_ceil(100) as u32;
-        match self.settings.has_traffic_router {
-            true => {
-                let stable = if self.settings.dynamic_stable_scale {
-                    share(100 - self.desired_and_applied_weight.1)
-                } else {
-                    replicas
-                };
-                (self.canary_replica_override.unwrap_or_else(|| share(self.desired_and_applied_weight.0)), stable)
-            }
-            false => split(replicas, self.desired_and_applied_weight.0, self.max_surge_and_unavailable(replicas).0 > 0),
+        TargetReplicas {
+            canary: self.canary_replica_override.unwrap_or_else(|| share(self.desired_weight)),
+            stable: if self.settings.dynamic_stable_scale { share(100 - self.applied_weight) } else { replicas },
         }
     }
 
-    /// Scales the canary and stable ReplicaSets one step towards `target_counts`. Returns true once both match and the
+    /// Scales the canary and stable ReplicaSets one step towards `target`. Returns true once both match and the
     /// canary's pods are available.
-    fn scale_replica_sets_towards(&mut self, target_counts: (u32, u32), turn: &mut ActorTurn<'_, '_>) -> bool {
+    fn scale_replica_sets_towards(&mut self, target: TargetReplicas, turn: &mut ActorTurn<'_, '_>) -> bool {
         let replicas = self.deployment_replica_count(turn);
         let (canary, stable) = self.canary_and_stable_counts(turn);
         if canary.available > self.progress.available_canary_pods || stable.spec < self.progress.stable_pods {
@@ -187,15 +185,15 @@ impl CanaryController {
         let limits = match self.settings.has_traffic_router {
             // With a traffic router, the ReplicaSets scale independently, so use surge and unavailability limits that
             // never apply.
-            true => (target_counts.0 + replicas, replicas),
-            false => self.max_surge_and_unavailable(replicas),
+            true => ScalingLimits { replicas, surge: target.canary + replicas, unavailable: replicas },
+            false => self.scaling_limits(replicas),
         };
-        if let Some((of_canary, to)) = next_scaling_step((canary, stable), target_counts, replicas, limits) {
-            let set = if of_canary { self.canary } else { self.stable };
-            self.send_command(DeliveryChange::Scale { set, replicas: to });
+        if let Some((is_canary, replicas)) = limits.next_step(canary, stable, target) {
+            let set = if is_canary { self.canary } else { self.stable };
+            self.send_command(DeliveryChange::Scale { set, replicas });
             return false;
         }
-        (canary.spec, stable.spec) == target_counts && canary.available >= target_counts.0
+        canary.spec == target.canary && stable.spec == target.stable && canary.available >= target.canary
     }
 
     fn reconcile(&mut self, turn: &mut ActorTurn<'_, '_>) -> ReconcileResult {
@@ -230,7 +228,7 @@ impl CanaryController {
             }
             CanaryState::TrafficSwitched(_) => {
                 let replicas = self.deployment_replica_count(turn);
-                self.scale_and_finish_rollout((replicas, 0), Ok(()), turn)
+                self.scale_and_finish_rollout(TargetReplicas { canary: replicas, stable: 0 }, Ok(()), turn)
             }
             CanaryState::Aborted(at) => self.reconcile_aborted_rollout(at, turn),
             CanaryState::Done => ReconcileResult::Wait,
@@ -246,16 +244,16 @@ impl CanaryController {
             return ReconcileResult::RequeueNow;
         };
         match asked {
-            CanaryStep::Weight(percent) => self.desired_and_applied_weight.0 = percent,
+            CanaryStep::Weight(percent) => self.desired_weight = percent,
             CanaryStep::Scale(pods) if self.settings.has_traffic_router => self.canary_replica_override = Some(pods),
             CanaryStep::Scale(_) | CanaryStep::Pause(_) | CanaryStep::Analysis => {}
         }
-        let wanted = self.desired_canary_and_stable_counts(self.deployment_replica_count(turn));
+        let wanted = self.target_replicas(self.deployment_replica_count(turn));
         if !self.scale_replica_sets_towards(wanted, turn) {
             return self.wait_for_pods(turn);
         }
-        if self.desired_and_applied_weight.0 != self.desired_and_applied_weight.1 {
-            return self.set_canary_weight(self.desired_and_applied_weight.0, turn);
+        if self.desired_weight != self.applied_weight {
+            return self.set_canary_weight(self.desired_weight, turn);
         }
         match asked {
             CanaryStep::Weight(_) | CanaryStep::Scale(_) => {}
@@ -271,8 +269,8 @@ impl CanaryController {
             CanaryStep::Pause(Some(_)) => {}
             CanaryStep::Analysis => {
                 let mut running = self.step_analysis.take().unwrap_or_else(|| RunningAnalysis::new(turn.now()));
-                let of = (self.request.app, self.name, self.canary);
-                match running.look(&self.settings.analysis, false, of, &mut self.measurement_count, turn) {
+                let subject = AnalyzedReplicaSet { app: self.request.app, name: self.name, set: self.canary };
+                match running.advance(&self.settings.analysis, false, subject, &mut self.measurement_count, turn) {
                     AnalysisStatus::Open(at) => {
                         self.step_analysis = Some(running);
                         turn.until(at);
@@ -289,7 +287,7 @@ impl CanaryController {
     }
 
     fn set_canary_weight(&mut self, percent: u32, turn: &mut ActorTurn<'_, '_>) -> ReconcileResult {
-        self.desired_and_applied_weight = (percent, percent);
+        (self.desired_weight, self.applied_weight) = (percent, percent);
         turn.orders.rollouts.push((self.request.app, RolloutStage::Weighted, percent));
         if self.settings.has_traffic_router {
             self.send_command(DeliveryChange::Weigh { set: self.canary, percent });
@@ -299,12 +297,12 @@ impl CanaryController {
 
     /// Runs the background analysis, if enabled. Returns `Some` if it aborted the rollout.
     fn run_background_analysis(&mut self, turn: &mut ActorTurn<'_, '_>) -> Option<ReconcileResult> {
-        if !self.settings.has_background_analysis || self.desired_and_applied_weight.1 == 0 {
+        if !self.settings.has_background_analysis || self.applied_weight == 0 {
             return None;
         }
         let mut running = self.background_analysis.take().unwrap_or_else(|| RunningAnalysis::new(turn.now()));
-        let of = (self.request.app, self.name, self.canary);
-        let verdict = running.look(&self.settings.analysis, true, of, &mut self.measurement_count, turn);
+        let subject = AnalyzedReplicaSet { app: self.request.app, name: self.name, set: self.canary };
+        let verdict = running.advance(&self.settings.analysis, true, subject, &mut self.measurement_count, turn);
         self.background_analysis = Some(running);
         match verdict {
             AnalysisStatus::Open(at) => turn.until(at),
@@ -323,7 +321,7 @@ impl CanaryController {
             return self.abort_rollout("no progress within the progress deadline", turn);
         } else if !std::mem::replace(&mut self.reported_deadline_exceeded, true) {
             turn.remark(format!("the rollout of {} is Degraded: progress deadline exceeded", self.request.name));
-            turn.orders.rollouts.push((self.request.app, RolloutStage::Late, self.desired_and_applied_weight.1));
+            turn.orders.rollouts.push((self.request.app, RolloutStage::Late, self.applied_weight));
         }
         ReconcileResult::Wait
     }
@@ -332,24 +330,21 @@ impl CanaryController {
         if let Some(next) = self.run_background_analysis(turn) {
             return next;
         }
-        self.desired_and_applied_weight.0 = 100;
+        self.desired_weight = 100;
         let replicas = self.deployment_replica_count(turn);
-        let wanted = if self.settings.has_traffic_router {
-            (replicas, self.desired_canary_and_stable_counts(replicas).1)
-        } else {
-            (replicas, 0)
-        };
+        let stable = if self.settings.has_traffic_router { self.target_replicas(replicas).stable } else { 0 };
+        let wanted = TargetReplicas { canary: replicas, stable };
         if !self.scale_replica_sets_towards(wanted, turn) {
             return self.wait_for_pods(turn);
         }
-        if self.desired_and_applied_weight.1 != 100 {
+        if self.applied_weight != 100 {
             return self.set_canary_weight(100, turn);
         }
         if self.settings.has_traffic_router {
             self.state = CanaryState::TrafficSwitched(turn.now());
             return ReconcileResult::RequeueNow;
         }
-        self.scale_and_finish_rollout((replicas, 0), Ok(()), turn)
+        self.scale_and_finish_rollout(TargetReplicas { canary: replicas, stable: 0 }, Ok(()), turn)
     }
 
     fn abort_rollout(&mut self, reason: &str, turn: &mut ActorTurn<'_, '_>) -> ReconcileResult {
@@ -357,9 +352,9 @@ impl CanaryController {
         turn.orders.rollouts.push((self.request.app, RolloutStage::Aborted, 0));
         self.canary_replica_override = None;
         if self.needs_gradual_traffic_abort() {
-            self.desired_and_applied_weight.0 = 0;
+            self.desired_weight = 0;
         } else {
-            self.desired_and_applied_weight = (0, 0);
+            (self.desired_weight, self.applied_weight) = (0, 0);
             if self.settings.has_traffic_router {
                 self.send_command(DeliveryChange::Weigh { set: self.canary, percent: 0 });
             }
@@ -377,15 +372,17 @@ impl CanaryController {
         match (self.settings.has_traffic_router, self.settings.abort_delay) {
             (true, Span::ZERO) => {
                 let canary = self.canary_and_stable_counts(turn).0.spec;
-                self.scale_and_finish_rollout((canary, replicas), failed(), turn)
+                self.scale_and_finish_rollout(TargetReplicas { canary, stable: replicas }, failed(), turn)
             }
             (true, delay) if turn.now() < aborted_at + delay => {
                 let canary = self.canary_and_stable_counts(turn).0.spec;
-                let _ = self.scale_replica_sets_towards((canary, replicas), turn);
+                let _ = self.scale_replica_sets_towards(TargetReplicas { canary, stable: replicas }, turn);
                 turn.until(aborted_at + delay);
                 ReconcileResult::Wait
             }
-            (true | false, _) => self.scale_and_finish_rollout((0, replicas), failed(), turn),
+            (true | false, _) => {
+                self.scale_and_finish_rollout(TargetReplicas { canary: 0, stable: replicas }, failed(), turn)
+            }
         }
     }
 
@@ -401,30 +398,27 @@ impl CanaryController {
         let replicas = self.deployment_replica_count(turn).max(1);
         let available = self.canary_and_stable_counts(turn).1.available.min(replicas);
         let missing = 100 - u64::from(available) * 100 / u64::from(replicas);
-        let percent = self.desired_and_applied_weight.1.min(missing as u32);
-        if percent < self.desired_and_applied_weight.1 {
+        let percent = self.applied_weight.min(missing as u32);
+        if percent < self.applied_weight {
             return self.set_canary_weight(percent, turn);
         }
         if percent == 0 {
-            return self.scale_and_finish_rollout(
-                (0, replicas),
-                Err(format!("the rollout of {} is Degraded", self.request.name)),
-                turn,
-            );
+            let error = format!("the rollout of {} is Degraded", self.request.name);
+            return self.scale_and_finish_rollout(TargetReplicas { canary: 0, stable: replicas }, Err(error), turn);
         }
         let canary = (u64::from(replicas) * u64::from(percent)).div_ceil(100) as u32;
-        let _ = self.scale_replica_sets_towards((canary, replicas), turn);
+        let _ = self.scale_replica_sets_towards(TargetReplicas { canary, stable: replicas }, turn);
         ReconcileResult::Wait
     }
 
     /// Scales the canary and stable ReplicaSets to their final counts, then ends the rollout with the result `result`.
     fn scale_and_finish_rollout(
         &mut self,
-        final_counts: (u32, u32),
+        target: TargetReplicas,
         result: Result<(), String>,
         turn: &mut ActorTurn<'_, '_>,
     ) -> ReconcileResult {
-        if !self.scale_replica_sets_towards(final_counts, turn) {
+        if !self.scale_replica_sets_towards(target, turn) {
             return ReconcileResult::Wait;
         }
         if result.is_ok() {

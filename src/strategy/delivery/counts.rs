@@ -34,36 +34,61 @@ pub fn count(app: AppId, set: SetId, min_ready: Span, seen: &ReportedState<'_>) 
     (ReplicaSetCounts { spec: store.sets().now(set).replicas, available }, next)
 }
 
-/// Returns the next scaling operation towards the `wanted` canary and stable counts, within the surge and
-/// unavailability limits. The result is whether to scale the canary (else the stable ReplicaSet) and its new count.
-/// Source: argo-rollouts `utils/replicaset/canary.go`, `CalculateReplicaCountsForBasicCanary`.
+/// The replica counts that a canary rollout scales its two ReplicaSets towards.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct TargetReplicas {
+    pub(super) canary: u32,
+    pub(super) stable: u32,
+}
+
+/// A rollout's `spec.replicas`, with its `maxSurge` and `maxUnavailable` in pods.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ScalingLimits {
+    pub(super) replicas: u32,
+    pub(super) surge: u32,
+    pub(super) unavailable: u32,
+}
+
+impl ScalingLimits {
+    /// Implements [`next_scaling_step`], whose tuple parameters are part of the released API.
+    pub(super) fn next_step(
+        self,
+        canary: ReplicaSetCounts,
+        stable: ReplicaSetCounts,
+        target: TargetReplicas,
+    ) -> Option<(bool, u32)> {
+        let room = (self.replicas + self.surge).saturating_sub(canary.spec + stable.spec);
+        if canary.spec < target.canary && room > 0 {
+            return Some((true, (canary.spec + room).min(target.canary)));
+        }
+        if stable.spec < target.stable && room > 0 {
+            return Some((false, (stable.spec + room).min(target.stable)));
+        }
+        // Pods that are already being scaled down do not count as available (Argo's `GetReplicasForScaleDown`).
+        let available_pods = canary.available.min(canary.spec) + stable.available.min(stable.spec);
+        let spare = available_pods.saturating_sub(self.replicas.saturating_sub(self.unavailable));
+        // Scale a ReplicaSet down only to its target. Below the target, its unavailable pods are still starting.
+        let scale_down = |replica_set: ReplicaSetCounts, target: u32| {
+            let unhealthy = replica_set.spec.saturating_sub(replica_set.available);
+            let removed = (unhealthy + spare).min(replica_set.spec.saturating_sub(target));
+            (removed > 0).then(|| replica_set.spec - removed)
+        };
+        let stable_step = scale_down(stable, target.stable).map(|replicas| (false, replicas));
+        stable_step.or_else(|| scale_down(canary, target.canary).map(|replicas| (true, replicas)))
+    }
+}
+
+/// Returns which ReplicaSet of a canary rollout to scale next (true for the canary, false for the stable one) and its
+/// new replica count. `wanted` holds the target counts of the canary and the stable ReplicaSet. Source: argo-rollouts
+/// `utils/replicaset/canary.go`, `CalculateReplicaCountsForBasicCanary`.
 pub fn next_scaling_step(
     (canary, stable): (ReplicaSetCounts, ReplicaSetCounts),
     wanted: (u32, u32),
     replicas: u32,
     (surge, unavailable): (u32, u32),
 ) -> Option<(bool, u32)> {
-    // Pods that are already being scaled down do not count as available (`GetReplicasForScaleDown`).
-    let capped = |of: ReplicaSetCounts| ReplicaSetCounts { available: of.available.min(of.spec), ..of };
-    let (canary, stable) = (capped(canary), capped(stable));
-    let room = (replicas + surge).saturating_sub(canary.spec + stable.spec);
-    if canary.spec < wanted.0 && room > 0 {
-        return Some((true, (canary.spec + room).min(wanted.0)));
-    }
-    if stable.spec < wanted.1 && room > 0 {
-        return Some((false, (stable.spec + room).min(wanted.1)));
-    }
-    let spare = (canary.available + stable.available).saturating_sub(replicas.saturating_sub(unavailable));
-    let fewer = |of: ReplicaSetCounts, wanted: u32| {
-        let unhealthy = of.spec.saturating_sub(of.available);
-        let gone = (unhealthy + spare).min(of.spec.saturating_sub(wanted));
-        (gone > 0).then(|| of.spec - gone)
-    };
-    // Scale down only a ReplicaSet above its target: the unavailable pods of a growing one are still starting.
-    if let Some(to) = fewer(stable, wanted.1) {
-        return Some((false, to));
-    }
-    fewer(canary, wanted.0).map(|to| (true, to))
+    let target = TargetReplicas { canary: wanted.0, stable: wanted.1 };
+    ScalingLimits { replicas, surge, unavailable }.next_step(canary, stable, target)
 }
 
 /// Returns the canary and stable replica counts that best approximate `weight` (in percent) without a traffic router.

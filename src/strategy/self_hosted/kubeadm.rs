@@ -22,9 +22,10 @@ pub static KUBEADM: StrategyEntry = StrategyEntry {
 const STATIC_POD_POLL_INTERVAL: Span = Span::millis(500);
 /// Timeout for an upgraded static pod to become Ready. Source: kubeadm API v1beta4, Timeouts, upgradeManifests.
 pub(in crate::strategy) const STATIC_POD_READY_TIMEOUT: Span = Span::mins(5);
-/// Interval and timeout of the health check after the etcd upgrade: ten attempts, 15 s apart. Source: kubeadm
-/// `app/phases/upgrade/staticpods.go`.
-const ETCD_CHECK_INTERVAL_AND_TIMEOUT: (Span, Span) = (Span::secs(15), Span::secs(135));
+/// Interval of the health check after the etcd upgrade. Source: kubeadm `app/phases/upgrade/staticpods.go`.
+const ETCD_HEALTH_CHECK_INTERVAL: Span = Span::secs(15);
+/// Timeout of the etcd health check: ten attempts, 15 s apart. Source: kubeadm `app/phases/upgrade/staticpods.go`.
+const ETCD_HEALTH_CHECK_TIMEOUT: Span = Span::secs(135);
 
 static KUBEADM_STRATEGY_INFO: CatalogEntry = CatalogEntry {
     name: "kubeadm",
@@ -138,8 +139,7 @@ pub(in crate::strategy) fn control_plane_steps(
         if let Some(wait) = stop_api_server {
             steps.extend([Step::Swap(StaticPodSwap::api_server_restart()), Step::Wait(StepPhase::Detaching, wait)]);
         }
-        let etcd = Gate::of(vec![Condition::Etcd], ETCD_CHECK_INTERVAL_AND_TIMEOUT.0)
-            .within(ETCD_CHECK_INTERVAL_AND_TIMEOUT.1);
+        let etcd = Gate::of(vec![Condition::Etcd], ETCD_HEALTH_CHECK_INTERVAL).within(ETCD_HEALTH_CHECK_TIMEOUT);
         steps.extend([static_pod_step_with_deadline(ControlPlaneProcess::Etcd, deadline), Step::Gate(etcd)]);
     }
     steps.extend(parts::NON_ETCD_STATIC_PODS.map(|process| static_pod_step_with_deadline(process, deadline)));
