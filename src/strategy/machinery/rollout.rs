@@ -14,8 +14,8 @@ use crate::world::messages::command::Command;
 use crate::world::messages::reported::{ReportedState, WatchedState};
 use crate::world::spec::{PodController, RolloutKind};
 
-/// Delay before a failed restart request is retried, as if the operator reran the command. Estimate.
-const ROLLOUT_RESTART_RETRY_DELAY: Span = Span::secs(5);
+/// Delay before the simulated operator reruns a failed `kubectl rollout restart`. Estimate.
+pub(in crate::strategy) const ROLLOUT_RESTART_RETRY_DELAY: Span = Span::secs(5);
 
 #[derive(Clone, Debug)]
 pub(super) struct RolloutInProgress {

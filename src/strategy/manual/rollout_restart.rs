@@ -2,6 +2,7 @@
 
 use crate::base::Time;
 use crate::strategy::actor::{Actor, Orders, WaitReason, Wakeups};
+use crate::strategy::machinery::rollout::ROLLOUT_RESTART_RETRY_DELAY;
 use crate::world::ids::AppId;
 use crate::world::messages::command::{Command, CommandResponse};
 use crate::world::messages::reported::ReportedState;
@@ -13,9 +14,6 @@ pub struct RolloutRestart {
     send_at: Time,
     is_request_sent: bool,
 }
-
-/// Delay before the simulated operator reruns a failed `kubectl rollout restart`.
-const ROLLOUT_RESTART_RETRY_DELAY: crate::base::Span = crate::base::Span::secs(5);
 
 impl RolloutRestart {
     /// Creates a simulated operator who restarts the workload `app` at time `at`.

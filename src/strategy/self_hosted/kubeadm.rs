@@ -171,7 +171,7 @@ pub(in crate::strategy) fn static_pod_upgrade_steps() -> Vec<Step> {
         .to_vec()
 }
 
-fn static_pod_step_with_deadline(process: ControlPlaneProcess, deadline: Option<Span>) -> Step {
+pub(super) fn static_pod_step_with_deadline(process: ControlPlaneProcess, deadline: Option<Span>) -> Step {
     Step::Swap(StaticPodSwap {
         processes: vec![process],
         together: false,

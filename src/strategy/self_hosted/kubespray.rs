@@ -1,5 +1,6 @@
 //! Kubespray's Ansible playbook `upgrade_cluster.yml`.
 
+use super::kubeadm::{STATIC_POD_READY_TIMEOUT, static_pod_step_with_deadline};
 use crate::base::{IntOrPercent, Span};
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::strategy::drain::{DrainAttempts, DrainSettings};
@@ -7,7 +8,6 @@ use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{FORCED_DELETION_WAIT, NON_ETCD_STATIC_PODS, SCRIPT_POLL, node_ready};
 use crate::strategy::machinery::*;
 use crate::strategy::start::START;
-use crate::world::messages::disturbance::ControlPlaneProcess;
 use crate::world::messages::fact::StepPhase;
 
 /// The `kubespray` strategy.
@@ -17,11 +17,6 @@ pub static KUBESPRAY: StrategyEntry = StrategyEntry {
     target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
-
-/// Polling interval while waiting for a static pod. Source: kubeadm `app/constants`, KubernetesAPICallRetryInterval.
-const STATIC_POD_POLL_INTERVAL: Span = Span::millis(500);
-/// Timeout for an upgraded static pod to become Ready. Source: kubeadm API v1beta4, Timeouts, upgradeManifests.
-const STATIC_POD_READY_TIMEOUT: Span = Span::mins(5);
 
 static KUBESPRAY_STRATEGY_INFO: CatalogEntry = CatalogEntry {
     name: "kubespray",
@@ -144,7 +139,9 @@ static KUBESPRAY_SETTINGS: [Setting; 13] = [
 
 fn kubespray_upgrade_plan(values: &SettingValues) -> Plan {
     let mut master = node_upgrade_steps(values);
-    master.extend(NON_ETCD_STATIC_PODS.map(static_pod_upgrade_step));
+    master.extend(
+        NON_ETCD_STATIC_PODS.map(|process| static_pod_step_with_deadline(process, Some(STATIC_POD_READY_TIMEOUT))),
+    );
     master.push(Step::Uncordon);
     let mut worker = node_upgrade_steps(values);
     worker.push(Step::Uncordon);
@@ -196,15 +193,4 @@ fn drain_config(values: &SettingValues) -> Drain {
         false => OnDeadline::Fail,
     };
     Drain { how, on_deadline }
-}
-
-fn static_pod_upgrade_step(process: ControlPlaneProcess) -> Step {
-    Step::Swap(StaticPodSwap {
-        processes: vec![process],
-        together: false,
-        one_process: false,
-        every: STATIC_POD_POLL_INTERVAL,
-        deadline: Some(STATIC_POD_READY_TIMEOUT),
-        rollback: true,
-    })
 }

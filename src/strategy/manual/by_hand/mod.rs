@@ -3,6 +3,9 @@
 //!
 //! If the target version differs, the script installs it while the processes are stopped. Containers keep running
 //! without their kubelet and container runtime. The script exits at the first failed command, as with `set -e`.
+//!
+//! The script is not a [`machinery`](crate::strategy::machinery) plan, because the steps of a plan act on a whole node
+//! or static pod. The script stops and starts single processes, each with its own shell command and startup delay.
 
 mod control_plane;
 mod worker;
