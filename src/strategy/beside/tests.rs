@@ -37,38 +37,29 @@ fn every_background_controller_is_valid_and_builds_with_default_settings() {
 /// Source: cluster-autoscaler FAQ: --scan-interval is 10 s, and an unschedulable pod triggers a scale-up.
 #[test]
 fn autoscaler_scales_up_at_its_next_scan_for_an_unschedulable_pod() {
-    let mut stage = Harness::new(autoscaled_cluster_spec(1), actor_with_defaults("cluster-autoscaler"));
-    stage.add_ready_pod_on_node("workers-1");
-    stage.add_ready_pod_on_node("workers-1");
-    stage.schedule_action(time_at_secs(13), |stage| {
-        stage.apply_store_change(&Change::CreatePod { set: crate::world::ids::SetId(0) }).expect("a pod of web");
+    let mut harness = Harness::new(autoscaled_cluster_spec(1), actor_with_defaults("cluster-autoscaler"));
+    harness.add_ready_pods(&["workers-1", "workers-1"]);
+    harness.schedule_action(time_at_secs(13), |harness| {
+        harness.apply_store_change(&Change::CreatePod { set: crate::world::ids::SetId(0) }).expect("a pod of web");
     });
-    stage.run_until(time_at_secs(300));
-    assert_eq!(stage.logged_at("order grow workers by place 2"), Some(time_at_secs(20)), "{}", stage.transcript());
-    assert_eq!(stage.count_logged("order grow workers by place 3"), 0, "one is enough, and it is on its way");
+    harness.run_until(time_at_secs(300));
+    assert_eq!(harness.logged_at("order grow workers by place 2"), Some(time_at_secs(20)));
+    assert_eq!(harness.count_logged("order grow workers by place 3"), 0, "one is enough, and it is on its way");
 }
 
 /// Source: cluster-autoscaler FAQ: --scale-down-unneeded-time is 10 min, utilization must be below 50%, and the pods
 /// must fit elsewhere.
 #[test]
 fn autoscaler_removes_a_node_that_is_unneeded_for_ten_minutes() {
-    let mut stage = Harness::new(autoscaled_cluster_spec(3), actor_with_defaults("cluster-autoscaler"));
-    stage.add_ready_pod_on_node("workers-1");
-    stage.add_ready_pod_on_node("workers-2");
-    stage.set_pdb_disruptions_allowed(3);
-    stage.run_until(time_at_secs(3600));
+    let mut harness = Harness::new(autoscaled_cluster_spec(3), actor_with_defaults("cluster-autoscaler"));
+    harness.add_ready_pods(&["workers-1", "workers-2"]);
+    harness.set_pdb_disruptions_allowed(3);
+    harness.run_until(time_at_secs(3600));
     // The autoscaler removes the empty node after 10 min, and then a node whose pod fits on the remaining one.
-    assert_eq!(
-        stage.logged_at("order retire workers-3").map(|at| at.secs_f64() as u64 / 10),
-        Some(60),
-        "{}",
-        stage.transcript()
-    );
-    assert_eq!(
-        stage.count_logged("order retire workers-1") + stage.count_logged("order retire workers-2"),
-        1,
-        "never below one"
-    );
+    assert_eq!(harness.expect_logged_at("order retire workers-3").secs_f64() as u64 / 10, 60);
+    let others_removed =
+        harness.count_logged("order retire workers-1") + harness.count_logged("order retire workers-2");
+    assert_eq!(others_removed, 1, "never below one");
 }
 
 #[test]
@@ -76,94 +67,82 @@ fn autoscaler_keeps_a_node_whose_pods_fit_nowhere_else() {
     let mut spec = autoscaled_cluster_spec(2);
     let web = spec.apps.ids().next().expect("web");
     spec.apps[web].spread = crate::world::spec::Spread::OnePerHost;
-    let mut stage = Harness::new(spec, actor_with_defaults("cluster-autoscaler"));
-    stage.add_ready_pod_on_node("workers-1");
-    stage.add_ready_pod_on_node("workers-2");
-    stage.run_until(time_at_secs(3600));
-    assert_eq!(stage.log, [], "{}", stage.transcript());
+    let mut harness = Harness::new(spec, actor_with_defaults("cluster-autoscaler"));
+    harness.add_ready_pods(&["workers-1", "workers-2"]);
+    harness.run_until(time_at_secs(3600));
+    assert_eq!(harness.log, []);
 }
 
 /// Source: autoscaler simulator/drainability/rules/pdb/rule.go: "not enough pod disruption budget to move" the pod.
 #[test]
 fn autoscaler_keeps_a_node_whose_pod_is_protected_by_a_pdb() {
-    let mut stage = Harness::new(autoscaled_cluster_spec(2), actor_with_defaults("cluster-autoscaler"));
-    stage.add_ready_pod_on_node("workers-1");
-    stage.add_ready_pod_on_node("workers-2");
-    stage.run_until(time_at_secs(3600));
-    assert_eq!(stage.log, [], "{}", stage.transcript());
+    let mut harness = Harness::new(autoscaled_cluster_spec(2), actor_with_defaults("cluster-autoscaler"));
+    harness.add_ready_pods(&["workers-1", "workers-2"]);
+    harness.run_until(time_at_secs(3600));
+    assert_eq!(harness.log, []);
 }
 
 /// Source: cluster-autoscaler FAQ: scale-down fails if a PDB blocks an eviction for two minutes, and then pauses for 3
 /// min.
 #[test]
 fn autoscaler_abandons_a_scale_down_that_a_pdb_blocks_for_two_minutes() {
-    let mut stage = Harness::new(autoscaled_cluster_spec(2), actor_with_defaults("cluster-autoscaler"));
-    stage.add_ready_pod_on_node("workers-1");
-    stage.add_ready_pod_on_node("workers-2");
-    stage.set_pdb_disruptions_allowed(1);
+    let mut harness = Harness::new(autoscaled_cluster_spec(2), actor_with_defaults("cluster-autoscaler"));
+    harness.add_ready_pods(&["workers-1", "workers-2"]);
+    harness.set_pdb_disruptions_allowed(1);
     // Another client uses up the PDB's allowed disruption between the autoscaler's check and its eviction.
-    stage.schedule_action(Time::ZERO + Span::millis(600_005), |stage| stage.set_pdb_disruptions_allowed(0));
-    stage.run_until(time_at_secs(800));
-    let transcript = stage.transcript();
-    assert_eq!(stage.count_logged("order uncordon workers-1"), 1, "{transcript}");
-    let (down, up) = (stage.logged_at("order cordon workers-1"), stage.logged_at("order uncordon workers-1"));
+    harness.schedule_action(Time::ZERO + Span::millis(600_005), |harness| harness.set_pdb_disruptions_allowed(0));
+    harness.run_until(time_at_secs(800));
+    assert_eq!(harness.count_logged("order uncordon workers-1"), 1);
+    let (down, up) = (harness.logged_at("order cordon workers-1"), harness.logged_at("order uncordon workers-1"));
     let lasted = up.expect("it gives up").since(down.expect("it begins"));
-    assert!((120..=130).contains(&lasted.as_nanos().div_euclid(1_000_000_000)), "{lasted}\n{transcript}");
+    assert!((120..=130).contains(&lasted.as_nanos().div_euclid(1_000_000_000)), "{lasted}");
 }
 
 /// Source: --max-node-provision-time 15 min; --initial-node-group-backoff-duration 5 min.
 #[test]
 fn autoscaler_abandons_an_unregistered_instance_and_backs_off_its_group() {
-    let mut stage = Harness::new(autoscaled_cluster_spec(1), actor_with_defaults("cluster-autoscaler"));
-    stage.add_ready_pod_on_node("workers-1");
-    stage.add_ready_pod_on_node("workers-1");
-    stage.broken_boot = true;
-    stage.schedule_action(time_at_secs(5), |stage| {
-        stage.apply_store_change(&Change::CreatePod { set: crate::world::ids::SetId(0) }).expect("a pod of web");
+    let mut harness = Harness::new(autoscaled_cluster_spec(1), actor_with_defaults("cluster-autoscaler"));
+    harness.add_ready_pods(&["workers-1", "workers-1"]);
+    harness.broken_boot = true;
+    harness.schedule_action(time_at_secs(5), |harness| {
+        harness.apply_store_change(&Change::CreatePod { set: crate::world::ids::SetId(0) }).expect("a pod of web");
     });
-    stage.run_until(time_at_secs(1500));
-    let grown: Vec<Time> =
-        stage.log.iter().filter(|(_, line)| line.starts_with("order grow")).map(|(at, _)| *at).collect();
-    assert_eq!(grown, [time_at_secs(10), time_at_secs(10 + 900 + 300)], "{}", stage.transcript());
-    assert_eq!(stage.count_logged("order retire workers-2"), 1);
+    harness.run_until(time_at_secs(1500));
+    assert_eq!(harness.times_logged("order grow"), [time_at_secs(10), time_at_secs(10 + 900 + 300)]);
+    assert_eq!(harness.count_logged("order retire workers-2"), 1);
 }
 
 /// Source: descheduler README: RemoveDuplicates, every 5 min.
 #[test]
 fn descheduler_evicts_pods_above_a_nodes_even_share_once_per_interval() {
-    let mut stage = Harness::new(cluster_spec(1, 3), actor_with_defaults("descheduler"));
-    for _ in 0..3 {
-        stage.add_ready_pod_on_node("workers-1");
-    }
-    stage.run_until(time_at_secs(299));
-    let asked = ["evict web-1", "evict web-2"].map(|pod| stage.count_logged(&format!("order {pod}")));
-    assert_eq!(asked, [1, 1], "{}", stage.transcript());
-    let calls = stage.actor_calls;
-    stage.run_until(time_at_secs(3600));
-    assert!(stage.actor_calls <= calls + 2, "refused, and nothing changes: it finds what it found");
+    let mut harness = Harness::new(cluster_spec(1, 3), actor_with_defaults("descheduler"));
+    harness.add_ready_pods(&["workers-1"; 3]);
+    harness.run_until(time_at_secs(299));
+    let asked = ["evict web-1", "evict web-2"].map(|pod| harness.count_logged(&format!("order {pod}")));
+    assert_eq!(asked, [1, 1]);
+    let calls = harness.actor_calls;
+    harness.run_until(time_at_secs(3600));
+    assert!(harness.actor_calls <= calls + 2, "refused, and nothing changes: it finds what it found");
 }
 
 #[test]
 fn descheduler_evicts_nothing_when_no_other_node_is_schedulable() {
-    let mut stage = Harness::new(cluster_spec(1, 2), actor_with_defaults("descheduler"));
-    stage.add_ready_pod_on_node("workers-1");
-    stage.add_ready_pod_on_node("workers-1");
-    let node = stage.node_id_by_name("workers-2");
-    stage.apply_store_change(&Change::Cordon { node, unschedulable: true }).expect("it exists");
-    stage.run_until(time_at_secs(600));
-    assert_eq!(stage.log, [], "{}", stage.transcript());
+    let mut harness = Harness::new(cluster_spec(1, 2), actor_with_defaults("descheduler"));
+    harness.add_ready_pods(&["workers-1", "workers-1"]);
+    let node = harness.node_id_by_name("workers-2");
+    harness.apply_store_change(&Change::Cordon { node, unschedulable: true }).expect("it exists");
+    harness.run_until(time_at_secs(600));
+    assert_eq!(harness.log, []);
 }
 
 /// Source: GKE, Auto-repair nodes: about 10 minutes; AKS: reboot, reimage, redeploy.
 #[test]
 fn each_auto_repair_applies_its_repair_action_after_its_delay() {
     let sick = |name: &str, until: u64| {
-        let mut stage = Harness::new(cluster_spec(1, 3), actor_with_defaults(name));
-        stage.schedule_action(time_at_secs(100), |stage| {
-            stage.set_node_ready(stage.node_id_by_name("workers-2"), NodeReady::Unknown)
-        });
-        stage.run_until(time_at_secs(until));
-        let acts = stage.log.iter().filter(|(_, line)| line.starts_with("order")).cloned();
+        let mut harness = Harness::new(cluster_spec(1, 3), actor_with_defaults(name));
+        harness.schedule_node_ready(time_at_secs(100), "workers-2", NodeReady::Unknown);
+        harness.run_until(time_at_secs(until));
+        let acts = harness.log.iter().filter(|(_, line)| line.starts_with("order")).cloned();
         acts.map(|(at, line)| (at.secs_f64() as u64, line)).collect::<Vec<_>>()
     };
     let first = |name: &str, until: u64| sick(name, until)[0].clone();
@@ -179,26 +158,24 @@ fn each_auto_repair_applies_its_repair_action_after_its_delay() {
 /// times".
 #[test]
 fn aks_runs_its_repair_sequence_three_times_and_then_gives_up() {
-    let mut stage = Harness::new(cluster_spec(1, 3), actor_with_defaults("aks-auto-repair"));
-    stage.broken_image = true;
-    stage.schedule_action(time_at_secs(100), |stage| {
-        stage.set_node_ready(stage.node_id_by_name("workers-2"), NodeReady::Unknown)
-    });
-    stage.run_until(Time::ZERO + Span::mins(24 * 60));
-    let orders = |what: &str| stage.log.iter().filter(|(_, line)| line.starts_with(&format!("order {what}"))).count();
-    assert_eq!((orders("reboot"), orders("reimage"), orders("terminate")), (3, 3, 3), "{}", stage.transcript());
+    let mut harness = Harness::new(cluster_spec(1, 3), actor_with_defaults("aks-auto-repair"));
+    harness.broken_image = true;
+    harness.schedule_node_ready(time_at_secs(100), "workers-2", NodeReady::Unknown);
+    harness.run_until(Time::ZERO + Span::mins(24 * 60));
+    let orders = |what: &str| harness.times_logged(&format!("order {what}")).len();
+    assert_eq!((orders("reboot"), orders("reimage"), orders("terminate")), (3, 3, 3));
 }
 
 /// Source: EKS user guide: no repair with more than 20 % of a group of more than five unhealthy.
 #[test]
 fn eks_repairs_nothing_when_too_much_of_a_group_is_unhealthy() {
     let acts = |sick: &'static [&'static str]| {
-        let mut stage = Harness::new(cluster_spec(1, 6), actor_with_defaults("eks-auto-repair"));
-        stage.schedule_action(time_at_secs(10), |stage| {
-            sick.iter().for_each(|label| stage.set_node_ready(stage.node_id_by_name(label), NodeReady::Unknown));
+        let mut harness = Harness::new(cluster_spec(1, 6), actor_with_defaults("eks-auto-repair"));
+        harness.schedule_action(time_at_secs(10), |harness| {
+            sick.iter().for_each(|label| harness.set_node_ready(harness.node_id_by_name(label), NodeReady::Unknown));
         });
-        stage.run_until(Time::ZERO + Span::mins(60));
-        stage.log.iter().filter(|(_, line)| line.starts_with("order terminate")).count()
+        harness.run_until(Time::ZERO + Span::mins(60));
+        harness.times_logged("order terminate").len()
     };
     assert_eq!(acts(&["workers-1"]), 1);
     assert_eq!(acts(&["workers-1", "workers-2"]), 0);
@@ -207,13 +184,11 @@ fn eks_repairs_nothing_when_too_much_of_a_group_is_unhealthy() {
 /// Source: The Cluster API Book: nodeStartupTimeout.
 #[test]
 fn a_machine_health_check_replaces_machines_that_never_become_nodes() {
-    let mut stage = Harness::new(cluster_spec(1, 2), actor_with_defaults("machine-health-check"));
-    stage.broken_boot = true;
-    stage.schedule_action(time_at_secs(10), |stage| {
-        stage.set_node_ready(stage.node_id_by_name("workers-1"), NodeReady::False)
-    });
-    stage.run_until(Time::ZERO + Span::mins(40));
-    let replaced = stage.log.iter().filter(|(_, line)| line.starts_with("order terminate")).count();
+    let mut harness = Harness::new(cluster_spec(1, 2), actor_with_defaults("machine-health-check"));
+    harness.broken_boot = true;
+    harness.schedule_node_ready(time_at_secs(10), "workers-1", NodeReady::False);
+    harness.run_until(Time::ZERO + Span::mins(40));
+    let replaced = harness.times_logged("order terminate").len();
     // The unhealthy node is replaced after 5 min, and each replacement after another 10 min.
-    assert!(replaced >= 3, "{}", stage.transcript());
+    assert!(replaced >= 3);
 }

@@ -61,9 +61,9 @@ mod tests {
     fn no_upgrade_strategy_issues_no_commands_and_ends_before_the_time_limit() {
         let mut spec = cluster_spec(1, 1);
         (spec.horizon, spec.tail) = (Span::secs(100), Span::secs(30));
-        let mut stage = Harness::new(spec, Box::new(IdleActor));
-        stage.run_until(time_at_secs(1_000));
-        assert_eq!(stage.outcome, Some((time_at_secs(70), Ok(()))));
-        assert_eq!(stage.transcript().lines().count(), 1, "{}", stage.transcript());
+        let mut harness = Harness::new(spec, Box::new(IdleActor));
+        harness.run_until(time_at_secs(1_000));
+        assert_eq!(harness.outcome, Some((time_at_secs(70), Ok(()))));
+        assert_eq!(harness.transcript().lines().count(), 1);
     }
 }

@@ -193,15 +193,15 @@ mod tests {
     /// Returns the index of the first log line that starts with `line_prefix`.
     fn index_of_log_line(harness: &Harness, line_prefix: &str) -> usize {
         let begins = |(_, line): &(crate::base::Time, String)| line.starts_with(line_prefix);
-        harness.log.iter().position(begins).unwrap_or_else(|| panic!("no {line_prefix}:\n{}", harness.transcript()))
+        harness.log.iter().position(begins).unwrap_or_else(|| panic!("no {line_prefix}"))
     }
 
     // cluster-api controlplane/kubeadm/reconcilers/kubeadmcontrolplane: scale up, then scale down, one at a time.
     #[test]
     fn new_control_plane_node_joins_before_the_old_member_and_instance_are_removed() {
-        let mut stage = Harness::new(cluster_spec(3, 0), (CLUSTER_API.build)(&CLUSTER_API_CATALOG_ENTRY.defaults()));
-        stage.run_until(time_at_secs(7_200));
-        assert_eq!(stage.outcome.as_ref().map(|(_, result)| result), Some(&Ok(())), "{}", stage.transcript());
+        let mut harness = Harness::new(cluster_spec(3, 0), (CLUSTER_API.build)(&CLUSTER_API_CATALOG_ENTRY.defaults()));
+        harness.run_until(time_at_secs(7_200));
+        assert_eq!(harness.upgrade_result(), Ok(()));
         let order = [
             "order grow masters",
             "order move leader from 1 to 4",
@@ -210,8 +210,8 @@ mod tests {
             "order deregister server 1",
             "order retire master-1",
         ];
-        assert!(order.map(|order| index_of_log_line(&stage, order)).is_sorted(), "{}", stage.transcript());
-        assert_eq!(stage.etcd_members.members().map(|member| member.0).collect::<Vec<_>>(), [3, 4, 5]);
-        assert_eq!(stage.log.iter().filter(|(_, line)| line.starts_with("order grow masters")).count(), 3);
+        assert!(order.map(|order| index_of_log_line(&harness, order)).is_sorted());
+        assert_eq!(harness.etcd_members.members().map(|member| member.0).collect::<Vec<_>>(), [3, 4, 5]);
+        assert_eq!(harness.times_logged("order grow masters").len(), 3);
     }
 }

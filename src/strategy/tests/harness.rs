@@ -2,8 +2,10 @@
 //! [`Wakeups`]. There are no controllers; tests simulate their effects.
 
 use crate::base::{Id, IdVec, IntOrPercent, Span, Time, Version};
+use crate::config::{Diagnostics, Reader, Sources, parse, read};
 use crate::engine::Draws;
 use crate::strategy::actor::{Actor, Orders, WaitReason, Wakeups};
+use crate::strategy::catalog::find;
 use crate::world::ids::{BudgetId, MasterId, NodeId, PodId, PoolId, SetId, ZoneId};
 use crate::world::messages::command::{Command, CommandResponse, NodeProcess};
 use crate::world::messages::disturbance::ControlPlaneProcess;
@@ -35,7 +37,6 @@ pub(crate) struct Harness {
     pub(crate) store: Store,
     pub(crate) instances: IdVec<NodeId, Instance>,
     pub(crate) static_pods: Vec<[StaticPod; 4]>,
-    /// The etcd member list, which membership tests modify directly.
     pub(crate) etcd_members: MemberList,
     /// Net number of instances added to each node pool.
     pool_size_deltas: IdVec<PoolId, i32>,
@@ -79,10 +80,36 @@ pub(crate) fn time_at_secs(seconds: u64) -> Time {
     Time::ZERO + Span::secs(seconds)
 }
 
+pub(crate) fn time_at_hours(hours: u64) -> Time {
+    time_at_secs(hours * 3600)
+}
+
+/// Builds the named strategy, with `settings_toml` overriding its default settings.
+pub(crate) fn build_strategy(name: &str, settings_toml: &str) -> Box<dyn Actor> {
+    let (mut sources, problems) = (Sources::new(), Diagnostics::new());
+    let source = sources.add("settings.toml", settings_toml);
+    let table = parse(&sources, source, &problems);
+    let mut reader = Reader::new(&table, &problems);
+    let strategy = find(name).expect("it is listed");
+    let values = read(strategy.entry, &mut reader);
+    reader.finish();
+    assert!(problems.is_empty(), "{name}: {:?}", problems.sorted());
+    (strategy.build)(&values)
+}
+
+/// Prints the log of the tool under test when an assertion fails.
+impl Drop for Harness {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            eprintln!("{}", self.transcript());
+        }
+    }
+}
+
 impl Harness {
     /// Creates a cluster in which all nodes are registered and Ready, with no pods.
     pub(crate) fn new(spec: Spec, actor: Box<dyn Actor>) -> Harness {
-        let mut stage = Harness {
+        let mut harness = Harness {
             now: Time::ZERO,
             store: Store::new(&spec),
             instances: IdVec::new(),
@@ -113,20 +140,20 @@ impl Harness {
             event_sequence: 0,
             spec,
         };
-        for master in 0..stage.spec.control_plane.replicas {
-            stage.add_instance(None, Some(MasterId(master)), master, format!("master-{}", master + 1));
+        for master in 0..harness.spec.control_plane.replicas {
+            harness.add_instance(None, Some(MasterId(master)), master, format!("master-{}", master + 1));
         }
-        for pool in stage.spec.pools.ids() {
-            for slot in 0..stage.spec.pools[pool].count {
-                let label = format!("{}-{}", stage.spec.pools[pool].name, slot + 1);
-                stage.add_instance(Some(pool), None, slot, label);
+        for pool in harness.spec.pools.ids() {
+            for slot in 0..harness.spec.pools[pool].count {
+                let label = format!("{}-{}", harness.spec.pools[pool].name, slot + 1);
+                harness.add_instance(Some(pool), None, slot, label);
             }
         }
-        for node in stage.instances.ids() {
-            stage.register_node(node);
-            stage.set_node_ready(node, NodeReady::True);
+        for node in harness.instances.ids() {
+            harness.register_node(node);
+            harness.set_node_ready(node, NodeReady::True);
         }
-        stage
+        harness
     }
 
     fn add_instance(&mut self, pool: Option<PoolId>, replica: Option<MasterId>, slot: u32, label: String) -> NodeId {
@@ -168,6 +195,11 @@ impl Harness {
         }
         pod
     }
+    pub(crate) fn add_ready_pods(&mut self, node_names: &[&str]) {
+        for name in node_names {
+            self.add_ready_pod_on_node(name);
+        }
+    }
     /// Sets `disruptionsAllowed` in the status of `web`'s PodDisruptionBudget, as the disruption controller would.
     pub(crate) fn set_pdb_disruptions_allowed(&mut self, allowed: u32) {
         let budget = BudgetId(0);
@@ -192,23 +224,27 @@ impl Harness {
         self.events.push((at, self.event_sequence, Box::new(action)));
     }
 
+    pub(crate) fn schedule_node_ready(&mut self, at: Time, node_name: &'static str, ready: NodeReady) {
+        self.schedule_action(at, move |harness| harness.set_node_ready(harness.node_id_by_name(node_name), ready));
+    }
+
     /// Runs until `limit` or until the tool under test finishes.
     pub(crate) fn run_until(&mut self, limit: Time) {
         loop {
             let polled = self.next_poll_time();
-            let happening = self.events.iter().map(|(at, order, _)| (*at, *order)).min();
+            let event = self.events.iter().map(|(at, order, _)| (*at, *order)).min();
             let call =
                 [polled, self.wake_conditions.alarm.map(|alarm| alarm.max(self.now))].into_iter().flatten().min();
-            let next = [happening.map(|(at, _)| at), call].into_iter().flatten().min();
+            let next = [event.map(|(at, _)| at), call].into_iter().flatten().min();
             let Some(next) = next.filter(|next| *next <= limit && self.outcome.is_none()) else {
                 self.now = if self.outcome.is_none() { limit } else { self.now };
                 return;
             };
             self.now = next;
-            if let Some((at, order)) = happening.filter(|(at, _)| *at == next) {
+            if let Some((at, order)) = event.filter(|(at, _)| *at == next) {
                 let index = self.events.iter().position(|(a, o, _)| (*a, *o) == (at, order)).expect("just seen");
-                let (_, _, script) = self.events.swap_remove(index);
-                script(self);
+                let (_, _, action) = self.events.swap_remove(index);
+                action(self);
                 if self.command_results.is_empty() {
                     continue;
                 }
@@ -220,9 +256,9 @@ impl Harness {
     /// Runs all remaining scheduled events, such as pending launches, after the tool under test has finished.
     pub(crate) fn run_remaining_events(&mut self) {
         while let Some(index) = (0..self.events.len()).min_by_key(|at| (self.events[*at].0, self.events[*at].1)) {
-            let (at, _, script) = self.events.swap_remove(index);
+            let (at, _, action) = self.events.swap_remove(index);
             self.now = self.now.max(at);
-            script(self);
+            action(self);
         }
     }
 
@@ -242,15 +278,11 @@ impl Harness {
 
     fn call_actor_and_run_commands(&mut self) {
         self.actor_calls += 1;
-        assert!(
-            self.actor_calls < MAX_CALLS_TO_TOOL_UNDER_TEST,
-            "the actor is called without end:\n{}",
-            self.transcript()
-        );
+        assert!(self.actor_calls < MAX_CALLS_TO_TOOL_UNDER_TEST, "the actor is called without end");
         self.cluster_changed = false;
         let answers = std::mem::take(&mut self.command_results);
-        let mut census = InstanceIndex::default();
-        self.instances.iter().for_each(|it| census.add(it.pool, it.slot, it.running && !it.detached));
+        let mut instance_index = InstanceIndex::default();
+        self.instances.iter().for_each(|it| instance_index.add(it.pool, it.slot, it.running && !it.detached));
         let seen = ReportedState {
             now: self.now,
             api: self.api_availability,
@@ -262,7 +294,7 @@ impl Harness {
             fleet: None,
             store: &self.store,
             instances: &self.instances,
-            instance_index: &census,
+            instance_index: &instance_index,
             static_pods: &self.static_pods,
             traffic: None,
             refused_launches: &[],
@@ -313,8 +345,8 @@ impl Harness {
             Command::DeregisterServer(master) => return self.load_balancer_target_mask &= !(1 << master.0),
             Command::DeregisterNode(_) | Command::Connect(_) | Command::InjectFault(_) => return,
             Command::Snapshot | Command::Restore => {
-                self.schedule_action(self.now + API_LATENCY, move |stage| {
-                    stage.command_results.push(CommandResponse { order: number, result: Ok(()) })
+                self.schedule_action(self.now + API_LATENCY, move |harness| {
+                    harness.command_results.push(CommandResponse { order: number, result: Ok(()) })
                 });
                 return;
             }
@@ -324,7 +356,7 @@ impl Harness {
                 return;
             }
             Command::RemoveMember(master) => {
-                self.schedule_action(self.now + API_LATENCY, move |stage| stage.remove_etcd_member(number, master));
+                self.schedule_action(self.now + API_LATENCY, move |harness| harness.remove_etcd_member(number, master));
                 return;
             }
             Command::Grow { .. }
@@ -341,18 +373,14 @@ impl Harness {
             | Command::StopNodeProcess { .. } => return,
             Command::StartNodeProcess { node, process } => {
                 if process == NodeProcess::Kubelet {
-                    self.schedule_action(self.now + STATIC_POD_READY_DELAY, move |stage| stage.register_node(node));
+                    self.schedule_action(self.now + STATIC_POD_READY_DELAY, move |harness| harness.register_node(node));
                 }
                 return;
             }
             Command::Install { node, version } | Command::InstallKubelet { node, version } => {
-                self.instances[node].version = version;
-                return;
+                return self.instances[node].version = version;
             }
-            Command::SetTemplate { version, .. } => {
-                self.template_version = version;
-                return;
-            }
+            Command::SetTemplate { version, .. } => return self.template_version = version,
             Command::Terminate(node) => return self.terminate(node),
             Command::Detach(node) => {
                 self.instances[node].detached = true;
@@ -361,7 +389,9 @@ impl Harness {
             }
         };
         let process = self.tool_restart_count;
-        self.schedule_action(self.now + API_LATENCY, move |stage| stage.serve_api_request(process, number, &change));
+        self.schedule_action(self.now + API_LATENCY, move |harness| {
+            harness.serve_api_request(process, number, &change)
+        });
     }
 
     /// Executes the commands that add, retire, reimage or reboot instances, or upgrade static pods.
@@ -369,16 +399,20 @@ impl Harness {
         match command {
             Command::Grow { pool, slot } => {
                 self.pool_size_deltas[pool] += 1;
-                self.schedule_action(self.now + REPLACEMENT_LAUNCH_DELAY, move |stage| {
-                    let label = format!("{}-{}", stage.spec.pools[pool].name, slot + 1);
-                    stage.boot_instance(Some(pool), None, slot, label);
+                self.schedule_action(self.now + REPLACEMENT_LAUNCH_DELAY, move |harness| {
+                    let label = format!("{}-{}", harness.spec.pools[pool].name, slot + 1);
+                    harness.boot_instance(Some(pool), None, slot, label);
                 });
             }
-            Command::GrowMasters { slot } => self.schedule_action(self.now + REPLACEMENT_LAUNCH_DELAY, move |stage| {
-                let master = MasterId::from_index(stage.static_pods.len());
-                stage.static_pods.push([StaticPod { version: stage.template_version, ready: false, runs: false }; 4]);
-                stage.boot_instance(None, Some(master), slot, format!("master-{}", master.0 + 1));
-            }),
+            Command::GrowMasters { slot } => {
+                self.schedule_action(self.now + REPLACEMENT_LAUNCH_DELAY, move |harness| {
+                    let master = MasterId::from_index(harness.static_pods.len());
+                    harness
+                        .static_pods
+                        .push([StaticPod { version: harness.template_version, ready: false, runs: false }; 4]);
+                    harness.boot_instance(None, Some(master), slot, format!("master-{}", master.0 + 1));
+                })
+            }
             Command::Retire(node) => {
                 if let Some(pool) = self.instances[node].pool {
                     self.pool_size_deltas[pool] -= 1;
@@ -397,10 +431,10 @@ impl Harness {
                 if self.broken_image {
                     return;
                 }
-                self.schedule_action(self.now + STATIC_POD_READY_DELAY, move |stage| {
-                    stage.static_pods[master.index()][process as usize] =
+                self.schedule_action(self.now + STATIC_POD_READY_DELAY, move |harness| {
+                    harness.static_pods[master.index()][process as usize] =
                         StaticPod { version, ready: true, runs: true };
-                    stage.cluster_changed = true;
+                    harness.cluster_changed = true;
                 });
             }
             _ => {}
@@ -423,11 +457,16 @@ impl Harness {
 
     fn reboot(&mut self, node: NodeId) {
         self.set_node_ready(node, NodeReady::False);
-        self.schedule_action(self.now + INSTANCE_BOOT_TIME, move |stage| stage.register_node(node));
+        self.schedule_join(node);
+    }
+
+    /// Schedules a booting instance's registration and, unless its image is broken, its change to Ready.
+    fn schedule_join(&mut self, node: NodeId) {
+        let registers_at = self.now + INSTANCE_BOOT_TIME;
+        self.schedule_action(registers_at, move |harness| harness.register_node(node));
         if !self.broken_image {
-            self.schedule_action(self.now + INSTANCE_BOOT_TIME + REGISTER_TO_READY_DELAY, move |stage| {
-                stage.set_node_ready(node, NodeReady::True)
-            });
+            let ready_at = registers_at + REGISTER_TO_READY_DELAY;
+            self.schedule_action(ready_at, move |harness| harness.set_node_ready(node, NodeReady::True));
         }
     }
 
@@ -442,8 +481,8 @@ impl Harness {
         let result = self.api_availability.and_then(|()| self.apply_store_change(change));
         if let (Ok(()), Change::Evict { pod, .. } | Change::DeletePod { pod, .. }) = (result, change) {
             let pod = *pod;
-            self.schedule_action(self.now + self.pod_termination_time, move |stage| {
-                let _ = stage.apply_store_change(&Change::RemovePod { pod });
+            self.schedule_action(self.now + self.pod_termination_time, move |harness| {
+                let _ = harness.apply_store_change(&Change::RemovePod { pod });
             });
         }
         if tool_process_id == self.tool_restart_count {
@@ -464,9 +503,9 @@ impl Harness {
 
     fn launch_replacement(&mut self, old: NodeId) {
         let gone = self.instances[old].clone();
-        self.schedule_action(self.now + REPLACEMENT_LAUNCH_DELAY, move |stage| {
+        self.schedule_action(self.now + REPLACEMENT_LAUNCH_DELAY, move |harness| {
             let label = format!("{}-2", gone.label);
-            stage.boot_instance(gone.pool, gone.master, gone.slot, label);
+            harness.boot_instance(gone.pool, gone.master, gone.slot, label);
         });
     }
 
@@ -476,23 +515,15 @@ impl Harness {
         if self.broken_boot {
             return;
         }
-        self.schedule_action(self.now + INSTANCE_BOOT_TIME, move |stage| stage.register_node(node));
-        if self.broken_image {
-            return;
-        }
-        self.schedule_action(self.now + INSTANCE_BOOT_TIME + REGISTER_TO_READY_DELAY, move |stage| {
-            stage.set_node_ready(node, NodeReady::True)
-        });
-        if let Some(replica) = replica {
-            self.schedule_action(
-                self.now + INSTANCE_BOOT_TIME + REGISTER_TO_READY_DELAY + STATIC_POD_READY_DELAY,
-                move |stage| {
-                    stage.static_pods[replica.index()] =
-                        [StaticPod { version: stage.template_version, ready: true, runs: true }; 4];
-                    stage.etcd_members.voters |= 1 << replica.0;
-                    stage.cluster_changed = true;
-                },
-            );
+        self.schedule_join(node);
+        if let Some(replica) = replica.filter(|_| !self.broken_image) {
+            let ready_at = self.now + INSTANCE_BOOT_TIME + REGISTER_TO_READY_DELAY + STATIC_POD_READY_DELAY;
+            self.schedule_action(ready_at, move |harness| {
+                let pod = StaticPod { version: harness.template_version, ready: true, runs: true };
+                harness.static_pods[replica.index()] = [pod; 4];
+                harness.etcd_members.voters |= 1 << replica.0;
+                harness.cluster_changed = true;
+            });
         }
     }
 
@@ -560,6 +591,22 @@ impl Harness {
     /// Returns the time of the first log line equal to `text`.
     pub(crate) fn logged_at(&self, text: &str) -> Option<Time> {
         self.log.iter().find(|(_, line)| line == text).map(|(at, _)| *at)
+    }
+    #[track_caller]
+    pub(crate) fn expect_logged_at(&self, text: &str) -> Time {
+        self.logged_at(text).expect(text)
+    }
+    /// Returns the times of the log lines that start with `prefix`.
+    pub(crate) fn times_logged(&self, prefix: &str) -> Vec<Time> {
+        self.log.iter().filter(|(_, line)| line.starts_with(prefix)).map(|(at, _)| *at).collect()
+    }
+    #[track_caller]
+    pub(crate) fn end_time(&self) -> Time {
+        self.outcome.as_ref().expect("the tool has finished").0
+    }
+    #[track_caller]
+    pub(crate) fn upgrade_result(&self) -> Result<(), String> {
+        self.outcome.clone().expect("the tool has finished").1
     }
     pub(crate) fn count_logged(&self, text: &str) -> usize {
         self.log.iter().filter(|(_, line)| line == text).count()

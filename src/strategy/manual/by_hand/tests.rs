@@ -1,61 +1,44 @@
 use super::*;
 use crate::base::{Time, Version};
-use crate::config::{Diagnostics, Reader, Sources, parse};
-use crate::strategy::tests::harness::{Harness as Scene, cluster_spec, time_at_secs};
+use crate::strategy::tests::harness::{Harness, build_strategy, cluster_spec, time_at_secs};
 use crate::world::store::NodeReady;
 
 /// Builds the `by-hand` actor from TOML settings. `command_time` defaults to zero.
 fn restart_script_actor(settings_toml: &str) -> Box<dyn Actor> {
-    let (mut sources, problems) = (Sources::new(), Diagnostics::new());
-    let settings_toml = match settings_toml.contains("command_time") {
-        true => settings_toml.to_owned(),
-        false => format!("{settings_toml}\ncommand_time = \"0s\""),
-    };
-    let id = sources.add("test", &settings_toml);
-    let table = parse(&sources, id, &problems);
-    let mut reader = Reader::new(&table, &problems);
-    let values = crate::config::read(&MANUAL_RESTART_CATALOG_ENTRY, &mut reader);
-    reader.finish();
-    assert!(!problems.has_errors(), "{settings_toml}");
-    (BY_HAND.build)(&values)
+    let default = if settings_toml.contains("command_time") { "" } else { "\ncommand_time = \"0s\"" };
+    build_strategy("by-hand", &format!("{settings_toml}{default}"))
 }
 
 /// Sets up three control-plane nodes and two workers, with no version change.
-fn restart_script_harness(settings_toml: &str) -> Scene {
+fn restart_script_harness(settings_toml: &str) -> Harness {
     let mut spec = cluster_spec(3, 2);
     spec.control_plane.to = spec.control_plane.from;
-    Scene::new(spec, restart_script_actor(settings_toml))
-}
-
-fn end_time_and_result(scene: &Scene) -> (Time, Result<(), String>) {
-    scene.outcome.clone().expect("it ends")
+    Harness::new(spec, restart_script_actor(settings_toml))
 }
 
 #[test]
 fn control_plane_nodes_restart_one_at_a_time_and_workers_are_untouched() {
-    let mut scene = restart_script_harness("half = \"masters\"\nsignal = \"kill\"");
-    scene.run_until(time_at_secs(1_000));
-    assert_eq!(end_time_and_result(&scene), (time_at_secs(60 + 3 * 22), Ok(())));
+    let mut harness = restart_script_harness("half = \"masters\"\nsignal = \"kill\"");
+    harness.run_until(time_at_secs(1_000));
+    assert_eq!(harness.outcome, Some((time_at_secs(60 + 3 * 22), Ok(()))));
     for (master, at) in [(1, 60), (2, 82), (3, 104)] {
         for process in ["ControllerManager", "Scheduler", "ApiServer", "Etcd"] {
             let stop = format!("order stop {process} of master {master} (Kill)");
             let start = format!("order start {process} of master {master}");
-            assert_eq!(
-                (scene.logged_at(&stop), scene.logged_at(&start)),
-                (Some(time_at_secs(at)), Some(time_at_secs(at + 10)))
-            );
+            assert_eq!(harness.logged_at(&stop), Some(time_at_secs(at)));
+            assert_eq!(harness.logged_at(&start), Some(time_at_secs(at + 10)));
         }
     }
-    assert!(!scene.transcript().contains("workers"), "{}", scene.transcript());
+    assert!(!harness.transcript().contains("workers"));
 }
 
 #[test]
 fn a_worker_is_drained_stopped_started_in_order_and_uncordoned() {
-    let mut scene = restart_script_harness("half = \"workers\"");
-    scene.add_ready_pod_on_node("workers-1");
-    scene.set_pdb_disruptions_allowed(1);
-    scene.run_until(time_at_secs(1_000));
-    let at = |line: &str| scene.logged_at(line).unwrap_or_else(|| panic!("{line} in:\n{}", scene.transcript()));
+    let mut harness = restart_script_harness("half = \"workers\"");
+    harness.add_ready_pod_on_node("workers-1");
+    harness.set_pdb_disruptions_allowed(1);
+    harness.run_until(time_at_secs(1_000));
+    let at = |line: &str| harness.expect_logged_at(line);
     // The cordon and the eviction take 10 ms each. The pod is gone 12 s later, exactly at one of the drain's polls.
     let stopped = Time::ZERO + Span::millis(72_020);
     assert_eq!(at("order stop Proxy of workers-1"), stopped);
@@ -64,24 +47,18 @@ fn a_worker_is_drained_stopped_started_in_order_and_uncordoned() {
     assert_eq!(at("order start Proxy of workers-1"), stopped + Span::secs(7));
     assert_eq!(at("order uncordon workers-1"), stopped + Span::secs(8));
     assert_eq!(at("order cordon workers-2"), stopped + Span::millis(10_010));
-    assert_eq!(end_time_and_result(&scene).1, Ok(()));
+    assert_eq!(harness.upgrade_result(), Ok(()));
 }
 
 #[test]
 fn the_restart_script_polls_an_unready_node_every_second() {
-    let mut scene = restart_script_harness("half = \"workers\"\ndrain = false");
-    scene.schedule_action(time_at_secs(61), |scene| {
-        let node = scene.node_id_by_name("workers-1");
-        scene.set_node_ready(node, NodeReady::False);
-    });
-    scene.schedule_action(Time::ZERO + Span::millis(70_400), |scene| {
-        let node = scene.node_id_by_name("workers-1");
-        scene.set_node_ready(node, NodeReady::True);
-    });
-    scene.run_until(time_at_secs(1_000));
+    let mut harness = restart_script_harness("half = \"workers\"\ndrain = false");
+    harness.schedule_node_ready(time_at_secs(61), "workers-1", NodeReady::False);
+    harness.schedule_node_ready(Time::ZERO + Span::millis(70_400), "workers-1", NodeReady::True);
+    harness.run_until(time_at_secs(1_000));
     // The first worker stops at 60 s, is polled from 68 s and is Ready at 71 s. A 2 s pause follows.
-    assert_eq!(scene.logged_at("order stop Kubelet of workers-2"), Some(time_at_secs(73)), "{}", scene.transcript());
-    assert_eq!(scene.count_logged("order uncordon workers-1"), 0);
+    assert_eq!(harness.logged_at("order stop Kubelet of workers-2"), Some(time_at_secs(73)));
+    assert_eq!(harness.count_logged("order uncordon workers-1"), 0);
 }
 
 #[test]
@@ -89,25 +66,24 @@ fn a_new_version_is_installed_while_the_nodes_processes_are_stopped() {
     let mut spec = cluster_spec(1, 1);
     spec.control_plane.to = Version { patch: spec.control_plane.from.patch + 1, ..spec.control_plane.from };
     let to = spec.control_plane.to;
-    let mut scene = Scene::new(spec, restart_script_actor("drain = false"));
-    scene.run_until(time_at_secs(1_000));
+    let mut harness = Harness::new(spec, restart_script_actor("drain = false"));
+    harness.run_until(time_at_secs(1_000));
     for (label, down, up) in [
         ("master-1", "order stop Etcd of master 1 (Term)", "order start Etcd of master 1"),
         ("workers-1", "order stop Kubelet of workers-1", "order start Kubelet of workers-1"),
     ] {
-        let installed = scene.logged_at(&format!("order install {to} on {label}"));
-        assert!(scene.logged_at(down) < installed && installed <= scene.logged_at(up), "{}", scene.transcript());
+        let installed = harness.logged_at(&format!("order install {to} on {label}"));
+        assert!(harness.logged_at(down) < installed && installed <= harness.logged_at(up));
     }
-    assert_eq!(scene.count_logged("order start Kubelet of master-1"), 1);
-    assert!(scene.instances.iter().all(|machine| machine.version == to));
+    assert_eq!(harness.count_logged("order start Kubelet of master-1"), 1);
+    assert!(harness.instances.iter().all(|machine| machine.version == to));
 }
 
 #[test]
 fn the_first_command_that_fails_ends_the_script() {
-    let mut scene = restart_script_harness("half = \"workers\"\ndrain_timeout = \"8s\"");
-    scene.add_ready_pod_on_node("workers-1");
-    scene.run_until(time_at_secs(1_000));
-    let (_, result) = end_time_and_result(&scene);
-    assert!(result.expect_err("a spent budget").contains("global timeout reached"));
-    assert_eq!(scene.count_logged("order stop Kubelet of workers-1"), 0);
+    let mut harness = restart_script_harness("half = \"workers\"\ndrain_timeout = \"8s\"");
+    harness.add_ready_pod_on_node("workers-1");
+    harness.run_until(time_at_secs(1_000));
+    assert!(harness.upgrade_result().expect_err("a spent budget").contains("global timeout reached"));
+    assert_eq!(harness.count_logged("order stop Kubelet of workers-1"), 0);
 }

@@ -1,0 +1,55 @@
+//! Random cluster changes, for the tests that compare polling only after changes with polling at every tick.
+
+use proptest::prelude::*;
+
+use super::harness::Harness;
+use crate::base::{Span, Time};
+use crate::world::store::{ApiError, NodeReady};
+
+/// A cluster change during a test: its time in milliseconds, then the new value or the duration in milliseconds.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum ExternalEvent {
+    SetDisruptionsAllowed(u64, u32),
+    ApiOutage(u64, u64),
+    NodeNotReady(u64, u64),
+}
+
+pub(crate) fn any_external_event() -> impl Strategy<Value = ExternalEvent> {
+    let moment = 55_000..900_000_u64;
+    prop_oneof![
+        (moment.clone(), 0..3_u32).prop_map(|(at, allowed)| ExternalEvent::SetDisruptionsAllowed(at, allowed)),
+        (moment.clone(), 1..20_000_u64).prop_map(|(at, lasting)| ExternalEvent::ApiOutage(at, lasting)),
+        (moment, 1..90_000_u64).prop_map(|(at, lasting)| ExternalEvent::NodeNotReady(at, lasting)),
+    ]
+}
+
+impl Harness {
+    /// Runs a two-worker cluster with three pods until `limit` while `events` occur, and returns the log.
+    pub(crate) fn transcript_with_events(
+        mut self,
+        events: &[ExternalEvent],
+        polls_every_tick: bool,
+        limit: Time,
+    ) -> String {
+        self.polls_every_tick = polls_every_tick;
+        self.add_ready_pods(&["workers-1", "workers-1", "workers-2"]);
+        let time = |millis| Time::ZERO + Span::millis(millis);
+        for event in events.iter().copied() {
+            match event {
+                ExternalEvent::SetDisruptionsAllowed(at, allowed) => {
+                    self.schedule_action(time(at), move |harness| harness.set_pdb_disruptions_allowed(allowed))
+                }
+                ExternalEvent::ApiOutage(at, lasting) => {
+                    self.schedule_action(time(at), |harness| harness.set_api_availability(Err(ApiError::Timeout)));
+                    self.schedule_action(time(at + lasting), |harness| harness.set_api_availability(Ok(())));
+                }
+                ExternalEvent::NodeNotReady(at, lasting) => {
+                    self.schedule_node_ready(time(at), "workers-2", NodeReady::False);
+                    self.schedule_node_ready(time(at + lasting), "workers-2", NodeReady::True);
+                }
+            }
+        }
+        self.run_until(limit);
+        self.transcript()
+    }
+}
