@@ -83,30 +83,27 @@ fn parse_version_assignment(assignments: &[String]) -> Result<Version, UsageErro
     )
 }
 
+fn parse_instance_group_roles(roles: &[String]) -> Result<InstanceGroupRoles, UsageError> {
+    let is_one_of = |role: &String, names: &[&str]| names.contains(&role.to_lowercase().as_str());
+    let is_control_plane = |role: &String| is_one_of(role, &["master", "control-plane", "controlplane"]);
+    let is_worker = |role: &String| is_one_of(role, &["node"]);
+    let (control_plane, workers) = (roles.iter().any(is_control_plane), roles.iter().any(is_worker));
+    // No simulated instance group has the role `apiserver` or `bastion`, so accept those only next to a simulated role.
+    let is_ignored = |role: &String| (control_plane || workers) && is_one_of(role, &["apiserver", "bastion"]);
+    if let Some(role) = roles.iter().find(|role| !(is_control_plane(role) || is_worker(role) || is_ignored(role))) {
+        return Err(UsageError::unsupported(&format!("role {role}"), role, &["control-plane", "Master", "Node"]));
+    }
+    Ok(match (control_plane, workers) {
+        (true, false) => InstanceGroupRoles::ControlPlane,
+        (false, true) => InstanceGroupRoles::Node,
+        (true, true) | (false, false) => InstanceGroupRoles::All,
+    })
+}
+
 fn parse_rolling_update_flags(arguments: &mut CommandArguments) -> Result<RollingUpdateOptions, UsageError> {
     let split = |values: Vec<String>| values.iter().flat_map(|it| it.split(',')).map(str::to_owned).collect_vec();
-    let (mut control_plane, mut workers) = (false, false);
-    for role in split(arguments.take_flag_values(&["--instance-group-roles"])?) {
-        match role.to_lowercase().as_str() {
-            "master" | "control-plane" | "controlplane" => control_plane = true,
-            "node" => workers = true,
-            // Accept these roles after a supported one, but ignore them: no simulated instance group has them.
-            "apiserver" | "bastion" if control_plane || workers => {}
-            _ => {
-                return Err(UsageError::unsupported(
-                    &format!("role {role}"),
-                    &role,
-                    &["control-plane", "Master", "Node"],
-                ));
-            }
-        }
-    }
     Ok(RollingUpdateOptions {
-        roles: match (control_plane, workers) {
-            (true, false) => InstanceGroupRoles::ControlPlane,
-            (false, true) => InstanceGroupRoles::Node,
-            (true, true) | (false, false) => InstanceGroupRoles::All,
-        },
+        roles: parse_instance_group_roles(&split(arguments.take_flag_values(&["--instance-group-roles"])?))?,
         instance_groups: split(arguments.take_flag_values(&["--instance-group"])?),
         cloudonly: arguments.take_bool_flag(&["--cloudonly"])?,
         force: arguments.take_bool_flag(&["--force"])?,
@@ -424,4 +421,27 @@ fn print_node_status(context: &mut CommandContext<'_, '_, '_>) {
     }
     context.print("\nNODE STATUS");
     context.print_table(&rows);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_order_of_instance_group_roles_does_not_matter() {
+        let unsupported = |role: &str| Err(format!("`role {role}` is not supported in a runbook"));
+        for (lists, expected) in [
+            (["node,apiserver", "apiserver,node"], Ok(InstanceGroupRoles::Node)),
+            (["Master,Bastion", "Bastion,Master"], Ok(InstanceGroupRoles::ControlPlane)),
+            (["node,apiserver,master", "apiserver,master,node"], Ok(InstanceGroupRoles::All)),
+            (["node,apiserver,typo", "apiserver,typo,node"], unsupported("typo")),
+            (["apiserver", "apiserver,bastion"], unsupported("apiserver")),
+        ] {
+            for list in lists {
+                let mut arguments = CommandArguments::new("kops", &[format!("--instance-group-roles={list}")]);
+                let roles = parse_rolling_update_flags(&mut arguments).map(|options| options.roles);
+                assert_eq!(roles.map_err(|error| error.message), expected, "{list}");
+            }
+        }
+    }
 }
